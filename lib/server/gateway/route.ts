@@ -10,6 +10,7 @@ import { GATEWAY_BODY_BYTES_MAX, GATEWAY_PREFIX, type GatewayContext, handleGate
 import { HoldWaits } from "./hold-waits.ts";
 import { Payers } from "./payers.ts";
 import { type GatewaySettings, gatewaySettingsOf } from "./settings.ts";
+import { type TimeLimit, withinTimeLimit } from "./time-limit.ts";
 
 /** As long as the official clients wait. */
 const SILENCE_MS_MAX = 10 * MINUTE_MS;
@@ -59,10 +60,17 @@ export function gatewayContext(
 }
 
 /** The handler with the dependencies of this process. */
-export function gatewayHandler(waitUntil?: GatewayContext["waitUntil"]): FastRoute["handle"] {
+export function gatewayHandler(
+  waitUntil?: GatewayContext["waitUntil"],
+  limit?: TimeLimit,
+): FastRoute["handle"] {
   return (request, visit) => {
     const context = gatewayContext(visit, processSettings(), processDrain(), waitUntil);
-    return guarded((plain, deps) => handleGateway(plain, deps, context))(request);
+    return guarded((plain, deps) =>
+      limit === undefined
+        ? handleGateway(plain, deps, context)
+        : withinTimeLimit(limit, context, (limited) => handleGateway(plain, deps, limited)),
+    )(request);
   };
 }
 

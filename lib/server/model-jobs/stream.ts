@@ -22,6 +22,7 @@ const HEADERS = {
 interface StreamContext {
   readonly settings: ModelSettings;
   readonly client: Holdfast;
+  readonly timeoutMs?: number;
   readonly signal: AbortSignal;
   readonly waitUntil: (promise: Promise<unknown>) => void;
   readonly log: ServerDeps["log"];
@@ -55,7 +56,7 @@ export async function streamModelJob(job: ModelJobRequest, context: StreamContex
     model: wrapLanguageModel({ model: provider(settings.model), middleware }),
     // One prompt is one job on the screen.
     maxRetries: 0,
-    timeout: JOB_TIMEOUT_MS,
+    timeout: context.timeoutMs ?? JOB_TIMEOUT_MS,
     abortSignal: AbortSignal.any([context.signal, readerLeft.signal]),
     // Errors are handled below. The default handler would log the prompt.
     onError: () => undefined,

@@ -11,10 +11,11 @@ import { createKeyOwners } from "../../../lib/server/auth/key-owners.ts";
 import { BackendError, type ConvexGateway } from "../../../lib/server/backend/convex.ts";
 import type { LogEvent, ServerDeps } from "../../../lib/server/deps.ts";
 import { Drain } from "../../../lib/server/drain.ts";
-import { handleGateway } from "../../../lib/server/gateway/handler.ts";
+import { type GatewayContext, handleGateway } from "../../../lib/server/gateway/handler.ts";
 import { HoldWaits } from "../../../lib/server/gateway/hold-waits.ts";
 import { callContext, gatewayRoute } from "../../../lib/server/gateway/route.ts";
 import { gatewaySettingsOf } from "../../../lib/server/gateway/settings.ts";
+import { type TimeLimit, withinTimeLimit } from "../../../lib/server/gateway/time-limit.ts";
 import { createFrontDoor, type FastRoute } from "../../../lib/server/http/fast-path.ts";
 import { createWebServer } from "../../../lib/server/http/node-http.ts";
 import { keyGuard } from "../../../lib/server/rate-limit/guards.ts";
@@ -64,6 +65,7 @@ interface Options {
   readonly silenceMs?: number;
   readonly chargeEveryMs?: number;
   readonly stillMsMax?: number;
+  readonly timeLimit?: TimeLimit;
   readonly waitMs?: number;
   readonly readOnMs?: number;
 }
@@ -131,8 +133,8 @@ export async function openGateway(options: Options = {}) {
   });
   const route: FastRoute = {
     ...gatewayRoute(keyGuard(createKeyOwners(() => deps)), () => settings),
-    handle: (request, visit) =>
-      handleGateway(request, deps, {
+    handle(request, visit) {
+      const context = {
         settings,
         silenceMs,
         chargeEveryMs,
@@ -143,7 +145,10 @@ export async function openGateway(options: Options = {}) {
         ),
         holdWaits,
         readOnMs,
-      }),
+      };
+      const handle = (given: GatewayContext) => handleGateway(request, deps, given);
+      return options.timeLimit ? withinTimeLimit(options.timeLimit, context, handle) : handle(context);
+    },
   };
   const door = createFrontDoor({ routes: [route], siteUrl: undefined, headers: {} });
   const server = createWebServer(door, { stillMsMax });

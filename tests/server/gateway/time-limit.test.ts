@@ -1,0 +1,49 @@
+import { expect, onTestFinished, test, vi } from "vitest";
+import { maxDuration } from "../../../app/api/gateway/v1/[[...path]]/route.ts";
+import { maxDuration as jobsMaxDuration } from "../../../app/api/model-jobs/route.ts";
+import { CALLER_WAIT_MS_MAX } from "../../../lib/server/backend/conflict-retry.ts";
+import { hostTimeLimit } from "../../../lib/server/gateway/time-limit.ts";
+import { HI, openGateway, stream } from "./harness.ts";
+
+const LIMIT = hostTimeLimit({ VERCEL: "1" })!;
+
+test("only Vercel has a limit, which leaves time to settle", () => {
+  expect(hostTimeLimit({})).toBeUndefined();
+  expect(LIMIT.callMs + CALLER_WAIT_MS_MAX).toBeLessThan(Math.min(maxDuration, jobsMaxDuration) * 1000);
+});
+
+async function startStream() {
+  const gateway = await openGateway({ timeLimit: LIMIT });
+  await gateway.putModel("gpt", { onDisconnect: "finish" });
+  gateway.upstream.script = stream([{ choices: [{ delta: { content: "word ".repeat(200) } }] }], "hang");
+  const timers = vi.spyOn(globalThis, "setTimeout");
+  onTestFinished(() => timers.mockRestore());
+  const response = await gateway.post("/chat/completions", { model: "gpt", messages: HI, stream: true });
+  const [reachLimit] = timers.mock.calls.find(([, delayMs]) => delayMs === LIMIT.callMs)!;
+  return { ...gateway, response, reachLimit };
+}
+
+test("a stream ends with an error at the limit, and its output is billed", async () => {
+  const { response, reachLimit, billed } = await startStream();
+  reachLimit();
+  expect(await response.text()).toMatch(/event: error\n.*time limit/);
+  expect((await billed()).usedUnits).toBeGreaterThanOrEqual(200);
+});
+
+test("a stream whose client has left is billed at the limit", async () => {
+  const { response, reachLimit, billed, disconnects } = await startStream();
+  await response.body!.cancel();
+  await Promise.all(disconnects);
+  reachLimit();
+  expect((await billed()).usedUnits).toBeGreaterThanOrEqual(200);
+});
+
+test("a model that never responds is billed as a timeout", async () => {
+  const { upstream, post, billed } = await openGateway({
+    timeLimit: { ...LIMIT, silenceMs: 300 },
+    silenceMs: 600_000,
+  });
+  upstream.script = () => undefined;
+  expect((await post("/chat/completions", { model: "gpt", messages: HI })).status).toBe(504);
+  expect((await billed()).usedUnits).toBeGreaterThan(0);
+});
