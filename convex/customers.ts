@@ -52,7 +52,12 @@ export const get = serviceQuery({
 
 /** Sorted by external id, or with `query` by the text that matched. */
 export const list = serviceQuery({
-  args: { cursor: v.union(v.string(), v.null()), limit: v.number(), query: v.optional(v.string()) },
+  args: {
+    cursor: v.union(v.string(), v.null()),
+    limit: v.number(),
+    query: v.optional(v.string()),
+    ...afterArgs,
+  },
   returns: v.object({ customers: v.array(customerValidator), cursor: v.union(v.string(), v.null()) }),
   handler: async (ctx, { cursor, limit, query = "" }) => {
     const linked = query.trim().startsWith("cus_") ? await findStripeAccount(ctx, query.trim()) : null;

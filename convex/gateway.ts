@@ -19,6 +19,7 @@ import { payerValidator, readPayer } from "./model/gate/gatewayPayer";
 import { allowedModels } from "./model/terms/models";
 import { AccountReader } from "./model/terms/reader";
 import { settleOrRecord } from "./model/usage/lateUsage";
+import { afterArgs } from "./tables/validators";
 
 /** The model gateway: its catalog and its callers. Holds and settlements go through gate.ts. */
 
@@ -49,7 +50,7 @@ export const models = operatorQuery({
 
 export const names = accountQuery({
   scope: "models:use",
-  args: { name: v.optional(v.string()) },
+  args: { name: v.optional(v.string()), ...afterArgs },
   returns: namesValidator,
   handler: async (ctx, { name }) =>
     await listNames(ctx, await allowedModels(ctx, ctx.principal.account, Date.now()), name),
@@ -61,6 +62,7 @@ export const namesForService = serviceQuery({
     name: v.optional(v.string()),
     customer: v.optional(v.string()),
     defaultPlan: v.optional(v.string()),
+    ...afterArgs,
   },
   returns: namesValidator,
   handler: async (ctx, { name, customer, defaultPlan }) => {

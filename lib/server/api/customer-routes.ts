@@ -216,8 +216,12 @@ export const customerRoutes: readonly Route[] = [
         schema: z.object({ customers: z.array(customerSchema), cursor: z.string().nullable() }),
       },
     },
-    async handle({ query, backend }) {
-      const page = await backend.query(customers.list, { ...query, cursor: query.cursor ?? null });
+    async handle({ query, backend, deps }) {
+      const page = await backend.query(customers.list, {
+        ...query,
+        cursor: query.cursor ?? null,
+        afterMs: deps.nowMs(),
+      });
       return jsonResponse({ ...page, customers: page.customers.map(withCapOverrides) });
     },
   }),

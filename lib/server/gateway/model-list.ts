@@ -15,13 +15,14 @@ export async function describeModels(
 ): Promise<PlainResponse> {
   const { namesForService, names } = convexApi.gateway;
   const only = encodedName === undefined ? undefined : unescape(encodedName);
+  const args = { name: only, afterMs: deps.nowMs() };
   const models = await (isService
     ? deps.convex.query(
         namesForService,
-        { name: only, customer: key.customer, defaultPlan },
+        { ...args, customer: key.customer, defaultPlan },
         { ...key, customer: undefined },
       )
-    : deps.convex.query(names, { name: only }, key));
+    : deps.convex.query(names, args, key));
   const data = models.map(({ name, createdAtMs }) => ({
     id: name,
     object: "model",

@@ -9,6 +9,7 @@ const api = await apiHarness();
 test.each([
   ["/jobs?status=running&limit=2", "gate:listJobs", { status: "running", limit: 2, cursor: null }],
   ["/jobs/estimates?kind=default", "gate:estimates", { kind: "default" }],
+  ["/customers?limit=2", "customers:list", { limit: 2, afterMs: expect.any(Number) }],
   ["/links?limit=2", "links:list", { limit: 2 }],
   ["/reminders?status=waiting", "reminders:list", { status: "waiting" }],
   ["/events?cursor=next", "inboxEvents:list", { limit: 50, cursor: "next" }],
@@ -18,7 +19,7 @@ test.each([
   [`/ops/evidence?accountId=${ACCOUNT_ID}`, "evidence:list", { accountId: ACCOUNT_ID }],
   ["/ops/alerts?status=given_up", "alerts:list", { status: "given_up" }],
 ])("GET %s makes one call to %s, with its filters and credentials", async (url, path, args) => {
-  api.convex.on(path, { value: { links: [], entries: [], cursor: null } });
+  api.convex.on(path, { value: { customers: [], links: [], entries: [], cursor: null } });
   const { status, headers } = await api.call(url);
   expect([status, headers.get("content-type"), headers.get("cache-control")]).toEqual([
     200,

@@ -66,6 +66,7 @@ interface Options {
   readonly chargeEveryMs?: number;
   readonly stillMsMax?: number;
   readonly timeLimit?: TimeLimit;
+  readonly modelsQueryCache?: boolean;
   readonly waitMs?: number;
   readonly readOnMs?: number;
 }
@@ -74,7 +75,7 @@ interface Options {
 export async function openGateway(options: Options = {}) {
   const { limit = 100_000, env, silenceMs = 20_000, chargeEveryMs = 60_000, stillMsMax } = options;
   const { waitMs = 50, readOnMs = 50 } = options;
-  const product = await openProduct();
+  const product = await openProduct({ modelsQueryCache: options.modelsQueryCache });
   const upstream = {
     script: json({ choices: [] }),
     requests: [] as { url?: string; headers: IncomingHttpHeaders; text: string; response: ServerResponse }[],

@@ -4,7 +4,7 @@ import { HI, json, openGateway } from "./harness.ts";
 const PLAN = { name: "Free", limits: { tokens: 100_000 } };
 
 async function setUp(env?: Record<string, string>) {
-  const gateway = await openGateway({ env });
+  const gateway = await openGateway({ env, modelsQueryCache: true });
   const { url, key, secret, upstream } = gateway;
   upstream.script = json({ usage: { input_tokens: 1, output_tokens: 1 } });
   const send = async (path: string, customer?: string, body?: object) => {
@@ -68,6 +68,18 @@ test("a plan change applies to the next call, and the refusal is a 403 that name
   await operator("PATCH /plans/pro", { models: ["claude"] });
   await expect(call()).rejects.toMatchObject(refusal);
   expect(await listed()).toEqual(["claude"]);
+});
+
+test("the model list shows a deferred edit as soon as it applies", async () => {
+  const { operator, service, listed, backend } = await setUp();
+  await operator("PUT /plans/free", { ...PLAN, models: ["claude"] });
+  const anchor = new Date(backend.nowMs() + 2_000);
+  anchor.setUTCFullYear(anchor.getUTCFullYear() - 1);
+  await service("PUT /customers/acme", { plan: "free", cycleAnchor: anchor.toISOString() });
+  await operator("PATCH /plans/free", { models: ["gpt"], effective: "next_cycle" });
+  expect([await listed(), await listed("acme")]).toEqual([["claude"], ["claude"]]);
+  await backend.advanceMs(2_000);
+  expect([await listed(), await listed("acme")]).toEqual([["gpt"], ["gpt"]]);
 });
 
 test("a customer that the gateway would create has the models of the default plan", async () => {
