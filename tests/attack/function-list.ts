@@ -74,6 +74,7 @@ function valueFor(type: ValidatorJson, name: string, samples: Samples): unknown 
   switch (type.type) {
     case "object": {
       const fields = Object.entries(type.value).flatMap(([field, { fieldType, optional }]) => {
+        if (name === "callers" && field === "keyHash") return [[field, "0".repeat(64)]];
         if (field === "serverSecret" || field === "keyHash") return [];
         if (optional && samples(field, true) === undefined) return [];
         return [[field, valueFor(fieldType, field, samples)]];
