@@ -4,6 +4,7 @@ import { accountAction } from "./lib/functions";
 import { internalAction } from "./lib/conflictRetry";
 import { startedValidator } from "./model/metering/reportRounds";
 import { report, reportOne } from "./model/metering/reportRun";
+import { sendInThisAction } from "./model/providers/stripe/send";
 
 /**
  * Sends the totals of marked meters to the provider, oldest mark first. Each meter is claimed right before its write,
@@ -19,6 +20,7 @@ export const run = internalAction({
     await report(
       ctx,
       started ?? (await ctx.runMutation(internal.model.metering.reportRounds.start, { isPeriodic: true })),
+      sendInThisAction,
     );
     return null;
   },
@@ -29,7 +31,7 @@ export const flush = internalAction({
   args: {},
   returns: v.null(),
   handler: async (ctx) => {
-    await reportOne(ctx, null);
+    await reportOne(ctx, null, sendInThisAction);
     return null;
   },
 });

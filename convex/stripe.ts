@@ -1,35 +1,21 @@
 import { v } from "convex/values";
 import type { TotalRead } from "../lib/billing/provider";
 import type { Step } from "../lib/doctor/report";
-import { connectStripe, deliver, failureOf, findMeterId, isMissing, readSummary } from "../lib/stripe/client";
+import { connectStripe, failureOf, findMeterId, isMissing, readSummary } from "../lib/stripe/client";
 import { checkStripe } from "../lib/doctor/stripe";
 import { stripeSettings } from "../lib/stripe/settings";
 import { type Delivery, deliveryValidator, meterEventValidator } from "../lib/stripe/validators";
 import { internal } from "./_generated/api";
 import { internalAction } from "./lib/conflictRetry";
 import { operatorAction } from "./lib/functions";
+import { logRejection, sendInThisAction } from "./model/providers/stripe/send";
 
-/** Calls to Stripe's meters. They are separate actions so that no other function loads the `stripe` package. */
-
-/** A rejection, such as that of an invalid key, usually lasts until an operator acts. `error` never contains the key. */
-function logRejection(error: string): void {
-  // oxlint-disable-next-line no-console -- The console is the function log on Convex.
-  console.error(`stripe_request_rejected: ${error}`);
-}
+/** Calls to Stripe's meters. They are separate actions so that their callers need not load the `stripe` package. */
 
 export const send = internalAction({
   args: { meterId: v.id("meters"), event: meterEventValidator },
   returns: deliveryValidator,
-  handler: async (ctx, { meterId, event }): Promise<Delivery> => {
-    const delivery = await deliver(() => connectStripe(process.env), event);
-    if (delivery.kind === "rejected") logRejection(delivery.error);
-    await ctx.runMutation(internal.model.providers.stripe.outbox.settle, {
-      meterId,
-      identifier: event.identifier,
-      delivery,
-    });
-    return delivery;
-  },
+  handler: (ctx, claim): Promise<Delivery> => sendInThisAction(ctx, claim),
 });
 
 /** Reads and stores a meter's summary, within its read allowance. */

@@ -242,6 +242,7 @@ import type * as model_providers_stripe_invoiceQueue from "../model/providers/st
 import type * as model_providers_stripe_links from "../model/providers/stripe/links.js";
 import type * as model_providers_stripe_outbox from "../model/providers/stripe/outbox.js";
 import type * as model_providers_stripe_reconcile from "../model/providers/stripe/reconcile.js";
+import type * as model_providers_stripe_send from "../model/providers/stripe/send.js";
 import type * as model_providers_throttle from "../model/providers/throttle.js";
 import type * as model_records_archiveCut from "../model/records/archiveCut.js";
 import type * as model_records_auditLog from "../model/records/auditLog.js";
@@ -598,6 +599,7 @@ declare const fullApi: ApiFromModules<{
   "model/providers/stripe/links": typeof model_providers_stripe_links;
   "model/providers/stripe/outbox": typeof model_providers_stripe_outbox;
   "model/providers/stripe/reconcile": typeof model_providers_stripe_reconcile;
+  "model/providers/stripe/send": typeof model_providers_stripe_send;
   "model/providers/throttle": typeof model_providers_throttle;
   "model/records/archiveCut": typeof model_records_archiveCut;
   "model/records/auditLog": typeof model_records_auditLog;

@@ -28,6 +28,24 @@ describe("what is sent", () => {
     expect(stripe.events).toMatchObject([{ units: 100 }, { units: 1 }]);
   });
 
+  test.each(["reporter:run", "reporter:flush"])(
+    "%s takes two function calls for each meter",
+    async (path) => {
+      const { stripe, backend, link, use } = await openStripe();
+      const { engine } = backend();
+      const callsFor = async (ids: string[]): Promise<number> => {
+        for (const id of ids) await link(id).then(() => use(id, 100));
+        await engine.settled();
+        const before = engine.runtime.functionCalls;
+        await backend().action(path);
+        return engine.runtime.functionCalls - before;
+      };
+      const forOne = await callsFor(["a"]);
+      expect((await callsFor(["b", "c", "d", "e"])) - forOne).toBe(3 * 2);
+      expect(stripe.events).toHaveLength(5);
+    },
+  );
+
   test("only billable usage after the link, of features with an event name", async () => {
     const { stripe, service, as, link, use, pass } = await openStripe();
     await service("PUT /customers/acme", { plan: "pro", included: { tokens: 100 } });

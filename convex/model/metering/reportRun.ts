@@ -7,7 +7,7 @@ import type { Id } from "../../_generated/dataModel";
 import type { ActionCtx } from "../../_generated/server";
 import { finishRun } from "../../lib/runs";
 import { type Learnt, learnAgreements } from "../providers/learnAgreements";
-import { sendDelta } from "../providers/meters";
+import { type DeltaSender, sendDelta } from "../providers/meters";
 import type { MeterTarget } from "../providers/meterTarget";
 import { prefetch } from "../providers/prefetch";
 import { readTotal, writeTotal } from "../providers/providers";
@@ -42,11 +42,13 @@ interface Round {
 }
 
 /** One run over all accounts. */
-export async function report(ctx: ActionCtx, started?: Started): Promise<ReportCounts> {
+export async function report(ctx: ActionCtx, started?: Started, sender?: DeltaSender): Promise<ReportCounts> {
   const { start, next } = internal.model.metering.reportRounds;
   const { due, hadFailed }: Started = started ?? (await ctx.runMutation(start, { isPeriodic: false }));
   try {
-    return await new Reporter(ctx).run(due, (round) => ctx.runMutation(next, { ...round, hadFailed }));
+    return await new Reporter(ctx, sender).run(due, (round) =>
+      ctx.runMutation(next, { ...round, hadFailed }),
+    );
   } catch (error) {
     await finishRun(ctx, "reporter", "failed", {});
     throw error;
@@ -54,10 +56,14 @@ export async function report(ctx: ActionCtx, started?: Started): Promise<ReportC
 }
 
 /** Reports one account, or all of them between two runs. It does not record a run, so a backlog stays visible. */
-export async function reportOne(ctx: ActionCtx, accountId: Id<"accounts"> | null): Promise<ReportCounts> {
+export async function reportOne(
+  ctx: ActionCtx,
+  accountId: Id<"accounts"> | null,
+  sender?: DeltaSender,
+): Promise<ReportCounts> {
   const list = async (nowMs: number | null): Promise<Id<"meters">[]> =>
     nowMs === null ? [] : await ctx.runQuery(internal.model.metering.dueMeters.list, { nowMs, accountId });
-  return await new Reporter(ctx).run(await list(Date.now()), ({ dueAtMs }) => list(dueAtMs));
+  return await new Reporter(ctx, sender).run(await list(Date.now()), ({ dueAtMs }) => list(dueAtMs));
 }
 
 /** Writes a total once, unless it is too late to start. The reconciler repairs through it too. */
@@ -94,7 +100,10 @@ class Reporter {
   /** New usage marks a busy meter again at once. Its mark goes to the end of the queue, and waits for the next run. */
   private readonly reported = new Set<Id<"meters">>();
 
-  constructor(private readonly ctx: ActionCtx) {}
+  constructor(
+    private readonly ctx: ActionCtx,
+    private readonly sender?: DeltaSender,
+  ) {}
 
   /** A meter that throws keeps its mark for the next run and delays no other. The run then fails with the first error. */
   async run(
@@ -140,7 +149,8 @@ class Reporter {
     if (claimed.kind === "send" || (claimed.kind === "send_delta" && !claimed.isRetry))
       this.reported.add(meterId);
     if (claimed.kind === "send") await this.sendTotal(claimed);
-    else if (claimed.kind === "send_delta") this.countAttempt(await sendDelta(ctx, claimed), "sent");
+    else if (claimed.kind === "send_delta")
+      this.countAttempt(await sendDelta(ctx, claimed, this.sender), "sent");
     else if (claimed.kind === "read_back") {
       const sentAtMs = Date.now();
       const { reading } = await readTotal(ctx, claimed.target, false);

@@ -8,7 +8,7 @@ import { applyStripeDecision, STRIPE_REVIEW_KINDS, stripeGapOf } from "./stripe/
 import { destinationOf } from "./stripe/destination";
 import { claimDelta, deltaClaimValidator, findStripeMeter } from "./stripe/outbox";
 import { stripeFinding } from "./stripe/reconcile";
-import { sendMeterEvent } from "./stripe/adapter";
+import { type EventSender, sendMeterEvent } from "./stripe/adapter";
 
 /**
  * Where the reporter and the reconciler depend on a meter's provider. A provider accepts either absolute totals, through
@@ -19,6 +19,7 @@ import { sendMeterEvent } from "./stripe/adapter";
 type Reader = Pick<QueryCtx, "db">;
 
 export { deltaClaimValidator };
+export type DeltaSender = EventSender;
 export type DeltaClaim = Infer<typeof deltaClaimValidator>;
 
 /** A reconciliation's result for one meter. */
@@ -69,7 +70,8 @@ export async function findDeltaMeter(ctx: MutationCtx, meter: Doc<"meters">): Pr
 }
 
 /** Sends a claimed delta and records the response. */
-export const sendDelta: (ctx: ActionCtx, claim: DeltaClaim) => Promise<DeltaResult> = sendMeterEvent;
+export const sendDelta: (ctx: ActionCtx, claim: DeltaClaim, sender?: DeltaSender) => Promise<DeltaResult> =
+  sendMeterEvent;
 
 /** The lasting difference between what a provider accepted for a meter and what it shows. */
 export const providerGapOf: typeof stripeGapOf = stripeGapOf;

@@ -1,5 +1,5 @@
 import type { LimitProvider, TotalRead } from "../../../../lib/billing/provider";
-import type { MeterEvent } from "../../../../lib/stripe/validators";
+import type { Delivery, MeterEvent } from "../../../../lib/stripe/validators";
 import { internal } from "../../../_generated/api";
 import type { Id } from "../../../_generated/dataModel";
 import type { ActionCtx } from "../../../_generated/server";
@@ -14,11 +14,19 @@ export function stripeMeter(ctx: ActionCtx, meterId: Id<"meters">): Omit<LimitPr
   };
 }
 
+type ClaimedEvent = { meterId: Id<"meters">; event: MeterEvent };
+/** Sends an event and records Stripe's response. */
+export type EventSender = (ctx: ActionCtx, claim: ClaimedEvent) => Promise<Delivery>;
+
+/** Costs one more function call, but the caller does not load the `stripe` package. */
+const sendInOwnAction: EventSender = (ctx, claim) => ctx.runAction(internal.stripe.send, claim);
+
 export async function sendMeterEvent(
   ctx: ActionCtx,
-  { meterId, event }: { meterId: Id<"meters">; event: MeterEvent },
+  { meterId, event }: ClaimedEvent,
+  send: EventSender = sendInOwnAction,
 ): Promise<{ kind: "confirmed" | "failed" | "unknown"; isRefused: boolean }> {
-  const delivery = await ctx.runAction(internal.stripe.send, { meterId, event });
+  const delivery = await send(ctx, { meterId, event });
   const kind = ({ accepted: "confirmed", rejected: "failed", unknown: "unknown" } as const)[delivery.kind];
   return { kind, isRefused: delivery.kind === "rejected" && delivery.isInvalid };
 }
