@@ -1,5 +1,5 @@
-// `npm run bench:cost`: counts what Convex bills (function calls and bytes read) and what a click takes on disk. It runs
-// the real functions on the embedded engine with a manual clock, against the Kinde emulator.
+// `npm run bench:cost`: counts what Convex bills (function calls and bytes) and what a click takes on disk. It runs
+// the real functions on the embedded engine with a manual clock, against the Kinde and Stripe emulators.
 import { randomBytes } from "node:crypto";
 import { statSync } from "node:fs";
 import { join } from "node:path";
@@ -15,11 +15,15 @@ import { HOUR_MS, MINUTE_MS } from "../../lib/shared/durations.ts";
 import { runCommand } from "../support/cli.mjs";
 import { columns } from "../support/progress.mjs";
 import { engineEnvironment, type LocalEngine, openEngine, withTempFolder } from "../support/temp/engine.ts";
+import { gatewayCost } from "./cost-gateway.ts";
 import { engineAccount, type EngineAuth, makeEngineAccount } from "./gate-calls.ts";
 import { scattered } from "./measure.ts";
 import { flatten } from "./results.ts";
 
-const OPTIONS = { json: { type: "boolean", help: "print the result as JSON on the last line" } } as const;
+const OPTIONS = {
+  "only-gateway": { type: "boolean", help: "count only a million gateway calls a day" },
+  json: { type: "boolean", help: "print the result as JSON on the last line" },
+} as const;
 
 const SECRET = randomBytes(20).toString("hex");
 const KINDE_ENV = {
@@ -36,14 +40,17 @@ const CLICKS = 20_000;
 const USAGE = "npm run bench:cost -- [options]: counts calls, reads and storage";
 
 await runCommand("bench:cost", USAGE, OPTIONS, async (options) => {
-  const figures = await withTempFolder(async (folder) => ({
-    ...(await countCalls(folder)),
-    "bytes on disk per click": {
-      "one link, batches of 100": await bytesPerClick(join(folder, "hundreds.sqlite"), 1, 100),
-      "one link, full batches": await bytesPerClick(join(folder, "flood.sqlite"), 1, CLICK_BATCH_MAX),
-      "50 accounts, one click at a time": await bytesPerClick(join(folder, "mixed.sqlite"), 50, 1),
-    },
-  }));
+  const small = options["only-gateway"]
+    ? {}
+    : await withTempFolder(async (folder) => ({
+        ...(await countCalls(folder)),
+        "bytes on disk per click": {
+          "one link, batches of 100": await bytesPerClick(join(folder, "hundreds.sqlite"), 1, 100),
+          "one link, full batches": await bytesPerClick(join(folder, "flood.sqlite"), 1, CLICK_BATCH_MAX),
+          "50 accounts, one click at a time": await bytesPerClick(join(folder, "mixed.sqlite"), 50, 1),
+        },
+      }));
+  const figures = { ...small, ...(await gatewayCost()) };
   console.log(options.json ? JSON.stringify(figures) : columns(flatten(figures)));
   return 0;
 });
