@@ -55,7 +55,7 @@ export function decideAdmission(
 export function decideHold(request: QuotaRequest, { limit, sources, cycle }: HoldState): Hold | NoHold {
   if (limit.kind === "unknown") return { kind: "refused", refusal: limit.refusal };
   if (limit.kind !== "use") return limit;
-  const decision = decideQuota({ ...sources, limitUnits: limit.limit.limitUnits }, request, cycle.endMs);
+  const decision = decideQuota({ limitUnits: limit.limit.limitUnits, ...sources }, request, cycle.endMs);
   return decision.kind === "refused"
     ? decision
     : { kind: "hold", portions: decision.portions, limit: limit.limit };

@@ -117,7 +117,7 @@ export class HeldJob implements StartedJob {
     const send = (usage?: Pick<Input<"settleJob">, "usedUnits" | "estimated">): Promise<{ job: Job }> =>
       sendWithModel(
         model,
-        (sent) => this.#call("settleJob", { ...this.#request(), outcome, ...usage, model: sent }),
+        (sent) => this.#call("settleJob", { outcome, model: sent, ...this.#request(), ...usage }),
         this.#options.defer,
       );
     // The charge that capped the job also settled it, without the tokens.

@@ -31,7 +31,7 @@ export async function startJob(
   let admitted;
   try {
     // Not abortable: an abandoned request could leave a hold that nobody settles.
-    admitted = await admit("startJob", { ...request, key, workerId });
+    admitted = await admit("startJob", Object.assign(request, { key, workerId }));
   } catch (error) {
     if (!failOpen || !isOutage(error)) throw error;
     return unheldJob(options, (usage) => defer(reportUsage(call, options, key, usage, defer)));

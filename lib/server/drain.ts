@@ -17,7 +17,8 @@ export class ServerStopping extends ApiProblem {
 /** The model calls of a process, so that it can let them finish before it stops. */
 export class Drain {
   readonly #work = new Set<Promise<unknown>>();
-  readonly #calls = new Set<AbortController>();
+  /** A set's discarded tables keep their entries until a full collection, so an entry is emptied when its call ends. */
+  readonly #calls = new Set<{ call?: AbortController }>();
   #isDraining = false;
 
   /** New model calls must be refused. */
@@ -36,8 +37,14 @@ export class Drain {
     if (clientLeft.aborted) return clientLeft;
     const call = new AbortController();
     clientLeft.addEventListener("abort", () => call.abort());
-    this.#calls.add(call);
-    this.track(closed.finally(() => this.#calls.delete(call)));
+    const entry: { call?: AbortController } = { call };
+    this.#calls.add(entry);
+    this.track(
+      closed.finally(() => {
+        entry.call = undefined;
+        this.#calls.delete(entry);
+      }),
+    );
     return call.signal;
   }
 
@@ -46,7 +53,7 @@ export class Drain {
     this.#isDraining = true;
     await this.wait(drainMs, hurry);
     const { size } = this.#calls;
-    for (const call of this.#calls) call.abort(new ServerStopping());
+    for (const { call } of this.#calls) call?.abort(new ServerStopping());
     if (size > 0) await this.wait(CUT_WAIT_MS);
     return size;
   }

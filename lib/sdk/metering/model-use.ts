@@ -30,7 +30,7 @@ export function modelUse(
     const given = providerCost?.(usage);
     // Twelve places remove the noise of floating-point arithmetic.
     const cost = typeof given === "number" ? given.toFixed(12) : given;
-    if (cost === undefined || COST.test(cost)) return { ...use, cost };
+    if (cost === undefined || COST.test(cost)) return { cost, ...use };
     throw new RangeError(`Expected a non-negative decimal with at most 14 places, got ${cost}`);
   } catch (cause) {
     const message = `providerCost() failed for ${modelId}, so the call has no cost`;

@@ -40,7 +40,11 @@ export function readGatewayCaller(
   const customer =
     readCustomer(headers) ??
     (isService && customerHeader ? readCustomer(headers, customerHeader) : undefined);
-  return { key: { ...key, customer }, isService, metadata: readMetadata(headers.get(METADATA_HEADER)) };
+  return {
+    key: { kind: "key", keyHash: key.keyHash, customer },
+    isService,
+    metadata: readMetadata(headers.get(METADATA_HEADER)),
+  };
 }
 
 function readMetadata(header: string | null): Metadata {

@@ -81,7 +81,7 @@ export async function relayCall(relay: Relay): Promise<Answer> {
   }
   readOn.end();
   if (readOn.hasClientLeft) answer = gatewayError(CLIENT_LEFT);
-  return { ...answer, headers: { ...answer.headers, ...relay.headers } };
+  return { ...answer, headers: Object.assign({}, answer.headers, relay.headers) };
 }
 
 async function relayWhole(
