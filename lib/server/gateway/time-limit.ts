@@ -1,7 +1,7 @@
 import { SECOND_MS } from "../../shared/durations.ts";
 import { ServerStopping } from "../drain.ts";
 import type { Answer } from "../http/messages.ts";
-import type { GatewayContext } from "./handler.ts";
+import type { GatewayContext } from "./call-model.ts";
 
 export interface TimeLimit {
   /** Shorter than `callMs`, so that a model that never responds is billed as a timeout. */

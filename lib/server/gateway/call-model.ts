@@ -1,0 +1,239 @@
+import { WAITS_FOR_JOBS } from "../../gate/running-jobs.ts";
+import { isObject, REQUEST_LIMITS, withChanges } from "../../gateway/fields.ts";
+import { premiumsOf } from "../../gateway/premiums.ts";
+import { estimateRequest } from "../../gateway/input.ts";
+import { type Api, planRequest, type RequestPlan } from "../../gateway/request.ts";
+import { checkRequest, UnsupportedRequest } from "../../gateway/supported.ts";
+import { isApiError, isOutage } from "../../sdk/errors.ts";
+import type { Fields } from "../../sdk/metering/cap-fields.ts";
+import type { InputEstimate } from "../../sdk/metering/estimate.ts";
+import { must } from "../../shared/assert.ts";
+import { METADATA_VALUE_LENGTH_MAX } from "../../usage/metadata.ts";
+import { ApiProblem } from "../api/answers.ts";
+import { invalidBody, parseBody, readBodyText } from "../api/body.ts";
+import type { ServerDeps } from "../deps.ts";
+import { ServerStopping } from "../drain.ts";
+import type { Answer, PlainRequest } from "../http/messages.ts";
+import type { RequestDetails } from "../observability/request-counts.ts";
+import type { Payer } from "./billing.ts";
+import { type GatewayCaller } from "./caller.ts";
+import { Confirmation, Unconfirmed } from "./confirmation.ts";
+import type { HoldWaits } from "./hold-waits.ts";
+import { holdCall } from "./hold.ts";
+import type { Assumed, Payers } from "./payers.ts";
+import type { ReadOnRules } from "./read-on.ts";
+import { relayCall, relayFreeCall } from "./relay.ts";
+import type { GatewaySettings } from "./settings.ts";
+import { callUpstream, orWithoutStreamOptions, type UpstreamCall } from "./upstream.ts";
+
+/** Anthropic's limit. */
+export const GATEWAY_BODY_BYTES_MAX = 32 * 1024 * 1024;
+/** The top level of a request is copied several times. Providers define fewer than 100 fields. */
+const FIELDS_MAX = 1_000;
+
+export interface GatewayContext extends Pick<ReadOnRules, "readOnMs" | "outlive"> {
+  readonly settings: GatewaySettings;
+  /** How long a model server may send nothing. */
+  readonly silenceMs: number;
+  readonly chargeEveryMs: number;
+  readonly holdWaits: HoldWaits;
+  readonly payers: Payers;
+  readonly isDraining: () => boolean;
+  /** Called once the caller is authenticated. The signal aborts when it disconnects, or with `ServerStopping`. */
+  readonly accept: () => AbortSignal;
+  /** Receives the settlement, which can outlive the response. */
+  readonly waitUntil: (work: Promise<unknown>) => void;
+}
+
+interface ModelCallRequest {
+  readonly api: Api;
+  readonly isFree: boolean | undefined;
+  readonly path: string;
+  readonly caller: GatewayCaller;
+  readonly request: PlainRequest;
+  /** Filled in as the call proceeds. */
+  readonly details: RequestDetails;
+}
+
+/** Reads a request, holds its cost and relays it to its model. */
+export async function callModel(
+  modelCall: ModelCallRequest,
+  deps: ServerDeps,
+  context: GatewayContext,
+): Promise<Answer> {
+  const { request, isFree } = modelCall;
+  if ((request.headers.get("content-encoding") ?? "identity") !== "identity")
+    throw new ApiProblem("unsupported_encoding", "Send the request body without compression.");
+  const text = await readBodyText(request, GATEWAY_BODY_BYTES_MAX);
+  try {
+    // A free call has no admission that could check a remembered payer.
+    return await tryCall(modelCall, text, !isFree, deps, context);
+  } catch (error) {
+    if (!(error instanceof Unconfirmed)) throw error;
+    return await tryCall(modelCall, text, false, deps, context);
+  }
+}
+
+async function tryCall(
+  modelCall: ModelCallRequest,
+  text: string,
+  mayAssume: boolean,
+  deps: ServerDeps,
+  context: GatewayContext,
+): Promise<Answer> {
+  const { chargeEveryMs, readOnMs, outlive, isDraining, accept } = context;
+  const prepared = await prepareCall(modelCall, text, mayAssume, deps, context);
+  if (isDraining()) throw new ServerStopping();
+  const { payer, plan } = prepared;
+  const { model } = payer;
+  const send = sender(modelCall, text, payer, context);
+  if (modelCall.isFree) return await relayFreeCall(send({ model: model.upstreamModel }), accept(), deps.log);
+
+  const { call, isCheap, onAbandoned, signal } = await admitCall(prepared, deps, context);
+  const { allowedTokens, allowedSearches } = call;
+  let upstream;
+  try {
+    if (signal.reason instanceof ServerStopping) throw signal.reason;
+    if (signal.aborted) throw invalidBody("The client disconnected before the model was called.");
+    upstream = send(plan.changesWithin(allowedTokens, allowedSearches), plan.hidesUsageChunk);
+  } catch (error) {
+    await call.endRejected();
+    throw error;
+  }
+  return await relayCall({
+    api: modelCall.api,
+    call,
+    upstream,
+    isStreamed: plan.isStreamed,
+    hidesUsageChunk: plan.hidesUsageChunk,
+    headers: {
+      "holdfast-job-id": call.job.id ?? "",
+      ...(allowedTokens < plan.expectedTokens && { "holdfast-max-output-tokens": String(allowedTokens) }),
+      ...(allowedSearches < (plan.tools?.expectedSearches ?? 0) && {
+        "holdfast-max-web-searches": String(allowedSearches),
+      }),
+    },
+    signal,
+    // No estimate knows the input that a provider's tools add.
+    readOn: {
+      onDisconnect: plan.tools ? "finish" : model.onDisconnect,
+      readOnMs,
+      isCheap,
+      onAbandoned,
+      outlive,
+    },
+    chargeEveryMs,
+    log: deps.log,
+    details: modelCall.details,
+  });
+}
+
+/** Places the hold, and accepts the connection as soon as its caller is authenticated. */
+async function admitCall(
+  { payer, assumed, input, plan }: PreparedCall,
+  deps: ServerDeps,
+  { holdWaits, payers, isDraining, accept, waitUntil }: GatewayContext,
+): Promise<Awaited<ReturnType<typeof holdCall>> & { signal: AbortSignal }> {
+  let signal = assumed ? undefined : accept();
+  const confirmation =
+    assumed &&
+    new Confirmation(assumed, payers, () => {
+      signal = accept();
+      // The drain may already have cut the calls that it knew.
+      if (isDraining()) signal = AbortSignal.abort(new ServerStopping());
+    });
+  const isAbandoned = (): boolean => signal?.aborted === true || isDraining();
+  const held = holdCall(payer, { input, output: plan }, deps, {
+    holdWaits,
+    isAbandoned,
+    waitUntil,
+    confirmation,
+  });
+  // A shutdown must wait for a hold that is on its way, to release it.
+  if (assumed) waitUntil(Promise.allSettled([held]));
+  try {
+    return Object.assign(await held, { signal: must(signal, "an admitted call is confirmed") });
+  } catch (error) {
+    if (signal === undefined && !isOutage(error)) throw new Unconfirmed();
+    throw isDraining() && isApiError(error, ...WAITS_FOR_JOBS) ? new ServerStopping() : error;
+  }
+}
+
+interface PreparedCall {
+  readonly payer: Payer;
+  /** Set if the payer is only remembered. */
+  readonly assumed?: Assumed;
+  readonly input: InputEstimate;
+  readonly plan: RequestPlan;
+}
+
+/** The parsed body ends with this function, so a call that waits for quota or for its model keeps only the text. */
+async function prepareCall(
+  { api, caller, details }: ModelCallRequest,
+  text: string,
+  mayAssume: boolean,
+  deps: ServerDeps,
+  { settings, payers }: GatewayContext,
+): Promise<PreparedCall> {
+  const { body, name } = parseRequest(text);
+  details.model = name;
+  const known = mayAssume ? payers.assume(caller, name) : undefined;
+  const payer = known?.payer ?? (await payers.resolve(caller, name, settings, deps));
+  Object.assign(details, { accountId: payer.accountId, customer: payer.customer });
+  try {
+    return { assumed: known?.assumed, ...planCall(api, body, payer) };
+  } catch (error) {
+    // Only the current key and model can refuse a request.
+    throw known ? new Unconfirmed() : error;
+  }
+}
+
+function planCall(api: Api, body: Fields, payer: Payer): PreparedCall {
+  const { model } = payer;
+  if ((model.protocol === "anthropic") !== (api === "messages")) {
+    const route = model.protocol === "anthropic" ? "/messages" : "/chat/completions";
+    throw new UnsupportedRequest(
+      "model",
+      `${model.name} uses the ${model.protocol} protocol. Call it at ${route}`,
+    );
+  }
+  checkRequest(body, api, model.providerTools);
+  const input = estimateRequest(api, body, model.maxInputTokens);
+  const premiums = model.markup === undefined ? undefined : premiumsOf(body, input);
+  return { payer: { premiums, ...payer }, input, plan: planRequest(api, body, model) };
+}
+
+/** A function of its own, so that the closures of a long stream do not keep `text` in memory. */
+function sender(
+  { path, request: client }: ModelCallRequest,
+  text: string,
+  { model }: Payer,
+  { settings, silenceMs }: GatewayContext,
+): (changes: Fields, asksForUsage?: boolean) => UpstreamCall {
+  const send = (changes: Fields): UpstreamCall =>
+    callUpstream({
+      model,
+      path,
+      client,
+      body: withChanges(text, changes),
+      keys: settings.upstreamKeys,
+      silenceMs,
+    });
+  return (changes, asksForUsage = false) =>
+    asksForUsage
+      ? orWithoutStreamOptions(send({ ...changes, stream_options: { include_usage: true } }), () =>
+          send(changes),
+        )
+      : send(changes);
+}
+
+function parseRequest(text: string): { body: Fields; name: string } {
+  const body = parseBody(text, REQUEST_LIMITS);
+  if (!isObject(body)) throw invalidBody("The request body must be a JSON object.");
+  if (Object.keys(body).length > FIELDS_MAX)
+    throw invalidBody(`The body has more than ${FIELDS_MAX} fields.`);
+  const name = body.model;
+  if (typeof name !== "string" || name.length > METADATA_VALUE_LENGTH_MAX || !/^[!-~]+$/.test(name))
+    throw new UnsupportedRequest("model", "must be the name of a model");
+  return { body, name };
+}
