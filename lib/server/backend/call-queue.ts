@@ -2,7 +2,7 @@ import { EVENTS_MAX } from "../../usage/event.ts";
 import type { convexApi, Sent } from "./convex-functions.ts";
 import type { Caller } from "./convex.ts";
 
-/** Per caller, so that one key cannot fill the queue of its whole account. */
+/** Per lane, so that one key cannot fill the queue of its whole account. */
 export const WAITING_MAX = 1_000;
 
 export type GateCall = Sent<typeof convexApi.gateBatch.runForAccount>["calls"][number]["args"];
@@ -13,6 +13,8 @@ export interface QueuedCall {
   readonly callerName: string;
   readonly call: GateCall;
   readonly sinceMs: number;
+  /** A batch has declined to run it. */
+  readonly isAlone?: true;
   /** Calls the write's own function. */
   readonly sendAlone: () => Promise<unknown>;
   readonly resolve: (answer: unknown) => void;
@@ -29,30 +31,35 @@ const ORDER: Readonly<Record<GateCall["call"], number>> = {
   admit: 3,
 };
 
-/** The writes that wait for one account. Callers take turns, so a customer's flood cannot delay the service's settlements. */
+/** A caller's events, new jobs and running jobs wait apart. The gateway is one caller, so its admissions wait by key. */
+function laneOf({ call, callerName }: QueuedCall): string {
+  if (call.call === "admit") return `admit ${call.assumed?.key.keyHash ?? callerName}`;
+  return call.call === "record" ? `record ${callerName}` : callerName;
+}
+
+/** The writes that wait for one account. Lanes take turns, so a customer's flood cannot delay the service's settlements. */
 export class CallQueue {
-  readonly #byCaller = new Map<string, QueuedCall[]>();
+  readonly #lanes = new Map<string, QueuedCall[]>();
 
   get isEmpty(): boolean {
-    return this.#byCaller.size === 0;
+    return this.#lanes.size === 0;
   }
 
   /** False if the caller has too many calls waiting. */
   add(queued: QueuedCall): boolean {
-    // An import of many events must not hold up the jobs of the same key.
-    const name = queued.call.call === "record" ? `events ${queued.callerName}` : queued.callerName;
-    const waiting = this.#byCaller.get(name) ?? [];
+    const name = laneOf(queued);
+    const waiting = this.#lanes.get(name) ?? [];
     if (waiting.length >= WAITING_MAX) return false;
     waiting.push(queued);
-    this.#byCaller.set(name, waiting);
+    this.#lanes.set(name, waiting);
     return true;
   }
 
   retain(isKept: (queued: QueuedCall) => boolean): void {
-    for (const [name, waiting] of this.#byCaller) {
+    for (const [name, waiting] of this.#lanes) {
       const kept = waiting.filter(isKept);
-      if (kept.length === 0) this.#byCaller.delete(name);
-      else this.#byCaller.set(name, kept);
+      if (kept.length === 0) this.#lanes.delete(name);
+      else this.#lanes.set(name, kept);
     }
   }
 
@@ -60,16 +67,16 @@ export class CallQueue {
   take(callsMax: number): QueuedCall[] {
     const batch: QueuedCall[] = [];
     let events = 0;
-    for (const [name, waiting] of this.#byCaller) {
+    for (const [name, waiting] of this.#lanes) {
       const { call } = waiting[0]!;
       if (batch.length === callsMax) break;
       const added = call.call === "record" ? call.events.length : 0;
       if (events + added > EVENTS_MAX && batch.length > 0) continue;
       events += added;
       batch.push(waiting.shift()!);
-      // This moves the caller to the end of the map, where the loop reaches it again.
-      this.#byCaller.delete(name);
-      if (waiting.length > 0) this.#byCaller.set(name, waiting);
+      // This moves the lane to the end of the map, where the loop reaches it again.
+      this.#lanes.delete(name);
+      if (waiting.length > 0) this.#lanes.set(name, waiting);
     }
     return batch.toSorted((a, b) => ORDER[a.call.call] - ORDER[b.call.call]);
   }

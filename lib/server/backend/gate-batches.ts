@@ -10,6 +10,8 @@ import { BackendError, type ConvexGateway, QUEUE_WAIT_MS_MAX, withoutKeys } from
 export const EMBEDDED_BATCH_MAX = 32;
 /** Fixed, so that servers keep taking turns once a conflict has separated them. A random pause makes them collide again. */
 const PAUSE_MS = 120;
+/** A large request of events fills a transaction, so parallel imports wait longer, as long as the backend responds. */
+const EVENTS_WAIT_MS_MAX = 10_000;
 const KNOWN_CALLERS_MAX = 20_000;
 
 const GATE_CALLS: Readonly<Record<string, GateCall["call"]>> = {
@@ -94,7 +96,7 @@ class AccountQueues {
 
   add(queued: QueuedCall): void {
     const accountId = this.#accountOf(queued);
-    const name = accountId ?? queued.callerName;
+    const name = (queued.isAlone ? "alone " : "") + (accountId ?? queued.callerName);
     const queue = this.#queues.get(name);
     if (queue === undefined) return void this.#drain(name, queued);
     if (accountId === undefined && queue.isEmpty && this.#shared) void this.#moveToAccount(queued, queue);
@@ -122,12 +124,15 @@ class AccountQueues {
   async #drain(name: string, first: QueuedCall): Promise<void> {
     const queue = new CallQueue();
     this.#queues.set(name, queue);
+    let sentAtMs = this.nowMs();
     await this.#send([first]);
     while (!queue.isEmpty) {
       // All late calls fail now: if the backend hangs, the next transaction will be as slow.
-      queue.retain((queued) => this.#isInTime(queued));
+      const isMoving = this.nowMs() - sentAtMs <= QUEUE_WAIT_MS_MAX;
+      queue.retain((queued) => this.#isInTime(queued, isMoving));
+      sentAtMs = this.nowMs();
       const shared = this.#shared;
-      const batch = queue.take(shared ? GATE_BATCH_MAX : EMBEDDED_BATCH_MAX);
+      const batch = queue.take(first.isAlone ? 1 : shared ? GATE_BATCH_MAX : EMBEDDED_BATCH_MAX);
       await this.#send(batch);
       // Without a gap, the transactions of other servers and of the workers would lose every conflict.
       if (shared && (batch.length > 1 || !queue.isEmpty)) await shared.sleep(PAUSE_MS);
@@ -136,10 +141,10 @@ class AccountQueues {
   }
 
   /** Rejects a call that has waited too long. */
-  #isInTime(queued: QueuedCall): boolean {
-    const isLate = this.nowMs() - queued.sinceMs > QUEUE_WAIT_MS_MAX;
-    if (isLate)
-      turnAway(queued, "unreachable", `not sent: timed out after ${QUEUE_WAIT_MS_MAX} ms in the queue`);
+  #isInTime(queued: QueuedCall, isMoving: boolean): boolean {
+    const waitMsMax = isMoving && queued.call.call === "record" ? EVENTS_WAIT_MS_MAX : QUEUE_WAIT_MS_MAX;
+    const isLate = this.nowMs() - queued.sinceMs > waitMsMax;
+    if (isLate) turnAway(queued, "unreachable", `not sent: timed out after ${waitMsMax} ms in the queue`);
     return !isLate;
   }
 
@@ -147,7 +152,8 @@ class AccountQueues {
   #send(batch: readonly QueuedCall[]): Promise<void> {
     const [first] = batch;
     if (first === undefined) return Promise.resolve();
-    if (batch.length === 1 && this.#accountOf(first) !== undefined) return sendAlone(first);
+    if (first.isAlone || (batch.length === 1 && this.#accountOf(first) !== undefined))
+      return sendAlone(first);
     return this.#sendTogether(batch).catch((error: unknown) => this.#recover(batch, error));
   }
 
@@ -174,7 +180,7 @@ class AccountQueues {
     if (batch.length > 1) counts.batches += 1;
     counts[batch.length > 1 ? "batched" : "single"] += batch.length;
     (this.options.defer ?? queueMicrotask)(() => {
-      for (const [index, queued] of batch.entries()) deliver(queued, outcomes[index]!);
+      for (const [index, queued] of batch.entries()) this.#deliver(queued, outcomes[index]!);
     });
   }
 
@@ -186,15 +192,15 @@ class AccountQueues {
     if (batch.length === 1) return await sendAlone(batch[0]!);
     const middle = Math.ceil(batch.length / 2);
     for (const half of [batch.slice(0, middle), batch.slice(middle)])
-      await this.#send(half.filter((queued) => this.#isInTime(queued)));
+      await this.#send(half.filter((queued) => this.#isInTime(queued, true)));
   }
-}
 
-function deliver(queued: QueuedCall, outcome: Outcome): void {
-  if (outcome.kind === "send_alone") void sendAlone(queued);
-  else if (outcome.kind === "error")
-    queued.reject(new BackendError("refused", withoutKeys(outcome.message), { refusedCode: outcome.code }));
-  else queued.resolve(outcome);
+  #deliver(queued: QueuedCall, outcome: Outcome): void {
+    if (outcome.kind === "send_alone") this.add({ isAlone: true, ...queued });
+    else if (outcome.kind === "error")
+      queued.reject(new BackendError("refused", withoutKeys(outcome.message), { refusedCode: outcome.code }));
+    else queued.resolve(outcome);
+  }
 }
 
 function sendAlone(queued: QueuedCall): Promise<void> {

@@ -35,7 +35,7 @@ function open({
   fault = "failed",
   defer,
 }: { isEmbedded?: boolean; fault?: BackendFault } & BatchOptions = {}) {
-  const clock = { nowMs: 0 };
+  const clock = { nowMs: 0, callMs: 0 };
   /** The calls of each transaction, and the pauses. */
   const sent: string[] = [];
   const functions: string[] = [];
@@ -44,9 +44,12 @@ function open({
     sent.push(outcomes.join(" "));
     functions.push(getFunctionName(ref));
     await (outcomes.includes("stuck") ? new Promise(() => undefined) : turn());
+    clock.nowMs += clock.callMs;
     if (outcomes.includes("bad")) throw new BackendError(fault, "bad");
     const accountIds = args.callers?.map(({ keyHash, asAccount }) => asAccount ?? keyHash?.split(":")[0]);
-    return accountIds ? { accountIds, outcomes } : outcomes[0];
+    return accountIds
+      ? { accountIds, outcomes: outcomes.map((name) => (name === "alone" ? { kind: "send_alone" } : name)) }
+      : outcomes[0];
   };
   const shared = {
     isEmbedded: () => isEmbedded,
@@ -195,4 +198,35 @@ test("on Convex, a new key's calls do not wait for its first one", async () => {
   const { admit, admitAll } = open({ isEmbedded: false });
   void admit("stuck", keyOf("acme:1"));
   expect(await admitAll(["a", "b", "c"], keyOf("acme:1"))).toEqual(["a", "b", "c"]);
+});
+
+test.each([
+  [200, 32],
+  [1_000, 11],
+  [5_000, 1],
+])("at %i ms a transaction, %i of 32 parallel imports of events are sent", async (callMs, count) => {
+  const { record, clock, sent } = open();
+  clock.callMs = callMs;
+  await Promise.allSettled(names(32).map((key) => record(key, 500)));
+  expect(sent).toHaveLength(count);
+});
+
+test("calls that cannot run in a batch are sent one at a time", async () => {
+  const { admit, sent } = open({ isEmbedded: false });
+  const answers = ["a", "alone", "alone", "alone"].map((key) => admit(key));
+  await answers[1];
+  expect(sent.filter((each) => each === "alone").length).toBeLessThan(3);
+  expect(await Promise.all(answers)).toEqual(["a", "alone", "alone", "alone"]);
+});
+
+test("one member's gateway calls delay neither another's nor the settlements", async () => {
+  const { gateway, settle, sent } = open();
+  const call = (key: string, keyHash: string) =>
+    gateway.mutation(
+      convexApi.gate.admit,
+      { key, units: 1, assumed: { key: { keyHash }, name: "", stamp: "" } },
+      SERVICE,
+    );
+  await Promise.all([...names(100).map((key) => call(key, "one")), call("other", "two"), settle("job")]);
+  expect(sent[1]).toMatch(/^job k1 other /);
 });
