@@ -188,3 +188,23 @@ test("a long query lets waiting mutations run, and still sees one snapshot", asy
   expect([sum, queriesAtCommit, counts.conflicts]).toEqual([20, [queries, queries], 0]);
   expect(await units()).toEqual({ p: 3 });
 });
+
+test("a query that throws while it gives way keeps its slot until the others have run", async () => {
+  await open({});
+  const { executor } = backend.engine.runtime;
+  const steps: string[] = [];
+  let paused: Promise<unknown> | undefined;
+  const query = executor.slicedQuery(async () => {
+    void executor.giveWay();
+    throw new Error("failed");
+  });
+  const mutation = executor.mutation(async () => {
+    paused = executor.exclusive(() => steps.push("exclusive"));
+    await new Promise((resolve) => setTimeout(resolve, 10));
+    steps.push("mutation");
+  });
+  await expect(query).rejects.toThrow("failed");
+  expect(steps[0]).toBe("mutation");
+  await Promise.all([mutation, paused]);
+  expect(steps).toEqual(["mutation", "exclusive"]);
+});
