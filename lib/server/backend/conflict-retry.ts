@@ -5,7 +5,7 @@ import type { ServerDeps } from "../deps.ts";
 /** No try begins later than this after the first; the waits between eight quick ones fit into it. */
 const TRIES_MS_MAX = 3_000;
 
-/** The longest that one query or mutation keeps its caller waiting, its repetitions and a backend that hangs included. */
+/** The longest that one query or mutation keeps its caller waiting, its repetitions and a backend that hangs included. Queued usage events can wait longer. */
 export const CALLER_WAIT_MS_MAX = TRIES_MS_MAX + QUEUE_WAIT_MS_MAX + CALL_TIMEOUT_MS;
 
 /** Repeats a query or mutation that the backend gave up before its commit. Ends within `CALLER_WAIT_MS_MAX`. */
