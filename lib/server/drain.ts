@@ -14,6 +14,12 @@ export class ServerStopping extends ApiProblem {
   }
 }
 
+/** Unlike a shutdown, this follows from the request, so the call is billed as a timeout. */
+export class TimeLimitReached extends ServerStopping {
+  override readonly message =
+    "The call reached the time limit of this server's host. Request a shorter answer.";
+}
+
 /** The model calls of a process, so that it can let them finish before it stops. */
 export class Drain {
   readonly #work = new Set<Promise<unknown>>();

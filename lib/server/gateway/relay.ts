@@ -7,7 +7,7 @@ import { ResponseReader } from "../../gateway/response.ts";
 import { HoldfastError } from "../../sdk/errors.ts";
 import type { Outcome } from "../../sdk/job.ts";
 import type { ServerDeps } from "../deps.ts";
-import { ServerStopping } from "../drain.ts";
+import { ServerStopping, TimeLimitReached } from "../drain.ts";
 import type { Answer, PlainResponse } from "../http/messages.ts";
 import type { RequestDetails } from "../observability/request-counts.ts";
 import type { BilledCall } from "./billing.ts";
@@ -74,6 +74,7 @@ export async function relayCall(relay: Relay): Promise<Answer> {
     } else answer = await relayWhole(relay, response, reader);
   } catch (error) {
     if (error instanceof ClientLeft) await call.end("cancelled");
+    else if (error instanceof TimeLimitReached) await call.end("failed");
     // The client received nothing, through no fault of its own.
     else if (error instanceof ServerStopping) await call.endRejected();
     else await (response === undefined ? call.endUnanswered(error) : call.end("failed"));
@@ -152,6 +153,8 @@ function operatorError(
 
 function failureOf(error: unknown, log: ServerDeps["log"]): GatewayError {
   if (error instanceof ClientLeft) return CLIENT_LEFT;
+  if (error instanceof TimeLimitReached)
+    return { status: 504, code: "upstream_timeout", message: error.message };
   if (error instanceof ServerStopping) return { status: 503, code: error.code, message: error.message };
   if (error instanceof HoldfastError) return { status: 402, code: error.code, message: error.message };
   const failure = error instanceof NoAnswer ? error.failure : upstreamFailure(error);

@@ -1,29 +1,22 @@
 import { SECOND_MS } from "../../shared/durations.ts";
-import { ServerStopping } from "../drain.ts";
+import { TimeLimitReached } from "../drain.ts";
 import type { Answer } from "../http/messages.ts";
 import type { GatewayContext } from "./call-model.ts";
 
 export interface TimeLimit {
-  /** Shorter than `callMs`, so that a model that never responds is billed as a timeout. */
-  readonly silenceMs: number;
   readonly callMs: number;
 }
 
 /** Vercel kills a function after its route's `maxDuration` of 300 seconds. The rest is for the settlement. */
-const VERCEL_LIMIT: TimeLimit = { silenceMs: 265 * SECOND_MS, callMs: 280 * SECOND_MS };
+const VERCEL_LIMIT: TimeLimit = { callMs: 280 * SECOND_MS };
 
 export function hostTimeLimit(env: Readonly<Record<string, string | undefined>>): TimeLimit | undefined {
   return env["VERCEL"] ? VERCEL_LIMIT : undefined;
 }
 
-class TimeLimitReached extends ServerStopping {
-  override readonly message =
-    "The call reached the time limit of this server's host. Request a shorter answer.";
-}
-
-/** Cuts and bills a call at the limit, as a shutdown does. A call that its host killed would pay only its charges so far. */
+/** Cuts and bills a call at the limit. A call that its host killed would pay only its charges so far. */
 export async function withinTimeLimit(
-  { silenceMs, callMs }: TimeLimit,
+  { callMs }: TimeLimit,
   context: GatewayContext,
   handle: (context: GatewayContext) => Promise<Answer>,
 ): Promise<Answer> {
@@ -33,7 +26,6 @@ export async function withinTimeLimit(
   try {
     return await handle({
       ...context,
-      silenceMs,
       accept: () => firstOf(context.accept(), limit.signal),
       outlive: (ended) => firstOf(context.outlive(ended), limit.signal),
       waitUntil(work) {

@@ -20,9 +20,9 @@ const body = z.strictObject({
 
 export interface ModelJobContext {
   readonly settings: ModelSettings | null;
-  /** Aborts when the browser disconnects. */
   /** For a host that limits a request's duration. */
   readonly timeoutMs?: number;
+  /** Aborts when the browser disconnects. */
   readonly signal: AbortSignal;
   readonly waitUntil: (promise: Promise<unknown>) => void;
 }

@@ -3,7 +3,7 @@ import { maxDuration } from "../../../app/api/gateway/v1/[[...path]]/route.ts";
 import { maxDuration as jobsMaxDuration } from "../../../app/api/model-jobs/route.ts";
 import { CALLER_WAIT_MS_MAX } from "../../../lib/server/backend/conflict-retry.ts";
 import { hostTimeLimit } from "../../../lib/server/gateway/time-limit.ts";
-import { HI, openGateway, stream } from "./harness.ts";
+import { HI, openGateway, type Script, stream } from "./harness.ts";
 
 const LIMIT = hostTimeLimit({ VERCEL: "1" })!;
 
@@ -38,12 +38,17 @@ test("a stream whose client has left is billed at the limit", async () => {
   expect((await billed()).usedUnits).toBeGreaterThanOrEqual(200);
 });
 
-test("a model that never responds is billed as a timeout", async () => {
-  const { upstream, post, billed } = await openGateway({
-    timeLimit: { ...LIMIT, silenceMs: 300 },
-    silenceMs: 600_000,
-  });
-  upstream.script = () => undefined;
-  expect((await post("/chat/completions", { model: "gpt", messages: HI })).status).toBe(504);
+test.each<[string, Script]>([
+  ["never responds", () => undefined],
+  ["only keeps its connection alive", (response) => response.writeHead(200).write(" ")],
+])("a model that %s is billed as a timeout", async (_name, script) => {
+  const { upstream, post, billed } = await openGateway({ timeLimit: LIMIT });
+  const timers = vi.spyOn(globalThis, "setTimeout");
+  onTestFinished(() => timers.mockRestore());
+  upstream.script = script;
+  const response = post("/chat/completions", { model: "gpt", messages: HI });
+  await expect.poll(() => upstream.requests.length).toBe(1);
+  timers.mock.calls.find(([, delayMs]) => delayMs === LIMIT.callMs)![0]();
+  expect((await response).status).toBe(504);
   expect((await billed()).usedUnits).toBeGreaterThan(0);
 });
