@@ -42,6 +42,7 @@ describe("a write conflict is repeated where that is safe", () => {
   test.each([
     [503, conflict.code, "busy", 8, []],
     [429, "TooManyConcurrentRequests", "busy", 8, ["backend_overloaded"]],
+    [503, "InitialPermitTimeoutError", "busy", 8, ["backend_overloaded"]],
     [503, "ExpiredInQueue", "busy", 8, ["backend_overloaded"]],
     [503, "CommitterFullError", "busy", 8, ["backend_overloaded"]],
     [503, "", "unavailable", 1, ["backend_failed"]],

@@ -179,6 +179,8 @@ const OVERLOAD_CODES: ReadonlySet<string> = new Set([
   "CommitterFullError",
   "ExecuteFullError",
   "ExpiredInQueue",
+  "InitialPermitTimeoutError",
+  "IsolateNotClean",
   "TooManyConcurrentRequests",
   "TooManyWritesInTimePeriod",
   "WorkerOverloaded",
