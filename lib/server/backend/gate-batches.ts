@@ -133,9 +133,9 @@ class AccountQueues {
       sentAtMs = this.nowMs();
       const shared = this.#shared;
       const batch = queue.take(first.isAlone ? 1 : shared ? GATE_BATCH_MAX : EMBEDDED_BATCH_MAX);
-      await this.#send(batch);
+      const isRefused = (await this.#send(batch)) === "refused";
       // Without a gap, the transactions of other servers and of the workers would lose every conflict.
-      if (shared && (batch.length > 1 || !queue.isEmpty)) await shared.sleep(PAUSE_MS);
+      if (shared && !isRefused && (batch.length > 1 || !queue.isEmpty)) await shared.sleep(PAUSE_MS);
     }
     this.#queues.delete(name);
   }
@@ -149,7 +149,7 @@ class AccountQueues {
   }
 
   /** Answers every call. Never rejects. A new caller's first call is a batch of one, whose result names the account. */
-  #send(batch: readonly QueuedCall[]): Promise<void> {
+  #send(batch: readonly QueuedCall[]): Promise<"refused" | void> {
     const [first] = batch;
     if (first === undefined) return Promise.resolve();
     if (first.isAlone || (batch.length === 1 && this.#accountOf(first) !== undefined))
@@ -189,7 +189,7 @@ class AccountQueues {
     const hasThrown =
       error instanceof BackendError && ["refused", "failed", "contract"].includes(error.fault);
     if (!hasThrown) return batch.forEach(({ reject }) => reject(error));
-    if (batch.length === 1) return await sendAlone(batch[0]!);
+    if (batch.length === 1) return void (await sendAlone(batch[0]!));
     const middle = Math.ceil(batch.length / 2);
     for (const half of [batch.slice(0, middle), batch.slice(middle)])
       await this.#send(half.filter((queued) => this.#isInTime(queued, true)));
@@ -203,9 +203,12 @@ class AccountQueues {
   }
 }
 
-function sendAlone(queued: QueuedCall): Promise<void> {
+function sendAlone(queued: QueuedCall): Promise<"refused" | void> {
   batchCounts().single += 1;
-  return queued.sendAlone().then(queued.resolve, queued.reject);
+  return queued.sendAlone().then(queued.resolve, (error: unknown) => {
+    queued.reject(error);
+    return error instanceof BackendError && error.fault === "refused" ? "refused" : undefined;
+  });
 }
 
 function turnAway({ reject }: QueuedCall, fault: "conflict" | "unreachable", message: string): void {

@@ -45,10 +45,13 @@ function open({
     functions.push(getFunctionName(ref));
     await (outcomes.includes("stuck") ? new Promise(() => undefined) : turn());
     clock.nowMs += clock.callMs;
-    if (outcomes.includes("bad")) throw new BackendError(fault, "bad");
+    if (outcomes.includes("bad") || args.key === "alone, bad") throw new BackendError(fault, "bad");
     const accountIds = args.callers?.map(({ keyHash, asAccount }) => asAccount ?? keyHash?.split(":")[0]);
     return accountIds
-      ? { accountIds, outcomes: outcomes.map((name) => (name === "alone" ? { kind: "send_alone" } : name)) }
+      ? {
+          accountIds,
+          outcomes: outcomes.map((name) => (name?.startsWith("alone") ? { kind: "send_alone" } : name)),
+        }
       : outcomes[0];
   };
   const shared = {
@@ -229,4 +232,10 @@ test("one member's gateway calls delay neither another's nor the settlements", a
     );
   await Promise.all([...names(100).map((key) => call(key, "one")), call("other", "two"), settle("job")]);
   expect(sent[1]).toMatch(/^job k1 other /);
+});
+
+test("no pause follows a refused call, which commits nothing", async () => {
+  const { admitAll, sent } = open({ isEmbedded: false, fault: "refused" });
+  await admitAll(["a", ...names(5).map(() => "alone, bad")]);
+  expect(sent.filter((each) => each === "pause")).toHaveLength(1);
 });
