@@ -49,7 +49,11 @@ export function judgeSite(siteUrl: string, { status, location, json }: Answered)
   const { status: state, parts } = parsed.data;
   if (state === "down") {
     const detail = `the site is running, but its database is unavailable: ${parts.convex.reason ?? "no response"}`;
-    return failed("site_down", detail, "fix the failures above, then restart the web server");
+    return failed(
+      "site_down",
+      detail,
+      "fix the failures above, and restart the web server if you changed its variables",
+    );
   }
   return ok(
     state === "ok"
