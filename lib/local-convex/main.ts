@@ -4,6 +4,7 @@
  */
 import { writeSync } from "node:fs";
 import { parseArgs } from "node:util";
+import { stop as stopBundler } from "esbuild";
 import { fileClock } from "./file-clock.ts";
 import { createEngine } from "./engine.ts";
 import { recordOrderlyStop } from "./orderly-stop.ts";
@@ -84,6 +85,8 @@ async function main(): Promise<void> {
       setTimeout(() => end(`${error.message} Stopping.`), 100);
     },
   });
+  // The bundler's process would keep over 100 MB. A reload starts it again.
+  await stopBundler();
   failFunctionsOnRejection(
     (source, error) => engine.report(source, error),
     (reason) => end(reason instanceof Error ? reason.message : String(reason)),
