@@ -83,7 +83,7 @@ export class Server {
   private async gathered<Answer>(path: string, args: object, keyHash: string): Promise<Answer> {
     const mutation = makeFunctionReference<"mutation", never, Answer>(path);
     const { onBehalfOf: customer, ...own } = args as { onBehalfOf?: string };
-    return await this.gateway.mutation(mutation, own as never, { kind: "key", keyHash, customer });
+    return await this.gateway.mutation(mutation, own, { kind: "key", keyHash, customer });
   }
 
   private bareGateway(): ConvexGateway {

@@ -12,5 +12,5 @@ export function refuseCall(code: ContractCode, message: string): never {
 /** For a check that is shared with other functions, and that changes nothing when it refuses. */
 export function asCallError(error: unknown): CallError {
   if (!(error instanceof ConvexError)) throw error;
-  return new CallError((error as CallError).data);
+  return new CallError(error.data as CallError["data"]);
 }
