@@ -1,5 +1,5 @@
 // `npm run bench:conflicts`: how often optimistic transactions meet, with local-convex running 50 of them at a time as a
-// deployment of Convex would, and each read or update taking a while: on the row of a budget, on the counters of a meter
+// deployment of Convex would, and each read taking a while: on the row of a budget, on the counters of a meter
 // with one shard and with 64, with clicks written one by one and in batches; and what load makes callers hear `busy`.
 import { createHash } from "node:crypto";
 import { cpSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
@@ -21,7 +21,7 @@ const OPTIONS = {
     minimum: 0,
     maximum: 100,
     default: 1,
-    help: "delay per read or update, in milliseconds",
+    help: "delay per read, in milliseconds",
   },
   calls: { type: "integer", minimum: 10, maximum: 100_000, default: 400, help: "calls per measurement" },
   ...RESULT_OPTIONS,
