@@ -1,11 +1,12 @@
 // Prints "N passed, N failed" as counted from test reports (Vitest's and Playwright's JSON): node scripts/count-tests.mjs <report>...
+// Vitest's failures are repeated above that line, because a CI service may keep only the end of its log.
 // Exit 1 when a test or a whole file failed, when no test was executed, or when a report is missing.
 import { readFileSync } from "node:fs";
 
-/**
- * A file that does not load has no failed test, yet it failed: it counts as one.
- * @param {any} report
- */
+const FAILURES_SHOWN = 5;
+const FAILURE_LENGTH_MAX = 1500;
+
+/** @param {any} report */
 function countReport(report) {
   // Playwright counts by itself. A test that passed only when it was tried again did not pass.
   if (report.stats !== undefined) {
@@ -15,14 +16,23 @@ function countReport(report) {
   /** @type {any[]} */
   const files = report.testResults ?? [];
   const tests = files.flatMap((file) => file.assertionResults ?? []);
-  const passed = tests.filter(({ status }) => status === "passed").length;
-  const failedTests = tests.filter(({ status }) => status === "failed").length;
-  const broken = files.filter(
-    (file) =>
-      file.status === "failed" &&
-      !(file.assertionResults ?? []).some((/** @type {any} */ test) => test.status === "failed"),
-  ).length;
-  return { passed, failed: failedTests + broken };
+  const failures = files.flatMap(failuresOf);
+  for (const failure of failures.slice(0, FAILURES_SHOWN))
+    console.log(`FAIL ${failure.slice(0, FAILURE_LENGTH_MAX)}\n`);
+  return { passed: tests.filter(({ status }) => status === "passed").length, failed: failures.length };
+}
+
+/**
+ * A file that does not load has no failed test, and counts as one failure.
+ * @param {{ name: string, status?: string, message?: string, assertionResults?: any[] }} file
+ * @returns {string[]}
+ */
+function failuresOf({ name, status, message = "", assertionResults = [] }) {
+  const failed = assertionResults.filter((test) => test.status === "failed");
+  if (failed.length === 0) return status === "failed" ? [`${name}\n${message}`] : [];
+  return failed.map(
+    ({ fullName, failureMessages }) => `${name} > ${fullName}\n${failureMessages?.[0] ?? ""}`,
+  );
 }
 
 /** @param {readonly string[]} paths */

@@ -7,13 +7,17 @@ import { afterAll, describe, expect, test } from "vitest";
 const folder = mkdtempSync(join(tmpdir(), "holdfast-count-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));
 
-function count(...reports: (object | string)[]) {
+function runOn(...reports: (object | string)[]) {
   const paths = reports.map((report, index) => {
     const path = join(folder, `${index}.json`);
     writeFileSync(path, typeof report === "string" ? report : JSON.stringify(report));
     return path;
   });
-  const run = spawnSync(process.execPath, ["scripts/count-tests.mjs", ...paths], { encoding: "utf8" });
+  return spawnSync(process.execPath, ["scripts/count-tests.mjs", ...paths], { encoding: "utf8" });
+}
+
+function count(...reports: (object | string)[]) {
+  const run = runOn(...reports);
   return { line: run.stdout.trim().split("\n").at(-1), status: run.status };
 }
 
@@ -39,6 +43,15 @@ describe("the count of tests", () => {
   test("fails with a failed test", () => {
     const report = { testResults: [file("failed", "passed", "failed")] };
     expect(count(report)).toEqual({ line: "1 passed, 1 failed", status: 1 });
+  });
+
+  test("repeats each failure with its cause", () => {
+    const failed = { status: "failed", fullName: "adds", failureMessages: ["1 is not 2"] };
+    const testResults = [
+      { name: "a.test.ts", status: "failed", assertionResults: [failed] },
+      { name: "b.test.ts", status: "failed", message: "no such module" },
+    ];
+    expect(runOn({ testResults }).stdout).toMatch(/a.test.ts > adds\n1 is not 2.*b.test.ts\nno such module/s);
   });
 
   test("counts a file that does not load as failed", () => {
