@@ -5,7 +5,7 @@ import type { Transaction } from "./transaction.ts";
 export class CommitLog {
   private readonly entries: WrittenKeys[] = [];
   private firstCount = 0;
-  private readonly active = new Map<Transaction, number>();
+  private readonly active = new Set<Transaction>();
 
   /** Commits so far in this process. */
   get count(): number {
@@ -19,7 +19,7 @@ export class CommitLog {
   }
 
   begin(transaction: Transaction): void {
-    this.active.set(transaction, this.count);
+    this.active.add(transaction);
   }
 
   end(transaction: Transaction): void {
@@ -29,7 +29,7 @@ export class CommitLog {
       this.entries.length = 0;
       return;
     }
-    const oldest = Math.min(...this.active.values());
+    const oldest = Math.min(...Array.from(this.active, ({ beganAtCount }) => beganAtCount));
     const drop = oldest - this.firstCount;
     if (drop > 0) {
       this.entries.splice(0, drop);
@@ -38,8 +38,7 @@ export class CommitLog {
   }
 
   append(committed: Transaction, written: WrittenKeys): void {
-    if (this.active.size > 1)
-      for (const other of this.active.keys()) if (other !== committed) other.hide(committed);
+    if (this.active.size > 1) for (const other of this.active) if (other !== committed) other.hide(committed);
     this.entries.push(written);
   }
 }

@@ -256,7 +256,7 @@ export class Executor {
         this.counts.queries++;
         return result;
       } catch (error) {
-        if (tx.conflict === null) throw error;
+        if (!(error instanceof ConflictError)) throw error;
       } finally {
         this.log.end(tx);
       }
@@ -283,8 +283,8 @@ export class Executor {
       if (tx.hasWrites) this.commit(tx);
       return { value, ts: this.lastTs, durable: this.durableNow() };
     } catch (error) {
-      if (tx.conflict === null) throw error;
-      return tx.conflict;
+      if (!(error instanceof ConflictError)) throw error;
+      return error;
     } finally {
       this.log.end(tx);
     }

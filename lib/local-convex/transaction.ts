@@ -58,8 +58,6 @@ export class Transaction {
   readonly reads = new ReadSet();
   readonly limits = new Limits();
   readonly beganAtCount: number;
-  /** Set when `validate` has failed. */
-  conflict: ConflictError | null = null;
   /** By internal id, which is unique in the database. */
   private readonly pending = new Map<string, PendingDocument>();
   /** Built by the first scan of a table that the transaction has written. Most never scan one. */
@@ -216,7 +214,8 @@ export class Transaction {
   /** Throws ConflictError if what was read has changed. */
   validate(): void {
     const space = this.changedSpace();
-    if (space !== null) this.fail(space);
+    if (space !== null)
+      throw new ConflictError(this.host.catalog.findByNumber(-space)?.name ?? this.tableOfIndex(space));
   }
 
   mark(): number {
@@ -290,13 +289,6 @@ export class Transaction {
     let overlay = this.overlays!.get(space);
     if (overlay === undefined) this.overlays!.set(space, (overlay = new OverlayIndex()));
     return overlay;
-  }
-
-  private fail(space: number): never {
-    this.conflict = new ConflictError(
-      this.host.catalog.findByNumber(-space)?.name ?? this.tableOfIndex(space),
-    );
-    throw this.conflict;
   }
 
   private tableOfIndex(indexId: number): string {
