@@ -1,12 +1,12 @@
 import { after } from "next/server";
 import { processDrain, ServerStopping } from "../../../lib/server/drain.ts";
-import { hostTimeLimit } from "../../../lib/server/gateway/time-limit.ts";
+import { hostTimeLimitMs } from "../../../lib/server/gateway/time-limit.ts";
 import { toResponse } from "../../../lib/server/http/messages.ts";
 import { handleModelJob } from "../../../lib/server/model-jobs/handler.ts";
 import { modelSettingsOf } from "../../../lib/server/model-jobs/settings.ts";
 import { guarded } from "../../../lib/server/with-deps.ts";
 
-/** Next.js needs a literal here. `hostTimeLimit` must stay below it. */
+/** Next.js needs a literal here. `hostTimeLimitMs` must stay below it. */
 export const maxDuration = 300;
 
 export async function POST(request: Request): Promise<Response> {
@@ -14,7 +14,7 @@ export async function POST(request: Request): Promise<Response> {
   if (drain.isDraining) return toResponse(new ServerStopping().toResponse());
   const context = {
     settings: modelSettingsOf(process.env),
-    timeoutMs: hostTimeLimit(process.env)?.callMs,
+    timeoutMs: hostTimeLimitMs(process.env),
     signal: drain.startCall(request.signal, new Promise<void>((closed) => after(closed))),
     waitUntil(work: Promise<unknown>): void {
       drain.track(work);

@@ -11,7 +11,7 @@ import { GATEWAY_PREFIX, handleGateway } from "./handler.ts";
 import { HoldWaits } from "./hold-waits.ts";
 import { Payers } from "./payers.ts";
 import { type GatewaySettings, gatewaySettingsOf } from "./settings.ts";
-import { type TimeLimit, withinTimeLimit } from "./time-limit.ts";
+import { withinTimeLimit } from "./time-limit.ts";
 
 /** As long as the official clients wait. */
 const SILENCE_MS_MAX = 10 * MINUTE_MS;
@@ -63,14 +63,14 @@ export function gatewayContext(
 /** The handler with the dependencies of this process. */
 export function gatewayHandler(
   waitUntil?: GatewayContext["waitUntil"],
-  limit?: TimeLimit,
+  limitMs?: number,
 ): FastRoute["handle"] {
   return (request, visit) => {
     const context = gatewayContext(visit, processSettings(), processDrain(), waitUntil);
     return guarded((plain, deps) =>
-      limit === undefined
+      limitMs === undefined
         ? handleGateway(plain, deps, context)
-        : withinTimeLimit(limit, context, (limited) => handleGateway(plain, deps, limited)),
+        : withinTimeLimit(limitMs, context, (limited) => handleGateway(plain, deps, limited)),
     )(request);
   };
 }

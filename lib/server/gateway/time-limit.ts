@@ -3,25 +3,21 @@ import { TimeLimitReached } from "../drain.ts";
 import type { Answer } from "../http/messages.ts";
 import type { GatewayContext } from "./call-model.ts";
 
-export interface TimeLimit {
-  readonly callMs: number;
-}
-
 /** Vercel kills a function after its route's `maxDuration` of 300 seconds. The rest is for the settlement. */
-const VERCEL_LIMIT: TimeLimit = { callMs: 280 * SECOND_MS };
+const VERCEL_LIMIT_MS = 280 * SECOND_MS;
 
-export function hostTimeLimit(env: Readonly<Record<string, string | undefined>>): TimeLimit | undefined {
-  return env["VERCEL"] ? VERCEL_LIMIT : undefined;
+export function hostTimeLimitMs(env: Readonly<Record<string, string | undefined>>): number | undefined {
+  return env["VERCEL"] ? VERCEL_LIMIT_MS : undefined;
 }
 
 /** Cuts and bills a call at the limit. A call that its host killed would pay only its charges so far. */
 export async function withinTimeLimit(
-  { callMs }: TimeLimit,
+  limitMs: number,
   context: GatewayContext,
   handle: (context: GatewayContext) => Promise<Answer>,
 ): Promise<Answer> {
   const limit = new AbortController();
-  const timer = setTimeout(() => limit.abort(new TimeLimitReached()), callMs);
+  const timer = setTimeout(() => limit.abort(new TimeLimitReached()), limitMs);
   const settlements: Promise<unknown>[] = [];
   try {
     return await handle({

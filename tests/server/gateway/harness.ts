@@ -16,7 +16,7 @@ import { handleGateway } from "../../../lib/server/gateway/handler.ts";
 import { HoldWaits } from "../../../lib/server/gateway/hold-waits.ts";
 import { callContext, gatewayRoute } from "../../../lib/server/gateway/route.ts";
 import { gatewaySettingsOf } from "../../../lib/server/gateway/settings.ts";
-import { type TimeLimit, withinTimeLimit } from "../../../lib/server/gateway/time-limit.ts";
+import { withinTimeLimit } from "../../../lib/server/gateway/time-limit.ts";
 import { createFrontDoor, type FastRoute } from "../../../lib/server/http/fast-path.ts";
 import { createWebServer } from "../../../lib/server/http/node-http.ts";
 import { keyGuard } from "../../../lib/server/rate-limit/guards.ts";
@@ -66,7 +66,7 @@ interface Options {
   readonly silenceMs?: number;
   readonly chargeEveryMs?: number;
   readonly stillMsMax?: number;
-  readonly timeLimit?: TimeLimit;
+  readonly timeLimitMs?: number;
   readonly modelsQueryCache?: boolean;
   readonly waitMs?: number;
   readonly readOnMs?: number;
@@ -149,7 +149,7 @@ export async function openGateway(options: Options = {}) {
         readOnMs,
       };
       const handle = (given: GatewayContext) => handleGateway(request, deps, given);
-      return options.timeLimit ? withinTimeLimit(options.timeLimit, context, handle) : handle(context);
+      return options.timeLimitMs ? withinTimeLimit(options.timeLimitMs, context, handle) : handle(context);
     },
   };
   const door = createFrontDoor({ routes: [route], siteUrl: undefined, headers: {} });

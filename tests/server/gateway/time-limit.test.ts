@@ -2,24 +2,24 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import { maxDuration } from "../../../app/api/gateway/v1/[[...path]]/route.ts";
 import { maxDuration as jobsMaxDuration } from "../../../app/api/model-jobs/route.ts";
 import { CALLER_WAIT_MS_MAX } from "../../../lib/server/backend/conflict-retry.ts";
-import { hostTimeLimit } from "../../../lib/server/gateway/time-limit.ts";
+import { hostTimeLimitMs } from "../../../lib/server/gateway/time-limit.ts";
 import { HI, openGateway, type Script, stream } from "./harness.ts";
 
-const LIMIT = hostTimeLimit({ VERCEL: "1" })!;
+const LIMIT_MS = hostTimeLimitMs({ VERCEL: "1" })!;
 
 test("only Vercel has a limit, which leaves time to settle", () => {
-  expect(hostTimeLimit({})).toBeUndefined();
-  expect(LIMIT.callMs + CALLER_WAIT_MS_MAX).toBeLessThan(Math.min(maxDuration, jobsMaxDuration) * 1000);
+  expect(hostTimeLimitMs({})).toBeUndefined();
+  expect(LIMIT_MS + CALLER_WAIT_MS_MAX).toBeLessThan(Math.min(maxDuration, jobsMaxDuration) * 1000);
 });
 
 async function startStream() {
-  const gateway = await openGateway({ timeLimit: LIMIT });
+  const gateway = await openGateway({ timeLimitMs: LIMIT_MS });
   await gateway.putModel("gpt", { onDisconnect: "finish" });
   gateway.upstream.script = stream([{ choices: [{ delta: { content: "word ".repeat(200) } }] }], "hang");
   const timers = vi.spyOn(globalThis, "setTimeout");
   onTestFinished(() => timers.mockRestore());
   const response = await gateway.post("/chat/completions", { model: "gpt", messages: HI, stream: true });
-  const [reachLimit] = timers.mock.calls.find(([, delayMs]) => delayMs === LIMIT.callMs)!;
+  const [reachLimit] = timers.mock.calls.find(([, delayMs]) => delayMs === LIMIT_MS)!;
   return { ...gateway, response, reachLimit };
 }
 
@@ -42,13 +42,13 @@ test.each<[string, Script]>([
   ["never responds", () => undefined],
   ["only keeps its connection alive", (response) => response.writeHead(200).write(" ")],
 ])("a model that %s is billed as a timeout", async (_name, script) => {
-  const { upstream, post, billed } = await openGateway({ timeLimit: LIMIT });
+  const { upstream, post, billed } = await openGateway({ timeLimitMs: LIMIT_MS });
   const timers = vi.spyOn(globalThis, "setTimeout");
   onTestFinished(() => timers.mockRestore());
   upstream.script = script;
   const response = post("/chat/completions", { model: "gpt", messages: HI });
   await expect.poll(() => upstream.requests.length).toBe(1);
-  timers.mock.calls.find(([, delayMs]) => delayMs === LIMIT.callMs)![0]();
+  timers.mock.calls.find(([, delayMs]) => delayMs === LIMIT_MS)![0]();
   expect((await response).status).toBe(504);
   expect((await billed()).usedUnits).toBeGreaterThan(0);
 });

@@ -1,13 +1,13 @@
 import { after } from "next/server";
 import { gatewayHandler } from "../../../../../lib/server/gateway/route.ts";
-import { hostTimeLimit } from "../../../../../lib/server/gateway/time-limit.ts";
+import { hostTimeLimitMs } from "../../../../../lib/server/gateway/time-limit.ts";
 import { throttled } from "../../../../../lib/server/http/fast-path.ts";
 
 export const dynamic = "force-dynamic";
-/** Next.js needs a literal here. `hostTimeLimit` must stay below it. */
+/** Next.js needs a literal here. `hostTimeLimitMs` must stay below it. */
 export const maxDuration = 300;
 
-const handler = throttled(gatewayHandler(after, hostTimeLimit(process.env)));
+const handler = throttled(gatewayHandler(after, hostTimeLimitMs(process.env)));
 
 export {
   handler as DELETE,
