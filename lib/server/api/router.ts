@@ -8,10 +8,11 @@ import type { RequestDetails } from "../observability/request-counts.ts";
 import { requestIdOf, withRequestId } from "../observability/request-id.ts";
 import { ApiProblem, jsonResponse, problemResponse } from "./answers.ts";
 import { BODY_BYTES_MAX, readJsonBody } from "./body.ts";
-import { explainToSession, readCaller, UNAUTHORIZED_HEADERS } from "./caller.ts";
+import { explainToSession, readCaller } from "./caller.ts";
 import { catalogRoutes } from "./catalog-routes.ts";
 import { checkoutRoutes } from "./checkout-routes.ts";
 import { customerRoutes } from "./customer-routes.ts";
+import { errorResponse } from "./error-response.ts";
 import { grantRoutes } from "./grant-routes.ts";
 import { invoiceRoutes } from "./invoice-routes.ts";
 import { jobRoutes } from "./job-routes.ts";
@@ -42,8 +43,6 @@ import { webhookRoutes } from "./webhook-routes.ts";
 
 export const API_PREFIX = "/api/v1";
 
-const BUSY_RETRY_AFTER_MS = 1000;
-const UNAVAILABLE_RETRY_AFTER_MS = 2000;
 /** A document id as Convex writes it. A path with anything else in its place leads nowhere. */
 const DOCUMENT_ID = /^[0-9a-z]{31,37}$/;
 
@@ -285,120 +284,4 @@ export function callerBackend(deps: ServerDeps, caller: Caller): CallerBackend {
     // An action is not one transaction, so it is not repeated.
     action: (ref, args) => convex.action(ref, args, caller),
   };
-}
-
-/** What a request was, for the advice to whoever got no answer from the database. */
-type Asked = Pick<Route, "method" | "body" | "repeatAdvice">;
-
-/** The answer to whatever a handler threw. */
-export function errorResponse(error: unknown, deps: ServerDeps, asked: Asked): PlainResponse {
-  if (error instanceof ApiProblem) return error.toResponse();
-  if (error instanceof BackendError) return backendErrorResponse(error, deps, asked);
-  return internalResponse(error, deps);
-}
-
-function backendErrorResponse(error: BackendError, deps: ServerDeps, asked: Asked): PlainResponse {
-  switch (error.fault) {
-    case "conflict":
-      return problemResponse("busy", "Too many concurrent requests for this account. Retry the request.", {
-        retryAfterMs: BUSY_RETRY_AFTER_MS,
-      });
-    case "overloaded":
-      deps.log({ event: "backend_overloaded", message: error.message });
-      return problemResponse("busy", "The database is overloaded. Retry the request.", {
-        retryAfterMs: BUSY_RETRY_AFTER_MS,
-      });
-    case "refused":
-      return refusedCallResponse(error, deps);
-    case "contract":
-      return internalResponse(error, deps);
-    default: {
-      const errorId = deps.newId();
-      deps.log({ event: "backend_failed", errorId, fault: error.fault, message: error.message });
-      return problemResponse("unavailable", `The database request failed. ${adviceOf(asked)}`, {
-        retryAfterMs: UNAVAILABLE_RETRY_AFTER_MS,
-        extra: { errorId },
-      });
-    }
-  }
-}
-
-/**
- * A write may have been committed although its answer was lost. Without a key or step a second one would count, too, unless
- * its route knows better.
- */
-function adviceOf({ method, body, repeatAdvice }: Asked): string {
-  if (repeatAdvice !== undefined) return repeatAdvice;
-  if (method === "GET") return "It is safe to retry.";
-  return body !== undefined && ("key" in body.shape || "step" in body.shape)
-    ? "It is safe to retry with the same key or step."
-    : "The request may have succeeded. Check before retrying.";
-}
-
-/** The codes of contract errors that Convex functions throw (`lib/shared/errors.ts`), and Convex's own for cursors. */
-function refusedCallResponse(error: BackendError, deps: ServerDeps): PlainResponse {
-  switch (error.refusedCode) {
-    case "unauthorized":
-      return problemResponse(
-        "unauthorized",
-        sentence(error.message, "The API key is invalid or has been revoked"),
-        {
-          headers: UNAUTHORIZED_HEADERS,
-        },
-      );
-    case "forbidden":
-      return problemResponse(
-        "forbidden",
-        sentence(error.message, "The API key does not have permission for this request"),
-      );
-    case "not_found":
-    case "customer_conflict":
-    case "limit_of_plan":
-    case "key_conflict":
-    case "job_running":
-    case "plan_in_use":
-    case "model_not_allowed":
-      return problemResponse(error.refusedCode, sentence(error.message, "The request was refused"));
-    case "too_many_requests":
-    case "unavailable":
-      return problemResponse(error.refusedCode, sentence(error.message, "Try again later"), {
-        retryAfterMs: error.retryAfterMs ?? UNAVAILABLE_RETRY_AFTER_MS,
-      });
-    case "invalid": {
-      const message = sentence(error.message, "The request was refused");
-      return problemResponse("invalid", message, { errors: [{ path: "", message }] });
-    }
-    case "InvalidCursor": {
-      const message = "Must be a cursor returned by the same query.";
-      return problemResponse("invalid", `cursor: ${message}`, { errors: [{ path: "cursor", message }] });
-    }
-    default:
-      return internalResponse(error, deps);
-  }
-}
-
-function sentence(message: string, fallback: string): string {
-  const text = message || fallback;
-  // A field name, such as `expiresAtMs` or `caps.0.per`, keeps its case.
-  const first = /^[a-z]+(?:[A-Z]|\.\w)/.test(text) ? text.charAt(0) : text.charAt(0).toUpperCase();
-  return `${first}${text.slice(1)}${text.endsWith(".") ? "" : "."}`;
-}
-
-/** The id is what a caller may quote and what finds the line in the log; the cause stays on this side. */
-function internalResponse(error: unknown, deps: ServerDeps): PlainResponse {
-  const errorId = deps.newId();
-  deps.log({
-    event: "internal_error",
-    errorId,
-    name: error instanceof Error ? error.name : typeof error,
-    message: error instanceof Error ? error.message : String(error),
-    stack: error instanceof Error ? error.stack : undefined,
-  });
-  return problemResponse(
-    "internal",
-    `An unexpected error occurred. Include the id ${errorId} when you report it.`,
-    {
-      extra: { errorId },
-    },
-  );
 }

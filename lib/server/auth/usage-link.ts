@@ -1,6 +1,6 @@
 import { DAY_MS } from "../../shared/durations.ts";
 import { jsonResponse, problemResponse } from "../api/answers.ts";
-import { errorResponse } from "../api/router.ts";
+import { errorResponse } from "../api/error-response.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import type { ServerDeps } from "../deps.ts";
 import type { Answer, PlainRequest } from "../http/messages.ts";

@@ -2,7 +2,7 @@ import { type Api } from "../../gateway/request.ts";
 import { UnsupportedRequest } from "../../gateway/supported.ts";
 import { HoldfastApiError } from "../../sdk/errors.ts";
 import { ApiProblem, problemResponse } from "../api/answers.ts";
-import { errorResponse } from "../api/router.ts";
+import { errorResponse } from "../api/error-response.ts";
 import type { LogEvent, ServerDeps } from "../deps.ts";
 import { ServerStopping } from "../drain.ts";
 import type { Answer, PlainRequest, PlainResponse } from "../http/messages.ts";

@@ -2,7 +2,7 @@ import { z } from "zod";
 import { ApiProblem } from "../api/answers.ts";
 import { readJsonBody } from "../api/body.ts";
 import { explainToSession } from "../api/caller.ts";
-import { errorResponse } from "../api/router.ts";
+import { errorResponse } from "../api/error-response.ts";
 import { validate } from "../api/validate.ts";
 import { isOwnAct } from "../auth/session-token.ts";
 import { convexApi } from "../backend/convex-functions.ts";

@@ -3,7 +3,7 @@ import { MINUTE_MS } from "../../shared/durations.ts";
 import { equalInConstantTime } from "../../shared/secrets.ts";
 import { ApiProblem, jsonResponse } from "../api/answers.ts";
 import { readKeyCaller } from "../api/caller.ts";
-import { errorResponse } from "../api/router.ts";
+import { errorResponse } from "../api/error-response.ts";
 import { BackendError, type Caller } from "../backend/convex.ts";
 import { type Answered, convexApi } from "../backend/convex-functions.ts";
 import { type BatchCounts, batchCounts, NO_BATCHES } from "../backend/gate-batches.ts";
