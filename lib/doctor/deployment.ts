@@ -82,7 +82,9 @@ function judgeServerSecret(answer: Answered, places: SecretPlaces): SettingsAnsw
 
 /** What the deployment is told beside what this machine is told. */
 export function judgeSettings(settings: DeploymentSettings, here: SharedSettings): Finding {
-  const { missing, faults } = settings;
+  const { faults } = settings;
+  const hasTenant = here.issuerUrl !== "";
+  const missing = settings.missing.filter((name) => hasTenant || !name.startsWith("KINDE_"));
   if (missing.length > 0) {
     const next = missing.map((name) => setVariable(name, "…")).join("; ");
     return failed("variable_missing", `the deployment is missing ${missing.join(", ")}`, next);
@@ -95,6 +97,7 @@ export function judgeSettings(settings: DeploymentSettings, here: SharedSettings
       next,
     );
   }
+  if (!hasTenant) return ok("all set on the deployment, for a server without Kinde");
   if (settings.issuerUrl !== here.issuerUrl) {
     return failed(
       "auth_issuer_differs",

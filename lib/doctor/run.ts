@@ -72,8 +72,7 @@ class Doctor {
   constructor(private readonly input: DoctorInput) {}
 
   async run(): Promise<void> {
-    if (this.input.mode !== undefined && this.value("KINDE_ISSUER_URL") === "")
-      return await this.runWithoutTenant();
+    if (!this.needsTenant) return await this.runWithoutTenant();
     for (const step of variableSteps(this.input.env)) this.add(step);
     const isReached = await this.step("issuer", ["KINDE_ISSUER_URL"], null, () =>
       checkIssuer(this.input.probe, this.value("KINDE_ISSUER_URL")),
@@ -88,6 +87,10 @@ class Doctor {
     this.add(BILLING_POLICY);
     if (billsOrganizations(this.input.env)) this.add(TEAM_SIGN_UP);
     await this.site();
+  }
+
+  private get needsTenant(): boolean {
+    return this.input.mode === undefined || this.value("KINDE_ISSUER_URL") !== "";
   }
 
   private async runWithoutTenant(): Promise<void> {
@@ -200,8 +203,11 @@ class Doctor {
     const { deployed } = this;
     const noSettings = deployed === null ? NO_SETTINGS : null;
     const compared = ["KINDE_ISSUER_URL", "KINDE_SITE_URL", "KINDE_M2M_CLIENT_ID", "KINDE_M2M_CLIENT_SECRET"];
-    await this.step("deployment variables", compared, noConvex ?? noSettings, async () =>
-      judgeSettings(deployed!, await sharedSettings(this.input.env)),
+    await this.step(
+      "deployment variables",
+      this.needsTenant ? compared : [],
+      noConvex ?? noSettings,
+      async () => judgeSettings(deployed!, await sharedSettings(this.input.env)),
     );
     const noKey = operatorKey === null ? "the data directory has no operator key" : null;
     await this.step("operator key", [], noConvex ?? noSettings ?? noKey, () =>

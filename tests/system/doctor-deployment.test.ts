@@ -108,6 +108,19 @@ test.each([
   expect(step("operator sessions")).toMatchObject(expected);
 });
 
+test.each([
+  [{ KINDE_SITE_URL: "" }, "ok"],
+  [{ HOLDFAST_OPERATOR_KEY_HASH: "" }, "variable_missing"],
+  [{ HOLDFAST_ALLOWANCES: "own_plan" }, "variable_malformed"],
+])("--api-only without Kinde checks a deployment with %j: %s", async (change, expected) => {
+  const site = await standIn(healthySite);
+  const env = { KINDE_ISSUER_URL: "", KINDE_M2M_CLIENT_ID: "", KINDE_SITE_URL: site.url };
+  const convexUrl = await deployment({ ...env, KINDE_M2M_CLIENT_SECRET: "", ...change });
+  const { brief } = await examineConvex(convexUrl, env, { mode: "api-only" });
+  await site.close();
+  expect(brief).toContain(`deployment variables: ${expected}`);
+});
+
 test("variables that it lacks are named", async () => {
   const { step } = await examineConvex(await deployment({ KINDE_M2M_CLIENT_ID: "", KINDE_SITE_URL: "" }));
   expect(step("deployment variables")).toMatchObject({
