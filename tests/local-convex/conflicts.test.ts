@@ -5,8 +5,9 @@ import { afterEach, expect, test } from "vitest";
 import type { RequestError } from "../../lib/local-convex/errors.ts";
 import { systemHost } from "../../lib/local-convex/host.ts";
 import type { Row } from "../../lib/local-convex/storage.ts";
-import { indexSource, type Transaction } from "../../lib/local-convex/transaction.ts";
+import { indexSource, type RowPage, type Transaction } from "../../lib/local-convex/transaction.ts";
 import { localBackend, type LocalBackend, type LocalBackendOptions } from "../helpers/local-backend.ts";
+import { seededRandom } from "../helpers/random-values.ts";
 
 let backend: LocalBackend;
 
@@ -136,35 +137,49 @@ test("a transaction that the machine slept through writes with the time at which
 });
 
 test.each(["asc", "desc"] as const)(
-  "a mutation that only reads sees its snapshot in %s order, and does not conflict",
+  "a mutation that only reads pages through its snapshot in %s order, whatever commits meanwhile",
   async (order) => {
     await open({ concurrency: 2 });
-    for (const name of "bdfhj") await backend.mutation("faults:setCounter", { name, units: 1 });
+    await backend.mutation("faults:setCounter", { name: "a", units: 1 });
     const { executor, catalog } = backend.engine.runtime;
     const table = catalog.find("counters")!;
     const source = indexSource(
       table,
       table.indexes.find(({ name }) => name === "by_name")!,
     );
-    const rowsOf = (tx: Transaction, lo = "", hi: string | null = null): Row[] => {
-      const { rows, next } = tx.page(source, lo, hi, order, 2);
-      return next === null ? rows : [...rows, ...(order === "asc" ? rowsOf(tx, next) : rowsOf(tx, "", next))];
-    };
-    const read = (tx: Transaction) =>
-      rowsOf(tx).map(([key]) => tx.get(table, source.internalIdOf(key))!.value["name"]);
+    const random = seededRandom(1);
+    const below = (count: number) => Math.floor(random() * count);
+    const fields = () => ({ name: "abcdefgh"[below(8)]!, units: below(1000) });
+    const allRows = (tx: Transaction) => tx.page(source, "", null, order, 1000).rows;
     const change = async (tx: Transaction) => {
-      for (const [index, [key, row]] of rowsOf(tx).slice(0, 3).entries())
-        tx.update(table, source.internalIdOf(key), row, index === 0 ? null : { ...row.value, name: "i" });
-      tx.insert(table, { name: "c", units: 1 });
+      for (const [key, row] of allRows(tx).filter(() => below(3) === 0))
+        tx.update(
+          table,
+          source.internalIdOf(key),
+          row,
+          below(3) === 0 ? null : { ...row.value, ...fields() },
+        );
+      for (let count = below(4); count > 0; count--) tx.insert(table, fields());
     };
-    const { value } = await executor.mutation(async (tx) => {
-      const before = read(tx);
-      await executor.mutation(change);
-      await executor.mutation(change);
-      return [before, read(tx)];
-    }, 0);
-    const names = (order === "asc" ? "bdfhj" : "jhfdb").split("");
-    expect(value).toEqual([names, names]);
+    const read = async (tx: Transaction) => {
+      const expected = allRows(tx).map(([, row]) => row.value);
+      const limit = 1 + below(4);
+      const rows: Row[] = [];
+      let cursor: string | null = null;
+      do {
+        await executor.mutation(change);
+        const page: RowPage =
+          order === "asc"
+            ? tx.page(source, cursor ?? "", null, order, limit)
+            : tx.page(source, "", cursor, order, limit);
+        expect(page.rows.length).toBeLessThanOrEqual(limit);
+        rows.push(...page.rows);
+        cursor = page.next;
+      } while (cursor !== null);
+      expect(rows.map(([, row]) => row.value)).toEqual(expected);
+      expect(rows.map(([key]) => tx.get(table, source.internalIdOf(key))?.value)).toEqual(expected);
+    };
+    for (let round = 0; round < 40; round++) await executor.mutation(read, 0);
   },
 );
 
