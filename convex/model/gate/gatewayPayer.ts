@@ -34,6 +34,8 @@ export async function readPayer(
   return Object.assign(payer, { stamp: JSON.stringify(payer) });
 }
 
+export const isGateway = ({ isService, actor }: Principal): boolean => isService && actor === "server";
+
 /** The stamp that `gateway:resolve` would return now. Null if it would refuse, or name another account. */
 export function currentStamp(unit: UnitOfWork, { key, name }: Assumed): Promise<string | null> {
   return unit.once(`payer ${key.keyHash} ${name} ${key.onBehalfOf ?? ""}`, async () => {
@@ -51,11 +53,11 @@ export function currentStamp(unit: UnitOfWork, { key, name }: Assumed): Promise<
 /** Refuses an admission whose hold was sized with a key, customer or model that has changed since. */
 export async function checkAssumed(
   unit: UnitOfWork,
-  { isService, actor }: Principal,
+  principal: Principal,
   jobKey: string,
   assumed: Assumed,
 ): Promise<void> {
-  if (!isService || actor !== "server") refuseCall("forbidden", "Only the gateway can send assumed");
+  if (!isGateway(principal)) refuseCall("forbidden", "Only the gateway can send assumed");
   if ((await currentStamp(unit, assumed)) === assumed.stamp) return;
   // A retry after a lost response must get its job, or the hold would stay until its lease ends.
   if ((await unit.jobs.byKey(jobKey, true)) === null)

@@ -7,7 +7,7 @@ import { findEvent, recordArgs, recordReturns } from "./events";
 import { mayExceedRate, recordEventsWithinRate } from "./overLimit";
 import { asCallError, CallError } from "../gate/callError";
 import * as calls from "../gate/calls";
-import { currentStamp } from "../gate/gatewayPayer";
+import { currentStamp, isGateway } from "../gate/gatewayPayer";
 import * as results from "../gate/results";
 import { inUnitOfWork, type UnitOfWork } from "../gate/unitOfWork";
 
@@ -114,7 +114,7 @@ function readAhead(unit: UnitOfWork, principal: Principal, call: Call): Promise<
   if (call.call === "record") return call.events.map(({ key }) => findEvent(unit, principal, key));
   if (call.call !== "admit") return [unit.jobs.byId(call.jobId)];
   const job = unit.jobs.byKey(call.key, principal.isService);
-  return call.assumed === undefined ? [job] : [job, currentStamp(unit, call.assumed)];
+  return call.assumed && isGateway(principal) ? [job, currentStamp(unit, call.assumed)] : [job];
 }
 
 function runCall(unit: UnitOfWork, principal: Principal, call: Call): Promise<Result> {

@@ -39,6 +39,18 @@ async function ready(options: { limitUnits: number; jobsPerMinute?: number }): P
 }
 
 describe("a batch", () => {
+  test("does not look up a payer that a customer's key names", async () => {
+    const tenant = await ready({ limitUnits: 100 });
+    const keyHash = "ab".repeat(32);
+    await tenant.addKey(keyHash, ["models:use"]);
+    const before = await backend.readAll("apiKeys");
+    const assumed = { key: { keyHash }, name: "gpt", stamp: "" };
+    expect(await runBatch(tenant, [{ call: "admit", key: "k", units: 1, assumed }])).toMatchObject([
+      { code: "forbidden" },
+    ]);
+    expect(await backend.readAll("apiKeys")).toEqual(before);
+  });
+
   test("holds the limit within itself and beside others", async () => {
     const tenant = await ready({ limitUnits: 100 });
     const batches = Array.from({ length: 5 }, (_, batch) =>
