@@ -170,7 +170,8 @@ class AccountQueues {
       calls: batch.map(({ callerName, call }) => ({ caller: names.indexOf(callerName), args: call })),
     });
     // Setting undefined forgets a refused caller.
-    for (const [index, name] of names.entries()) this.#accountIds.set(name, accountIds[index] ?? undefined);
+    for (const [index, name] of names.entries())
+      if (byName.get(name)?.kind === "key") this.#accountIds.set(name, accountIds[index] ?? undefined);
     return outcomes;
   }
 
