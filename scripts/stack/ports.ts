@@ -1,4 +1,5 @@
-import { connect, createServer } from "node:net";
+import { once } from "node:events";
+import { type AddressInfo, connect, createServer } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { CliError } from "../support/cli.mjs";
 
@@ -89,18 +90,20 @@ function portFault(
 /** The system may name a port again that it named a moment ago, when nobody listens on that yet. */
 const named = new Set<number>();
 
-/** A port nothing listens on right now, another one each time. */
-export async function freePort(host = "127.0.0.1"): Promise<number> {
-  const server = createServer();
-  const port = await new Promise<number>((resolve, reject) => {
-    server.once("error", reject);
-    server.listen({ host, port: 0 }, () => {
-      const address = server.address();
-      const drawn = typeof address === "object" && address ? address.port : 0;
-      server.close(() => resolve(drawn));
-    });
-  });
-  if (named.has(port)) return await freePort(host);
+/**
+ * A loopback port that nothing listens on, another one each time. Its server may take seconds to start, so a closed
+ * connection leaves the port in TIME_WAIT: for a minute, Linux gives it only to a process that asks for its number.
+ */
+export async function freePort(): Promise<number> {
+  const server = createServer((socket) => socket.destroy()).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  const { port } = server.address() as AddressInfo;
+  try {
+    await once(connect(port, "127.0.0.1"), "close");
+  } finally {
+    await once(server.close(), "close");
+  }
+  if (named.has(port)) return await freePort();
   named.add(port);
   return port;
 }

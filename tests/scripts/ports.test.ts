@@ -1,4 +1,5 @@
-import { createServer, type Server } from "node:net";
+import { once } from "node:events";
+import { type AddressInfo, createServer, type Server } from "node:net";
 import { afterEach, describe, expect, test } from "vitest";
 import { freePort, probePort, requirePort } from "../../scripts/stack/ports.ts";
 
@@ -28,6 +29,22 @@ describe("a port", () => {
     expect(await probePort("127.0.0.1", port)).toBe("free");
     await expect(requirePort(use(port), 0)).resolves.toBeUndefined();
   });
+
+  test.runIf(process.platform === "linux")(
+    "that was chosen is not given to a server that listens on port 0",
+    async () => {
+      const chosen = new Set<number>();
+      while (chosen.size < 100) chosen.add(await freePort());
+      const given: number[] = [];
+      while (given.length < 1000) {
+        const server = createServer().listen(0, "127.0.0.1");
+        await once(server, "listening");
+        given.push((server.address() as AddressInfo).port);
+        server.close();
+      }
+      expect(given.filter((port) => chosen.has(port))).toEqual([]);
+    },
+  );
 
   test("in use gives one line naming the port and the option that changes it", async () => {
     const port = await takenPort();
