@@ -60,14 +60,14 @@ async function startBackend() {
 }
 
 /** A documented configuration, with these servers in place of its example addresses. */
-function withAddresses(file: string, servers: readonly TempStack[]): string {
+function withAddresses(file: string, servers: readonly { url: string }[]): string {
   return readFileSync(join(ROOT, file), "utf8").replaceAll(
     /10\.0\.0\.(\d+):3000/g,
     (_, number: string) => new URL(servers[Number(number) - 1]!.url).host,
   );
 }
 
-async function startProxy(servers: readonly TempStack[]): Promise<string> {
+async function startProxy(servers: readonly { url: string }[]): Promise<string> {
   const address = `127.0.0.1:${await freePort()}`;
   const site = withAddresses("deploy/nginx-servers.conf", servers)
     .replace("listen 80", `listen 127.0.0.1:${await freePort()}`)
@@ -268,3 +268,19 @@ test.skipIf(!hasNginx)(
     ]);
   },
 );
+
+test.skipIf(!hasNginx).each([
+  [0, 2],
+  [6500, 1],
+])("a model call whose server crashes after %i ms is sent %i times", async (afterMs, times) => {
+  let received = 0;
+  const crashing = await standIn((request, response) => {
+    // nginx tries once more if a reused connection fails.
+    if (request.method === "GET") return void response.setHeader("connection", "close").end();
+    received += 1;
+    setTimeout(() => response.destroy(), afterMs);
+  });
+  onTestFinished(() => crashing.close());
+  const { status } = await chat(await startProxy([crashing, crashing]), "key", "Hello");
+  expect([status, received]).toEqual([502, times]);
+});
