@@ -220,9 +220,20 @@ test("an offer cannot be bought after its price changed, it was withdrawn, or th
   expect(await link({ allowPurchases: true })).toMatchObject({ warnings: [{ code: "no_offers" }] });
 });
 
+test.for([undefined, "pro"])(
+  "an edited plan is offered again once it is synced (current plan: %s)",
+  async (plan) => {
+    const { offers, operator, buy } = await open(plan);
+    await operator("PATCH /plans/max", { fee: { amount: "90" } });
+    expect(await offers()).not.toHaveProperty("max");
+    await operator("POST /plans/max/stripe-sync");
+    expect(await buy((await offers())["max"])).toMatchObject({ status: 200 });
+  },
+);
+
 test("a customer's links share five attempts a minute, and Stripe's errors stay in the log", async () => {
   const { ids, buy, stripe, tick, offers, operator, logged } = await open();
-  await operator("PATCH /plans/pro", { fee: { amount: "25" } });
+  await operator("PATCH /plans/pro", { stripePriceIds: ["price_missing"] });
   const failed = await buy((await offers())["pro"]);
   expect(failed).toMatchObject({ status: 503, detail: expect.not.stringContaining("stripe-sync") });
   expect(logged.join()).toContain("stripe-sync");

@@ -22,6 +22,7 @@ import { listPacks } from "../catalog/packs";
 import { listPlans, type LocalPlan } from "../catalog/plans";
 import { isCycleOfStripe } from "../customers/stripeRules";
 import { GateState } from "../gate/state";
+import { needsSync } from "../stripe/prices";
 import { allowanceAfterMove } from "../terms/allowance";
 import { readShopper } from "./requests";
 
@@ -57,6 +58,7 @@ export async function listOffers(ctx: QueryCtx, account: Doc<"accounts">, nowMs:
     const offer = forSale.plans.includes(plan.key) ? offerPlan(shopper, plan) : null;
     // An upgrade is estimated from the cycle, and Stripe prorates it by the subscription's period.
     if (offer === null || (offer.isSubscriptionChange && !isCycleOfStripe(account))) continue;
+    if (await needsSync(ctx, plan)) continue;
     const quote = await quoteUpgrade(state, shopper, plan, offer.monthlyAmount);
     offers.plans.push({ ...offer, id: await offerId(shopper, offer), ...quote });
   }
