@@ -33,7 +33,7 @@ export interface Examined {
 export interface ExamineOptions {
   readonly timeoutMs?: number;
   readonly operatorKey?: string;
-  readonly mode?: "standalone";
+  readonly mode?: "api-only" | "standalone";
 }
 
 const { KINDE_EMULATOR_CONTROL_KEY: _key, ...TENANT } = EMULATOR_ENV;
