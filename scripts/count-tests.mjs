@@ -18,7 +18,7 @@ function countReport(report) {
   const tests = files.flatMap((file) => file.assertionResults ?? []);
   const failures = files.flatMap(failuresOf);
   for (const failure of failures.slice(0, FAILURES_SHOWN))
-    console.log(`FAIL ${failure.slice(0, FAILURE_LENGTH_MAX)}\n`);
+    console.error(`FAIL ${failure.slice(0, FAILURE_LENGTH_MAX)}\n`);
   return { passed: tests.filter(({ status }) => status === "passed").length, failed: failures.length };
 }
 

@@ -51,7 +51,7 @@ describe("the count of tests", () => {
       { name: "a.test.ts", status: "failed", assertionResults: [failed] },
       { name: "b.test.ts", status: "failed", message: "no such module" },
     ];
-    expect(runOn({ testResults }).stdout).toMatch(/a.test.ts > adds\n1 is not 2.*b.test.ts\nno such module/s);
+    expect(runOn({ testResults }).stderr).toMatch(/a.test.ts > adds\n1 is not 2.*b.test.ts\nno such module/s);
   });
 
   test("counts a file that does not load as failed", () => {
