@@ -6,9 +6,13 @@ import { examine } from "./doctor-run.ts";
 const TEAMS = { HOLDFAST_CUSTOMER_TYPE: "organization" };
 
 test("the server and the deployment must have the same customer type", async () => {
-  const deployed = { ...(await sharedSettings(TEAMS)), missing: [], faults: [], allowances: "" };
-  expect(judgeSettings(deployed, await sharedSettings(TEAMS))).toMatchObject({ kind: "ok" });
-  expect(judgeSettings(deployed, await sharedSettings({}))).toMatchObject({ fault: "customer_type_differs" });
+  const tenant = { KINDE_ISSUER_URL: "https://acme.kinde.com" };
+  const teams = await sharedSettings({ ...tenant, ...TEAMS });
+  const deployed = { ...teams, missing: [], faults: [], allowances: "" };
+  expect(judgeSettings(deployed, teams)).toMatchObject({ kind: "ok" });
+  expect(judgeSettings(deployed, await sharedSettings(tenant))).toMatchObject({
+    fault: "customer_type_differs",
+  });
 });
 
 test("the billing role is named only when teams are billed", async () => {
