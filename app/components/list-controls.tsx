@@ -28,12 +28,14 @@ export function SearchField(props: {
     setText(value);
   }
   useEffect(() => {
+    // Repeating an unchanged search could overwrite a navigation that has just cleared it.
+    if (text.trim() === searched) return undefined;
     const timer = setTimeout(() => {
       setSearched(text.trim());
       onSearch(text.trim());
     }, SETTLE_MS);
     return () => clearTimeout(timer);
-  }, [text, onSearch]);
+  }, [text, searched, onSearch]);
   return (
     <div className="relative min-w-0 flex-1 sm:min-w-52">
       <TextField

@@ -88,6 +88,27 @@ test("a list follows its address when its own section is opened again", async ({
   await expect(page).toHaveURL(/inbox$/);
 });
 
+test("an untouched search field does not restore its text after a navigation", async ({ page, stack }) => {
+  await signUp(page, stack, { isOperator: true, target: "/ops/inbox?text=nobody" });
+  // The field's delay ends at the worst moment: after the address changes and before the next render.
+  await page.addInitScript(() => {
+    const schedule = window.setTimeout.bind(window);
+    const held: (() => void)[] = [];
+    Object.assign(window, {
+      setTimeout: (run: () => void, ms: number) => (ms === 250 ? -held.push(run) : schedule(run, ms)),
+    });
+    window.navigation.addEventListener("currententrychange", () => {
+      if (window.location.search === "") for (const run of held.splice(0)) queueMicrotask(run);
+    });
+  });
+  await page.reload();
+  const search = page.getByRole("searchbox", { name: "Search" });
+  await expect(search).toHaveValue("nobody");
+  await open(page, "Inbox");
+  await expect(search).toHaveValue("");
+  await expect(page).toHaveURL(/inbox$/);
+});
+
 /** Twenty-five jobs that have ended, of which a page shows twenty. */
 async function twoPagesOfJobs(page: Page) {
   await open(page, "Jobs");
