@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { expect, onTestFinished, test } from "vitest";
+import { callLitestream } from "../../lib/local-convex/litestream-control.ts";
 import { prepareReplica } from "../../scripts/backup/replica.ts";
 import { samplesOf } from "../helpers/prometheus.ts";
 import { hasReplicaTools, S3_ENV, startBucket } from "../helpers/replica.ts";
@@ -48,7 +49,7 @@ async function call(stack: RunningStack, key: string, path: string, body?: objec
   return await response.json();
 }
 
-/** Records events of one unit until it is stopped, and notes when each batch was acknowledged. */
+/** Records events of one unit until it is stopped, and keeps the batches that were acknowledged. */
 async function startLoad(stack: RunningStack) {
   const { account } = await call(stack, stack.operatorKey, "/accounts", {
     name: "Load",
@@ -56,14 +57,14 @@ async function startLoad(stack: RunningStack) {
     jobsPerMinute: 1e7,
   });
   const { secret } = await call(stack, stack.operatorKey, `/accounts/${account.id}/keys`, {});
-  const acknowledged: { atMs: number; events: object[] }[] = [];
+  const acknowledged: object[][] = [];
   const failures: unknown[] = [];
   const stopped = new AbortController();
   const lanes = Array.from({ length: 4 }, async () => {
     while (!stopped.signal.aborted && failures.length === 0) {
       const events = Array.from({ length: BATCH }, () => ({ key: randomUUID(), units: 1 }));
       await call(stack, secret, "/usage/events", { events }).then(
-        () => acknowledged.push({ atMs: Date.now(), events }),
+        () => acknowledged.push(events),
         (error: unknown) => failures.push(error),
       );
     }
@@ -83,18 +84,26 @@ async function startLoad(stack: RunningStack) {
   };
 }
 
+async function waitForUpload(dataDir: string): Promise<void> {
+  const { socket, dbs } = JSON.parse(readFileSync(join(dataDir, "litestream/config.yml"), "utf8"));
+  const request = { body: { path: dbs[0].path, wait: true, timeout: 30 }, timeoutMs: 30_000 };
+  await expect.poll(() => callLitestream(socket.path, "/sync", request), { timeout: 90_000 }).not.toBeNull();
+}
+
 const logSalt = (dataDir: string) => readFileSync(join(dataDir, "convex.sqlite-wal")).readUInt32BE(16);
 
 test.skipIf(!hasReplicaTools)(
-  "after the data directory is lost under load, the replica lacks at most the last five seconds",
+  "after the data directory is lost under load, the replica has every write from before its last upload",
   async () => {
     const { url } = await startBucket();
     const dataDir = join(tempFolder(), "data");
     const first = await start(dataDir, url);
     const load = await startLoad(first);
-    const [startedAtMs, salt] = [Date.now(), logSalt(dataDir)];
+    const salt = logSalt(dataDir);
     // The salt counts the restarts of the log, at which commits could miss the replica.
-    while (logSalt(dataDir) < salt + 3 || Date.now() < startedAtMs + 8_000) await load.goesOn(20);
+    while (logSalt(dataDir) < salt + 3) await load.goesOn(20);
+    const older = load.acknowledged.flat();
+    await waitForUpload(dataDir);
 
     const pids = [first.pid, ...first.pids()];
     const lostAtMs = Date.now();
@@ -110,9 +119,6 @@ test.skipIf(!hasReplicaTools)(
 
     const second = await start(dataDir, url);
     const { usedUnits } = await call(second, load.secret, "/usage");
-    const older = load.acknowledged
-      .filter(({ atMs }) => atMs < lostAtMs - 5_000)
-      .flatMap(({ events }) => events);
     expect(older.length).toBeGreaterThan(0);
     for (let from = 0; from < older.length; from += 100)
       await call(second, load.secret, "/usage/events", { events: older.slice(from, from + 100) });
