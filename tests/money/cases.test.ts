@@ -27,6 +27,18 @@ const CASES: Case[] = [
     { amount: "0", sent: 0, lines: [{ plan: "pro", units: 0, includedUnits: 500 }] },
   ],
   [
+    "an event from before an unlinking spends a grant before Stripe bills it",
+    { plan: "free", limits: { tokens: 1000 }, ...linked },
+    async (s) => [await s.grant("g", 100), await s.change({ stripeCustomerId: null }), await s.backdate(60)],
+    { sent: 0, lines: [{ units: 0, prepaidUnits: 60 }] },
+  ],
+  [
+    "an event from before a link uses the free limit before a grant",
+    { plan: "free", limits: { tokens: 1000 } },
+    async (s) => [await s.grant("g", 100), await s.change(linked), await s.backdate(60)],
+    { sent: 0, lines: [{ units: 60, prepaidUnits: 0 }] },
+  ],
+  [
     "an event from before an upgrade pays the price of its time",
     { plan: "metered" },
     async (s) => [await s.move("pro"), await s.backdate(500)],

@@ -66,8 +66,13 @@ async function earlierTerms(reader: AccountReader, feature: string, atMs: number
   const { account, cycle } = reader;
   const sinceMs = Math.max(cycle.startMs, changedAtMs(account), (await reader.plan())?.termsSinceMs ?? 0);
   // Most dated usage is seconds old, and needs no history either.
-  if (atMs >= sinceMs && (account.planChangedAtMs !== undefined || !hasLocalPlans(account)))
-    return { ...(await termsAt(reader, feature)), atMs };
+  if (atMs >= sinceMs && (account.planChangedAtMs !== undefined || !hasLocalPlans(account))) {
+    const now = await termsAt(reader, feature);
+    // A Stripe link can begin or end without a change to the terms.
+    const wasPriced = async (): Promise<boolean> =>
+      !now.isZeroPriced && (await isPriced(reader, feature, atMs, await reader.plan()));
+    return { ...now, atMs, isPriced: wasPriced };
+  }
   const budgetCycle = reader.cycleAt(atMs);
   // Usage that is imported into the customer's first cycle has the plan as it was when the customer was created.
   const period = periodAt(await termsTimeline(reader, budgetCycle), Math.max(atMs, account.createdAtMs));
