@@ -64,6 +64,8 @@ export class History {
     let last = -1;
     const placed = facts.map((fact) => {
       const { operation } = fact;
+      // A batch runs its extensions first and its admissions last.
+      if (operation.kind === "hold" && fact.proof.before === null) return { fact, place: entries.length };
       if (!("recorded" in operation)) return { fact, place: -1 };
       const { recorded } = operation;
       const place = recorded === null ? last : entries.findIndex(({ _id }) => _id === recorded.entryId);
