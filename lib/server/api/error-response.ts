@@ -8,10 +8,10 @@ import type { Route } from "./route.ts";
 const BUSY_RETRY_AFTER_MS = 1000;
 const UNAVAILABLE_RETRY_AFTER_MS = 2000;
 
-/** What a request was, for the advice to whoever got no answer from the database. */
+/** The parts of a route that determine the retry advice after a database failure. */
 type Asked = Pick<Route, "method" | "body" | "repeatAdvice">;
 
-/** The answer to whatever a handler threw. */
+/** Converts an error that a handler threw to a response. */
 export function errorResponse(error: unknown, deps: ServerDeps, asked: Asked): PlainResponse {
   if (error instanceof ApiProblem) return error.toResponse();
   if (error instanceof BackendError) return backendErrorResponse(error, deps, asked);
@@ -45,8 +45,8 @@ function backendErrorResponse(error: BackendError, deps: ServerDeps, asked: Aske
 }
 
 /**
- * A write may have been committed although its answer was lost. Without a key or step a second one would count, too, unless
- * its route knows better.
+ * A write may have been committed although its response was lost. Without a key or step, a retry would apply it twice.
+ * A route can set its own advice.
  */
 function adviceOf({ method, body, repeatAdvice }: Asked): string {
   if (repeatAdvice !== undefined) return repeatAdvice;
@@ -105,7 +105,7 @@ function sentence(message: string, fallback: string): string {
   return `${first}${text.slice(1)}${text.endsWith(".") ? "" : "."}`;
 }
 
-/** The id is what a caller may quote and what finds the line in the log; the cause stays on this side. */
+/** Logs the cause. The response contains only an id that identifies the log line. */
 function internalResponse(error: unknown, deps: ServerDeps): PlainResponse {
   const errorId = deps.newId();
   deps.log({
