@@ -3,7 +3,6 @@ import { type PriceFacts, priceFactsValidator } from "../../../lib/stripe/price-
 import { coversPlan, type PricedPlan } from "../../../lib/stripe/plan-prices";
 import { internal } from "../../_generated/api";
 import { type ActionCtx, internalMutation, internalQuery, type QueryCtx } from "../../_generated/server";
-import { listSentFeatures } from "./eventNames";
 
 /** The prices that have been read from Stripe. */
 
@@ -15,8 +14,11 @@ export function findStripePrice(ctx: Pick<QueryCtx, "db">, priceId: string): Pro
 }
 
 /** Whether Stripe is known to lack a price of the plan. A price that has not been read could be the one. */
-export async function needsSync(ctx: Pick<QueryCtx, "db">, plan: PricedPlan): Promise<boolean> {
-  const features = await listSentFeatures(ctx);
+export async function needsSync(
+  ctx: Pick<QueryCtx, "db">,
+  plan: PricedPlan,
+  features: Parameters<typeof coversPlan>[2],
+): Promise<boolean> {
   const known: PriceFacts[] = [];
   for (const id of (plan.stripePriceIds ?? []).toReversed()) {
     const price = await findStripePrice(ctx, id);

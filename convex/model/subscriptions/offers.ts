@@ -22,6 +22,7 @@ import { listPacks } from "../catalog/packs";
 import { listPlans, type LocalPlan } from "../catalog/plans";
 import { isCycleOfStripe } from "../customers/stripeRules";
 import { GateState } from "../gate/state";
+import { listSentFeatures } from "../stripe/eventNames";
 import { needsSync } from "../stripe/prices";
 import { allowanceAfterMove } from "../terms/allowance";
 import { readShopper } from "./requests";
@@ -54,11 +55,12 @@ export async function listOffers(ctx: QueryCtx, account: Doc<"accounts">, nowMs:
   if (shopper.obstacle !== null) return offers;
 
   const forSale = await readHostedPage(ctx);
+  const sentFeatures = await listSentFeatures(ctx);
   for (const plan of inOfferOrder(plans, shopper.customer.seats)) {
     const offer = forSale.plans.includes(plan.key) ? offerPlan(shopper, plan) : null;
     // An upgrade is estimated from the cycle, and Stripe prorates it by the subscription's period.
     if (offer === null || (offer.isSubscriptionChange && !isCycleOfStripe(account))) continue;
-    if (await needsSync(ctx, plan)) continue;
+    if (await needsSync(ctx, plan, sentFeatures)) continue;
     const quote = await quoteUpgrade(state, shopper, plan, offer.monthlyAmount);
     offers.plans.push({ ...offer, id: await offerId(shopper, offer), ...quote });
   }

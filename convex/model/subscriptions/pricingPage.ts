@@ -21,6 +21,7 @@ import { readHostedPage } from "../catalog/hostedPage";
 import { requirePack } from "../catalog/packs";
 import { listPlans, type LocalPlan, requirePlan } from "../catalog/plans";
 import { GateState } from "../gate/state";
+import { listSentFeatures } from "../stripe/eventNames";
 import { needsSync } from "../stripe/prices";
 import { withExhaustion } from "../usage/exhaustion";
 import { featureUsage } from "../usage/featureUsage";
@@ -116,6 +117,7 @@ export async function readPricingPage(
       isDefault ??
       [...forSale.plans, known?.customer.plan, next?.plan].includes(key),
   );
+  const sentFeatures = await listSentFeatures(ctx);
   for (const each of inOfferOrder(listed, chooser.customer.seats)) {
     const seats = (feeOf(each, 2) > feeOf(each, 1) ? wanted.seats : undefined) ?? seatsOn(chooser, each);
     const relation = relationOf(chooser, each, seats);
@@ -123,7 +125,7 @@ export async function readPricingPage(
     // A subscriber that stays on its plan keeps its prices.
     const takesListedPrices =
       step.kind === "checkout" || (step.kind === "change" && each.key !== chooser.currentPlan?.key);
-    if (takesListedPrices && (await needsSync(ctx, each)))
+    if (takesListedPrices && (await needsSync(ctx, each, sentFeatures)))
       step = { kind: "refuse", obstacle: "not_for_sale" };
     const plan = each.key === chooser.currentPlan?.key ? ownPlan(chooser, each) : each;
     const { key, name, description = null, currency } = plan;
