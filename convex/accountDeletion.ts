@@ -6,6 +6,8 @@ import { recordAct } from "./model/records/auditLog";
 import { accountMutation, accountQuery } from "./lib/functions";
 import { buryAccount } from "./model/accounts/softDelete";
 
+export const experimental_reuseContext = true;
+
 /** The own account of a signed-in customer, and its end. No API key can do either. */
 
 /** Who the account is, and what would have to be done before it can be deleted. */

@@ -16,6 +16,8 @@ import { limitUnitsValidator, notFoundValidator } from "./tables/validators";
 import { insertAccount, anchorFrom, checkLimit, checkRate, viewAccount } from "./model/accounts/accounts";
 import { isAtProvider } from "../lib/billing/provider";
 
+export const experimental_reuseContext = true;
+
 /** Accounts as an operator sees them: creation, fixed limits, job rate, cycle anchor. Every act leaves an audit row. */
 
 const NAME_LENGTH_MAX = 200;

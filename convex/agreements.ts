@@ -10,6 +10,8 @@ import { findAgreement } from "./model/ledger/meterState";
 import { listedValidator, providerOfValidator, toldByEvents, moveBatch } from "./model/ledger/agreements";
 import { markChanged } from "./model/records/customerIndex";
 
+export const experimental_reuseContext = true;
+
 /**
  * Agreements as the provider tells them. It tells no start, and what was booked between the start of an agreement and
  * the read that brought it lies in the wrong meter; correction pairs move it, in bounded batches that schedule each

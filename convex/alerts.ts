@@ -10,6 +10,8 @@ import { withRun } from "./lib/runs";
 import { pollArgs, pollDeliveries, pollReturns } from "./model/records/webhooks/attempts";
 import { sendDue } from "./model/records/webhooks/sender";
 
+export const experimental_reuseContext = true;
+
 /**
  * Sends outgoing webhooks: events to endpoints, and alerts to HOLDFAST_ALERT_URL. A delivery may arrive more than once,
  * always with the same id. The scheduled actions only wake the sender, which finds the due deliveries itself. They keep

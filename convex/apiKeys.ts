@@ -28,6 +28,8 @@ import {
   viewKey,
 } from "./model/accounts/apiKeys";
 
+export const experimental_reuseContext = true;
+
 /**
  * API keys of an account. The raw key never gets here: whoever makes it, our server for an operator or the browser of
  * the customer, sends its hash and prefix.

@@ -7,6 +7,8 @@ import { findRun, save } from "./lib/runs";
 import type { AuditScope } from "./model/gate/budgetCheck";
 import { NAME, ACCOUNTS_PAGE, audit, accountValidator } from "./model/gate/budgetAudit";
 
+export const experimental_reuseContext = true;
+
 /**
  * Checks the budgets of all accounts. Each hourly run resumes where the previous one stopped, and the run after the last
  * account starts over. Admissions and running jobs use only open budgets, so the others are checked in one pass a day.

@@ -25,6 +25,8 @@ import {
   featureValidator,
 } from "./model/stripe/features";
 
+export const experimental_reuseContext = true;
+
 /** Features and local plans. */
 
 export const putFeature = operatorMutation({

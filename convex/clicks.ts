@@ -12,6 +12,8 @@ import { randomShard } from "./model/links/counters";
 import { addStats } from "./model/links/stats";
 import { mayBeArchived } from "./model/records/archiveCut";
 
+export const experimental_reuseContext = true;
+
 /** Clicks on their way into the ledger. */
 
 /** Only that it is an object of the right fields; lib/links/click.ts judges them, so that a bad one is refused for good. */

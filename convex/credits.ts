@@ -9,6 +9,8 @@ import { customerState, settleFacts } from "./model/inbox/customerState";
 import { accountMutation, accountQuery } from "./lib/functions";
 import { afterArgs } from "./tables/validators";
 
+export const experimental_reuseContext = true;
+
 /** The credits of the current month, UTC. They come with the first look at them, when no event brought them before. */
 
 const balanceValidator = v.object({

@@ -21,6 +21,8 @@ import { afterArgs } from "./tables/validators";
 import { livePage } from "./lib/pagination";
 import { matchingAccounts, TERMS_READ_MAX } from "./model/dashboard/customerList";
 
+export const experimental_reuseContext = true;
+
 /** Customers by the developer's own ids. Only our server calls these, after it has validated the fields. */
 
 export const put = serviceMutation({

@@ -15,6 +15,8 @@ import { refusalValidator } from "../lib/gate/validators";
 import { limitStateValidator, limitUnitsValidator, unbilledFields } from "./tables/validators";
 import { archivedBeforeMs, cutFields } from "./model/records/archiveCut";
 
+export const experimental_reuseContext = true;
+
 /**
  * What the data export of a customer reads beside the lists of the API (jobs, reminders, keys): everything the account
  * has in pages, the newest first. Only the signed-in customer may, never an API key.

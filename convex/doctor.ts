@@ -5,6 +5,8 @@ import { inboxFaults } from "../lib/inbox/environment";
 import { serverQuery } from "./lib/functions";
 import { meteredFeatures } from "./model/catalog/features";
 
+export const experimental_reuseContext = true;
+
 /** For `npm run doctor`: what this deployment was told, without a secret among it. */
 
 /** Each has to be set on a deployment that serves a tenant. */

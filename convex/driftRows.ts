@@ -30,6 +30,8 @@ import {
 import { recordProviderPrices } from "./model/terms/providerPrices";
 import { entitlementsValidator } from "./tables/validators";
 
+export const experimental_reuseContext = true;
+
 /** The transactions of the drift check: what a reading means for an account, and what the readings say of webhooks. */
 
 const LIST_LIMIT_MAX = 100;

@@ -7,6 +7,8 @@ import { planAndBalance } from "./model/labs/engineRoomState";
 import { operatorMutation, operatorQuery, refuse } from "./lib/functions";
 import { topPlan, openAccount, runViewValidator, viewRun } from "./model/labs/engineRoomRuns";
 
+export const experimental_reuseContext = true;
+
 /**
  * The Engine Room: nine deliveries of three events to a throw-away account, through the code of the live inbox, and
  * beside it through a handler as tutorials show it, which touches nothing but its own two numbers in the run.

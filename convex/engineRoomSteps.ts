@@ -21,6 +21,8 @@ import {
   loadEvent,
 } from "./model/labs/engineRoomSteps";
 
+export const experimental_reuseContext = true;
+
 /**
  * The deliveries of an Engine Room run. Each is claimed in the transaction that stores it, so it is never due for the
  * live worker. Only the event whose worker stopped is, five seconds later like any other; whoever runs it to the end

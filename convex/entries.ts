@@ -7,6 +7,8 @@ import { findEntry, explain, readPage } from "./model/statements/entryPages";
 import { afterArgs } from "./tables/validators";
 import { cutFields } from "./model/records/archiveCut";
 
+export const experimental_reuseContext = true;
+
 /** The ledger as its account sees it: the rows of a cycle in time order, and why one of them was billed. */
 
 /** Rows of a page of an export. A row is under 2 KB, and each may need one more read for its job. */

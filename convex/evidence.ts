@@ -8,6 +8,8 @@ import schema from "./schema";
 import { evidenceStatusValidator, verdictValidator } from "./tables/validators";
 import { isMeterAtProvider } from "./model/providers/meters";
 
+export const experimental_reuseContext = true;
+
 /** What the reconciler found, as it is kept: one row for each result that said something new about its meter. */
 
 const LIST_LIMIT_MAX = 100;

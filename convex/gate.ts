@@ -19,6 +19,8 @@ import { jobStatusValidator, jobViewValidator, requestArgs } from "../lib/gate/v
 import { afterArgs } from "./tables/validators";
 import { archivedBeforeMs, cutFields } from "./model/records/archiveCut";
 
+export const experimental_reuseContext = true;
+
 /** The gate as an account sees it: arguments and identity here, rules in lib/gate, writes beside this file. */
 
 /** A listing with a filter looks through this many rows at most before it hands back what it has and a cursor. */

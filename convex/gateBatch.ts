@@ -4,6 +4,8 @@ import { accountMutation, serverMutation } from "./lib/functions";
 import * as batch from "./model/usage/batch";
 import { transaction } from "./model/gate/calls";
 
+export const experimental_reuseContext = true;
+
 export const runForAccount = serverMutation({
   args: batch.accountBatchArgs,
   returns: batch.accountBatchReturns,

@@ -21,6 +21,8 @@ import { AccountReader } from "./model/terms/reader";
 import { settleOrRecord } from "./model/usage/lateUsage";
 import { afterArgs } from "./tables/validators";
 
+export const experimental_reuseContext = true;
+
 /** The model gateway: its catalog and its callers. Holds and settlements go through gate.ts. */
 
 export const putModel = operatorMutation({

@@ -12,6 +12,8 @@ import {
 } from "./model/gate/grants";
 import { afterArgs } from "./tables/validators";
 
+export const experimental_reuseContext = true;
+
 /** A customer's prepaid units. Only our server calls these, after it has validated the fields. */
 
 const cursorValidator = v.union(v.string(), v.null());

@@ -6,6 +6,8 @@ import { type Backlog, backlogValidator, readBacklog } from "./model/operations/
 import { latestRuns } from "./model/operations/idleChecks";
 import { afterArgs } from "./tables/validators";
 
+export const experimental_reuseContext = true;
+
 const healthValidator = v.object({
   nowMs: v.number(),
   runs: v.array(

@@ -6,6 +6,8 @@ import { deliveryFlagValidator, parsedBodyValidator } from "./tables/inboxValida
 import { wakesSoon, store } from "./model/inbox/intake";
 import { storeStripeEvent } from "./model/inbox/stripeIntake";
 
+export const experimental_reuseContext = true;
+
 /** Stores what the endpoint has verified. A delivery is answered with 200 only after this has committed. */
 
 const deliveryArgs = {

@@ -13,6 +13,8 @@ import {
   viewPage,
 } from "./model/inbox/eventViews";
 
+export const experimental_reuseContext = true;
+
 /** Stored billing events as their customer and operators see them, and the replay of one. */
 
 const pageValidator = v.object({

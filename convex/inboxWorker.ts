@@ -24,6 +24,8 @@ import {
   compareTimes,
 } from "./model/inbox/worker";
 
+export const experimental_reuseContext = true;
+
 /** The way of stored events: claimed by event time, applied one at a time, each in one transaction. */
 
 /** Due events that a claim looks through for the oldest. */

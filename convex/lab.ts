@@ -13,6 +13,8 @@ import schema from "./schema";
 import { labRunValidator, labSummaryValidator, viewLabRun } from "./model/labs/lanes";
 import { labStepFields } from "./tables/validators";
 
+export const experimental_reuseContext = true;
+
 /**
  * The Concurrency Lab: the same jobs at the same moment through a plain check and through the gate, on a throw-away
  * account. Its lanes are in labSteps.ts.

@@ -4,6 +4,8 @@ import { internalMutation } from "./_generated/server";
 import { Removal, removeEngineRoomRun, removeLabRun, removeWarmUp } from "./model/labs/removal";
 import { oldestDue } from "./model/labs/purge";
 
+export const experimental_reuseContext = true;
+
 /** Which runs of the labs are removed: those that nobody looks back at any more. And the account of past warm-ups. */
 
 /** One batch removes a run, or a part of a large one. With more to do the next hour goes on. */

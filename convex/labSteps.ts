@@ -10,6 +10,8 @@ import { chargeJob, settleJob } from "./model/gate/jobEvents";
 import { inUnitOfWork } from "./model/gate/unitOfWork";
 import { loadLane, readBooks, writeStep } from "./model/labs/lanes";
 
+export const experimental_reuseContext = true;
+
 /**
  * The lanes of a Concurrency Lab run. A plain one reads the total, runs its steps and counts at the end; it touches
  * the lab's tables only. A held one is an ordinary job that the lab works on: it goes through the gate as a job of any

@@ -32,6 +32,8 @@ import {
 import { isAtProvider } from "../lib/billing/provider";
 import { recordProviderPrices } from "./model/terms/providerPrices";
 
+export const experimental_reuseContext = true;
+
 /** The refresh of a cached limit: an action reads the provider, mutations store what it answered. */
 
 const refreshedValidator = v.object({ kind: v.union(v.literal("refreshed"), v.literal("failed")) });

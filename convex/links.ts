@@ -25,6 +25,8 @@ import { importedLinkValidator, importLink, importOutcomeValidator } from "./mod
 import { byPeriod, readBreakdown } from "./model/links/stats";
 import { breakdownFields } from "./tables/ledger";
 
+export const experimental_reuseContext = true;
+
 /** Short links of an account. A deleted one keeps its row, so that its code is never given again. */
 
 const LIST_LIMIT_MAX = 100;

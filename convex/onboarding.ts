@@ -8,6 +8,8 @@ import { gatedFeatures } from "./model/catalog/features";
 import { listKeys } from "./model/accounts/apiKeys";
 import { firstCycleOf } from "./model/statements/entrySearch";
 
+export const experimental_reuseContext = true;
+
 /** Checked for usage besides the checklist's own customer, in case the operator chose another id. */
 const CUSTOMERS_CHECKED_MAX = 10;
 

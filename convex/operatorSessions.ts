@@ -6,6 +6,8 @@ import { operatorMutation, operatorQuery, refuse } from "./lib/functions";
 import { operatorSessionId } from "./lib/operators";
 import { recordAct } from "./model/records/auditLog";
 
+export const experimental_reuseContext = true;
+
 /** Sessions that expired without a sign-out are removed as newer ones push them past this number. */
 const SESSIONS_MAX = 100;
 

@@ -34,6 +34,8 @@ import {
 import { performStep, resumeValidator } from "./model/operations/operationSteps";
 import { operationValidator } from "./tables/operations";
 
+export const experimental_reuseContext = true;
+
 /** The periodic workers on demand: for an operator, and for the supervisor before it lets admissions in. */
 
 export const sweep = operatorAction({

@@ -10,6 +10,8 @@ import { operatorMutation, refuse } from "./lib/functions";
 import { findSurvivor } from "./lib/lookups";
 import { notFoundValidator } from "./tables/validators";
 
+export const experimental_reuseContext = true;
+
 /** What an operator knows of an invoice and no event tells. */
 
 /**

@@ -8,6 +8,8 @@ import { accountAction } from "./lib/functions";
 import { reconciler } from "./model/metering/reconcileRun";
 import { reportOne } from "./model/metering/reportRun";
 
+export const experimental_reuseContext = true;
+
 /** For customers who want to see for themselves that the meters they are billed by are right. */
 
 /** What was read so short a while ago says the same still, and nobody can drive the provider by asking again. */

@@ -25,6 +25,8 @@ import { markedUsageValidator, withExhaustion } from "./model/usage/exhaustion";
 import { usageOfAllFeatures } from "./model/usage/featureUsage";
 import { afterArgs } from "./tables/validators";
 
+export const experimental_reuseContext = true;
+
 /** The hosted usage page. The web server signs and verifies its tokens, and then reads on the account's behalf. */
 
 export const accountIdOf = serviceQuery({

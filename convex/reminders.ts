@@ -22,6 +22,8 @@ import {
   viewReminder,
 } from "./model/accounts/reminders";
 
+export const experimental_reuseContext = true;
+
 /**
  * Messages to one's later self. One costs a credit of the month it is written in, is delivered in the app once, and
  * gives its credit back when it is cancelled before.

@@ -4,6 +4,8 @@ import { internalAction } from "./lib/conflictRetry";
 import { withRun } from "./lib/runs";
 import { ROWS_AT_ONCE, sweepValidator, removeAll, oldRows } from "./model/operations/retention";
 
+export const experimental_reuseContext = true;
+
 /**
  * Removes what lib/retention keeps for a time only, every hour. Each batch is one transaction over one index range, the
  * oldest rows first. Events are removed by eventRetention.ts, runs of the labs by labPurge.ts.

@@ -14,6 +14,8 @@ import { notFoundValidator, reviewStatusValidator } from "./tables/validators";
 import { reviewValidator, viewReview } from "./model/records/reviews";
 import { applyDecision, decisionArgs } from "./model/metering/reviewDecisions";
 
+export const experimental_reuseContext = true;
+
 /** What a person must look at, and what the person decides. */
 
 const LIST_LIMIT_MAX = 100;

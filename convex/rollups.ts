@@ -30,6 +30,8 @@ import {
 import { RULES_VERSION } from "./model/dashboard/statementRollups";
 import { findRollupState } from "./model/records/customerIndex";
 
+export const experimental_reuseContext = true;
+
 /** The worker behind the overview, the months and the customer list. Every step checks what it read, so runs may overlap. */
 
 const NAME = "rollup";

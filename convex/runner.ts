@@ -15,6 +15,8 @@ import { requireWritable } from "./model/gate/requests";
 import { jobViewValidator } from "../lib/gate/validators";
 import { notFoundValidator, notRunningValidator } from "./tables/validators";
 
+export const experimental_reuseContext = true;
+
 /**
  * The step runner: one scheduled mutation a step, each of which charges and schedules the next. It is a worker like
  * any other: it holds no right that a worker over HTTP does not have, and a step that is lost leaves the job to its

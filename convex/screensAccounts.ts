@@ -19,6 +19,8 @@ import { jobViewValidator, providerValidator } from "../lib/gate/validators";
 import { afterArgs, limitUnitsValidator, notFoundValidator } from "./tables/validators";
 import { isWanted, namesOf, summaryOf } from "./model/accounts/summaries";
 
+export const experimental_reuseContext = true;
+
 /** Accounts as the operators' screens show them: who, which plan, how much of it is used, and what stands in the way. */
 
 const PAGE = 20;

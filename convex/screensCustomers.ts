@@ -34,6 +34,8 @@ import schema from "./schema";
 import { afterArgs } from "./tables/validators";
 import { withRefundWindow } from "./model/records/archiveCut";
 
+export const experimental_reuseContext = true;
+
 /** The operators' customer list and customer page. Repeating any of the mutations changes nothing further. */
 
 const PAGE = 20;

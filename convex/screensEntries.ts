@@ -5,6 +5,8 @@ import { findAccount } from "./lib/lookups";
 import { firstCycleOf, filterArgs, readPage } from "./model/statements/entrySearch";
 import { cutFields } from "./model/records/archiveCut";
 
+export const experimental_reuseContext = true;
+
 /** The ledger as its screen shows it: the newest row first, which `entries.list` of the API does not have. */
 
 /** The first cycle in which anything was counted, so that no earlier one is offered; null before the first entry. */

@@ -6,6 +6,8 @@ import { must } from "../lib/shared/assert";
 import { accountQuery } from "./lib/functions";
 import { findJobsThatTellCost } from "./lib/lookups";
 
+export const experimental_reuseContext = true;
+
 /** Jobs one by one beside the estimates of their kinds, for a chart. */
 
 const JOBS_MAX = 100;

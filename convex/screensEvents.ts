@@ -18,6 +18,8 @@ import { eventStatusValidator } from "./tables/inboxValidators";
 import { hasPart } from "./lib/lookups";
 import schema from "./schema";
 
+export const experimental_reuseContext = true;
+
 /** The billing events of a customer as their screens show them. Replay is `inboxEvents.replay`. */
 
 const PAGE = 20;

@@ -9,6 +9,8 @@ import { hasPart } from "./lib/lookups";
 import { jobViewValidator } from "../lib/gate/validators";
 import { archivedBeforeMs, cutFields } from "./model/records/archiveCut";
 
+export const experimental_reuseContext = true;
+
 /** Searches of the screens. The lists without a search are those of the API. */
 
 const FOUND_MAX = 25;

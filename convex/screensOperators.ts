@@ -17,6 +17,8 @@ import { eventStatusValidator } from "./tables/inboxValidators";
 import { reviewValidator, viewReview } from "./model/records/reviews";
 import { reviewStatusValidator } from "./tables/validators";
 
+export const experimental_reuseContext = true;
+
 /** The operators' lists with their searches, the newest first and with the names of accounts. */
 
 const PAGE = 20;

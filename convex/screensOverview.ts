@@ -11,6 +11,8 @@ import {
 } from "./model/dashboard/overview";
 import { findRollupState } from "./model/records/customerIndex";
 
+export const experimental_reuseContext = true;
+
 /** The overview of the business, and the numbers of items that need attention. */
 
 export const business = operatorQuery({

@@ -3,6 +3,8 @@ import { v } from "convex/values";
 import { allowances } from "./model/accounts/allowances";
 import { accountQuery } from "./lib/functions";
 
+export const experimental_reuseContext = true;
+
 /** What the plans of this deployment are worth, for the screen that offers them. */
 
 /** The reminder credits of a month, by the key of the plan. */

@@ -17,6 +17,8 @@ import { findRun } from "./lib/runs";
 import schema from "./schema";
 import { accountName } from "./model/records/displayNames";
 
+export const experimental_reuseContext = true;
+
 /** Reconciliation as its screen shows it: accounts with their meters, and the runs. */
 
 const PAGE = 10;

@@ -9,6 +9,8 @@ import schema from "./schema";
 import { findAccount, hidesLabels } from "./lib/lookups";
 import { refusalValidator } from "../lib/gate/validators";
 
+export const experimental_reuseContext = true;
+
 /** Refused jobs, for the screen that shows them after the answer itself is gone. */
 
 const PAGE = 10;

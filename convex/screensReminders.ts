@@ -8,6 +8,8 @@ import { reminderValidator, statusValidator, viewReminder } from "./model/accoun
 import { hasPart } from "./lib/lookups";
 import schema from "./schema";
 
+export const experimental_reuseContext = true;
+
 /** Reminders as their screen shows them. */
 
 const PAGE = 20;

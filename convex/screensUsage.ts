@@ -14,6 +14,8 @@ import { findAgreement, ledgerSumOf, reportStateOf } from "./model/ledger/meterS
 import { lastSentValidator, meterProofValidator, proofOf } from "./model/metering/meterStatus";
 import { archivedBeforeMs, cutFields } from "./model/records/archiveCut";
 
+export const experimental_reuseContext = true;
+
 /** Usage over a cycle, for its chart, and the meters that it is billed by. */
 
 /** Of one feature and cycle; each change of the agreement makes one more. */

@@ -1,6 +1,8 @@
 import { operatorMutation, operatorQuery } from "./lib/functions";
 import { readSettings, saveSettings, settingsArgs, settingsValidator } from "./model/records/settings";
 
+export const experimental_reuseContext = true;
+
 /** The settings that apply to all customers. */
 
 export const get = operatorQuery({

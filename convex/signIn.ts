@@ -11,6 +11,8 @@ import { ownerDirectory } from "./model/providers/providers";
 import { refreshLimit } from "./model/providers/limitRefresh";
 import { providerValidator } from "../lib/gate/validators";
 
+export const experimental_reuseContext = true;
+
 /** Sign-in: whoever holds a valid token gets exactly one account, however many tabs ask at once. */
 
 const accountViewValidator = v.object({

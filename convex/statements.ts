@@ -17,6 +17,8 @@ import {
 import { announceFees, feesToAnnounce, watchCustomersOfPlan } from "./model/statements/feeStatements";
 import { afterArgs } from "./tables/validators";
 
+export const experimental_reuseContext = true;
+
 /** Statements of any customer, and the worker that announces those of ended cycles. */
 
 const cursorValidator = v.union(v.string(), v.null());

@@ -7,6 +7,8 @@ import { nextCursor } from "./lib/lookups";
 import { expireDueJobs } from "./model/gate/expiry";
 import { sweep, jobsDue, jobsLeasedTooLong } from "./model/gate/sweep";
 
+export const experimental_reuseContext = true;
+
 /**
  * Ends running jobs whose lease is over, so that the hold of a dead worker comes back. It goes once through what was
  * due when it started and stops: a row that cannot be ended is put before a person and passed, not tried again in

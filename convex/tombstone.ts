@@ -7,6 +7,8 @@ import { accountSubject } from "./model/catalog/history";
 import { eraseItems } from "./model/usage/quantities";
 import { findLiveKeys } from "./lib/lookups";
 
+export const experimental_reuseContext = true;
+
 /**
  * A customer that was deleted, at the provider or by its own wish: nobody gets in any more, what the customer wrote is
  * erased, and what was counted stays.

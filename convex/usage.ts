@@ -17,6 +17,8 @@ import { advanceCheckpoint, readSummaryPage, summaryPageValidator } from "./mode
 import { afterArgs } from "./tables/validators";
 import { readStatement, statementValidator } from "./model/statements/statement";
 
+export const experimental_reuseContext = true;
+
 /** Usage events, breakdowns and statements. */
 
 export const record = accountMutation({

@@ -17,6 +17,8 @@ import { jobsDue, jobsLeasedTooLong } from "./model/gate/sweep";
 import { hasUnfinishedRun, timesAfterIdleCheck } from "./model/operations/idleChecks";
 import { resumeImportedSchedule } from "./model/operations/importedSchedule";
 
+export const experimental_reuseContext = true;
+
 /**
  * Starts the workers that look for work every minute or more often, when there is some. On Convex's cloud each call of a
  * function counts, and a worker that looks for itself needs four to six; so one transaction looks for several, and notes

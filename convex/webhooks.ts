@@ -20,6 +20,8 @@ import { allEndpoints } from "./model/records/webhooks/queue";
 import { recordAct } from "./model/records/auditLog";
 import schema from "./schema";
 
+export const experimental_reuseContext = true;
+
 /** Endpoints of outgoing webhooks and their deliveries. `alerts.ts` sends them. */
 
 export const createEndpoint = operatorMutation({

@@ -2,6 +2,7 @@
 // command does, and names every file that it would refuse. Needs no deployment and no network.
 import { checkPush } from "../lib/local-convex/push-check/check.ts";
 import { typeFaults } from "../lib/local-convex/push-check/types.ts";
+import { reuseFaults } from "./lint/context-reuse.ts";
 import { sizeFaults } from "./lint/module-sizes.ts";
 import { runCommand } from "./support/cli.mjs";
 
@@ -10,11 +11,14 @@ const OPTIONS = {
 } as const;
 
 const USAGE =
-  "npm run push-check -- [options]: checks for errors that would fail `npx convex deploy`, and for oversized modules";
+  "npm run push-check -- [options]: checks for errors that would fail `npx convex deploy`, and for modules that are slow to call";
 
 await runCommand("push-check", USAGE, OPTIONS, async (options) => {
-  const { faults, moduleCount, authConfigVariables } = await checkPush(options.functions);
-  const found = faults.length > 0 ? faults : await sizeFaults(options.functions);
+  const { faults, moduleCount, authConfigVariables, modules } = await checkPush(options.functions);
+  const found =
+    faults.length > 0
+      ? faults
+      : [...reuseFaults(options.functions, modules), ...(await sizeFaults(options.functions))];
   const lines = [
     ...found.map(({ file, what, why }) => `${file} ${what}. ${why}`),
     ...typeFaults(options.functions),

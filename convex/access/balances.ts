@@ -2,6 +2,8 @@ import { v } from "convex/values";
 import { internalMutation } from "../_generated/server";
 import { notifyExpiry } from "../model/gate/lowBalance";
 
+export const experimental_reuseContext = true;
+
 /** Scheduled for the expiry of a grant whose customer has a `lowBalance`. */
 export const checkExpiry = internalMutation({
   args: { grantId: v.id("grants") },

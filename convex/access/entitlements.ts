@@ -3,6 +3,8 @@ import { entitlementsReadValidator, readEntitlements } from "../model/customers/
 import { AccountReader } from "../model/terms/reader";
 import { afterArgs } from "../tables/validators";
 
+export const experimental_reuseContext = true;
+
 export const get = accountQuery({
   scope: "usage:read",
   args: afterArgs,

@@ -1,6 +1,8 @@
 import { v } from "convex/values";
 import { requireKeyUnlessOperator, serverQuery } from "../lib/functions";
 
+export const experimental_reuseContext = true;
+
 /** A key's account, null for a service key, or an operator key's own hash. Throws `unauthorized` for any other. */
 export const owner = serverQuery({
   args: { hash: v.string() },

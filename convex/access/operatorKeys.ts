@@ -10,6 +10,8 @@ import {
   revokeOperatorKey,
 } from "../model/accounts/operatorKeys";
 
+export const experimental_reuseContext = true;
+
 const result = v.object({ operatorKey: operatorKeyValidator });
 
 /** The caller makes the key, and sends only its hash and prefix. */

@@ -3,6 +3,8 @@ import { requireCustomer, serviceMutation, serviceQuery } from "../lib/functions
 import { AccountReader } from "../model/terms/reader";
 import { addedValidator, addItem, itemValidator, listItems, removeItem } from "../model/usage/quantities";
 
+export const experimental_reuseContext = true;
+
 /** A customer's items of a quantity feature. Only our server calls these, after it has validated the fields. */
 
 const quantityArgs = { externalId: v.string(), feature: v.string() };

@@ -14,6 +14,8 @@ import { removeBatch } from "../model/archive/removal";
 import { archivedBeforeMs } from "../model/records/archiveCut";
 import { afterArgs } from "../tables/validators";
 
+export const experimental_reuseContext = true;
+
 /** The server's side of `holdfast archive` (lib/archive/run.ts). */
 
 export const list = operatorQuery({

@@ -3,6 +3,8 @@ import { invoiceViewValidator } from "../../lib/stripe/invoices";
 import { operatorOrServiceQuery, requireCustomer } from "../lib/functions";
 import { listInvoices } from "../model/invoices/store";
 
+export const experimental_reuseContext = true;
+
 export const list = operatorOrServiceQuery({
   allowReadOnly: true,
   args: { externalId: v.string() },

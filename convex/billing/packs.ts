@@ -4,6 +4,8 @@ import { packValidator } from "../../lib/stripe/purchases";
 import { operatorMutation, operatorOrServiceQuery } from "../lib/functions";
 import { deletePack, listPacks, packArgs, savePack } from "../model/catalog/packs";
 
+export const experimental_reuseContext = true;
+
 export const put = operatorMutation({
   args: packArgs,
   returns: v.object({

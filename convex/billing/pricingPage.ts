@@ -2,6 +2,8 @@ import { serviceQuery } from "../lib/functions";
 import { pricingPageArgs, pricingPageValidator, readPricingPage } from "../model/subscriptions/pricingPage";
 import { afterArgs } from "../tables/validators";
 
+export const experimental_reuseContext = true;
+
 export const offers = serviceQuery({
   args: { ...pricingPageArgs, ...afterArgs },
   returns: pricingPageValidator,

@@ -3,6 +3,8 @@ import { isSandboxKey, stripeSettings, webhookSecrets } from "../../lib/stripe/s
 import { operatorQuery } from "../lib/functions";
 import { lastStripeDeliveryMs } from "../model/inbox/stripeIntake";
 
+export const experimental_reuseContext = true;
+
 /** How the installation is connected to Stripe. It calls nothing there. */
 export const get = operatorQuery({
   allowReadOnly: true,

@@ -9,6 +9,8 @@ import { queueStripeCheck } from "../model/inbox/stripeIntake";
 import { claimedValidator } from "../model/inbox/worker";
 import { refresh } from "../model/subscriptions/refresh";
 
+export const experimental_reuseContext = true;
+
 /** One attempt at the events about one object. Returns the error, if it failed. */
 export const apply = internalAction({
   args: { subject: v.string(), claimed: v.array(claimedValidator) },

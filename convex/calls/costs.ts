@@ -9,6 +9,8 @@ import { findRollup, findRollupState } from "../model/records/customerIndex";
 import { readBilledStatement } from "../model/statements/statement";
 import { afterArgs } from "../tables/validators";
 
+export const experimental_reuseContext = true;
+
 /** Model cost and margin in current billing cycles. */
 
 /** Null until the rollup has computed every customer. */

@@ -7,6 +7,8 @@ import { accountName, ownerValidator } from "../model/records/displayNames";
 import { callValidator, isModelJob, pageOfCalls, viewCalls } from "../model/statements/callLog";
 import { archivedBeforeMs, cutFields } from "../model/records/archiveCut";
 
+export const experimental_reuseContext = true;
+
 /** A search merges the calls of this many customers. */
 const CUSTOMERS_MAX = 20;
 /** A search reads an account for each of its terms, and one account can have many that match. */

@@ -27,6 +27,8 @@ import { currentSubscriberPrices, priceTimeline } from "../model/terms/history";
 import { AccountReader } from "../model/terms/reader";
 import { afterArgs } from "../tables/validators";
 
+export const experimental_reuseContext = true;
+
 /** The details column of the operators' customer page. It changes a customer through the API's own model functions. */
 
 const accountId = v.string();

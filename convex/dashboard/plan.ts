@@ -3,6 +3,8 @@ import { operatorQuery } from "../lib/functions";
 import { feeTermsValidator, recentFeesOf } from "../model/dashboard/recentFees";
 import { afterArgs } from "../tables/validators";
 
+export const experimental_reuseContext = true;
+
 /** The editor offers a correction if one of these is above the fee that it would save. */
 export const recentFees = operatorQuery({
   allowReadOnly: true,

@@ -2,6 +2,8 @@ import { v } from "convex/values";
 import { operatorQuery } from "../lib/functions";
 import { listMonths, monthPageValidator, monthValidator, readMonthPage } from "../model/dashboard/months";
 
+export const experimental_reuseContext = true;
+
 /** The rolled-up statements of each month. `screensOverview:asOf` is their time. */
 
 export const months = operatorQuery({

@@ -4,6 +4,8 @@ import { serverAction, serverQuery } from "../lib/functions";
 import { hostedInvoices, hostedInvoicesValidator } from "../model/subscriptions/hostedViews";
 import { requireShopper } from "../model/subscriptions/offers";
 
+export const experimental_reuseContext = true;
+
 /** Billing on the hosted page. Only the web server calls these, after it has verified that the link allows it. */
 
 export const invoices = serverQuery({

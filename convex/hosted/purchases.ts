@@ -9,6 +9,8 @@ import {
 } from "../model/subscriptions/offers";
 import { afterArgs, type PurchaseResult, purchaseResultValidator } from "../tables/validators";
 
+export const experimental_reuseContext = true;
+
 /** Purchases on the hosted page. Only the web server calls these, after it has verified that the link allows them. */
 
 export const offers = serverQuery({

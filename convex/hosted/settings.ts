@@ -5,6 +5,8 @@ import { readHostedPage, saveHostedPage } from "../model/catalog/hostedPage";
 import { requirePack } from "../model/catalog/packs";
 import { requirePlan } from "../model/catalog/plans";
 
+export const experimental_reuseContext = true;
+
 export const get = operatorQuery({
   allowReadOnly: true,
   args: {},

@@ -10,6 +10,8 @@ import {
   type QueryCtx,
 } from "../_generated/server";
 
+export const experimental_reuseContext = true;
+
 /** Keeps one row for each periodic worker, so that health can say when it last ran and how it went. */
 
 /** Workers whose runs are worth looking back at. The others run every few seconds and would bury them. */

@@ -7,6 +7,8 @@ import {
   viewCustomer,
 } from "../model/customers/customers";
 
+export const experimental_reuseContext = true;
+
 /** One transaction, so a repeated sign-up cannot overwrite a plan that was bought in between. */
 export const getOrCreate = serviceMutation({
   args: customerArgs,

@@ -1,4 +1,4 @@
-// Convex evaluates a function's module and all its imports for every call, inside the time in which a mutation can conflict.
+// Checks the size limit under "Keep calls fast on Convex" in CONTRIBUTING.md.
 import { readFileSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
 import { build, type Metafile } from "esbuild";
@@ -44,7 +44,7 @@ export async function sizeFaults(functionsFolder: string): Promise<PushFault[]> 
     return {
       file: `${basename(folder)}/${entryPoint}`,
       what: `loads ${kib} KiB of code, and Holdfast's limit is ${kibMax} KiB`,
-      why: "Convex evaluates it for every call. Move what needs a large library to an internal action in another file.",
+      why: "Loading counts towards a call's time limit. Move what needs a large library to an internal action in another file.",
     };
   });
 }

@@ -6,6 +6,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 
 import { checkPush } from "../../lib/local-convex/push-check/check.ts";
 import { typeFaults } from "../../lib/local-convex/push-check/types.ts";
+import { reuseFaults } from "../../scripts/lint/context-reuse.ts";
 import { sizeFaults } from "../../scripts/lint/module-sizes.ts";
 import { runScript } from "../scripts/run-script.ts";
 
@@ -39,6 +40,7 @@ const QUERY = `
   import { queryGeneric as query } from "convex/server";
   export const one = query({ args: {}, handler: async () => 1 });
 `;
+const REUSE = "export const experimental_reuseContext = true;";
 const ACTION = `
   import { actionGeneric as action } from "convex/server";
   export const one = action({ args: {}, handler: async () => 1 });
@@ -49,6 +51,7 @@ describe("accepted", () => {
     const check = await checkPush(join(REPOSITORY, "convex"));
     expect(check.faults).toEqual([]);
     expect(check.authConfigVariables).toEqual([]);
+    expect(reuseFaults("convex", check.modules)).toEqual([]);
   });
 
   test("functions without argument and return validators", async () => {
@@ -284,11 +287,16 @@ test("the command names what is refused and ends with 1, or says that nothing is
     "--functions",
     join(root, "convex"),
   ];
-  write({ "convex/one.ts": QUERY, "convex/auth.config.ts": AUTH, "convex/tsconfig.json": PROJECT });
+  write({ "convex/one.ts": QUERY + REUSE, "convex/auth.config.ts": AUTH, "convex/tsconfig.json": PROJECT });
   expect(await runScript(command)).toEqual({
     status: 0,
     stdout: `${join(root, "convex")}: 1 modules, no deployment errors\nauth.config needs these variables on the deployment: ISSUER\n`,
     stderr: "",
+  });
+  write({ "convex/one.ts": QUERY });
+  expect(await runScript(command)).toMatchObject({
+    status: 1,
+    stderr: expect.stringMatching(/^convex\/one\.ts /),
   });
   write({ "convex/two-words.ts": QUERY });
   expect(await runScript(command)).toEqual({
@@ -342,4 +350,18 @@ test("a large import is refused in a module with a public query, and accepted in
     "convex/calls.ts": large + ACTION,
   });
   expect(await sizeFaults(join(root, "convex"))).toMatchObject([{ file: "convex/reads.ts" }]);
+});
+
+test("a module with a query or mutation must ask Convex to keep it loaded", async () => {
+  write({
+    "convex/reused.ts": QUERY + REUSE,
+    "convex/calls.ts": ACTION,
+    "convex/helper.ts": "export const one = null;",
+    "convex/reads.ts": QUERY,
+    "convex/declined.ts": QUERY + REUSE.replace("true", "false"),
+    "convex/inner/writes.ts": QUERY.replace("queryGeneric", "internalMutationGeneric"),
+  });
+  const { modules } = await checkPush(join(root, "convex"));
+  const files = reuseFaults(join(root, "convex"), modules).map(({ file }) => file);
+  expect(files.toSorted()).toEqual(["convex/declined.ts", "convex/inner/writes.ts", "convex/reads.ts"]);
 });

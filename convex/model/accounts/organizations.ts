@@ -7,6 +7,8 @@ import { openReview } from "../records/reviews";
 import type { CustomerSearch } from "../providers/directory";
 import { ownerDirectory } from "../providers/providers";
 
+export const experimental_reuseContext = true;
+
 /** Asks Kinde whether an organization is the default one, and stores the result. Throws `unavailable` without one. */
 export async function checkOrganization(ctx: ActionCtx, code: string): Promise<CustomerSearch> {
   const found = await ownerDirectory().findCustomer(ctx, code);

@@ -22,6 +22,8 @@ import { isSummaryPinnedPast, pinSummaryPage } from "../ledger/summaries";
 import { findOpenReview, openReviewOnce } from "../records/reviews";
 import type { Line } from "./lines";
 
+export const experimental_reuseContext = true;
+
 /**
  * Moves sums and summaries past the rows that are about to be deleted. Otherwise the audit would lower budgets and counters
  * to the remaining rows, and refill spent grants. Totals are read only in a query, so this never conflicts with an admission.

@@ -15,6 +15,8 @@ import { advanceCheckpoints, isCovered, type Need, needsOf, needValidator } from
 import { requireDay, viewDay } from "./days";
 import { deletableRows, type Line } from "./lines";
 
+export const experimental_reuseContext = true;
+
 /**
  * The only code that deletes a customer's entries, jobs and draws. A row is deleted only if it equals a line of the recorded
  * file, and every checkpoint that it feeds is past it. `commit` checks both itself, whatever ran before it.

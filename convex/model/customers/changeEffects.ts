@@ -16,6 +16,8 @@ import { accountAt } from "../terms/nextPlan";
 import { type AccountReader, readAccount } from "../terms/reader";
 import { customerArgs, type CustomerChange, saveCustomer, savedCustomerValidator } from "./customers";
 
+export const experimental_reuseContext = true;
+
 /** Saves or previews a change to a customer, and describes its effects to the seller. */
 
 const warningValidator = v.object({

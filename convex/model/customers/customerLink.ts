@@ -19,6 +19,8 @@ import {
 } from "./customers";
 import { kindeOwnerValidator } from "./linkOwner";
 
+export const experimental_reuseContext = true;
+
 /** Upserts a customer that has a Kinde id. Kinde is contacted only until its billing customer is known. */
 export const put = internalAction({
   args: { change: v.object(customerArgs), ownerId: v.string(), actor: v.string() },

@@ -25,6 +25,8 @@ import { accountAt, isNextPlanDue, NO_NEXT_PLAN } from "../terms/nextPlan";
 import { readAccount } from "../terms/reader";
 import { reviewOverrides } from "./overrideReviews";
 
+export const experimental_reuseContext = true;
+
 /** Changes of a customer's plan, seats and cycle, now or later. */
 
 type Account = Doc<"accounts">;

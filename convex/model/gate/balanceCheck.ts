@@ -23,6 +23,8 @@ import { recordAct } from "../records/auditLog";
 import { openReview } from "../records/reviews";
 import { isGrant } from "./state";
 
+export const experimental_reuseContext = true;
+
 /** Audits grants and open cap windows: held units against running jobs, and used units against draws. */
 
 /** Rows that one query compares. Each reads up to `DRAWS_MAX` draws, or is left to `repair`. */

@@ -20,6 +20,8 @@ import { recordAct } from "../records/auditLog";
 import { openReview } from "../records/reviews";
 import { type BalanceGroup, balanceGroupsOf, balanceGroupValidator, checkBalances } from "./balanceCheck";
 
+export const experimental_reuseContext = true;
+
 /**
  * Audits an account's budgets: held units against running jobs, and used units against ledger entries. A query compares
  * them, and only a suspect budget is read in a mutation. So auditing correct budgets never conflicts with an admission.

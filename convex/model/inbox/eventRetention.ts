@@ -5,6 +5,8 @@ import { RETENTION } from "../../../lib/retention/rules";
 import type { Doc } from "../../_generated/dataModel";
 import { internalMutation, type MutationCtx } from "../../_generated/server";
 
+export const experimental_reuseContext = true;
+
 /**
  * Removes billing events that were applied or ignored long ago, each with its body and its receipts. What they told
  * stays in facts of its own (planChanges, payments), so neither a late copy nor the next event counts anything again.

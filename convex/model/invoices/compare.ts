@@ -29,6 +29,8 @@ import { type AccountReader, readAccount } from "../terms/reader";
 import { invoicesSince, rowOfTicket, ticketValidator } from "./queue";
 import { openUncollected, usageLinesOf } from "./store";
 
+export const experimental_reuseContext = true;
+
 /** Compares one ended cycle with the stored invoices. The rules are in lib/stripe/invoice-comparison.ts. */
 
 const kind = "stripe_invoice_differs";

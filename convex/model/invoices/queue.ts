@@ -15,6 +15,8 @@ import { invoicesWithStatus } from "../providers/stripe/debts";
 import { findInvoiceReads } from "../providers/stripe/invoiceQueue";
 import { openReview } from "../records/reviews";
 
+export const experimental_reuseContext = true;
+
 /** The transactions around one read of a customer's invoices. Reads that no event asks for start with the nightly run. */
 
 /** An outage at Stripe takes at most this many of the scheduler's slots. */

@@ -18,6 +18,8 @@ import { openReviewOnce } from "../records/reviews";
 import { findStripePrice } from "../stripe/prices";
 import { rowOfTicket, ticketValidator } from "./queue";
 
+export const experimental_reuseContext = true;
+
 /** Stores the invoices that were read, and lists them. */
 
 const LISTED_MAX = 100;

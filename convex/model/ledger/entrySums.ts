@@ -7,6 +7,8 @@ import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import { type ActionCtx, internalMutation, type MutationCtx, type QueryCtx } from "../../_generated/server";
 
+export const experimental_reuseContext = true;
+
 /**
  * Sums the entries of a counter or budget, or the draws of a grant or cap window without rereading their history.
  * Those rows never change, so the sum of the older ones is stored as a checkpoint. The rest is then short enough

@@ -5,6 +5,8 @@ import { newestReview } from "../ledger/meterReviews";
 import { closingOf, ledgerSumOf } from "../ledger/meterState";
 import { openReview } from "../records/reviews";
 
+export const experimental_reuseContext = true;
+
 /** Called after reporting or reconciling a meter has thrown. Without `detail`, only a negative total opens a review. */
 export const review = internalMutation({
   args: { meterId: v.id("meters"), detail: v.optional(v.string()) },

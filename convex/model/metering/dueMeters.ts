@@ -5,6 +5,8 @@ import type { Id } from "../../_generated/dataModel";
 import { internalQuery, type QueryCtx } from "../../_generated/server";
 import { findMark, metersOfAccount, reportStateOf } from "../ledger/meterState";
 
+export const experimental_reuseContext = true;
+
 /** The reporter's queue: meters with a due mark, and meters whose sender's lease has expired. */
 
 type Reader = Pick<QueryCtx, "db">;

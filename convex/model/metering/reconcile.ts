@@ -43,6 +43,8 @@ import {
   readingValidator,
 } from "./reportSteps";
 
+export const experimental_reuseContext = true;
+
 /** The reconciler's transactions for one meter, before and after the provider is read. The rules are in lib/ledger/reconcile.ts. */
 
 /** A write that was in flight when its meter closed has arrived by then. */

@@ -4,6 +4,8 @@ import { internalQuery } from "../../_generated/server";
 import { nextCursor } from "../../lib/lookups";
 import { metersOfAccount } from "../ledger/meterState";
 
+export const experimental_reuseContext = true;
+
 /** The accounts and meters that reconciliation covers. */
 
 const ACCOUNTS_PAGE = 50;

@@ -7,6 +7,8 @@ import { findReport } from "../ledger/meterState";
 import { planFlushes } from "./flushes";
 import { dueMeters } from "./dueMeters";
 
+export const experimental_reuseContext = true;
+
 /* The reporter's bookkeeping, in as few function calls as possible: on Convex each one is billed. */
 
 const NAME = "reporter";

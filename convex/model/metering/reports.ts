@@ -21,6 +21,8 @@ import {
   readingValidator,
 } from "./reportSteps";
 
+export const experimental_reuseContext = true;
+
 /** The reporter's transactions for one meter: claiming it, and recording the provider's response. */
 
 const AGREEMENTS_RETRY_MS = 5 * MINUTE_MS;

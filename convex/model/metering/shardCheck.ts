@@ -17,6 +17,8 @@ import {
 import { recordAct } from "../records/auditLog";
 import { openReview } from "../records/reviews";
 
+export const experimental_reuseContext = true;
+
 /** Compares each counter of a meter with its entries in one snapshot, and rebuilds those that differ. */
 
 /** A query that timed out on a busy machine is safe to repeat. */

@@ -9,6 +9,8 @@ import { newestReview, reviewLateUsage, WITHDRAWALS, withdrawReview } from "../l
 import { ledgerUnitsOf, meterAndAccount } from "../ledger/meterState";
 import { AccountReader } from "../terms/reader";
 
+export const experimental_reuseContext = true;
+
 /*
  * Usage under no known agreement reaches no invoice: the customer had no plan, or every event about the agreement was
  * lost. An operator decides. The reconciler opens the review, because most such usage finds its agreement in minutes.

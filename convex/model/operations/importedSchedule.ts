@@ -4,6 +4,8 @@ import { internal } from "../../_generated/api";
 import { internalMutation, type MutationCtx } from "../../_generated/server";
 import { openReviewOnce } from "../records/reviews";
 
+export const experimental_reuseContext = true;
+
 /** A transaction can schedule 1,000 functions. */
 const BATCH = 200;
 

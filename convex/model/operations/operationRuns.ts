@@ -9,6 +9,8 @@ import { operationTables } from "../../tables/operations";
 import { recordAct } from "../records/auditLog";
 import { OPERATIONS, resumeValidator } from "./operationSteps";
 
+export const experimental_reuseContext = true;
+
 /** The record of an operation that an operator requested. Its work happens in scheduled steps (operationSteps.ts). */
 
 type Run = Doc<"operationRuns">;

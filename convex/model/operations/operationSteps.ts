@@ -12,6 +12,8 @@ import { checkpointValidator as driftCheckpoint, driftCheck } from "../inbox/dri
 import { checkpointValidator as reconcileCheckpoint, reconciler } from "../metering/reconcileRun";
 import { report, reportOne } from "../metering/reportRun";
 
+export const experimental_reuseContext = true;
+
 /** One step of each operation: as much work as fits into one action. */
 
 /** Where a step starts. Empty for the first step. */

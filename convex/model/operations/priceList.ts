@@ -25,6 +25,8 @@ import {
 import { configuredFeatures, configuredValidator, configureFeature, featureArgs } from "../stripe/features";
 import { keptPrices, keptPricesValidator } from "./keptPrices";
 
+export const experimental_reuseContext = true;
+
 /** Saves features, models, plans and packs in one transaction. A dry run does the same and rolls it back. */
 
 /** More than the largest plan or model needs, so that a push is refused before Convex's own limit ends it. */

@@ -12,6 +12,8 @@ import {
 import { findFixedLimit } from "../../lib/lookups";
 import { limitUnitsValidator } from "../../tables/validators";
 
+export const experimental_reuseContext = true;
+
 /** The provider of accounts that have none: limits that an operator sets, and Holdfast's own copy of each meter's total. */
 
 export function fixedOf(

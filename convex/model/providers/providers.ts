@@ -21,6 +21,8 @@ import { fixedOf } from "./fixed";
 import { prefetchedAccount } from "./prefetch";
 import { stripeMeter } from "./stripe/adapter";
 
+export const experimental_reuseContext = true;
+
 /** Reads limits, agreements and totals at an account's provider, and writes totals. `meters.ts` covers deltas. */
 
 interface ProviderAdapter {

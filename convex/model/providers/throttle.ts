@@ -4,6 +4,8 @@ import { decideRate } from "../../../lib/gate/rate";
 import { internalMutation } from "../../_generated/server";
 import { providerActValidator } from "../../tables/validators";
 
+export const experimental_reuseContext = true;
+
 /**
  * How often one person may have the provider asked by hand. All customers share what it answers in a minute, and a
  * browser can call without end: unbounded, one of them could leave the others without a limit.

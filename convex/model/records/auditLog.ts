@@ -5,6 +5,8 @@ import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import { type ActionCtx, internalMutation, type MutationCtx } from "../../_generated/server";
 
+export const experimental_reuseContext = true;
+
 export interface Act {
   /** Who did it: a signed-in user's id, "operator key", or the name of the worker that repaired something. */
   readonly actor: string;

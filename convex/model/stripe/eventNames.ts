@@ -10,6 +10,8 @@ import { recordAct } from "../records/auditLog";
 import { destinationOf } from "../providers/stripe/destination";
 import { requireStripe } from "../providers/stripe/links";
 
+export const experimental_reuseContext = true;
+
 /** A meter takes up to five reads. */
 const METERS_PER_PAGE = 200;
 

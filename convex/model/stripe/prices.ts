@@ -4,6 +4,8 @@ import { coversPlan, type PricedPlan } from "../../../lib/stripe/plan-prices";
 import { internal } from "../../_generated/api";
 import { type ActionCtx, internalMutation, internalQuery, type QueryCtx } from "../../_generated/server";
 
+export const experimental_reuseContext = true;
+
 /** The prices that have been read from Stripe. */
 
 export function findStripePrice(ctx: Pick<QueryCtx, "db">, priceId: string): Promise<PriceFacts | null> {

@@ -16,6 +16,8 @@ import { withStripe } from "./refresh";
 import type { Buyer } from "./requests";
 import { checkOut, type Ctx, loadBuyer, refreshed } from "./selling";
 
+export const experimental_reuseContext = true;
+
 /** Takes a customer to the plan or pack that it chose. It decides after a fresh read from Stripe, so it is safe to repeat. */
 
 /** A new payment page for a plan ends the previous one, which the browser may be opening after a double click. */

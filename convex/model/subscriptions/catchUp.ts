@@ -19,6 +19,8 @@ import { ACTOR } from "./customer";
 import { findReads, saveReads } from "./readState";
 import { reviewDiscardedUsage, unbilledFeatures } from "./reviews";
 
+export const experimental_reuseContext = true;
+
 /** The transactions of the daily search for lost deliveries. Whatever it finds goes through the inbox. */
 
 const EVENT_LIST = "event list";

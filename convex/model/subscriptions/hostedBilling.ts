@@ -11,6 +11,8 @@ import { countAttempt } from "./hostedPurchase";
 import { requireShopper } from "./offers";
 import { withStripe } from "./refresh";
 
+export const experimental_reuseContext = true;
+
 /** Opens Stripe's billing portal from the hosted page. */
 
 /** Counts the attempt before Stripe is called, so failures count too. Returns the Stripe customer. */

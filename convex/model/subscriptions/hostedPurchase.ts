@@ -18,6 +18,8 @@ import { withStripe } from "./refresh";
 import type { Buyer } from "./requests";
 import { checkOut, loadBuyer } from "./selling";
 
+export const experimental_reuseContext = true;
+
 /** A purchase by the holder of a link. A customer's row in `hostedPurchases` lets one run at a time, and limits their rate. */
 
 const ATTEMPTS_PER_MINUTE = 5;

@@ -21,6 +21,8 @@ import { findReads, saveReads } from "./readState";
 import { reviewChargeback, reviewOrphans } from "./reviews";
 import { findUnfinished, type Unfinished, unfinishedValidator } from "./unfinished";
 
+export const experimental_reuseContext = true;
+
 /** The transactions around a read of one Stripe object. Reads can finish in any order, and the one started last wins. */
 
 const UNLINKED = "no customer is linked to this Stripe customer";

@@ -25,6 +25,8 @@ import { configuredFeatures, configuredValidator, configureFeature } from "../st
 import { currentSubscriberPrices } from "../terms/history";
 import { findReads, saveReads } from "./readState";
 
+export const experimental_reuseContext = true;
+
 /** The transactions of the actions that call Stripe for the API. */
 
 const featuresValidator = v.array(configuredValidator);

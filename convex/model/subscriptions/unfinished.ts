@@ -16,6 +16,8 @@ import { findStripeMeter } from "../providers/stripe/outbox";
 import { openReview } from "../records/reviews";
 import { saveReads } from "./readState";
 
+export const experimental_reuseContext = true;
+
 /** What Holdfast still has to change at Stripe. A read finds it, because the payment that allows it can come hours later. */
 
 /** A change makes a few requests of at most ten seconds each. */

@@ -21,7 +21,11 @@ export interface PushCheck {
   readonly moduleCount: number;
   /** Environment variables that auth.config reads: a push is refused until the deployment has them. */
   readonly authConfigVariables: readonly string[];
+  /** The exports of each module of the default runtime, by source path. Empty if the folder does not load. */
+  readonly modules: Exports;
 }
+
+export type Exports = Record<string, Record<string, unknown>>;
 
 /** Names, builds, then exports; the later steps only when the earlier ones found nothing. */
 export async function checkPush(functionsFolder: string): Promise<PushCheck> {
@@ -29,22 +33,26 @@ export async function checkPush(functionsFolder: string): Promise<PushCheck> {
   const entries = findEntryPoints(functionsDir);
   const builds = await runBuilds(functionsDir, entries);
   const faults = [...entries.faults, ...builds.faults];
-  if (faults.length === 0) faults.push(...(await exportFaults(functionsDir, entries.node)));
+  const loaded = faults.length === 0 ? await loadModules(functionsDir, entries) : { faults: [], modules: {} };
+  faults.push(...loaded.faults);
   const read = new Set(variablesIn(builds.authConfigCode ?? ""));
   if (faults.length === 0) faults.push(...(await authConfigFaults(functionsDir, read)));
   return {
     faults,
     moduleCount: entries.defaultRuntime.length + entries.node.length,
     authConfigVariables: [...read].toSorted(),
+    modules: loaded.modules,
   };
 }
 
-type Exports = Record<string, Record<string, unknown>>;
-
-async function exportFaults(functionsDir: string, nodePaths: readonly string[]): Promise<PushFault[]> {
+async function loadModules(
+  functionsDir: string,
+  entries: ReturnType<typeof findEntryPoints>,
+): Promise<Pick<PushCheck, "faults" | "modules">> {
   const root = basename(functionsDir);
   const bundles = await bundleFunctions(functionsDir, { usesLibraryDb: true });
   const faults: PushFault[] = [];
+  const modules: Exports = {};
   for (const bundle of bundles) {
     let exports: Exports;
     try {
@@ -63,10 +71,18 @@ async function exportFaults(functionsDir: string, nodePaths: readonly string[]):
       });
       continue;
     }
-    if (bundle.runtime === "node") faults.push(...nodeFaults(root, nodePaths, exports));
-    else faults.push(...configFaults(root, exports));
+    if (bundle.runtime === "node") {
+      faults.push(...nodeFaults(root, entries.node, exports));
+      continue;
+    }
+    faults.push(...configFaults(root, exports));
+    for (const path of entries.defaultRuntime) modules[path] = exportsOf(exports, path);
   }
-  return faults;
+  return { faults, modules };
+}
+
+function exportsOf(exports: Exports, sourcePath: string): Record<string, unknown> {
+  return exports[sourcePath.replace(/\.\w+$/, ".js")] ?? {};
 }
 
 const NO_SYSCALLS: SyscallTable = {
@@ -81,7 +97,7 @@ function refuseSyscall(op: string): never {
 
 function nodeFaults(root: string, nodePaths: readonly string[], exports: Exports): PushFault[] {
   return nodePaths.flatMap((path) => {
-    const names = Object.entries(exports[path.replace(/\.\w+$/, ".js")] ?? {});
+    const names = Object.entries(exportsOf(exports, path));
     return names.flatMap(([name, value]) => {
       const fn = value as { isQuery?: true; isMutation?: true; isHttp?: true } | null | undefined;
       const kind = fn?.isQuery ? "query" : fn?.isMutation ? "mutation" : fn?.isHttp ? "HTTP action" : null;

@@ -9,6 +9,8 @@ import type { Id } from "../../../_generated/dataModel";
 import { type ActionCtx, internalMutation, internalQuery } from "../../../_generated/server";
 import { prefetchedAccount, storedToken, storedTokenValidator, takePrefetchedToken } from "../prefetch";
 
+export const experimental_reuseContext = true;
+
 /** The provider as the actions here reach it: where it is, who we are to it, and the token between calls. */
 
 /**

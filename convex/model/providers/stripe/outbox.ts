@@ -15,6 +15,8 @@ import { AccountReader } from "../../terms/reader";
 import { openReview } from "../../records/reviews";
 import { destinationOf, findOutbox } from "./destination";
 
+export const experimental_reuseContext = true;
+
 /* The reporter's transactions for a Stripe meter. The rules are in lib/stripe/outbox.ts. */
 
 export interface StripeMeter {

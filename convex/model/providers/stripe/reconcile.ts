@@ -13,6 +13,8 @@ import { findOutbox } from "./destination";
 import { reviewMissingCustomer } from "./links";
 import { loadStripeMeter, saveOutbox, type StripeMeter } from "./outbox";
 
+export const experimental_reuseContext = true;
+
 /* The reconciler's transactions for a Stripe meter. The rules are in lib/stripe/comparison.ts. */
 
 /** Takes one read from the meter's allowance. If none is left, the last reading stands. */
