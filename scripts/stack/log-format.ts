@@ -42,3 +42,6 @@ export async function withJsonConsole<Result>(work: () => Promise<Result>): Prom
     Object.assign(console, { log, error });
   }
 }
+
+/** The supervisor's own warnings. */
+export const log = (line: string): void => console.error(`holdfast: ${line}`);

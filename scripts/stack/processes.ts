@@ -15,6 +15,8 @@ export const EMULATOR = "kinde";
 export const WEB = "web";
 export const LITESTREAM = "litestream";
 
+export const LOOPBACK = "127.0.0.1";
+
 const EXIT_WITH_PARENT = ["--import", "./scripts/stack/exit-with-parent.mjs"];
 /** By default, V8 lets the heap grow to four times its live size before it collects old garbage. */
 const BUNDLE_FLAGS = ["--enable-source-maps", "--heap-growing-percent=50"];

@@ -1,0 +1,282 @@
+// Starts the parts of the stack in order. supervisor.ts keeps them running and stops them.
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { isLoopbackHost } from "../../lib/kinde-emulator/loopback.ts";
+import { ENGINE_FILE, REPLICA_FOLDER } from "../backup/files.ts";
+import { supersededMessage, writeRole } from "../backup/generations.ts";
+import { dropDraft, isHalfExchanged } from "../backup/replace-data.ts";
+import { checkReplica, prepareReplica, type Replica } from "../backup/replica.ts";
+import { restoredAtEnv } from "../backup/restored-at.ts";
+import { ensureBuilt } from "../build/next-build.ts";
+import { bundleProcesses } from "../build/serve-bundle.ts";
+import { CliError } from "../support/cli.mjs";
+import { callAsOperator, runAudit } from "../support/convex-call.ts";
+import type { Children, ChildSpec } from "./children.ts";
+import { devSetupError } from "./convex-dev.ts";
+import { needsNewDatabase } from "./data-dir.ts";
+import { type KindeStack, planKinde, requireOwnSettings } from "./kinde.ts";
+import type { LastUploads } from "./last-uploads.ts";
+import { log } from "./log-format.ts";
+import type { SupervisorOptions } from "./options.ts";
+import { requirePort } from "./ports.ts";
+import { requireBuildPackages, requireSqlite } from "./preflight.ts";
+import {
+  EMULATOR,
+  emulatorSpec,
+  ENGINE,
+  engineSpec,
+  LITESTREAM,
+  litestreamSpec,
+  localUrl,
+  LOOPBACK,
+  WEB,
+  webSpec,
+} from "./processes.ts";
+import { watchReplica } from "./replica-watch.ts";
+import { keepReplicating } from "./replication.ts";
+import { openSecretsFor, type Secrets } from "./secrets.ts";
+import type { StatusFeed } from "./status.ts";
+import { prepareClock } from "./test-clock.ts";
+import { waitHealthy } from "./wait-healthy.ts";
+import { warmUp } from "./warm-up.ts";
+import { welcome } from "./welcome.ts";
+
+const HEALTHY_TIMEOUT_MS = 60_000;
+/** `next dev` compiles before its first answer. */
+const HEALTHY_TIMEOUT_DEV_MS = 180_000;
+const AUDIT_WAIT_MS = 5_000;
+const ENGINE_IS_SLOW_AFTER_MS = 15_000;
+const ENGINE_IS_SLOW = `waiting for ${ENGINE}; it may be indexing a large table after an upgrade`;
+
+export interface Starting {
+  readonly children: Children;
+  readonly status: StatusFeed;
+  readonly uploads: LastUploads;
+  /** Starts a part and keeps it running. Settles when it has ended, so nobody waits for it. */
+  readonly watch: (spec: ChildSpec, readyUrl: string) => Promise<void>;
+  /** Stops the stack with exit code 1. */
+  readonly fail: (reason: string) => void;
+  readonly signal: AbortSignal;
+  readonly graceMs: number;
+}
+
+export async function startStack(options: SupervisorOptions, starting: Starting): Promise<void> {
+  const { signal } = starting;
+  if (isHalfExchanged(options.dataDir)) {
+    throw new CliError(`a restore into ${options.dataDir} was interrupted; run it again with --replace`);
+  }
+  if (dropDraft(options.dataDir)) console.log("discarded an interrupted restore; the data is unchanged");
+  const isNew = options.convexUrl === null && needsNewDatabase(options);
+  // Before the secrets: a start that the replica refuses must not leave new ones for the restore to keep.
+  const { replicaUrl } = options;
+  const replica =
+    replicaUrl === null ? null : await prepareReplica(options.dataDir, replicaUrl, isNew, options.takesOver);
+  const replicaFolder = join(options.dataDir, REPLICA_FOLDER);
+  if (replica === null && options.convexUrl === null && !options.offline && existsSync(replicaFolder))
+    log(
+      `this data has a replica, but --replica-url is not set, so new writes are not replicated; if that is intended, delete ${replicaFolder}`,
+    );
+  const secrets = openSecretsFor(options.convexUrl, options.dataDir, process.env);
+  requireOwnSettings(process.env);
+  const kinde = planKinde({ ...options, env: process.env, secrets });
+  await requirePorts(options, kinde, starting.graceMs);
+  await build(options, starting.children);
+  await options.demo?.prepare(signal);
+  if (signal.aborted) return;
+
+  const clockFile =
+    options.convexUrl === null ? prepareClock(options.dataDir, options.testClock, Date.now()) : null;
+  await startEmulator(options, kinde, clockFile, starting);
+  if (signal.aborted) return;
+  const setup = { secrets, kinde, clockFile, replica };
+  const isEmbedded = options.convexUrl === null;
+  const convexUrl = options.convexUrl ?? startEngine(options, setup, starting);
+  // The web server loads while the engine does. With a new database it waits, or its spool could suggest a lost one.
+  if (isNew) await waitForEngine(convexUrl, signal);
+  if (!isEmbedded) await checkDeployment(options, convexUrl, setup, signal);
+  if (signal.aborted) return;
+  const webUrl = startWeb(options, convexUrl, setup, starting);
+  if (isEmbedded) await waitForEngine(convexUrl, signal);
+  if (signal.aborted) return;
+  // Only now: a database that the engine refuses must not replace the replica.
+  if (replica !== null) startReplication(options.dataDir, replica, starting);
+
+  const timeoutMs = options.dev ? HEALTHY_TIMEOUT_DEV_MS : HEALTHY_TIMEOUT_MS;
+  if (!(await waitHealthy("the app", `${webUrl}/api/health`, { timeoutMs, signal }))) return;
+  if (!options.dev) console.log(`warm-up: ${await warmUp({ webUrl, convexUrl, secrets, signal })}`);
+  starting.status.publish({ isWarmingUp: false });
+  await auditWhileServing(convexUrl, secrets, signal);
+  if (signal.aborted) return;
+  const running = { convexUrl, webUrl, secrets, kinde };
+  console.log((await options.demo?.open(running)) ?? welcome(options, running));
+}
+
+async function build(options: SupervisorOptions, children: Children): Promise<void> {
+  if (options.dev) requireBuildPackages(options.root);
+  else if (options.apiOnly) bundleProcesses(options.root);
+  else await ensureBuilt(options.root, children);
+}
+
+/** The checks of a start that can run beside the old server. */
+export async function prepareHandover(options: SupervisorOptions, children: Children): Promise<void> {
+  await requireAppPort(options, 0);
+  requireSqlite();
+  requireOwnSettings(process.env);
+  if (options.replicaUrl !== null) await checkReplica(options.dataDir, options.replicaUrl, false);
+  if (existsSync(join(options.dataDir, "server-secret")))
+    planKinde({ ...options, env: process.env, secrets: openSecretsFor(null, options.dataDir, process.env) });
+  await build(options, children);
+}
+
+/** The audit takes up to a minute with many customers. It does not hold up requests, and the start waits only briefly. */
+async function auditWhileServing(convexUrl: string, secrets: Secrets, signal: AbortSignal): Promise<void> {
+  const audited = runAudit(convexUrl, secrets, signal).then(
+    ({ budgets, repaired }) => console.log(`audit: ${budgets} open budgets checked, ${repaired} repaired`),
+    (error: Error) => {
+      if (!signal.aborted) log(`${error.message}; the hourly audit will check the budgets`);
+    },
+  );
+  await Promise.race([audited, sleep(AUDIT_WAIT_MS, undefined, { ref: false })]);
+}
+
+/** Throws CliError unless the Convex deployment accepts this server's secrets. */
+async function checkDeployment(
+  { dev, dataDir }: SupervisorOptions,
+  url: string,
+  { secrets, kinde }: Setup,
+  signal: AbortSignal,
+): Promise<void> {
+  const waiting = { timeoutMs: HEALTHY_TIMEOUT_MS, signal };
+  // A developer should hear at once that it is not running, which the query reports.
+  if (!dev && !(await waitHealthy("the Convex deployment in CONVEX_URL", `${url}/version`, waiting))) return;
+  await callAsOperator(url, "query", "health:forOperators", {}, secrets, signal).catch((cause: unknown) => {
+    throw dev ? devSetupError(dataDir, secrets, kinde, cause) : cause;
+  });
+}
+
+/** Returns its URL at once. */
+function startWeb(options: SupervisorOptions, convexUrl: string, setup: Setup, starting: Starting): string {
+  const { host, port, dev, apiOnly, drainSeconds, spoolFsync } = options;
+  const { secrets, kinde, clockFile } = setup;
+  const url = localUrl(host, port);
+  const spec = webSpec({
+    host,
+    port,
+    convexUrl,
+    serverSecret: secrets.serverSecret,
+    operatorKey: secrets.operatorKey,
+    kindeEnv: kinde.webEnv,
+    shortUrl: kinde.shortUrl,
+    spoolDir: join(options.dataDir, "spool"),
+    spoolFsync,
+    clockFile,
+    dev,
+    apiOnly,
+    drainSeconds,
+  });
+  // Not the health check, which also fails while the engine restarts.
+  void starting.watch(spec, `${url}/api/v1/openapi.json`);
+  return url;
+}
+
+async function requireAppPort({ host, port }: SupervisorOptions, graceMs: number): Promise<void> {
+  const app = { what: "the app", host, port, isBrowsed: isLoopbackHost(host) };
+  await requirePort({ ...app, option: "--port", hostOption: "--host" }, graceMs);
+}
+
+async function requirePorts(options: SupervisorOptions, kinde: KindeStack, graceMs: number): Promise<void> {
+  await requireAppPort(options, graceMs);
+  if (kinde.emulator !== null) {
+    const emulator = { what: "the Kinde emulator", host: LOOPBACK, port: kinde.emulator.port };
+    await requirePort({ ...emulator, option: "--kinde-port", hostOption: "--host" }, graceMs);
+  }
+  if (options.convexUrl !== null) return;
+  const engine = { what: ENGINE, host: LOOPBACK, port: options.convexPort };
+  await requirePort({ ...engine, option: "--convex-port", hostOption: "--host" }, graceMs);
+}
+
+/** Before Convex, which reads limits from it. */
+async function startEmulator(
+  options: SupervisorOptions,
+  { emulator, issuerUrl }: KindeStack,
+  clockFile: string | null,
+  starting: Starting,
+): Promise<void> {
+  if (emulator === null) return;
+  requireSqlite();
+  const dataFile = join(options.dataDir, "kinde.sqlite");
+  const readyUrl = `${issuerUrl}/.well-known/openid-configuration`;
+  void starting.watch(emulatorSpec({ ...emulator, dataFile, clockFile }), readyUrl);
+  const waiting = { timeoutMs: HEALTHY_TIMEOUT_MS, signal: starting.signal };
+  await waitHealthy(EMULATOR, readyUrl, waiting);
+}
+
+function startReplication(
+  dataDir: string,
+  replica: Replica,
+  { children, status, uploads, signal, fail }: Starting,
+): void {
+  let hasSynced = false;
+  uploads.track(replica.socket, join(dataDir, ENGINE_FILE));
+  status.publish({ replicatedAtMs: Date.now(), isReplicaCopying: true });
+  void keepReplicating({
+    start: () => status.run(litestreamSpec(replica.configFile)),
+    kill: () => children.kill(LITESTREAM),
+    socket: replica.socket,
+    onSynced(replicatedAtMs) {
+      if (signal.aborted) return;
+      hasSynced = true;
+      status.publish({ replicatedAtMs, isReplicaCopying: false });
+    },
+    signal,
+    log,
+  });
+  const onFault = (replicaFault: string | null): void => status.publish({ replicaFault });
+  const stopIfSuperseded = async (): Promise<void> => {
+    if ((await watchReplica(replica, { hasSynced: () => hasSynced, onFault, signal, log })) === "stopped")
+      return;
+    fail(supersededMessage(replica.url));
+    // Without a drain, during which this server would acknowledge more writes that the new one lacks.
+    children.kill(WEB);
+    writeRole(dataDir, { kind: "superseded" });
+  };
+  stopIfSuperseded().catch((error: Error) => log(error.message));
+}
+
+interface Setup {
+  readonly secrets: Secrets;
+  readonly kinde: KindeStack;
+  readonly clockFile: string | null;
+  readonly replica: Replica | null;
+}
+
+/** Returns its URL at once. */
+function startEngine(
+  options: SupervisorOptions,
+  { secrets, kinde, clockFile, replica }: Setup,
+  starting: Starting,
+): string {
+  requireSqlite();
+  const dataFile = join(options.dataDir, ENGINE_FILE);
+  const url = `http://${LOOPBACK}:${options.convexPort}`;
+  const spec = engineSpec({
+    dataFile,
+    port: options.convexPort,
+    clockFile,
+    secrets,
+    kindeEnv: { ...kinde.functionsEnv, ...restoredAtEnv(options.dataDir, process.env) },
+    shortUrl: kinde.shortUrl,
+    watch: options.dev,
+    replica,
+  });
+  void starting.watch({ ...spec, beforeStop: () => starting.uploads.wait() }, `${url}/version`);
+  return url;
+}
+
+async function waitForEngine(url: string, signal: AbortSignal): Promise<void> {
+  const slow = setTimeout(() => console.log(ENGINE_IS_SLOW), ENGINE_IS_SLOW_AFTER_MS);
+  // As long as it lives: its end ends the waiting. Cut off after a time, it would begin again at the next start.
+  await waitHealthy(ENGINE, `${url}/version`, { timeoutMs: Infinity, signal });
+  clearTimeout(slow);
+}
