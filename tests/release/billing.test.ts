@@ -1,8 +1,12 @@
 // Opens each release's database with today's functions. Later releases recorded their own statements, wrong amounts included:
 // a cycle that closed before the upgrade has been invoiced, so corrected rules must not change it.
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { deserialize } from "node:v8";
 import { expect, test } from "vitest";
+import { apiServer } from "../../lib/archive/api-server.ts";
+import { ArchiveFolder } from "../../lib/archive/folder.ts";
+import { runArchive } from "../../lib/archive/run.ts";
 import { systemHost } from "../../lib/local-convex/host.ts";
 import { DAY_MS, MINUTE_MS } from "../../lib/shared/durations.ts";
 import { openProduct } from "../helpers/product.ts";
@@ -43,6 +47,9 @@ async function upgrade(commit: string, afterMs = 0) {
       item.current_period_start = addMonths(item.current_period_end, -1);
   }
   stripe.events = recorded.billing?.stripeEvents ?? [];
+  // Since 6b028155, a fixture has the emulator's whole account.
+  const snapshot = join(folder, "stripe.v8");
+  if (existsSync(snapshot)) Object.assign(stripe, deserialize(readFileSync(snapshot)));
   const webhooks: Fields[] = [];
   const respond: typeof fetch = async (input, init) => {
     const request = new Request(input, { ...init, signal: null });
@@ -65,7 +72,7 @@ async function upgrade(commit: string, afterMs = 0) {
   const statement = (accountId: string, cycle: string) =>
     product.operator(`GET /accounts/${accountId}/statement?cycle=${cycle}`);
   const as = (customer: string) => product.client(product.secret, customer);
-  return { ...product, recorded, stripe, webhooks, statement, as };
+  return { ...product, folder, recorded, stripe, webhooks, statement, as };
 }
 
 test("89bf7d2, which had no statements: a closed cycle shows the usage that it recorded", async () => {
@@ -234,4 +241,126 @@ test("5cf0195e: its job, deferred edit, scheduled downgrade and subscription con
     subscriber: "0",
   });
   expect(await operator("POST /ops/audit")).toMatchObject({ repaired: 0 });
+});
+
+/** The totals of October, November and the open December. Each mistake was corrected after a day, in October and in December. */
+const TOTALS_6B028155: Readonly<Record<string, readonly string[]>> = {
+  // A plan's fee of $2,000 instead of $20.
+  "plan-corrected": ["25.00", "20.00", "20.00"],
+  // 500 seats instead of 5, and later instead of 6.
+  "seats-corrected": ["94.39", "95.00", "113.39"],
+  // A move to a plan of $200.
+  "move-corrected": ["20.00", "20.00", "20.00"],
+  adjusted: ["32.60", "20.00", "25.00"],
+  // 600, 1,100 and 200 units, with 1,000 included.
+  rolled: ["20.00", "20.00", "20.00"],
+  archived: ["33.00", "25.00", "21.00"],
+  leaving: ["200.00", "200.00", "200.00"],
+  subscriber: ["45.00", "30.00", "35.00"],
+};
+
+test("6b028155: statements keep their corrections and adjustments, and closed ones also after later edits", async () => {
+  const { recorded, backend, operator, service, statement, webhooks } = await upgrade("6b028155");
+  await operator("POST /webhook-endpoints", {
+    url: "http://127.0.0.1:9/hook",
+    events: ["statement.closed", "statement.corrected"],
+  });
+  const expectUnchanged = async (cycles: string[]): Promise<void> => {
+    for (const [customer, totals] of Object.entries(TOTALS_6B028155))
+      for (const [index, cycle] of cycles.entries()) {
+        const released = recorded.billing.statements[`${customer} ${cycle}`];
+        const { accountId, fees, adjustments, invoicing } = released;
+        expect.soft(await statement(accountId, cycle), `${customer} ${cycle}`).toMatchObject({
+          ...billOf(released),
+          fees,
+          adjustments,
+          total: totals[index],
+          ...(invoicing && {
+            invoicing: { status: invoicing.status, invoicedAmount: invoicing.invoicedAmount },
+          }),
+        });
+      }
+  };
+  await expectUnchanged(["2026-10", "2026-11", "2026-12"]);
+
+  const edit = { fee: { amount: "7" }, prices: { tokens: "7" }, included: { tokens: 1 }, correctFee: true };
+  for (const key of ["starter", "mistyped", "big", "rolling", "team"])
+    expect(await operator(`PATCH /plans/${key}`, edit)).toMatchObject({ status: 200 });
+  for (const customer of ["seats-corrected", "move-corrected", "rolled", "archived"])
+    expect(
+      await service(`PUT /customers/${customer}`, { plan: "free", seats: 1, correctFee: true }),
+    ).toMatchObject({
+      status: 200,
+    });
+  await backend.advanceMs(3 * MINUTE_MS);
+  await expectUnchanged(["2026-10", "2026-11"]);
+  expect(webhooks).toEqual([]);
+});
+
+test("6b028155: its job, rollover, scheduled downgrade and invoice checks continue", async () => {
+  const { recorded, backend, operator, service, as, stripe } = await upgrade("6b028155");
+  const { operatorResponses, serviceResponses, heldJobId } = recorded.billing;
+  expect(await operator("GET /plans")).toMatchObject(operatorResponses["/plans"]);
+  // `openProduct` adds the feature `images`.
+  for (const [path, { usage, ...response }] of Object.entries<Fields>(serviceResponses))
+    expect(await service(`GET ${path}`)).toMatchObject({
+      ...response,
+      ...(usage && { usage: [{ feature: "images" }, ...usage] }),
+    });
+  const scheduled = async (kind: string): Promise<Fields[]> =>
+    (await backend.readAll<Fields & { _id: string; _creationTime: number }>("_scheduled_functions"))
+      .filter(({ state }) => state.kind === kind)
+      .map(({ _id, name }) => ({ _id, name }));
+  const pending = await scheduled("pending");
+  expect(pending.map(({ name }) => name)).toEqual(
+    expect.arrayContaining([
+      "access/balances.js:checkExpiry",
+      "model/customers/planChanges.js:applyNextPlan",
+      "reminders.js:deliver",
+    ]),
+  );
+  const { accountId } = serviceResponses["/customers/adjusted"].customer;
+  const credit = { cycle: "2026-10", amount: "-17.40", currency: "USD", reason: "Outage" };
+  await operator(`PUT /accounts/${accountId}/adjustments/outage`, credit);
+  expect(await as("adjusted")("GET /usage/statement?cycle=2026-10")).toMatchObject({ total: "32.60" });
+
+  // With 300 rolled units, 1,100 included units are left.
+  await as("rolled")(`POST /jobs/${heldJobId}/settle`, { outcome: "completed", usedUnits: 1200, fence: 1 });
+  expect(await as("rolled")("GET /usage/statement")).toMatchObject({ total: "25.00" });
+  await as("subscriber")("POST /usage/events", { events: [{ key: "upgraded", units: 100 }] });
+  await backend.advanceMs(3 * MINUTE_MS);
+
+  backend.clock.advanceMs(27 * DAY_MS);
+  stripe.catchUp();
+  await backend.advanceMs(10 * MINUTE_MS);
+  expect(await as("leaving")("GET /usage/statement")).toMatchObject({ total: "20.00" });
+  expect(await as("subscriber")("GET /usage/statement?cycle=2026-12")).toMatchObject({
+    total: "40.00",
+    invoicing: { status: "matches", invoicedAmount: "20.00" },
+  });
+  expect(await scheduled("success")).toEqual(expect.arrayContaining(pending));
+  expect(await operator("GET /ops/reviews?status=open")).toMatchObject({ reviews: [] });
+  expect(await operator("POST /ops/audit")).toMatchObject({ repaired: 0 });
+});
+
+test("6b028155: its archive files verify, and a later run continues after them", async () => {
+  const { folder, recorded, backend, operator, as } = await upgrade("6b028155", 10 * DAY_MS);
+  const files = new ArchiveFolder(join(folder, "archive"));
+  const server = apiServer((method, path, body) => operator(`${method} ${path}`, body));
+  const { days } = await server.status();
+  expect(days).toMatchObject(recorded.billing.operatorResponses["/ops/archives"].days);
+  expect(await Promise.all(days.map((day) => files.faultOf(day)))).toEqual([null, null]);
+  expect(await as("archived")("POST /usage/refunds", { eventKey: "refunded" })).toMatchObject({
+    replayed: true,
+  });
+
+  const archived = await runArchive(server, files, { keepDays: 40, nowMs: () => backend.nowMs() });
+  expect(archived.filter(({ lines }) => lines > 0)).toMatchObject([
+    { dayMs: Date.UTC(2026, 10, 6), doneLines: 3 },
+  ]);
+  expect(await operator("POST /ops/audit")).toMatchObject({ repaired: 0 });
+  expect(await operator("POST /ops/reconcile")).toMatchObject({ status: 200 });
+  expect(await operator("GET /ops/reviews?status=open")).toMatchObject({ reviews: [] });
+  expect(await as("archived")("GET /usage/statement?cycle=2026-10")).toMatchObject({ total: "33.00" });
+  expect(await as("archived")("GET /usage/statement?cycle=2026-11")).toMatchObject({ total: "25.00" });
 });

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { onTestFinished } from "vitest";
 
 import fourth from "./5cf0195e.json" with { type: "json" };
+import fifth from "./6b028155.json" with { type: "json" };
 import first from "./89bf7d2.json" with { type: "json" };
 import third from "./99a81782.json" with { type: "json" };
 import second from "./dd609f6e.json" with { type: "json" };
@@ -39,6 +40,7 @@ export const RELEASES: readonly Release[] = [
   { commit: "dd609f6e", ...second },
   { commit: "99a81782", ...third },
   { commit: "5cf0195e", ...fourth },
+  { commit: "6b028155", ...fifth },
 ];
 
 export const missing = (released: readonly string[], current: readonly string[]): string[] =>

@@ -10,7 +10,7 @@ import { startProxiedHoldfast } from "../sdk/holdfast-server.ts";
 import { startModel, WORD } from "../sdk/model-server.ts";
 import { unpack } from "./releases.ts";
 
-test.each(["dd609f6e", "99a81782", "5cf0195e"])(
+test.each(["dd609f6e", "99a81782", "5cf0195e", "6b028155"])(
   "the packed SDK of %s works against the current server",
   async (commit) => {
     const folder = unpack(`${commit}-sdk.tgz`);

@@ -191,6 +191,11 @@ expectTypeOf<
     sdk.PriceList,
     sdk.ListOperation,
     sdk.ListItem<"listJobs">,
+    sdk.FeatureKey,
+    sdk.FlagKey,
+    sdk.PackKey,
+    sdk.PlanKey,
+    sdk.Offers,
     ai.MiddlewareOptions,
     ai.ModelUsage,
   ]

@@ -53,6 +53,11 @@ test("webhooks and alerts keep their released fields", async () => {
   const team = await customer("team", { plan: "team" });
   await service("PUT /customers/team/grants/top-up", { units: 50 });
   await team("POST /usage/events", { events: [{ key: "used", units: 100 }] });
+  await operator(`PUT /accounts/${team.accountId}/adjustments/setup`, {
+    amount: "5",
+    currency: "USD",
+    reason: "Setup",
+  });
   await acme("POST /reminders", { key: "due", text: "Hello", dueAtMs: startMs + MINUTE_MS });
   await backend.advanceMs(3 * MINUTE_MS);
 
@@ -60,6 +65,8 @@ test("webhooks and alerts keep their released fields", async () => {
   await backend.advanceMs(3 * MINUTE_MS);
   for (const client of [acme, team])
     await client("POST /usage/events", { events: [{ key: "late", units: 10, atMs: startMs + DAY_MS }] });
+  const credit = { cycle: "2026-10", amount: "-1", currency: "USD", reason: "Outage" };
+  await operator(`PUT /accounts/${team.accountId}/adjustments/late`, credit);
   await backend.advanceMs(3 * MINUTE_MS);
 
   for (const [type, fields] of RELEASES.flatMap(({ webhooks = {} }) => Object.entries(webhooks)))

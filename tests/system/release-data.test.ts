@@ -42,6 +42,7 @@ const EXPECTED: Readonly<Record<string, { limitUnits: number; headClicks: null[]
   "89bf7d2": { limitUnits: 100_000, headClicks: [] },
   dd609f6e: { limitUnits: 10_000, headClicks: [null] },
   "5cf0195e": { limitUnits: 100_000, headClicks: [null] },
+  "6b028155": { limitUnits: 100_000, headClicks: [null] },
   "99a81782": { limitUnits: 100_000, headClicks: [null] },
 };
 const SOURCES = ["backup", "data directory"];
