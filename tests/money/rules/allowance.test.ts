@@ -28,6 +28,19 @@ const STORIES: Story[] = [
     [day(1), move("starter"), use(5000), total("200.00"), day(31), included(1000)],
   ],
   [
+    "an edit of the units per seat applies to a customer whose seats changed in this cycle",
+    { plan: "team" },
+    [
+      day(15),
+      change({ seats: 2 }),
+      included(1500),
+      edit("team", { includedPerSeat: tokens(2000) }),
+      included(3000),
+      use(3000),
+      total("28.50"),
+    ],
+  ],
+  [
     "a downgrade takes the new plan's limit",
     { plan: "big" },
     [day(1), move("free"), usage({ freeUnits: 100 })],
