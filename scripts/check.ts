@@ -1,7 +1,6 @@
 // `npm run check [-- --only static,tests]`: everything CI runs. Each group can run alone, as a job of its own.
 import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { freshSeeds } from "./simulate/fresh-seeds.ts";
 import { runCommand } from "./support/cli.mjs";
 import { ROOT } from "./support/root.ts";
 import { type Groups, npmRun, runSteps, selectSteps, type Step } from "./support/steps.ts";
@@ -12,6 +11,12 @@ const reportTo = (name: string): string[] => [
   "--reporter=default",
   "--reporter=json",
   `--outputFile.json=${reportOf(name)}`,
+];
+
+/** Each of these simulator seeds once failed. Add a seed when you fix what it found. `npm run test:long` tries fresh ones. */
+const FAILED_SEEDS: readonly number[] = [
+  18, 61_525, 102_500, 322_748, 517_762, 518_943, 532_367, 545_375, 903_350, 72_020_184, 93_070_045,
+  93_070_074, 93_070_082, 93_070_119, 96_270_174, 97_100_063, 97_100_180, 580_821_021,
 ];
 
 const BUILD: Step = { name: "build", command: npmRun("build", "--if-needed") };
@@ -39,7 +44,7 @@ const GROUPS: Groups = {
       name: "simulator",
       command: npmRun(
         "simulate",
-        `--seeds=${freshSeeds(2)}`,
+        `--seeds=${FAILED_SEEDS.join(",")}`,
         "--workers=2",
         `--report=${reportOf("simulator")}`,
       ),

@@ -19,7 +19,7 @@ import { RESULT_OPTIONS, saveRun, stampNow } from "./support/results.ts";
 
 const OPTIONS = {
   seed: { type: "integer", minimum: 0, maximum: 999_999_999, help: "run one seed" },
-  seeds: { type: "string", help: "run a range of seeds, such as 1..50" },
+  seeds: { type: "string", help: "run several seeds, such as 1..50 or 18,40..45" },
   every: {
     type: "integer",
     minimum: 1,

@@ -1,7 +1,11 @@
 import { usageError } from "../support/cli.mjs";
 
-/** The numbers of "7" or, with ".." between them, of "1..50". */
+/** The numbers of a list such as "3,17..20", in which `between` separates the ends of a range. */
 export function numbersOf(name: string, text: string, between: string): number[] {
+  return text.split(",").flatMap((range) => numbersOfRange(name, range, between));
+}
+
+function numbersOfRange(name: string, text: string, between: string): number[] {
   const [first = Number.NaN, last = first, ...more] = text.split(between).map((part) => {
     if (/^\d{1,9}$/.test(part)) return Number(part);
     throw usageError(`${name} takes whole numbers, not "${part}"`);
@@ -13,7 +17,7 @@ export function numbersOf(name: string, text: string, between: string): number[]
 
 /** The steps of --only. A seed has those from 1 to `count`. */
 export function stepNumbers(only: string, count: number): ReadonlySet<number> {
-  const numbers = only.split(",").flatMap((range) => numbersOf("--only", range, "-"));
+  const numbers = numbersOf("--only", only, "-");
   const missing = numbers.find((number) => number < 1 || number > count);
   if (missing !== undefined)
     throw usageError(`--only includes step ${missing}, but there are only ${count} steps`);

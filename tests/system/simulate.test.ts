@@ -71,7 +71,8 @@ test("a failed seed is a failed test", () => {
 test("ranges of seeds and of steps have something in them", () => {
   expect(numbersOf("--seeds", "7", "..")).toEqual([7]);
   expect(numbersOf("--seeds", "3..5", "..")).toEqual([3, 4, 5]);
-  for (const text of ["20..1", "1..2..3"]) {
+  expect(numbersOf("--seeds", "18,3..4", "..")).toEqual([18, 3, 4]);
+  for (const text of ["20..1", "1..2..3", "7,5..4"]) {
     expect(() => numbersOf("--seeds", text, "..")).toThrow("ascending");
   }
   expect([...stepNumbers("3,4-5", 5)]).toEqual([3, 4, 5]);
