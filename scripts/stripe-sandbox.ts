@@ -4,6 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { stepText } from "../lib/doctor/report.ts";
 import { connectStripe, failureOf } from "../lib/stripe/client.ts";
 import { checkSandbox } from "../lib/doctor/sandbox.ts";
+import { checkCheckout } from "../lib/doctor/sandbox-checkout.ts";
 import { checkInvoicing } from "../lib/doctor/sandbox-invoices.ts";
 import { checkSubscriptions } from "../lib/doctor/sandbox-subscriptions.ts";
 import { isSandboxKey, stripeSettings } from "../lib/stripe/settings.ts";
@@ -40,6 +41,7 @@ await runCommand("stripe-sandbox", USAGE, OPTIONS, async (options) => {
           console.log(stepText(step));
         },
       },
+      checkCheckout,
       checkSubscriptions,
       checkInvoicing,
     );

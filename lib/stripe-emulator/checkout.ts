@@ -55,6 +55,11 @@ export function createSession(account: Account, params: SessionParams): Session 
   const goods = goodsOf(account, params);
   const amount = sumOf(goods);
   if (goods[0] === undefined) throw new Refusal("A session needs line_items");
+  // As in a new account, Managed Payments is on by default. No product of the emulator has a tax code.
+  if (params.managed_payments?.enabled !== false)
+    throw new Refusal(
+      "Managed Payments needs an eligible tax code on every product: set one, or set managed_payments[enabled] to false",
+    );
   if (amount > 0 && amount < PAYMENT_MIN)
     throw new Refusal("The session's total must be at least $0.50 or its equivalent", "amount_too_small");
   if (params.automatic_tax?.enabled && update?.address !== "auto")

@@ -39,6 +39,7 @@ export const sessionParams = optional({
   cancel_url: z.url(),
   customer_update: optional({ address: z.enum(["auto", "never"]), name: z.enum(["auto", "never"]) }),
   invoice_creation: toggle,
+  managed_payments: toggle,
   metadata,
   subscription_data: optional({ billing_mode: billingMode, trial_period_days: positive, metadata }),
   tax_id_collection: toggle,

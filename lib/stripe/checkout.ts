@@ -99,6 +99,8 @@ async function createSession(
       customer,
       success_url: successUrl,
       cancel_url: cancelUrl,
+      // A new account can have Managed Payments on by default. It refuses products without a tax code, and our tax options.
+      managed_payments: { enabled: false },
       ...(settings.automaticTax && { automatic_tax: { enabled: true } }),
       ...(settings.collectTaxIds && { tax_id_collection: { enabled: true } }),
       // Stripe needs to store what the buyer enters, because the customer already exists.

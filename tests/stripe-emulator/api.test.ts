@@ -6,6 +6,7 @@ const sell = ({ sdk, customer }: Scene, cents: number, more: Stripe.Checkout.Ses
   sdk.checkout.sessions.create({
     customer,
     mode: "payment",
+    managed_payments: { enabled: false },
     success_url: "http://localhost/thanks",
     line_items: [
       { quantity: 1, price_data: { currency: "usd", unit_amount: cents, product_data: { name: "Pack" } } },
@@ -27,6 +28,8 @@ test.each<[RegExp, (scene: Scene) => Promise<unknown>]>([
     (s) =>
       s.sdk.prices.create({ currency: "jpy", unit_amount_decimal: Stripe.Decimal.from("0.0000000000001") }),
   ],
+  [/tax code/, (s) => sell(s, 50, { managed_payments: undefined })],
+  [/tax code/, (s) => sell(s, 50, { managed_payments: { enabled: true } })],
   [/\$0.50/, (s) => sell(s, 49)],
   [/customer_update\[address]/, (s) => sell(s, 50, { automatic_tax: { enabled: true } })],
   [/customer_update\[name]/, (s) => sell(s, 50, { tax_id_collection: { enabled: true } })],

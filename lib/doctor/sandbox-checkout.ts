@@ -1,0 +1,41 @@
+import { Stripe } from "stripe";
+import { type Session, sellPack, sellPlan } from "../stripe/checkout.ts";
+import { CHECKOUT_DEFAULTS } from "../stripe/checkout-settings.ts";
+import { failureOf } from "../stripe/client.ts";
+import { type Finding, ok } from "./report.ts";
+import { assumption, createPrice, type SandboxRun } from "./sandbox-run.ts";
+
+/** Opens both kinds of Checkout. Stripe does not document whether every account lets a session turn Managed Payments off. */
+export async function checkCheckout(run: SandboxRun, meterId: string): Promise<void> {
+  const { stripe, name, onStep } = run;
+  const items = [
+    { price: await createPrice(run, 1000), quantity: 1 },
+    { price: await createPrice(run, 1, meterId), meterId },
+  ];
+  const pack = { key: name, name, feature: "tokens", units: 1, amount: "10", currency: "USD" };
+  const { id: customer } = await stripe.customers.create({ name });
+  const checkout = {
+    accountId: name,
+    customer,
+    successUrl: "https://example.com/",
+    settings: CHECKOUT_DEFAULTS,
+  };
+  try {
+    onStep({ name: "Checkout for a plan", ...(await opens(run, sellPlan(stripe, checkout, items))) });
+    onStep({ name: "Checkout for a pack", ...(await opens(run, sellPack(stripe, checkout, pack))) });
+  } finally {
+    await stripe.customers.del(customer);
+  }
+}
+
+async function opens({ stripe }: SandboxRun, opening: Promise<Session>): Promise<Finding> {
+  let session: Session;
+  try {
+    session = await opening;
+  } catch (thrown) {
+    if (!(thrown instanceof Stripe.errors.StripeInvalidRequestError)) throw thrown;
+    return assumption(false, failureOf(thrown).error);
+  }
+  await stripe.checkout.sessions.expire(session.id);
+  return ok("Stripe opened a session without Managed Payments");
+}

@@ -1,0 +1,37 @@
+import { expect, onTestFinished, test, vi } from "vitest";
+import type { Step } from "../../lib/doctor/report.ts";
+import { checkCheckout } from "../../lib/doctor/sandbox-checkout.ts";
+import { StripeEmulator } from "../../lib/stripe-emulator/emulator.ts";
+import { connectStripe } from "../../lib/stripe/client.ts";
+import { STRIPE_ENV } from "../helpers/stripe.ts";
+
+const PARAMETER = "managed_payments[enabled]";
+
+test.each<[string, (form: URLSearchParams) => void, Step["kind"], string[]]>([
+  ["turns Managed Payments off", () => undefined, "ok", ["expired", "expired"]],
+  ["ignores the parameter", (form) => form.delete(PARAMETER), "failed", []],
+  ["refuses the parameter", (form) => form.has(PARAMETER) && form.set("unknown", "1"), "failed", []],
+])("the Checkout checks of a sandbox that %s", async (_title, quirk, kind, sessions) => {
+  const stripe = new StripeEmulator(Date.now);
+  const fetching = vi.spyOn(globalThis, "fetch").mockImplementation((input, init) => {
+    const form = new URLSearchParams(typeof init?.body === "string" ? init.body : "");
+    quirk(form);
+    return stripe.fetch(input, { ...init, body: form.toString() || undefined });
+  });
+  onTestFinished(() => fetching.mockRestore());
+  const steps: Step[] = [];
+  await checkCheckout(
+    {
+      stripe: connectStripe(STRIPE_ENV),
+      name: "check",
+      waitMs: 0,
+      nowMs: Date.now,
+      sleep: async () => undefined,
+      onStep: (step) => steps.push(step),
+    },
+    stripe.addMeter("check").id,
+  );
+  expect(steps).toMatchObject([{ kind }, { kind }]);
+  expect(stripe.sessions.map(({ status }) => status)).toEqual(sessions);
+  expect(stripe.customers).toMatchObject([{ deleted: true }]);
+});
