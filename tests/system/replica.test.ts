@@ -11,6 +11,7 @@ import { prepareReplica } from "../../scripts/backup/replica.ts";
 import { samplesOf } from "../helpers/prometheus.ts";
 import { hasReplicaTools, S3_ENV, startBucket } from "../helpers/replica.ts";
 import { type RunningStack, runStack, tempFolder } from "../helpers/running-stack.ts";
+import { sized } from "../helpers/size.ts";
 import { runScript } from "../scripts/run-script.ts";
 
 const TIMEOUT_MS = 5 * 60_000;
@@ -49,7 +50,7 @@ async function call(stack: RunningStack, key: string, path: string, body?: objec
   return await response.json();
 }
 
-/** Records events of one unit until it is stopped, and keeps the batches that were acknowledged. */
+/** Records events of one unit until it is stopped, and notes when each batch was acknowledged. */
 async function startLoad(stack: RunningStack) {
   const { account } = await call(stack, stack.operatorKey, "/accounts", {
     name: "Load",
@@ -57,14 +58,14 @@ async function startLoad(stack: RunningStack) {
     jobsPerMinute: 1e7,
   });
   const { secret } = await call(stack, stack.operatorKey, `/accounts/${account.id}/keys`, {});
-  const acknowledged: object[][] = [];
+  const acknowledged: { atMs: number; events: object[] }[] = [];
   const failures: unknown[] = [];
   const stopped = new AbortController();
   const lanes = Array.from({ length: 4 }, async () => {
     while (!stopped.signal.aborted && failures.length === 0) {
       const events = Array.from({ length: BATCH }, () => ({ key: randomUUID(), units: 1 }));
       await call(stack, secret, "/usage/events", { events }).then(
-        () => acknowledged.push(events),
+        () => acknowledged.push({ atMs: Date.now(), events }),
         (error: unknown) => failures.push(error),
       );
     }
@@ -92,18 +93,22 @@ async function waitForUpload(dataDir: string): Promise<void> {
 
 const logSalt = (dataDir: string) => readFileSync(join(dataDir, "convex.sqlite-wal")).readUInt32BE(16);
 
+/** The lag depends on the machine's load, so only the long run limits it. The check waits for an upload instead. */
+const LOST_MS_MAX = sized(null, 5_000);
+
 test.skipIf(!hasReplicaTools)(
-  "after the data directory is lost under load, the replica has every write from before its last upload",
+  `after the data directory is lost under load, the replica lacks ${sized("no write from before its last upload", "at most the last five seconds")}`,
   async () => {
     const { url } = await startBucket();
     const dataDir = join(tempFolder(), "data");
     const first = await start(dataDir, url);
     const load = await startLoad(first);
-    const salt = logSalt(dataDir);
+    const [startedAtMs, salt] = [Date.now(), logSalt(dataDir)];
     // The salt counts the restarts of the log, at which commits could miss the replica.
-    while (logSalt(dataDir) < salt + 3) await load.goesOn(20);
-    const older = load.acknowledged.flat();
-    await waitForUpload(dataDir);
+    while (logSalt(dataDir) < salt + 3 || Date.now() < startedAtMs + 3 * (LOST_MS_MAX ?? 0))
+      await load.goesOn(20);
+    const loadedAtMs = Date.now();
+    if (LOST_MS_MAX === null) await waitForUpload(dataDir);
 
     const pids = [first.pid, ...first.pids()];
     const lostAtMs = Date.now();
@@ -119,6 +124,8 @@ test.skipIf(!hasReplicaTools)(
 
     const second = await start(dataDir, url);
     const { usedUnits } = await call(second, load.secret, "/usage");
+    const keptBeforeMs = LOST_MS_MAX === null ? loadedAtMs : lostAtMs - LOST_MS_MAX;
+    const older = load.acknowledged.filter(({ atMs }) => atMs < keptBeforeMs).flatMap(({ events }) => events);
     expect(older.length).toBeGreaterThan(0);
     for (let from = 0; from < older.length; from += 100)
       await call(second, load.secret, "/usage/events", { events: older.slice(from, from + 100) });
