@@ -2,7 +2,9 @@ import { v } from "convex/values";
 import { learnSpans } from "../lib/ledger/learn-agreements";
 import { movableFromMs } from "../lib/ledger/meter";
 import { must } from "../lib/shared/assert";
+import { internal } from "./_generated/api";
 import { internalMutation, internalQuery } from "./_generated/server";
+import { pagedMutation } from "./lib/background";
 import { freezeAnchor, isAnchorOpen, learnAnchor } from "./model/ledger/cycleAnchor";
 import { agreementsOf } from "./lib/lookups";
 import { markReopened } from "./model/ledger/meters";
@@ -70,22 +72,27 @@ export const learn = internalMutation({
     }
     if (learnt.changedFromMs !== null) {
       const fromMs = movableFromMs(learnt.changedFromMs);
-      await moveBatch(ctx, account, { fromMs, at: null, cursor: null });
+      const next = await moveBatch(ctx, account, { fromMs, at: null, cursor: null });
+      if (next !== null)
+        await ctx.scheduler.runAfter(0, internal.agreements.move, { accountId: account._id, ...next });
     }
     return null;
   },
 });
 
-export const move = internalMutation({
+export const move = pagedMutation("agreements:move", {
   args: {
     accountId: v.id("accounts"),
     fromMs: v.number(),
     at: v.union(v.object({ feature: v.string(), cycle: v.string() }), v.null()),
     cursor: v.union(v.string(), v.null()),
   },
-  returns: v.null(),
-  handler: async (ctx, { accountId, ...place }) => {
-    await moveBatch(ctx, must(await ctx.db.get(accountId), `account ${accountId} is gone`), place);
-    return null;
+  async page(ctx, { accountId, ...place }) {
+    const next = await moveBatch(
+      ctx,
+      must(await ctx.db.get(accountId), `account ${accountId} is gone`),
+      place,
+    );
+    return next && { accountId, ...next };
   },
 });

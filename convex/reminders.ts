@@ -4,6 +4,7 @@ import { checkReminder, isSameRequest, judgeCancel, roomFor } from "../lib/inbox
 import { assert, must } from "../lib/shared/assert";
 import { internal } from "./_generated/api";
 import { internalMutation } from "./_generated/server";
+import { forEachRow } from "./lib/background";
 import { creditsOfPeriod, insertCredit } from "./model/accounts/credits";
 import { settleFacts } from "./model/inbox/customerState";
 import { accountMutation, accountQuery, refuse } from "./lib/functions";
@@ -204,19 +205,13 @@ export const deliverDue = internalMutation({
   },
 });
 
-/** Cancels what waits on an account that was deleted, in batches that schedule each other. */
-export const cancelAll = internalMutation({
+/** Follows a customer's deletion. */
+export const cancelAll = forEachRow("reminders:cancelAll", {
   args: { accountId: v.id("accounts") },
-  returns: v.null(),
-  handler: async (ctx, { accountId }) => {
-    const nowMs = Date.now();
-    const waiting = await ctx.db
+  pageSize: BATCH,
+  rows: ({ db }, { accountId }) =>
+    db
       .query("reminders")
-      .withIndex("by_account_status", (q) => q.eq("accountId", accountId).eq("status", "waiting"))
-      .take(BATCH);
-    for (const row of waiting) await cancelReminder(ctx, row, nowMs);
-    if (waiting.length === BATCH)
-      await ctx.scheduler.runAfter(0, internal.reminders.cancelAll, { accountId });
-    return null;
-  },
+      .withIndex("by_account_status", (q) => q.eq("accountId", accountId).eq("status", "waiting")),
+  each: (ctx, reminder) => cancelReminder(ctx, reminder, Date.now()),
 });

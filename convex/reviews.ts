@@ -1,8 +1,8 @@
 import { type Infer, v } from "convex/values";
 import { checkUnits } from "../lib/shared/units";
-import { internal } from "./_generated/api";
 import type { Doc } from "./_generated/dataModel";
-import { internalMutation, type QueryCtx } from "./_generated/server";
+import { type QueryCtx } from "./_generated/server";
+import { pagedMutation } from "./lib/background";
 import { externalIdOf } from "./model/accounts/accounts";
 import { recheckOverrideReviews } from "./model/customers/overrideReviews";
 import { removeExcessOverrides } from "./model/customers/overrides";
@@ -108,12 +108,10 @@ export const decide = operatorMutation({
   },
 });
 
-export const recheckOverrides = internalMutation({
+export const recheckOverrides = pagedMutation("reviews:recheckOverrides", {
   args: { cursor: v.union(v.string(), v.null()) },
-  returns: v.null(),
-  handler: async (ctx, args): Promise<null> => {
+  async page(ctx, args) {
     const cursor = await recheckOverrideReviews(ctx, args.cursor, Date.now());
-    if (cursor !== null) await ctx.scheduler.runAfter(0, internal.reviews.recheckOverrides, { cursor });
-    return null;
+    return cursor === null ? null : { cursor };
   },
 });

@@ -2,6 +2,7 @@ import { v } from "convex/values";
 import { internal } from "./_generated/api";
 import type { Id } from "./_generated/dataModel";
 import { internalMutation, internalQuery } from "./_generated/server";
+import { forEachRow } from "./lib/background";
 import { internalAction } from "./lib/conflictRetry";
 import { operatorOrServiceMutation, operatorOrServiceQuery, refuse } from "./lib/functions";
 import { findAccount, nextCursor } from "./lib/lookups";
@@ -14,7 +15,7 @@ import {
   listStatements,
   readCustomerStatement,
 } from "./model/statements/customerStatements";
-import { announceFees, feesToAnnounce, watchCustomersOfPlan } from "./model/statements/feeStatements";
+import { announceFees, feesToAnnounce, watchFees } from "./model/statements/feeStatements";
 import { afterArgs } from "./tables/validators";
 
 export const experimental_reuseContext = true;
@@ -119,12 +120,14 @@ export const announce = internalMutation({
   },
 });
 
-export const watchPlan = internalMutation({
-  args: { planKey: v.string(), sinceMs: v.number(), cursor: cursorValidator },
-  returns: v.null(),
-  handler: async (ctx, args): Promise<null> => {
-    const cursor = await watchCustomersOfPlan(ctx, args);
-    if (cursor !== null) await ctx.scheduler.runAfter(0, internal.statements.watchPlan, { ...args, cursor });
-    return null;
-  },
+/** Follows an edit that gives a plan a fee, so that its customers get statements even without usage. */
+export const watchPlan = forEachRow("statements:watchPlan", {
+  args: { planKey: v.string(), sinceMs: v.number() },
+  // A small page rarely conflicts with a change of one of its customers.
+  pageSize: 100,
+  rows: ({ db }, { planKey }) =>
+    db
+      .query("accounts")
+      .withIndex("by_local_plan", (q) => q.eq("localPlanKey", planKey).eq("deletedAtMs", null)),
+  each: (ctx, { _id }, { sinceMs }) => watchFees(ctx, _id, sinceMs),
 });

@@ -1,5 +1,5 @@
 import { v } from "convex/values";
-import { internalMutation } from "./_generated/server";
+import { pagedMutation } from "./lib/background";
 import {
   accountMutation,
   accountQuery,
@@ -13,7 +13,7 @@ import { refundArgs, refundResultValidator, refundUsage } from "./model/usage/re
 import { recordEventsWithinRate } from "./model/usage/overLimit";
 import { recordArgs, recordReturns } from "./model/usage/events";
 import { featureUsageValidator, usageOfAllFeatures } from "./model/usage/featureUsage";
-import { advanceCheckpoint, readSummaryPage, summaryPageValidator } from "./model/ledger/summaries";
+import { addSummaryPage, readSummaryPage, summaryPageValidator } from "./model/ledger/summaries";
 import { afterArgs } from "./tables/validators";
 import { readStatement, statementValidator } from "./model/statements/statement";
 
@@ -77,11 +77,7 @@ export const ofAccount = operatorQuery({
   },
 });
 
-export const checkpoint = internalMutation({
+export const checkpoint = pagedMutation("usage:checkpoint", {
   args: { accountId: v.id("accounts"), feature: v.string(), cycle: v.string() },
-  returns: v.null(),
-  handler: async (ctx, id): Promise<null> => {
-    await advanceCheckpoint(ctx, id, Date.now());
-    return null;
-  },
+  page: async (ctx, id) => ((await addSummaryPage(ctx, id, Date.now())) ? id : null),
 });

@@ -66,6 +66,7 @@ import type * as lab from "../lab.js";
 import type * as labPurge from "../labPurge.js";
 import type * as labSteps from "../labSteps.js";
 import type * as lib_accountRunner from "../lib/accountRunner.js";
+import type * as lib_background from "../lib/background.js";
 import type * as lib_conflictRetry from "../lib/conflictRetry.js";
 import type * as lib_dryRun from "../lib/dryRun.js";
 import type * as lib_functions from "../lib/functions.js";
@@ -423,6 +424,7 @@ declare const fullApi: ApiFromModules<{
   labPurge: typeof labPurge;
   labSteps: typeof labSteps;
   "lib/accountRunner": typeof lib_accountRunner;
+  "lib/background": typeof lib_background;
   "lib/conflictRetry": typeof lib_conflictRetry;
   "lib/dryRun": typeof lib_dryRun;
   "lib/functions": typeof lib_functions;

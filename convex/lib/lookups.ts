@@ -1,7 +1,8 @@
+import type { NamedTableInfo, Query } from "convex/server";
 import { STATUSES_THAT_TELL_COST } from "../../lib/gate/estimates";
 import { type JobView, viewJob } from "../../lib/gate/job-view";
 import { RUNNING_LISTED_MAX } from "../../lib/gate/running";
-import type { Doc, Id } from "../_generated/dataModel";
+import type { DataModel, Doc, Id } from "../_generated/dataModel";
 import type { QueryCtx } from "../_generated/server";
 
 /** Look-ups that several features share, each one read of one index, and what their lists have in common. */
@@ -94,15 +95,13 @@ export function findCustomerAccount(ctx: Reader, externalId: string): Promise<Do
 }
 
 /** Keys of an account that are not revoked. */
-export function findLiveKeys(
+export function liveKeysOf(
   ctx: Reader,
   accountId: Id<"accounts"> | null,
-  countMax: number,
-): Promise<Doc<"apiKeys">[]> {
+): Query<NamedTableInfo<DataModel, "apiKeys">> {
   return ctx.db
     .query("apiKeys")
-    .withIndex("by_account", (q) => q.eq("accountId", accountId).eq("revokedAtMs", null))
-    .take(countMax);
+    .withIndex("by_account", (q) => q.eq("accountId", accountId).eq("revokedAtMs", null));
 }
 
 /** The service and the customer have separate keys, so a customer cannot take a key before the service uses it. */

@@ -3,7 +3,7 @@ import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { recordAct } from "../records/auditLog";
 import { findApiKey, refuse } from "../../lib/functions";
-import { findLiveKeys, hidesLabels } from "../../lib/lookups";
+import { hidesLabels, liveKeysOf } from "../../lib/lookups";
 import { findNamedKey } from "../../lib/operators";
 import type { Scope } from "../../tables/validators";
 
@@ -39,7 +39,7 @@ export async function createKey(
     refuse("invalid", `name must have 1 to ${NAME_LENGTH_MAX} characters`);
   }
   if (accountId !== null && scopes.length === 0) refuse("invalid", "scopes must include at least one scope");
-  const live = await findLiveKeys(ctx, accountId, KEYS_LIVE_MAX);
+  const live = await liveKeysOf(ctx, accountId).take(KEYS_LIVE_MAX);
   if (live.length >= KEYS_LIVE_MAX) {
     refuse("invalid", `An account can have at most ${KEYS_LIVE_MAX} active API keys. Revoke one first`);
   }
@@ -56,7 +56,7 @@ export async function createKey(
 
 /** The live keys and those that were revoked last, by when they were made, the newest first. */
 export async function listKeys(ctx: Pick<QueryCtx, "db">, accountId: KeyOwner) {
-  const live = await findLiveKeys(ctx, accountId, KEYS_LISTED_MAX);
+  const live = await liveKeysOf(ctx, accountId).take(KEYS_LISTED_MAX);
   const revoked = await ctx.db
     .query("apiKeys")
     .withIndex("by_account", (q) => q.eq("accountId", accountId).gt("revokedAtMs", null))

@@ -1,12 +1,35 @@
 import { DAY_MS } from "../../../lib/shared/durations";
 import type { Doc } from "../../_generated/dataModel";
-import type { QueryCtx } from "../../_generated/server";
+import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import { Removal, removeEngineRoomRun, removeLabRun } from "./removal";
 
-/** A run is kept for this long, and the newest ones of each lab are kept at any rate. */
+/** A run is kept for this long. The newest runs of each lab are kept at any age. */
 export const KEPT_MS = 30 * DAY_MS;
 const NEWEST_KEPT = 20;
+/** Older runs of the Engine Room are removed at any age. */
+const ENGINE_ROOM_RUNS_MAX = 50;
+/** Each run adds one, so removing two also clears a backlog. */
+const SURPLUS_PER_CALL = 2;
 
-export async function oldestDue<Table extends "labRuns" | "engineRoomRuns">(
+/** Removes one batch of each lab's oldest run, if that run has expired. Returns whether one had. */
+export async function removeOldestRuns(ctx: MutationCtx, nowMs: number): Promise<boolean> {
+  const removal = new Removal(ctx);
+  const labRun = await oldestDue(ctx, "labRuns", nowMs);
+  if (labRun !== null) await removeLabRun(removal, labRun);
+  const roomRun = await oldestDue(ctx, "engineRoomRuns", nowMs);
+  if (roomRun !== null) await removeEngineRoomRun(removal, roomRun);
+  return labRun !== null || roomRun !== null;
+}
+
+export async function removeSurplusRuns(ctx: MutationCtx): Promise<void> {
+  const newest = await ctx.db
+    .query("engineRoomRuns")
+    .order("desc")
+    .take(ENGINE_ROOM_RUNS_MAX + SURPLUS_PER_CALL);
+  for (const run of newest.slice(ENGINE_ROOM_RUNS_MAX)) await removeEngineRoomRun(new Removal(ctx), run);
+}
+
+async function oldestDue<Table extends "labRuns" | "engineRoomRuns">(
   ctx: Pick<QueryCtx, "db">,
   table: Table,
   nowMs: number,

@@ -71,12 +71,16 @@ interface MovePlace {
   readonly cursor: string | null;
 }
 
-/** Moves what lies wrong in one page of entries, and schedules the next page when there is one. */
-export async function moveBatch(ctx: MutationCtx, account: Doc<"accounts">, place: MovePlace): Promise<void> {
+/** Moves the misplaced entries of one page. Returns the next page's checkpoint, or null after the last page. */
+export async function moveBatch(
+  ctx: MutationCtx,
+  account: Doc<"accounts">,
+  place: MovePlace,
+): Promise<MovePlace | null> {
   const { fromMs, cursor } = place;
   const ranges = await rangesOf(ctx, account._id, fromMs);
   const current = place.at ?? ranges[0];
-  if (current === undefined) return;
+  if (current === undefined) return null;
   const page = await ctx.db
     .query("entries")
     .withIndex("by_account_feature_cycle", (q) =>
@@ -89,9 +93,9 @@ export async function moveBatch(ctx: MutationCtx, account: Doc<"accounts">, plac
     .paginate({ numItems: MOVE_BATCH, cursor });
   await moveFamilies(ctx, account, current.feature, page.page);
   const at = page.isDone ? ranges.find((range) => comesAfter(range, current)) : current;
-  if (at === undefined) return await reviewArchived(ctx, account._id, fromMs);
-  const next = { accountId: account._id, fromMs, at, cursor: nextCursor(page) };
-  await ctx.scheduler.runAfter(0, internal.agreements.move, next);
+  if (at !== undefined) return { fromMs, at, cursor: nextCursor(page) };
+  await reviewArchived(ctx, account._id, fromMs);
+  return null;
 }
 
 /** Archived entries cannot be moved. This follows the last page, since the archive may have run in the meantime. */

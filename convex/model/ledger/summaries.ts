@@ -150,14 +150,10 @@ export async function scheduleSummary(
   await ctx.scheduler.runAfter(SETTLED_AGE_MS + SECOND_MS, internal.usage.checkpoint, id);
 }
 
-export async function advanceCheckpoint(ctx: MutationCtx, id: BudgetId, nowMs: number): Promise<void> {
-  if (await addPage(ctx, id, nowMs)) await ctx.scheduler.runAfter(0, internal.usage.checkpoint, id);
-}
-
 /** Adds a page, and makes the checkpoint stand in for its entries. Returns whether there are more pages. */
 export async function pinSummaryPage(ctx: MutationCtx, id: BudgetId, nowMs: number): Promise<boolean> {
   // This drops an outdated checkpoint, so a pinned one is never outdated.
-  const hasMore = await addPage(ctx, id, nowMs);
+  const hasMore = await addSummaryPage(ctx, id, nowMs);
   const [first] = await checkpointsOf(ctx, id, 1);
   if (first !== undefined) await ctx.db.patch(first._id, { isPinned: true });
   return hasMore;
@@ -169,7 +165,7 @@ export async function isSummaryPinnedPast(ctx: Reader, id: BudgetId, creationTim
 }
 
 /** Reads only old entries, so it never conflicts with new usage. Returns whether there are more pages. */
-async function addPage(ctx: MutationCtx, id: BudgetId, nowMs: number): Promise<boolean> {
+export async function addSummaryPage(ctx: MutationCtx, id: BudgetId, nowMs: number): Promise<boolean> {
   const stored = await checkpointsOf(ctx, id);
   if (stored.some(isOutdated)) {
     for (const { _id } of stored) await ctx.db.delete(_id);

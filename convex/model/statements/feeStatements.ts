@@ -3,7 +3,6 @@ import { type Cycle, cycleAt, cyclesOfMonth } from "../../../lib/billing/cycle";
 import { must } from "../../../lib/shared/assert";
 import type { DataModel, Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
-import { nextCursor } from "../../lib/lookups";
 import { findPlanOf } from "../catalog/plans";
 import { SETTLED_AGE_MS } from "../ledger/entrySums";
 import { feesOf } from "../terms/fees";
@@ -13,9 +12,6 @@ import { announceStatement } from "./closing";
 import { withOwnerId } from "./customerStatements";
 
 /** A fee or an adjustment is owed without usage, and so without a meter. A row of `feeStatements` follows such a customer's cycles instead. */
-
-/** A small page rarely conflicts with a change of one of its customers. */
-const CUSTOMERS_PAGE = 100;
 
 /** Call it when a customer gets a fee or an adjustment, or its cycle changes. */
 export async function watchFees(ctx: MutationCtx, accountId: Id<"accounts">, nowMs: number): Promise<void> {
@@ -29,19 +25,6 @@ export async function watchFees(ctx: MutationCtx, accountId: Id<"accounts">, now
   const cycleEndMs = cycleFrom(account, fromMs, row?.emptyCycle).endMs;
   if (row === null) await ctx.db.insert("feeStatements", { accountId, fromMs, cycleEndMs });
   else if (row.cycleEndMs !== cycleEndMs) await ctx.db.patch(row._id, { cycleEndMs });
-}
-
-/** Watches one page of the customers of a plan that has had a fee since `sinceMs`. Returns the next page's cursor. */
-export async function watchCustomersOfPlan(
-  ctx: MutationCtx,
-  { planKey, sinceMs, cursor }: { planKey: string; sinceMs: number; cursor: string | null },
-): Promise<string | null> {
-  const page = await ctx.db
-    .query("accounts")
-    .withIndex("by_local_plan", (q) => q.eq("localPlanKey", planKey).eq("deletedAtMs", null))
-    .paginate({ numItems: CUSTOMERS_PAGE, cursor });
-  for (const { _id } of page.page) await watchFees(ctx, _id, sinceMs);
-  return nextCursor(page);
 }
 
 export function feesToAnnounce(

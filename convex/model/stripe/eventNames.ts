@@ -2,7 +2,8 @@ import { v } from "convex/values";
 import { FEATURES_MAX } from "../../../lib/billing/features";
 import { must } from "../../../lib/shared/assert";
 import { internal } from "../../_generated/api";
-import { internalMutation, type MutationCtx, type QueryCtx } from "../../_generated/server";
+import { type MutationCtx, type QueryCtx } from "../../_generated/server";
+import { forEachRow } from "../../lib/background";
 import { refuse } from "../../lib/functions";
 import { findFeature } from "../catalog/features";
 import { markMeter } from "../ledger/meterState";
@@ -11,9 +12,6 @@ import { destinationOf } from "../providers/stripe/destination";
 import { requireStripe } from "../providers/stripe/links";
 
 export const experimental_reuseContext = true;
-
-/** A meter takes up to five reads. */
-const METERS_PER_PAGE = 200;
 
 export async function listSentFeatures(
   ctx: Pick<QueryCtx, "db">,
@@ -53,20 +51,11 @@ export async function setEventName(
 }
 
 /** Linked customers may already have usage of the feature in this cycle, and no more to prompt a report. */
-export const markOpenMeters = internalMutation({
-  args: { key: v.string(), nowMs: v.number(), cursor: v.union(v.string(), v.null()) },
-  returns: v.null(),
-  handler: async (ctx, { key, nowMs, cursor }): Promise<null> => {
-    const { page, isDone, continueCursor } = await ctx.db
-      .query("meters")
-      .withIndex("by_cycle_end", (q) => q.gt("cycleEndMs", nowMs))
-      .paginate({ numItems: METERS_PER_PAGE, cursor });
-    for (const meter of page) {
-      if (meter.feature === key && (await destinationOf(ctx, meter)) !== null)
-        await markMeter(ctx, meter._id, nowMs);
-    }
-    const next = { key, nowMs, cursor: continueCursor };
-    if (!isDone) await ctx.scheduler.runAfter(0, internal.model.stripe.eventNames.markOpenMeters, next);
-    return null;
+export const markOpenMeters = forEachRow("model/stripe/eventNames:markOpenMeters", {
+  args: { key: v.string(), nowMs: v.number() },
+  rows: ({ db }, { nowMs }) => db.query("meters").withIndex("by_cycle_end", (q) => q.gt("cycleEndMs", nowMs)),
+  async each(ctx, meter, { key, nowMs }) {
+    if (meter.feature === key && (await destinationOf(ctx, meter)) !== null)
+      await markMeter(ctx, meter._id, nowMs);
   },
 });

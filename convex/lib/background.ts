@@ -1,0 +1,120 @@
+import {
+  makeFunctionReference,
+  type PaginationOptions,
+  type PaginationResult,
+  type RegisteredAction,
+  type RegisteredMutation,
+} from "convex/server";
+import { type ObjectType, type PropertyValidators, v } from "convex/values";
+import { type ActionCtx, internalMutation, type MutationCtx } from "../_generated/server";
+import { internalAction } from "./conflictRetry";
+
+/*
+ * Builders for functions that the scheduler starts. No caller waits for their result.
+ *
+ * A paged function handles one page and schedules itself for the next. Its arguments are its whole checkpoint, so a page
+ * that failed can be scheduled again unchanged. Pending calls survive an upgrade, so released arguments must stay valid.
+ */
+
+interface Scheduled<Ctx, Args extends PropertyValidators> {
+  readonly args: Args;
+  readonly handler: (ctx: Ctx, args: ObjectType<Args>) => Promise<unknown>;
+}
+
+interface Paged<Ctx, Args extends PropertyValidators> {
+  readonly args: Args;
+  /** Returns the arguments of the next page, or null after the last one. */
+  readonly page: (ctx: Ctx, args: ObjectType<Args>) => Promise<ObjectType<Args> | null>;
+}
+
+interface Rows<Args extends PropertyValidators, Row> {
+  readonly args: Args;
+  readonly pageSize?: number;
+  /** A stored cursor belongs to this query, so keep its index and range. */
+  readonly rows: (
+    ctx: MutationCtx,
+    args: ObjectType<Args>,
+  ) => { paginate(options: PaginationOptions): Promise<PaginationResult<Row>> };
+  readonly each: (ctx: MutationCtx, row: Row, args: ObjectType<Args>) => Promise<unknown>;
+}
+
+/** This leaves each row 20 of a function's 4,096 reads. */
+const PAGE_SIZE = 200;
+const CURSOR_ARGS = { cursor: v.optional(v.union(v.string(), v.null())) };
+
+export function scheduledAction<Args extends PropertyValidators>(
+  definition: Scheduled<ActionCtx, Args>,
+): RegisteredAction<"internal", ObjectType<Args>, Promise<null>> {
+  return internalAction(withoutResult(definition));
+}
+
+export function scheduledMutation<Args extends PropertyValidators>(
+  definition: Scheduled<MutationCtx, Args>,
+): RegisteredMutation<"internal", ObjectType<Args>, Promise<null>> {
+  return internalMutation(withoutResult(definition));
+}
+
+/** `path` is the function's own, such as `tombstone:eraseQuantities`. */
+export function pagedMutation<Args extends PropertyValidators>(
+  path: string,
+  definition: Paged<MutationCtx, Args>,
+): RegisteredMutation<"internal", ObjectType<Args>, Promise<null>> {
+  return Object.assign(scheduledMutation(withNextPage(path, definition)), { pagedPath: path });
+}
+
+/** For pages that call a provider. A failed action can have had effects, so a page must be safe to repeat. */
+export function pagedAction<Args extends PropertyValidators>(
+  path: string,
+  definition: Paged<ActionCtx, Args>,
+): RegisteredAction<"internal", ObjectType<Args>, Promise<null>> {
+  return Object.assign(scheduledAction(withNextPage(path, definition)), { pagedPath: path });
+}
+
+/** A paged mutation over the rows of one query. It adds the argument `cursor`. */
+export function forEachRow<Args extends PropertyValidators, Row>(
+  path: string,
+  { args, pageSize = PAGE_SIZE, rows, each }: Rows<Args, Row>,
+): RegisteredMutation<"internal", ObjectType<Args & typeof CURSOR_ARGS>, Promise<null>> {
+  return pagedMutation<PropertyValidators>(path, {
+    args: { ...args, ...CURSOR_ARGS },
+    async page(ctx, { cursor = null, ...rest }) {
+      const own = rest as ObjectType<Args>;
+      const { page, isDone, continueCursor } = await rows(ctx, own).paginate({ numItems: pageSize, cursor });
+      for (const row of page) await each(ctx, row, own);
+      return isDone ? null : { ...rest, cursor: continueCursor };
+    },
+  });
+}
+
+function withNextPage<Ctx extends Pick<ActionCtx, "scheduler">, Args extends PropertyValidators>(
+  path: string,
+  { args, page }: Paged<Ctx, Args>,
+): Scheduled<Ctx, Args> {
+  return {
+    args,
+    async handler(ctx, current) {
+      const next = await page(ctx, current);
+      if (next !== null)
+        await ctx.scheduler.runAfter(0, makeFunctionReference<"mutation" | "action">(path), next);
+    },
+  };
+}
+
+/** Convex's argument types do not resolve for generic validators. `Scheduled` checks them instead. */
+function withoutResult<Ctx, Args extends PropertyValidators>({
+  args,
+  handler,
+}: Scheduled<Ctx, Args>): {
+  args: PropertyValidators;
+  returns: ReturnType<typeof v.null>;
+  handler: (ctx: Ctx, args: object) => Promise<null>;
+} {
+  return {
+    args,
+    returns: v.null(),
+    async handler(ctx, values) {
+      await handler(ctx, values as ObjectType<Args>);
+      return null;
+    },
+  };
+}
