@@ -2,10 +2,10 @@ import { stream } from "convex-helpers/server/stream";
 import { v } from "convex/values";
 import { internal } from "./_generated/api";
 import { internalMutation, internalQuery } from "./_generated/server";
+import { scheduledAction } from "./lib/background";
 import { operatorQuery } from "./lib/functions";
 import { checkPageSize, livePage } from "./lib/pagination";
 import schema from "./schema";
-import { internalAction } from "./lib/conflictRetry";
 import { withRun } from "./lib/runs";
 import { pollArgs, pollDeliveries, pollReturns } from "./model/records/webhooks/attempts";
 import { sendDue } from "./model/records/webhooks/sender";
@@ -22,39 +22,26 @@ export const experimental_reuseContext = true;
 const CHECKED_MAX = 20;
 
 /** Scheduled for the time of a retry. */
-export const send = internalAction({
-  args: { alertId: v.id("alerts") },
-  returns: v.null(),
-  handler: async (ctx) => {
-    await sendDue(ctx);
-    return null;
-  },
-});
+export const send = scheduledAction({ args: { alertId: v.id("alerts") }, handler: (ctx) => sendDue(ctx) });
 
 /** Scheduled when deliveries are queued. */
-export const sendAll = internalAction({
+export const sendAll = scheduledAction({
   args: { alertIds: v.array(v.id("alerts")) },
-  returns: v.null(),
-  handler: async (ctx) => {
-    await sendDue(ctx);
-    return null;
-  },
+  handler: (ctx) => sendDue(ctx),
 });
 
-/** Started by a cron, for deliveries whose sender died or whose scheduled call was lost. */
-export const run = internalAction({
+/** Sends deliveries whose sender died, or whose scheduled call was lost. */
+export const run = scheduledAction({
   args: {},
-  returns: v.null(),
-  handler: async (ctx) => {
-    const work = async () => ({ due: await sendDue(ctx) });
+  async handler(ctx) {
+    const work = async (): Promise<{ due: number }> => ({ due: await sendDue(ctx) });
     await withRun(ctx, "alerts", work, async () =>
       (await ctx.runQuery(internal.alerts.isTurnedDown, {})) ? "failed" : "good",
     );
-    return null;
   },
 });
 
-/** Whether an alert waits that the address did not take when it was tried. */
+/** Whether an alert has failed an attempt and is waiting for its retry. */
 export const isTurnedDown = internalQuery({
   args: {},
   returns: v.boolean(),
@@ -88,7 +75,7 @@ const alertValidator = v.object({
   sentAtMs: v.union(v.number(), v.null()),
 });
 
-/** Newest first; with a status only those. */
+/** Newest first. */
 export const list = operatorQuery({
   allowReadOnly: true,
   args: {
@@ -97,7 +84,7 @@ export const list = operatorQuery({
     limit: v.number(),
   },
   returns: v.object({
-    /** Whether anybody is told at all: an address is set. */
+    /** Whether HOLDFAST_ALERT_URL is set. */
     isConfigured: v.boolean(),
     alerts: v.array(alertValidator),
     cursor: v.union(v.string(), v.null()),

@@ -2,7 +2,7 @@ import { v } from "convex/values";
 import { internal } from "./_generated/api";
 import type { Id } from "./_generated/dataModel";
 import { retryRun, runAll, runOne } from "./lib/accountRunner";
-import { internalAction } from "./lib/conflictRetry";
+import { scheduledAction } from "./lib/background";
 import { operatorAction } from "./lib/functions";
 import {
   checkpointValidator,
@@ -16,43 +16,23 @@ import { notFoundValidator } from "./tables/validators";
 
 /* Finds missed webhooks by comparing each customer's plan with the provider's. A repair needs two matching reads. */
 
-/** The hourly run. */
-export const run = internalAction({
-  args: {},
-  returns: v.null(),
-  handler: async (ctx): Promise<null> => {
-    await runAll(ctx, driftCheck);
-    return null;
-  },
-});
+export const run = scheduledAction({ args: {}, handler: (ctx) => runAll(ctx, driftCheck) });
 
 /** Continues a run whose action ran out of time. */
-export const goOn = internalAction({
+export const goOn = scheduledAction({
   args: { place: checkpointValidator },
-  returns: v.null(),
-  handler: async (ctx, { place }): Promise<null> => {
-    await runAll(ctx, driftCheck, place);
-    return null;
-  },
+  handler: (ctx, { place }) => runAll(ctx, driftCheck, place),
 });
 
-export const retry = internalAction({
+export const retry = scheduledAction({
   args: { place: checkpointValidator, failedRunStartedAtMs: v.number() },
-  returns: v.null(),
-  handler: async (ctx, args): Promise<null> => {
-    await retryRun(ctx, driftCheck, args);
-    return null;
-  },
+  handler: (ctx, args) => retryRun(ctx, driftCheck, args),
 });
 
 /** Checks one account after its first sign-in, or five minutes after a difference was seen. */
-export const checkOne = internalAction({
+export const checkOne = scheduledAction({
   args: { accountId: v.id("accounts") },
-  returns: v.null(),
-  handler: async (ctx, { accountId }): Promise<null> => {
-    await runOne(ctx, driftCheck, accountId);
-    return null;
-  },
+  handler: (ctx, { accountId }) => runOne(ctx, driftCheck, accountId),
 });
 
 /** Checks one account or all of them, on demand. */

@@ -4,11 +4,10 @@ import { checkReminder, isSameRequest, judgeCancel, roomFor } from "../lib/inbox
 import { assert, must } from "../lib/shared/assert";
 import { internal } from "./_generated/api";
 import { internalMutation } from "./_generated/server";
-import { forEachRow } from "./lib/background";
+import { forEachRow, scheduledAction, scheduledMutation } from "./lib/background";
 import { creditsOfPeriod, insertCredit } from "./model/accounts/credits";
 import { settleFacts } from "./model/inbox/customerState";
 import { accountMutation, accountQuery, refuse } from "./lib/functions";
-import { internalAction } from "./lib/conflictRetry";
 import { nextCursor } from "./lib/lookups";
 import { withRun } from "./lib/runs";
 import { notFoundValidator } from "./tables/validators";
@@ -25,14 +24,11 @@ import {
 
 export const experimental_reuseContext = true;
 
-/**
- * Messages to one's later self. One costs a credit of the month it is written in, is delivered in the app once, and
- * gives its credit back when it is cancelled before.
- */
+/* A reminder costs one credit of the month in which it is created. Cancelling it before delivery returns the credit. */
 
 const LIST_LIMIT_MAX = 100;
 const BATCH = 100;
-/** What one run delivers at most; the next one is a minute away. */
+/** The rest waits a minute for the next run. */
 const BATCHES_MAX = 100;
 
 const NOT_FOUND = { kind: "not_found" as const };
@@ -122,7 +118,7 @@ export const cancel = accountMutation({
   },
 });
 
-/** Waiting ones by what is due next; otherwise the latest due first. */
+/** Waiting reminders are sorted soonest first, and all other lists latest first. */
 export const list = accountQuery({
   scope: "usage:read",
   args: { cursor: v.union(v.string(), v.null()), limit: v.number(), status: v.optional(statusValidator) },
@@ -163,22 +159,21 @@ export const markRead = accountMutation({
   },
 });
 
-/** Scheduled with the reminder, for its instant. */
-export const deliver = internalMutation({
+/** Scheduled for the reminder's time. */
+export const deliver = scheduledMutation({
   args: { reminderId: v.id("reminders") },
-  returns: v.null(),
-  handler: async (ctx, { reminderId }) => {
-    const nowMs = Date.now();
-    await deliverReminder(ctx, must(await ctx.db.get(reminderId), `reminder ${reminderId} is gone`), nowMs);
-    return null;
-  },
+  handler: async (ctx, { reminderId }) =>
+    await deliverReminder(
+      ctx,
+      must(await ctx.db.get(reminderId), `reminder ${reminderId} is gone`),
+      Date.now(),
+    ),
 });
 
-/** By cron: delivers what is overdue because its scheduled function was lost. */
-export const run = internalAction({
+/** Delivers reminders that are overdue because their scheduled function was lost. */
+export const run = scheduledAction({
   args: {},
-  returns: v.null(),
-  handler: async (ctx) => {
+  async handler(ctx) {
     await withRun(ctx, "reminders", async () => {
       const counts = { delivered: 0, batches: 0 };
       while (counts.batches < BATCHES_MAX) {
@@ -189,11 +184,10 @@ export const run = internalAction({
       }
       return counts;
     });
-    return null;
   },
 });
 
-/** One batch of overdue reminders, the longest overdue first; how many there were. */
+/** Delivers one batch, longest overdue first, and returns its size. */
 export const deliverDue = internalMutation({
   args: {},
   returns: v.number(),

@@ -1,27 +1,27 @@
 import { v } from "convex/values";
 import { internalMutation } from "./_generated/server";
-import { internalAction } from "./lib/conflictRetry";
+import { pagedAction } from "./lib/background";
 import { withRun } from "./lib/runs";
 import { ROWS_AT_ONCE, sweepValidator, removeAll, oldRows } from "./model/operations/retention";
 
 export const experimental_reuseContext = true;
 
-/**
- * Removes what lib/retention keeps for a time only, every hour. Each batch is one transaction over one index range, the
- * oldest rows first. Events are removed by eventRetention.ts, runs of the labs by labPurge.ts.
- */
+/* Deletes rows that have outlived their retention, oldest first. eventRetention.ts and labPurge.ts delete their own. */
 
-/** By cron, and by itself while there is more than one run takes. */
-export const run = internalAction({
+/** A run that reaches its limit of batches is followed by another. */
+export const run = pagedAction("retention:run", {
   args: {},
-  returns: v.null(),
-  handler: async (ctx) => {
-    await withRun(ctx, "retention", () => removeAll(ctx));
-    return null;
+  async page(ctx) {
+    let hasMore = false;
+    await withRun(ctx, "retention", async () => {
+      const removed = await removeAll(ctx);
+      ({ hasMore } = removed);
+      return removed.counts;
+    });
+    return hasMore ? {} : null;
   },
 });
 
-/** One batch. Full ones are not the last. */
 export const removeRows = internalMutation({
   args: { sweep: sweepValidator },
   returns: v.object({ removed: v.number(), isLast: v.boolean() }),

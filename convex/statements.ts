@@ -1,9 +1,7 @@
 import { v } from "convex/values";
-import { internal } from "./_generated/api";
-import type { Id } from "./_generated/dataModel";
 import { internalMutation, internalQuery } from "./_generated/server";
-import { forEachRow } from "./lib/background";
-import { internalAction } from "./lib/conflictRetry";
+import { announceDue } from "./model/statements/announcer";
+import { forEachRow, scheduledAction } from "./lib/background";
 import { operatorOrServiceMutation, operatorOrServiceQuery, refuse } from "./lib/functions";
 import { findAccount, nextCursor } from "./lib/lookups";
 import { checkPageSize } from "./lib/pagination";
@@ -26,11 +24,8 @@ const cursorValidator = v.union(v.string(), v.null());
 const cycleArgs = { cycle: v.optional(v.string()), ...afterArgs };
 
 const dueIdValidator = v.union(v.id("meters"), v.id("feeStatements"));
-type DueId = Id<"meters"> | Id<"feeStatements">;
 
-/** One run takes up to 5,000 meters and as many fees. The next starts within a minute. */
 const PAGE = 100;
-const PAGES_MAX = 50;
 
 export const list = operatorOrServiceQuery({
   allowReadOnly: true,
@@ -61,37 +56,9 @@ export const adjust = operatorOrServiceMutation({
   },
 });
 
-/** A statement that fails does not stop the others. The run then fails, and the next one tries it again. */
-export const run = internalAction({
+export const run = scheduledAction({
   args: {},
-  returns: v.null(),
-  handler: async (ctx): Promise<null> => {
-    await withRun(ctx, "statements", async () => {
-      const nowMs = Date.now();
-      const errors: unknown[] = [];
-      let announced = 0;
-      for (const table of ["meters", "feeStatements"] as const) {
-        let cursor: string | null = null;
-        for (let pages = 0; pages === 0 || (cursor !== null && pages < PAGES_MAX); pages += 1) {
-          const page: { ids: DueId[]; cursor: string | null } = await ctx.runQuery(
-            internal.statements.listDue,
-            { table, nowMs, cursor },
-          );
-          for (const id of page.ids) {
-            try {
-              if (await ctx.runMutation(internal.statements.announce, { id })) announced += 1;
-            } catch (error) {
-              errors.push(error);
-            }
-          }
-          ({ cursor } = page);
-        }
-      }
-      if (errors.length > 0) throw errors[0];
-      return { announced };
-    });
-    return null;
-  },
+  handler: (ctx) => withRun(ctx, "statements", () => announceDue(ctx, Date.now())),
 });
 
 export const listDue = internalQuery({

@@ -6,7 +6,7 @@ import type { ActionCtx, MutationCtx } from "../../_generated/server";
 
 /** Under half of the ranges that one function may read, since each delete reads what it deletes. */
 export const ROWS_AT_ONCE = 1_500;
-/** A run is over within seconds; what is left then goes on in one of its own. */
+/** Keeps a run within seconds. */
 const BATCHES_MAX = 20;
 
 export const sweepValidator = v.union(
@@ -20,7 +20,9 @@ export const sweepValidator = v.union(
 type Sweep = Infer<typeof sweepValidator>;
 const SWEEPS: readonly Sweep[] = sweepValidator.members.map(({ value }) => value);
 
-export async function removeAll(ctx: ActionCtx): Promise<Record<string, number>> {
+export async function removeAll(
+  ctx: ActionCtx,
+): Promise<{ counts: Record<string, number>; hasMore: boolean }> {
   const counts: Record<string, number> = {};
   let batchesLeft = BATCHES_MAX;
   const goOn = async (name: string, batch: () => Promise<{ removed: number; isLast: boolean }>) => {
@@ -45,8 +47,7 @@ export async function removeAll(ctx: ActionCtx): Promise<Record<string, number>>
       return done;
     });
   }
-  if (batchesLeft === 0) await ctx.scheduler.runAfter(0, internal.retention.run, {});
-  return counts;
+  return { counts, hasMore: batchesLeft === 0 };
 }
 
 export function oldRows({ db }: Pick<MutationCtx, "db">, sweep: Sweep, nowMs: number) {
