@@ -2,8 +2,8 @@ import { v } from "convex/values";
 import { DAY_MS } from "../lib/shared/durations";
 import { internal } from "./_generated/api";
 import { internalMutation, internalQuery } from "./_generated/server";
-import { internalAction } from "./lib/conflictRetry";
-import { findRun, save } from "./lib/runs";
+import { scheduledAction } from "./lib/background";
+import { findRun, updateRun } from "./lib/runs";
 import type { AuditScope } from "./model/gate/budgetCheck";
 import { NAME, ACCOUNTS_PAGE, audit, accountValidator } from "./model/gate/budgetAudit";
 
@@ -13,12 +13,10 @@ export const experimental_reuseContext = true;
  * Checks the budgets of all accounts. Each hourly run resumes where the previous one stopped, and the run after the last
  * account starts over. Admissions and running jobs use only open budgets, so the others are checked in one pass a day.
  */
-export const run = internalAction({
+export const run = scheduledAction({
   args: {},
-  returns: v.null(),
-  handler: async (ctx): Promise<null> => {
+  async handler(ctx) {
     await audit(ctx, { ...(await ctx.runMutation(internal.audit.planRun, {})), isHourly: true });
-    return null;
   },
 });
 
@@ -30,7 +28,7 @@ export const planRun = internalMutation({
     if (after > 0) return { after, scope: fullPass?.isCurrent === false ? "open" : "all" };
     const nowMs = Date.now();
     const isFull = fullPass === undefined || Math.abs(nowMs - fullPass.startedAtMs) >= DAY_MS;
-    await save(ctx, NAME, {
+    await updateRun(ctx, NAME, {
       fullPass: { startedAtMs: isFull ? nowMs : fullPass.startedAtMs, isCurrent: isFull },
     });
     return { after, scope: isFull ? "all" : "open" };

@@ -1,28 +1,23 @@
-import { cronJobs } from "convex/server";
-
+import { cronJobs, makeFunctionReference } from "convex/server";
+import { SECOND_MS } from "../lib/shared/durations";
+import { groupBy } from "../lib/shared/group-by";
+import { PERIODIC_WORKERS, WOKEN_WORKERS } from "../lib/shared/periodic-workers";
 import { internal } from "./_generated/api";
+
+/* To add a cron, add a row to the table of workers. */
 
 const crons = cronJobs();
 
-// Workers that have nothing to do nearly always: one call looks for all of them (wake.ts).
-const often = { workers: ["sweeper" as const, "inbox" as const] };
-crons.interval("sweep ended leases, apply billing events", { seconds: 15 }, internal.wake.run, often);
-const eachMinute = {
-  workers: ["reporter" as const, "reminders" as const, "alerts" as const, "statements" as const],
-};
-crons.interval(
-  "report totals, deliver reminders, send alerts",
-  { minutes: 1 },
-  internal.wake.run,
-  eachMinute,
-);
+for (const [everyMs, group] of groupBy(WOKEN_WORKERS, (worker) => worker.everyMs)) {
+  const workers = group.map(({ name }) => name);
+  crons.interval(workers.join(", "), { seconds: everyMs / SECOND_MS }, internal.wake.run, { workers });
+}
 
-crons.interval("roll up the overview", { minutes: 2 }, internal.rollups.wake, {});
-crons.interval("check for drift", { hours: 1 }, internal.drift.run, {});
-crons.daily("reconcile meters", { hourUTC: 3, minuteUTC: 17 }, internal.reconciler.run, {});
-crons.daily("catch up with Stripe", { hourUTC: 2, minuteUTC: 47 }, internal.billing.stripeEvents.catchUp, {});
-crons.interval("audit budgets", { hours: 1 }, internal.audit.run, {});
-crons.interval("purge old lab runs", { hours: 1 }, internal.labPurge.run, {});
-crons.interval("remove what is too old", { hours: 1 }, internal.retention.run, {});
+for (const { name, path, everyMs, dailyAt, isWoken } of PERIODIC_WORKERS) {
+  if (isWoken) continue;
+  const run = makeFunctionReference<"mutation" | "action">(path);
+  if (dailyAt === undefined) crons.interval(name, { seconds: everyMs / SECOND_MS }, run, {});
+  else crons.daily(name, dailyAt, run, {});
+}
 
 export default crons;

@@ -22,7 +22,7 @@ const healthValidator = v.object({
   ),
 });
 
-/** The state of every periodic worker. `nowMs` is this side's clock, so that ages need no other. */
+/** The latest run of every worker. `nowMs` is the database's time, from which callers compute ages. */
 export const get = serverQuery({ args: afterArgs, returns: healthValidator, handler: readHealth });
 
 export const forOperators = operatorQuery({

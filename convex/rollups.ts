@@ -7,7 +7,7 @@ import type { Doc } from "./_generated/dataModel";
 import { type ActionCtx, internalMutation, internalQuery, type MutationCtx } from "./_generated/server";
 import { internalAction } from "./lib/conflictRetry";
 import { operatorAction } from "./lib/functions";
-import { findRun, noteIdleRun } from "./lib/runs";
+import { findRun, markGoodRun } from "./lib/runs";
 import { scheduleFeeWatch } from "./model/catalog/planFollowUps";
 import { listPlans } from "./model/catalog/plans";
 import {
@@ -59,7 +59,7 @@ export const wake = internalMutation({
     if (!hasWork) return await markCurrent(ctx, state, nowMs);
     await ctx.scheduler.runAfter(0, internal.rollups.run, {});
     // A rollup that never catches up becomes late, counted from here.
-    if ((await findRun(ctx, NAME)) === null) await noteIdleRun(ctx, NAME, nowMs);
+    if ((await findRun(ctx, NAME)) === null) await markGoodRun(ctx, NAME, nowMs);
     return null;
   },
 });
@@ -138,7 +138,7 @@ async function handOverFees(ctx: MutationCtx, sinceMs: number): Promise<void> {
 /** In health, the worker's last good run is the time of its figures. */
 async function markCurrent(ctx: MutationCtx, state: Doc<"rollupState">, asOfMs: number): Promise<null> {
   await ctx.db.patch(state._id, { asOfMs });
-  await noteIdleRun(ctx, NAME, asOfMs);
+  await markGoodRun(ctx, NAME, asOfMs);
   return null;
 }
 

@@ -153,6 +153,7 @@ import type * as model_gate_rollover from "../model/gate/rollover.js";
 import type * as model_gate_state from "../model/gate/state.js";
 import type * as model_gate_sweep from "../model/gate/sweep.js";
 import type * as model_gate_unitOfWork from "../model/gate/unitOfWork.js";
+import type * as model_inbox_claims from "../model/inbox/claims.js";
 import type * as model_inbox_customerState from "../model/inbox/customerState.js";
 import type * as model_inbox_driftFindings from "../model/inbox/driftFindings.js";
 import type * as model_inbox_driftRun from "../model/inbox/driftRun.js";
@@ -223,6 +224,7 @@ import type * as model_operations_operationRuns from "../model/operations/operat
 import type * as model_operations_operationSteps from "../model/operations/operationSteps.js";
 import type * as model_operations_priceList from "../model/operations/priceList.js";
 import type * as model_operations_retention from "../model/operations/retention.js";
+import type * as model_operations_wakeUps from "../model/operations/wakeUps.js";
 import type * as model_providers_directory from "../model/providers/directory.js";
 import type * as model_providers_events from "../model/providers/events.js";
 import type * as model_providers_fixed from "../model/providers/fixed.js";
@@ -258,6 +260,7 @@ import type * as model_records_webhooks_queue from "../model/records/webhooks/qu
 import type * as model_records_webhooks_sender from "../model/records/webhooks/sender.js";
 import type * as model_statements_adjust from "../model/statements/adjust.js";
 import type * as model_statements_adjustments from "../model/statements/adjustments.js";
+import type * as model_statements_announcer from "../model/statements/announcer.js";
 import type * as model_statements_callLog from "../model/statements/callLog.js";
 import type * as model_statements_closing from "../model/statements/closing.js";
 import type * as model_statements_customerStatements from "../model/statements/customerStatements.js";
@@ -290,6 +293,7 @@ import type * as model_subscriptions_reads from "../model/subscriptions/reads.js
 import type * as model_subscriptions_refresh from "../model/subscriptions/refresh.js";
 import type * as model_subscriptions_requests from "../model/subscriptions/requests.js";
 import type * as model_subscriptions_reviews from "../model/subscriptions/reviews.js";
+import type * as model_subscriptions_search from "../model/subscriptions/search.js";
 import type * as model_subscriptions_selling from "../model/subscriptions/selling.js";
 import type * as model_subscriptions_sync from "../model/subscriptions/sync.js";
 import type * as model_subscriptions_unfinished from "../model/subscriptions/unfinished.js";
@@ -511,6 +515,7 @@ declare const fullApi: ApiFromModules<{
   "model/gate/state": typeof model_gate_state;
   "model/gate/sweep": typeof model_gate_sweep;
   "model/gate/unitOfWork": typeof model_gate_unitOfWork;
+  "model/inbox/claims": typeof model_inbox_claims;
   "model/inbox/customerState": typeof model_inbox_customerState;
   "model/inbox/driftFindings": typeof model_inbox_driftFindings;
   "model/inbox/driftRun": typeof model_inbox_driftRun;
@@ -581,6 +586,7 @@ declare const fullApi: ApiFromModules<{
   "model/operations/operationSteps": typeof model_operations_operationSteps;
   "model/operations/priceList": typeof model_operations_priceList;
   "model/operations/retention": typeof model_operations_retention;
+  "model/operations/wakeUps": typeof model_operations_wakeUps;
   "model/providers/directory": typeof model_providers_directory;
   "model/providers/events": typeof model_providers_events;
   "model/providers/fixed": typeof model_providers_fixed;
@@ -616,6 +622,7 @@ declare const fullApi: ApiFromModules<{
   "model/records/webhooks/sender": typeof model_records_webhooks_sender;
   "model/statements/adjust": typeof model_statements_adjust;
   "model/statements/adjustments": typeof model_statements_adjustments;
+  "model/statements/announcer": typeof model_statements_announcer;
   "model/statements/callLog": typeof model_statements_callLog;
   "model/statements/closing": typeof model_statements_closing;
   "model/statements/customerStatements": typeof model_statements_customerStatements;
@@ -648,6 +655,7 @@ declare const fullApi: ApiFromModules<{
   "model/subscriptions/refresh": typeof model_subscriptions_refresh;
   "model/subscriptions/requests": typeof model_subscriptions_requests;
   "model/subscriptions/reviews": typeof model_subscriptions_reviews;
+  "model/subscriptions/search": typeof model_subscriptions_search;
   "model/subscriptions/selling": typeof model_subscriptions_selling;
   "model/subscriptions/sync": typeof model_subscriptions_sync;
   "model/subscriptions/unfinished": typeof model_subscriptions_unfinished;

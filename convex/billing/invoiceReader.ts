@@ -1,17 +1,15 @@
 import { v } from "convex/values";
 import { followsStripe } from "../../lib/stripe/settings";
-import { internalAction } from "../lib/conflictRetry";
+import { scheduledAction } from "../lib/background";
 import { operatorAction, refuse } from "../lib/functions";
+import { finishRun } from "../lib/runs";
 import { checkInvoices } from "../model/invoices/read";
 
 /** Reads the invoices of one customer. The queue schedules the next read, and any retry. */
-export const run = internalAction({
+export const run = scheduledAction({
   args: {},
-  returns: v.null(),
-  handler: async (ctx): Promise<null> => {
-    if (followsStripe(process.env)) await checkInvoices(ctx);
-    return null;
-  },
+  handler: (ctx) =>
+    followsStripe(process.env) ? checkInvoices(ctx) : finishRun(ctx, "invoiceReader", "good", {}),
 });
 
 export const checkNow = operatorAction({

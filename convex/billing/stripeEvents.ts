@@ -1,13 +1,18 @@
 import { v } from "convex/values";
-import { followsStripe } from "../../lib/stripe/settings";
 import { connectStripe, failureOf } from "../../lib/stripe/client";
-import { listEvents, listSubscriptions } from "../../lib/stripe/reads";
-import { internal } from "../_generated/api";
-import { internalMutation } from "../_generated/server";
+import { followsStripe } from "../../lib/stripe/settings";
+import { pagedAction, scheduledMutation } from "../lib/background";
 import { internalAction } from "../lib/conflictRetry";
 import { queueStripeCheck } from "../model/inbox/stripeIntake";
 import { claimedValidator } from "../model/inbox/worker";
 import { refresh } from "../model/subscriptions/refresh";
+import {
+  eventPageValidator,
+  searchEvents,
+  searchLinks,
+  searchStep,
+  searchSubscriptions,
+} from "../model/subscriptions/search";
 
 export const experimental_reuseContext = true;
 
@@ -25,70 +30,26 @@ export const apply = internalAction({
   },
 });
 
-export const check = internalMutation({
+export const check = scheduledMutation({
   args: { stripeCustomerId: v.string() },
-  returns: v.null(),
-  handler: async (ctx, { stripeCustomerId }) => {
+  async handler(ctx, { stripeCustomerId }) {
     if (followsStripe(process.env)) await queueStripeCheck(ctx, stripeCustomerId, Date.now());
-    return null;
   },
 });
 
-/* The daily search for lost deliveries. Each action takes one page and schedules the next. A failure waits for the next day. */
+/* The three stages of the daily search, in order. */
 
-export const catchUp = internalAction({
-  args: { page: v.optional(v.object({ fromMs: v.number(), startedAtMs: v.number(), after: v.string() })) },
-  returns: v.null(),
-  handler: async (ctx, { page }): Promise<null> => {
-    if (!followsStripe(process.env)) return null;
-    if (page === undefined) await ctx.scheduler.runAfter(0, internal.billing.invoiceReader.run, {});
-    const { eventsFromMs, storeEvents } = internal.model.subscriptions.catchUp;
-    const { catchUp: next, compareSubscriptions: afterwards } = internal.billing.stripeEvents;
-    const startedAtMs = page?.startedAtMs ?? Date.now();
-    const fromMs: number = page?.fromMs ?? (await ctx.runQuery(eventsFromMs, { nowMs: startedAtMs }));
-    const { payloads, after } = await safely(listEvents(connectStripe(process.env), fromMs, page?.after));
-    await ctx.runMutation(storeEvents, {
-      payloads,
-      listedUntilMs: after === undefined ? startedAtMs : undefined,
-    });
-    if (after === undefined) await ctx.scheduler.runAfter(0, afterwards, {});
-    else await ctx.scheduler.runAfter(0, next, { page: { fromMs, startedAtMs, after } });
-    return null;
-  },
+export const catchUp = pagedAction("billing/stripeEvents:catchUp", {
+  args: { page: v.optional(eventPageValidator) },
+  page: (ctx, { page }) => searchStep(ctx, () => searchEvents(ctx, page)),
 });
 
-export const compareSubscriptions = internalAction({
+export const compareSubscriptions = pagedAction("billing/stripeEvents:compareSubscriptions", {
   args: { after: v.optional(v.string()) },
-  returns: v.null(),
-  handler: async (ctx, { after }): Promise<null> => {
-    const { compareSubscriptions: next, compareLinks: afterwards } = internal.billing.stripeEvents;
-    const { subscriptions: listed, hasMore } = await safely(
-      listSubscriptions(connectStripe(process.env), { starting_after: after }),
-    );
-    await ctx.runMutation(internal.model.subscriptions.catchUp.compareSubscriptions, { listed });
-    if (hasMore) await ctx.scheduler.runAfter(0, next, { after: listed.at(-1)?.subscription.id });
-    else await ctx.scheduler.runAfter(0, afterwards, { cursor: null });
-    return null;
-  },
+  page: (ctx, { after }) => searchStep(ctx, () => searchSubscriptions(ctx, after)),
 });
 
-export const compareLinks = internalAction({
+export const compareLinks = pagedAction("billing/stripeEvents:compareLinks", {
   args: { cursor: v.union(v.string(), v.null()) },
-  returns: v.null(),
-  handler: async (ctx, args): Promise<null> => {
-    const cursor: string | null = await ctx.runMutation(
-      internal.model.subscriptions.catchUp.compareLinks,
-      args,
-    );
-    if (cursor !== null)
-      await ctx.scheduler.runAfter(0, internal.billing.stripeEvents.compareLinks, { cursor });
-    return null;
-  },
+  page: (ctx, { cursor }) => searchStep(ctx, () => searchLinks(ctx, cursor)),
 });
-
-/** The error goes to the function log, and Stripe quotes part of an invalid key. */
-function safely<Result>(request: Promise<Result>): Promise<Result> {
-  return request.catch((thrown: unknown) => {
-    throw new Error(failureOf(thrown).error);
-  });
-}

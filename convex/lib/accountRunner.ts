@@ -1,6 +1,7 @@
 import type { FunctionReference } from "convex/server";
 import { atOnce } from "../../lib/shared/at-once";
 import { MINUTE_MS } from "../../lib/shared/durations";
+import type { WorkerName } from "../../lib/shared/periodic-workers";
 import type { Id } from "../_generated/dataModel";
 import type { ActionCtx } from "../_generated/server";
 import { beginRun, finishRun, lastStartedAtMs, noteProgress, type RunCounts } from "./runs";
@@ -53,7 +54,7 @@ type Action<Args extends Record<string, unknown>> = FunctionReference<"action", 
 
 /** A scan that continues in a scheduled action when its time is up, and is retried when it fails. */
 export interface Worker<State extends Checkpoint, Account, Finding> {
-  readonly name: string;
+  readonly name: WorkerName;
   readonly start: State;
   readonly findingsMax: number;
   /** The delay before each retry. After the last one, the cron starts a new run. */

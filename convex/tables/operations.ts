@@ -320,12 +320,12 @@ export const operationTables = {
     name: v.string(),
     status: v.union(v.literal("running"), v.literal("good"), v.literal("failed")),
     lastStartedAtMs: v.number(),
-    /** When the run last said how far it had come, its start included. Rows of older versions lack it. */
+    /** When the run started or last recorded its progress. Rows of older versions lack it. */
     progressAtMs: v.optional(v.number()),
     lastFinishedAtMs: v.union(v.number(), v.null()),
     lastGoodAtMs: v.union(v.number(), v.null()),
     counts: v.record(v.string(), v.number()),
-    /** Where the next run goes on, of a worker that need not come through everything in one. */
+    /** The audit's checkpoint, from which its next run continues. */
     goOnAfter: v.optional(v.number()),
     /** The audit's latest pass over all cycles. It can span several runs. */
     fullPass: v.optional(v.object({ startedAtMs: v.number(), isCurrent: v.boolean() })),

@@ -1,59 +1,224 @@
-import { HOUR_MS, MINUTE_MS, SECOND_MS } from "./durations.ts";
+import { must } from "./assert.ts";
+import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from "./durations.ts";
 
-/** The periodic workers whose runs are noted: how often each runs, and when its last good run is too long ago. */
+/** The table of workers. The crons, the wake-ups, health, the metrics and the dashboard's labels derive from it. */
+
 export interface PeriodicWorker {
+  /** The key in health, in the metrics and in the `runs` table. A released name must stay. */
   readonly name: string;
+  /** The Convex function that starts a run. */
+  readonly path: string;
   readonly everyMs: number;
+  /** When a daily worker runs. */
+  readonly dailyAt?: { readonly hourUTC: number; readonly minuteUTC: number };
+  /** One cron checks all such workers of an interval, and starts only those that have work. */
+  readonly isWoken?: true;
+  /** The worker is late once its last successful run is this old. Allow for several missed runs. */
   readonly lateAfterMs: number;
-  /** One failed run is told at once: runs are rare, so a late one would be told too late. */
-  readonly failsAtOnce: boolean;
+  /** How a failed run is retried. Set it for a rare worker: health then reports the failure before the worker is late. */
+  readonly retries?: string;
+  /** Earlier runs are kept for the dashboard. */
+  readonly keepsHistory?: true;
+  readonly title: string;
+  readonly purpose: string;
+  /** The consequence of being late. */
+  readonly impact: string;
+  /** The screen that shows its results. */
+  readonly href?: string;
 }
 
-/** As convex/crons.ts has them. Late is after several runs that were missed or failed, not after one. */
-export const PERIODIC_WORKERS = [
-  { name: "sweeper", everyMs: 15 * SECOND_MS, lateAfterMs: MINUTE_MS, failsAtOnce: false },
-  // A run with much to do goes on for nearly a minute.
-  { name: "inbox", everyMs: 15 * SECOND_MS, lateAfterMs: 3 * MINUTE_MS, failsAtOnce: false },
-  { name: "reporter", everyMs: MINUTE_MS, lateAfterMs: 5 * MINUTE_MS, failsAtOnce: false },
-  { name: "reminders", everyMs: MINUTE_MS, lateAfterMs: 5 * MINUTE_MS, failsAtOnce: false },
-  { name: "alerts", everyMs: MINUTE_MS, lateAfterMs: 5 * MINUTE_MS, failsAtOnce: false },
-  { name: "statements", everyMs: MINUTE_MS, lateAfterMs: 15 * MINUTE_MS, failsAtOnce: false },
-  { name: "rollup", everyMs: 2 * MINUTE_MS, lateAfterMs: 10 * MINUTE_MS, failsAtOnce: false },
-  { name: "audit", everyMs: HOUR_MS, lateAfterMs: 2 * HOUR_MS, failsAtOnce: false },
-  // A failed run is tried three times within the hour.
-  { name: "drift", everyMs: HOUR_MS, lateAfterMs: 2 * HOUR_MS, failsAtOnce: false },
-  { name: "retention", everyMs: HOUR_MS, lateAfterMs: 3 * HOUR_MS, failsAtOnce: false },
-  // One that has much to do hands on to continuations.
-  { name: "reconciler", everyMs: 24 * HOUR_MS, lateAfterMs: 26 * HOUR_MS, failsAtOnce: true },
+const TABLE = [
+  {
+    name: "sweeper",
+    path: "sweeper:run",
+    everyMs: 15 * SECOND_MS,
+    isWoken: true,
+    lateAfterMs: MINUTE_MS,
+    title: "Sweeper",
+    purpose: "Releases expired holds",
+    impact: "expired holds are not released, which can block new jobs",
+  },
+  {
+    name: "inbox",
+    path: "inboxWorker:run",
+    everyMs: 15 * SECOND_MS,
+    isWoken: true,
+    // A busy run takes nearly a minute.
+    lateAfterMs: 3 * MINUTE_MS,
+    title: "Inbox",
+    purpose: "Applies billing events",
+    impact: "plan changes and payments wait in the inbox",
+    href: "/ops/inbox",
+  },
+  {
+    name: "reporter",
+    path: "reporter:run",
+    everyMs: MINUTE_MS,
+    isWoken: true,
+    lateAfterMs: 5 * MINUTE_MS,
+    title: "Reporter",
+    purpose: "Reports usage to the provider",
+    impact: "meters lag until the next run, but no usage is lost",
+    href: "/ops/reconciliation",
+  },
+  {
+    name: "reminders",
+    path: "reminders:run",
+    everyMs: MINUTE_MS,
+    isWoken: true,
+    lateAfterMs: 5 * MINUTE_MS,
+    title: "Reminders",
+    purpose: "Delivers missed reminders",
+    impact: "reminders may be delayed",
+  },
+  {
+    name: "alerts",
+    path: "alerts:run",
+    everyMs: MINUTE_MS,
+    isWoken: true,
+    lateAfterMs: 5 * MINUTE_MS,
+    title: "Alerts",
+    purpose: "Retries failed alerts",
+    impact: "review alerts may be delayed",
+    href: "/ops/settings",
+  },
+  {
+    name: "statements",
+    path: "statements:run",
+    everyMs: MINUTE_MS,
+    isWoken: true,
+    lateAfterMs: 15 * MINUTE_MS,
+    title: "Statements",
+    purpose: "Announces closed and corrected statements",
+    impact: "statement webhooks may be delayed",
+  },
+  {
+    name: "rollup",
+    path: "rollups:wake",
+    everyMs: 2 * MINUTE_MS,
+    lateAfterMs: 10 * MINUTE_MS,
+    title: "Rollup",
+    purpose: "Updates the overview and the customer list",
+    impact: "their figures are out of date",
+    href: "/ops",
+  },
+  {
+    name: "audit",
+    path: "audit:run",
+    everyMs: HOUR_MS,
+    lateAfterMs: 2 * HOUR_MS,
+    keepsHistory: true,
+    title: "Audit",
+    purpose: "Recomputes used and held units",
+    impact: "incorrect balances are not detected",
+    href: "/ops/audit",
+  },
+  {
+    name: "drift",
+    path: "drift:run",
+    everyMs: HOUR_MS,
+    // A failed run is retried three times within the hour.
+    lateAfterMs: 2 * HOUR_MS,
+    keepsHistory: true,
+    title: "Drift",
+    purpose: "Checks plans against the provider",
+    impact: "missed plan changes are not detected",
+    href: "/ops/drift",
+  },
+  {
+    name: "retention",
+    path: "retention:run",
+    everyMs: HOUR_MS,
+    lateAfterMs: 3 * HOUR_MS,
+    title: "Retention",
+    purpose: "Deletes expired refusals, receipts and events",
+    impact: "expired data accumulates",
+  },
+  {
+    name: "labPurge",
+    path: "labPurge:run",
+    everyMs: HOUR_MS,
+    lateAfterMs: 3 * HOUR_MS,
+    title: "Lab purge",
+    purpose: "Deletes old lab runs",
+    impact: "old lab runs accumulate",
+  },
+  {
+    name: "reconciler",
+    path: "reconciler:run",
+    everyMs: DAY_MS,
+    dailyAt: { hourUTC: 3, minuteUTC: 17 },
+    lateAfterMs: 26 * HOUR_MS,
+    retries: "Retries start after one minute, with increasing delays.",
+    keepsHistory: true,
+    title: "Reconciler",
+    purpose: "Verifies meters against the ledger",
+    impact: "incorrect meters are not detected",
+    href: "/ops/reconciliation",
+  },
+  {
+    name: "stripeSearch",
+    path: "billing/stripeEvents:catchUp",
+    everyMs: DAY_MS,
+    dailyAt: { hourUTC: 2, minuteUTC: 47 },
+    lateAfterMs: 26 * HOUR_MS,
+    retries: "The search is retried every hour.",
+    title: "Stripe search",
+    purpose: "Looks for Stripe events that were never delivered",
+    impact: "missed subscription changes and purchases are not detected",
+    href: "/ops/inbox",
+  },
+  {
+    name: "invoiceReader",
+    path: "billing/invoiceReader:run",
+    everyMs: DAY_MS,
+    dailyAt: { hourUTC: 2, minuteUTC: 47 },
+    lateAfterMs: 26 * HOUR_MS,
+    retries: "Retries start after one minute, with increasing delays.",
+    title: "Invoice reader",
+    purpose: "Compares Stripe's invoices with statements",
+    impact: "incorrect and unpaid invoices are not detected",
+    href: "/ops/statements",
+  },
 ] as const satisfies readonly PeriodicWorker[];
 
-export type WorkerName = (typeof PERIODIC_WORKERS)[number]["name"];
+export type WorkerName = (typeof TABLE)[number]["name"];
+export type WokenWorkerName = Extract<(typeof TABLE)[number], { isWoken: true }>["name"];
+export type NamedWorker = PeriodicWorker & { readonly name: WorkerName };
 
-/**
- * `waiting`: its first run has not ended yet. `late`: its last good run is too long ago. `failed`: its last run could not do
- * its work, and is tried again.
- */
+export const PERIODIC_WORKERS: readonly NamedWorker[] = TABLE;
+export const WOKEN_WORKERS = TABLE.filter((worker) => "isWoken" in worker);
+export const WORKER_BY_NAME = Object.fromEntries(
+  PERIODIC_WORKERS.map((worker) => [worker.name, worker]),
+) as Readonly<Record<WorkerName, NamedWorker>>;
+
+export function msUntilDailyRun({ name, dailyAt }: PeriodicWorker, nowMs: number): number {
+  const { hourUTC, minuteUTC } = must(dailyAt, `${name} is not a daily worker`);
+  return DAY_MS - ((nowMs - hourUTC * HOUR_MS - minuteUTC * MINUTE_MS) % DAY_MS);
+}
+
+/** `waiting`: no run has finished yet. `late`: the last successful run is too old. `failed`: the last run failed. */
 export type WorkerState = "ok" | "waiting" | "late" | "failed";
 
-/** Those that somebody should look at. */
+/** Whether an operator should look at the worker. */
 export function isTroubled(state: WorkerState): boolean {
   return state === "late" || state === "failed";
 }
 
 /**
- * Ages by the clock of whoever wrote the times. A good run that lies ahead was marked before that clock was set back: it
- * counts as one that was as long ago, or a worker that stopped then would be well until that time comes round.
+ * `nowMs` is the database's time. If its clock was set back by an hour, a run from before that counts as an hour old.
+ * Otherwise a worker that stopped then would look healthy for that hour.
  */
 export function workerState(
-  { lateAfterMs, failsAtOnce }: PeriodicWorker,
+  { lateAfterMs, retries }: PeriodicWorker,
   run: { readonly lastGoodAtMs: number | null; readonly lastFinishedAtMs: number | null } | undefined,
   nowMs: number,
 ): WorkerState {
   const { lastGoodAtMs, lastFinishedAtMs } = run ?? { lastGoodAtMs: null, lastFinishedAtMs: null };
-  // A run that is trying again now has not ended yet: the one before it still counts.
+  // While a retry is running, the failed run before it still counts.
   const hasFailed = lastFinishedAtMs !== null && lastFinishedAtMs !== lastGoodAtMs;
-  // Without a good run there is none that could become too old.
-  if (hasFailed && (failsAtOnce || lastGoodAtMs === null)) return "failed";
+  // A worker that has never succeeded could never become late.
+  if (hasFailed && (retries !== undefined || lastGoodAtMs === null)) return "failed";
   if (lastGoodAtMs === null) return "waiting";
   return Math.abs(nowMs - lastGoodAtMs) > lateAfterMs ? "late" : "ok";
 }

@@ -3,9 +3,9 @@ import { createRoot } from "react-dom/client";
 import { afterEach, expect, test, vi } from "vitest";
 import { serverNow, useServerNow } from "../../app/ops/use-server-now.ts";
 import { HOUR_MS, MINUTE_MS, SECOND_MS } from "../../lib/shared/durations.ts";
-import { PERIODIC_WORKERS, workerState } from "../../lib/shared/periodic-workers.ts";
+import { WORKER_BY_NAME, workerState } from "../../lib/shared/periodic-workers.ts";
 
-const SWEEPER = PERIODIC_WORKERS[0];
+const SWEEPER = WORKER_BY_NAME.sweeper;
 const GOOD_AT_MS = Date.parse("2026-10-11T10:00Z");
 
 afterEach(() => {

@@ -4,7 +4,12 @@ import { useQuery } from "convex/react";
 import type { FunctionReturnType } from "convex/server";
 import Link from "next/link";
 import { api } from "../../../convex/_generated/api";
-import { PERIODIC_WORKERS, type WorkerState, workerState } from "../../../lib/shared/periodic-workers.ts";
+import {
+  type NamedWorker,
+  PERIODIC_WORKERS,
+  type WorkerState,
+  workerState,
+} from "../../../lib/shared/periodic-workers.ts";
 import { linkClass } from "../../components/button.tsx";
 import { Notice } from "../../components/notice.tsx";
 import { ScreenHead } from "../../components/panel.tsx";
@@ -12,7 +17,7 @@ import { describeFailed } from "../reconciliation/words.ts";
 import { SweepButton } from "../sweep-button.tsx";
 import { useServerNow } from "../use-server-now.ts";
 import { WaitingPanel } from "./waiting-panel.tsx";
-import { triedAgainText, WORKER_WORDS, WorkerLink } from "../worker-words.tsx";
+import { retryText, WorkerLink } from "../worker-words.tsx";
 import { WorkersPanel } from "./workers-panel.tsx";
 
 /** Whether everything that should happen by itself does, and what waits for a person. */
@@ -30,8 +35,12 @@ export function HealthScreen() {
       <ScreenHead title="Health" docs="operations#monitor" action={<SweepButton />}>
         Background workers and items that need attention.
       </ScreenHead>
-      {inState("failed").map(({ name }) => (
-        <FailedRun key={name} run={health?.runs.find((run) => run.name === name)} />
+      {inState("failed").map((worker) => (
+        <FailedRun
+          key={worker.name}
+          worker={worker}
+          run={health?.runs.find(({ name }) => name === worker.name)}
+        />
       ))}
       {late.length > 0 && (
         <Notice
@@ -41,9 +50,9 @@ export function HealthScreen() {
           next="Several runs were missed or failed. Check the log, the Convex deployment and the billing provider."
         >
           <ul>
-            {late.map(({ name }) => (
-              <li key={name}>
-                <WorkerLink name={name} />: {WORKER_WORDS[name].late}
+            {late.map((worker) => (
+              <li key={worker.name}>
+                <WorkerLink worker={worker} />: {worker.impact}
               </li>
             ))}
           </ul>
@@ -57,11 +66,18 @@ export function HealthScreen() {
 
 type Run = FunctionReturnType<typeof api.health.forOperators>["runs"][number];
 
-/** Only a reconciliation is told after one failure: it has found something, or could not look. */
-function FailedRun({ run }: { run: Run | undefined }) {
+function FailedRun({ worker, run }: { worker: NamedWorker; run: Run | undefined }) {
+  const next = retryText(worker, run);
+  if (worker.name !== "reconciler") {
+    return (
+      <Notice isNews tone="bad" title={`${worker.title}: the last run failed`} next={next}>
+        Until a run succeeds, {worker.impact}. The log has the cause.
+      </Notice>
+    );
+  }
   const failed = run === undefined ? null : describeFailed(run.counts);
   return (
-    <Notice isNews tone="bad" title={failed ?? "The last reconciliation failed"} next={triedAgainText(run)}>
+    <Notice isNews tone="bad" title={failed ?? "The last reconciliation failed"} next={next}>
       <Link href="/ops/reconciliation" prefetch={false} className={linkClass}>
         View meters and recent runs
       </Link>

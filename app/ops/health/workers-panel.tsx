@@ -14,7 +14,7 @@ import { countOf, formatDuration } from "../../components/format.ts";
 import { Panel } from "../../components/panel.tsx";
 import { Loading } from "../../components/states.tsx";
 import { Ago } from "../../components/time.tsx";
-import { triedAgainText, WORKER_WORDS, WorkerLink } from "../worker-words.tsx";
+import { retryText, WorkerLink } from "../worker-words.tsx";
 
 type Run = FunctionReturnType<typeof api.health.forOperators>["runs"][number];
 
@@ -24,7 +24,7 @@ export function WorkersPanel({ runs, nowMs }: { runs: readonly Run[] | undefined
     <Panel
       id="workers"
       title="Workers"
-      about="A worker is late after several missed or failed runs. A failed reconciliation is flagged immediately."
+      about="A worker is late after several missed or failed runs. A nightly worker is flagged as soon as a run fails."
     >
       {runs === undefined || nowMs === null ? (
         <Loading what="the workers" rows={6} />
@@ -33,7 +33,6 @@ export function WorkersPanel({ runs, nowMs }: { runs: readonly Run[] | undefined
           {PERIODIC_WORKERS.map((worker) => {
             const run = runs.find(({ name }) => name === worker.name);
             const state = workerState(worker, run, nowMs);
-            const { does, late } = WORKER_WORDS[worker.name];
             return (
               <li
                 key={worker.name}
@@ -41,12 +40,12 @@ export function WorkersPanel({ runs, nowMs }: { runs: readonly Run[] | undefined
               >
                 <div className="flex items-center justify-between gap-3">
                   <h3 className="font-semibold">
-                    <WorkerLink name={worker.name} />
+                    <WorkerLink worker={worker} />
                   </h3>
                   <State state={state} run={run} />
                 </div>
                 <p className="text-muted">
-                  {does}, {everyText(worker.everyMs)}
+                  {worker.purpose}, {everyText(worker.everyMs)}
                 </p>
                 <p className={isTroubled(state) ? "font-medium text-bad" : ""}>
                   {run === undefined || run.lastGoodAtMs === null ? (
@@ -66,8 +65,8 @@ export function WorkersPanel({ runs, nowMs }: { runs: readonly Run[] | undefined
                     <span className="text-muted">{countsText(run.counts)}</span>
                   </p>
                 )}
-                {state === "late" && <p>Impact: {late}.</p>}
-                {state === "failed" && <p>{triedAgainText(run)}</p>}
+                {state === "late" && <p>Impact: {worker.impact}.</p>}
+                {state === "failed" && <p>{retryText(worker, run)}</p>}
               </li>
             );
           })}

@@ -10,6 +10,7 @@ import type { Doc, Id } from "../../_generated/dataModel";
 import { internalMutation, type MutationCtx, type QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import { agreementsOf, findSurvivor } from "../../lib/lookups";
+import { findRun, markFinished, markGoodRun } from "../../lib/runs";
 import { withdrawReview } from "../ledger/meterReviews";
 import { invoicesWithStatus } from "../providers/stripe/debts";
 import { findInvoiceReads } from "../providers/stripe/invoiceQueue";
@@ -19,6 +20,7 @@ export const experimental_reuseContext = true;
 
 /** The transactions around one read of a customer's invoices. Reads that no event asks for start with the nightly run. */
 
+const NAME = "invoiceReader";
 /** An outage at Stripe takes at most this many of the scheduler's slots. */
 const READERS_MAX = 2;
 /** Convex ends an action after ten minutes. */
@@ -69,7 +71,10 @@ export const claim = internalMutation({
     const nowMs = Date.now();
     const row =
       args.accountId === undefined ? await nextDue(ctx, nowMs) : await requireRow(ctx, args.accountId);
-    if (row === null) return null;
+    if (row === null) {
+      await markIdle(ctx, nowMs);
+      return null;
+    }
     const [{ accountId }, number] = [row, row.number + 1];
     await ctx.db.patch(row._id, { number, leasedUntilMs: nowMs + LEASE_MS, dueAtMs: nowMs + LEASE_MS });
 
@@ -92,6 +97,13 @@ export const claim = internalMutation({
     };
   },
 });
+
+/** Only a read can end a failure. Skipping a recent row saves write conflicts when many events wake the reader at once. */
+async function markIdle(ctx: MutationCtx, nowMs: number): Promise<void> {
+  const run = await findRun(ctx, NAME);
+  const isRecent = Math.abs(nowMs - (run?.lastGoodAtMs ?? 0)) < HOUR_MS;
+  if (run?.status !== "failed" && !isRecent) await markGoodRun(ctx, NAME, nowMs);
+}
 
 async function requireRow(ctx: MutationCtx, id: string): Promise<Doc<"invoiceReads">> {
   const account = (await findSurvivor(ctx, id)) ?? refuse("not_found", "No such account");
@@ -156,6 +168,8 @@ export const finish = internalMutation({
       ...(isRequested && { dueAtMs: nowMs }),
       leasedUntilMs: undefined,
     });
+    if (error === undefined) await markGoodRun(ctx, NAME, nowMs);
+    else await markFinished(ctx, NAME, "failed", {}, nowMs);
     if ((await nextDue(ctx, nowMs)) !== null)
       await ctx.scheduler.runAfter(0, internal.billing.invoiceReader.run, {});
     return null;

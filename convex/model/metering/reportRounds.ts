@@ -2,7 +2,7 @@ import { type Infer, v } from "convex/values";
 import { MARKS_PER_ROUND } from "../../../lib/ledger/report-state";
 import type { Id } from "../../_generated/dataModel";
 import { internalMutation, type MutationCtx } from "../../_generated/server";
-import { findRun, markFinished, markRunning, type RunCounts, save } from "../../lib/runs";
+import { findRun, markFinished, markRunning, type RunCounts, updateRun } from "../../lib/runs";
 import { findReport } from "../ledger/meterState";
 import { planFlushes } from "./flushes";
 import { dueMeters } from "./dueMeters";
@@ -42,7 +42,7 @@ export const next = internalMutation({
   returns: v.array(v.id("meters")),
   handler: async (ctx, { counts, hadFailed, hasError, dueAtMs }): Promise<Id<"meters">[]> => {
     const due = dueAtMs === null ? [] : await dueMeters(ctx, dueAtMs, MARKS_PER_ROUND);
-    if (due.length > 0 || hasError) await save(ctx, NAME, { counts, progressAtMs: Date.now() });
+    if (due.length > 0 || hasError) await updateRun(ctx, NAME, { counts, progressAtMs: Date.now() });
     else await markFinished(ctx, NAME, await statusOf(ctx, counts, hadFailed), counts, Date.now());
     return due;
   },

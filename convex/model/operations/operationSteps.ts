@@ -2,6 +2,7 @@ import { type Infer, v } from "convex/values";
 
 import { RUN_MS } from "../../../lib/ledger/report-state";
 import type { AuditAction } from "../../../lib/shared/audit-actions";
+import type { WorkerName } from "../../../lib/shared/periodic-workers";
 import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
 import { type ActionCtx, internalQuery } from "../../_generated/server";
@@ -31,7 +32,7 @@ type Outcome = Pick<Run, "counts" | "findings" | "hasErrors"> & { resume: Resume
 
 interface Operation {
   /** The periodic worker that does the same work. */
-  readonly worker: string;
+  readonly worker: WorkerName;
   readonly action: AuditAction | null;
   readonly findingsMax: number;
   /** Whether a step's counts include those of the earlier steps. */

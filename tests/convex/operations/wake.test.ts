@@ -38,8 +38,8 @@ test("a deployment that nobody uses needs less than half of them, and its worker
     const row = rows.find(({ name }) => name === worker.name);
     return workerState(worker, row, backend.nowMs()) !== "ok";
   });
-  // It has its first run in the night.
-  expect(unwell.map(({ name }) => name)).toEqual(["reconciler"]);
+  // These have their first run in the night.
+  expect(unwell.map(({ name }) => name)).toEqual(["reconciler", "stripeSearch", "invoiceReader"]);
 });
 
 test("a worker that is still at it is not started a second time", async () => {

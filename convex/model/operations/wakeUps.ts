@@ -1,0 +1,96 @@
+import { makeFunctionReference } from "convex/server";
+import { MINUTE_MS } from "../../../lib/shared/durations";
+import { type WokenWorkerName, WORKER_BY_NAME } from "../../../lib/shared/periodic-workers";
+import type { Doc } from "../../_generated/dataModel";
+import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import { findRun, markGoodRun, updateRun } from "../../lib/runs";
+import { remindersDue } from "../accounts/reminders";
+import { jobsDue, jobsLeasedTooLong } from "../gate/sweep";
+import { eventsDue } from "../inbox/worker";
+import { dueMeters } from "../metering/dueMeters";
+import { isClosingSoon } from "../metering/flushes";
+import { startReport } from "../metering/reportRounds";
+import { waitingAlerts } from "../records/webhooks/queue";
+import { metersToAnnounce } from "../statements/closing";
+import { feesToAnnounce } from "../statements/feeStatements";
+import { hasUnfinishedRun, timesAfterIdleCheck } from "./idleChecks";
+
+/* Decides which of the frequent workers to start. */
+
+interface WakeUp {
+  hasWork(ctx: QueryCtx, nowMs: number): Promise<boolean>;
+  /** Does the run's first step in the waking transaction, which saves a call. Returns the run's arguments. */
+  prepare?(ctx: MutationCtx, nowMs: number): Promise<Record<string, unknown>>;
+}
+
+const WAKE_UPS: Readonly<Record<WokenWorkerName, WakeUp>> = {
+  sweeper: { hasWork: (ctx, nowMs) => hasRow(jobsDue(ctx, nowMs), jobsLeasedTooLong(ctx, nowMs)) },
+  inbox: { hasWork: async (ctx, nowMs) => (await eventsDue(ctx, nowMs, 1)).length > 0 },
+  reporter: {
+    hasWork: async (ctx, nowMs) =>
+      (await dueMeters(ctx, nowMs, 1)).length > 0 || (await isClosingSoon(ctx, nowMs)),
+    prepare: async (ctx, nowMs) => ({ started: await startReport(ctx, true, nowMs) }),
+  },
+  reminders: { hasWork: (ctx, nowMs) => hasRow(remindersDue(ctx, nowMs)) },
+  // An alert that waits for its retry counts too, so that the run reports its failure.
+  alerts: { hasWork: (ctx) => hasRow(waitingAlerts(ctx)) },
+  statements: { hasWork: (ctx, nowMs) => hasRow(metersToAnnounce(ctx, nowMs), feesToAnnounce(ctx, nowMs)) },
+};
+
+async function hasRow(...queries: { first(): Promise<unknown> }[]): Promise<boolean> {
+  for (const query of queries) if ((await query.first()) !== null) return true;
+  return false;
+}
+
+/** One row in `idleChecks` records that the rest were idle, so their rows in `runs` are neither read nor written. */
+export async function wakeWorkers(
+  ctx: MutationCtx,
+  names: readonly WokenWorkerName[],
+  nowMs: number,
+): Promise<void> {
+  const [group = ""] = names;
+  const check = await ctx.db
+    .query("idleChecks")
+    .withIndex("by_group", (q) => q.eq("group", group))
+    .unique();
+  const workers: string[] = [];
+  for (const name of names) {
+    // A check in the future comes from a clock that was set back.
+    const idleAtMs =
+      check !== null && check.atMs <= nowMs && check.workers.includes(name) ? check.atMs : null;
+    if ((await wakeWorker(ctx, name, idleAtMs, nowMs)) === "idle") workers.push(name);
+  }
+  if (check === null) await ctx.db.insert("idleChecks", { group, workers, atMs: nowMs });
+  else await ctx.db.patch(check._id, { workers, atMs: nowMs });
+}
+
+/** `idleAtMs` is the time of the previous check, if that found the worker idle. */
+async function wakeWorker(
+  ctx: MutationCtx,
+  name: WokenWorkerName,
+  idleAtMs: number | null,
+  nowMs: number,
+): Promise<"idle" | "running"> {
+  const wakeUp = WAKE_UPS[name];
+  const hasWork = await wakeUp.hasWork(ctx, nowMs);
+  if (idleAtMs !== null && !hasWork && !(await hasUnfinishedRun(ctx, name))) return "idle";
+  const last = await findRun(ctx, name);
+  if (idleAtMs !== null && last !== null) await ctx.db.patch(last._id, timesAfterIdleCheck(last, idleAtMs));
+  if (await isRunning(ctx, last, nowMs)) return "running";
+  // After a failed or interrupted run, only another run can show that the worker has recovered.
+  if (last?.status === "good" && !hasWork) {
+    await markGoodRun(ctx, name, nowMs);
+    return "idle";
+  }
+  const run = makeFunctionReference<"action">(WORKER_BY_NAME[name].path);
+  const jobId = await ctx.scheduler.runAfter(0, run, (await wakeUp.prepare?.(ctx, nowMs)) ?? {});
+  await updateRun(ctx, name, { jobId });
+  return "running";
+}
+
+async function isRunning(ctx: QueryCtx, last: Doc<"runs"> | null, nowMs: number): Promise<boolean> {
+  const job = last?.jobId === undefined ? null : await ctx.db.system.get(last.jobId);
+  // Runs are scheduled without a delay. One that is due much later was scheduled before the clock was set back.
+  if (job?.state.kind === "pending") return job.scheduledTime <= nowMs + MINUTE_MS;
+  return job?.state.kind === "inProgress";
+}

@@ -1,0 +1,79 @@
+import { type Infer, v } from "convex/values";
+import { HOUR_MS } from "../../../lib/shared/durations";
+import { msUntilDailyRun, WORKER_BY_NAME } from "../../../lib/shared/periodic-workers";
+import { connectStripe, failureOf } from "../../../lib/stripe/client";
+import { listEvents, listSubscriptions } from "../../../lib/stripe/reads";
+import { followsStripe } from "../../../lib/stripe/settings";
+import { internal } from "../../_generated/api";
+import type { ActionCtx } from "../../_generated/server";
+import { beginRun, finishRun } from "../../lib/runs";
+
+/* The daily search for lost deliveries. It reads Stripe's events, then its subscriptions, then Holdfast's links. */
+
+const NAME = "stripeSearch";
+const RETRY_MS = HOUR_MS;
+
+export const eventPageValidator = v.object({
+  fromMs: v.number(),
+  startedAtMs: v.number(),
+  after: v.string(),
+});
+type EventPage = Infer<typeof eventPageValidator>;
+
+/** Runs one page of any stage. A failure fails the run, and the search starts again an hour later. */
+export async function searchStep<Next>(
+  ctx: ActionCtx,
+  step: () => Promise<Next | null>,
+): Promise<Next | null> {
+  if (!followsStripe(process.env)) {
+    await finishRun(ctx, NAME, "good", {});
+    return null;
+  }
+  try {
+    return await step();
+  } catch (thrown) {
+    await finishRun(ctx, NAME, "failed", {});
+    // The retries end before the next daily run, which has its own.
+    if (msUntilDailyRun(WORKER_BY_NAME[NAME], Date.now()) > RETRY_MS)
+      await ctx.scheduler.runAfter(RETRY_MS, internal.billing.stripeEvents.catchUp, {});
+    // oxlint-disable-next-line preserve-caught-error -- The error is logged, and Stripe quotes part of an invalid key.
+    throw new Error(failureOf(thrown).error);
+  }
+}
+
+export async function searchEvents(ctx: ActionCtx, page?: EventPage): Promise<{ page: EventPage } | null> {
+  if (page === undefined) await beginRun(ctx, NAME);
+  const { eventsFromMs, storeEvents } = internal.model.subscriptions.catchUp;
+  const startedAtMs = page?.startedAtMs ?? Date.now();
+  const fromMs: number = page?.fromMs ?? (await ctx.runQuery(eventsFromMs, { nowMs: startedAtMs }));
+  const { payloads, after } = await listEvents(connectStripe(process.env), fromMs, page?.after);
+  await ctx.runMutation(storeEvents, {
+    payloads,
+    listedUntilMs: after === undefined ? startedAtMs : undefined,
+  });
+  if (after !== undefined) return { page: { fromMs, startedAtMs, after } };
+  await ctx.scheduler.runAfter(0, internal.billing.stripeEvents.compareSubscriptions, {});
+  return null;
+}
+
+export async function searchSubscriptions(
+  ctx: ActionCtx,
+  after?: string,
+): Promise<{ after?: string } | null> {
+  const { subscriptions: listed, hasMore } = await listSubscriptions(connectStripe(process.env), {
+    starting_after: after,
+  });
+  await ctx.runMutation(internal.model.subscriptions.catchUp.compareSubscriptions, { listed });
+  if (hasMore) return { after: listed.at(-1)?.subscription.id };
+  await ctx.scheduler.runAfter(0, internal.billing.stripeEvents.compareLinks, { cursor: null });
+  return null;
+}
+
+export async function searchLinks(ctx: ActionCtx, from: string | null): Promise<{ cursor: string } | null> {
+  const cursor: string | null = await ctx.runMutation(internal.model.subscriptions.catchUp.compareLinks, {
+    cursor: from,
+  });
+  if (cursor !== null) return { cursor };
+  await finishRun(ctx, NAME, "good", {});
+  return null;
+}
