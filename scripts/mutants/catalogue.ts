@@ -15,7 +15,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     id: "gate/retry-key-not-remembered",
     rule: "a repeated key returns the same job",
-    original: "const existing = await findJobByKey(ctx, account._id, key, isService);",
+    original: "const existing = await unit.jobs.byKey(key, isService);",
     replacement: "const existing = null;",
     tests: ["convex/gate/admission.test.ts"],
   },
