@@ -1,16 +1,17 @@
 import { inboxFaults } from "../inbox/environment.ts";
-import { webFaults } from "../kinde/environment.ts";
+import { type SettingsFault, webFaults } from "../kinde/environment.ts";
 import { isStandalone } from "./site.ts";
 import { serverFaults } from "./web-environment.ts";
 
-/**
- * A setting that the sign-in library would trip over later, as a redirect loop or a page that shows the secret, ends
- * the start with one line instead. So does one of the server itself, without which each request would fail, and one of
- * the inbox, which nobody would miss before the day it is needed.
- */
+/** Every invalid variable in the environment of a web process. The supervisor checks the same list before it starts one. */
+export function webProcessFaults(env: Readonly<Record<string, string | undefined>>): SettingsFault[] {
+  const hasSignIn = !isStandalone(env) && env["HOLDFAST_API_ONLY"] !== "1";
+  return [...(hasSignIn ? webFaults(env) : []), ...serverFaults(env), ...inboxFaults(env)];
+}
+
+/** Exits with one line, instead of letting an invalid setting fail requests or cause a redirect loop later. */
 export function endOnFaultySettings(host: Pick<NodeJS.Process, "env" | "stderr" | "exit">): void {
-  const signInFaults = isStandalone(host.env) ? [] : webFaults(host.env);
-  const faults = [...signInFaults, ...serverFaults(host.env), ...inboxFaults(host.env)];
+  const faults = webProcessFaults(host.env);
   if (faults.length === 0) return;
   host.stderr.write(`holdfast: ${faults.map(({ message }) => message).join("; ")}\n`);
   host.exit(1);

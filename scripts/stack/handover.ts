@@ -23,11 +23,10 @@ const LOCK_WAIT_MS = 5 * SECOND_MS;
 /** The new server's part. Returns when the lock is free. `prepare` runs while the old server is still undisturbed. */
 export async function requestHandover(
   lockPath: string,
-  { engineUrl, replicates }: LockOwner["note"],
-  prepare: () => Promise<void>,
+  { engineUrl, replicates, testClock }: LockOwner["note"],
+  prepare: (predecessor: LockOwner["note"]) => Promise<void>,
   signal: AbortSignal,
 ): Promise<void> {
-  await prepare();
   const owner = lockOwner(lockPath);
   if (owner === null || !isStack(owner) || signal.aborted) return;
   const running = `the running server (process ${owner.pid})`;
@@ -37,6 +36,10 @@ export async function requestHandover(
     throw new CliError(`--handover needs the same --convex-port as ${running}`);
   if (owner.note["replicates"] === true && !replicates)
     throw new CliError(`--handover needs --replica-url, because ${running} has a replica`);
+  // The directory would need --test-clock from then on, so the running server could not be started again.
+  if (testClock === true && owner.note["testClock"] !== true)
+    throw new CliError(`--handover cannot add --test-clock, because ${running} uses the real time`);
+  await prepare(owner.note);
   const untilMs = performance.now() + WAIT_MS;
   while (lockOwner(lockPath)?.pid === owner.pid && !signal.aborted) {
     if (performance.now() > untilMs)

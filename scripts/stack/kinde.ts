@@ -1,9 +1,7 @@
 // Which sign-in and billing provider a stack runs with: the tenant that the environment names, or the emulator here.
 import { isLoopbackHost } from "../../lib/kinde-emulator/loopback.ts";
 import { browserFaults } from "../../lib/doctor/variables.ts";
-import { inboxFaults } from "../../lib/inbox/environment.ts";
 import { operatorJwks } from "../../lib/server/auth/operator-token.ts";
-import { proxyFaults } from "../../lib/server/rate-limit/client-address.ts";
 import {
   judgeOrigin,
   type KindeEnvironment,
@@ -15,7 +13,6 @@ import { shortLinksFrom } from "../../lib/links/short-links.ts";
 import { CliError } from "../support/cli.mjs";
 import type { Secrets } from "./secrets.ts";
 import { localUrl } from "./processes.ts";
-import { stripeFaults } from "../../lib/stripe/settings.ts";
 
 /** Where the emulator listens and how its applications are called; the secrets are of the installation. */
 const EMULATOR_CLIENT_ID = "holdfast-web";
@@ -217,12 +214,6 @@ function planEmulator(options: KindeStackOptions): KindeStack {
       HOLDFAST_CURRENCY: options.env["HOLDFAST_CURRENCY"] || "USD",
     },
   };
-}
-
-/** Throws CliError, so that a setting which is first needed late, or on a bad day, is not found wrong then. */
-export function requireOwnSettings(env: KindeStackOptions["env"]): void {
-  const faults = [...inboxFaults(env), ...proxyFaults(env), ...stripeFaults(env)];
-  if (faults.length > 0) throw new CliError(faults.map(({ message }) => message).join("; "));
 }
 
 function shortUrlOf(env: KindeStackOptions["env"], siteUrl: string): string {

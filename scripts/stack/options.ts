@@ -1,3 +1,4 @@
+import type { Replica } from "../backup/replica.ts";
 import type { KindeStack } from "./kinde.ts";
 import type { Secrets } from "./secrets.ts";
 
@@ -28,6 +29,14 @@ export interface SupervisorOptions {
   /** Replaces a server that is running on the data directory. */
   readonly handover: boolean;
   readonly demo?: DemoHooks;
+}
+
+/** What a start has prepared for its processes. */
+export interface Setup {
+  readonly secrets: Secrets;
+  readonly kinde: KindeStack;
+  readonly clockFile: string | null;
+  readonly replica: Replica | null;
 }
 
 /** What `--demo` adds to a start. */

@@ -7,7 +7,9 @@ import { SECOND_MS } from "../../lib/shared/durations.ts";
 import type { Secrets } from "./secrets.ts";
 import { ENGINE_BUNDLE, SERVE_FILE } from "../build/serve-bundle.ts";
 import type { Replica } from "../backup/replica.ts";
-import { resolve } from "node:path";
+import { join, resolve } from "node:path";
+import { SPOOL_FOLDER } from "../backup/files.ts";
+import type { Setup, SupervisorOptions } from "./options.ts";
 
 /** Named in the log lines and in the line that says which part ended. */
 export const ENGINE = "local-convex";
@@ -146,6 +148,28 @@ export function webSpec(options: {
       ...options.kindeEnv,
     },
   };
+}
+
+/** The web server of a supervised stack. */
+export function stackWebSpec(
+  options: SupervisorOptions,
+  { secrets, kinde, clockFile }: Pick<Setup, "secrets" | "kinde" | "clockFile">,
+): ChildSpec {
+  return webSpec({
+    ...options,
+    convexUrl: convexUrlOf(options),
+    serverSecret: secrets.serverSecret,
+    operatorKey: secrets.operatorKey,
+    kindeEnv: kinde.webEnv,
+    shortUrl: kinde.shortUrl,
+    spoolDir: join(options.dataDir, SPOOL_FOLDER),
+    clockFile,
+  });
+}
+
+/** The Convex deployment, or else the embedded engine. */
+export function convexUrlOf({ convexUrl, convexPort }: SupervisorOptions): string {
+  return convexUrl ?? localUrl(LOOPBACK, convexPort);
 }
 
 /** The same process, unable to connect to anything but `peerUrls`. */

@@ -55,40 +55,47 @@ const KINDE_CLIENT_SECRET = hexSecret("kinde-client-secret");
 const KINDE_M2M_SECRET = hexSecret("kinde-m2m-secret");
 const KINDE_CONTROL_KEY = hexSecret("kinde-control-key");
 
+type Environment = Readonly<Record<string, string | undefined>>;
+type Create = (path: string, kind: SecretKind) => string;
+
 /** The secrets of a data directory, made when there are none. Throws CliError for a file that is not a secret. */
-export function openSecrets(dataDir: string): Secrets {
+export function openSecrets(dataDir: string, create: Create = createSecret): Secrets {
+  const open = (kind: SecretKind): string => openSecret(dataDir, kind, create);
   return {
-    serverSecret: openSecret(dataDir, SERVER_SECRET),
+    serverSecret: open(SERVER_SECRET),
     serverSecretPlace: join(dataDir, SERVER_SECRET.file),
-    operatorKey: openSecret(dataDir, OPERATOR_KEY),
+    operatorKey: open(OPERATOR_KEY),
     operatorKeyFile: join(dataDir, OPERATOR_KEY.file),
-    kindeClientSecret: openSecret(dataDir, KINDE_CLIENT_SECRET),
-    kindeM2mSecret: openSecret(dataDir, KINDE_M2M_SECRET),
-    kindeControlKey: openSecret(dataDir, KINDE_CONTROL_KEY),
+    kindeClientSecret: open(KINDE_CLIENT_SECRET),
+    kindeM2mSecret: open(KINDE_M2M_SECRET),
+    kindeControlKey: open(KINDE_CONTROL_KEY),
   };
 }
 
-/**
- * The same for a stack whose Convex deployment runs elsewhere. That one may know this server by a secret of the
- * environment already, as it does where `next start` runs alone.
- */
+/** A Convex deployment that runs elsewhere may already know this server by the secret in its environment. */
 export function openSecretsFor(
   convexUrl: string | null,
   dataDir: string,
-  env: Readonly<Record<string, string | undefined>>,
+  env: Environment,
+  create?: Create,
 ): Secrets {
-  const own = openSecrets(dataDir);
+  const own = openSecrets(dataDir, create);
   const given = convexUrl === null ? "" : (env["HOLDFAST_SERVER_SECRET"] ?? "");
   return given === "" ? own : { ...own, serverSecret: given, serverSecretPlace: GIVEN_SECRET_PLACE };
 }
 
-function openSecret(dataDir: string, kind: SecretKind): string {
+/** The same, but missing secrets are not stored. A refused start must not leave new ones for a restore to keep. */
+export function previewSecrets(convexUrl: string | null, dataDir: string, env: Environment): Secrets {
+  return openSecretsFor(convexUrl, dataDir, env, (_path, kind) => kind.make());
+}
+
+function openSecret(dataDir: string, kind: SecretKind, create: Create): string {
   const path = join(dataDir, kind.file);
   let text: string;
   try {
     text = readFileSync(path, "utf8").trim();
   } catch (error) {
-    if (errorCode(error) === "ENOENT") return createSecret(path, kind);
+    if (errorCode(error) === "ENOENT") return create(path, kind);
     throw new CliError(`the secret file ${path} cannot be read (${reasonOf(error)})`, { cause: error });
   }
   if (!kind.shape.test(text)) {

@@ -2,26 +2,25 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { isLoopbackHost } from "../../lib/kinde-emulator/loopback.ts";
 import { ENGINE_FILE, REPLICA_FOLDER } from "../backup/files.ts";
 import { supersededMessage, writeRole } from "../backup/generations.ts";
-import { dropDraft, isHalfExchanged } from "../backup/replace-data.ts";
-import { checkReplica, prepareReplica, type Replica } from "../backup/replica.ts";
+import { dropDraft } from "../backup/replace-data.ts";
+import { prepareReplica, type Replica } from "../backup/replica.ts";
 import { restoredAtEnv } from "../backup/restored-at.ts";
 import { ensureBuilt } from "../build/next-build.ts";
 import { bundleProcesses } from "../build/serve-bundle.ts";
-import { CliError } from "../support/cli.mjs";
 import { callAsOperator, runAudit } from "../support/convex-call.ts";
+import { checkStart } from "./check-start.ts";
 import type { Children, ChildSpec } from "./children.ts";
 import { devSetupError } from "./convex-dev.ts";
 import { needsNewDatabase } from "./data-dir.ts";
-import { type KindeStack, planKinde, requireOwnSettings } from "./kinde.ts";
+import { type KindeStack, planKinde } from "./kinde.ts";
 import type { LastUploads } from "./last-uploads.ts";
 import { log } from "./log-format.ts";
-import type { SupervisorOptions } from "./options.ts";
-import { requirePort } from "./ports.ts";
-import { requireBuildPackages, requireSqlite } from "./preflight.ts";
+import type { Setup, SupervisorOptions } from "./options.ts";
+import { requireBuildPackages } from "./preflight.ts";
 import {
+  convexUrlOf,
   EMULATOR,
   emulatorSpec,
   ENGINE,
@@ -29,9 +28,8 @@ import {
   LITESTREAM,
   litestreamSpec,
   localUrl,
-  LOOPBACK,
+  stackWebSpec,
   WEB,
-  webSpec,
 } from "./processes.ts";
 import { watchReplica } from "./replica-watch.ts";
 import { keepReplicating } from "./replication.ts";
@@ -63,9 +61,7 @@ export interface Starting {
 
 export async function startStack(options: SupervisorOptions, starting: Starting): Promise<void> {
   const { signal } = starting;
-  if (isHalfExchanged(options.dataDir)) {
-    throw new CliError(`a restore into ${options.dataDir} was interrupted; run it again with --replace`);
-  }
+  await checkStart(options, starting);
   if (dropDraft(options.dataDir)) console.log("discarded an interrupted restore; the data is unchanged");
   const isNew = options.convexUrl === null && needsNewDatabase(options);
   // Before the secrets: a start that the replica refuses must not leave new ones for the restore to keep.
@@ -78,9 +74,7 @@ export async function startStack(options: SupervisorOptions, starting: Starting)
       `this data has a replica, but --replica-url is not set, so new writes are not replicated; if that is intended, delete ${replicaFolder}`,
     );
   const secrets = openSecretsFor(options.convexUrl, options.dataDir, process.env);
-  requireOwnSettings(process.env);
   const kinde = planKinde({ ...options, env: process.env, secrets });
-  await requirePorts(options, kinde, starting.graceMs);
   await build(options, starting.children);
   await options.demo?.prepare(signal);
   if (signal.aborted) return;
@@ -91,12 +85,15 @@ export async function startStack(options: SupervisorOptions, starting: Starting)
   if (signal.aborted) return;
   const setup = { secrets, kinde, clockFile, replica };
   const isEmbedded = options.convexUrl === null;
-  const convexUrl = options.convexUrl ?? startEngine(options, setup, starting);
+  const convexUrl = convexUrlOf(options);
+  if (isEmbedded) startEngine(options, setup, starting);
   // The web server loads while the engine does. With a new database it waits, or its spool could suggest a lost one.
   if (isNew) await waitForEngine(convexUrl, signal);
   if (!isEmbedded) await checkDeployment(options, convexUrl, setup, signal);
   if (signal.aborted) return;
-  const webUrl = startWeb(options, convexUrl, setup, starting);
+  const webUrl = localUrl(options.host, options.port);
+  // Not the health check, which also fails while the engine restarts.
+  void starting.watch(stackWebSpec(options, setup), `${webUrl}/api/v1/openapi.json`);
   if (isEmbedded) await waitForEngine(convexUrl, signal);
   if (signal.aborted) return;
   // Only now: a database that the engine refuses must not replace the replica.
@@ -112,21 +109,10 @@ export async function startStack(options: SupervisorOptions, starting: Starting)
   console.log((await options.demo?.open(running)) ?? welcome(options, running));
 }
 
-async function build(options: SupervisorOptions, children: Children): Promise<void> {
+export async function build(options: SupervisorOptions, children: Children): Promise<void> {
   if (options.dev) requireBuildPackages(options.root);
   else if (options.apiOnly) bundleProcesses(options.root);
   else await ensureBuilt(options.root, children);
-}
-
-/** The checks of a start that can run beside the old server. */
-export async function prepareHandover(options: SupervisorOptions, children: Children): Promise<void> {
-  await requireAppPort(options, 0);
-  requireSqlite();
-  requireOwnSettings(process.env);
-  if (options.replicaUrl !== null) await checkReplica(options.dataDir, options.replicaUrl, false);
-  if (existsSync(join(options.dataDir, "server-secret")))
-    planKinde({ ...options, env: process.env, secrets: openSecretsFor(null, options.dataDir, process.env) });
-  await build(options, children);
 }
 
 /** The audit takes up to a minute with many customers. It does not hold up requests, and the start waits only briefly. */
@@ -155,47 +141,6 @@ async function checkDeployment(
   });
 }
 
-/** Returns its URL at once. */
-function startWeb(options: SupervisorOptions, convexUrl: string, setup: Setup, starting: Starting): string {
-  const { host, port, dev, apiOnly, drainSeconds, spoolFsync } = options;
-  const { secrets, kinde, clockFile } = setup;
-  const url = localUrl(host, port);
-  const spec = webSpec({
-    host,
-    port,
-    convexUrl,
-    serverSecret: secrets.serverSecret,
-    operatorKey: secrets.operatorKey,
-    kindeEnv: kinde.webEnv,
-    shortUrl: kinde.shortUrl,
-    spoolDir: join(options.dataDir, "spool"),
-    spoolFsync,
-    clockFile,
-    dev,
-    apiOnly,
-    drainSeconds,
-  });
-  // Not the health check, which also fails while the engine restarts.
-  void starting.watch(spec, `${url}/api/v1/openapi.json`);
-  return url;
-}
-
-async function requireAppPort({ host, port }: SupervisorOptions, graceMs: number): Promise<void> {
-  const app = { what: "the app", host, port, isBrowsed: isLoopbackHost(host) };
-  await requirePort({ ...app, option: "--port", hostOption: "--host" }, graceMs);
-}
-
-async function requirePorts(options: SupervisorOptions, kinde: KindeStack, graceMs: number): Promise<void> {
-  await requireAppPort(options, graceMs);
-  if (kinde.emulator !== null) {
-    const emulator = { what: "the Kinde emulator", host: LOOPBACK, port: kinde.emulator.port };
-    await requirePort({ ...emulator, option: "--kinde-port", hostOption: "--host" }, graceMs);
-  }
-  if (options.convexUrl !== null) return;
-  const engine = { what: ENGINE, host: LOOPBACK, port: options.convexPort };
-  await requirePort({ ...engine, option: "--convex-port", hostOption: "--host" }, graceMs);
-}
-
 /** Before Convex, which reads limits from it. */
 async function startEmulator(
   options: SupervisorOptions,
@@ -204,7 +149,6 @@ async function startEmulator(
   starting: Starting,
 ): Promise<void> {
   if (emulator === null) return;
-  requireSqlite();
   const dataFile = join(options.dataDir, "kinde.sqlite");
   const readyUrl = `${issuerUrl}/.well-known/openid-configuration`;
   void starting.watch(emulatorSpec({ ...emulator, dataFile, clockFile }), readyUrl);
@@ -244,22 +188,12 @@ function startReplication(
   stopIfSuperseded().catch((error: Error) => log(error.message));
 }
 
-interface Setup {
-  readonly secrets: Secrets;
-  readonly kinde: KindeStack;
-  readonly clockFile: string | null;
-  readonly replica: Replica | null;
-}
-
-/** Returns its URL at once. */
 function startEngine(
   options: SupervisorOptions,
   { secrets, kinde, clockFile, replica }: Setup,
   starting: Starting,
-): string {
-  requireSqlite();
+): void {
   const dataFile = join(options.dataDir, ENGINE_FILE);
-  const url = `http://${LOOPBACK}:${options.convexPort}`;
   const spec = engineSpec({
     dataFile,
     port: options.convexPort,
@@ -270,8 +204,10 @@ function startEngine(
     watch: options.dev,
     replica,
   });
-  void starting.watch({ ...spec, beforeStop: () => starting.uploads.wait() }, `${url}/version`);
-  return url;
+  void starting.watch(
+    { ...spec, beforeStop: () => starting.uploads.wait() },
+    `${convexUrlOf(options)}/version`,
+  );
 }
 
 async function waitForEngine(url: string, signal: AbortSignal): Promise<void> {

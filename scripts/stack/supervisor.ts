@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { type Lock, type LockOwner, takeLock } from "../../lib/shared/file-lock.ts";
 import { ENGINE_FILE } from "../backup/files.ts";
 import { CliError } from "../support/cli.mjs";
+import { checkStart } from "./check-start.ts";
 import { Children, type ChildSpec } from "./children.ts";
 import { beingCopied, isStack, openDataDir } from "./data-dir.ts";
 import { waitForSpace } from "./disk-space.ts";
@@ -14,7 +15,7 @@ import { log, logFormat } from "./log-format.ts";
 import type { SupervisorOptions } from "./options.ts";
 import { ENGINE, localUrl, LOOPBACK, offlineSpec, WEB } from "./processes.ts";
 import { keepRunning } from "./restart.ts";
-import { prepareHandover, startStack } from "./start-parts.ts";
+import { build, startStack } from "./start-parts.ts";
 import { StatusFeed } from "./status.ts";
 
 /** The children of a supervisor that was killed notice within moments; their ports come free then. */
@@ -31,8 +32,11 @@ export async function supervise(options: SupervisorOptions, stop: AbortControlle
   const children = new Children(options.root, logFormat);
   const uploads = new LastUploads(stop.signal, options.drainSeconds);
   stop.signal.addEventListener("abort", () => void children.stopAll(), { once: true });
-  if (options.handover)
-    await requestHandover(lockPath, noteOf(options), () => prepareHandover(options, children), stop.signal);
+  const prepare = async (predecessor: LockOwner["note"]): Promise<void> => {
+    await checkStart(options, { predecessor });
+    await build(options, children);
+  };
+  if (options.handover) await requestHandover(lockPath, noteOf(options), prepare, stop.signal);
   const lock = lockDataDir(lockPath, options);
   let failure: string | null = null;
   let hasStarted = false;

@@ -8,20 +8,20 @@ export function clockFile(dataDir: string): string {
   return join(dataDir, "clock.json");
 }
 
-/**
- * Makes the clock file of a stack started with --test-clock, or finds the one it had. A data directory that has
- * lived on a test clock stays on it: its rows may lie ahead of the real time. Throws CliError when that is missed.
- */
+/** A data directory that has used a test clock must keep it, because its rows may be dated in the future. Throws CliError. */
+export function checkClock(dataDir: string, testClock: boolean): void {
+  if (testClock || !existsSync(clockFile(dataDir))) return;
+  throw new CliError(
+    `${dataDir} was used with --test-clock and its time may be ahead; start with --test-clock, or choose another --data-dir`,
+  );
+}
+
+/** Returns the clock file of a stack with --test-clock, and creates it at the first start. */
 export function prepareClock(dataDir: string, testClock: boolean, realMs: number): string | null {
-  const path = clockFile(dataDir);
-  const exists = existsSync(path);
-  if (!testClock && exists) {
-    throw new CliError(
-      `${dataDir} was used with --test-clock and its time may be ahead; start with --test-clock, or choose another --data-dir`,
-    );
-  }
+  checkClock(dataDir, testClock);
   if (!testClock) return null;
-  if (!exists) replaceClock(path, startingState(realMs));
+  const path = clockFile(dataDir);
+  if (!existsSync(path)) replaceClock(path, startingState(realMs));
   return path;
 }
 

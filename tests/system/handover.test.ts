@@ -1,119 +1,63 @@
-import { once } from "node:events";
 import { existsSync, writeFileSync } from "node:fs";
-import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
-import OpenAI from "openai";
 import { expect, onTestFinished, test } from "vitest";
-import { Holdfast } from "../../lib/sdk/index.ts";
 import { lockOwner } from "../../lib/shared/file-lock.ts";
 import { HANDOVER_SIGNAL } from "../../scripts/stack/handover.ts";
 import { freePort } from "../../scripts/stack/ports.ts";
-import { startTempStack } from "../../scripts/support/temp/stack.ts";
-import { hasNginx, runNginx } from "../helpers/nginx.ts";
+import { startTempStack, type TempStack } from "../../scripts/support/temp/stack.ts";
+import { hasNginx } from "../helpers/nginx.ts";
 import { hasReplicaTools } from "../helpers/replica.ts";
 import { runStack, tempFolder } from "../helpers/running-stack.ts";
-import { bearer } from "../kinde-emulator/calls.ts";
+import { startTraffic } from "../helpers/streams.ts";
 
-const FIRST = 'data: {"choices":[{"delta":{"content":"word"}}]}\n\n';
-const LAST = 'data: {"choices":[],"usage":{"prompt_tokens":30,"completion_tokens":12}}\n\ndata: [DONE]\n\n';
-
-async function startProxy(
-  firstPort: number,
-): Promise<{ url: string; moveTo: (port: number) => Promise<void> }> {
-  const address = `127.0.0.1:${await freePort()}`;
-  const url = `http://${address}`;
-  const site = (port: number): string => `
-    keepalive_timeout 0;
-    upstream holdfast { server 127.0.0.1:${port}; keepalive 64; }
-    server {
-      listen ${address};
-      location = /port { return 200 "${port}"; }
-      location / { proxy_pass http://holdfast; proxy_http_version 1.1; proxy_buffering off; proxy_set_header Connection ""; }
-    }`;
-  const serves = (port: number) =>
-    expect.poll(async () => await (await fetch(`${url}/port`)).json()).toBe(port);
-  const nginx = runNginx(site(firstPort));
-  await serves(firstPort);
-  return {
-    url,
-    async moveTo(port) {
-      nginx.reload(site(port));
-      await serves(port);
-    },
+/** A server under traffic, with a replica if Litestream is installed. */
+async function openServer() {
+  const [dataDir, more] = [tempFolder(), ["--api-only", "--handover", "--drain-seconds=120"]];
+  if (hasReplicaTools) more.push(`--replica-url=file://${tempFolder()}`);
+  const old = await runStack(dataDir, more);
+  const ports = { ...old.ports, port: await freePort() };
+  const startNext = async (env: Record<string, string> = {}, ...flags: string[]): Promise<TempStack> => {
+    const next = await startTempStack(dataDir, { more: [...more, ...flags], ports, env });
+    onTestFinished(async () => void (await next.stop()));
+    return next;
   };
+  return { dataDir, old, startNext, traffic: await startTraffic(old) };
 }
 
 test.skipIf(!hasNginx)(
   "a handover under steady streams fails no call and bills each once",
   { timeout: 180_000 },
   async () => {
-    let endLongCall: (() => void) | undefined;
-    const model = createServer((request, response) => {
-      request.resume();
-      response.writeHead(200, { "content-type": "text/event-stream" }).write(FIRST);
-      const end = (): void => void response.end(LAST);
-      if (endLongCall === undefined) endLongCall = end;
-      else setTimeout(end, 100);
-    });
-    await once(model.listen(0, "127.0.0.1"), "listening");
-    onTestFinished(() => model.close().closeAllConnections());
-    const [dataDir, more] = [tempFolder(), ["--api-only", "--handover", "--drain-seconds=120"]];
-    if (hasReplicaTools) more.push(`--replica-url=file://${tempFolder()}`);
-    const old = await runStack(dataDir, more);
-    const baseUrl = `http://127.0.0.1:${(model.address() as AddressInfo).port}/v1`;
-    const operator = new Holdfast({ baseUrl: old.url, apiKey: old.operatorKey });
-    await operator.call("putModel", { name: "m", protocol: "openai", baseUrl, maxOutputTokens: 100 });
-    const { account } = (
-      await old.operator("/accounts", { name: "test", limitUnits: null, jobsPerMinute: 1e6 })
-    ).json;
-    const { secret } = (
-      await old.operator(`/accounts/${account.id}/keys`, { scopes: ["models:use", "usage:read"] })
-    ).json;
-    const { url, moveTo } = await startProxy(old.ports.port);
-    const client = new OpenAI({ baseURL: `${url}/api/gateway/v1`, apiKey: secret, maxRetries: 0 });
-    const outcomes: string[] = [];
-    const call = async (): Promise<void> => {
-      let text = "";
-      try {
-        const messages = [{ role: "user" as const, content: "Hello" }];
-        for await (const { choices } of await client.chat.completions.create({
-          model: "m",
-          stream: true,
-          messages,
-        }))
-          text += choices[0]?.delta.content ?? "";
-      } catch (error) {
-        text = String(error);
-      }
-      outcomes.push(text);
-    };
-    const done = new AbortController();
-    onTestFinished(() => done.abort());
-    const lanes = Array.from({ length: 8 }, async (_, lane) => {
-      for (; !done.signal.aborted; await sleep(20 * lane)) await call();
-    });
-
-    await expect(startTempStack(dataDir, { more })).rejects.toThrow("--convex-port");
-    const ports = { ...old.ports, port: await freePort() };
-    const next = await startTempStack(dataDir, { more, ports });
-    onTestFinished(async () => void (await next.stop()));
-    await moveTo(next.ports.port);
-    const count = outcomes.length;
-    await expect.poll(() => outcomes.length).toBeGreaterThan(count + 50);
+    const { old, startNext, traffic } = await openServer();
+    const next = await startNext();
+    await traffic.moveTo(next.ports.port);
+    await traffic.continues();
     void old.stop();
     await expect.poll(async () => (await fetch(`${old.url}/api/health`)).status).toBe(503);
-    endLongCall!();
+    traffic.endLongCall();
     expect(await old.ended).toBe(0);
-    done.abort();
-    await Promise.all(lanes);
+    expect(await traffic.finish()).toEqual([]);
+  },
+);
 
-    expect(outcomes.filter((text) => text !== "word")).toEqual([]);
-    expect((await bearer(`${url}/api/v1`, secret)("/usage")).json).toMatchObject({
-      usedUnits: 42 * outcomes.length,
-      heldUnits: 0,
-    });
+test.skipIf(!hasNginx)(
+  "a handover with a mistyped setting or option leaves the running server undisturbed",
+  { timeout: 240_000 },
+  async () => {
+    const { old, startNext, traffic } = await openServer();
+    const processes = old.pids();
+    for (const [variable, value] of [
+      ["HOLDFAST_CLIENT_CLICKS_PER_HOUR", "10,000"],
+      ["HOLDFAST_GATEWAY_DEFAULT_PLAN", "Free plan"],
+      ["HOLDFAST_TRUSTED_PROXIES", "yes"],
+      ["HOLDFAST_STRIPE_KEY", "pk_test_1"],
+    ] as const)
+      await expect(startNext({ [variable]: value })).rejects.toThrow(variable);
+    await expect(startNext({}, "--test-clock")).rejects.toThrow("--test-clock");
+    await expect(startNext({}, `--convex-port=${await freePort()}`)).rejects.toThrow("--convex-port");
+    expect(old.pids()).toEqual(processes);
+    traffic.endLongCall();
+    expect(await traffic.finish()).toEqual([]);
   },
 );
 

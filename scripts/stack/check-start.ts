@@ -1,0 +1,81 @@
+// The one list of checks before a start. They change nothing, so a handover runs them while the old server is serving.
+import { readCatalogue } from "../../lib/kinde-emulator/catalogue.ts";
+import { readConfig } from "../../lib/kinde-emulator/config.ts";
+import { isLoopbackHost } from "../../lib/kinde-emulator/loopback.ts";
+import { proxyFaults } from "../../lib/server/rate-limit/client-address.ts";
+import { webProcessFaults } from "../../lib/server/start-check.ts";
+import type { LockOwner } from "../../lib/shared/file-lock.ts";
+import { stripeFaults } from "../../lib/stripe/settings.ts";
+import { isHalfExchanged } from "../backup/replace-data.ts";
+import { checkReplica } from "../backup/replica.ts";
+import { CliError } from "../support/cli.mjs";
+import { needsNewDatabase } from "./data-dir.ts";
+import { type KindeStack, planKinde } from "./kinde.ts";
+import type { SupervisorOptions } from "./options.ts";
+import { requirePort } from "./ports.ts";
+import { requireSqlite } from "./preflight.ts";
+import { ENGINE, localUrl, LOOPBACK, stackWebSpec } from "./processes.ts";
+import { previewSecrets } from "./secrets.ts";
+import { checkClock } from "./test-clock.ts";
+
+interface Circumstances {
+  /** How long to wait for the processes of a killed server to release their ports. */
+  readonly graceMs?: number;
+  /** The lock note of the server that is about to hand over. It will release its engine's and emulator's ports. */
+  readonly predecessor?: LockOwner["note"];
+}
+
+/** Throws CliError if the server cannot start with these options and the environment of this process. */
+export async function checkStart(options: SupervisorOptions, circumstances: Circumstances): Promise<void> {
+  const { dataDir, convexUrl, replicaUrl } = options;
+  if (isHalfExchanged(dataDir))
+    throw new CliError(`a restore into ${dataDir} was interrupted; run it again with --replace`);
+  const isNew = convexUrl === null && needsNewDatabase(options);
+  if (replicaUrl !== null) await checkReplica(dataDir, replicaUrl, isNew);
+  const kinde = checkSettings(options);
+  const app = {
+    what: "the app",
+    host: options.host,
+    port: options.port,
+    isBrowsed: isLoopbackHost(options.host),
+  };
+  await requirePort({ ...app, option: "--port", hostOption: "--host" }, circumstances.graceMs ?? 0);
+  await requireDataPorts(options, kinde, circumstances);
+  if (convexUrl === null) checkClock(dataDir, options.testClock);
+  if (convexUrl === null || kinde.emulator !== null) requireSqlite();
+}
+
+/** Checks each process's variables as it would get them. */
+function checkSettings(options: SupervisorOptions): KindeStack {
+  const { env } = process;
+  const secrets = previewSecrets(options.convexUrl, options.dataDir, env);
+  const kinde = planKinde({ ...options, env, secrets });
+  const web = stackWebSpec(options, { secrets, kinde, clockFile: null });
+  const faults = [...webProcessFaults({ ...env, ...web.env }), ...proxyFaults(env), ...stripeFaults(env)];
+  if (faults.length > 0) throw new CliError(faults.map(({ message }) => message).join("; "));
+  if (kinde.emulator === null) return kinde;
+  try {
+    readConfig({ ...env, ...kinde.emulator.env });
+    if (env["KINDE_EMULATOR_CATALOGUE"]) readCatalogue(env["KINDE_EMULATOR_CATALOGUE"]);
+  } catch (cause) {
+    throw new CliError(`the Kinde emulator cannot start: ${(cause as Error).message}`, { cause });
+  }
+  return kinde;
+}
+
+/** Throws CliError unless the emulator and the engine can listen. */
+export async function requireDataPorts(
+  { convexUrl, convexPort }: SupervisorOptions,
+  { emulator }: KindeStack,
+  { graceMs = 0, predecessor = {} }: Circumstances,
+): Promise<void> {
+  const parts = [
+    { what: "the Kinde emulator", port: emulator?.port, option: "--kinde-port" },
+    { what: ENGINE, port: convexUrl === null ? convexPort : undefined, option: "--convex-port" },
+  ];
+  const released = [predecessor["engineUrl"], predecessor["emulatorUrl"]];
+  for (const { port, ...part } of parts) {
+    if (port === undefined || released.includes(localUrl(LOOPBACK, port))) continue;
+    await requirePort({ ...part, port, host: LOOPBACK, hostOption: "--host" }, graceMs);
+  }
+}

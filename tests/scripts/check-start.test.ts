@@ -1,0 +1,81 @@
+import { once } from "node:events";
+import { readdirSync } from "node:fs";
+import { type AddressInfo, createServer } from "node:net";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { checkStart } from "../../scripts/stack/check-start.ts";
+import type { SupervisorOptions } from "../../scripts/stack/options.ts";
+import { prepareClock } from "../../scripts/stack/test-clock.ts";
+import { ROOT } from "../../scripts/support/root.ts";
+import { freePorts } from "../../scripts/support/temp/stack.ts";
+import { tempFolder } from "../helpers/running-stack.ts";
+
+async function optionsWith(changes: Partial<SupervisorOptions> = {}): Promise<SupervisorOptions> {
+  onTestFinished(() => void vi.unstubAllEnvs());
+  return {
+    root: ROOT,
+    dataDir: tempFolder(),
+    host: "127.0.0.1",
+    ...(await freePorts()),
+    testClock: false,
+    spoolFsync: false,
+    drainSeconds: 1,
+    dev: false,
+    apiOnly: false,
+    standalone: false,
+    offline: false,
+    convexUrl: null,
+    replicaUrl: null,
+    takesOver: false,
+    handover: false,
+    ...changes,
+  };
+}
+
+test.each<Partial<SupervisorOptions>>([
+  {},
+  { apiOnly: true },
+  { standalone: true },
+  { dev: true },
+  { standalone: true, convexUrl: "http://127.0.0.1:1" },
+])("every process's variables are checked, and nothing is written: %j", async (mode) => {
+  const options = await optionsWith(mode);
+  await checkStart(options, {});
+  for (const [variable, value] of [
+    ["HOLDFAST_CLIENT_CLICKS_PER_HOUR", "10,000"],
+    ["HOLDFAST_CLICK_EXEMPT_ADDRESSES", "office"],
+    ["HOLDFAST_MODEL_URL", "llama"],
+    ["HOLDFAST_GATEWAY_CUSTOMER_HEADER", "authorization"],
+    ["HOLDFAST_CURRENCY", "dollars"],
+    ["HOLDFAST_TRUSTED_PROXIES", "yes"],
+    ["HOLDFAST_STRIPE_KEY", "pk_test_1"],
+  ] as const) {
+    vi.stubEnv(variable, value);
+    await expect(checkStart(options, {})).rejects.toThrow(variable);
+    vi.unstubAllEnvs();
+  }
+  expect(readdirSync(options.dataDir)).toEqual([]);
+});
+
+test.each([
+  ["KINDE_EMULATOR_TOKEN_LIFE_SECONDS", "1h", "KINDE_EMULATOR_TOKEN_LIFE_SECONDS"],
+  ["KINDE_EMULATOR_CATALOGUE", "missing.json", "missing.json"],
+])("the emulator's %s is checked", async (variable, value, named) => {
+  const options = await optionsWith();
+  vi.stubEnv(variable, value);
+  await expect(checkStart(options, {})).rejects.toThrow(named);
+});
+
+test("a forgotten --test-clock is found", async () => {
+  const options = await optionsWith();
+  prepareClock(options.dataDir, true, 0);
+  await expect(checkStart(options, {})).rejects.toThrow("--test-clock");
+});
+
+test("a port that is in use is accepted only if the running server will release it", async () => {
+  const server = createServer();
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => void server.close());
+  const options = await optionsWith({ kindePort: (server.address() as AddressInfo).port });
+  await expect(checkStart(options, { predecessor: { emulatorUrl: "" } })).rejects.toThrow("--kinde-port");
+  await checkStart(options, { predecessor: { emulatorUrl: `http://127.0.0.1:${options.kindePort}` } });
+});
