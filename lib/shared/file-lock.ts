@@ -17,6 +17,8 @@ export interface LockOwner {
 export interface Lock {
   /** The lock had been left behind by an owner that was killed. Its children may still be ending. */
   readonly takenOver: boolean;
+  /** Replaces the note, so that a reader sees the old one or the new one. */
+  setNote(note: LockOwner["note"]): void;
   release(): void;
 }
 
@@ -35,7 +37,8 @@ export function takeLock(path: string, note: LockOwner["note"] = {}): LockOutcom
   let takenOver = false;
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
     if (createLock(path, mine)) {
-      return { kind: "taken", lock: { takenOver, release: () => releaseLock(path, mine) } };
+      const setNote: Lock["setNote"] = (next) => renameSync(writeAside(path, { ...mine, note: next }), path);
+      return { kind: "taken", lock: { takenOver, setNote, release: () => releaseLock(path, mine) } };
     }
     const owner = readLock(path);
     if (owner && isAlive(owner)) return { kind: "held", owner };
@@ -103,9 +106,14 @@ function fromPs(pid: number): string | null {
   }
 }
 
-function createLock(path: string, owner: LockOwner): boolean {
+function writeAside(path: string, owner: LockOwner): string {
   const aside = `${path}.${process.pid}.new`;
   writeFileSync(aside, `${JSON.stringify(owner)}\n`, { mode: 0o600 });
+  return aside;
+}
+
+function createLock(path: string, owner: LockOwner): boolean {
+  const aside = writeAside(path, owner);
   try {
     linkSync(aside, path);
     return true;

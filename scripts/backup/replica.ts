@@ -59,8 +59,7 @@ export async function checkReplica(
   isNewDatabase: boolean,
 ): Promise<"own" | "empty"> {
   await requireLitestream();
-  const idFile = join(dataDir, REPLICA_FOLDER, "replica-id");
-  if (!isNewDatabase && existsSync(idFile) && readFileSync(idFile, "utf8") === idOf(url)) return "own";
+  if (!isNewDatabase && isRecorded(dataDir, url)) return "own";
   await requireEmpty(url, isNewDatabase);
   return "empty";
 }
@@ -98,6 +97,19 @@ export async function prepareReplica(
   // JSON is valid YAML.
   writeFileSync(replica.configFile, JSON.stringify(config, null, 2), { mode: PRIVATE_FILE_MODE });
   return replica;
+}
+
+/**
+ * Prepares a server's replica again after a failed handover. If the other server had changed to another replica, Litestream's
+ * position in this one is lost, so the directory continues in a new generation, as after a restore.
+ */
+export async function resumeReplica(dataDir: string, { url, generation }: Replica): Promise<Replica> {
+  if (!isRecorded(dataDir, url)) {
+    recordReplica(dataDir, url);
+    // The directory has every transaction of its own generation.
+    writeRole(dataDir, { kind: "restored", generation, txid: Number.MAX_SAFE_INTEGER });
+  }
+  return await prepareReplica(dataDir, url, false);
 }
 
 /** The generation that this directory writes to. Throws CliError if another server has newer data. */
@@ -170,6 +182,11 @@ export async function downloadReplica(url: string, dataDir: string, wanted?: num
   recordReplica(dataDir, url);
   writeRole(dataDir, { kind: "restored", ...newest });
   return generation;
+}
+
+function isRecorded(dataDir: string, url: string): boolean {
+  const idFile = join(dataDir, REPLICA_FOLDER, "replica-id");
+  return existsSync(idFile) && readFileSync(idFile, "utf8") === idOf(url);
 }
 
 /** Also drops Litestream's position in an earlier replica. */

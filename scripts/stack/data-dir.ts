@@ -107,6 +107,8 @@ export function needsNewDatabase({ dataDir, dev }: { dataDir: string; dev: boole
   }
 }
 
+export const lockPathOf = (dataDir: string): string => join(dataDir, "supervisor.lock");
+
 /** Whether the lock of a data directory is held by a stack. A backup or a restore holds it without a note. */
 export const isStack = ({ note }: LockOwner): boolean => typeof note["engineUrl"] === "string";
 

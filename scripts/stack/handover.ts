@@ -2,7 +2,8 @@
 // 1. The new supervisor signals the old one.
 // 2. The old web process keeps accepting requests, and holds back their database calls.
 // 3. The old supervisor stops its other processes and releases the data directory, on which the new one starts.
-// 4. Once the new engine responds, the old web process uses it, until the operator has moved the proxy and stops it.
+// 4. The old web process then uses the new engine, until the operator has moved the proxy and stops it.
+// 5. If the new server exits before its start has ended, the old one takes the data directory back.
 // The two have different ports. Sharing one would need the proxy to retry, and Caddy up to 2.11.1 loses a POST's body then.
 import { sleep } from "../../lib/sdk/transport.ts";
 import { MINUTE_MS, SECOND_MS } from "../../lib/shared/durations.ts";
@@ -19,6 +20,8 @@ const WAIT_MS = MINUTE_MS;
 const CHECK_EVERY_MS = 20;
 /** A new server that has not taken the free lock by then has exited. */
 const LOCK_WAIT_MS = 5 * SECOND_MS;
+/** How long calls avoid the engine of a server that is not healthy yet. If that server exits, their calls could fail. */
+const HEALTHY_WAIT_MS = 5 * SECOND_MS;
 
 /** The new server's part. Returns when the lock is free. `prepare` runs while the old server is still undisturbed. */
 export async function requestHandover(
@@ -59,43 +62,79 @@ function sendRequest(pid: number): void {
   }
 }
 
-/** The old server's part. Returns when the new server is healthy, and throws CliError if it exits before that. */
-export async function handOver(
-  children: Children,
-  lock: Lock,
-  lockPath: string,
-  signal: AbortSignal,
-): Promise<void> {
-  const resume = (): void => children.send(WEB, "resume");
-  const pauseLimit = setTimeout(resume, WAIT_MS);
+interface Predecessor {
+  readonly children: Children;
+  readonly lock: Lock;
+  readonly lockPath: string;
+  /** Takes the lock and restarts the stopped processes. Returns false if another process got the lock first. */
+  readonly takeBack: () => Promise<boolean>;
+  readonly signal: AbortSignal;
+}
+
+/** The old server's part. Returns when one of the two servers has the database for good. */
+export async function handOver({ children, lock, lockPath, takeBack, signal }: Predecessor): Promise<void> {
+  const calls = databaseCalls(children);
   try {
-    await children.request(WEB, "pause");
+    await calls.pause();
     await children.stopExcept(WEB);
     lock.release();
     const untilMs = performance.now() + LOCK_WAIT_MS;
     while (lockOwner(lockPath) === null && performance.now() < untilMs && !signal.aborted)
       await sleep(CHECK_EVERY_MS, signal);
-    await waitForSuccessor(lockPath, "engineUrl", "/version", signal);
-  } finally {
-    clearTimeout(pauseLimit);
-    resume();
-  }
-  await waitForSuccessor(lockPath, "webUrl", "/api/health", signal);
-  if (!signal.aborted)
+    while (!(await followSuccessor(lockPath, calls, signal))) {
+      await calls.pause();
+      if (signal.aborted || (await takeBack())) return;
+      await sleep(ASK_EVERY_MS, signal);
+    }
     console.log("handed over the database; move the traffic to the new server, then stop this one");
+  } finally {
+    calls.resume();
+  }
 }
 
-async function waitForSuccessor(
+interface DatabaseCalls {
+  /** Holds them back for up to `WAIT_MS`. Resolves when those that were already sent have ended. */
+  pause(): Promise<void>;
+  resume(): void;
+}
+
+function databaseCalls(children: Children): DatabaseCalls {
+  let limit: NodeJS.Timeout | undefined;
+  return {
+    async pause() {
+      if (limit !== undefined) return;
+      limit = setTimeout(() => children.send(WEB, "resume"), WAIT_MS);
+      await children.request(WEB, "pause");
+    },
+    resume() {
+      clearTimeout(limit);
+      limit = undefined;
+      children.send(WEB, "resume");
+    },
+  };
+}
+
+/** Lets calls through while the new engine can take them. Returns true once the new server has started, and false if it exits. */
+async function followSuccessor(
   lockPath: string,
-  part: "engineUrl" | "webUrl",
-  path: string,
+  calls: DatabaseCalls,
   signal: AbortSignal,
-): Promise<void> {
-  while (!signal.aborted) {
-    const owner = lockOwner(lockPath);
-    if (owner === null)
-      throw new CliError("the new server exited during the handover; see its log, and start either version");
-    if ((await ask(`${String(owner.note[part])}${path}`, signal)) === "healthy") return;
-    await sleep(ASK_EVERY_MS, signal);
+): Promise<boolean> {
+  let engineDownAtMs = performance.now();
+  for (
+    let owner;
+    !signal.aborted && (owner = lockOwner(lockPath)) !== null;
+    await sleep(ASK_EVERY_MS, signal)
+  ) {
+    const { engineUrl, webUrl, isStarting } = owner.note;
+    if ((await ask(`${String(engineUrl)}/version`, signal)) !== "healthy") {
+      await calls.pause();
+      engineDownAtMs = performance.now();
+      continue;
+    }
+    const isHealthy = (await ask(`${String(webUrl)}/api/health`, signal)) === "healthy";
+    if (isHealthy && isStarting !== true) return true;
+    if (isHealthy || performance.now() - engineDownAtMs > HEALTHY_WAIT_MS) calls.resume();
   }
+  return false;
 }

@@ -5,12 +5,12 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { ENGINE_FILE, REPLICA_FOLDER } from "../backup/files.ts";
 import { supersededMessage, writeRole } from "../backup/generations.ts";
 import { dropDraft } from "../backup/replace-data.ts";
-import { prepareReplica, type Replica } from "../backup/replica.ts";
+import { prepareReplica, type Replica, resumeReplica } from "../backup/replica.ts";
 import { restoredAtEnv } from "../backup/restored-at.ts";
 import { ensureBuilt } from "../build/next-build.ts";
 import { bundleProcesses } from "../build/serve-bundle.ts";
 import { callAsOperator, runAudit } from "../support/convex-call.ts";
-import { checkStart } from "./check-start.ts";
+import { checkStart, requireDataPorts } from "./check-start.ts";
 import type { Children, ChildSpec } from "./children.ts";
 import { devSetupError } from "./convex-dev.ts";
 import { needsNewDatabase } from "./data-dir.ts";
@@ -59,7 +59,8 @@ export interface Starting {
   readonly graceMs: number;
 }
 
-export async function startStack(options: SupervisorOptions, starting: Starting): Promise<void> {
+/** Returns null if the start was stopped. */
+export async function startStack(options: SupervisorOptions, starting: Starting): Promise<Setup | null> {
   const { signal } = starting;
   await checkStart(options, starting);
   if (dropDraft(options.dataDir)) console.log("discarded an interrupted restore; the data is unchanged");
@@ -77,12 +78,12 @@ export async function startStack(options: SupervisorOptions, starting: Starting)
   const kinde = planKinde({ ...options, env: process.env, secrets });
   await build(options, starting.children);
   await options.demo?.prepare(signal);
-  if (signal.aborted) return;
+  if (signal.aborted) return null;
 
   const clockFile =
     options.convexUrl === null ? prepareClock(options.dataDir, options.testClock, Date.now()) : null;
   await startEmulator(options, kinde, clockFile, starting);
-  if (signal.aborted) return;
+  if (signal.aborted) return null;
   const setup = { secrets, kinde, clockFile, replica };
   const isEmbedded = options.convexUrl === null;
   const convexUrl = convexUrlOf(options);
@@ -90,23 +91,44 @@ export async function startStack(options: SupervisorOptions, starting: Starting)
   // The web server loads while the engine does. With a new database it waits, or its spool could suggest a lost one.
   if (isNew) await waitForEngine(convexUrl, signal);
   if (!isEmbedded) await checkDeployment(options, convexUrl, setup, signal);
-  if (signal.aborted) return;
+  if (signal.aborted) return null;
   const webUrl = localUrl(options.host, options.port);
   // Not the health check, which also fails while the engine restarts.
   void starting.watch(stackWebSpec(options, setup), `${webUrl}/api/v1/openapi.json`);
   if (isEmbedded) await waitForEngine(convexUrl, signal);
-  if (signal.aborted) return;
+  if (signal.aborted) return null;
   // Only now: a database that the engine refuses must not replace the replica.
   if (replica !== null) startReplication(options.dataDir, replica, starting);
 
   const timeoutMs = options.dev ? HEALTHY_TIMEOUT_DEV_MS : HEALTHY_TIMEOUT_MS;
-  if (!(await waitHealthy("the app", `${webUrl}/api/health`, { timeoutMs, signal }))) return;
+  if (!(await waitHealthy("the app", `${webUrl}/api/health`, { timeoutMs, signal }))) return null;
   if (!options.dev) console.log(`warm-up: ${await warmUp({ webUrl, convexUrl, secrets, signal })}`);
   starting.status.publish({ isWarmingUp: false });
   await auditWhileServing(convexUrl, secrets, signal);
-  if (signal.aborted) return;
+  if (signal.aborted) return null;
   const running = { convexUrl, webUrl, secrets, kinde };
   console.log((await options.demo?.open(running)) ?? welcome(options, running));
+  return setup;
+}
+
+/** Starts what a handover has stopped, which is everything but the web server. Returns when the engine responds. */
+export async function restartDataParts(
+  options: SupervisorOptions,
+  earlier: Setup,
+  starting: Starting,
+): Promise<Setup> {
+  const { signal } = starting;
+  // The Litestream of a killed server may still be uploading, and two would corrupt the replica.
+  const orphansGone = earlier.replica && sleep(starting.graceMs, undefined, { ref: false });
+  await requireDataPorts(options, earlier.kinde, starting);
+  const replica = earlier.replica && (await resumeReplica(options.dataDir, earlier.replica));
+  const setup = { ...earlier, replica };
+  await startEmulator(options, setup.kinde, setup.clockFile, starting);
+  startEngine(options, setup, starting);
+  await waitForEngine(convexUrlOf(options), signal);
+  await orphansGone;
+  if (replica !== null && !signal.aborted) startReplication(options.dataDir, replica, starting);
+  return setup;
 }
 
 export async function build(options: SupervisorOptions, children: Children): Promise<void> {

@@ -1,4 +1,5 @@
 // Owns a data directory, and keeps the stack running until it is stopped. scripts/start.ts is its command line.
+import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { type Lock, type LockOwner, takeLock } from "../../lib/shared/file-lock.ts";
@@ -6,16 +7,16 @@ import { ENGINE_FILE } from "../backup/files.ts";
 import { CliError } from "../support/cli.mjs";
 import { checkStart } from "./check-start.ts";
 import { Children, type ChildSpec } from "./children.ts";
-import { beingCopied, isStack, openDataDir } from "./data-dir.ts";
+import { beingCopied, isStack, lockPathOf, openDataDir } from "./data-dir.ts";
 import { waitForSpace } from "./disk-space.ts";
 import { handOver, HANDOVER_SIGNAL, requestHandover } from "./handover.ts";
 import { hasTenant } from "./kinde.ts";
 import { LastUploads } from "./last-uploads.ts";
 import { log, logFormat } from "./log-format.ts";
-import type { SupervisorOptions } from "./options.ts";
+import type { Setup, SupervisorOptions } from "./options.ts";
 import { ENGINE, localUrl, LOOPBACK, offlineSpec, WEB } from "./processes.ts";
 import { keepRunning } from "./restart.ts";
-import { build, startStack } from "./start-parts.ts";
+import { build, restartDataParts, type Starting, startStack } from "./start-parts.ts";
 import { StatusFeed } from "./status.ts";
 
 /** The children of a supervisor that was killed notice within moments; their ports come free then. */
@@ -23,85 +24,138 @@ const ORPHAN_GRACE_MS = 7000;
 
 /**
  * Runs the stack until `stop` is aborted, restarting parts that crash. Returns the exit code: 0 when asked to stop,
- * 1 after a crash loop, a failed handover or unfinished uploads.
+ * 1 after a crash loop or unfinished uploads.
  * Throws CliError for whatever keeps it from starting; nothing is left running then.
  */
 export async function supervise(options: SupervisorOptions, stop: AbortController): Promise<number> {
   openDataDir(options.dataDir);
-  const lockPath = join(options.dataDir, "supervisor.lock");
   const children = new Children(options.root, logFormat);
-  const uploads = new LastUploads(stop.signal, options.drainSeconds);
   stop.signal.addEventListener("abort", () => void children.stopAll(), { once: true });
   const prepare = async (predecessor: LockOwner["note"]): Promise<void> => {
     await checkStart(options, { predecessor });
     await build(options, children);
   };
-  if (options.handover) await requestHandover(lockPath, noteOf(options), prepare, stop.signal);
-  const lock = lockDataDir(lockPath, options);
-  let failure: string | null = null;
-  let hasStarted = false;
-  const status = new StatusFeed(
-    children,
-    options.convexUrl === null ? join(options.dataDir, ENGINE_FILE) : null,
-  );
-  const retired = new AbortController();
-  const signal = AbortSignal.any([stop.signal, retired.signal]);
-  // A request during the start is ignored, because its sender may give up before the start ends.
-  const handoverRequested = new Promise<void>((resolve) =>
-    process.on(HANDOVER_SIGNAL, () => hasStarted && resolve()),
-  );
-  const fail = (reason: string | null): void => {
-    if (children.stopping) return;
-    failure = reason;
-    stop.abort();
-  };
-  const watch = async (spec: ChildSpec, readyUrl: string) => {
+  if (options.handover)
+    await requestHandover(lockPathOf(options.dataDir), noteOf(options), prepare, stop.signal);
+  return report(await new Supervisor(options, children, stop).run());
+}
+
+class Supervisor {
+  readonly #options: SupervisorOptions;
+  readonly #children: Children;
+  readonly #stop: AbortController;
+  readonly #status: StatusFeed;
+  readonly #uploads: LastUploads;
+  #lock: Lock;
+  /** Aborts when the data directory is handed over, and is replaced when it is taken back. */
+  #retired = new AbortController();
+  #hasStarted = false;
+  #failure: string | null = null;
+
+  constructor(options: SupervisorOptions, children: Children, stop: AbortController) {
+    this.#options = options;
+    this.#children = children;
+    this.#stop = stop;
+    this.#status = new StatusFeed(
+      children,
+      options.convexUrl === null ? join(options.dataDir, ENGINE_FILE) : null,
+    );
+    this.#uploads = new LastUploads(stop.signal, options.drainSeconds);
+    this.#lock = lockDataDir(options);
+  }
+
+  /** Resolves to the reason for stopping, or to null if it was asked to. */
+  async run(): Promise<string | null> {
+    const { signal } = this.#stop;
+    // Without a listener, the signal would end the process. A request is ignored unless the server is ready for it,
+    // because its sender may have given up by then.
+    process.on(HANDOVER_SIGNAL, () => undefined);
+    try {
+      const setup = await startStack(this.#options, this.#starting());
+      if (setup !== null) await this.#serve(setup);
+      await aborted(signal);
+    } catch (error) {
+      // An error that the stop itself caused is not worth reporting.
+      if (!signal.aborted) throw error;
+    } finally {
+      // This also ends the restarts.
+      this.#stop.abort();
+      await this.#children.stopAll();
+      await this.#options.demo?.close();
+      this.#lock.release();
+    }
+    return this.#failure ?? (this.#retired.signal.aborted ? null : this.#uploads.failure);
+  }
+
+  /** Returns once another server has the database. Rejects on a stop. */
+  async #serve(first: Setup): Promise<void> {
+    const [options, { signal }] = [this.#options, this.#stop];
+    const lockPath = lockPathOf(options.dataDir);
+    let setup = first;
+    const takeBack = async (): Promise<boolean> => {
+      const outcome = takeLock(lockPath, noteOf(options));
+      if (outcome.kind !== "taken") return false;
+      log(
+        "the new server exited during the handover, so this one takes the database back; see the new server's log",
+      );
+      this.#lock = outcome.lock;
+      this.#retired = new AbortController();
+      setup = await restartDataParts(options, setup, this.#starting());
+      return true;
+    };
+    this.#hasStarted = true;
+    this.#lock.setNote(noteOf(options));
+    while (!this.#retired.signal.aborted) {
+      await once(process, HANDOVER_SIGNAL, { signal });
+      this.#retired.abort();
+      this.#status.publish({ replicatedAtMs: null });
+      await handOver({ children: this.#children, lock: this.#lock, lockPath, takeBack, signal });
+    }
+  }
+
+  #starting(): Starting {
+    const signal = AbortSignal.any([this.#stop.signal, this.#retired.signal]);
+    return {
+      children: this.#children,
+      status: this.#status,
+      uploads: this.#uploads,
+      // The web process outlives a handover.
+      watch: (spec, readyUrl) => this.#watch(spec, readyUrl, spec.name === WEB ? this.#stop.signal : signal),
+      fail: (reason) => this.#fail(reason),
+      signal,
+      graceMs: this.#lock.takenOver ? ORPHAN_GRACE_MS : 0,
+    };
+  }
+
+  async #watch(spec: ChildSpec, readyUrl: string, signal: AbortSignal): Promise<void> {
+    const [options, status] = [this.#options, this.#status];
     const reason = await keepRunning({
       start: () => status.run(options.offline ? offlineSpec(spec, peerUrls(options)) : spec),
       readyUrl,
-      // After the data directory has been wiped, a restarted engine would create a database without the checks of a start.
       mayRestart: () =>
-        hasStarted && (spec.name !== ENGINE || existsSync(join(options.dataDir, ENGINE_FILE))),
+        this.#hasStarted &&
+        !this.#retired.signal.aborted &&
+        // After the data directory has been wiped, a restarted engine would create a database without the checks of a start.
+        (spec.name !== ENGINE || existsSync(join(options.dataDir, ENGINE_FILE))),
       // The web process must answer while the disk is full.
       waitForCause: spec.name === WEB ? undefined : () => waitForDisk(spec, options, status, signal),
       signal,
       log,
     });
-    if (!retired.signal.aborted) fail(reason);
-    // Not a failure: a service manager would restart this version, which would take the database back.
-    else if (spec.name === WEB) stop.abort();
-  };
-  try {
-    await startStack(options, {
-      children,
-      status,
-      uploads,
-      watch,
-      fail,
-      signal,
-      graceMs: lock.takenOver ? ORPHAN_GRACE_MS : 0,
-    });
-    hasStarted = true;
-    await Promise.race([aborted(stop.signal), handoverRequested]);
-    if (!stop.signal.aborted) {
-      retired.abort();
-      status.publish({ replicatedAtMs: null });
-      await handOver(children, lock, lockPath, stop.signal).catch((error: Error) => fail(error.message));
-    }
-    await aborted(stop.signal);
-  } catch (error) {
-    // What fails because everything is being stopped is not the fault to tell about.
-    if (!stop.signal.aborted) throw error;
-  } finally {
-    await children.stopAll();
-    await options.demo?.close();
-    lock.release();
+    // After a handover it is no failure: a service manager would restart this version, which would take the database back.
+    if (reason !== null) this.#fail(this.#retired.signal.aborted ? null : reason);
   }
-  return report(failure ?? (retired.signal.aborted ? null : uploads.failure));
+
+  #fail(reason: string | null): void {
+    if (this.#children.stopping) return;
+    this.#failure = reason;
+    this.#stop.abort();
+  }
 }
 
-function lockDataDir(lockPath: string, options: SupervisorOptions): Lock {
-  const outcome = takeLock(lockPath, noteOf(options));
+function lockDataDir(options: SupervisorOptions): Lock {
+  const lockPath = lockPathOf(options.dataDir);
+  const outcome = takeLock(lockPath, { ...noteOf(options), isStarting: true });
   if (outcome.kind === "held") {
     if (!isStack(outcome.owner)) throw beingCopied(options.dataDir, outcome.owner);
     throw new CliError(

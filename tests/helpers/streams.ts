@@ -67,6 +67,7 @@ export async function openStreams(stack: RunningStack, heldCalls: number): Promi
 
 export interface Traffic {
   moveTo(port: number): Promise<void>;
+  usedUnits(url: string): Promise<number>;
   /** Ends a stream that has been open since the start. */
   endLongCall(): void;
   /** Resolves after 50 more calls. */
@@ -87,6 +88,7 @@ export async function startTraffic(stack: RunningStack): Promise<Traffic> {
   });
   return {
     moveTo,
+    usedUnits: async (from) => (await streams.usage(from)).usedUnits,
     endLongCall: () => streams.held[0]!(),
     async continues() {
       const count = outcomes.length;

@@ -2,26 +2,37 @@ import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { lockOwner } from "../../lib/shared/file-lock.ts";
+import { downloadReplica } from "../../scripts/backup/replica.ts";
+import { lockPathOf } from "../../scripts/stack/data-dir.ts";
 import { HANDOVER_SIGNAL } from "../../scripts/stack/handover.ts";
 import { freePort } from "../../scripts/stack/ports.ts";
-import { startTempStack, type TempStack } from "../../scripts/support/temp/stack.ts";
+import { type Ports, startTempStack, type TempStack } from "../../scripts/support/temp/stack.ts";
 import { hasNginx } from "../helpers/nginx.ts";
 import { hasReplicaTools } from "../helpers/replica.ts";
 import { runStack, tempFolder } from "../helpers/running-stack.ts";
-import { startTraffic } from "../helpers/streams.ts";
+import { startTraffic, type Traffic } from "../helpers/streams.ts";
 
 /** A server under traffic, with a replica if Litestream is installed. */
 async function openServer() {
-  const [dataDir, more] = [tempFolder(), ["--api-only", "--handover", "--drain-seconds=120"]];
-  if (hasReplicaTools) more.push(`--replica-url=file://${tempFolder()}`);
-  const old = await runStack(dataDir, more);
+  const [dataDir, replicaUrl] = [tempFolder(), `file://${tempFolder()}`];
+  const flagsWith = (url: string): string[] => [
+    "--api-only",
+    "--handover",
+    "--drain-seconds=120",
+    ...(hasReplicaTools ? [`--replica-url=${url}`] : []),
+  ];
+  const old = await runStack(dataDir, flagsWith(replicaUrl));
   const ports = { ...old.ports, port: await freePort() };
-  const startNext = async (env: Record<string, string> = {}, ...flags: string[]): Promise<TempStack> => {
-    const next = await startTempStack(dataDir, { more: [...more, ...flags], ports, env });
+  const startNext = async (
+    env: Record<string, string> = {},
+    changes: Partial<Ports> & { more?: string[]; replicaUrl?: string } = {},
+  ): Promise<TempStack> => {
+    const more = [...flagsWith(changes.replicaUrl ?? replicaUrl), ...(changes.more ?? [])];
+    const next = await startTempStack(dataDir, { more, ports: { ...ports, ...changes }, env });
     onTestFinished(async () => void (await next.stop()));
     return next;
   };
-  return { dataDir, old, startNext, traffic: await startTraffic(old) };
+  return { dataDir, replicaUrl, old, startNext, traffic: await startTraffic(old) };
 }
 
 test.skipIf(!hasNginx)(
@@ -53,8 +64,8 @@ test.skipIf(!hasNginx)(
       ["HOLDFAST_STRIPE_KEY", "pk_test_1"],
     ] as const)
       await expect(startNext({ [variable]: value })).rejects.toThrow(variable);
-    await expect(startNext({}, "--test-clock")).rejects.toThrow("--test-clock");
-    await expect(startNext({}, `--convex-port=${await freePort()}`)).rejects.toThrow("--convex-port");
+    await expect(startNext({}, { more: ["--test-clock"] })).rejects.toThrow("--test-clock");
+    await expect(startNext({}, { convexPort: await freePort() })).rejects.toThrow("--convex-port");
     expect(old.pids()).toEqual(processes);
     traffic.endLongCall();
     expect(await traffic.finish()).toEqual([]);
@@ -68,7 +79,7 @@ test(
     const dataDir = tempFolder();
     const starting = runStack(dataDir, ["--api-only"]);
     await expect.poll(() => existsSync(join(dataDir, "server-secret")), { timeout: 60_000 }).toBe(true);
-    process.kill(lockOwner(join(dataDir, "supervisor.lock"))!.pid, HANDOVER_SIGNAL);
+    process.kill(lockOwner(lockPathOf(dataDir))!.pid, HANDOVER_SIGNAL);
     expect((await fetch(`${(await starting).url}/api/health`)).status).toBe(200);
   },
 );
@@ -89,19 +100,68 @@ test.skipIf(!hasReplicaTools)(
   },
 );
 
-test(
-  "a server exits with 1 if the new one fails after taking the database",
-  { timeout: 120_000 },
+/** The environment of a server whose process with this argument first runs `code`. */
+function withFault(argument: string, code: string): Record<string, string> {
+  const file = join(tempFolder(), "fault.cjs");
+  writeFileSync(file, `if (process.argv.includes("${argument}")) { ${code} }`);
+  return { NODE_OPTIONS: `--require "${file}"` };
+}
+
+/** Code that runs `then` when the process gets a request for `path`. */
+const atRequest = (path: string, then: string): string => `
+  require("node:diagnostics_channel").subscribe("http.server.request.start", ({ request }) => {
+    if (request.url === "${path}") ${then};
+  });`;
+
+/** The usage in a server that is restored from the replica. */
+async function replicatedUsage(replicaUrl: string, traffic: Traffic): Promise<number> {
+  const copy = tempFolder();
+  await downloadReplica(replicaUrl, copy);
+  return await traffic.usedUnits((await runStack(copy, ["--api-only", "--offline"])).url);
+}
+
+test.skipIf(!hasNginx)(
+  "the old server takes the database back from each successor that exits, and no call fails",
+  { timeout: 300_000 },
   async () => {
-    const [dataDir, more] = [tempFolder(), ["--api-only", "--handover"]];
-    const old = await runStack(dataDir, more);
-    const { account } = (await old.operator("/accounts", { name: "kept", limitUnits: 1 })).json;
-    const fault = join(tempFolder(), "fault.cjs");
-    writeFileSync(fault, 'if (process.argv.includes("--hostname")) process.exit(7);');
-    const ports = { ...old.ports, port: await freePort() };
-    const env = { NODE_OPTIONS: `--require "${fault}"` };
-    await expect(startTempStack(dataDir, { more, ports, env })).rejects.toThrow("exit code 7");
-    expect(await old.ended).toBe(1);
-    expect((await (await runStack(dataDir, more)).operator(`/accounts/${account.id}`)).status).toBe(200);
+    const { old, startNext, traffic } = await openServer();
+    for (const fault of [
+      withFault("--data-file", "process.exit(7)"),
+      withFault("--hostname", "process.exit(7)"),
+      // By then its engine is running.
+      withFault("--hostname", atRequest("/api/health", "process.exit(7)")),
+    ]) {
+      await expect(startNext(fault)).rejects.toThrow("exit code 7");
+      await traffic.continues();
+    }
+    const next = await startNext();
+    await traffic.moveTo(next.ports.port);
+    await traffic.continues();
+    traffic.endLongCall();
+    expect(await old.stop()).toBe(0);
+    expect(await traffic.finish()).toEqual([]);
+  },
+);
+
+test.skipIf(!hasNginx).each([
+  ["is killed", atRequest("/api/health", 'process.kill(process.ppid, "SIGKILL")'), false],
+  ["crashes in its warm-up, after it was healthy", atRequest("/api/v1/jobs", "process.exit(7)"), false],
+  ["has changed to another replica", atRequest("/api/v1/jobs", "process.exit(7)"), true],
+])(
+  "the old server recovers with exact bills and a complete replica if its successor %s",
+  { timeout: 300_000 },
+  async (_name, fault, hasOtherReplica) => {
+    const { dataDir, replicaUrl, old, startNext, traffic } = await openServer();
+    const changes = hasOtherReplica ? { replicaUrl: `file://${tempFolder()}` } : {};
+    await expect(startNext(withFault("--hostname", fault), changes)).rejects.toThrow("did not start");
+    await expect.poll(() => lockOwner(lockPathOf(dataDir))?.pid, { timeout: 60_000 }).toBe(old.pid);
+    await traffic.continues();
+    traffic.endLongCall();
+    // A call can fail at the instant when the successor's engine stops.
+    await traffic.finish();
+    const usedUnits = await traffic.usedUnits(old.url);
+    expect(await old.stop()).toBe(0);
+    if (!hasReplicaTools) return;
+    expect(await replicatedUsage(replicaUrl, traffic)).toBe(usedUnits);
   },
 );

@@ -90,7 +90,8 @@ export async function startTempStack(
     child.stderr.on("data", onData);
   });
   await Promise.race([running, ended]);
-  if (child.exitCode !== null) throw new CliError(`the stack did not start:\n${output}`);
+  if (child.exitCode !== null || child.signalCode !== null)
+    throw new CliError(`the stack did not start:\n${output}`);
   return {
     url: `http://127.0.0.1:${port}`,
     convexUrl: `http://127.0.0.1:${convexPort}`,
