@@ -4,5 +4,9 @@ export async function register(): Promise<void> {
     await import("./lib/server/auth/sign-in-environment.ts");
     const { endOnFaultySettings } = await import("./lib/server/start-check.ts");
     endOnFaultySettings(process);
+    if (!process.env["HOLDFAST_SPOOL_DIR"]) return;
+    const { processSettlements } = await import("./lib/server/gateway/settlements.ts");
+    const { processDeps } = await import("./lib/server/process-deps.ts");
+    processSettlements().watchFiles(processDeps());
   }
 }

@@ -35,7 +35,7 @@ await runCommand("export", USAGE, OPTIONS, async (options) => {
     if (isHalfExchanged(dataDir))
       throw new CliError(`a restore into ${dataDir} was interrupted; repeat it first`);
     if (segmentsOf(dataDir).length > 0)
-      throw new CliError(`the spool has clicks that are not in the database; ${FINISH_FIRST}`);
+      throw new CliError(`the spool has clicks or usage that are not in the database; ${FINISH_FIRST}`);
     const counts = await exportDatabase(join(dataDir, ENGINE_FILE), to);
     for (const [table, count] of counts)
       if (count > 0) console.log(`${String(count).padStart(10)}  ${table}`);

@@ -6,10 +6,11 @@ import { backendPause } from "../lib/server/backend/pause.ts";
 import { parseTrustedProxies, proxyFaults } from "../lib/server/rate-limit/client-address.ts";
 import { apiOnlyRoutes, createFrontDoor, fastRoutes } from "../lib/server/http/fast-path.ts";
 import { DRAIN_SECONDS_DEFAULT, processDrain } from "../lib/server/drain.ts";
+import { processSettlements } from "../lib/server/gateway/settlements.ts";
 import { guardedPaths } from "../lib/server/rate-limit/guarded-paths.ts";
 import { createWebServer } from "../lib/server/http/node-http.ts";
 import { setStackStatus, type StackStatus } from "../lib/server/observability/stack-status.ts";
-import { logLine } from "../lib/server/process-deps.ts";
+import { logLine, processDeps } from "../lib/server/process-deps.ts";
 import { processRedirects } from "../lib/server/redirect/deps.ts";
 import { createSyncRelay } from "../lib/server/http/sync-relay.ts";
 import { runServer } from "../lib/server/http/run-server.ts";
@@ -66,6 +67,7 @@ await runMain("serve", async (argv) => {
   process.channel?.unref();
   // Now and not at the first click: clicks of a process that was killed are written at the start.
   const redirects = processRedirects();
+  processSettlements().watchFiles(processDeps());
   const next = isApiOnly ? undefined : (await import("next")).default;
   // Next listens for upgrades on the server it is given and closes those connections, so it gets an unused one.
   const app = next?.({ dev: false, dir: ROOT, hostname, port, httpServer: createServer() });
@@ -107,5 +109,6 @@ await runMain("serve", async (argv) => {
   });
   await Promise.all([redirects.close(FLUSH_WAIT_MS), drain.wait(FLUSH_WAIT_MS)]);
   await app?.close();
-  return 0;
+  // Settlements that still wait for the database would keep the process alive. The exit saves them.
+  return process.exit(0);
 });

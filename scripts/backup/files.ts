@@ -22,7 +22,8 @@ const PLAIN_FILES = [
   "kinde-control-key",
   "clock.json",
 ];
-const SEGMENT = /^[0-9a-f]{32}\.\d{8}\.clicks$/;
+/** Clicks, or the usage of one model call. */
+const SEGMENT = /^(?:[0-9a-f]{32}\.\d{8}\.clicks|\w+\.usage)$/;
 /** Clicks that the ledger refused and records that could not be read: a person decides, and they are nowhere else. */
 const SET_ASIDE = /^[0-9a-f]{32}(?:\.refused|\.\d{8}\.damaged)$/;
 
@@ -38,7 +39,7 @@ export function plainFilesOf(dataDir: string): string[] {
   return PLAIN_FILES.filter((file) => existsSync(join(dataDir, file)));
 }
 
-/** Files of clicks that are not in the ledger yet, as paths in the data directory. Locks stay with their processes. */
+/** Files of clicks and usage that are not in the ledger yet, as paths in the data directory. Locks stay with their processes. */
 export const segmentsOf = (dataDir: string): string[] => spoolFilesOf(dataDir, SEGMENT);
 
 /** To be asked for after the segments were copied: what is set aside of a segment is there before that one goes. */

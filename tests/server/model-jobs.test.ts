@@ -1,5 +1,8 @@
+import { getFunctionName } from "convex/server";
 import { afterAll, expect, onTestFinished, test } from "vitest";
+import { BackendError, type ConvexGateway } from "../../lib/server/backend/convex.ts";
 import type { LogEvent } from "../../lib/server/deps.ts";
+import { Settlements } from "../../lib/server/gateway/settlements.ts";
 import { toResponse } from "../../lib/server/http/messages.ts";
 import { handleModelJob } from "../../lib/server/model-jobs/handler.ts";
 import { modelProblems, modelSettingsOf } from "../../lib/server/model-jobs/settings.ts";
@@ -13,7 +16,13 @@ afterAll(() => world.close());
 const owner = await createCustomer(world);
 const deps = processDeps({ NODE_ENV: "test", CONVEX_URL: world.url, HOLDFAST_SERVER_SECRET: SERVER_SECRET });
 
-async function post(given: { reply?: Reply; headers?: object; body?: object; apiKey?: string }) {
+async function post(given: {
+  reply?: Reply;
+  headers?: object;
+  body?: object;
+  apiKey?: string;
+  convex?: ConvexGateway;
+}) {
   const model = await startModel(given.reply ?? {});
   onTestFinished(() => model.close());
   const logged: LogEvent[] = [];
@@ -25,9 +34,10 @@ async function post(given: { reply?: Reply; headers?: object; body?: object; api
   });
   const answer = await handleModelJob(
     request,
-    { ...deps, log: (event) => logged.push(event) },
+    { ...deps, convex: given.convex ?? deps.convex, log: (event) => logged.push(event) },
     {
       settings: { url: model.url, model: "tiny", apiKey: given.apiKey },
+      settlements: new Settlements(null),
       signal: request.signal,
       waitUntil: (promise) => pending.push(promise),
     },
@@ -44,6 +54,20 @@ test("the customer cannot settle a prompt for less, with a session or a key", as
   await world.call("mutation", "gate:settle", { ...settle, ...owner.keys });
   await expect.poll(() => model.requests).toHaveLength(1);
   model.release();
+  await settled();
+  expect(await world.inside.query("gate:getJob", { ...owner.keys, jobId })).toMatchObject({
+    status: "completed",
+    usedUnits: 50,
+  });
+});
+
+test("a prompt is billed late if its settlement fails", async () => {
+  const mutation: ConvexGateway["mutation"] = (...call) =>
+    getFunctionName(call[0]) === "gate:settle"
+      ? Promise.reject(new BackendError("refused", "refused", { refusedCode: "forbidden" }))
+      : deps.convex.mutation(...call);
+  const { response, settled } = await post({ convex: { ...deps.convex, mutation } });
+  const { jobId } = JSON.parse((await response.text()).split("\n")[0]!);
   await settled();
   expect(await world.inside.query("gate:getJob", { ...owner.keys, jobId })).toMatchObject({
     status: "completed",

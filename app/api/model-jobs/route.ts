@@ -1,5 +1,6 @@
 import { after } from "next/server";
 import { processDrain, ServerStopping } from "../../../lib/server/drain.ts";
+import { processSettlements } from "../../../lib/server/gateway/settlements.ts";
 import { hostTimeLimitMs } from "../../../lib/server/gateway/time-limit.ts";
 import { toResponse } from "../../../lib/server/http/messages.ts";
 import { handleModelJob } from "../../../lib/server/model-jobs/handler.ts";
@@ -14,6 +15,7 @@ export async function POST(request: Request): Promise<Response> {
   if (drain.isDraining) return toResponse(new ServerStopping().toResponse());
   const context = {
     settings: modelSettingsOf(process.env),
+    settlements: processSettlements(),
     timeoutMs: hostTimeLimitMs(process.env),
     signal: drain.startCall(request.signal, new Promise<void>((closed) => after(closed))),
     waitUntil(work: Promise<unknown>): void {

@@ -3,18 +3,12 @@ import { type Model, unitPricing } from "../../gateway/model.ts";
 import { dearest, type Premiums } from "../../gateway/premiums.ts";
 import { HoldfastError, isOutage } from "../../sdk/errors.ts";
 import type { Outcome } from "../../sdk/job.ts";
-import { type MeteringOptions, type ModelCall, SETTLE_WAIT_MS } from "../../sdk/metering/model-call.ts";
+import type { MeteringOptions, ModelCall } from "../../sdk/metering/model-call.ts";
 import type { ReportedUsage } from "../../sdk/metering/usage.ts";
-import { backoffMs } from "../../shared/backoff.ts";
-import { HOUR_MS, SECOND_MS } from "../../shared/durations.ts";
 import type { Metadata } from "../../usage/metadata.ts";
-import { convexApi } from "../backend/convex-functions.ts";
-import { BackendError } from "../backend/convex.ts";
 import type { ServerDeps } from "../deps.ts";
 import { jobClient } from "./job-client.ts";
-
-/** How long the usage of a call waits in memory for the database to return. */
-const RECOVER_FOR_MS = HOUR_MS;
+import type { Settlements } from "./settlements.ts";
 
 export interface Payer {
   readonly accountId: string;
@@ -67,7 +61,7 @@ export function billed(
   call: ModelCall,
   accountId: string,
   deps: ServerDeps,
-  waitUntil: (work: Promise<unknown>) => void,
+  { waitUntil, settlements }: { waitUntil: (work: Promise<unknown>) => void; settlements: Settlements },
 ): BilledCall {
   const { job, allowedTokens, output, chargeEvery } = call;
   let markSettled: () => void;
@@ -75,17 +69,15 @@ export function billed(
   // Registered now, while a serverless host still accepts it.
   waitUntil(settled);
   let ended: Promise<void> | undefined;
-  const endWith = (outcome: Outcome, settle: () => Promise<void>): Promise<void> =>
-    (ended ??= new Promise((resolve) => {
-      const timer = setTimeout(resolve, SETTLE_WAIT_MS);
-      void settle()
-        .catch(() => recover(call, outcome, accountId, deps))
-        .finally(() => {
-          clearTimeout(timer);
-          resolve();
-          markSettled();
-        });
-    }));
+  const endWith = (outcome: Outcome, settle: () => Promise<void>): Promise<void> => {
+    if (ended !== undefined) return ended;
+    // It computes the bill before its first wait.
+    const ordinary = settle();
+    const usage = { accountId, jobId: job.id ?? "", outcome, ...call.bill() };
+    const settlement = settlements.follow(usage, ordinary, deps);
+    void settlement.ended.then(markSettled);
+    return (ended = settlement.stored);
+  };
   return {
     job,
     settled,
@@ -104,30 +96,4 @@ export function billed(
       });
     },
   };
-}
-
-/** Stores the usage of a call whose settlement failed or came after its job had ended. Never rejects. */
-async function recover(
-  call: ModelCall,
-  outcome: Outcome,
-  accountId: string,
-  deps: ServerDeps,
-): Promise<void> {
-  const usage = { jobId: call.job.id ?? "", outcome, ...call.bill() };
-  const deadlineMs = deps.elapsedMs() + RECOVER_FOR_MS;
-  for (let failures = 1; ; failures++) {
-    try {
-      await deps.convex.mutation(convexApi.gateway.settleLate, usage, { kind: "account", accountId });
-      return;
-    } catch (error) {
-      const isFinal =
-        !(error instanceof BackendError) || error.fault === "refused" || error.fault === "contract";
-      if (isFinal || deps.elapsedMs() > deadlineMs) {
-        const { model, ...bill } = usage;
-        const details = { ...bill, modelUse: JSON.stringify(model), message: String(error) };
-        return deps.log({ event: "gateway_usage_not_recorded", accountId, ...details });
-      }
-      await deps.sleep(backoffMs(failures, SECOND_MS, 30 * SECOND_MS, deps.random()));
-    }
-  }
 }

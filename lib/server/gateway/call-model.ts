@@ -24,6 +24,7 @@ import type { Assumed, Payers } from "./payers.ts";
 import type { ReadOnRules } from "./read-on.ts";
 import { relayCall, relayFreeCall } from "./relay.ts";
 import type { GatewaySettings } from "./settings.ts";
+import type { Settlements } from "./settlements.ts";
 import { callUpstream, orWithoutStreamOptions, type UpstreamCall } from "./upstream.ts";
 
 /** Anthropic's limit. */
@@ -38,6 +39,7 @@ export interface GatewayContext extends Pick<ReadOnRules, "readOnMs" | "outlive"
   readonly chargeEveryMs: number;
   readonly holdWaits: HoldWaits;
   readonly payers: Payers;
+  readonly settlements: Settlements;
   readonly isDraining: () => boolean;
   /** Called once the caller is authenticated. The signal aborts when it disconnects, or with `ServerStopping`. */
   readonly accept: () => AbortSignal;
@@ -132,7 +134,7 @@ async function tryCall(
 async function admitCall(
   { payer, assumed, input, plan }: PreparedCall,
   deps: ServerDeps,
-  { holdWaits, payers, isDraining, accept, waitUntil }: GatewayContext,
+  { holdWaits, payers, settlements, isDraining, accept, waitUntil }: GatewayContext,
 ): Promise<Awaited<ReturnType<typeof holdCall>> & { signal: AbortSignal }> {
   let signal = assumed ? undefined : accept();
   const confirmation =
@@ -145,6 +147,7 @@ async function admitCall(
   const isAbandoned = (): boolean => signal?.aborted === true || isDraining();
   const held = holdCall(payer, { input, output: plan }, deps, {
     holdWaits,
+    settlements,
     isAbandoned,
     waitUntil,
     confirmation,

@@ -12,9 +12,11 @@ import type { Confirmation } from "./confirmation.ts";
 import type { HoldWaits } from "./hold-waits.ts";
 import type { Assumed } from "./payers.ts";
 import type { ReadOnRules } from "./read-on.ts";
+import type { Settlements } from "./settlements.ts";
 
 export interface HoldContext {
   readonly holdWaits: HoldWaits;
+  readonly settlements: Settlements;
   /** Set if the payer is only remembered. */
   readonly confirmation?: Confirmation;
   /** Whether the client has left or the server is stopping. */
@@ -32,7 +34,7 @@ export async function holdCall(
   const request = { input, output, modelId: payer.model.name };
   const sizes = (): HoldSizes => holdSizes(metering, request);
   const metering = meteringOf(payer, { ...deps, convex: waiting(payer.accountId, sizes, deps, context) });
-  const call = billed(await holdModelCall(metering, request), payer.accountId, deps, context.waitUntil);
+  const call = billed(await holdModelCall(metering, request), payer.accountId, deps, context);
 
   const price = pricing(metering.cost, request.modelId);
   const unitsWith = (outputTokens: number, cacheReadTokens: number = 0): number =>

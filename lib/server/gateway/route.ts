@@ -11,6 +11,7 @@ import { GATEWAY_PREFIX, handleGateway } from "./handler.ts";
 import { HoldWaits } from "./hold-waits.ts";
 import { Payers } from "./payers.ts";
 import { type GatewaySettings, gatewaySettingsOf } from "./settings.ts";
+import { processSettlements } from "./settlements.ts";
 import { withinTimeLimit } from "./time-limit.ts";
 
 /** As long as the official clients wait. */
@@ -35,6 +36,7 @@ export function callContext(
     waitUntil,
     holdWaits,
     payers,
+    settlements: processSettlements(),
     readOnMs: READ_ON_MS,
     outlive: (ended) => drain.startCall(new AbortController().signal, ended),
     isDraining: () => drain.isDraining,

@@ -8,6 +8,7 @@ import { isOwnAct } from "../auth/session-token.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import { serviceClient } from "../backend/service-client.ts";
 import type { ServerDeps } from "../deps.ts";
+import type { Settlements } from "../gateway/settlements.ts";
 import type { Answer, PlainRequest } from "../http/messages.ts";
 import { OUTPUT_TOKENS_MAX, PROMPT_LENGTH_MAX } from "./protocol.ts";
 import type { ModelSettings } from "./settings.ts";
@@ -20,6 +21,7 @@ const body = z.strictObject({
 
 export interface ModelJobContext {
   readonly settings: ModelSettings | null;
+  readonly settlements: Settlements;
   /** For a host that limits a request's duration. */
   readonly timeoutMs?: number;
   /** Aborts when the browser disconnects. */
@@ -31,13 +33,16 @@ export interface ModelJobContext {
 export async function handleModelJob(
   request: PlainRequest,
   deps: ServerDeps,
-  { settings, ...context }: ModelJobContext,
+  { settings, settlements, ...context }: ModelJobContext,
 ): Promise<Answer> {
   try {
     if (settings === null) throw new ApiProblem("not_found", "No model is configured.");
-    const client = serviceClient(deps, await signedInAccountId(request, deps), (error) =>
+    const accountId = await signedInAccountId(request, deps);
+    const client = serviceClient(deps, accountId, (error) =>
       deps.log({ event: "model_job_billing_failed", message: String(error) }),
     );
+    const start = client.start.bind(client);
+    client.start = async (options) => settlements.guard(await start(options), accountId, deps);
     const job = validate(body, await readJsonBody(request, false));
     return await streamModelJob(job, { ...context, settings, client, log: deps.log });
   } catch (error) {

@@ -16,6 +16,7 @@ const LEVELS: Readonly<Record<string, Level>> = {
   spool_left: "warn",
   target_refused: "warn",
   too_many_connections: "warn",
+  usage_file_saved: "warn",
 };
 
 /** Writes each event as one JSON line, with `level` and an ISO 8601 `time`. */

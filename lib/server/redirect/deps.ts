@@ -9,6 +9,7 @@ import { processClock } from "../process-clock.ts";
 import { processValue } from "../process-value.ts";
 import { createRedirects, type Redirects, type RedirectsOptions } from "./redirects.ts";
 import { clickKeys } from "./click-keys.ts";
+import { spoolFolderOf } from "./spool-files.ts";
 import { after } from "./timers.ts";
 import { readThrottleSettings } from "./throttle-settings.ts";
 
@@ -37,9 +38,7 @@ export function openRedirects(): Redirects | undefined {
 
 function redirectSettings(env: NodeJS.ProcessEnv): RedirectsOptions {
   const { links, clicks } = convexApi;
-  const { HOLDFAST_SPOOL_DIR: folder = "", HOLDFAST_SPOOL_FSYNC } = env;
-  // The disk of a serverless function disappears with its instance, so a spool there protects nothing.
-  const hasSpool = folder !== "" && !env["VERCEL"] && !env["AWS_LAMBDA_FUNCTION_NAME"];
+  const folder = spoolFolderOf(env);
   const clock = processClock(env);
   let shortLinks: ShortLinks | undefined;
   const agents = new LRUCache<string, { readonly bot: string | null }>({
@@ -61,7 +60,7 @@ function redirectSettings(env: NodeJS.ProcessEnv): RedirectsOptions {
       shortLinks ??= shortLinksFrom(env["HOLDFAST_SHORT_URL"], env["KINDE_SITE_URL"]);
       return isTargetStill(location, shortLinks);
     },
-    spool: hasSpool ? { folder, fsync: HOLDFAST_SPOOL_FSYNC === "1" } : null,
+    spool: folder === null ? null : { folder, fsync: env["HOLDFAST_SPOOL_FSYNC"] === "1" },
     allowsLoss: /^(?:1|true)$/i.test(env["HOLDFAST_ALLOW_CLICK_LOSS"] ?? ""),
     nowMs: () => clock.nowMs(),
     elapsedMs: () => performance.now(),

@@ -19,6 +19,11 @@ export const FILE_MODE = 0o600;
 const SEGMENT_NAME = /^([0-9a-f]{32})\.(\d{8})\.clicks$/;
 const LOCK_NAME = /^([0-9a-f]{32})\.lock$/;
 
+/** Null without a durable folder. The disk of a serverless function disappears with its instance. */
+export function spoolFolderOf(env: NodeJS.ProcessEnv): string | null {
+  return env["VERCEL"] || env["AWS_LAMBDA_FUNCTION_NAME"] ? null : env["HOLDFAST_SPOOL_DIR"] || null;
+}
+
 export function segmentPath(folder: string, spoolId: string, number: number): string {
   return join(folder, `${spoolId}.${String(number).padStart(8, "0")}.clicks`);
 }

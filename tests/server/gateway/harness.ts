@@ -16,6 +16,7 @@ import { handleGateway } from "../../../lib/server/gateway/handler.ts";
 import { HoldWaits } from "../../../lib/server/gateway/hold-waits.ts";
 import { callContext, gatewayRoute } from "../../../lib/server/gateway/route.ts";
 import { gatewaySettingsOf } from "../../../lib/server/gateway/settings.ts";
+import type { Settlements } from "../../../lib/server/gateway/settlements.ts";
 import { withinTimeLimit } from "../../../lib/server/gateway/time-limit.ts";
 import { createFrontDoor, type FastRoute } from "../../../lib/server/http/fast-path.ts";
 import { createWebServer } from "../../../lib/server/http/node-http.ts";
@@ -70,6 +71,7 @@ interface Options {
   readonly modelsQueryCache?: boolean;
   readonly waitMs?: number;
   readonly readOnMs?: number;
+  readonly settlements?: Settlements;
 }
 
 /** The gateway behind the real HTTP server and functions, with a scripted model server and the customer `acme`. */
@@ -145,6 +147,7 @@ export async function openGateway(options: Options = {}) {
           drain,
           (work) => void settlements.push(work),
         ),
+        ...(options.settlements && { settlements: options.settlements }),
         holdWaits,
         readOnMs,
       };
@@ -173,6 +176,7 @@ export async function openGateway(options: Options = {}) {
   const key: string = (await product.service("POST /customers/acme/keys", {})).secret;
   return {
     ...product,
+    deps,
     url,
     bodyRoom: route.bodyRoom!,
     upstream,

@@ -1,0 +1,113 @@
+import { copyFileSync, readdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { startServer } from "../../../lib/local-convex/server.ts";
+import { createConvexGateway } from "../../../lib/server/backend/convex.ts";
+import { Settlements } from "../../../lib/server/gateway/settlements.ts";
+import { type CallUsage, UsageFiles } from "../../../lib/server/gateway/usage-files.ts";
+import { MINUTE_MS } from "../../../lib/shared/durations.ts";
+import { tempFolder } from "../../helpers/running-stack.ts";
+import { HI, json, openGateway } from "./harness.ts";
+
+const ANSWER = {
+  choices: [{ message: { content: "Hello" } }],
+  usage: { prompt_tokens: 30, completion_tokens: 12 },
+};
+const NEVER = new Promise<void>(() => undefined);
+
+/** A running job, and the file that a process left for it when it exited. */
+async function openAfterExit(changes: object = {}) {
+  const gateway = await openGateway();
+  const { job } = await gateway.acme("POST /jobs", { key: "call", units: 100 });
+  const usage: CallUsage = {
+    accountId: gateway.acme.accountId,
+    jobId: job.id,
+    outcome: "completed",
+    usedUnits: 42,
+  };
+  const folder = tempFolder();
+  const exited = new Settlements(new UsageFiles(folder));
+  exited.follow({ ...usage, ...changes }, NEVER, gateway.deps);
+  exited.saveAll();
+  gateway.logged.length = 0;
+  return { ...gateway, usage, folder, next: new Settlements(new UsageFiles(folder)) };
+}
+
+test("an answer ends only when its usage is on disk, and the file goes when the database returns", async () => {
+  const folder = tempFolder();
+  const gateway = await openGateway({ settlements: new Settlements(new UsageFiles(folder)) });
+  gateway.upstream.script = (response) => {
+    gateway.database.isDown = true;
+    json(ANSWER)(response);
+  };
+  await gateway.openai.chat.completions.create({ model: "gpt", messages: HI });
+  const [name] = readdirSync(folder);
+  const copy = tempFolder();
+  copyFileSync(join(folder, name!), join(copy, name!));
+  gateway.database.isDown = false;
+  expect(await gateway.billed()).toMatchObject({ status: "completed", usedUnits: 42 });
+  expect(readdirSync(folder)).toEqual([]);
+
+  // As after a kill between the settlement and the removal.
+  await new Settlements(new UsageFiles(copy)).billFiles(gateway.deps);
+  expect(readdirSync(copy)).toEqual([]);
+  expect((await gateway.acme("GET /usage")).usedUnits).toBe(42);
+});
+
+test.each([
+  ["within its lease", 0],
+  ["after its lease", 10 * MINUTE_MS],
+])("a file is billed once %s, also by two servers and again after a restore", async (_name, laterMs) => {
+  const { backend, acme, deps, database, logged, usage, folder, next } = await openAfterExit();
+  await backend.advanceMs(laterMs);
+  database.isDown = true;
+  await next.billFiles(deps);
+  database.isDown = false;
+  await Promise.all([next.billFiles(deps), new Settlements(new UsageFiles(folder)).billFiles(deps)]);
+  expect(await acme("GET /usage")).toMatchObject({ usedUnits: 42, heldUnits: 0 });
+  new UsageFiles(folder).write(usage);
+  await next.billFiles(deps);
+  expect(await acme("GET /usage")).toMatchObject({ usedUnits: 42, heldUnits: 0 });
+  expect([readdirSync(folder), logged]).toEqual([[], []]);
+});
+
+test("usage whose job no longer exists is logged, and its file is removed", async () => {
+  const { deps, logged, folder, next } = await openAfterExit({ jobId: "gone" });
+  await next.billFiles(deps);
+  expect(logged).toMatchObject([{ event: "gateway_usage_not_recorded", jobId: "gone", usedUnits: 42 }]);
+  expect(readdirSync(folder)).toEqual([]);
+});
+
+test("a damaged file, and one with a newer version's field, are kept, logged once and not billed", async () => {
+  const { acme, deps, logged, folder, next } = await openAfterExit({ discount: 1 });
+  writeFileSync(join(folder, "damaged.usage"), "{");
+  await next.billFiles(deps);
+  await next.billFiles(deps);
+  expect(logged.map(({ event }) => event)).toEqual(["usage_file_failed", "usage_file_failed"]);
+  expect(readdirSync(folder)).toHaveLength(2);
+  expect((await acme("GET /usage")).usedUnits).toBe(0);
+});
+
+test("a file outlasts a start with the wrong server secret", async () => {
+  const { backend, acme, deps, next } = await openAfterExit();
+  const server = await startServer(backend.engine, { host: "127.0.0.1", port: 0 });
+  onTestFinished(() => server.close());
+  await next.billFiles({
+    ...deps,
+    convex: createConvexGateway({ url: `http://127.0.0.1:${server.port}`, serverSecret: "0".repeat(64) }),
+  });
+  await next.billFiles(deps);
+  expect((await acme("GET /usage")).usedUnits).toBe(42);
+});
+
+test.each([
+  ["no disk", () => null],
+  ["a folder that cannot be written", () => new UsageFiles(join(import.meta.filename, "spool"))],
+])("with %s, usage is logged at the exit", async (_name, filesOf) => {
+  const { deps, logged, usage } = await openAfterExit();
+  const settlements = new Settlements(filesOf());
+  settlements.follow(usage, NEVER, deps);
+  await settlements.follow({ ...usage, jobId: "settled" }, Promise.resolve(), deps).ended;
+  settlements.saveAll();
+  expect(logged.filter(({ event }) => event === "gateway_usage_not_recorded")).toMatchObject([usage]);
+});
