@@ -4,6 +4,7 @@ import { adjustmentValidator } from "../../lib/billing/adjustments";
 import { hostedPageValidator } from "../../lib/business/hosted-page";
 import { planTermsFields, storedFields } from "../../lib/pricing/fields";
 import { subscriberPricesValidator } from "../../lib/pricing/subscriber";
+import { RULESET } from "../../lib/pricing/timeline";
 import { packValidator } from "../../lib/stripe/purchases";
 
 import { feeLineValidator } from "../../lib/pricing/fees";
@@ -19,8 +20,8 @@ import {
   webhookEventValidator,
 } from "./validators";
 
-/** `RULESET` of lib/pricing/timeline.ts when the row was written. */
-const ruleset = v.optional(v.number());
+/** `RULESET` of lib/pricing/timeline.ts when the row was written. A release refuses the data of a later ruleset. */
+const ruleset = v.optional(v.union(...Array.from({ length: RULESET }, (_, index) => v.literal(index + 1))));
 /** The change was sent with `correctFee`. */
 const correctsFee = v.optional(v.literal(true));
 

@@ -49,6 +49,12 @@ interface Stored {
   abandoned?: number[];
 }
 
+/** A table with a stored document that the schema refuses, or with documents and no place in the schema. */
+export interface Unreadable {
+  readonly table: string;
+  readonly reason: string;
+}
+
 /** What a new schema changes about one table. */
 interface TablePlan {
   table: TableInfo;
@@ -113,16 +119,31 @@ export class Catalog {
    * effect, in one commit: a schema that is refused, or a crash half-way, leaves everything as it was.
    * Call outside of any transaction.
    * @param strict refuse writes to tables that `specs` does not name
+   * @param tablesToEmpty for data of a newer release: returns the tables to empty because of this one, or throws
    */
-  apply(specs: readonly TableSpec[], strict: boolean): void {
-    this.clearAbandoned();
+  apply(
+    specs: readonly TableSpec[],
+    strict: boolean,
+    tablesToEmpty?: (unreadable: Unreadable) => string[],
+  ): void {
     const plans = SYSTEM_TABLES.map((spec, position) => this.plan(spec, FIRST_SYSTEM_TABLE + position));
     for (const spec of specs) plans.push(this.plan(spec, null));
     const named = new Set(plans.map((plan) => plan.table));
     for (const table of this.byName.values()) {
       if (!named.has(table)) plans.push(this.plan(unnamedTable(table.name, strict), null));
     }
-    for (const plan of plans) this.checkStored(plan);
+    const emptied = new Set<string>();
+    for (const plan of plans) {
+      const { table } = plan;
+      if (tablesToEmpty === undefined) this.checkStored(plan);
+      else if (!emptied.has(table.name)) {
+        const reason = named.has(table) ? this.misfit(plan)?.failure : this.unknownData(table);
+        if (reason !== undefined)
+          for (const name of tablesToEmpty({ table: table.name, reason })) emptied.add(name);
+      }
+    }
+    this.clearAbandoned();
+    if (emptied.size > 0) this.inBatch(() => emptied.forEach((name) => this.empty(name)));
     // Number the new indexes durably before their first key is written, so that no number is ever used twice.
     this.stored.abandoned = plans.flatMap((plan) => plan.added.map((index) => index.id));
     this.inBatch(() => this.save());
@@ -205,20 +226,40 @@ export class Catalog {
   }
 
   /** @throws Error naming the first stored document that the new rules refuse */
-  private checkStored({ table, spec }: TablePlan): void {
+  private checkStored(plan: TablePlan): void {
+    const misfit = this.misfit(plan);
+    if (misfit === null) return;
+    throw new Error(
+      `Document with ID "${misfit.id}" in table "${plan.table.name}" does not match the schema: ${misfit.failure}`,
+    );
+  }
+
+  private misfit({ table, spec }: TablePlan): { id: string; failure: string } | null {
     const check = spec.checkDocument;
-    if (check === null || spec.rules === table.rules || spec.rules === null) return;
-    if (table.rules !== null && widens(JSON.parse(table.rules), JSON.parse(spec.rules))) return;
+    if (check === null || spec.rules === table.rules || spec.rules === null) return null;
+    if (table.rules !== null && widens(JSON.parse(table.rules), JSON.parse(spec.rules))) return null;
     for (const rows of this.batches(table)) {
       for (const [internalId, { value }] of rows) {
         const failure = check(value);
-        if (failure === null) continue;
-        const id = encodeId(table.number, internalId);
-        throw new Error(
-          `Document with ID "${id}" in table "${table.name}" does not match the schema: ${failure}`,
-        );
+        if (failure !== null) return { id: encodeId(table.number, internalId), failure };
       }
     }
+    return null;
+  }
+
+  /** A table without rules was not in the previous schema either, so nothing uses its documents. */
+  private unknownData({ rules, number }: TableInfo): string | undefined {
+    return rules !== null && this.storage.lastInternalId(number) !== null
+      ? "The table is not in the schema."
+      : undefined;
+  }
+
+  private empty(name: string): void {
+    const table = this.find(name);
+    if (table === null) return;
+    for (const { id } of table.indexes) this.storage.dropIndex(id);
+    for (const rows of this.batches(table))
+      for (const [id] of rows) this.storage.deleteDocument(table.number, id);
   }
 
   private backfill({ table, added }: TablePlan): void {

@@ -161,7 +161,7 @@ export function checkFile(file: string, occasion: "start" | "copy"): void {
   if (version < OLDEST_VERSION || version > FORMAT_VERSION) {
     throw new StorageError(
       "wrong_version",
-      `${file} has format version ${version}, but this release reads versions ${OLDEST_VERSION} to ${FORMAT_VERSION}. The file was not changed.`,
+      `${file} has format version ${version}, but this release reads versions ${OLDEST_VERSION} to ${FORMAT_VERSION}. The file was not changed. Start the release that wrote it, or restore a backup.`,
     );
   }
   // A reader never moves the log into the file, so a damaged file stays as it was found.

@@ -17,6 +17,7 @@ import { loadModules, type LoadedModules, type SchemaExport } from "./modules.ts
 import { QueryCache } from "./query-cache.ts";
 import { seededRandom } from "./random.ts";
 import { ReplicatedLog } from "./replicated-log.ts";
+import { type Release, Rollback } from "./rollback.ts";
 import { Runtime, type CallResult, type ReportSink } from "./runtime.ts";
 import { sandboxGlobals } from "./sandbox.ts";
 import { JOBS_TABLE } from "./scheduled-jobs.ts";
@@ -55,6 +56,8 @@ export interface EngineOptions {
   pagesMax?: number;
   /** Shares the file with the Litestream that listens, or will listen, on this control socket. */
   litestreamSocket?: string;
+  /** Turns on the rules for data that a newer release wrote. */
+  release?: Release;
   onReport?: ReportSink;
   /** Called before any scheduled function or cron job starts, so that a listener sees every commit. */
   onLoaded?: (engine: Engine) => void;
@@ -159,10 +162,14 @@ export class Engine {
       loadedBuilds.get(build) ?? loadModules(functions, this.globals(runtime.env), functionsDir);
     loadedBuilds.set(build, modules);
     await runtime.executor.exclusive(() => {
+      const { release } = this.options;
+      const rollback = release && new Rollback(runtime.storage, release, build);
       runtime.catalog.apply(
         tableSpecs(runtime.catalog, modules.schema),
         modules.schema?.schemaValidation === true,
+        rollback?.check(runtime.catalog, modules),
       );
+      rollback?.record();
       runtime.modules = modules;
       this.authenticator.use(providers);
       for (const listener of runtime.listeners) listener.reloaded();

@@ -78,6 +78,7 @@ async function main(): Promise<void> {
     ...(options["test-clock"] === undefined ? {} : { clock: fileClock(options["test-clock"]) }),
     ...(options["pages-max"] === undefined ? {} : { pagesMax: Number(options["pages-max"]) }),
     litestreamSocket: options["litestream-socket"],
+    release: JSON.parse(process.env["LOCAL_CONVEX_RELEASE"] ?? "null") ?? undefined,
     onReport: (source, text) => writeSync(2, `${source}: ${text}\n`),
     // The callers of the failed batch get their answer first.
     onFatal(error) {

@@ -3,6 +3,7 @@
  * pending, inProgress (actions only), success, failed and canceled.
  */
 import type { Catalog, TableInfo } from "./catalog.ts";
+import type { Storage } from "./storage.ts";
 import type { StoredDocument } from "./stored-document.ts";
 import { indexSource, type Transaction } from "./transaction.ts";
 import { decodeId, encodeId } from "./values/doc-id.ts";
@@ -24,6 +25,7 @@ export interface Job {
 }
 
 export const JOBS_TABLE = "_scheduled_functions";
+const SCAN_ROWS = 500;
 
 export function jobsTable(catalog: Catalog): TableInfo {
   return catalog.find(JOBS_TABLE)!;
@@ -67,6 +69,20 @@ export function setJobState(
 /** Pending jobs by due time, the earliest first; `dueMs` null means all of them. */
 export function pendingJobs(tx: Transaction, catalog: Catalog, dueMs: number | null, limit: number): Job[] {
   return jobsByIndex(tx, catalog, "_by_due", encodeKeyPart("pending"), dueMs, limit);
+}
+
+/** Every pending job, read outside of a transaction. */
+export function* storedPendingJobs(storage: Storage, catalog: Catalog): Generator<Job> {
+  const table = jobsTable(catalog);
+  const index = table.indexes.find(({ name }) => name === "_by_due")!;
+  const prefix = encodeKeyPart("pending");
+  const end = prefix + encodeKeyPart(Infinity);
+  for (let from = prefix; ;) {
+    const rows = storage.scanIndex(index.id, table.number, from, end, "asc", SCAN_ROWS);
+    for (const [key, stored] of rows) yield toJob(table, indexSource(table, index).internalIdOf(key), stored);
+    if (rows.length < SCAN_ROWS) return;
+    from = `${rows.at(-1)![0]}\0`;
+  }
 }
 
 /** Jobs an earlier process left running. */

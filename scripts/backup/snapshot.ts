@@ -8,19 +8,13 @@ import type { Storage } from "../../lib/local-convex/storage.ts";
 import { decodeId, encodeId } from "../../lib/local-convex/values/doc-id.ts";
 import type { JsonObject, JsonValue } from "../../lib/local-convex/values/json.ts";
 import type { FieldJson, ValidatorJson } from "../../lib/local-convex/values/validator.ts";
+import { DROPPABLE } from "../stack/release.ts";
 
 /** Small, because a document can have 1 MiB. */
 const PAGE_ROWS = 50;
 
 /** A cached credential, and runs whose scheduled steps stay behind. */
 const EXPORTED_EMPTY: ReadonlySet<string> = new Set(["providerTokens", "operationRuns"]);
-
-/**
- * Scheduled functions are not imported. These can be dropped: a cron finds their work in the tables again, or they
- * belong to a demo. Any other one blocks the export, unless it is carried.
- */
-const DROPPABLE =
-  /^(?:(?:alerts|audit|billing\/stripeEvents|drift|model\/subscriptions\/catchUp|engineRoomSteps|inboxWorker|labPurge|labSteps|limits|ops|reconciler|reporter|retention|runner|statements|sweeper|wake):\w+|reminders:(?:deliver|run)|usage:checkpoint)$/;
 
 /** Their rows refer to the scheduled function, or are not exported. */
 const NOT_CARRIED = /^(?:engineRoomSteps|labSteps|ops|runner):/;

@@ -4,6 +4,7 @@ import type { ChildSpec } from "./children.ts";
 import { hashApiKey } from "../../lib/server/auth/api-keys.ts";
 import { DRAIN_SECONDS_DEFAULT } from "../../lib/server/drain.ts";
 import { SECOND_MS } from "../../lib/shared/durations.ts";
+import { thisRelease } from "./release.ts";
 import type { Secrets } from "./secrets.ts";
 import { ENGINE_BUNDLE, SERVE_FILE } from "../build/serve-bundle.ts";
 import type { Replica } from "../backup/replica.ts";
@@ -53,6 +54,7 @@ export function engineSpec(options: {
       HOLDFAST_SHORT_URL: options.shortUrl,
       HOLDFAST_OPERATOR_JWKS: "",
       LOCAL_CONVEX_BACKUP_KEY: backupKeyOf(options.secrets),
+      LOCAL_CONVEX_RELEASE: JSON.stringify(thisRelease()),
       ...options.kindeEnv,
     },
   };

@@ -1,0 +1,94 @@
+// Decides whether this release may open data that a newer one wrote. It empties derived tables that it cannot read. It refuses
+// any other unknown field, table or scheduled function, because it cannot know whether that changes an amount.
+import { hash } from "node:crypto";
+import type { FunctionsBuild } from "./bundle.ts";
+import type { Catalog, Unreadable } from "./catalog.ts";
+import { StorageError } from "./errors.ts";
+import { displayPath, type LoadedModules } from "./modules.ts";
+import { storedPendingJobs } from "./scheduled-jobs.ts";
+import type { Storage } from "./storage.ts";
+
+/** What a release stores about itself, so that older ones can judge its data. Fields may be added, but not changed. */
+export interface Release {
+  readonly version: string;
+  /** Groups of tables that the functions rebuild when the whole group is empty. */
+  readonly derivedTables: readonly (readonly string[])[];
+  /** A regular expression for the scheduled functions whose work a cron finds again. */
+  readonly droppableFunctions: string;
+}
+
+interface StoredRelease extends Release {
+  /** Tells apart the builds of one version. */
+  readonly functionsHash: string;
+}
+
+const META_NAME = "release";
+
+export class Rollback {
+  readonly #own: StoredRelease;
+  /** Null unless a newer release, or another build of this one, was the last to open the data. */
+  readonly #newer: StoredRelease | null;
+
+  constructor(
+    private readonly storage: Storage,
+    release: Release,
+    { functions }: FunctionsBuild,
+  ) {
+    this.#own = { ...release, functionsHash: hash("sha256", functions.map(({ code }) => code).join("")) };
+    const last = JSON.parse(storage.getMeta(META_NAME) ?? "null") as StoredRelease | null;
+    const mayBeNewer =
+      last !== null &&
+      last.functionsHash !== this.#own.functionsHash &&
+      last.version.localeCompare(release.version, "en", { numeric: true }) >= 0;
+    this.#newer = mayBeNewer ? last : null;
+  }
+
+  /**
+   * The rule for `Catalog.apply`, or undefined if the data is not from a newer release.
+   * @throws StorageError if the data has scheduled work that this release would lose
+   */
+  check(catalog: Catalog, modules: LoadedModules): ((unreadable: Unreadable) => string[]) | undefined {
+    const newer = this.#newer;
+    if (newer === null) return undefined;
+    const droppable = new RegExp(newer.droppableFunctions);
+    for (const { name, args } of storedPendingJobs(this.storage, catalog)) {
+      const canRun = modules.functions.get(name)?.checkArgs(args, catalog.tableNameOf) === null;
+      if (!canRun && !droppable.test(displayPath(name)))
+        throw this.#refusal(newer, "_scheduled_functions", `It has a pending call of ${displayPath(name)}.`);
+    }
+    const known = new Set(modules.schema?.tables.map(({ tableName }) => tableName));
+    return (unreadable) => this.#tablesToEmpty(newer, known, unreadable);
+  }
+
+  /** Call after the schema has been applied. */
+  record(): void {
+    const text = JSON.stringify(this.#own);
+    if (this.storage.getMeta(META_NAME) !== text) this.storage.setMeta(META_NAME, text);
+  }
+
+  /** A table is emptied with its groups in both releases, and only if neither release needs what they contain. */
+  #tablesToEmpty(newer: Release, known: ReadonlySet<string>, { table, reason }: Unreadable): string[] {
+    const tables = new Set([table]);
+    const groups = [...newer.derivedTables, ...this.#own.derivedTables];
+    for (const name of tables)
+      for (const group of groups) if (group.includes(name)) for (const other of group) tables.add(other);
+    const isDerived = (name: string): boolean =>
+      newer.derivedTables.flat().includes(name) &&
+      (!known.has(name) || this.#own.derivedTables.flat().includes(name));
+    if (![...tables].every(isDerived)) throw this.#refusal(newer, table, reason);
+    return [...tables];
+  }
+
+  #refusal({ version }: Release, table: string, reason: string): StorageError {
+    const writer =
+      version === this.#own.version ? `another build of Holdfast ${version}` : `Holdfast ${version}`;
+    // The rest of a validator's message quotes the document, which can contain secrets.
+    const cause = reason.split("\n").filter((line, index) => index === 0 || line.startsWith("Path: "));
+    return new StorageError(
+      "wrong_version",
+      `${this.storage.file} was written by ${writer}, and this version (${this.#own.version}) cannot read its table "${table}" ` +
+        `(${cause.join(" ")}). Ignoring that could change a bill, so nothing was changed. Start ${writer} again, or run ` +
+        "holdfast restore --replace with a backup from before the update, which loses the usage since then.",
+    );
+  }
+}
