@@ -48,7 +48,7 @@ await runCommand("archive", USAGE, OPTIONS, async (options) => {
   if (keepDays === undefined && !verify) throw usageError("--keep-days is required (see --help)");
   if (keepDays !== undefined && verify) throw usageError("--verify archives nothing, so omit --keep-days");
   const token = operatorKey(options["data-dir"]);
-  const url = serverUrl(options.url);
+  const url = serverUrl(options);
   const client = createApiClient({ url, connections: 1, timeoutMs: 60_000, retrySeconds: 10 });
   const server = apiServer((method, path, body) => mustCall(client, { method, path, token, body }));
   const folder = new ArchiveFolder(to);
@@ -61,6 +61,11 @@ await runCommand("archive", USAGE, OPTIONS, async (options) => {
   } catch (cause) {
     const isFileError = cause instanceof Error && "syscall" in cause;
     if (!isFileError && !(cause instanceof ArchiveError)) throw cause;
+    if (isFileError && cause.syscall === "link")
+      throw new CliError(
+        `cannot lock ${to} (${cause.message}); choose a file system that supports hard links`,
+        { cause },
+      );
     const reason = isFileError ? `cannot use ${to} (${cause.message})` : cause.message;
     throw new CliError(`${reason}. It is safe to run the command again`, { cause });
   } finally {

@@ -11,6 +11,7 @@ import { progressBar } from "./support/progress.mjs";
 
 // These modules use the SDK, which is TypeScript, so they load after tsx has registered.
 const { createApiClient, mustCall, readOperatorKey } = await import("./support/api-client.mjs");
+const { localServerUrl } = await import("./support/server-options.ts");
 const { loadClicks } = await import("./load/clicks.mjs");
 const { emptyTally, inParallel, runJob } = await import("./load/jobs.mjs");
 
@@ -25,7 +26,7 @@ const OPTIONS = /** @type {const} */ ({
   limit: { type: "integer", default: 100_000, help: "limit of the new test account, in units" },
   concurrency: { type: "integer", minimum: 1, maximum: 1000, default: 50, help: "concurrent jobs" },
   charges: { type: "integer", minimum: 1, maximum: 1000, default: 3, help: "charges per job" },
-  url: { type: "url", default: "http://localhost:3000", help: "server URL" },
+  url: { type: "url", help: "server URL (default: the server on --data-dir, or http://localhost:3000)" },
   "data-dir": { type: "string", default: ".holdfast", help: "directory containing the operator key" },
   "operator-key": { type: "string", help: "operator key; overrides --data-dir" },
   "api-key": { type: "string", help: "use this key's account and limit instead of a new account" },
@@ -56,7 +57,7 @@ async function main(argv) {
   }
   if (options.timeout < 1) throw usageError("--timeout must be at least 1ms");
   const client = createApiClient({
-    url: options.url,
+    url: options.url ?? localServerUrl(options["data-dir"]),
     connections: options.concurrency,
     timeoutMs: options.timeout,
     retrySeconds: options["retry-seconds"],

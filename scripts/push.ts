@@ -31,7 +31,7 @@ Without --data-dir, the operator key is read from HOLDFAST_OPERATOR_KEY if that 
 
 await runCommand("push", USAGE, OPTIONS, async (options) => {
   if (options.file === undefined) throw usageError("name the file to push (see --help)");
-  const url = serverUrl(options.url);
+  const url = serverUrl(options);
   const effective = options["next-cycle"] ? "next_cycle" : "now";
   const correctFee = options["correct-fee"]?.split(",").map((key) => key.trim());
   const body = { ...(await readPriceList(options.file)), effective, correctFee, dryRun: options["dry-run"] };

@@ -20,7 +20,7 @@ Without --data-dir, the operator key is read from HOLDFAST_OPERATOR_KEY if that 
 
 await runCommand("stripe-sync", USAGE, OPTIONS, async (options) => {
   const [token, dryRun] = [operatorKey(options["data-dir"]), options["dry-run"]];
-  const client = createApiClient({ url: serverUrl(options.url), connections: 1, timeoutMs: 60_000 });
+  const client = createApiClient({ url: serverUrl(options), connections: 1, timeoutMs: 60_000 });
   try {
     const { plans }: { plans: { key: string }[] } = await mustCall(client, {
       method: "GET",

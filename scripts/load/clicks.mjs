@@ -11,6 +11,7 @@ import { createFollower, emptyClickTally, nothingRecorded } from "./follow-click
 import { inParallel } from "./jobs.mjs";
 import { differencesOf, missingNames, problemsOf, report, summary } from "./clicks-result.mjs";
 import { progressBar } from "../support/progress.mjs";
+import { localServerUrl } from "../support/server-options.ts";
 
 /** @import { ApiClient } from "../support/api-client.mjs" */
 /** @import { ClickTally, Recorded } from "./follow-clicks.mjs" */
@@ -33,7 +34,7 @@ const OPTIONS = /** @type {const} */ ({
     help: "number of clicks to send",
   },
   concurrency: { type: "integer", minimum: 1, maximum: 1000, default: 100, help: "concurrent clicks" },
-  url: { type: "url", default: "http://localhost:3000", help: "server URL" },
+  url: { type: "url", help: "server URL (default: the server on --data-dir, or http://localhost:3000)" },
   "data-dir": { type: "string", default: ".holdfast", help: "directory containing the operator key" },
   "operator-key": { type: "string", help: "operator key; overrides --data-dir" },
   "api-key": {
@@ -69,8 +70,9 @@ export async function loadClicks(code, argv) {
   }
   if (options.timeout < 1) throw usageError("--timeout must be at least 1ms");
   const connections = Math.min(options.concurrency, options.clicks);
-  const client = createApiClient({ url: options.url, connections: 4, timeoutMs: options.timeout });
-  const follower = createFollower({ url: options.url, connections, timeoutMs: options.timeout });
+  const url = options.url ?? localServerUrl(options["data-dir"]);
+  const client = createApiClient({ url, connections: 4, timeoutMs: options.timeout });
+  const follower = createFollower({ url, connections, timeoutMs: options.timeout });
   try {
     return await run(client, follower, code, options);
   } finally {

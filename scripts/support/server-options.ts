@@ -1,14 +1,35 @@
 // How a command finds a running server and its operator key.
+import { lockOwner } from "../../lib/shared/file-lock.ts";
+import { lockPathOf } from "../stack/data-dir.ts";
 import { readOperatorKey } from "./api-client.mjs";
 import { CliError, parseUrl } from "./cli.mjs";
 
+const DEFAULT_URL = "http://localhost:3000";
+
 export const SERVER_OPTIONS = {
-  url: { type: "url", help: "server URL (default HOLDFAST_URL, or http://localhost:3000)" },
-  "data-dir": { type: "string", help: "directory containing the operator key (default .holdfast)" },
+  url: {
+    type: "url",
+    help: `server URL (default HOLDFAST_URL, the server on --data-dir, or ${DEFAULT_URL})`,
+  },
+  "data-dir": {
+    type: "string",
+    help: "the server's data directory, with its operator key (default .holdfast)",
+  },
 } as const;
 
-export function serverUrl(given: string | undefined): string {
-  return given ?? parseUrl("HOLDFAST_URL", process.env["HOLDFAST_URL"] || "http://localhost:3000");
+export function serverUrl({ url, "data-dir": dataDir }: { url?: string; "data-dir"?: string }): string {
+  if (url !== undefined) return url;
+  const { HOLDFAST_URL, HOLDFAST_OPERATOR_KEY } = process.env;
+  if (HOLDFAST_URL) return parseUrl("HOLDFAST_URL", HOLDFAST_URL);
+  // A key from the environment need not belong to the server in the current directory.
+  if (dataDir === undefined && HOLDFAST_OPERATOR_KEY?.trim()) return DEFAULT_URL;
+  return localServerUrl(dataDir ?? ".holdfast");
+}
+
+/** The URL of the server that has the data directory now. A handover changes its port. */
+export function localServerUrl(dataDir: string): string {
+  const url = lockOwner(lockPathOf(dataDir))?.note["webUrl"];
+  return typeof url === "string" ? url : DEFAULT_URL;
 }
 
 export function operatorKey(dataDir: string | undefined): string {

@@ -37,15 +37,11 @@ test("holdfast archive follows a test clock, and deletes nothing if the folder i
     "--data-dir",
     dataDir,
   ];
-  const run = async (to: string, flags: string) => {
-    const { status, stdout, stderr } = await runScript([
-      "scripts/holdfast.mjs",
-      "archive",
-      ...place,
-      "--to",
-      to,
-      ...flags.split(" "),
-    ]);
+  const run = async (to: string, flags: string, env: Record<string, string> = {}) => {
+    const { status, stdout, stderr } = await runScript(
+      ["scripts/holdfast.mjs", "archive", ...place, "--to", to, ...flags.split(" ")],
+      env,
+    );
     return `${status} ${stdout}${stderr}`;
   };
 
@@ -62,6 +58,15 @@ test("holdfast archive follows a test clock, and deletes nothing if the folder i
     [join(file, "a"), "--keep-days 40 --dry-run", /^1 .*ENOTDIR/],
   ] as const)
     expect(await run(to, flags)).toMatch(outcome);
+  // As on exFAT.
+  const noLinks = join(dataDir, "no-links.cjs");
+  writeFileSync(
+    noLinks,
+    `require("node:fs").linkSync = () => { throw Object.assign(new Error("EPERM"), { syscall: "link" }); };
+    require("node:module").syncBuiltinESMExports();`,
+  );
+  const env = { NODE_OPTIONS: `--require "${noLinks}"` };
+  expect(await run(path, "--keep-days 40 --skip-last-file", env)).toMatch(/^1 .*hard links/);
   expect([(await live()).length, existsSync(typo)]).toEqual([1, false]);
   expect(await run(typo, "--keep-days 40 --skip-last-file")).toMatch(/^0 .*1 deleted/);
 }, 120_000);

@@ -11,6 +11,7 @@ import { hasNginx } from "../helpers/nginx.ts";
 import { hasReplicaTools } from "../helpers/replica.ts";
 import { runStack, tempFolder } from "../helpers/running-stack.ts";
 import { startTraffic, type Traffic } from "../helpers/streams.ts";
+import { runScript } from "../scripts/run-script.ts";
 
 /** A server under traffic, with a replica if Litestream is installed. */
 async function openServer() {
@@ -39,7 +40,7 @@ test.skipIf(!hasNginx)(
   "a handover under steady streams fails no call and bills each once",
   { timeout: 180_000 },
   async () => {
-    const { old, startNext, traffic } = await openServer();
+    const { dataDir, old, startNext, traffic } = await openServer();
     const next = await startNext();
     await traffic.moveTo(next.ports.port);
     await traffic.continues();
@@ -48,6 +49,17 @@ test.skipIf(!hasNginx)(
     traffic.endLongCall();
     expect(await old.ended).toBe(0);
     expect(await traffic.finish()).toEqual([]);
+
+    // The commands find the new port.
+    for (const command of [
+      ["archive", "--to", tempFolder(), "--keep-days=100"],
+      ["load", "--jobs=2", "--concurrency=1"],
+    ]) {
+      const run = await runScript(["scripts/holdfast.mjs", ...command, "--data-dir", dataDir], {
+        HOLDFAST_URL: "",
+      });
+      expect(run).toMatchObject({ status: 0 });
+    }
   },
 );
 
