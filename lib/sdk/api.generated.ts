@@ -599,6 +599,10 @@ export interface Operations {
        * Send either jobId or eventKey
        */
       eventKey?: string;
+      /**
+       * Whose key recorded the event. By default the service's event is refunded, or else the customer's. Once a day since the customer's creation is archived, the customer's event needs `customer`
+       */
+      recordedBy?: "service" | "customer";
     };
     output: {
       refund: {

@@ -66,6 +66,37 @@ test("a cycle that crosses the cut keeps its statement, summaries and grants, an
   });
 });
 
+test.each(["before", "after"])(
+  "the key of an archived service event does not refund an own event that the customer recorded %s the run",
+  async (when) => {
+    const { acme, ownKey, customer, event, passDays, archive, line } = await openArchive();
+    const record = (client: Awaited<ReturnType<typeof ownKey>>) =>
+      client("POST /usage/events", { events: [{ key: "shared", units: 130 }] });
+    const refund = (fields: object = {}, client = acme) =>
+      client("POST /usage/refunds", { eventKey: "shared", ...fields });
+    await event(5, { key: "shared" });
+    await passDays(41);
+    if (when === "after") await archive();
+    await record(await ownKey(acme));
+    await archive();
+    expect([await refund(), await refund({ recordedBy: "service" })]).toMatchObject([
+      { status: 404 },
+      { status: 404 },
+    ]);
+    expect(await line()).toMatchObject({ units: 30 });
+    expect(await refund({ recordedBy: "customer" })).toMatchObject({
+      refund: { refundedUnits: 130 },
+      replayed: false,
+    });
+    expect(await refund()).toMatchObject({ replayed: true });
+
+    // Nothing of a newer customer can be in the archive.
+    const newer = await customer("newer", { plan: "pro" });
+    await record(await ownKey(newer));
+    expect(await refund({}, newer)).toMatchObject({ refund: { refundedUnits: 130 }, replayed: false });
+  },
+);
+
 test("refunded usage stays, even if it was refunded after its file was written, and other refunds name the window", async () => {
   const { acme, use, event, passDays, archive, server, line, expectWhole } = await openArchive();
   const [gone, early, late] = [await use(150), await use(20), await use(30)];

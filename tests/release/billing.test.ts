@@ -353,6 +353,8 @@ test("6b028155: its archive files verify, and a later run continues after them",
   expect(await as("archived")("POST /usage/refunds", { eventKey: "refunded" })).toMatchObject({
     replayed: true,
   });
+  // The service's event with this key is archived, and the customer has an own one.
+  expect(await as("archived")("POST /usage/refunds", { eventKey: "shared" })).toMatchObject({ status: 404 });
 
   const archived = await runArchive(server, files, { keepDays: 40, nowMs: () => backend.nowMs() });
   expect(archived.filter(({ lines }) => lines > 0)).toMatchObject([

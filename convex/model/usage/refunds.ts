@@ -1,4 +1,6 @@
+import { literals } from "convex-helpers/validators";
 import { type Infer, type ObjectType, v } from "convex/values";
+import { correctionKeyPrefix } from "../../../lib/ledger/corrections";
 import { negateParts, type Parts, sumParts, usageOf } from "../../../lib/ledger/parts";
 import { must } from "../../../lib/shared/assert";
 import { eventEntryKey, lateEventKey } from "../../../lib/usage/event";
@@ -9,9 +11,14 @@ import type { UnitOfWork } from "../gate/unitOfWork";
 import { recordRefund } from "../ledger/reversals";
 import { findEntryByKey } from "../ledger/entries";
 import { recordAct } from "../records/auditLog";
-import { withRefundWindow } from "../records/archiveCut";
+import { archivedBeforeMs, withRefundWindow } from "../records/archiveCut";
 
-export const refundArgs = { jobId: v.optional(v.string()), eventKey: v.optional(v.string()) };
+export const refundArgs = {
+  jobId: v.optional(v.string()),
+  eventKey: v.optional(v.string()),
+  recordedBy: v.optional(literals("service", "customer")),
+};
+type RefundRequest = ObjectType<typeof refundArgs>;
 
 export const refundResultValidator = v.object({
   refund: v.object({
@@ -34,11 +41,13 @@ type RefundResult = Infer<typeof refundResultValidator>;
 export async function refundUsage(
   unit: UnitOfWork,
   { actor, isService }: Principal,
-  { jobId, eventKey }: ObjectType<typeof refundArgs>,
+  { jobId, eventKey, recordedBy }: RefundRequest,
 ): Promise<RefundResult> {
   if (!isService) refuse("forbidden", "A refund needs a service key");
   if ((jobId === undefined) === (eventKey === undefined)) refuse("invalid", "Send either jobId or eventKey");
-  if (jobId === undefined) return await reverseEntry(unit, await requireEvent(unit, eventKey ?? ""), actor);
+  if (jobId === undefined)
+    return await reverseEntry(unit, await requireEvent(unit, eventKey ?? "", recordedBy), actor);
+  if (recordedBy !== undefined) refuse("invalid", "recordedBy applies only to an eventKey");
   const job =
     (await findOwnJob(unit.ctx, unit.account._id, jobId)) ??
     refuse("not_found", await withRefundWindow(unit.ctx, "Job not found in this account"));
@@ -81,13 +90,26 @@ export async function reverseEntry(
   return { refund, replayed: false };
 }
 
-/** The service's own event with this key, or else the one that the customer recorded. */
-async function requireEvent({ ctx, account }: UnitOfWork, key: string): Promise<Doc<"entries">> {
-  return (
-    (await findEntryByKey(ctx, eventEntryKey(account._id, true, key))) ??
-    (await findEntryByKey(ctx, eventEntryKey(account._id, false, key))) ??
-    refuse("not_found", await withRefundWindow(ctx, `No such usage event: ${JSON.stringify(key)}`))
-  );
+/** By default, the service's event with this key, or else the one that the customer recorded. */
+async function requireEvent(
+  { ctx, account }: UnitOfWork,
+  key: string,
+  recordedBy: RefundRequest["recordedBy"],
+): Promise<Doc<"entries">> {
+  const find = (isService: boolean): Promise<Doc<"entries"> | null> =>
+    findEntryByKey(ctx, eventEntryKey(account._id, isService, key));
+  const named = await find(recordedBy !== "customer");
+  if (named !== null) return named;
+  const missing = await withRefundWindow(ctx, `No such usage event: ${JSON.stringify(key)}`);
+  const own = (recordedBy === undefined ? await find(false) : null) ?? refuse("not_found", missing);
+  // The archive keeps no keys, so the request may mean an event of the service that is gone. A replay changes nothing.
+  const isAmbiguous = (await archivedBeforeMs(ctx, account.createdAtMs)) !== undefined;
+  if (isAmbiguous && (await findEntryByKey(ctx, `${correctionKeyPrefix(own._id)}refund`)) === null)
+    refuse(
+      "not_found",
+      `${missing}. To refund the customer's own event with this key, send "recordedBy": "customer"`,
+    );
+  return own;
 }
 
 function viewRefund(feature: string, cycle: string, parts: Parts): RefundResult["refund"] {

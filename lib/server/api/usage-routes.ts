@@ -100,6 +100,12 @@ export const usageRoutes: readonly Route[] = [
     body: z.strictObject({
       jobId: text(KEY_LENGTH_MAX).optional(),
       eventKey: text(EVENT_KEY_LENGTH_MAX).optional().describe("Send either jobId or eventKey"),
+      recordedBy: z
+        .enum(["service", "customer"])
+        .optional()
+        .describe(
+          "Whose key recorded the event. By default the service's event is refunded, or else the customer's. Once a day since the customer's creation is archived, the customer's event needs `customer`",
+        ),
     }),
     answers: {
       200: {

@@ -51,6 +51,20 @@ test("a refund revives no expired grant and credits no newer window or cycle", a
   expect(await line("?cycle=2026-10")).toBeUndefined();
 });
 
+test("recordedBy chooses between two events with one key", async () => {
+  const { acme, ownKey, event } = await openPriced({ limits });
+  const refund = (recordedBy: string) => acme("POST /usage/refunds", { eventKey: "shared", recordedBy });
+  await (
+    await ownKey(acme)
+  )("POST /usage/events", { events: [{ key: "shared", units: 7 }] });
+  expect(await refund("service")).toMatchObject({ status: 404 });
+  await event(5, { key: "shared" });
+  expect([await refund("customer"), await refund("service")]).toMatchObject([
+    { refund: { refundedUnits: 7 } },
+    { refund: { refundedUnits: 5 } },
+  ]);
+});
+
 test("refunds that cannot apply are refused", async () => {
   const { hold, settle, use, acme, ownKey, customer } = await openPriced({ limits });
   const [running, { job }] = [await hold(5), await use(5)];
@@ -58,6 +72,7 @@ test("refunds that cannot apply are refused", async () => {
   expect(await refund({ jobId: running.job.id })).toBe("job_running");
   expect(await refund({})).toBe("invalid");
   expect(await refund({ jobId: job.id, eventKey: "e" })).toBe("invalid");
+  expect(await refund({ jobId: job.id, recordedBy: "service" })).toBe("invalid");
   expect(await refund({ jobId: "nonsense" })).toBe("not_found");
   expect(await refund({ eventKey: "e" })).toBe("not_found");
   expect(await refund({ jobId: job.id }, await customer("other", {}))).toBe("not_found");
