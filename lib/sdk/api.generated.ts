@@ -1100,6 +1100,13 @@ export interface Operations {
         createdAtMs: number;
       };
       created: boolean;
+      /**
+       * Effects that may be unintended. `total_negative`: after this credit, the statement's total is below 0
+       */
+      warnings: {
+        code: string;
+        message: string;
+      }[];
     };
   };
   putCustomer: {

@@ -76,6 +76,13 @@ test("an operator sees what a change costs, and undoes each mistake", async ({ p
     await page.getByLabel("was a mistake").check();
     await press("Save");
     await confirm("Correct the fee", "$20.00", "20.00");
+
+    await page.goto(`${stack.siteUrl}/ops/accounts/${accountId}`);
+    await press("Adjust statement");
+    await dialog.getByLabel("Amount").fill("1740");
+    await dialog.getByLabel("Reason").fill("Outage");
+    await press("Add adjustment");
+    await expect(page.getByText(/total is .*1,720\.00/).first()).toBeVisible();
   } finally {
     await stack.stop();
     rmSync(folder, { recursive: true, force: true });

@@ -212,3 +212,24 @@ test("an external id in the path is refused with the name of the parameter", asy
     detail: expect.stringContaining("accountId"),
   });
 });
+
+test.each<[string, string[], string[]]>([
+  ["a credit above the total warns", ["-1740"], ["total_negative"]],
+  ["a credit of the whole total does not warn", ["-20"], []],
+  ["credits that exceed the total together warn", ["-15", "-5.01"], ["total_negative"]],
+  ["a charge does not warn, even if the total stays negative", ["-1740", "5"], []],
+])("%s, in an open or closed cycle and when it is repeated", async (_title, amounts, codes) => {
+  const s = await openShop({ plan: "metered" });
+  await s.use(400);
+  await s.nextCycle();
+  await s.use(400);
+  const warnings = codes.map((code) => ({ code }));
+  for (const name of [cycle, "2026-11"]) {
+    const send = (amount: string) => adjust(s, name + amount, { amount, cycle: name });
+    for (const amount of amounts.slice(0, -1)) await send(amount);
+    expect([await send(amounts.at(-1)!), await send(amounts.at(-1)!)]).toMatchObject([
+      { status: 201, warnings },
+      { status: 200, warnings },
+    ]);
+  }
+});

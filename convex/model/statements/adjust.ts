@@ -1,12 +1,13 @@
 import { type Infer, type ObjectType, v } from "convex/values";
 import {
+  type Adjustment,
   adjustmentError,
   ADJUSTMENTS_PER_CYCLE_MAX,
   adjustmentValidator,
   isReversal,
   netAdjustments,
 } from "../../../lib/billing/adjustments";
-import { rounded } from "../../../lib/billing/money";
+import { formatMoney, rounded, times } from "../../../lib/billing/money";
 import { isAtProvider } from "../../../lib/billing/provider";
 import { isEmptyStatement } from "../../../lib/billing/statement";
 import { KEY_LENGTH_MAX } from "../../../lib/gate/request";
@@ -35,7 +36,12 @@ export const adjustmentArgs = {
 };
 type AdjustmentRequest = ObjectType<typeof adjustmentArgs>;
 
-export const savedAdjustmentValidator = v.object({ adjustment: adjustmentValidator, created: v.boolean() });
+export const savedAdjustmentValidator = v.object({
+  adjustment: adjustmentValidator,
+  created: v.boolean(),
+  warnings: v.array(v.object({ code: v.literal("total_negative"), message: v.string() })),
+});
+type SavedAdjustment = Infer<typeof savedAdjustmentValidator>;
 
 export async function saveAdjustment(
   ctx: MutationCtx,
@@ -43,7 +49,7 @@ export async function saveAdjustment(
   request: AdjustmentRequest,
   actor: string,
   nowMs: number,
-): Promise<Infer<typeof savedAdjustmentValidator>> {
+): Promise<SavedAdjustment> {
   const { key, currency, reason } = request;
   const accountId = account._id;
   if (key === "" || key.length > KEY_LENGTH_MAX)
@@ -57,7 +63,8 @@ export async function saveAdjustment(
     .unique();
   if (existing !== null) {
     checkRepeat(existing, { ...request, amount });
-    return { adjustment: viewAdjustment(existing), created: false };
+    const warnings = await warningsOf(ctx, account, existing, nowMs);
+    return { adjustment: viewAdjustment(existing), created: false, warnings };
   }
 
   const statement = await readStatement(ctx, account, request.cycle, nowMs);
@@ -73,7 +80,21 @@ export async function saveAdjustment(
   await markChanged(ctx, accountId, [cycle]);
   if (statement.isOpen) await watchFees(ctx, accountId, nowMs);
   else await announceStatement(ctx, await withOwnerId(ctx, adjusted), cycle, nowMs, nowMs);
-  return { adjustment, created: true };
+  return { adjustment, created: true, warnings: await warningsOf(ctx, adjusted, adjustment, nowMs) };
+}
+
+/** A credit above the charges is often a slip, such as 1740 for 17.40. A repeat warns too, because the first response may be lost. */
+async function warningsOf(
+  ctx: MutationCtx,
+  account: Doc<"accounts">,
+  { cycle, amount, currency }: Adjustment,
+  nowMs: number,
+): Promise<SavedAdjustment["warnings"]> {
+  if (Number(amount) > 0) return [];
+  const { total, currency: totalCurrency } = await readStatement(ctx, account, cycle, nowMs);
+  if (total === null || Number(total) >= 0) return [];
+  const message = `After this credit of ${formatMoney(times(amount, -1), currency)}, the statement's total is ${formatMoney(total, totalCurrency ?? currency)}. A negative total is not carried into the next cycle. If the amount was a mistake, reverse the adjustment`;
+  return [{ code: "total_negative", message }];
 }
 
 /** A request without a cycle is still a repeat after the cycle has ended. */

@@ -219,7 +219,15 @@ const allStatements = route({
   },
 });
 
-const savedAdjustment = z.object({ adjustment, created: z.boolean() });
+const savedAdjustment = z.object({
+  adjustment,
+  created: z.boolean(),
+  warnings: z
+    .array(z.object({ code: z.string(), message: z.string() }))
+    .describe(
+      "Effects that may be unintended. `total_negative`: after this credit, the statement's total is below 0",
+    ),
+});
 const adjustmentParams = z.object({ accountId: z.string(), key: textField(KEY_LENGTH_MAX) });
 
 const putAdjustment = route({

@@ -44,8 +44,8 @@ const examplesAt = (nowMs: number): Readonly<Record<string, Example>> => ({
   createCustomerKey: { body: { name: "Chat client" } },
   putGrant: { body: { feature: "tokens", units: 50_000 } },
   putAdjustment: {
-    name: "outage-1",
-    body: { amount: "-17.40", currency: "USD", reason: "Outage on 3 April" },
+    name: "setup-1",
+    body: { amount: "99.00", currency: "USD", reason: "Setup fee" },
   },
   createPortalSession: { body: { expiresInSeconds: 900, allowPurchases: true } },
   createPortalPurchase: { body: { offerId: "$OFFER_ID", key: "order-1" } },

@@ -34,7 +34,7 @@ export function AdjustStatement(props: Props): ReactNode {
     if ("error" in read) return read.error;
     const isCredit = formText(form, "type") === "credit";
     const amount = times(read.price, isCredit ? -1 : 1);
-    await adjust({
+    const { warnings } = await adjust({
       accountId: props.account.id,
       key,
       cycle: formText(form, "cycle"),
@@ -44,6 +44,7 @@ export function AdjustStatement(props: Props): ReactNode {
     });
     setKey(newKey());
     toast.done(`${isCredit ? "Credited" : "Charged"} ${formatMoney(read.price, currency)}`);
+    for (const { message } of warnings) toast.kept("Check this credit", message);
     return null;
   }
 
@@ -129,7 +130,7 @@ export function ReverseAdjustment({
 
   async function submit(): Promise<null> {
     const full = `Reversed: ${adjustment.reason}`;
-    await adjust({
+    const { warnings } = await adjust({
       accountId,
       key,
       cycle,
@@ -138,6 +139,7 @@ export function ReverseAdjustment({
       reason: full.length > REASON_LENGTH_MAX ? "Reversal" : full,
     });
     toast.done("Adjustment reversed");
+    for (const { message } of warnings) toast.kept("Check this credit", message);
     return null;
   }
 
