@@ -8,11 +8,12 @@ import {
   FAILED_SESSIONS,
   HEALTH_CHECKS,
   type LimitRule,
-  PUBLIC_PAGES,
+  PUBLIC_CPU_MS,
   REFUSED_WEBHOOKS,
   SIGN_INS,
   UNKNOWN_CODES,
 } from "../../lib/server/rate-limit/client-limits.ts";
+import { COST_MS } from "../../lib/server/rate-limit/guarded-paths.ts";
 import { createApiKey } from "../../lib/server/auth/api-keys.ts";
 import { processRedirects } from "../../lib/server/redirect/deps.ts";
 import { customerEvent } from "../helpers/inbox.ts";
@@ -74,6 +75,12 @@ const unknownCode = (): string => {
   return `nobody-has-${codes}`;
 };
 
+/** The allowance of CPU time, in requests of this cost. */
+const costing = (costMs: number): LimitRule => ({
+  burst: PUBLIC_CPU_MS.burst / costMs,
+  everyMs: PUBLIC_CPU_MS.everyMs * costMs,
+});
+
 const WAYS: [name: string, rule: LimitRule, usual: number, ask: Ask][] = [
   ["a wrong API key", FAILED_KEYS, 401, (client) => door.ask(client, "/api/v1/usage", guess())],
   ["no API key", FAILED_KEYS, 401, (client) => door.ask(client, "/api/v1/usage")],
@@ -98,9 +105,14 @@ const WAYS: [name: string, rule: LimitRule, usual: number, ask: Ask][] = [
     (client) => door.ask(client, "/api/session", { method: "POST", headers: { cookie: "refresh_token=x" } }),
   ],
   ["a sign-in", SIGN_INS, 299, (client) => door.ask(client, "/api/auth/login")],
-  ["the start page", PUBLIC_PAGES, 299, (client) => door.ask(client, "/")],
-  ["a page of the documents", PUBLIC_PAGES, 299, (client) => door.ask(client, "/docs/api")],
-  ["the index for agents", PUBLIC_PAGES, 299, (client) => door.ask(client, "/llms.txt")],
+  ["the start page", costing(COST_MS.page), 299, (client) => door.ask(client, "/")],
+  ["the API reference", costing(COST_MS.apiReference), 299, (client) => door.ask(client, "/docs/api")],
+  [
+    "the OpenAPI document",
+    costing(COST_MS.openApi),
+    200,
+    (client) => door.ask(client, "/api/v1/openapi.json", { method: "HEAD" }),
+  ],
   ["a health check", HEALTH_CHECKS, 200, (client) => door.ask(client, "/api/health")],
 ];
 

@@ -57,6 +57,7 @@ const openApiRoute = route({
   tag: "Description",
   auth: "none",
   answers: { 200: { description: "An OpenAPI 3.1 document" } },
+  problems: ["too_many_requests"],
   // oxlint-disable-next-line require-await -- a handler answers with a promise
   handle: async () => jsonResponse(openApiDocument()),
 });

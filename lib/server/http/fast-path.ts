@@ -12,9 +12,10 @@ import { clientOf, clientReader, parseTrustedProxies } from "../rate-limit/clien
 import { GATEWAY_PREFIX } from "../gateway/handler.ts";
 import { gatewayRoute } from "../gateway/route.ts";
 import { currentDeps, guarded } from "../with-deps.ts";
-import type { GuardedPaths } from "../rate-limit/guarded-paths.ts";
+import { COST_MS, type GuardedPaths } from "../rate-limit/guarded-paths.ts";
 import {
   codeGuard,
+  documentGuard,
   type Guard,
   healthGuard,
   keyGuard,
@@ -58,10 +59,11 @@ const keys = keyGuard(createKeyOwners(currentDeps));
 
 const answerApi = guarded(handleApi);
 
-/** What anybody may read, as often as it pleases. */
+/** It needs no key, so failed keys do not limit it. */
 export const openApiRoute: FastRoute = {
   matches: (pathname, method) => openPaths.has(pathname) && API_METHODS.has(method),
   handle: answerApi,
+  guard: documentGuard(COST_MS.openApi),
 };
 
 export const apiRoute: FastRoute = {
@@ -193,9 +195,11 @@ export function createFrontDoor(options: FrontDoorOptions): RequestListener {
       outgoing.writeHead(307, [...common.flat, "location", elsewhere]).end();
       return;
     }
-    const guarded = guardedRest.find(({ matches }) => matches(pathname));
-    const held = guarded?.hold(visitOf(request, pathname, outgoing)) ?? null;
-    if (held !== null) return send(held);
+    const guard = guardedRest.find(({ matches }) => matches.test(pathname))?.guard;
+    const admitted = guard?.admit(visitOf(request, pathname, outgoing)) ?? null;
+    if (admitted !== null && "status" in admitted) return send(admitted);
+    // Not on "close": a response that was cut off before its headers still has the default status, 200.
+    if (admitted !== null) outgoing.once("finish", () => admitted.answered(outgoing.statusCode));
     void pass(rest, incoming, outgoing);
   };
 }

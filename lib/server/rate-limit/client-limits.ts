@@ -39,10 +39,10 @@ export class ClientLimits {
     return this.#buckets.size;
   }
 
-  /** How long the client has to wait for its next try, in milliseconds; 0: it may try now. */
-  waitMs(client: string, nowMs: number): number {
+  /** How many milliseconds the client must wait until it has this many tries. 0 if it has them now. */
+  waitMs(client: string, nowMs: number, tries = 1): number {
     const left = this.#left(client, nowMs);
-    return left >= 1 ? 0 : Math.ceil((1 - left) * this.#rule.everyMs);
+    return left >= tries ? 0 : Math.ceil((tries - left) * this.#rule.everyMs);
   }
 
   /** Whole tries that the client has left. */
@@ -50,9 +50,9 @@ export class ClientLimits {
     return Math.floor(this.#left(client, nowMs));
   }
 
-  /** Takes one try away, if there is one. */
-  count(client: string, nowMs: number): void {
-    const left = Math.max(this.#left(client, nowMs) - 1, 0);
+  /** Takes this many tries, or all that are left. */
+  count(client: string, nowMs: number, tries = 1): void {
+    const left = Math.max(this.#left(client, nowMs) - tries, 0);
     this.#buckets.set(client, { left, atMs: nowMs });
   }
 
@@ -83,7 +83,7 @@ export const UNKNOWN_CODES: LimitRule = { burst: 120, everyMs: SECOND_MS / 4 };
 export const SIGN_INS: LimitRule = { burst: 120, everyMs: SECOND_MS / 2 };
 /** Monitors ask once in some seconds, the start of the stack ten times a second; each asks the database. */
 export const HEALTH_CHECKS: LimitRule = { burst: 120, everyMs: SECOND_MS / 20 };
-/** A page has those it links to fetched ahead, and each takes some tens of milliseconds to render. */
-export const PUBLIC_PAGES: LimitRule = { burst: 240, everyMs: SECOND_MS / 10 };
+/** Milliseconds of CPU time for public pages and files: 240 guides at once, and then a tenth of a core. */
+export const PUBLIC_CPU_MS: LimitRule = { burst: 12 * SECOND_MS, everyMs: 10 };
 /** After a restart, every tab behind one address reconnects several times. */
 export const SYNC_CONNECTS: LimitRule = { burst: 240, everyMs: SECOND_MS / 4 };

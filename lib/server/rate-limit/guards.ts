@@ -8,7 +8,7 @@ import {
   FAILED_OPERATOR_SIGN_INS,
   FAILED_SESSIONS,
   HEALTH_CHECKS,
-  PUBLIC_PAGES,
+  PUBLIC_CPU_MS,
   REFUSED_WEBHOOKS,
   SIGN_INS,
   UNKNOWN_CODES,
@@ -51,6 +51,11 @@ export type Admission = Pass | PlainResponse | null;
 /** What keeps one client from asking without end where no sign-in is needed. */
 export interface Guard {
   admit(visit: Visit): Admission | Promise<Admission>;
+}
+
+/** A guard that never queues a request. */
+export interface SyncGuard extends Guard {
+  admit(visit: Visit): Admission;
 }
 
 export interface KeyGuard extends Guard {
@@ -253,24 +258,32 @@ export function renewalTurns() {
   };
 }
 
-/** For what costs the same however it is answered: every request counts. */
-function everyRequest(limits: ClientLimits, refuse: Refuse) {
-  return (visit: Visit): PlainResponse | null => {
-    const client = visit.client();
-    const nowMs = visit.nowMs();
-    const waitMs = limits.waitMs(client, nowMs);
-    if (waitMs > 0) return refuse(waitMs);
-    limits.count(client, nowMs);
-    return null;
+/** Counts every request as `tries`, whatever its response. */
+function everyRequest(limits: ClientLimits, refuse: Refuse, tries = 1): SyncGuard {
+  return {
+    admit(visit) {
+      const client = visit.client();
+      const nowMs = visit.nowMs();
+      const waitMs = limits.waitMs(client, nowMs, tries);
+      if (waitMs > 0) return refuse(waitMs);
+      limits.count(client, nowMs, tries);
+      return null;
+    },
   };
 }
 
-export const healthGuard = (): Guard => ({
-  admit: everyRequest(new ClientLimits(HEALTH_CHECKS), refusing("health_checks", asProblem)),
-});
+export const healthGuard = (): Guard =>
+  everyRequest(new ClientLimits(HEALTH_CHECKS), refusing("health_checks", asProblem));
 
-/** For what Next answers: no more than whether it may go on. */
-export const signInHold = () => everyRequest(new ClientLimits(SIGN_INS), refusing("sign_ins", asPage));
+export const signInGuard = (): SyncGuard =>
+  everyRequest(new ClientLimits(SIGN_INS), refusing("sign_ins", asPage));
 
-/** The same for the pages that everybody may read. */
-export const pageHold = () => everyRequest(new ClientLimits(PUBLIC_PAGES), refusing("pages", asPage));
+/** Shared by all public pages, so that a client gains nothing by alternating between them. */
+const publicCpuMs = new ClientLimits(PUBLIC_CPU_MS);
+
+export const pageGuard = (costMs: number): SyncGuard =>
+  everyRequest(publicCpuMs, refusing("pages", asPage), costMs);
+
+/** The same allowance, for a caller that expects JSON. */
+export const documentGuard = (costMs: number): Guard =>
+  everyRequest(publicCpuMs, refusing("pages", asProblem), costMs);
