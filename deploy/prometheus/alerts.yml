@@ -125,3 +125,13 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Usage has not reached the billing provider for over 15 minutes.
+
+      - alert: HoldfastArchiveOverdue
+        # Archiving is optional, so this stays silent until one day has been archived. To also catch a timer that never
+        # ran, add `or holdfast_archive_pending_age_seconds > 103 * 86400`, with your --keep-days plus 3.
+        # After raising --keep-days by 30, silence the alert for 30 days.
+        expr: holdfast_archive_overdue_seconds > 36 * 3600
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: Two daily runs of `holdfast archive` have failed or did not start. Check its timer and its log.

@@ -2,6 +2,7 @@ import { type Infer, v } from "convex/values";
 
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
+import { archiveProgressValidator, readArchiveProgress } from "../archive/progress";
 import { allEndpoints } from "../records/webhooks/queue";
 import { reportStateOf } from "../ledger/meterState";
 
@@ -27,6 +28,7 @@ export const backlogValidator = v.object({
   reviews: v.object({ open: v.number(), oldestOpenAgeMs: v.number() }),
   deliveries: v.array(deliveriesValidator),
   reporting: v.object({ pendingMeters: v.number(), failingMeters: v.number(), lagMs: v.number() }),
+  archive: archiveProgressValidator,
 });
 export type Backlog = Infer<typeof backlogValidator>;
 
@@ -43,6 +45,7 @@ export async function readBacklog(ctx: Reader, nowMs: number): Promise<Backlog> 
     reviews: { open: reviews.length, oldestOpenAgeMs: ageMs(reviews[0]?.openedAtMs, nowMs) },
     deliveries: await Promise.all(endpoints.map((endpoint) => readDeliveries(ctx, endpoint, nowMs))),
     reporting: await readReporting(ctx, nowMs),
+    archive: await readArchiveProgress(ctx, nowMs),
   };
 }
 

@@ -134,7 +134,7 @@ function workerFamilies({ isDatabaseUp, runs, atMs }: Metrics): Family[] {
 
 function backlogFamilies({ backlog }: Metrics): Family[] {
   if (backlog === null) return [];
-  const { reviews, deliveries, reporting, countedMax } = backlog;
+  const { reviews, deliveries, reporting, archive, countedMax } = backlog;
   const counted = `counted up to ${countedMax}.`;
   return [
     ["reviews_open", `Open reviews, ${counted}`, reviews.open],
@@ -167,6 +167,21 @@ function backlogFamilies({ backlog }: Metrics): Family[] {
     ["reporting_pending_meters", `Meters queued for reporting, ${counted}`, reporting.pendingMeters],
     ["reporting_failing_meters", `Meters whose last report failed, ${counted}`, reporting.failingMeters],
     ["reporting_lag_seconds", "How long usage has waited to be reported.", reporting.lagMs / SECOND_MS],
+    [
+      "archive_last_day_timestamp_seconds",
+      "Unix time at which the last completely archived day starts, or 0.",
+      (archive.lastDayMs ?? 0) / SECOND_MS,
+    ],
+    [
+      "archive_pending_age_seconds",
+      "Age of the oldest entry or job that is not archived.",
+      archive.pendingAgeMs / SECOND_MS,
+    ],
+    [
+      "archive_overdue_seconds",
+      "How long the next day has been due for archiving, judged by the last run. 0 before the first run.",
+      archive.overdueMs / SECOND_MS,
+    ],
   ];
 }
 

@@ -5,8 +5,9 @@ import { toResponse } from "../../../lib/server/http/messages.ts";
 import { metricsResponse } from "../../../lib/server/observability/metrics.ts";
 import { resetRequestCounts } from "../../../lib/server/observability/request-counts.ts";
 import { processDeps } from "../../../lib/server/process-deps.ts";
-import { MINUTE_MS } from "../../../lib/shared/durations.ts";
+import { DAY_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
 import { freePort } from "../../../scripts/stack/ports.ts";
+import { openArchive } from "../../archive/archive-world.ts";
 import { OPERATOR, openProduct, openReceiver } from "../../helpers/product.ts";
 import { samplesOf } from "../../helpers/prometheus.ts";
 import { openStripe } from "../../helpers/stripe.ts";
@@ -157,4 +158,34 @@ test("a read-only key collects metrics, also during an outage, until it is revok
     { status: 403 },
     { status: 403 },
   ]);
+});
+
+test("an archive that stops or fails becomes overdue, and one that never ran or has nothing to do does not", async () => {
+  const { convex, events, passDays, archive } = await openArchive();
+  const firstDayMs = Date.UTC(2026, 9, 10);
+  const days = async () => {
+    const samples = await scrape(convex);
+    const inDays = (name: string) =>
+      Math.round((samples[`holdfast_archive_${name}_seconds`]! * 1000) / DAY_MS);
+    const last = inDays("last_day_timestamp");
+    return {
+      last: last === 0 ? null : last - firstDayMs / DAY_MS,
+      pending: inDays("pending_age"),
+      overdue: inDays("overdue"),
+    };
+  };
+  for (const gapDays of [1, 10, 30]) await events(1).then(() => passDays(gapDays));
+  expect(await days()).toEqual({ last: null, pending: 41, overdue: 0 });
+  await archive();
+  expect(await days()).toEqual({ last: 0, pending: 40, overdue: 0 });
+
+  await passDays(3);
+  expect(await days()).toEqual({ last: 0, pending: 43, overdue: 2 });
+  await expect(archive({}, { remove: () => Promise.reject(new Error("killed")) })).rejects.toThrow("killed");
+  await passDays(2);
+  expect(await days()).toEqual({ last: 0, pending: 45, overdue: 2 });
+
+  await archive();
+  await passDays(5);
+  expect(await days()).toEqual({ last: 1, pending: 40, overdue: 0 });
 });

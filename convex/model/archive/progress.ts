@@ -1,0 +1,41 @@
+import { type Infer, v } from "convex/values";
+import { endOf } from "../../../lib/archive/rules";
+import { dayStartMs } from "../../../lib/business/totals";
+import type { QueryCtx } from "../../_generated/server";
+import { firstRowTime } from "./lines";
+
+/* How far the archive has got, for the metrics. The command runs outside the server, which sees only its results. */
+
+export const archiveProgressValidator = v.object({
+  /** The start of the last day that was archived completely. Null before the first. */
+  lastDayMs: v.union(v.number(), v.null()),
+  /** The age of the oldest entry or job that has not been archived, or 0. */
+  pendingAgeMs: v.number(),
+  /** How long ago the next day should have been archived, or 0. Always 0 before the first run. */
+  overdueMs: v.number(),
+});
+
+/**
+ * The server does not know `--keep-days`, so it takes the age at which the last day was archived. For example, if 1 January
+ * was archived on 12 April, 2 January is due on 13 April. A day without entries or jobs is never due.
+ */
+export async function readArchiveProgress(
+  ctx: Pick<QueryCtx, "db">,
+  nowMs: number,
+): Promise<Infer<typeof archiveProgressValidator>> {
+  // Only the last day can be unfinished.
+  const days = await ctx.db.query("archives").withIndex("by_day").order("desc").take(2);
+  const finished = days.find(({ doneLines, lines }) => doneLines >= lines) ?? null;
+  const pendingMs = await firstRowTime(ctx, endOf(finished));
+  const [last] = days;
+  let dueAtMs = Infinity;
+  if (last !== undefined && last !== finished) dueAtMs = last._creationTime;
+  else if (last !== undefined && pendingMs !== null)
+    dueAtMs = dayStartMs(Math.floor(pendingMs)) + (last._creationTime - last.dayMs);
+  const ageMs = (sinceMs: number): number => Math.max(0, Math.round(nowMs - sinceMs));
+  return {
+    lastDayMs: finished?.dayMs ?? null,
+    pendingAgeMs: ageMs(pendingMs ?? Infinity),
+    overdueMs: ageMs(dueAtMs),
+  };
+}
