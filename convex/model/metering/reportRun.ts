@@ -1,4 +1,3 @@
-import { isAtProvider } from "../../../lib/billing/provider";
 import { outcomeOf, type SendOutcome } from "../../../lib/ledger/report-outcome";
 import { RUN_MS, SENDS_AT_ONCE } from "../../../lib/ledger/report-state";
 import { atOnce } from "../../../lib/shared/at-once";
@@ -141,16 +140,21 @@ class Reporter {
     const { ctx, counts } = this;
     const { claim, settleReadBack } = internal.model.metering.reports;
     counts.meters += 1;
-    let claimed: Claim = await ctx.runMutation(claim, { meterId });
+    const request = { meterId, writesOwnCopy: true };
+    let claimed: Claim = await ctx.runMutation(claim, request);
     if (claimed.kind === "read_agreements") {
       const areAgreementsRead = await this.readAgreements(claimed.accountId);
-      claimed = await ctx.runMutation(claim, { meterId, areAgreementsRead });
+      claimed = await ctx.runMutation(claim, { ...request, areAgreementsRead });
     }
-    if (claimed.kind === "send" || (claimed.kind === "send_delta" && !claimed.isRetry))
+    if (
+      claimed.kind === "send" ||
+      claimed.kind === "kept_here" ||
+      (claimed.kind === "send_delta" && !claimed.isRetry)
+    )
       this.reported.add(meterId);
     if (claimed.kind === "send") await this.sendTotal(claimed);
-    else if (claimed.kind === "send_delta")
-      this.countAttempt(await sendDelta(ctx, claimed, this.sender), "sent");
+    else if (claimed.kind === "kept_here") counts.keptHere += 1;
+    else if (claimed.kind === "send_delta") this.countAttempt(await sendDelta(ctx, claimed, this.sender));
     else if (claimed.kind === "read_back") {
       const sentAtMs = Date.now();
       const { reading } = await readTotal(ctx, claimed.target, false);
@@ -171,17 +175,14 @@ class Reporter {
       version,
       outcome,
     });
-    this.countAttempt({ kind: outcome.kind, isRefused }, isAtProvider(target) ? "sent" : "keptHere");
+    this.countAttempt({ kind: outcome.kind, isRefused });
     // The agreement may have ended. Unless that is discovered, every retry is rejected too.
     if (isRefused) await this.readAgreements(target.accountId);
   }
 
-  private countAttempt(
-    attempt: { kind: SendOutcome["kind"]; isRefused: boolean },
-    success: "sent" | "keptHere",
-  ): void {
+  private countAttempt(attempt: { kind: SendOutcome["kind"]; isRefused: boolean }): void {
     const names = {
-      confirmed: success,
+      confirmed: "sent",
       unknown: "unknown",
       failed: "failed",
       not_started: "failed",

@@ -9,6 +9,7 @@ import { internalMutation, type MutationCtx } from "../../_generated/server";
 import { agreementsOf } from "../../lib/lookups";
 import { isAnchorOpen } from "../ledger/cycleAnchor";
 import { closingOf, ledgerUnitsOf, meterAndAccount, reportStateOf, setMark } from "../ledger/meterState";
+import { saveOwnCopy } from "../providers/fixed";
 import { deltaClaimValidator, findDeltaMeter } from "../providers/meters";
 import { meterTarget, meterTargetValidator, placeOf } from "../providers/meterTarget";
 import { storedToken, storedTokenValidator } from "../providers/prefetch";
@@ -40,6 +41,8 @@ const claimValidator = v.union(
   v.object({ kind: v.literal("read_back"), target: meterTargetValidator, version: v.number() }),
   /** The usage may belong to an agreement that only the provider knows yet. Read the agreements, then claim again. */
   v.object({ kind: v.literal("read_agreements"), accountId: v.id("accounts") }),
+  /** The account has no provider, and the total is now in Holdfast's own copy. */
+  v.object({ kind: v.literal("kept_here") }),
   v.object({
     kind: v.union(v.literal("wait"), v.literal("done"), v.literal("unmetered"), v.literal("review")),
   }),
@@ -52,9 +55,11 @@ export const claim = internalMutation({
     meterId: v.id("meters"),
     /** Whether reading the account's agreements succeeded. Absent until this run has tried. */
     areAgreementsRead: v.optional(v.boolean()),
+    /** Writes Holdfast's own copy in this transaction, instead of returning its total for two more calls. */
+    writesOwnCopy: v.optional(v.boolean()),
   },
   returns: claimValidator,
-  handler: async (ctx, { meterId, areAgreementsRead }): Promise<Claim> => {
+  handler: async (ctx, { meterId, areAgreementsRead, writesOwnCopy }): Promise<Claim> => {
     const nowMs = Date.now();
     const { meter, account } = await meterAndAccount(ctx, meterId);
     const deltaMeter = await findDeltaMeter(ctx, meter);
@@ -82,6 +87,12 @@ export const claim = internalMutation({
 
     await applyStep(ctx, meter, account, step, stored, nowMs);
     if (step.kind !== "send" && step.kind !== "read_back") return { kind: step.kind };
+    if (step.kind === "send" && writesOwnCopy && !isAtProvider(account)) {
+      await saveOwnCopy(ctx, meterId, step.totalUnits, nowMs);
+      const settled = afterSend(step.state, step.version, { kind: "confirmed" }, place, nowMs);
+      await applyOutcome(ctx, meter, settled, nowMs);
+      return { kind: "kept_here" };
+    }
     const target = await meterTarget(ctx, meter, account);
     if (step.kind === "read_back") return { kind: step.kind, target, version: step.version };
     const { kind, version, startBeforeMs } = step;
