@@ -1,5 +1,7 @@
+import type { Stripe } from "stripe";
 import { connectStripe, deliver } from "../../../../lib/stripe/client";
 import { internal } from "../../../_generated/api";
+import type { ActionCtx } from "../../../_generated/server";
 import type { EventSender } from "./adapter";
 
 /* This file loads the `stripe` package, so import it only from files that contain nothing but actions. */
@@ -10,8 +12,17 @@ export function logRejection(error: string): void {
   console.error(`stripe_request_rejected: ${error}`);
 }
 
+/** Building a client takes a tenth of a report's CPU time, so an action builds only one. */
+const clients = new WeakMap<ActionCtx, Stripe>();
+
+function clientOf(ctx: ActionCtx): Stripe {
+  const client = clients.get(ctx) ?? connectStripe(process.env);
+  clients.set(ctx, client);
+  return client;
+}
+
 export const sendInThisAction: EventSender = async (ctx, { meterId, event }) => {
-  const delivery = await deliver(() => connectStripe(process.env), event);
+  const delivery = await deliver(() => clientOf(ctx), event);
   if (delivery.kind === "rejected") logRejection(delivery.error);
   await ctx.runMutation(internal.model.providers.stripe.outbox.settle, {
     meterId,
