@@ -36,8 +36,8 @@ export const changesValidator = v.object({
   hasMore: v.boolean(),
   /** The time of the oldest row that did not fit on the page, or the present. */
   readUntilMs: v.number(),
-  /** `cycles` are those of the account's entries. */
-  accounts: v.array(v.object({ id: v.id("accounts"), cycles: v.array(v.string()) })),
+  /** `cycles` are those of the account's entries, and `sinceMs` is the time of its oldest row. */
+  accounts: v.array(v.object({ id: v.id("accounts"), cycles: v.array(v.string()), sinceMs: v.number() })),
   days: v.array(usageDayValidator),
   recentDays: v.array(usageDayValidator),
 });
@@ -126,13 +126,15 @@ export async function readChanges(ctx: Reader, from: Cursors, nowMs: number): Pr
 }
 
 function accountsOf(rows: readonly Doc<Source>[]): Changes["accounts"] {
-  const cyclesOf = new Map<Id<"accounts">, Set<string>>();
+  const accounts = new Map<Id<"accounts">, Changes["accounts"][number]>();
   for (const row of rows) {
     if (row.accountId === null) continue;
-    const cycles = cyclesOf.get(row.accountId) ?? new Set();
-    cyclesOf.set(row.accountId, "origin" in row ? cycles.add(row.cycle) : cycles);
+    const account = accounts.get(row.accountId) ?? { id: row.accountId, cycles: [], sinceMs: Infinity };
+    if ("origin" in row && !account.cycles.includes(row.cycle)) account.cycles.push(row.cycle);
+    account.sinceMs = Math.min(account.sinceMs, Math.floor(timeOf(row)));
+    accounts.set(row.accountId, account);
   }
-  return [...cyclesOf].map(([id, cycles]) => ({ id, cycles: [...cycles] }));
+  return [...accounts.values()];
 }
 
 /** Without those of labs and load tests, and without write-offs and carry-overs, which change a bill but are not usage. */
@@ -164,7 +166,7 @@ export async function applyChanges(
   { from, to, accounts, days, recentDays }: Changes,
 ): Promise<boolean> {
   if (SOURCES.some((source) => state.cursors[source] !== from[source])) return false;
-  for (const { id, cycles } of accounts) await markChanged(ctx, id, cycles);
+  for (const { id, cycles, sinceMs } of accounts) await markChanged(ctx, id, cycles, sinceMs);
   for (const day of days) {
     const row = await ctx.db
       .query("usageDays")
@@ -182,6 +184,8 @@ export async function sweepPage(ctx: MutationCtx, state: Doc<"rollupState">): Pr
   if (state.sweep === null) return false;
   const { planKeys } = state.sweep;
   let { after } = state.sweep;
+  // The time of the sweep's cause is not stored, but the figures include all changes before `asOfMs`.
+  const changedAtMs = state.asOfMs ?? 0;
   let count = 0;
   const accounts = ctx.db
     .query("accounts")
@@ -193,8 +197,8 @@ export async function sweepPage(ctx: MutationCtx, state: Doc<"rollupState">): Pr
     }
     count += 1;
     after = _creationTime;
-    if (planKeys === null) await indexCustomer(ctx, _id);
-    else if (planKeys.includes(localPlanKey)) await markChanged(ctx, _id);
+    if (planKeys === null) await indexCustomer(ctx, _id, changedAtMs);
+    else if (planKeys.includes(localPlanKey)) await markChanged(ctx, _id, [], changedAtMs);
   }
   await ctx.db.patch(state._id, { sweep: null });
   return false;

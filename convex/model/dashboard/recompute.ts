@@ -52,7 +52,8 @@ export async function computeDue(ctx: Reader, nowMs: number): Promise<Computed[]
   const count = Math.min(BATCH_MAX, Math.floor(FEATURES_PER_BATCH_MAX / (await listFeatures(ctx)).length));
   const computed: Computed[] = [];
   let left = count;
-  for (const { _id: id, accountId, version, progress, callTally } of await dueRollups(ctx, nowMs, count)) {
+  for (const row of await dueRollups(ctx, nowMs, count)) {
+    const { _id: id, accountId, version, progress, callTally } = row;
     if (left <= 0) break;
     try {
       const account = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
@@ -66,7 +67,8 @@ export async function computeDue(ctx: Reader, nowMs: number): Promise<Computed[]
       // Calls that billed nothing also leave the totals when their cycle ends.
       const changesAtMs =
         calls.calls > 0 ? Math.min(figures.dueAtMs ?? Infinity, state.cycle.endMs) : figures.dueAtMs;
-      const dueAtMs = statements.progress.outdated.length > 0 || isCounting ? nowMs : changesAtMs;
+      // An unfinished customer keeps its place. At the end of a long queue, its entries could grow faster than its tally.
+      const dueAtMs = statements.progress.outdated.length > 0 || isCounting ? row.dueAtMs : changesAtMs;
       const totals = totalsWithCalls(current.statement, figures.totals, counted);
       computed.push({
         id,

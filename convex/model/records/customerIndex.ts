@@ -32,7 +32,11 @@ export function isCustomer({ source, isLoadTest }: Doc<"accounts">): boolean {
 }
 
 /** Call it after creating an account, or changing its name, email, external id, plan or state. */
-export async function indexCustomer(ctx: MutationCtx, accountId: Id<"accounts">): Promise<void> {
+export async function indexCustomer(
+  ctx: MutationCtx,
+  accountId: Id<"accounts">,
+  changedAtMs?: number,
+): Promise<void> {
   const account = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
   if (!isCustomer(account)) return;
   const closed = closedStatusOf(account);
@@ -44,7 +48,7 @@ export async function indexCustomer(ctx: MutationCtx, accountId: Id<"accounts">)
     status: closed ?? row?.status ?? "active",
     // A member cap's gauge names a person.
     gauge: closed === null ? (row?.gauge ?? null) : null,
-    ...dueNow(row),
+    ...dueSince(row, changedAtMs),
   };
   if (row !== null) return await ctx.db.patch(row._id, listed);
   const figures = { totals: NO_TOTALS, currency: null, amount: 0, usedUnits: 0, share: 0 };
@@ -76,6 +80,7 @@ export async function markChanged(
   ctx: MutationCtx,
   accountId: Id<"accounts">,
   cycles: readonly string[] = [],
+  changedAtMs?: number,
 ): Promise<void> {
   const row = await findRollup(ctx, accountId);
   if (row === null) return;
@@ -83,12 +88,18 @@ export async function markChanged(
     ...row.progress,
     outdated: [...new Set([...row.progress.outdated, ...cycles])],
   };
-  await ctx.db.patch(row._id, { ...dueNow(row), progress });
+  await ctx.db.patch(row._id, { ...dueSince(row, changedAtMs), progress });
 }
 
-/** A row that is already waiting keeps its place in the queue. */
-function dueNow(row: Doc<"customerRollups"> | null): { dueAtMs: number; version: number } {
-  return { dueAtMs: Math.min(row?.dueAtMs ?? Infinity, Date.now()), version: (row?.version ?? 0) + 1 };
+/** A row is due since its oldest change that the figures lack, so the head of the queue gives the figures' age. */
+function dueSince(
+  row: Doc<"customerRollups"> | null,
+  changedAtMs: number = Infinity,
+): { dueAtMs: number; version: number } {
+  return {
+    dueAtMs: Math.min(row?.dueAtMs ?? Infinity, changedAtMs, Date.now()),
+    version: (row?.version ?? 0) + 1,
+  };
 }
 
 /** Starts the sweep again, with this plan's customers, or all for null. Before the first run there is nothing to correct. */

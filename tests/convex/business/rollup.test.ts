@@ -263,3 +263,50 @@ test("more entries and customers than one page holds are all counted", async () 
   await operator("PUT /plans/pro", { ...PRO, name: "Pro", prices: { tokens: "1" } });
   expect((await overview()).charges).toEqual({ USD: "960" });
 });
+
+test("with more changed customers than one run computes, the figures state their age and the worker stays healthy", async () => {
+  const { backend, operator, service, query, overview } = await open();
+  const count = 40;
+  const run = async () => {
+    await backend.action("rollups:run", { customersMax: 25 });
+    const { runs } = await query("health:forOperators");
+    return {
+      dollars: Number((await query("screensOverview:business")).charges.USD ?? 0),
+      asOfMs: await query("screensOverview:asOf"),
+      goodAtMs: runs.find(({ name }: { name: string }) => name === "rollup").lastGoodAtMs,
+    };
+  };
+  const passMinutes = (minutes: number) => (
+    backend.clock.setMs(backend.nowMs() + minutes * MINUTE_MS),
+    backend.nowMs()
+  );
+  for (let index = 0; index < count; index += 1) await service(`PUT /customers/c${index}`, { plan: "pro" });
+  backend.engine.runtime.crons.stop();
+  passMinutes(2);
+  await overview();
+
+  const usedAtMs = passMinutes(2);
+  for (let from = 0; from < count; from += 20) {
+    const events = Array.from({ length: 20 }, (_, index) => ({
+      key: "e",
+      customer: `c${from + index}`,
+      units: 100,
+    }));
+    await service("POST /usage/events", { events });
+  }
+  let nowMs = passMinutes(20);
+  // A run ends after a whole batch of ten.
+  expect(await run()).toEqual({ dollars: 30, asOfMs: usedAtMs, goodAtMs: nowMs });
+  expect(await run()).toEqual({ dollars: count, asOfMs: nowMs, goodAtMs: nowMs });
+
+  // A plan's edit reaches its customers through a sweep, which starts later than the edit.
+  const beforeEditMs = nowMs;
+  passMinutes(1);
+  await operator("PUT /plans/pro", { ...PRO, name: "Pro", prices: { tokens: "0.005" } });
+  nowMs = passMinutes(2);
+  expect(await run()).toMatchObject({ asOfMs: beforeEditMs, goodAtMs: nowMs });
+
+  // The first pass after an upgrade is not limited.
+  await backend.patchRow((await backend.readAll("rollupState"))[0]!._id, { rulesVersion: 1 });
+  expect(await run()).toEqual({ dollars: count / 2, asOfMs: nowMs, goodAtMs: nowMs });
+});

@@ -1,0 +1,55 @@
+import { SECOND_MS } from "../../../lib/shared/durations";
+import { internal } from "../../_generated/api";
+import type { ActionCtx } from "../../_generated/server";
+import type { Changes } from "./changes";
+import type { Computed } from "./recompute";
+
+/* One run of the rollup: it finds the customers that have changed, then computes those that have waited longest. */
+
+interface Limits {
+  readonly durationMs: number;
+  /** The first pass ignores it. */
+  readonly customersMax: number;
+}
+
+/**
+ * A run ends before the next one starts. A customer takes about 4 ms, so the limit keeps the computation near 3% of the
+ * embedded engine's thread. With more active customers, the figures get older instead.
+ */
+export const SCHEDULED_RUN: Limits = { durationMs: 100 * SECOND_MS, customersMax: 1_000 };
+export const REFRESH: Limits = { durationMs: 10 * SECOND_MS, customersMax: Infinity };
+
+/** Returns whether it caught up. Finding changes gets half of the time, so that a flood cannot stop the rest. */
+export async function rollUp(
+  ctx: Pick<ActionCtx, "runQuery" | "runMutation">,
+  { durationMs, customersMax }: Limits,
+): Promise<boolean> {
+  const { rollups } = internal;
+  const startedAtMs = Date.now();
+  /** Runs `step` until it has no more work, and at least once. Returns false if the time ran out. */
+  const drain = async (share: number, step: () => Promise<boolean>): Promise<boolean> => {
+    while (await step()) if (Date.now() - startedAtMs > share * durationMs) return false;
+    return true;
+  };
+  let readUntilMs = startedAtMs;
+  const isSwept = await drain(0.25, () => ctx.runMutation(rollups.sweep, {}));
+  const isRead = await drain(0.5, async () => {
+    const changes: Changes = await ctx.runQuery(rollups.changes, { nowMs: Date.now() });
+    readUntilMs = changes.readUntilMs;
+    return !(await ctx.runMutation(rollups.advance, { changes })) || changes.hasMore;
+  });
+  let customersLeft = customersMax;
+  const isComputed = await drain(1, async () => {
+    const nowMs = Date.now();
+    const computed: Computed[] = await ctx.runQuery(rollups.compute, { nowMs });
+    if (computed.length === 0) return false;
+    const { isFirstPass }: { isFirstPass: boolean } = await ctx.runMutation(rollups.store, { computed });
+    // A customer with many entries needs several turns, and counts after its last.
+    const finished = computed.filter(({ figures }) => (figures?.dueAtMs ?? Infinity) > nowMs);
+    if (!isFirstPass) customersLeft -= finished.length;
+    return customersLeft > 0;
+  });
+  if (!(isSwept && isRead && isComputed)) return false;
+  await ctx.runMutation(rollups.finish, { asOfMs: Math.min(startedAtMs, readUntilMs) });
+  return customersLeft > 0;
+}

@@ -1,0 +1,75 @@
+import { NO_TOTALS } from "../../../lib/business/totals";
+import { must } from "../../../lib/shared/assert";
+import { internal } from "../../_generated/api";
+import type { Doc } from "../../_generated/dataModel";
+import type { MutationCtx } from "../../_generated/server";
+import { findRun, markGoodRun } from "../../lib/runs";
+import { scheduleFeeWatch } from "../catalog/planFollowUps";
+import { listPlans } from "../catalog/plans";
+import { findRollupState } from "../records/customerIndex";
+import { firstCursors, hasChanges, restartAfterClockChange } from "./changes";
+import { dueRollups } from "./recompute";
+import { RULES_VERSION } from "./statementRollups";
+
+/* The transactions that start and finish a run of the rollup, and date its figures. */
+
+const NAME = "rollup";
+const FIRST_SWEEP = {
+  sweep: { after: 0, planKeys: null },
+  asOfMs: null,
+  hasMonths: true,
+  rulesVersion: RULES_VERSION,
+} as const;
+
+/** Schedules a run if there is work. An idle deployment pays only for this call. */
+export async function wakeRollup(ctx: MutationCtx, nowMs: number): Promise<void> {
+  const state = await openState(ctx);
+  const hasWork =
+    state.sweep !== null ||
+    (await dueRollups(ctx, nowMs, 1)).length > 0 ||
+    (await hasChanges(ctx, state.cursors));
+  if (hasWork) await ctx.scheduler.runAfter(0, internal.rollups.run, {});
+  else await ctx.db.patch(state._id, { asOfMs: nowMs });
+  // A rollup whose first run never finishes becomes late, counted from here.
+  if (!hasWork || (await findRun(ctx, NAME)) === null) await markGoodRun(ctx, NAME, nowMs);
+}
+
+/**
+ * Records a run that has found every change before `readUntilMs`. If customers are still waiting, the run is healthy, but
+ * the figures are only as recent as the oldest change among those customers.
+ */
+export async function finishRollup(ctx: MutationCtx, readUntilMs: number): Promise<void> {
+  const state = await openState(ctx);
+  const [oldest] = await dueRollups(ctx, readUntilMs, 1);
+  // A sweep of all customers has restarted the first pass since the run's last step.
+  if (oldest?.dueAtMs === 0) return;
+  await ctx.db.patch(state._id, { asOfMs: oldest?.dueAtMs ?? readUntilMs });
+  await markGoodRun(ctx, NAME, readUntilMs);
+}
+
+/** The first call starts the sweep that rolls up the data of earlier releases. */
+export async function openState(ctx: MutationCtx): Promise<Doc<"rollupState">> {
+  const found = await findRollupState(ctx);
+  if (found !== null) {
+    if (found.rulesVersion === undefined)
+      await handOverFees(ctx, Math.min(found.asOfMs ?? Infinity, Date.now()));
+    const isCurrent = found.hasMonths && found.rulesVersion === RULES_VERSION;
+    const afterClockChange = restartAfterClockChange(found, Date.now());
+    const restart = isCurrent ? afterClockChange : { ...afterClockChange, ...FIRST_SWEEP };
+    if (restart !== null) await ctx.db.patch(found._id, restart);
+    return { ...found, ...restart };
+  }
+  const id = await ctx.db.insert("rollupState", {
+    totals: NO_TOTALS,
+    cursors: firstCursors(Date.now()),
+    recentDays: [],
+    ...FIRST_SWEEP,
+  });
+  return must(await ctx.db.get(id), "the rollup's state is missing");
+}
+
+/** In version 0.3 the rollup found the customers of a fee that an edit added. It may not have reached all of them. */
+async function handOverFees(ctx: MutationCtx, sinceMs: number): Promise<void> {
+  for (const { key, fee } of await listPlans(ctx))
+    if (fee !== undefined) await scheduleFeeWatch(ctx, key, sinceMs);
+}
