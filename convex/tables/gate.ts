@@ -8,7 +8,7 @@ import {
   refusalValidator,
 } from "../../lib/gate/validators";
 import { saleValidator } from "../../lib/stripe/purchases";
-import { unbilledFields, labStepFields, limitUnitsValidator } from "./validators";
+import { lineKeyFields, unbilledFields, labStepFields, limitUnitsValidator } from "./validators";
 
 /** Tables of the gate: limits, budgets, jobs and the labs that show them. */
 export const gateTables = {
@@ -56,6 +56,10 @@ export const gateTables = {
     ...unbilledFields,
     /** Included units that earlier cycles left. Written by model/gate/rollover.ts. */
     rolledUnits: v.optional(v.number()),
+    /** How many of them were given. They stay given under a plan without rollover. */
+    spentRolledUnits: v.optional(v.number()),
+    /** Billable units that cost nothing when they were used. Written by model/gate/unpricedUsage.ts. */
+    unpricedLines: v.optional(v.array(v.object({ ...lineKeyFields, units: v.number() }))),
     /** Unbilled work of the cycle's jobs. */
     lateUnits: v.optional(v.number()),
     overCapUnits: v.optional(v.number()),

@@ -42,17 +42,21 @@ export const planShareValidator = v.object({
   correctionUnits: v.number(),
 });
 /** `MeterLine` of lib/ledger/lines.ts. */
-export const meterLineValidator = v.object({
+export const lineKeyFields = {
   planKey: nullableString,
   priceRevision: v.number(),
   baseRevision: v.optional(v.number()),
   isPriceFixed: v.optional(v.boolean()),
   isWaived: v.optional(v.literal(true)),
   subscriberRevision: v.optional(v.number()),
+};
+export const meterLineValidator = v.object({
+  ...lineKeyFields,
   sinceMs: v.number(),
   parts: v.union(v.object(partsFields), v.null()),
   lateUnits: v.number(),
   correctionUnits: v.number(),
+  earlierUnits: v.optional(v.number()),
 });
 export const cycleValidator = v.object({ name: v.string(), startMs: v.number(), endMs: v.number() });
 export const useTotalFields = { tokens: v.optional(tokensValidator), cost: v.optional(v.string()) };

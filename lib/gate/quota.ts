@@ -37,6 +37,8 @@ export interface Sources {
   readonly budget: Budget;
   /** Units per cycle that are not billed. Null if the plan and the customer set none. */
   readonly includedUnits: number | null;
+  /** False if they are only what a downgrade or rollover has left. */
+  readonly listsIncluded?: boolean;
   readonly isPriced: boolean;
   /** Soonest expiry first, then oldest. */
   readonly grants: readonly GrantBalance[];
@@ -204,11 +206,11 @@ export function takeInOrder<Row extends { readonly units: number }>(
 
 /** The part of the limit that costs the customer nothing, and so is used before grants. */
 export function unitsBeforeGrants(
-  { includedUnits, limitUnits, isPriced, budget }: Omit<Quota, "grants" | "windows">,
+  { includedUnits, listsIncluded = includedUnits !== null, limitUnits, isPriced, budget }: Omit<Quota, "grants" | "windows">,
   heldUnits: number = 0,
 ): number {
-  if (includedUnits === null) return limitUnits === null || isPriced ? 0 : limitUnits;
-  return Math.max(0, includedUnits - (budget.includedUnits ?? 0) - heldUnits);
+  if (!listsIncluded && !isPriced && limitUnits !== null) return limitUnits;
+  return Math.max(0, (includedUnits ?? 0) - (budget.includedUnits ?? 0) - heldUnits);
 }
 
 function available(quota: Quota): number {

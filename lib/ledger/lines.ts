@@ -1,5 +1,5 @@
 import { must } from "../shared/assert.ts";
-import { negateParts, type Parts, sumParts } from "./parts.ts";
+import { makeParts, negateParts, type Parts, sumParts } from "./parts.ts";
 
 /*
  * A meter's usage is divided into lines, one for each local plan and revision of its prices. One line is open: it stores
@@ -29,18 +29,17 @@ export interface MeterLine extends LineKey {
   readonly lateUnits: number;
   /** Billable units that were written off or carried between cycles. */
   readonly correctionUnits: number;
+  /** Billable units of jobs that started in an earlier cycle, whose budget paid for them. */
+  readonly earlierUnits?: number;
 }
 
 export const NO_LOCAL_PLAN: LineKey = { planKey: null, priceRevision: 0 };
 
 export type CountedLine = MeterLine & { readonly parts: Required<Parts> };
 
-export function newLine(
-  { planKey, priceRevision, baseRevision, isPriceFixed, isWaived, subscriberRevision }: LineKey,
-  sinceMs: number,
-  isOpen: boolean,
-): MeterLine {
-  const parts = isOpen ? null : sumParts([]);
+/** Only the fields of the key that are set, for storing. */
+export function lineKeyOf(line: LineKey): LineKey {
+  const { planKey, priceRevision, baseRevision, isPriceFixed, isWaived, subscriberRevision } = line;
   return {
     planKey,
     priceRevision,
@@ -48,11 +47,11 @@ export function newLine(
     ...(isPriceFixed && { isPriceFixed }),
     ...(isWaived && { isWaived }),
     ...(subscriberRevision !== undefined && { subscriberRevision }),
-    sinceMs,
-    parts,
-    lateUnits: 0,
-    correctionUnits: 0,
   };
+}
+
+export function newLine(key: LineKey, sinceMs: number, isOpen: boolean): MeterLine {
+  return { ...lineKeyOf(key), sinceMs, parts: isOpen ? null : sumParts([]), lateUnits: 0, correctionUnits: 0 };
 }
 
 export function indexOfLine(lines: readonly LineKey[], key: LineKey): number {
@@ -84,16 +83,36 @@ export function withEntry(
   lines: readonly MeterLine[],
   index: number,
   entry: Parts,
-  { isLate, isCorrection }: { isLate: boolean; isCorrection: boolean },
+  { isLate, isCorrection, isEarlier = false }: { isLate: boolean; isCorrection: boolean; isEarlier?: boolean },
 ): readonly MeterLine[] {
   const line = must(lines[index], `the meter has no line ${index}`);
-  if (line.parts === null && !isLate && !isCorrection) return lines;
+  const earlierUnits = isEarlier ? entry.units : 0;
+  if (line.parts === null && !isLate && !isCorrection && earlierUnits === 0) return lines;
   return lines.with(index, {
     ...line,
     parts: line.parts && sumParts([line.parts, entry]),
     lateUnits: line.lateUnits + (isLate ? entry.units : 0),
     correctionUnits: line.correctionUnits + (isCorrection ? entry.units : 0),
+    ...(earlierUnits !== 0 && { earlierUnits: (line.earlierUnits ?? 0) + earlierUnits }),
   });
+}
+
+/**
+ * What the refund of an entry takes from `lines`, which a statement shows as one. Billable units go first. For example,
+ * after 1,000 included units and 900 billable ones, refunding the first entry takes 900 billable and 100 included units.
+ * A refund of the second then takes the other 900 included units.
+ */
+export function refundedParts(entry: Parts, lines: readonly CountedLine[], costsMoney: boolean): Parts {
+  const { units, includedUnits = 0, prepaidUnits } = entry;
+  const total = sumParts(lines.map(({ parts }) => parts));
+  const sumOf = (name: "earlierUnits" | "correctionUnits"): number =>
+    lines.reduce((sum, line) => sum + (line[name] ?? 0), 0);
+  const billableUnits = total.units - sumOf("earlierUnits");
+  const moreUnits = costsMoney ? Math.min(includedUnits, Math.max(0, billableUnits - units)) : 0;
+  // Units that were written off or carried over are not missing, because the refund reverses that too.
+  const missingUnits = Math.max(0, units - (billableUnits - sumOf("correctionUnits")));
+  const movedUnits = moreUnits - Math.min(missingUnits, units, Math.max(0, total.includedUnits - includedUnits));
+  return makeParts(units + movedUnits, includedUnits - movedUnits, prepaidUnits);
 }
 
 /**

@@ -101,10 +101,11 @@ export function inOfferOrder<Each extends Plan>(plans: readonly Each[], seats: n
   return plans.toSorted((a, b) => orderOf(a) - orderOf(b) || Number(feeOf(a, seats) - feeOf(b, seats)));
 }
 
-/** The plan with the customer's own caps and spending cap, which stay after a change. */
+/** The plan with the customer's own caps, and its spending cap where the plan has a price. They stay after a change. */
 export function shownPlan({ customer }: Shopper, plan: Plan): Omit<PlanOffer["plan"], "currency"> {
   const { key, name, description, fee, prices, limits, included, includedPerSeat, rollover } = plan;
-  const maxOverage = customer.maxOverage ? { ...plan.maxOverage, ...customer.maxOverage } : plan.maxOverage;
+  const own = Object.entries(customer.maxOverage ?? {}).filter(([feature]) => isPriced(plan, feature));
+  const maxOverage = own.length > 0 ? { ...plan.maxOverage, ...Object.fromEntries(own) } : plan.maxOverage;
   // A cap's exceptions can name other customers' members.
   const caps = Object.keys(limits)
     .flatMap((feature) => effectiveCaps(feature, plan.caps, customer.caps))
@@ -191,7 +192,7 @@ export function offerPack(shopper: Shopper, pack: Pack): Offer | null {
   const { currentPlan, customer } = shopper;
   const isUnlimited =
     ownValue({ ...currentPlan?.limits, ...customer.limits }, pack.feature) === null &&
-    ownValue({ ...currentPlan?.maxOverage, ...customer.maxOverage }, pack.feature) === undefined;
+    ownValue((currentPlan ?? customer).maxOverage, pack.feature) === undefined;
   const isUseless = isUnlimited && !isPriced(currentPlan, pack.feature);
   return hasCurrency(shopper, pack.currency) && !isUseless && packError(pack) === null ? { pack } : null;
 }

@@ -5,7 +5,7 @@ import type { Doc } from "../../_generated/dataModel";
 import { endpointsOf, queueWebhook } from "../records/webhooks/queue";
 import type { RefusedRequest } from "./refusals";
 import { type BudgetRow, type GateState, grantCountOf } from "./state";
-import { termsAt } from "../terms/terms";
+import { maxOverageOf, termsAt } from "../terms/terms";
 import type { UnitOfWork } from "./unitOfWork";
 
 /** The webhooks that follow from usage and refusals. Each row remembers which of its events were queued. */
@@ -31,8 +31,9 @@ async function notifyLimitUse(unit: UnitOfWork, budget: BudgetRow): Promise<void
   if (limitUnits === null) return;
   // Under `maxOverage` the limit moves with the usage, so the terms identify it.
   const terms = await termsAt(unit, feature);
+  const maxOverageUnits = (await maxOverageOf(unit, terms)) ?? Infinity;
   const name = String(
-    Math.min(limitUnits, ((await unit.includedUnder(terms)) ?? 0) + (terms.maxOverageUnits ?? Infinity)),
+    Math.min(limitUnits, ((await unit.includedUnder(terms)) ?? 0) + maxOverageUnits),
   );
   await notifyThresholds(unit, budget, type, limitUnits, { feature, cycle, usedUnits, limitUnits }, name);
 }

@@ -23,8 +23,9 @@ import { findLapsedJobs } from "../../lib/lookups";
 import { termsOfJob } from "../terms/jobTerms";
 import { lastKnownUnits } from "../terms/limits";
 import { type Terms, termsAt } from "../terms/terms";
-import { rollForward } from "./rollover";
+import { countSpentRolled, rollForward } from "./rollover";
 import { type BalanceRow, type BudgetRow, type GateState, inOrderOfPayment, isGrant } from "./state";
+import { countUnpriced } from "./unpricedUsage";
 
 /** Chooses who pays for an event or a settled job, and counts it in their rows. The rules are in lib/gate/payers.ts. */
 
@@ -138,6 +139,8 @@ export async function applyCharge(
 ): Promise<{ parts: Parts; draws: Draw[] }> {
   const parts = splitPayment(charge, await state.includedUnder(charge.terms), charge.budget);
   state.addToBudget(charge.budget, parts);
+  countSpentRolled(charge.budget, charge.terms);
+  await countUnpriced(state, charge.budget, charge.terms, parts.units);
   await rollForward(state, charge.budget);
   const draws: Draw[] = charge.grants.map(({ grantId, units }) => ({ balanceId: grantId, units }));
   for (const { window, units } of charge.windows) {
@@ -179,7 +182,7 @@ async function payersOf(
   const limitUnits = hasGrants ? lastKnownUnits(await state.limitUnder(terms)) : null;
   const isPriced = hasGrants && (await terms.isPriced());
   const includedUnits = await state.includedUnder(terms);
-  return { budget, grants, planWindowUnits, limitUnits, isPriced, includedUnits };
+  return { budget, grants, planWindowUnits, limitUnits, isPriced, includedUnits, listsIncluded: terms.listsIncluded };
 }
 
 /**

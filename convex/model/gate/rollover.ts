@@ -11,7 +11,7 @@ import { findBudget } from "../../lib/lookups";
 import { gatedFeatures } from "../catalog/features";
 import { CYCLE_MS_MAX } from "../catalog/pendingEdits";
 import { allowanceIn, rollableAllowance } from "../terms/allowance";
-import { CLOCK_ERROR_MS, earlierOwnTerms, termsTimeline } from "../terms/history";
+import { CLOCK_ERROR_MS, earlierOwnTerms, hasLocalPlans, termsTimeline } from "../terms/history";
 import type { Terms } from "../terms/terms";
 import type { BudgetRow, GateState } from "./state";
 
@@ -25,10 +25,26 @@ export async function rolledUnitsOf(state: GateState, feature: string, cycle: Cy
   return (budget.rolledUnits ??= await computeRolled(state, feature, cycle));
 }
 
+/** The rolled units that count under the terms. A plan without rollover drops those that are unspent. */
+export async function rolledUnder(state: GateState, terms: Terms): Promise<number> {
+  const { feature, budgetCycle: cycle, hasRollover } = terms;
+  if (hasRollover) return await rolledUnitsOf(state, feature, cycle);
+  if (!hasLocalPlans(state.account)) return 0;
+  const { spentRolledUnits = 0 } = await state.budget(feature, cycle.name);
+  if (spentRolledUnits === 0) return 0;
+  return Math.min(spentRolledUnits, await rolledUnitsOf(state, feature, cycle));
+}
+
+/** Call it after a budget has given included units. Rolled units are spent before the cycle's own. */
+export function countSpentRolled(budget: BudgetRow, { hasRollover }: Terms): void {
+  const { rolledUnits = 0, includedUnits: givenUnits = 0 } = budget;
+  if (hasRollover && rolledUnits > 0) budget.spentRolledUnits = Math.min(rolledUnits, givenUnits);
+}
+
 /** The included units of the terms with those that rolled in, less those that a later cycle has spent or holds. */
 export async function includedWithRollover(state: GateState, terms: Terms): Promise<number | null> {
-  const { feature, budgetCycle: cycle, includedUnits, hasRollover } = terms;
-  const rolledUnits = hasRollover ? await rolledUnitsOf(state, feature, cycle) : 0;
+  const { feature, budgetCycle: cycle, includedUnits } = terms;
+  const rolledUnits = await rolledUnder(state, terms);
   if (includedUnits === null && rolledUnits === 0) return null;
   const units = Math.min(UNITS_MAX, (includedUnits ?? 0) + rolledUnits);
   const takenUnits = await takenByNext(state, feature, cycle);
@@ -72,7 +88,7 @@ export async function applyNewCeiling(ctx: MutationCtx, state: GateState): Promi
 }
 
 /** A transaction that began just before a cycle's end can commit after the next cycle's first. */
-export function mayHaveEnded({ nowMs }: GateState, { endMs }: Cycle): boolean {
+function mayHaveEnded({ nowMs }: GateState, { endMs }: Cycle): boolean {
   return endMs <= nowMs + CLOCK_ERROR_MS;
 }
 

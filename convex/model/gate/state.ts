@@ -19,8 +19,9 @@ import type { QueryCtx } from "../../_generated/server";
 import { findBudget } from "../../lib/lookups";
 import { rateOf } from "../terms/rate";
 import { AccountReader } from "../terms/reader";
-import { type Terms, termsAt } from "../terms/terms";
-import { includedWithRollover, mayHaveEnded, rolledUnitsOf } from "./rollover";
+import { maxOverageOf, type Terms, termsAt } from "../terms/terms";
+import { includedWithRollover, rolledUnder } from "./rollover";
+import { freeUnitsUnder } from "./unpricedUsage";
 
 /** `_id` is null until the row is inserted. */
 export type BudgetRow = Omit<Doc<"budgets">, "_id" | "_creationTime"> & { _id: Id<"budgets"> | null };
@@ -80,23 +81,23 @@ export class GateState<Ctx extends Pick<QueryCtx, "db"> = Pick<QueryCtx, "db">> 
 
   /** The limit of the terms, with the parts that depend on the budget. */
   async limitUnder(terms: Terms): Promise<LimitRow | null> {
-    const { feature, budgetCycle, maxOverageUnits, hasRollover } = terms;
     const row = await terms.limit();
-    if (row === null || row.readAtMs === null || (maxOverageUnits === undefined && !hasRollover)) return row;
-    let { limitUnits } = row;
+    if (row === null || row.readAtMs === null) return row;
+    const [rolledUnits, maxOverageUnits] = [await rolledUnder(this, terms), await maxOverageOf(this, terms)];
+    if (rolledUnits === 0 && maxOverageUnits === undefined) return row;
     // A limit of 0 blocks the feature, whatever has rolled over.
-    if (hasRollover)
-      limitUnits &&= Math.min(UNITS_MAX, limitUnits + (await rolledUnitsOf(this, feature, budgetCycle)));
+    const limitUnits = row.limitUnits && Math.min(UNITS_MAX, row.limitUnits + rolledUnits);
     if (maxOverageUnits === undefined) return { ...row, limitUnits };
-    const budget = await this.budget(feature, budgetCycle.name);
-    const mostUnits = overageLimit(budget, (await this.includedUnder(terms)) ?? 0, maxOverageUnits);
+    const budget = await this.budget(terms.feature, terms.budgetCycle.name);
+    const includedUnits = (await this.includedUnder(terms)) ?? 0;
+    const freeUnits = await freeUnitsUnder(this, budget, terms);
+    const mostUnits = overageLimit(budget, includedUnits, maxOverageUnits, freeUnits);
     return { ...row, limitUnits: Math.min(limitUnits ?? Infinity, mostUnits) };
   }
 
   /** The included units of the terms, with what has rolled into and out of their cycle. */
   includedUnder(terms: Terms): Promise<number | null> {
-    const mayRoll = terms.hasRollover || mayHaveEnded(this, terms.budgetCycle);
-    return mayRoll ? includedWithRollover(this, terms) : Promise.resolve(terms.includedUnits);
+    return includedWithRollover(this, terms);
   }
 
   /** A customer that has no plan but has an unexpired grant has a limit of 0. */
@@ -218,6 +219,7 @@ export class GateState<Ctx extends Pick<QueryCtx, "db"> = Pick<QueryCtx, "db">> 
     return {
       budget: await this.budget(feature),
       includedUnits: await this.includedUnder(terms),
+      listsIncluded: terms.listsIncluded,
       // The price decides only whether grants pay before the limit.
       isPriced: grants.length > 0 && (await terms.isPriced()),
       grants,

@@ -6,6 +6,7 @@ import { capCounts, type Portion } from "../../../lib/gate/quota";
 import { JOBS_PER_MINUTE_DEFAULT, type RateWindow } from "../../../lib/gate/rate";
 import { sumSlices } from "../../../lib/gate/slices";
 import type { PaymentOverdue, Slice, WindowId } from "../../../lib/gate/types";
+import type { LineKey } from "../../../lib/ledger/lines";
 import type { Parts } from "../../../lib/ledger/parts";
 import { shardInTurn } from "../../../lib/ledger/shard";
 import { UNITS_MAX } from "../../../lib/shared/units";
@@ -25,6 +26,7 @@ import { type RefusedRequest, storeRefusals } from "./refusals";
 import { applyCharge, type Charge, type Draw } from "./payment";
 import { rollForward } from "./rollover";
 import { type BudgetRow, GateState, isGrant, type NewWindow } from "./state";
+import { addUnpriced } from "./unpricedUsage";
 import { cachedLimitName } from "../terms/limits";
 import { termsAt } from "../terms/terms";
 
@@ -109,8 +111,10 @@ export class UnitOfWork extends GateState<MutationCtx> {
   }
 
   /** Applies a refund's negative parts and draws. The caller records its ledger entry. */
-  async reverse(budget: BudgetRow, entryKey: string, parts: Parts, draws: readonly Draw[]): Promise<void> {
+  async reverse(budget: BudgetRow, entryKey: string, line: LineKey, parts: Parts, draws: readonly Draw[]): Promise<void> {
     this.addToBudget(budget, parts);
+    addUnpriced(budget, line, parts.units);
+    budget.spentRolledUnits &&= Math.min(budget.spentRolledUnits, budget.includedUnits ?? 0);
     await rollForward(this, budget);
     for (const { balanceId, units } of draws) await this.addToBalance(balanceId, units, 0);
     await this.insertDraws(entryKey, draws);

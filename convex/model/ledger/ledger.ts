@@ -105,7 +105,8 @@ async function post(
   }
   for (const { entry, line, isCorrection = false } of postings) {
     const index = indexOfLine(lines, line);
-    lines = withEntry(lines, index, entry, { isLate, isCorrection });
+    const isEarlier = (entry.budgetCycle ?? meter.cycle) !== meter.cycle;
+    lines = withEntry(lines, index, entry, { isLate, isCorrection, isEarlier });
     await insertEntry(ctx, meter, shard, index, entry);
   }
   await addToCounter(ctx, meter._id, shard, sumParts(postings.map(({ entry }) => entry)));

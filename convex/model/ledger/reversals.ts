@@ -1,13 +1,17 @@
+import { isZeroPrice } from "../../../lib/billing/prices";
+import { isAtProvider } from "../../../lib/billing/provider";
 import { correctionKeyPrefix } from "../../../lib/ledger/corrections";
 import { carriedKey, closingKey } from "../../../lib/ledger/late-usage";
-import { indexOfLine } from "../../../lib/ledger/lines";
+import { indexOfLine, type LineKey, refundedParts } from "../../../lib/ledger/lines";
 import { negateParts, type Parts } from "../../../lib/ledger/parts";
 import { must } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
+import type { AccountReader } from "../terms/reader";
+import { termsAt } from "../terms/terms";
 import { findEntryByKey, findLastMove } from "./entries";
 import { type EntryInput, recordInMeter } from "./ledger";
-import { lineOfEntry, linesOf } from "./lines";
+import { groupsOf, lineOfEntry, linesOf, pricedLinesOf } from "./lines";
 import { decidedLateReviews } from "./meterState";
 import { reportedBeforeMs } from "./unreported";
 
@@ -17,15 +21,42 @@ import { reportedBeforeMs } from "./unreported";
  * credited where it was billed.
  */
 
-/** Records the refund of an entry. Returns its key, or null if it has already been refunded. */
-export async function recordRefund(
-  ctx: MutationCtx,
-  entry: Doc<"entries">,
-  nowMs: number,
-): Promise<string | null> {
+export interface Refund {
+  readonly key: string;
+  /** What it returns. Only the division between billable and included units can differ from that of its entry. */
+  readonly parts: Parts;
+  readonly line: LineKey;
+  readonly isReplayed: boolean;
+}
+
+/** Records the refund of an entry, unless it has one. */
+export async function recordRefund(reader: AccountReader<MutationCtx>, entry: Doc<"entries">): Promise<Refund> {
+  const { ctx, nowMs } = reader;
   const key = `${correctionKeyPrefix(entry._id)}refund`;
+  const meter = must(await ctx.db.get(entry.meterId), `meter ${entry.meterId} is missing`);
+  const line = await lineOfEntry(ctx, meter, entry);
+  const stored = await findEntryByKey(ctx, key);
+  if (stored !== null) return { key, parts: negateParts(stored), line, isReplayed: true };
+  const parts = await partsToRefund(reader, entry, meter, line);
   const refund = { key, origin: { kind: "take_back" as const }, budgetCycle: entry.budgetCycle ?? undefined };
-  return (await reverse(ctx, entry, entry, refund, entry._id, nowMs)) ? key : null;
+  await reverse(ctx, entry, parts, refund, entry._id, nowMs);
+  return { key, parts, line, isReplayed: false };
+}
+
+async function partsToRefund(
+  reader: AccountReader,
+  entry: Doc<"entries">,
+  meter: Doc<"meters">,
+  line: LineKey,
+): Promise<Parts> {
+  // Kinde's entries can still move between meters one by one. The included units of an earlier cycle cannot pay in this one.
+  if (isAtProvider(reader.account) || entry.budgetCycle !== meter.cycle || line.isPriceFixed) return entry;
+  const lines = (await pricedLinesOf(reader, meter)).filter(({ isPriceFixed }) => !isPriceFixed);
+  const group = groupsOf(lines).find((each) => indexOfLine(each, line) >= 0);
+  if (group === undefined) return entry;
+  const [{ price }] = group;
+  if (price !== null) return refundedParts(entry, group, !isZeroPrice(price.rule));
+  return refundedParts(entry, group, await (await termsAt(reader, entry.feature, entry.atMs)).isPriced());
 }
 
 /** Takes `parts` of an entry out of the meter that it is in now. */
@@ -36,17 +67,18 @@ async function reverse(
   fields: Pick<EntryInput, "key" | "origin" | "budgetCycle">,
   refundedId: Id<"entries">,
   nowMs: number,
-): Promise<boolean> {
+): Promise<void> {
   const placed = (await findLastMove(ctx, entry._id)) ?? entry;
   const meter = must(await ctx.db.get(placed.meterId), `meter ${placed.meterId} is missing`);
   const line = await lineOfEntry(ctx, meter, placed);
   const reversal = { ...fields, ...negateParts(parts), atMs: entry.atMs, correctsEntryId: entry._id };
   const isCorrection = entry.origin.kind === "carry_over";
-  if (!(await recordInMeter(ctx, meter._id, { entry: reversal, line, isCorrection }, nowMs))) return false;
+  if (!(await recordInMeter(ctx, meter._id, { entry: reversal, line, isCorrection }, nowMs))) return;
 
   const index = indexOfLine(await linesOf(ctx, meter, nowMs), line);
-  const removal = parts.units > 0 ? await takeRemovedUnits(ctx, meter, index, placed, parts.units) : null;
-  if (removal === null) return true;
+  const ownUnits = Math.min(parts.units, entry.units);
+  const removal = ownUnits > 0 ? await takeRemovedUnits(ctx, meter, index, placed, ownUnits) : null;
+  if (removal === null) return;
   const { closing, units } = removal;
   const { origin, atMs } = closing;
   const restored = { key: `${closing.key}:refund:${refundedId}`, units, atMs, origin };
@@ -59,7 +91,6 @@ async function reverse(
     const key = `${correctionKeyPrefix(carried._id)}refund:${refundedId}`;
     await reverse(ctx, carried, { units }, { key, origin }, refundedId, nowMs);
   }
-  return true;
 }
 
 /** How many of an entry's units a review removed from its line. They are taken off the review, so they count once. */

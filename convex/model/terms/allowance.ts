@@ -81,9 +81,8 @@ export async function allowanceAfterMove(
   reader: AccountReader,
   feature: string,
   { planKey, terms }: Pick<Purchase, "planKey" | "terms">,
-  cycle: Cycle = reader.cycle,
-  fromMs: number = reader.nowMs,
 ): Promise<number | null> {
+  const { cycle, nowMs: fromMs } = reader;
   const timeline = await termsTimeline(reader, cycle);
   const billed = { planKey, terms, seats: periodAt(timeline).seats };
   const cause = { ...billed, kind: "customer", fromMs, order: Infinity, ruleset: RULESET } as const;

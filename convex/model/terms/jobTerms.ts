@@ -1,16 +1,16 @@
 import { cycleByName } from "../../../lib/billing/cycle";
 import { cyclesBetween } from "../../../lib/business/months";
-import { isProrated, rolloverCycles } from "../../../lib/pricing/allowance";
+import { isProrated, monthlyAllowance, rolloverCycles } from "../../../lib/pricing/allowance";
 import { monthlyFee } from "../../../lib/pricing/fees";
 import { lastPricedPeriod, periodsOfJob } from "../../../lib/pricing/job-plan";
 import { type Period, periodAt } from "../../../lib/pricing/timeline";
 import { ownValue } from "../../../lib/shared/own-value";
 import type { Doc } from "../../_generated/dataModel";
-import { allowanceAfterMove, allowanceIn } from "./allowance";
+import { allowanceIn } from "./allowance";
 import { termsTimeline } from "./history";
 import { lastKnownUnits } from "./limits";
 import type { AccountReader } from "./reader";
-import { currentPurchase, readTerms, type Terms, termsAt } from "./terms";
+import { currentPurchase, maxOverageOf, readTerms, type Terms, termsAt } from "./terms";
 
 /** The terms under which a job is settled. */
 
@@ -40,7 +40,7 @@ export async function termsOfJob(reader: AccountReader, job: Job, units: number)
       ? await allowanceIn(reader, budgetCycle, feature, earlier, nowMs)
       : started && isProrated(purchase.terms)
         ? null
-        : await allowanceAfterMove(reader, feature, purchase, budgetCycle, Infinity),
+        : monthlyAllowance(purchase, feature, ownValue(account.included, feature)),
     // A job that has outlasted its cycle still has the included units that the cycle ended with.
     started && (await allowanceIn(reader, started, feature)),
   ].filter((amount) => amount !== null);
@@ -74,7 +74,7 @@ async function isCoveredByPlan(reader: AccountReader, feature: string, units: nu
   if (ownValue(purchase.terms?.prices, feature) !== undefined) return true;
   if (Number(monthlyFee(purchase)) === 0) return false;
   const terms = await termsAt(reader, feature);
-  const mostUnits = (terms.includedUnits ?? 0) + (terms.maxOverageUnits ?? Infinity);
+  const mostUnits = (terms.includedUnits ?? 0) + ((await maxOverageOf(reader, terms)) ?? Infinity);
   return units <= Math.min(mostUnits, lastKnownUnits(await terms.limit()) ?? Infinity);
 }
 

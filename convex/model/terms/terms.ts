@@ -1,7 +1,7 @@
 import type { Cycle } from "../../../lib/billing/cycle";
 import { isZeroPrice } from "../../../lib/billing/prices";
 import { isAtProvider } from "../../../lib/billing/provider";
-import { rolloverCycles } from "../../../lib/pricing/allowance";
+import { monthlyAllowance, rolloverCycles } from "../../../lib/pricing/allowance";
 import type { PlanTerms } from "../../../lib/pricing/fields";
 import { effectiveCaps } from "../../../lib/gate/caps";
 import type { LimitRow } from "../../../lib/gate/limit-cache";
@@ -31,8 +31,12 @@ export interface Terms extends LineKey {
   readonly budgetCycle: Cycle;
   /** Without units that rolled over, which `GateState.includedUnder` adds. */
   readonly includedUnits: number | null;
+  /** False if neither the plan nor the customer lists included units. A downgrade or rollover can still have left some. */
+  readonly listsIncluded: boolean;
   readonly hasRollover: boolean;
-  readonly maxOverageUnits: number | undefined;
+  /** Read these two through `maxOverageOf`. */
+  readonly planMaxOverageUnits: number | undefined;
+  readonly ownMaxOverageUnits: number | undefined;
   readonly caps: readonly Cap[];
   /** The local plan's price is 0 or waived, so the usage is sent to no provider. */
   readonly isZeroPriced: boolean;
@@ -55,6 +59,17 @@ export function termsAt(reader: AccountReader, feature: string, atMs: number = r
         includedUnits: await currentAllowance(reader, feature),
       }),
   );
+}
+
+/**
+ * A customer's own `maxOverage` is a spending cap, so its plan's applies where usage costs nothing. Otherwise a cap of 10,000
+ * would give 10,000 free units on a plan without overage, and a cap of 0 would block a plan that has only a limit.
+ */
+export async function maxOverageOf({ account }: AccountReader, terms: Terms): Promise<number | undefined> {
+  const { planKey, planMaxOverageUnits, ownMaxOverageUnits } = terms;
+  if (ownMaxOverageUnits === undefined) return planMaxOverageUnits;
+  const hasNoPlan = planKey === null && !isAtProvider(account);
+  return hasNoPlan || (await terms.isPriced()) ? ownMaxOverageUnits : planMaxOverageUnits;
 }
 
 export async function currentPurchase(reader: AccountReader): Promise<Purchase> {
@@ -82,7 +97,7 @@ async function earlierTerms(reader: AccountReader, feature: string, atMs: number
 
 export async function readTerms(
   reader: AccountReader,
-  { planKey, isTrial, subscribedMeters, terms: plan }: Purchase,
+  { planKey, seats, isTrial, subscribedMeters, terms: plan }: Purchase,
   {
     feature,
     atMs,
@@ -117,8 +132,10 @@ export async function readTerms(
       plan?.baseRevision === current?.baseRevision,
     budgetCycle,
     includedUnits,
+    listsIncluded: monthlyAllowance({ terms: plan, seats }, feature, ownValue(own.included, feature)) !== null,
     hasRollover: rolloverCycles({ terms: plan, isTrial }, feature) > 0,
-    maxOverageUnits: ownValue(own.maxOverage, feature) ?? ownValue(plan?.maxOverage, feature),
+    planMaxOverageUnits: ownValue(plan?.maxOverage, feature),
+    ownMaxOverageUnits: ownValue(own.maxOverage, feature),
     caps: effectiveCaps(feature, plan?.caps, own.caps),
     isZeroPriced,
     limit: isTrial && includedUnits !== null ? () => atMost(limit(), includedUnits) : limit,

@@ -15,6 +15,7 @@ import { cycleValidator, limitStateValidator } from "../../tables/validators";
 import { gatedFeatures } from "../catalog/features";
 import { activeGrants, grantValidator } from "../gate/grants";
 import { assumeExpiries } from "../gate/payment";
+import { rolledUnder } from "../gate/rollover";
 import { GateState } from "../gate/state";
 import { termsAt } from "../terms/terms";
 
@@ -56,7 +57,8 @@ export async function featureUsage(state: GateState, feature: string): Promise<F
   const limit = judged.kind === "use" ? judged.limit : null;
   const hasNoPlan = judged.kind === "unknown" && judged.refusal.code === "no_plan";
   const budget = await state.budget(feature);
-  const rolledUnits = (await termsAt(state, feature)).hasRollover ? budget.rolledUnits : undefined;
+  const terms = await termsAt(state, feature);
+  const rolledUnits = (await rolledUnder(state, terms)) || (terms.hasRollover ? 0 : undefined);
   const shared = sources.windows.filter(({ cap }) => cap.by === undefined);
   const windows = await Promise.all(sources.windows.map((window) => windowsOfCap(state, window)));
   return {

@@ -73,9 +73,9 @@ export async function reverseEntry(
   const { ctx, nowMs } = unit;
   const { _id: correctsEntryId, accountId, feature } = entry;
   const budgetCycle = must(entry.budgetCycle, `entry ${correctsEntryId} has no budget`);
-  const refund = viewRefund(feature, budgetCycle, entry);
-  const key = await recordRefund(ctx, entry, nowMs);
-  if (key === null) return { refund, replayed: true };
+  const { key, parts, line, isReplayed } = await recordRefund(unit, entry);
+  const refund = viewRefund(feature, budgetCycle, parts);
+  if (isReplayed) return { refund, replayed: true };
 
   const draws = await ctx.db
     .query("draws")
@@ -83,7 +83,7 @@ export async function reverseEntry(
     .collect();
   const returned = draws.map(({ balanceId, units }) => ({ balanceId, units: -units }));
   const budget = await unit.budget(feature, budgetCycle);
-  await unit.reverse(budget, key, negateParts(entry), returned);
+  await unit.reverse(budget, key, line, negateParts(parts), returned);
   await unit.tallyAcrossCycles(budget, entry.cycle, -refund.refundedUnits);
   const details = { entryId: correctsEntryId, ...refund };
   await recordAct(ctx, { actor, action: "usage_refunded", accountId, details, nowMs });

@@ -140,7 +140,7 @@ export const pricingBody = {
   included: clearable(included, "Units per cycle that are not billed, by feature"),
   maxOverage: clearable(
     maxOverage,
-    "By feature, the most units per cycle beyond the included ones. It can only lower a limit",
+    "By feature, the most units per cycle beyond the included ones. It can only lower a limit. A customer's own value applies only while the feature has a price",
   ),
   caps: clearable(z.array(capInput), `Limits per window, at most ${CAPS_PER_FEATURE_MAX} per feature`),
   jobsPerMinute: clearable(jobsPerMinute, "New jobs per minute"),

@@ -1,0 +1,49 @@
+import { isZeroPrice } from "../../../lib/billing/prices";
+import { indexOfLine, type LineKey, lineKeyOf } from "../../../lib/ledger/lines";
+import { hasLocalPlans } from "../terms/history";
+import { priceOfLine } from "../terms/prices";
+import type { AccountReader } from "../terms/reader";
+import type { Terms } from "../terms/terms";
+import type { BudgetRow } from "./state";
+
+/**
+ * A budget counts the billable units that cost nothing when they were used, so that they do not spend a `maxOverage` on a
+ * later plan with a price. It counts them by line, because an edit of their plan can still give them a price.
+ */
+
+/** Call it with the billable units of a charge. */
+export async function countUnpriced(
+  { account }: AccountReader,
+  budget: BudgetRow,
+  terms: Terms,
+  units: number,
+): Promise<void> {
+  // Without a local plan, only the customer's own setting can be a cap, and a provider's price costs a read.
+  const mayHaveCap = hasLocalPlans(account) || terms.ownMaxOverageUnits !== undefined;
+  if (units === 0 || !mayHaveCap || (await terms.isPriced())) return;
+  if (indexOfLine(budget.unpricedLines ?? [], terms) < 0)
+    budget.unpricedLines = [...(budget.unpricedLines ?? []), { ...lineKeyOf(terms), units: 0 }];
+  addUnpriced(budget, terms, units);
+}
+
+/** Does nothing unless the line is counted. A refund passes negative units. */
+export function addUnpriced(budget: BudgetRow, line: LineKey, units: number): void {
+  const index = indexOfLine(budget.unpricedLines ?? [], { ...line, isPriceFixed: undefined });
+  budget.unpricedLines &&= budget.unpricedLines.map((each, position) =>
+    position === index ? { ...each, units: Math.max(0, each.units + units) } : each,
+  );
+}
+
+/** The billable units of a budget that do not count toward the `maxOverage` of `terms`. */
+export async function freeUnitsUnder(reader: AccountReader, budget: BudgetRow, terms: Terms): Promise<number> {
+  // A `maxOverage` without a price bounds free usage, so all of that counts.
+  if (budget.unpricedLines === undefined || !(await terms.isPriced())) return 0;
+  const { name: cycle, startMs: cycleStartMs, endMs: cycleEndMs } = terms.budgetCycle;
+  const meter = { feature: budget.feature, agreementId: null, cycle, cycleStartMs, cycleEndMs };
+  let freeUnits = 0;
+  for (const line of budget.unpricedLines) {
+    const { price } = await priceOfLine(reader, meter, line);
+    if (price === null || isZeroPrice(price.rule)) freeUnits += line.units;
+  }
+  return freeUnits;
+}
