@@ -206,10 +206,11 @@ export function takeInOrder<Row extends { readonly units: number }>(
 
 /** The part of the limit that costs the customer nothing, and so is used before grants. */
 export function unitsBeforeGrants(
-  { includedUnits, listsIncluded = includedUnits !== null, limitUnits, isPriced, budget }: Omit<Quota, "grants" | "windows">,
+  { includedUnits, listsIncluded = true, limitUnits, isPriced, budget }: Omit<Quota, "grants" | "windows">,
   heldUnits: number = 0,
 ): number {
-  if (!listsIncluded && !isPriced && limitUnits !== null) return limitUnits;
+  const hasIncluded = listsIncluded && includedUnits !== null;
+  if (!hasIncluded && !isPriced && limitUnits !== null) return limitUnits;
   return Math.max(0, (includedUnits ?? 0) - (budget.includedUnits ?? 0) - heldUnits);
 }
 

@@ -148,12 +148,9 @@ export function offerPlan(shopper: Shopper, plan: Plan): PlanOffer | null {
 }
 
 /** Whether the plan gives away a feature that the current one charges for. */
-export function makesUsageFree(shopper: Shopper, plan: Plan, seats: number): boolean {
-  const { currentPlan } = shopper;
+export function makesUsageFree({ currentPlan }: Shopper, plan: Plan, seats: number): boolean {
   return Object.keys(currentPlan?.prices ?? {}).some(
-    (feature) =>
-      isPriced(currentPlan, feature) &&
-      [plan, shownPlan(shopper, plan)].some((terms) => hasFreeUsage(terms, feature, seats)),
+    (feature) => isPriced(currentPlan, feature) && hasFreeUsage(plan, feature, seats),
   );
 }
 

@@ -205,13 +205,13 @@ const CASES: Case[] = [
     { "2026-11": "19.01", "2026-12": "100.00" },
   ],
   [
-    "nor does it get the seats that the next cycle adds",
+    "but it gets the units of seats that the next cycle adds",
     { plan: "team" },
     async (l) => {
       await l.shop.pass(30 * DAY_MS - 10_000);
       await l.runJob(2000, async () => [await l.shop.pass(20_000), await l.change({ seats: 2 })]);
     },
-    { "2026-11": "19.00", "2026-12": "39.00" },
+    { "2026-11": "19.00", "2026-12": "38.00" },
   ],
   [
     "a job that is cancelled with a restart in its first millisecond does not get a deferred edit",

@@ -34,7 +34,7 @@ test.each<[string, ReturnType<typeof shopper>, object, string | undefined]>([
   ["a flat plan that includes its whole limit", subscriber(), { prices: undefined, limits: { tokens: 500 }, included: { tokens: 500 } }, "80"],
   ["a flat plan without overage", subscriber(), { prices: undefined, maxOverage: { tokens: 0 } }, "80"],
   ["free overage", subscriber(), { prices: undefined, maxOverage: { tokens: 1 } }, undefined],
-  ["own overage that becomes free", subscriber({ maxOverage: { tokens: 1 } }), { prices: undefined, maxOverage: { tokens: 0 } }, undefined],
+  ["a flat plan without overage, despite a spending cap", subscriber({ maxOverage: { tokens: 1 } }), { prices: undefined, maxOverage: { tokens: 0 } }, "80"],
   ["a free plan", shopper(null), { fee: { amount: "0" }, prices: { tokens: "0" } }, undefined],
   ["a plan without Stripe prices", shopper(FREE), { stripePriceIds: undefined }, undefined],
   ["another currency", subscriber(), { currency: "EUR" }, undefined],
@@ -89,9 +89,14 @@ test.each([
 });
 
 test.each([
-  [{ maxOverage: { tokens: 0 } }, {}],
-  [{}, { maxOverage: { tokens: 0 } }],
-])("a pack is offered beyond the maxOverage of the plan %j or the customer %j", (plan, own) => {
-  const pack = { key: "small", name: "Small", feature: "tokens", units: 5, amount: "1", currency: "USD" };
-  expect(offerPack(shopper({ ...PRO, prices: undefined, ...plan }, own), pack)).toEqual({ pack });
-});
+  [{ maxOverage: { tokens: 0 } }, {}, true],
+  [{}, { maxOverage: { tokens: 0 } }, false],
+])(
+  "without a price and with the maxOverage of the plan %j or the customer %j, a pack is offered: %s",
+  (plan, own, isOffered) => {
+    const pack = { key: "small", name: "Small", feature: "tokens", units: 5, amount: "1", currency: "USD" };
+    expect(offerPack(shopper({ ...PRO, prices: undefined, ...plan }, own), pack)).toEqual(
+      isOffered ? { pack } : null,
+    );
+  },
+);

@@ -11,6 +11,7 @@ export const tokens = <Value>(value: Value) => ({ tokens: value });
 export const fee = (amount: string, perSeat?: boolean) => ({ fee: { amount, perSeat } });
 export const LATER = { effective: "next_cycle" };
 export const CORRECT = { correctFee: true };
+export const REPLACE = { correct: true };
 
 const metered = { currency: "USD", limits: tokens(null), prices: tokens("0.05") };
 const PLANS = {
@@ -68,7 +69,15 @@ export const use =
   (units: number, onDay?: number): Step =>
   async ({ shop, events }) =>
     events.push(await shop.use(units, onDay === undefined ? {} : { atMs: msOfDay(onDay) }, "own"));
-export const refundFirst: Step = ({ shop, events }) => shop.refund(events[0]!, "own");
+export const refund =
+  (index: number): Step =>
+  ({ shop, events }) =>
+    shop.refund(events[index]!, "own");
+export const refundFirst = refund(0);
+export const grant =
+  (units: number): Step =>
+  ({ shop }) =>
+    shop.service("PUT /customers/own/grants/pack", { units });
 export const hold =
   (units: number): Step =>
   async ({ own, jobs }) =>
