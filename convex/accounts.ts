@@ -5,6 +5,7 @@ import { checkPageSize } from "./lib/pagination";
 import { requireFeature } from "./model/catalog/features";
 import { readRate } from "./model/terms/rate";
 import { recordAct } from "./model/records/auditLog";
+import { recordLimitChange } from "./model/customers/latestChange";
 import { reviewOverrides } from "./model/customers/overrideReviews";
 import { moveFees, moveNextPlan } from "./model/customers/subscription";
 import { setAnchor } from "./model/ledger/cycleAnchor";
@@ -106,6 +107,7 @@ export const setLimit = operatorMutation({
     const nowMs = Date.now();
     const accountId = account._id;
     const fixed = await findFixedLimit(ctx, accountId, feature);
+    if (fixed?.limitUnits !== limitUnits) await recordLimitChange(ctx, account, nowMs);
     if (fixed === null)
       await ctx.db.insert("fixedLimits", { accountId, feature, limitUnits, setAtMs: nowMs });
     else await ctx.db.patch(fixed._id, { limitUnits, setAtMs: nowMs });
@@ -136,6 +138,7 @@ export const removeLimit = operatorMutation({
     if (account === null) return { kind: "not_found" as const };
     const fixed = await findFixedLimit(ctx, account._id, await requireFeature(ctx, args.feature));
     if (fixed !== null) {
+      await recordLimitChange(ctx, account, Date.now());
       await ctx.db.delete(fixed._id);
       const details = { feature: fixed.feature, before: fixed.limitUnits };
       await recordAct(ctx, {

@@ -1,15 +1,9 @@
 import { v } from "convex/values";
 import { operatorMutation, operatorOrServiceQuery, operatorQuery, signedInQuery } from "./lib/functions";
 import { listFeatures } from "./model/catalog/features";
-import { patchPlan, planPatchArgs } from "./model/catalog/planPatch";
-import {
-  deletePlan,
-  listPlans,
-  planArgs,
-  planValidator,
-  savedPlanValidator,
-  savePlan,
-} from "./model/catalog/plans";
+import { planPatchArgs, putOfPatch } from "./model/catalog/planPatch";
+import { deletePlan, listPlans, planArgs, planValidator } from "./model/catalog/plans";
+import { type ChangedPlan, changedPlanValidator, changePlan } from "./model/operations/planChange";
 import {
   previewPriceList,
   priceListArgs,
@@ -51,14 +45,15 @@ export const featureNames = signedInQuery({
 
 export const putPlan = operatorMutation({
   args: planArgs,
-  returns: savedPlanValidator,
-  handler: (ctx, change) => savePlan(ctx, change, ctx.actor, Date.now()),
+  returns: changedPlanValidator,
+  handler: (ctx, change): Promise<ChangedPlan> => changePlan(ctx, change, ctx.actor, Date.now()),
 });
 
 export const updatePlan = operatorMutation({
   args: planPatchArgs,
-  returns: savedPlanValidator,
-  handler: (ctx, patch) => patchPlan(ctx, patch, ctx.actor, Date.now()),
+  returns: changedPlanValidator,
+  handler: async (ctx, patch): Promise<ChangedPlan> =>
+    changePlan(ctx, await putOfPatch(ctx, patch), ctx.actor, Date.now()),
 });
 
 export const removePlan = operatorMutation({

@@ -5,7 +5,7 @@ import { type QueryCtx } from "./_generated/server";
 import { pagedMutation } from "./lib/background";
 import { externalIdOf } from "./model/accounts/accounts";
 import { recheckOverrideReviews } from "./model/customers/overrideReviews";
-import { removeExcessOverrides } from "./model/customers/overrides";
+import { removeReviewedOverrides } from "./model/customers/overrides";
 import { applyInvoiceDecision } from "./model/providers/stripe/invoiceQueue";
 import { recordAct } from "./model/records/auditLog";
 import { operatorMutation, operatorQuery, refuse } from "./lib/functions";
@@ -84,7 +84,7 @@ export const decide = operatorMutation({
       await ctx.db.patch(review._id, signed);
       await applyInvoiceDecision(ctx, review, nowMs);
       if (decision === "remove_overrides" && review.accountId !== null)
-        await removeExcessOverrides(ctx, review.accountId, ctx.actor, nowMs);
+        await removeReviewedOverrides(ctx, { ...review, accountId: review.accountId }, ctx.actor, nowMs);
       await recordAct(ctx, {
         actor: ctx.actor,
         action: "review_decided",

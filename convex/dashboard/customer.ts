@@ -50,6 +50,7 @@ export const details = operatorQuery({
     cycleEndMs: v.number(),
     isCycleOfStripe: v.boolean(),
     owesHigherFee: v.boolean(),
+    canUndo: v.boolean(),
   }),
   handler: async (ctx, args) => {
     const account = await findAccount(ctx, args.accountId);
@@ -65,6 +66,7 @@ export const details = operatorQuery({
       canSell: followsStripe(process.env),
       cycleEndMs: cycleAt(account, nowMs).endMs,
       isCycleOfStripe: account !== null && isCycleOfStripe(account),
+      canUndo: Object.keys(account?.latestChange?.before ?? {}).length > 0,
       owesHigherFee:
         reader !== null &&
         (await mayOweFees(reader)) &&
@@ -115,6 +117,7 @@ export const changeLocalPlan = operatorMutation({
     accountId,
     plan: customerArgs.plan,
     seats,
+    correct: customerArgs.correct,
     correctFee: customerArgs.correctFee,
     dryRun: v.optional(v.boolean()),
   },

@@ -1,6 +1,6 @@
 import { v } from "convex/values";
 import { operatorQuery } from "../lib/functions";
-import { feeTermsValidator, recentFeesOf } from "../model/dashboard/recentFees";
+import { feeTermsValidator, recentFeesOf } from "../model/catalog/recentFees";
 import { afterArgs } from "../tables/validators";
 
 export const experimental_reuseContext = true;

@@ -4,6 +4,7 @@ import { adjustmentValidator } from "../../lib/billing/adjustments";
 import { hostedPageValidator } from "../../lib/business/hosted-page";
 import { planTermsFields, storedFields } from "../../lib/pricing/fields";
 import { subscriberPricesValidator } from "../../lib/pricing/subscriber";
+import { replacedValidator } from "../../lib/pricing/substitution";
 import { RULESET } from "../../lib/pricing/timeline";
 import { packValidator } from "../../lib/stripe/purchases";
 
@@ -47,6 +48,8 @@ export const catalogTables = {
     priceRevision: v.optional(v.number()),
     /** When its terms last changed. */
     termsSinceMs: v.optional(v.number()),
+    /** Counts the edits and corrections of its terms. */
+    termsRevision: v.optional(v.number()),
     /** When it was last edited with effect from each customer's next cycle. */
     deferredAtMs: v.optional(v.number()),
     /** When a fee that it had was last edited with effect at once. */
@@ -101,6 +104,8 @@ export const catalogTables = {
     isDeferred: v.optional(v.literal(true)),
     ruleset,
     correctsFee,
+    /** The change was sent with `correct`. */
+    replaces: v.optional(replacedValidator),
     /** Present if a Stripe subscription sets the plan: the event names of the meters that it bills. */
     subscribedMeters: v.optional(v.array(v.string())),
     /** On the rows of a subscriber, which model/customers/subscriberPrices.ts writes. */

@@ -56,6 +56,10 @@ export const gateTables = {
     ...unbilledFields,
     /** Included units that earlier cycles left. Written by model/gate/rollover.ts. */
     rolledUnits: v.optional(v.number()),
+    /** The corrections of the customer and of all plans that they take into account. */
+    correctionCount: v.optional(v.number()),
+    /** How many of them this cycle needed when an earlier one last changed. They stay, even if that cycle leaves fewer. */
+    protectedRolledUnits: v.optional(v.number()),
     /** How many of them were given. They stay given under a plan without rollover. */
     spentRolledUnits: v.optional(v.number()),
     /** Billable units that cost nothing when they were used. Written by model/gate/unpricedUsage.ts. */

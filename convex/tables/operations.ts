@@ -2,6 +2,8 @@ import { defineTable } from "convex/server";
 import { v } from "convex/values";
 
 import { ACCOUNT_FIELDS, storedFields } from "../../lib/pricing/fields";
+import { customerSettingsValidator } from "../../lib/pricing/requests";
+import { replacedValidator } from "../../lib/pricing/substitution";
 import { checkoutSettingsValidator } from "../../lib/stripe/checkout-settings";
 import { accountSourceValidator, anchorSourceValidator } from "./inboxValidators";
 import { metadataValidator, providerValidator } from "../../lib/gate/validators";
@@ -87,6 +89,12 @@ export const operationTables = {
     planChangedAtMs: v.optional(v.number()),
     /** The time of its newest row in `priceTerms`. Version 0.3 and earlier did not set it. */
     revisedAtMs: v.optional(v.number()),
+    /** After a correction returned it to its plan: since when it counts as being on that plan. */
+    onPlanSinceMs: v.optional(v.number()),
+    /** What `correct` would replace. Written by model/customers/latestChange.ts. */
+    latestChange: v.optional(replacedValidator.extend({ before: customerSettingsValidator })),
+    /** How often the history of its terms was restated. Stored rolled units are valid for one count. */
+    correctionCount: v.optional(v.number()),
     /** A scheduled change to this plan, or to none. Read the plan through model/terms/nextPlan.ts. */
     nextPlanKey: v.optional(v.string()),
     nextPlanAtMs: v.optional(v.number()),
@@ -96,7 +104,12 @@ export const operationTables = {
     ...seatFields,
     /** Its included units by feature after its last change. A cache of model/terms/allowance.ts, valid while `basis` matches. */
     allowance: v.optional(
-      v.object({ basis: v.string(), units: v.record(v.string(), v.union(v.number(), v.null())) }),
+      v.object({
+        basis: v.string(),
+        units: v.record(v.string(), v.union(v.number(), v.null())),
+        /** Present if the units also follow from another plan, whose correction would change them. */
+        planCorrectionCount: v.optional(v.number()),
+      }),
     ),
     /** Set when it joins or leaves a plan that has had a fee, or gets an adjustment: it can owe money without usage. */
     hadFee: v.optional(v.literal(true)),
@@ -302,6 +315,8 @@ export const operationTables = {
     /** New jobs are refused once an invoice is overdue for this long; null: only a banner is shown. */
     overdueBlockDays: v.union(v.number(), v.null()),
     checkout: v.optional(checkoutSettingsValidator),
+    /** How often any plan was corrected. Stored allowances and rolled units are valid for one count. */
+    planCorrectionCount: v.optional(v.number()),
   }),
 
   /** Operator acts and automatic repairs: append only. */

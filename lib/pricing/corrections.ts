@@ -54,6 +54,15 @@ export function correctCustomerFee(periods: readonly Period[], intended: Purchas
   });
 }
 
+/** Whether `after` bills less than `before` for some time before the customer's latest change. */
+export function lowersEarlierFee(before: readonly Period[], after: readonly Period[]): boolean {
+  const latest = before.findLastIndex(({ cause }) => cause?.kind === "customer");
+  return before.slice(0, Math.max(0, latest)).some(({ billed }, index) => {
+    const restated = after[index]?.billed;
+    return restated && hasHigherFee(billed, restated);
+  });
+}
+
 /** Whether the cycle owes a higher monthly fee than its last period has. */
 export function owesHigherFee(periods: readonly Period[]): boolean {
   const last = periods.at(-1);

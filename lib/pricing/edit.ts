@@ -1,6 +1,13 @@
 import type { Value } from "convex/values";
 import { isSameValue } from "../shared/same-value.ts";
-import { FIELD_NAMES, type FieldName, FIELDS, mapFields, type PlanTerms } from "./fields.ts";
+import {
+  FIELD_NAMES,
+  type FieldName,
+  FIELDS,
+  type FieldValues,
+  mapFields,
+  type PlanTerms,
+} from "./fields.ts";
 
 /* An immediate edit is made to a plan's newest version, but customers who await a deferred edit have an older one. */
 
@@ -43,6 +50,48 @@ export function inseparablePath(terms: PlanTerms, { before, after }: Edit): stri
   return null;
 }
 
+/** One value that differs between two versions, such as `prices.tokens`. */
+export interface Difference {
+  readonly field: FieldName;
+  /** The feature, flag, cap or model. Empty for a field with one value. */
+  readonly key: string;
+  readonly path: string;
+  readonly before: Part;
+  readonly after: Part;
+}
+
+export function differences(before: FieldValues, after: FieldValues): Difference[] {
+  return FIELD_NAMES.flatMap((field) => {
+    // An absent set has every member, so its members cannot be compared.
+    const parts = (values: FieldValues): Map<string, Part> =>
+      FIELDS[field].merge === "set" ? new Map([["", values[field]]]) : partsOf(field, values);
+    const [was, is] = [parts(before), parts(after)];
+    return [...new Set([...was.keys(), ...is.keys()])]
+      .filter((key) => !isSameValue(was.get(key), is.get(key)))
+      .map((key) => ({
+        field,
+        key,
+        path: key ? `${field}.${key}` : field,
+        before: was.get(key),
+        after: is.get(key),
+      }));
+  });
+}
+
+/** Such as `prices.tokens from "0.05" to "5"`. */
+export function describeDifference({
+  path,
+  before,
+  after,
+}: Pick<Difference, "path" | "before" | "after">): string {
+  const shown = (value: Part): string => {
+    if (value === null && path.startsWith("limits.")) return "unlimited";
+    if (typeof value === "number") return value.toLocaleString("en-US");
+    return value === undefined || value === null ? "none" : JSON.stringify(value);
+  };
+  return `${path} from ${shown(before)} to ${shown(after)}`;
+}
+
 type Part = Value | undefined;
 
 /** Whether some detail that differs between `own` and `was` is unchanged from `was` to `is`. */
@@ -74,7 +123,7 @@ function mergeField(name: FieldName, terms: PlanTerms, { before, after }: Edit):
   return merge === "record" ? Object.fromEntries(parts) : [...parts.values()];
 }
 
-function partsOf(name: FieldName, { [name]: value }: PlanTerms): Map<string, Value> {
+function partsOf(name: FieldName, { [name]: value }: FieldValues): Map<string, Value> {
   if (value === undefined) return new Map();
   if (FIELDS[name].merge === "value") return new Map([["", value]]);
   if (!Array.isArray(value)) return new Map(Object.entries(value));

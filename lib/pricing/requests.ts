@@ -1,10 +1,12 @@
-import { v } from "convex/values";
+import { type Infer, v } from "convex/values";
 import {
+  CUSTOMER_FIELDS,
   FIELD_NAMES,
   type FieldName,
   FIELDS,
   type FieldValue,
   type FieldValues,
+  limitsValidator,
   mapFields,
   type OptionalValidators,
   RECORD_FIELDS,
@@ -24,6 +26,16 @@ export function changeArgs<Name extends FieldName>(
     FieldChanges<Name>
   >;
 }
+
+/** The parts of a request for a customer that a correction can restore. */
+export const customerSettingsValidator = v.object({
+  plan: v.optional(v.nullable(v.string())),
+  seats: v.optional(v.nullable(v.number())),
+  nextPlan: v.optional(v.nullable(v.object({ plan: v.nullable(v.string()), at: v.string() }))),
+  ...changeArgs(CUSTOMER_FIELDS),
+  limits: v.optional(limitsValidator),
+});
+export type CustomerSettings = Infer<typeof customerSettingsValidator>;
 
 export const recordPatchArgs = mapFields(RECORD_FIELDS, (name) =>
   v.optional(v.nullable(v.record(v.string(), v.nullable(FIELDS[name].validator.value)))),

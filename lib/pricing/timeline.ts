@@ -2,6 +2,7 @@ import type { Cycle } from "../billing/cycle.ts";
 import { correctCustomerFee, correctionsIn, correctPlanFee } from "./corrections.ts";
 import { applyEdit } from "./edit.ts";
 import type { PlanTerms } from "./fields.ts";
+import { type Replaced, substituted } from "./substitution.ts";
 
 /* Folds the changes of a customer and the edits of its plans into the periods of one cycle. */
 
@@ -18,6 +19,12 @@ interface Dated {
   readonly isScheduled?: true;
   /** The change was sent with `correctFee`. */
   readonly correctsFee?: true;
+  /** Counts the stored changes of one plan or customer. */
+  readonly revision?: number;
+  /** The change was sent with `correct`. */
+  readonly replaces?: Replaced;
+  /** Set by `substituted`: what applied here until a correction replaced it. */
+  readonly mistake?: Change;
 }
 
 /** What the customer has chosen. */
@@ -42,6 +49,8 @@ export interface PlanEdit extends Dated {
   readonly terms: PlanTerms;
   /** The edit reaches a customer at its next cycle, or when it joins the plan. */
   readonly isDeferred?: true;
+  /** The features that get their first price here and have included units, so their earlier usage stays free. */
+  readonly freeBefore?: readonly string[];
 }
 
 export type Change = CustomerChange | PlanEdit;
@@ -72,13 +81,22 @@ type Pending = PlanTerms | undefined;
 
 export type Timeline = readonly [Period, ...Period[]];
 
-/** `changes` include the last one before the cycle, of the customer and of each of its plans, in any order. */
+/**
+ * The changes in their order of effect, with each mistake replaced by its correction. A correction that was made after the
+ * cycle's end does not count, so a closed statement keeps its amounts. With `asCorrected`, it does.
+ */
+export function correctedChanges(changes: readonly Change[], cycle: Cycle, asCorrected = false): Change[] {
+  const sorted = changes.toSorted(inOrderOfEffect);
+  const { before, during } = splitAtCycle(sorted, cycle);
+  return substituted(sorted, asCorrected ? sorted : [...before, ...during]);
+}
+
+/** `sorted` is from `correctedChanges`. It includes the last change before the cycle, of the customer and of each of its plans. */
 export function timelineOf(
-  changes: readonly Change[],
+  sorted: readonly Change[],
   cycle: Cycle,
   { createdAtMs, deletedAtMs }: { readonly createdAtMs: number; readonly deletedAtMs: number | null },
 ): Timeline {
-  const sorted = changes.toSorted(inOrderOfEffect);
   const { before, during } = splitAtCycle(sorted, cycle);
   // In the millisecond of a deletion, an edit counts only if the customer changed after it.
   const afterDeletion = new Set(

@@ -1144,7 +1144,11 @@ export interface Operations {
        */
       dryRun?: boolean;
       /**
-       * Undoes a mistaken plan or number of seats. Since the customer's last rise in the open cycle, or else for the whole cycle, it owes no higher fee than this request leaves
+       * Replaces the customer's latest change, as if this request had been sent in its place. Closed statements keep their amounts
+       */
+      correct?: boolean;
+      /**
+       * Lowers a mistaken fee that later changes have followed. Otherwise use correct. Since the customer's last rise in the open cycle, or else for the whole cycle, it owes no higher fee than this request leaves
        */
       correctFee?: boolean;
       /**
@@ -1163,7 +1167,7 @@ export interface Operations {
         [k: string]: number;
       } | null;
       /**
-       * By feature, the most units per cycle beyond the included ones. It can only lower a limit. If omitted, it is unchanged; null clears it
+       * By feature, the most units per cycle beyond the included ones. It can only lower a limit. A customer's own value applies only while the feature has a price. If omitted, it is unchanged; null clears it
        */
       maxOverage?: {
         /**
@@ -1250,6 +1254,49 @@ export interface Operations {
       customer: Customer;
       created: boolean;
       /**
+       * Present if the request has correct
+       */
+      correction?: {
+        /**
+         * The change that the request replaces
+         */
+        replaces: {
+          /**
+           * When it was made. The correction applies from then
+           */
+          atMs: number;
+          /**
+           * Present for an edit of a plan
+           */
+          effective?: "now" | "next_cycle";
+          description: string;
+        };
+        /**
+         * The closed statements that the correction would have changed. They keep their amounts
+         */
+        statementsToAdjust: number;
+        /**
+         * One request compares at most 25 statements. If false, the count includes others that may be right
+         */
+        isCountExact: boolean;
+        /**
+         * Those of them that were compared
+         */
+        statements: {
+          accountId: string;
+          /**
+           * The customer's name
+           */
+          name: string;
+          cycle: string;
+          currency: string | null;
+          /**
+           * The corrected total less the closed one, whatever adjustments it has. null if the included units or the currency were wrong
+           */
+          amount: string | null;
+        }[];
+      };
+      /**
        * Present in a dry run
        */
       preview?: {
@@ -1267,12 +1314,12 @@ export interface Operations {
          */
         totalAfter: string | null;
         /**
-         * How far back correctFee reaches
+         * How far back a correction reaches in this cycle
          */
         correctedFromMs?: number;
       };
       /**
-       * Effects that may be unintended. `fee_still_owed`: the open cycle still owes a higher fee. `next_plan_removed`: a scheduled change was removed. `total_unknown`: the open cycle has adjustments in a currency other than the new plan's
+       * Effects that may be unintended. `fee_still_owed`: the open cycle still owes a higher fee. `next_plan_removed`: a scheduled change was removed. `total_unknown`: the open cycle has adjustments in a currency other than the new plan's. `own_settings_kept`: the customer changed plans and keeps its own settings. `max_overage_ignored`: the feature has no price. `rolled_units_dropped`: the new plan has no rollover. `earlier_fee_lowered`: correctFee reaches further back than the latest change. `change_reverted`: correct undoes what the request omits
        */
       warnings: {
         code: string;
@@ -1428,7 +1475,7 @@ export interface Operations {
         [k: string]: number;
       } | null;
       /**
-       * By feature, the most units per cycle beyond the included ones. It can only lower a limit. If omitted, it is unchanged; null clears it
+       * By feature, the most units per cycle beyond the included ones. It can only lower a limit. A customer's own value applies only while the feature has a price. If omitted, it is unchanged; null clears it
        */
       maxOverage?: {
         /**
@@ -2574,7 +2621,7 @@ export interface Operations {
         [k: string]: number;
       } | null;
       /**
-       * By feature, the most units per cycle beyond the included ones. It can only lower a limit. If omitted, it is unchanged; null clears it
+       * By feature, the most units per cycle beyond the included ones. It can only lower a limit. A customer's own value applies only while the feature has a price. If omitted, it is unchanged; null clears it
        */
       maxOverage?: {
         /**
@@ -2696,7 +2743,11 @@ export interface Operations {
        */
       dryRun?: boolean;
       /**
-       * Undoes a mistaken fee. In each customer's open cycle, the time on this plan owes no higher fee than this request leaves. Closed cycles need adjustments
+       * Replaces the latest edit of the plan's terms, as if this request had been sent in its place. Closed statements keep their amounts
+       */
+      correct?: boolean;
+      /**
+       * Lowers a mistaken fee that later edits have followed. Otherwise use correct. In each customer's open cycle, the time on this plan owes no higher fee than this request leaves. Closed cycles need adjustments
        */
       correctFee?: boolean;
       /**
@@ -2821,6 +2872,49 @@ export interface Operations {
         isDefault?: true;
       };
       /**
+       * Present if the request has correct
+       */
+      correction?: {
+        /**
+         * The change that the request replaces
+         */
+        replaces: {
+          /**
+           * When it was made. The correction applies from then
+           */
+          atMs: number;
+          /**
+           * Present for an edit of a plan
+           */
+          effective?: "now" | "next_cycle";
+          description: string;
+        };
+        /**
+         * The closed statements that the correction would have changed. They keep their amounts
+         */
+        statementsToAdjust: number;
+        /**
+         * One request compares at most 25 statements. If false, the count includes others that may be right
+         */
+        isCountExact: boolean;
+        /**
+         * Those of them that were compared
+         */
+        statements: {
+          accountId: string;
+          /**
+           * The customer's name
+           */
+          name: string;
+          cycle: string;
+          currency: string | null;
+          /**
+           * The corrected total less the closed one, whatever adjustments it has. null if the included units or the currency were wrong
+           */
+          amount: string | null;
+        }[];
+      };
+      /**
        * Present in a dry run
        */
       preview?: {
@@ -2839,7 +2933,7 @@ export interface Operations {
         maxAdditionalFee: string;
       };
       /**
-       * Effects that may be unintended. `price_removed`: a feature lost its price. `limit_missing`: it has included units or a price but no limit, so calls are refused. `included_above_limit`: some of its included units cannot be used. `limit_ignores_seats`: its included units grow with seats, and its limit does not. `price_missing`: it is unlimited and has no price. `rollover_without_included`: it has no included units to roll over. `stripe_amount_invalid`: Stripe would refuse its price. `fee_still_owed`, with an empty feature: the fee was lowered without correctFee
+       * Effects that may be unintended. `price_removed`: a feature lost its price. `limit_missing`: it has included units or a price but no limit, so calls are refused. `included_above_limit`: some of its included units cannot be used. `limit_ignores_seats`: its included units grow with seats, and its limit does not. `price_missing`: it is unlimited and has no price. `rollover_without_included`: it has no included units to roll over. `stripe_amount_invalid`: Stripe would refuse its price. `price_changed`, `included_changed` and `rollover_changed`: the plan has customers, and the edit applies to their open cycle. The others have an empty feature. `per_seat_changed`: the fee starts or stops being per seat. `fee_still_owed`: the fee was lowered without a correction. `earlier_fee_lowered`: correctFee reaches further back than the latest edit. `change_reverted`: correct undoes a part of the edit that it replaces
        */
       warnings: {
         code: string;
@@ -2964,13 +3058,13 @@ export interface Operations {
         [k: string]: number | null;
       } | null;
       /**
-       * A monthly fee. If omitted, it is unchanged; null clears it
+       * Merged by member, so an omitted perSeat stays. perSeat: false removes it. If omitted, it is unchanged; null clears it
        */
       fee?: {
         /**
          * Per month, in the plan's currency
          */
-        amount: string;
+        amount?: string;
         perSeat?: boolean;
       } | null;
       /**
@@ -3010,7 +3104,11 @@ export interface Operations {
        */
       dryRun?: boolean;
       /**
-       * Undoes a mistaken fee. In each customer's open cycle, the time on this plan owes no higher fee than this request leaves. Closed cycles need adjustments
+       * Replaces the latest edit of the plan's terms, as if this request had been sent in its place. Closed statements keep their amounts
+       */
+      correct?: boolean;
+      /**
+       * Lowers a mistaken fee that later edits have followed. Otherwise use correct. In each customer's open cycle, the time on this plan owes no higher fee than this request leaves. Closed cycles need adjustments
        */
       correctFee?: boolean;
       /**
@@ -3135,6 +3233,49 @@ export interface Operations {
         isDefault?: true;
       };
       /**
+       * Present if the request has correct
+       */
+      correction?: {
+        /**
+         * The change that the request replaces
+         */
+        replaces: {
+          /**
+           * When it was made. The correction applies from then
+           */
+          atMs: number;
+          /**
+           * Present for an edit of a plan
+           */
+          effective?: "now" | "next_cycle";
+          description: string;
+        };
+        /**
+         * The closed statements that the correction would have changed. They keep their amounts
+         */
+        statementsToAdjust: number;
+        /**
+         * One request compares at most 25 statements. If false, the count includes others that may be right
+         */
+        isCountExact: boolean;
+        /**
+         * Those of them that were compared
+         */
+        statements: {
+          accountId: string;
+          /**
+           * The customer's name
+           */
+          name: string;
+          cycle: string;
+          currency: string | null;
+          /**
+           * The corrected total less the closed one, whatever adjustments it has. null if the included units or the currency were wrong
+           */
+          amount: string | null;
+        }[];
+      };
+      /**
        * Present in a dry run
        */
       preview?: {
@@ -3153,7 +3294,7 @@ export interface Operations {
         maxAdditionalFee: string;
       };
       /**
-       * Effects that may be unintended. `price_removed`: a feature lost its price. `limit_missing`: it has included units or a price but no limit, so calls are refused. `included_above_limit`: some of its included units cannot be used. `limit_ignores_seats`: its included units grow with seats, and its limit does not. `price_missing`: it is unlimited and has no price. `rollover_without_included`: it has no included units to roll over. `stripe_amount_invalid`: Stripe would refuse its price. `fee_still_owed`, with an empty feature: the fee was lowered without correctFee
+       * Effects that may be unintended. `price_removed`: a feature lost its price. `limit_missing`: it has included units or a price but no limit, so calls are refused. `included_above_limit`: some of its included units cannot be used. `limit_ignores_seats`: its included units grow with seats, and its limit does not. `price_missing`: it is unlimited and has no price. `rollover_without_included`: it has no included units to roll over. `stripe_amount_invalid`: Stripe would refuse its price. `price_changed`, `included_changed` and `rollover_changed`: the plan has customers, and the edit applies to their open cycle. The others have an empty feature. `per_seat_changed`: the fee starts or stops being per seat. `fee_still_owed`: the fee was lowered without a correction. `earlier_fee_lowered`: correctFee reaches further back than the latest edit. `change_reverted`: correct undoes a part of the edit that it replaces
        */
       warnings: {
         code: string;
@@ -3972,7 +4113,7 @@ export interface Operations {
             [k: string]: number;
           } | null;
           /**
-           * By feature, the most units per cycle beyond the included ones. It can only lower a limit. If omitted, it is unchanged; null clears it
+           * By feature, the most units per cycle beyond the included ones. It can only lower a limit. A customer's own value applies only while the feature has a price. If omitted, it is unchanged; null clears it
            */
           maxOverage?: {
             /**
@@ -4281,6 +4422,10 @@ export interface Operations {
        */
       effective?: "now" | "next_cycle";
       /**
+       * The listed plans whose latest edit this push replaces. See PUT /plans/{key}
+       */
+      correct?: string[];
+      /**
        * The listed plans whose fee was a mistake, or true for all of them. See PUT /plans/{key}
        */
       correctFee?: string[] | boolean;
@@ -4315,6 +4460,49 @@ export interface Operations {
            * The most that the edit adds to the fees of one customer's open cycle. It excludes repriced usage
            */
           maxAdditionalFee: string;
+        };
+        /**
+         * Present for a plan that correct names
+         */
+        correction?: {
+          /**
+           * The change that the request replaces
+           */
+          replaces: {
+            /**
+             * When it was made. The correction applies from then
+             */
+            atMs: number;
+            /**
+             * Present for an edit of a plan
+             */
+            effective?: "now" | "next_cycle";
+            description: string;
+          };
+          /**
+           * The closed statements that the correction would have changed. They keep their amounts
+           */
+          statementsToAdjust: number;
+          /**
+           * One request compares at most 25 statements. If false, the count includes others that may be right
+           */
+          isCountExact: boolean;
+          /**
+           * Those of them that were compared
+           */
+          statements: {
+            accountId: string;
+            /**
+             * The customer's name
+             */
+            name: string;
+            cycle: string;
+            currency: string | null;
+            /**
+             * The corrected total less the closed one, whatever adjustments it has. null if the included units or the currency were wrong
+             */
+            amount: string | null;
+          }[];
         };
         /**
          * Present for a plan that correctFee names
@@ -6846,7 +7034,7 @@ export interface Operations {
     input: {
       reviewId: string;
       /**
-       * remove_overrides resolves an own_limits review by removing the settings that exceed the plan's
+       * remove_overrides resolves an own_limits review by removing the settings that it lists
        */
       decision: "carry_over" | "write_off" | "accept" | "remove_overrides";
       /**

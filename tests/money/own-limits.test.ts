@@ -37,6 +37,20 @@ test.each<[string, string | null, Steps]>([
     (s) => s.change({ plan: "hobby", limits: { tokens: 100 } }),
   ],
   ["a move to a paid plan", null, (s) => s.change({ plan: "cheap", included: { tokens: 5 } })],
+  [
+    "a scheduled move to a paid plan",
+    "open",
+    async (s) => [await s.change({ nextPlan: { plan: "cheap", at: "cycle_end" } }), await s.nextCycle()],
+  ],
+  [
+    "that move and the override's removal",
+    "withdrawn",
+    async (s) => [
+      await s.change({ nextPlan: { plan: "cheap", at: "cycle_end" } }),
+      await s.nextCycle(),
+      await s.change({ limits: {} }),
+    ],
+  ],
   ["a move between free plans", null, async (s) => [await s.move("free"), await s.move("hobby")]],
   ["a return to a paid plan", "withdrawn", cancelThen((s) => s.move("pro"))],
   ["the override's removal", "withdrawn", cancelThen((s) => s.change({ limits: {} }))],
@@ -113,4 +127,16 @@ test("a canceled Stripe subscription opens the review when it ends", async () =>
   expect(await shop.reviews()).toEqual([]);
   await shop.days(32);
   expect(await shop.reviews()).toMatchObject([{ kind: "own_limits", externalId: "acme" }]);
+});
+
+test("a purchase that keeps own included units opens the review, which can remove them", async () => {
+  const shop = await openStripeShop();
+  const buyer = await shop.signUp();
+  await buyer.put({ included: { tokens: 15 } });
+  await buyer.subscribe("pro");
+  await shop.deliver();
+  const [review, ...others] = await shop.reviews();
+  expect([review, others]).toMatchObject([{ kind: "own_limits" }, []]);
+  await shop.ok(shop.operator(`POST /ops/reviews/${review.id}/decide`, { decision: "remove_overrides" }));
+  expect(await buyer.own("GET /usage")).toMatchObject({ included: { units: 1000 } });
 });

@@ -2,7 +2,7 @@ import { sum } from "../../lib/billing/money.ts";
 import { allowanceOf } from "../../lib/pricing/allowance.ts";
 import { feeLines } from "../../lib/pricing/fees.ts";
 import type { PlanTerms } from "../../lib/pricing/fields.ts";
-import { type Change, RULESET, timelineOf } from "../../lib/pricing/timeline.ts";
+import { type Change, correctedChanges, RULESET, timelineOf } from "../../lib/pricing/timeline.ts";
 import { DAY_MS } from "../../lib/shared/durations.ts";
 
 /* Histories of one customer around a cycle that runs from day 0 to day 30. */
@@ -39,7 +39,7 @@ export function billOf(changes: Change[], deletedOnDay?: number) {
     deletedAtMs: deletedOnDay === undefined ? null : deletedOnDay * DAY_MS,
   };
   const periods = timelineOf(
-    changes.map((change, order) => ({ ...change, order })).toReversed(),
+    correctedChanges(changes.map((change, order) => ({ ...change, order })).toReversed(), month),
     month,
     life,
   );

@@ -17,7 +17,7 @@ const RECORDS = new Set<string>(RECORD_FIELDS);
 /** Other details can be anyone's text, which stays as it is even if it looks like JSON. */
 const NESTED = new Set([...RECORDS, "caps", "models", "nextPlan", "fee", "weights", "cost"]);
 /** These are options of a request, so they have no earlier value. */
-const OPTION_BEFORE = /^(?:correctFee|restartCycle|effective)Before$/;
+const OPTION_BEFORE = /^(?:correct|correctFee|restartCycle|effective)Before$/;
 
 /** Such as "plan: pro, limits: (tokens 1,000, images unlimited)". */
 export function detailsText(details: Readonly<Record<string, Value>>): string {

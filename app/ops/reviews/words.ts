@@ -95,9 +95,9 @@ export const KINDS: Record<Known, { name: string; about: string }> = {
       "The customer's bank took back the payment of an invoice. The plan continues. Respond to the dispute in Stripe, or cancel the subscription.",
   },
   own_limits: {
-    name: "Overrides without a paid plan",
+    name: "Overrides after a plan change",
     about:
-      "Overrides stay after a plan change, so this customer gets more than its plan allows at no charge. Remove or keep them.",
+      "Overrides stay after a plan change, so this customer gets more or less than its new plan offers. Remove or keep them.",
   },
   dead_event: {
     name: "Billing event failed",

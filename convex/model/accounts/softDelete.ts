@@ -13,6 +13,7 @@ export const ERASED = {
   profile: null,
   externalId: undefined,
   caps: undefined,
+  latestChange: undefined,
 };
 
 /**

@@ -1,6 +1,7 @@
 import { isZeroPrice } from "../../../lib/billing/prices";
 import { DATED_FIELDS, pickFields, type PlanTerms, planTermsOf } from "../../../lib/pricing/fields";
-import { RULESET } from "../../../lib/pricing/timeline";
+import type { Replaced } from "../../../lib/pricing/substitution";
+import { type PlanEdit, RULESET } from "../../../lib/pricing/timeline";
 import { isSameValue } from "../../../lib/shared/same-value";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
@@ -27,14 +28,17 @@ export const planSubject = (planKey: string): string => `plan ${planKey}`;
 export async function recordRevision(
   ctx: MutationCtx,
   subject: string,
-  fields: Prices & Pick<PriceRow, "isDeferred" | "isScheduled" | "restart" | "correctsFee">,
+  fields: Prices & Pick<PriceRow, "isDeferred" | "isScheduled" | "restart" | "correctsFee" | "replaces">,
   nowMs: number,
   plan?: { readonly includedFeatures: readonly string[]; readonly isNew: boolean },
 ): Promise<number | undefined> {
   const newest = await lastRowBefore(ctx, subject, Number.MAX_SAFE_INTEGER);
+  const { replaces } = fields;
+  const isNewestReplaced = replaces !== undefined && replaces.revision <= (newest?.revision ?? 0);
   if (
     newest !== null &&
     !plan?.isNew &&
+    !isNewestReplaced &&
     !fields.restart &&
     !fields.correctsFee &&
     hasSamePrices(newest, fields)
@@ -45,13 +49,32 @@ export async function recordRevision(
   const row = { subject, fromMs, revision, ruleset: RULESET, ...fields };
   if (plan === undefined) await ctx.db.insert("priceTerms", row);
   else {
+    const previous = isNewestReplaced ? await rowBeforeRevision(ctx, subject, replaces.revision) : newest;
     // A new plan can have the key of a deleted one.
-    const before = plan.isNew ? [] : (newest?.chargedFeatures ?? chargedIn(newest?.prices));
+    const before = plan.isNew ? [] : (previous?.chargedFeatures ?? chargedIn(previous?.prices));
     const added = chargedIn(fields.prices).filter((feature) => !before.includes(feature));
     const freeBefore = added.filter((feature) => plan.includedFeatures.includes(feature));
     await ctx.db.insert("priceTerms", { ...row, chargedFeatures: [...before, ...added], freeBefore });
   }
   return revision;
+}
+
+export function rowBeforeRevision(ctx: Reader, subject: string, revision: number): Promise<PriceRow | null> {
+  return ctx.db
+    .query("priceTerms")
+    .withIndex("by_revision", (q) => q.eq("subject", subject).lt("revision", revision))
+    .order("desc")
+    .first();
+}
+
+/** What a correction of the change in this row replaces. Correcting a correction reaches the first mistake. */
+export function replacedBy({ replaces, fromMs, revision = 0 }: PriceRow): Replaced {
+  return replaces ?? { fromMs, revision };
+}
+
+/** What a correction replaces if the mistake, made at `atMs`, wrote no row after `newest`. */
+export function replacedAfter(newest: PriceRow | null, atMs: number): Replaced {
+  return { fromMs: Math.max(atMs, newest?.fromMs ?? 0), revision: (newest?.revision ?? 0) + 1 };
 }
 
 function chargedIn(prices: PriceRow["prices"] = {}): string[] {
@@ -131,6 +154,36 @@ export async function replacedTerms(
     if (row.untilMs > endMs) break;
   }
   return rows;
+}
+
+/** Each row has the terms that an edit replaced, so the edit's result is the next row, or the plan itself. */
+export async function planEdits(
+  ctx: Reader,
+  planKey: string,
+  plan: Doc<"plans"> | null,
+  span: { startMs: number; endMs: number },
+): Promise<PlanEdit[]> {
+  const isUnedited = plan !== null && (plan.termsSinceMs ?? 0) < span.startMs;
+  const rows = isUnedited ? [] : await replacedTerms(ctx, planSubject(planKey), span);
+  return [...rows, ...(plan === null ? [] : [plan])].map((version, index) => {
+    const {
+      untilMs: fromMs = 0,
+      _creationTime: order = 0,
+      isDeferred,
+      ruleset,
+      correctsFee,
+    } = rows[index - 1] ?? {};
+    return {
+      kind: "edit",
+      fromMs,
+      order,
+      planKey,
+      isDeferred,
+      ruleset,
+      correctsFee,
+      terms: planTermsOf(version),
+    };
+  });
 }
 
 function ownTermsOf(own: OwnTerms): OwnTerms {

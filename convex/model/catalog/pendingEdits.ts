@@ -1,12 +1,13 @@
 import { cycleAt } from "../../../lib/billing/cycle";
-import { applyEdit, inseparablePath } from "../../../lib/pricing/edit";
+import { type Edit, inseparablePath } from "../../../lib/pricing/edit";
 import type { PlanTerms } from "../../../lib/pricing/fields";
+import { periodAt, timelineOf } from "../../../lib/pricing/timeline";
 import { DAY_MS } from "../../../lib/shared/durations";
 import { isSameValue } from "../../../lib/shared/same-value";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
-import { planSubject, replacedTerms } from "./history";
+import { planEdits } from "./history";
 
 /** The older versions of a plan that its customers still have, because they await a deferred edit. */
 
@@ -21,22 +22,26 @@ export interface PendingVersion {
   readonly terms: PlanTerms;
 }
 
-/** One for each deferred edit that can still be pending, oldest first. */
+/** One for each deferred edit that can still be pending, oldest first. With `skipsLatest`, the latest edit does not count. */
 export async function pendingVersions(
   ctx: Reader,
   plan: Doc<"plans">,
   nowMs: number,
+  skipsLatest = false,
 ): Promise<PendingVersion[]> {
-  const startMs = nowMs - CYCLE_MS_MAX;
-  if ((plan.deferredAtMs ?? 0) < startMs) return [];
-  const rows = await replacedTerms(ctx, planSubject(plan.key), { startMs, endMs: Infinity });
-  let versions: PendingVersion[] = [];
-  for (const [index, before] of rows.entries()) {
-    const edit = { before, after: rows[index + 1] ?? plan };
-    if (before.isDeferred) versions.push({ deferredAtMs: before.untilMs, terms: before });
-    else versions = versions.map((version) => ({ ...version, terms: applyEdit(version.terms, edit) }));
-  }
-  return versions;
+  const span = { name: "", startMs: nowMs - CYCLE_MS_MAX, endMs: Infinity };
+  if ((plan.deferredAtMs ?? 0) < span.startMs) return [];
+  const edits = (await planEdits(ctx, plan.key, plan, span)).slice(0, skipsLatest ? -1 : undefined);
+  return edits.flatMap(({ isDeferred, fromMs, order }, index) => {
+    if (!isDeferred) return [];
+    // The timeline of a customer that joined just before this edit.
+    const joined = { kind: "customer", planKey: plan.key, seats: 1, fromMs, order } as const;
+    const life = { createdAtMs: 0, deletedAtMs: null };
+    const { terms } = periodAt(
+      timelineOf([...edits.slice(0, index), joined, ...edits.slice(index)], span, life),
+    );
+    return terms === null ? [] : { deferredAtMs: fromMs, terms };
+  });
 }
 
 /** Undefined if the customer has the newest version. */
@@ -45,7 +50,10 @@ export function versionOf(
   versions: readonly PendingVersion[],
   nowMs: number,
 ): PendingVersion | undefined {
-  const sinceMs = Math.max(cycleAt(account, nowMs).startMs, account.planChangedAtMs ?? 0);
+  const sinceMs = Math.max(
+    cycleAt(account, nowMs).startMs,
+    account.onPlanSinceMs ?? account.planChangedAtMs ?? 0,
+  );
   return versions.find(({ deferredAtMs }) => deferredAtMs >= sinceMs);
 }
 
@@ -59,7 +67,8 @@ export function customersOfPlan(ctx: Reader, key: string, countMax: number): Pro
 /** Throws `invalid` if an immediate edit would bring a part of a deferred one forward. */
 export async function checkImmediateEdit(
   ctx: Reader,
-  edit: { readonly before: Doc<"plans">; readonly after: PlanTerms; readonly correctFee: boolean },
+  plan: Doc<"plans">,
+  edit: Edit & { readonly correctFee: boolean; readonly correct: boolean },
   nowMs: number,
 ): Promise<void> {
   const errorOf = ({ terms }: PendingVersion): string | null => {
@@ -71,9 +80,9 @@ export async function checkImmediateEdit(
       `An edit of ${path} is waiting for the next cycle, and this edit would apply part of it now. To defer both, send this edit with "effective": "next_cycle". To apply both now, first restore the earlier value with "effective": "next_cycle", then send both changes`
     );
   };
-  const versions = await pendingVersions(ctx, edit.before, nowMs);
+  const versions = await pendingVersions(ctx, plan, nowMs, edit.correct);
   if (!versions.some(errorOf)) return;
-  const customers = await customersOfPlan(ctx, edit.before.key, CUSTOMERS_READ_MAX + 1);
+  const customers = await customersOfPlan(ctx, plan.key, CUSTOMERS_READ_MAX + 1);
   const inForce = new Set(
     customers.length > CUSTOMERS_READ_MAX
       ? versions

@@ -1,28 +1,29 @@
 import { omit } from "convex-helpers";
 import { type ObjectType, v } from "convex/values";
-import { limitsValidator, RECORD_FIELDS } from "../../../lib/pricing/fields";
+import { type Fee, feeValidator, limitsValidator, RECORD_FIELDS } from "../../../lib/pricing/fields";
 import { patchedRecords, recordPatchArgs } from "../../../lib/pricing/requests";
-import type { MutationCtx } from "../../_generated/server";
+import type { QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
-import { findLocalPlan, planArgs, type SavedPlan, savePlan } from "./plans";
+import { latestEditOf } from "./latestEdit";
+import { findLocalPlan, planArgs } from "./plans";
 
 export const planPatchArgs = {
   ...planArgs,
   ...recordPatchArgs,
   name: v.optional(v.string()),
   limits: v.optional(limitsValidator),
+  fee: v.optional(v.nullable(feeValidator.partial())),
 };
 
-/** Changes only what is sent. Records, such as `limits` and `flags`, are merged by key. */
-export async function patchPlan(
-  ctx: MutationCtx,
+/** The `PUT` that changes only what is sent. The fee is merged by member, and records such as `limits` by key. */
+export async function putOfPatch(
+  ctx: Pick<QueryCtx, "db">,
   patch: ObjectType<typeof planPatchArgs>,
-  actor: string,
-  nowMs: number,
-): Promise<SavedPlan> {
-  const plan =
+): Promise<ObjectType<typeof planArgs>> {
+  const stored =
     (await findLocalPlan(ctx, patch.key)) ??
     refuse("not_found", `No such plan: ${JSON.stringify(patch.key)}`);
+  const plan = patch.correct ? (await latestEditOf(ctx, stored)).base : stored;
   const { name = plan.name, currency = plan.currency } = patch;
   const records = patchedRecords(plan, patch);
   const prices = records.prices ?? undefined;
@@ -32,10 +33,13 @@ export async function patchPlan(
     refuse("invalid", `To change the currency, also send the prices of: ${kept.join(", ")}`);
   // A limit of null is unlimited, so it is not removed.
   const limits = { ...plan.limits, ...patch.limits };
-  return await savePlan(
-    ctx,
-    { ...omit(patch, RECORD_FIELDS), ...records, name, currency, limits, prices },
-    actor,
-    nowMs,
-  );
+  const fee = patch.fee && patchedFee(plan.fee, patch.fee, currency === plan.currency);
+  return { ...omit(patch, RECORD_FIELDS), ...records, name, currency, limits, prices, fee };
+}
+
+function patchedFee(stored: Fee | undefined, sent: Partial<Fee>, isSameCurrency: boolean): Fee {
+  const { amount = isSameCurrency ? stored?.amount : undefined, perSeat = stored?.perSeat } = sent;
+  if (amount === undefined)
+    refuse("invalid", "fee.amount is required, because the plan has no fee in this currency");
+  return { amount, perSeat: sent.perSeat === false ? undefined : perSeat };
 }

@@ -15,13 +15,21 @@ export const planPreviewValidator = v.object({
   maxAdditionalFee: v.string(),
 });
 
+interface PreviewedEdit {
+  readonly before: Doc<"plans"> | null;
+  readonly after: PlanTerms;
+  readonly isDeferred: boolean;
+  /** The time of the edit that a correction replaces. */
+  readonly correctedFromMs?: number;
+}
+
 /**
  * The most that an edit adds to the fees of one customer's open cycle. It reads no customer's history, so one that already
  * owes a higher fee from earlier in its cycle pays less than this.
  */
 export async function previewEdit(
   ctx: Pick<QueryCtx, "db">,
-  { before, after, isDeferred }: { before: Doc<"plans"> | null; after: PlanTerms; isDeferred: boolean },
+  { before, after, isDeferred, correctedFromMs }: PreviewedEdit,
   nowMs: number,
   customersMax: number = CUSTOMERS_READ_MAX,
 ): Promise<Infer<typeof planPreviewValidator>> {
@@ -32,7 +40,9 @@ export async function previewEdit(
   if (
     before !== null &&
     !isDeferred &&
-    (!isSameValue(before.fee, after.fee) || before.currency !== after.currency)
+    (correctedFromMs !== undefined ||
+      !isSameValue(before.fee, after.fee) ||
+      before.currency !== after.currency)
   ) {
     const versions = await pendingVersions(ctx, before, nowMs);
     // A subscriber keeps the fee of its subscription.
@@ -44,7 +54,8 @@ export async function previewEdit(
       const isRestated = terms.fee !== undefined && terms.currency !== currency;
       const { startMs, endMs } = periodOf(account, cycleAt(account, nowMs));
       // The cycle of a customer that was not read can have just begun.
-      const leftMs = endMs - (isRestated || hasMoreCustomers ? startMs : nowMs);
+      const leftMs =
+        endMs - (isRestated || hasMoreCustomers ? startMs : Math.max(startMs, correctedFromMs ?? nowMs));
       const added =
         ((feeOf(after) - (isRestated ? 0n : feeOf(terms))) * BigInt(leftMs)) / BigInt(endMs - startMs);
       if (added > most) most = added;

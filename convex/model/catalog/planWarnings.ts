@@ -3,9 +3,7 @@ import { type Infer, v } from "convex/values";
 import { FEATURE_CLICKS } from "../../../lib/billing/features";
 import { priceKey } from "../../../lib/billing/prices";
 import { monthlyAllowance } from "../../../lib/pricing/allowance";
-import { hasHigherFee } from "../../../lib/pricing/fees";
 import type { PlanTerms } from "../../../lib/pricing/fields";
-import { SEATS_MAX } from "../../../lib/pricing/seats";
 import { ownValue } from "../../../lib/shared/own-value";
 import { priceErrors } from "../../../lib/stripe/limits";
 
@@ -19,12 +17,18 @@ export const warningValidator = v.object({
     "fee_still_owed",
     "rollover_without_included",
     "stripe_amount_invalid",
+    "price_changed",
+    "included_changed",
+    "rollover_changed",
+    "per_seat_changed",
+    "earlier_fee_lowered",
+    "change_reverted",
   ),
-  /** Empty in a warning about the fee. */
+  /** Empty unless the warning is about one feature. */
   feature: v.string(),
   message: v.string(),
 });
-type Warning = Infer<typeof warningValidator>;
+export type Warning = Infer<typeof warningValidator>;
 type Plan = PlanTerms;
 
 /** The effects of saving a plan that may be unintended. */
@@ -44,17 +48,6 @@ export function planWarnings(before: Plan | null, plan: Plan, quantities: readon
     ...priceErrors(plan).map((error) => ({ code: "stripe_amount_invalid" as const, ...error })),
     ...[...features].flatMap((key) => limitWarning(plan, key) ?? overageWarning(plan, key) ?? []),
   ];
-}
-
-/** A new currency restates the fee of the open cycle, so nothing stays owed. */
-export function loweredFee(before: Plan, plan: Plan): Warning[] {
-  if (plan.fee !== undefined && plan.currency !== before.currency) return [];
-  const isLower = [1, SEATS_MAX].some((seats) =>
-    hasHigherFee({ terms: before, seats }, { terms: plan, seats }),
-  );
-  const message =
-    'Customers still owe the higher fee for their open cycle. If it was a mistake, save the plan again with "correctFee": true. Cycles that have closed need adjustments. Stripe subscribers are not affected, unless you moved them: then run holdfast stripe-sync --move-subscribers again';
-  return isLower ? [{ code: "fee_still_owed", feature: "", message }] : [];
 }
 
 function removedPrices(before: Plan | null, { prices = {} }: Plan): Warning[] {

@@ -16,15 +16,16 @@ import { planSaleFields } from "../../tables/validators";
 import { recordAct } from "../records/auditLog";
 import { checkKeyAndName, quantityFeatures } from "./features";
 import { withdrawFromSale } from "./hostedPage";
-import { schedulePlanFollowUps } from "./planFollowUps";
+import { editWarnings } from "./editWarnings";
+import { latestEditOf, replacedChangeValidator } from "./latestEdit";
+import { writePlan } from "./planWrites";
 import { changedModels } from "./models";
 import { checkImmediateEdit, customersOfPlan } from "./pendingEdits";
 import { planPreviewValidator, previewEdit } from "./planPreview";
-import { loweredFee, planWarnings, warningValidator } from "./planWarnings";
+import { planWarnings, warningValidator } from "./planWarnings";
 import { checkPricing } from "./pricing";
 import { CURRENCY_RULE, isCurrency } from "../../../lib/billing/money";
-import { lastRowBefore, planSubject, type PriceRow, recordPlanEdit, recordRevision } from "./history";
-import { markPlanChanged } from "../records/customerIndex";
+import { lastRowBefore, planSubject, recordPlanEdit } from "./history";
 
 const PLANS_MAX = 200;
 const DESCRIPTION_LENGTH_MAX = 500;
@@ -50,6 +51,7 @@ export const planArgs = {
   stripePriceIds: v.optional(v.union(v.array(v.string()), v.null())),
   isDefault: v.optional(v.union(v.boolean(), v.null())),
   effective: v.optional(v.union(v.literal("now"), v.literal("next_cycle"))),
+  correct: v.optional(v.boolean()),
   correctFee: v.optional(v.boolean()),
   dryRun: v.optional(v.boolean()),
 };
@@ -58,6 +60,7 @@ export const savedPlanValidator = v.object({
   plan: planValidator,
   warnings: v.array(warningValidator),
   preview: v.optional(planPreviewValidator),
+  replaced: v.optional(replacedChangeValidator),
 });
 export type SavedPlan = Infer<typeof savedPlanValidator>;
 
@@ -107,19 +110,66 @@ export async function requirePlan(ctx: Pick<QueryCtx, "db">, key: string): Promi
 /** Creates or replaces a plan. The gate reads plans directly, so new limits apply to the next request. */
 export async function savePlan(
   ctx: MutationCtx,
-  { effective, correctFee = false, dryRun, ...change }: ObjectType<typeof planArgs>,
+  { effective, correct = false, correctFee = false, dryRun, ...change }: ObjectType<typeof planArgs>,
   actor: string,
   nowMs: number,
 ): Promise<SavedPlan> {
-  const isForNextCycle = effective === "next_cycle";
-  if (correctFee && isForNextCycle)
+  if (correctFee && effective === "next_cycle")
     refuse(
       "invalid",
       'correctFee changes the open cycle, so it cannot be combined with "effective": "next_cycle"',
     );
+  if (correct && correctFee) refuse("invalid", "Send either correct or correctFee");
   checkKeyAndName(change);
   await checkPricing(ctx, change);
   const row = await findLocalPlan(ctx, change.key);
+  if (correct && row === null)
+    refuse("not_found", `"correct" needs an existing plan, and there is no ${JSON.stringify(change.key)}`);
+  const latest = correct && row !== null ? await latestEditOf(ctx, row) : undefined;
+  const base = latest?.base ?? row;
+  const plan = await changedPlan(ctx, base, change);
+  // A plan's first terms have nothing that customers could keep until their next cycle.
+  const isDeferred = effective === "next_cycle" && row !== null && latest?.earlier !== null;
+  if (row !== null && !isDeferred)
+    await checkImmediateEdit(ctx, row, { before: base ?? row, after: plan, correct, correctFee }, nowMs);
+  const warnings = planWarnings(base, plan, await quantityFeatures(ctx));
+  if (row !== null)
+    warnings.push(...(await editWarnings(ctx, row, plan, { isDeferred, correctFee, latest }, nowMs)));
+  const saved = { plan, warnings, replaced: latest?.view };
+  if (dryRun) {
+    const edit = { before: row, after: plan, isDeferred, correctedFromMs: latest?.view.atMs };
+    return { ...saved, preview: await previewEdit(ctx, edit, nowMs) };
+  }
+
+  if (plan.isDefault && !row?.isDefault) {
+    const previous = (await listPlans(ctx)).find(({ isDefault }) => isDefault);
+    if (previous !== undefined) await savePlan(ctx, { ...previous, isDefault: false }, actor, nowMs);
+  }
+  const isNewCorrection = correctFee
+    ? !(await lastRowBefore(ctx, planSubject(plan.key), Infinity))?.correctsFee
+    : latest !== undefined && isDeferred !== (latest.earlier?.isDeferred ?? false);
+  // Every request of the plan's customers reads its row, so a repeated save must not write it.
+  if (row === null || isNewCorrection || !isSameValue(viewPlan(row), plan)) {
+    const effect = { isDeferred: isDeferred || undefined, correctsFee: correctFee || undefined };
+    await writePlan(ctx, row, plan, { ...effect, latest }, nowMs);
+    const details = {
+      ...auditDetails(plan),
+      ...(effective === "next_cycle" && { effective }),
+      ...(correct && { correct }),
+      ...(correctFee && { correctFee }),
+    };
+    const before = row && auditDetails(row);
+    await recordAct(ctx, { actor, action: "plan_saved", accountId: null, details, before, nowMs });
+  }
+  return saved;
+}
+
+/** The valid plan that a request leaves. */
+async function changedPlan(
+  ctx: MutationCtx,
+  row: Doc<"plans"> | null,
+  change: ObjectType<typeof planArgs>,
+): Promise<LocalPlan> {
   const fee = changed(row?.fee, change.fee);
   const { currency = fee && row?.currency } = change;
   // The fee is an amount of the plan's currency, so relabelling it would be a guess.
@@ -146,36 +196,7 @@ export async function savePlan(
   checkCurrency(row, plan);
   if (row === null && (await listPlans(ctx)).length >= PLANS_MAX)
     refuse("invalid", `An installation can have at most ${PLANS_MAX} plans`);
-  if (row !== null && !isForNextCycle)
-    await checkImmediateEdit(ctx, { before: row, after: plan, correctFee }, nowMs);
-  const warnings = planWarnings(row, plan, await quantityFeatures(ctx));
-  if (row !== null && !isForNextCycle && !correctFee) warnings.push(...loweredFee(row, plan));
-  if (dryRun)
-    return {
-      plan,
-      warnings,
-      preview: await previewEdit(ctx, { before: row, after: plan, isDeferred: isForNextCycle }, nowMs),
-    };
-
-  if (plan.isDefault && !row?.isDefault) {
-    const previous = (await listPlans(ctx)).find(({ isDefault }) => isDefault);
-    if (previous !== undefined) await savePlan(ctx, { ...previous, isDefault: false }, actor, nowMs);
-  }
-  const isNewCorrection =
-    correctFee && !(await lastRowBefore(ctx, planSubject(plan.key), Infinity))?.correctsFee;
-  // Every request of the plan's customers reads its row, so a repeated save must not write it.
-  if (row === null || isNewCorrection || !isSameValue(viewPlan(row), plan)) {
-    const isDeferred = (isForNextCycle && row !== null) || undefined;
-    await writePlan(ctx, row, plan, { isDeferred, correctsFee: correctFee || undefined }, nowMs);
-    const details = {
-      ...auditDetails(plan),
-      ...(isForNextCycle && { effective }),
-      ...(correctFee && { correctFee }),
-    };
-    const before = row && auditDetails(row);
-    await recordAct(ctx, { actor, action: "plan_saved", accountId: null, details, before, nowMs });
-  }
-  return { plan, warnings };
+  return plan;
 }
 
 function checkListing({ description = "", order = 0 }: LocalPlan): void {
@@ -206,44 +227,6 @@ async function checkStripePrices(
 
 export async function defaultPlanKey(ctx: Pick<QueryCtx, "db">): Promise<string | null> {
   return (await listPlans(ctx)).find(({ isDefault }) => isDefault)?.key ?? null;
-}
-
-async function writePlan(
-  ctx: MutationCtx,
-  row: Doc<"plans"> | null,
-  plan: LocalPlan,
-  effect: Pick<PriceRow, "isDeferred" | "correctsFee">,
-  nowMs: number,
-): Promise<void> {
-  const { key: planKey, currency, prices, fee } = plan;
-  const { isDeferred, correctsFee } = effect;
-  const included = [row, plan].flatMap((each) =>
-    [each?.included, each?.includedPerSeat].flatMap((units) => Object.entries(units ?? {})),
-  );
-  const includedFeatures = included.flatMap(([feature, units]) => (units > 0 ? feature : []));
-  const priceRevision = await recordRevision(
-    ctx,
-    planSubject(planKey),
-    { planKey, currency, prices, fee, ...effect },
-    nowMs,
-    {
-      includedFeatures,
-      isNew: row === null,
-    },
-  );
-  const revised = { ...plan, priceRevision, hadFee: fee === undefined ? row?.hadFee : (true as const) };
-  if (row === null) await ctx.db.insert("plans", { ...revised, termsSinceMs: nowMs });
-  else {
-    const termsSinceMs = await recordPlanEdit(ctx, row, revised, { ...effect, nowMs });
-    const deferredAtMs = isDeferred ? termsSinceMs : row.deferredAtMs;
-    const isFeeEdited =
-      row.hadFee && !isDeferred && (!isSameValue(row.fee, fee) || row.currency !== currency);
-    const feeEditedAtMs = isFeeEdited ? termsSinceMs : row.feeEditedAtMs;
-    await ctx.db.replace(row._id, { ...revised, termsSinceMs, deferredAtMs, feeEditedAtMs });
-  }
-  // A correction also reaches the customers that have left the plan.
-  await markPlanChanged(ctx, correctsFee ? null : planKey);
-  if (row !== null) await schedulePlanFollowUps(ctx, row, plan, nowMs);
 }
 
 /** Earlier statements keep their prices, which are stored apart from the plan. */

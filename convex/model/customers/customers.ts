@@ -30,6 +30,14 @@ import { insertAccount } from "../accounts/accounts";
 import { readAccount } from "../terms/reader";
 import { obstaclesOf } from "./deletion";
 import { type KindeOwner, linkOwner } from "./linkOwner";
+import {
+  inPlaceOf,
+  type LatestChange,
+  latestChangeOf,
+  nextChangeOf,
+  overwritten,
+  settingsOf,
+} from "./latestChange";
 import { reviewOverrides } from "./overrideReviews";
 import { hasUsage, mergeAccounts } from "../accounts/merge";
 import { buryAccount } from "../accounts/softDelete";
@@ -43,6 +51,7 @@ import { applyDuePlan, endSubscription } from "./planChanges";
 import {
   changeSubscription,
   nextPlanViewValidator,
+  recordRestatement,
   type SubscriptionChange,
   subscriptionArgs,
   viewNextPlan,
@@ -88,7 +97,11 @@ export const customerArgs = {
   limits: v.optional(limitsValidator),
   stripeCustomerId: v.optional(nullableString),
 };
-export type CustomerChange = ObjectType<typeof customerArgs> & SubscriptionChange;
+export type CustomerChange = ObjectType<typeof customerArgs> &
+  SubscriptionChange & {
+    /** The caller returns warnings to the seller, so a plan change that keeps the customer's own settings needs no review. */
+    readonly isWarned?: true;
+  };
 
 export const savedCustomerValidator = v.object({ customer: customerValidator, created: v.boolean() });
 export type SavedCustomer = Infer<typeof savedCustomerValidator>;
@@ -137,21 +150,26 @@ export async function planOf(ctx: Pick<QueryCtx, "db">, account: Doc<"accounts">
 /** The upsert. Concurrent calls conflict on the index of external ids, so exactly one creates the account. */
 export async function saveCustomer(
   ctx: MutationCtx,
-  change: CustomerChange,
+  request: CustomerChange,
   owner: KindeOwner | null,
   actor: string,
   nowMs: number,
 ): Promise<SavedCustomer> {
-  const { externalId, limits } = change;
-  await checkPricing(ctx, change);
+  const { externalId, correct } = request;
+  await checkPricing(ctx, request);
   const existing = await findCustomerAccount(ctx, externalId);
-  if (existing === null && change.correctFee)
+  if (existing === null && (correct || request.correctFee))
     refuse(
       "not_found",
-      `correctFee needs an existing customer, and there is no ${JSON.stringify(externalId)}. Credit a deleted customer with an adjustment`,
+      `${correct ? '"correct"' : "correctFee"} needs an existing customer, and there is no ${JSON.stringify(externalId)}. Credit a deleted customer with an adjustment`,
     );
   const known = existing && (await applyDuePlan(ctx, existing, nowMs));
   const before = known && (await viewCustomer(ctx, known, nowMs));
+  const latest =
+    known &&
+    (correct ? await latestChangeOf(ctx, known) : { replaces: await nextChangeOf(ctx, known, nowMs) });
+  const change = correct && before && latest ? correctionOf(request, before, latest, owner, nowMs) : request;
+  const { limits } = change;
   const accountId =
     owner !== null
       ? await linkCustomer(ctx, known, owner, actor, nowMs)
@@ -182,7 +200,13 @@ export async function saveCustomer(
   const termsSinceMs =
     before === null
       ? stored.termsSinceMs
-      : await recordOwnEdit(ctx, subject, { ...found, limits: before.limits }, own, nowMs);
+      : await recordOwnEdit(
+          ctx,
+          subject,
+          { ...found, limits: before.limits },
+          own,
+          change.replaces?.fromMs ?? nowMs,
+        );
   const fields = { externalId, name, email, ...overrides, termsSinceMs };
   const account = { ...stored, ...fields };
   // Every request of the customer reads this row, so a repeated upsert must not write it.
@@ -205,17 +229,52 @@ export async function saveCustomer(
     stripeCustomerId === stored.stripeCustomerId ? stored.stripeSubscription : undefined;
   const customer = await viewCustomer(ctx, { ...account, stripeCustomerId, stripeSubscription }, nowMs);
   if (correctFee || !isSameValue(customer, before)) {
+    if (before && latest && !change.fromStripe)
+      await recordLatestChange(ctx, accountId, latest, before, customer, change, nowMs);
     const isRestarted = found.cycleRestarts?.length !== stored.cycleRestarts?.length;
     const details = {
       ...auditDetails(customer),
       ...(isRestarted && { restartCycle: true }),
+      ...(correct && { correct }),
       ...(correctFee && { correctFee }),
     };
     const values = { details, before: before && auditDetails(before) };
     await recordAct(ctx, { actor, action: "customer_saved", accountId, ...values, nowMs });
   }
-  if (known !== null) await reviewOverrides(ctx, known, nowMs);
+  if (known !== null) await reviewOverrides(ctx, known, nowMs, { isUnwarned: !change.isWarned });
   return { customer, created: known === null };
+}
+
+function correctionOf(
+  request: CustomerChange,
+  before: SavedCustomer["customer"],
+  latest: LatestChange,
+  owner: KindeOwner | null,
+  nowMs: number,
+): CustomerChange {
+  const { stripeCustomerId = before.stripeCustomerId } = request;
+  // Usage that was sent to a provider cannot be taken back.
+  if (owner !== null || (stripeCustomerId ?? undefined) !== before.stripeCustomerId)
+    refuse(
+      "invalid",
+      `"correct" cannot change ${owner ? "kindeUserId or kindeOrgCode" : "stripeCustomerId"}. Send that separately`,
+    );
+  return { ...inPlaceOf(latest, settingsOf(before), request, nowMs), replaces: latest.replaces };
+}
+
+async function recordLatestChange(
+  ctx: MutationCtx,
+  accountId: Id<"accounts">,
+  latest: LatestChange,
+  before: SavedCustomer["customer"],
+  after: SavedCustomer["customer"],
+  { correct }: CustomerChange,
+  nowMs: number,
+): Promise<void> {
+  if (correct) await recordRestatement(ctx, accountId, false, nowMs);
+  const values = overwritten({ ...settingsOf(before), ...latest.before }, settingsOf(after));
+  if (correct ? latest.before !== undefined : Object.keys(values).length > 0)
+    await ctx.db.patch(accountId, { latestChange: { ...latest.replaces, before: values } });
 }
 
 /** Names and emails are left out, because the audit log outlives a customer's deletion. */

@@ -6,46 +6,57 @@ import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { nextCursor } from "../../lib/lookups";
 import { findPlanOf } from "../catalog/plans";
-import { newestReview, withdrawReview } from "../ledger/meterReviews";
+import { withdrawReview } from "../ledger/meterReviews";
 import { closedStatusOf } from "../records/customerIndex";
-import { openReview } from "../records/reviews";
+import { findOpenReview, openReview } from "../records/reviews";
 import { ownLimitUnits } from "../terms/limits";
 import { accountAt } from "../terms/nextPlan";
 
-/** A customer's own limits outlast its plan. When it stops paying, an operator decides whether it keeps them. */
+/**
+ * A customer's own settings outlast its plan. An operator decides whether it keeps them when it stops paying, and after any
+ * other plan change whose warnings no seller could see.
+ */
 
 const kind = "own_limits";
-const WITHDRAWAL = {
-  actor: "Holdfast",
-  note: "the customer no longer has overrides above a free plan",
-} as const;
+const WITHDRAWAL = { actor: "Holdfast", note: "the customer no longer has these overrides" } as const;
 const REVIEWS_PAGE = 50;
 
 /** Unlimited is `Infinity`. */
-interface Excess {
+interface Override {
   readonly field: "limits" | "included" | "maxOverage";
   readonly feature: string;
   readonly ownUnits: number;
   readonly planUnits: number;
 }
 
+/** The subject of a review that lists every setting that differs from the plan's. The other's is the account's id. */
+const moveSubject = (accountId: Id<"accounts">): string => `${accountId}/move`;
+
 /** Opens, updates or withdraws the review. Call it after a change, with the account as it was before. */
 export async function reviewOverrides(
   ctx: MutationCtx,
   before: Doc<"accounts">,
   nowMs: number,
+  { isUnwarned = false }: { isUnwarned?: boolean } = {},
 ): Promise<void> {
   const accountId = before._id;
   const account = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
-  const hasLeftPaidPlan =
-    account.localPlanKey !== before.localPlanKey && isPaid(await findPlanOf(ctx, before));
-  if (!hasLeftPaidPlan && (await newestReview(ctx, account, kind, "open")) === null) return;
-  const excess = await excessOverrides(ctx, accountId, nowMs);
-  if (excess.length === 0)
-    return await withdrawReview(ctx, { _id: accountId, accountId }, kind, WITHDRAWAL, nowMs);
+  const isMoved = account.localPlanKey !== before.localPlanKey;
   const plan = account.localPlanKey === undefined ? "no plan" : `the plan ${account.localPlanKey}`;
-  const detail = `The customer left a paid plan and has ${plan}, but keeps its own ${excess.map(describe).join(", ")}.`;
-  await openReview(ctx, { kind, subject: accountId, accountId, detail, nowMs });
+  const review = async (subject: string, isDue: boolean, situation: string): Promise<boolean> => {
+    if (!isDue && (await findOpenReview(ctx, kind, subject)) === null) return false;
+    const overrides = await reviewedOverrides(ctx, { accountId, subject }, nowMs);
+    const detail = `The customer ${situation} and has ${plan}, but keeps its own ${overrides.map(describe).join(", ")}.`;
+    if (overrides.length > 0) await openReview(ctx, { kind, subject, accountId, detail, nowMs });
+    else await withdrawReview(ctx, { _id: subject, accountId }, kind, WITHDRAWAL, nowMs);
+    return overrides.length > 0;
+  };
+  const isOpen = await review(
+    accountId,
+    isMoved && isPaid(await findPlanOf(ctx, before)),
+    "left a paid plan",
+  );
+  await review(moveSubject(accountId), isMoved && isUnwarned && !isOpen, "changed plans");
 }
 
 /** Checks one page of open reviews again, after a plan edit. Returns the next page's cursor. */
@@ -66,34 +77,36 @@ export async function recheckOverrideReviews(
   return nextCursor(page);
 }
 
-/** The customer's own settings that give more than its plan, unless that plan charges. */
-export async function excessOverrides(
+/** The settings that a review is about. After a cancellation, those that give more than a plan that charges nothing. */
+export async function reviewedOverrides(
   ctx: MutationCtx,
-  accountId: Id<"accounts">,
+  { accountId, subject }: { readonly accountId: Id<"accounts">; readonly subject: string },
   nowMs: number,
-): Promise<Excess[]> {
+): Promise<Override[]> {
   const account = accountAt(must(await ctx.db.get(accountId), `account ${accountId} is missing`), nowMs);
   const plan = await findPlanOf(ctx, account);
-  if (closedStatusOf(account) !== null || isAtProvider(account) || isPaid(plan)) return [];
+  const isOfMove = subject === moveSubject(accountId);
+  if (closedStatusOf(account) !== null || isAtProvider(account) || (isPaid(plan) && !isOfMove)) return [];
   const own = { ...account, limits: await ownLimitUnits(ctx, accountId) };
-  const planUnitsOf = (field: Excess["field"], feature: string): number => {
+  const planUnitsOf = (field: Override["field"], feature: string): number => {
     const listed = ownValue(plan?.[field], feature);
     if (listed !== undefined) return listed ?? Infinity;
-    // The plan's limit bounds its overage. A higher one of the customer would take effect on a later free plan.
+    // The plan's limit bounds its overage.
     return field === "maxOverage" ? planUnitsOf("limits", feature) : 0;
   };
-  const excessOf = (field: Excess["field"]): Excess[] =>
+  return (["limits", "included", "maxOverage"] as const).flatMap((field) =>
     Object.entries(own[field] ?? {}).flatMap(([feature, units]) => {
-      const planUnits = planUnitsOf(field, feature);
-      const ownUnits = units ?? Infinity;
-      return ownUnits > planUnits ? { field, feature, ownUnits, planUnits } : [];
-    });
-  return [...excessOf("limits"), ...excessOf("included"), ...excessOf("maxOverage")];
+      const [ownUnits, planUnits] = [units ?? Infinity, planUnitsOf(field, feature)];
+      return (isOfMove ? ownUnits !== planUnits : ownUnits > planUnits)
+        ? { field, feature, ownUnits, planUnits }
+        : [];
+    }),
+  );
 }
 
 const isPaid = (plan: Doc<"plans"> | null): boolean => plan !== null && !isFreePlan(plan);
 
-function describe({ field, feature, ownUnits, planUnits }: Excess): string {
+function describe({ field, feature, ownUnits, planUnits }: Override): string {
   const [own, inherited] = [ownUnits, planUnits].map((units) =>
     units === Infinity ? "unlimited" : units.toLocaleString("en-US"),
   );

@@ -8,7 +8,7 @@ import { ownRateOf } from "../terms/rate";
 import { AccountReader } from "../terms/reader";
 import { termsAt } from "../terms/terms";
 import { requireExternalId, requireOpenAccount } from "./openAccount";
-import { excessOverrides } from "./overrideReviews";
+import { reviewedOverrides } from "./overrideReviews";
 import { recordAct } from "../records/auditLog";
 import { type CustomerChange, saveCustomer, setOwnRate } from "./customers";
 import { capValidator } from "../../../lib/gate/validators";
@@ -67,17 +67,17 @@ export async function resetOverride(
   }
 }
 
-/** Resolves an `own_limits` review. Overrides that restrict the customer stay. */
-export async function removeExcessOverrides(
+/** Resolves an `own_limits` review. Overrides that it does not list stay. */
+export async function removeReviewedOverrides(
   ctx: MutationCtx,
-  accountId: Id<"accounts">,
+  review: { readonly accountId: Id<"accounts">; readonly subject: string },
   actor: string,
   nowMs: number,
 ): Promise<void> {
-  const account = await requireOpenAccount(ctx, accountId);
+  const account = await requireOpenAccount(ctx, review.accountId);
   const own = await readOverrides(ctx, account);
   const change: CustomerChange = { externalId: requireExternalId(account) };
-  for (const { field, feature } of await excessOverrides(ctx, accountId, nowMs)) {
+  for (const { field, feature } of await reviewedOverrides(ctx, review, nowMs)) {
     const left = changeWithout(
       { ...own, [field]: change[field] ?? own[field] },
       { kind: field === "limits" ? "limit" : field, feature },

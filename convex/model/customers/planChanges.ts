@@ -37,7 +37,10 @@ export async function recordPlanChange(
   accountId: Id<"accounts">,
   /** Null for a new customer. */
   before: Account | null,
-  { atMs, ...cause }: { readonly atMs: number } & Pick<PriceRow, "isScheduled" | "restart" | "correctsFee">,
+  {
+    atMs,
+    ...cause
+  }: { readonly atMs: number } & Pick<PriceRow, "isScheduled" | "restart" | "correctsFee" | "replaces">,
   nowMs: number,
 ): Promise<void> {
   const after = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
@@ -53,7 +56,12 @@ export async function recordPlanChange(
   )
     return;
   await recordRevision(ctx, subject, { ...choice, ...cause }, atMs);
-  await ctx.db.patch(accountId, { revisedAtMs: Math.max(atMs, newest?.fromMs ?? 0), allowance: undefined });
+  await ctx.db.patch(accountId, {
+    revisedAtMs: Math.max(atMs, newest?.fromMs ?? 0),
+    allowance: undefined,
+    latestChange: undefined,
+    ...(plan !== previousPlan && { onPlanSinceMs: undefined }),
+  });
   const plans = await Promise.all(
     [previousPlan, plan].flatMap((key) => (key === null ? [] : findLocalPlan(ctx, key))),
   );
@@ -83,7 +91,7 @@ export async function applyDuePlan(ctx: MutationCtx, account: Account, nowMs: nu
   await indexCustomer(ctx, accountId);
   const [details, before] = [{ plan: after.localPlanKey ?? null }, { plan: account.localPlanKey ?? null }];
   await recordAct(ctx, { actor: "schedule", action: "next_plan_applied", accountId, details, before, nowMs });
-  await reviewOverrides(ctx, account, nowMs);
+  await reviewOverrides(ctx, account, nowMs, { isUnwarned: true });
   return must(await ctx.db.get(accountId), `account ${accountId} is missing`);
 }
 

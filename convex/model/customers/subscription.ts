@@ -3,6 +3,7 @@ import { cycleAt, parseAnchor } from "../../../lib/billing/cycle";
 import { isAtProvider } from "../../../lib/billing/provider";
 import { changed } from "../../../lib/pricing/requests";
 import { SEATS_MAX } from "../../../lib/pricing/seats";
+import type { Replaced } from "../../../lib/pricing/substitution";
 import { periodAt } from "../../../lib/pricing/timeline";
 import { DAY_MS, SECOND_MS } from "../../../lib/shared/durations";
 import { checkUnits } from "../../../lib/shared/units";
@@ -12,13 +13,11 @@ import { refuse } from "../../lib/functions";
 import { anchorFrom } from "../accounts/accounts";
 import { hasUsage } from "../accounts/merge";
 import { requirePlan } from "../catalog/plans";
-import { applyNewCeiling } from "../gate/rollover";
-import { GateState } from "../gate/state";
 import { setAnchor } from "../ledger/cycleAnchor";
 import { watchFees } from "../statements/feeStatements";
 import { mayOweFees } from "../terms/fees";
 import { priceTimeline } from "../terms/history";
-import { AccountReader } from "../terms/reader";
+import { AccountReader, readAccount } from "../terms/reader";
 import { recordPlanChange, restartCycle, scheduleNextPlan } from "./planChanges";
 import { decidingSubscription } from "./stripeRules";
 
@@ -37,9 +36,12 @@ export const subscriptionArgs = {
   nextPlan: v.optional(v.union(nextPlanValidator, v.null())),
   cycleAnchor: v.optional(v.string()),
   restartCycle: v.optional(v.boolean()),
+  correct: v.optional(v.boolean()),
   correctFee: v.optional(v.boolean()),
 };
 export type SubscriptionChange = ObjectType<typeof subscriptionArgs> & {
+  /** What a request with `correct` replaces. */
+  readonly replaces?: Replaced;
   /** What only a subscription at Stripe sets. `nextSeats` goes with `nextPlan`. */
   readonly fromStripe?: { readonly isTrial?: true; readonly nextSeats?: number };
 };
@@ -61,7 +63,7 @@ export async function changeSubscription(
   nowMs: number,
 ): Promise<boolean> {
   await checkChange(ctx, before, change);
-  const { nextPlan, fromStripe } = change;
+  const { nextPlan, fromStripe, replaces } = change;
   const datedMs = nextPlan && nextPlan.at !== "cycle_end" ? instantOf(nextPlan.at, nowMs) : undefined;
   const isDue = datedMs !== undefined && datedMs <= nowMs;
   const localPlanKey = changed(before.localPlanKey, isDue ? nextPlan?.plan : change.plan);
@@ -70,7 +72,7 @@ export async function changeSubscription(
   const anchorMs = change.cycleAnchor === undefined ? undefined : anchorFrom(change.cycleAnchor);
   const isAnchorChanged = anchorMs !== undefined && anchorMs !== before.cycleAnchorMs;
   // A retry changes neither, and so gets no second allowance.
-  const isRestart = change.restartCycle === true && !isNew && (isPlanChanged || isAnchorChanged);
+  const isRestart = change.restartCycle === true && !isNew && !replaces && (isPlanChanged || isAnchorChanged);
   let account = before;
   if (isRestart) account = await restartCycle(ctx, before, anchorMs ?? nowMs, nowMs);
   else if (isAnchorChanged) account = await moveAnchor(ctx, before, anchorMs);
@@ -93,12 +95,13 @@ export async function changeSubscription(
       ctx,
       before._id,
       isNew ? null : before,
-      { atMs: nowMs, restart, correctsFee: correctsFee || undefined },
+      { atMs: nowMs, restart, correctsFee: correctsFee || undefined, replaces },
       nowMs,
     );
   }
+  // A change at the cycle's first instant replaces the plan that set the ceiling of its rolled units.
   if (correctsFee || (isChanged && !isNew && nowMs === cycle.startMs))
-    await applyNewCeiling(ctx, new GateState(ctx, account, nowMs));
+    await recordRestatement(ctx, before._id, correctsFee, nowMs);
   if (account !== before) await moveFees(ctx, account, nowMs);
 
   if (nextPlan && !isDue)
@@ -114,6 +117,23 @@ export async function changeSubscription(
   else if (nextPlan !== undefined || isPlanChanged) await scheduleNextPlan(ctx, before, null);
   else await moveNextPlan(ctx, before, account, nowMs);
   return correctsFee;
+}
+
+/** Call it after the history of a customer's terms was restated. Its rolled units are then computed again. */
+export async function recordRestatement(
+  ctx: MutationCtx,
+  accountId: Account["_id"],
+  correctsFee: boolean,
+  nowMs: number,
+): Promise<void> {
+  const reader = await readAccount(ctx, accountId, nowMs);
+  const { localPlanKey = null, correctionCount = 0 } = reader.account;
+  const timeline = await priceTimeline(reader, { ...reader.cycle, endMs: Infinity });
+  // `correctFee` returns a customer to a plan as if it had never left.
+  const joined = correctsFee
+    ? timeline.find(({ planKey }) => planKey === localPlanKey)
+    : timeline[timeline.findLastIndex(({ planKey }) => planKey !== localPlanKey) + 1];
+  await ctx.db.patch(accountId, { correctionCount: correctionCount + 1, onPlanSinceMs: joined?.fromMs });
 }
 
 /** False for a repeated correction, which must not lengthen the history. */
@@ -149,6 +169,7 @@ async function checkChange(ctx: MutationCtx, account: Account, change: Subscript
     (typeof plan === "string" || nextPlan || change.restartCycle || change.correctFee)
   )
     refuse("limit_of_plan", "Kinde sets this customer's plan. Change it there, or override it with limits");
+  if (change.replaces !== undefined) checkCorrection(account, change, change.replaces);
   if (change.correctFee && change.restartCycle)
     refuse(
       "invalid",
@@ -162,6 +183,19 @@ async function checkChange(ctx: MutationCtx, account: Account, change: Subscript
   for (const key of [plan, nextPlan?.plan]) if (typeof key === "string") await requirePlan(ctx, key);
   const error = checkUnits("seats", seats ?? 1, { minimum: 1, maximum: SEATS_MAX });
   if (error !== null) refuse("invalid", error.message);
+}
+
+/** Budgets and meters are named after their cycles, so a correction can repeat a restart but cannot add or move one. */
+function checkCorrection(account: Account, change: SubscriptionChange, { fromMs }: Replaced): void {
+  if (change.correctFee) refuse("invalid", "Send either correct or correctFee");
+  const isRepeated = account.cycleRestarts?.at(-1)?.atMs === fromMs;
+  const isMoved =
+    change.cycleAnchor !== undefined && anchorFrom(change.cycleAnchor) !== account.cycleAnchorMs;
+  if (isMoved || (change.restartCycle && !isRepeated))
+    refuse(
+      "invalid",
+      `"correct" cannot change the billing cycle. Send the correction first, and then ${isMoved ? "cycleAnchor" : "restartCycle"}`,
+    );
 }
 
 function instantOf(at: string, nowMs: number): number {

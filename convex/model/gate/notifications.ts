@@ -32,9 +32,7 @@ async function notifyLimitUse(unit: UnitOfWork, budget: BudgetRow): Promise<void
   // Under `maxOverage` the limit moves with the usage, so the terms identify it.
   const terms = await termsAt(unit, feature);
   const maxOverageUnits = (await maxOverageOf(unit, terms)) ?? Infinity;
-  const name = String(
-    Math.min(limitUnits, ((await unit.includedUnder(terms)) ?? 0) + maxOverageUnits),
-  );
+  const name = String(Math.min(limitUnits, ((await unit.includedUnder(terms)) ?? 0) + maxOverageUnits));
   await notifyThresholds(unit, budget, type, limitUnits, { feature, cycle, usedUnits, limitUnits }, name);
 }
 

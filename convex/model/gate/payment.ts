@@ -182,7 +182,15 @@ async function payersOf(
   const limitUnits = hasGrants ? lastKnownUnits(await state.limitUnder(terms)) : null;
   const isPriced = hasGrants && (await terms.isPriced());
   const includedUnits = await state.includedUnder(terms);
-  return { budget, grants, planWindowUnits, limitUnits, isPriced, includedUnits, listsIncluded: terms.listsIncluded };
+  return {
+    budget,
+    grants,
+    planWindowUnits,
+    limitUnits,
+    isPriced,
+    includedUnits,
+    listsIncluded: terms.listsIncluded,
+  };
 }
 
 /**

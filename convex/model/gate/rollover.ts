@@ -6,9 +6,6 @@ import { periodAt, type Purchase } from "../../../lib/pricing/timeline";
 import { must } from "../../../lib/shared/assert";
 import { ownValue } from "../../../lib/shared/own-value";
 import { UNITS_MAX } from "../../../lib/shared/units";
-import type { MutationCtx } from "../../_generated/server";
-import { findBudget } from "../../lib/lookups";
-import { gatedFeatures } from "../catalog/features";
 import { CYCLE_MS_MAX } from "../catalog/pendingEdits";
 import { allowanceIn, rollableAllowance } from "../terms/allowance";
 import { CLOCK_ERROR_MS, earlierOwnTerms, hasLocalPlans, termsTimeline } from "../terms/history";
@@ -22,7 +19,25 @@ import type { BudgetRow, GateState } from "./state";
 
 export async function rolledUnitsOf(state: GateState, feature: string, cycle: Cycle): Promise<number> {
   const budget = await state.budget(feature, cycle.name);
-  return (budget.rolledUnits ??= await computeRolled(state, feature, cycle));
+  return (await storedRolled(state, budget)) ?? (await storeRolled(state, budget, cycle));
+}
+
+/** Undefined if it was never computed, or a correction may have changed the terms that it follows from. */
+async function storedRolled(state: GateState, budget: BudgetRow): Promise<number | undefined> {
+  const { rolledUnits, correctionCount = 0 } = budget;
+  return rolledUnits !== undefined && correctionCount === (await correctionCountOf(state))
+    ? rolledUnits
+    : undefined;
+}
+
+async function storeRolled(state: GateState, budget: BudgetRow, cycle: Cycle): Promise<number> {
+  const rolledUnits = await computeRolled(state, budget.feature, cycle);
+  Object.assign(budget, { rolledUnits, correctionCount: (await correctionCountOf(state)) || undefined });
+  return rolledUnits;
+}
+
+async function correctionCountOf(state: GateState): Promise<number> {
+  return (state.account.correctionCount ?? 0) + (await state.planCorrectionCount());
 }
 
 /** The rolled units that count under the terms. A plan without rollover drops those that are unspent. */
@@ -63,27 +78,11 @@ export async function rollForward(state: GateState, { feature, cycle: name }: Bu
     const takenUnits = await takenByNext(state, feature, cycle);
     cycle = cycleAfter(state, cycle);
     const budget = await state.budget(feature, cycle.name);
-    const rolledUnits = Math.max(takenUnits, await computeRolled(state, feature, cycle));
-    if (rolledUnits === budget.rolledUnits) continue;
-    budget.rolledUnits = rolledUnits;
-    if (budget._id !== null) state.changedBudgets.add(budget);
-  }
-}
-
-/** Call it when the plan that the open cycle started with has been replaced, because that plan sets a ceiling. */
-export async function applyNewCeiling(ctx: MutationCtx, state: GateState): Promise<void> {
-  const { account, cycle } = state;
-  for (const feature of await gatedFeatures(ctx)) {
-    const budget = await findBudget(ctx, account._id, feature, cycle.name);
-    if (budget?.rolledUnits === undefined) continue;
-    // The stored number includes units that were spent here before backdated usage claimed them.
-    const keptUnits = Math.min(
-      budget.rolledUnits,
-      await ceilingAfter(state, feature, cycleBefore(state, cycle)),
-    );
-    await ctx.db.patch(budget._id, {
-      rolledUnits: Math.max(keptUnits, await computeRolled(state, feature, cycle)),
-    });
+    const { rolledUnits, protectedRolledUnits = 0 } = budget;
+    budget.protectedRolledUnits = takenUnits || undefined;
+    const isChanged =
+      (await storeRolled(state, budget, cycle)) !== rolledUnits || takenUnits !== protectedRolledUnits;
+    if (isChanged && budget._id !== null) state.changedBudgets.add(budget);
   }
 }
 
@@ -106,9 +105,11 @@ async function computeRolled(
   if (ceiling === 0) return 0;
   const leftUnits = await unusedAllowance(state, feature, previous);
   if (leftUnits >= ceiling) return ceiling;
-  const { rolledUnits = await computeRolled(state, feature, previous, ceiling - leftUnits, cyclesMax - 1) } =
-    await state.budget(feature, previous.name);
-  return Math.max(0, Math.min(ceiling, leftUnits + rolledUnits));
+  const rolledUnits =
+    (await storedRolled(state, await state.budget(feature, previous.name))) ??
+    (await computeRolled(state, feature, previous, ceiling - leftUnits, cyclesMax - 1));
+  const { protectedRolledUnits = 0 } = await state.budget(feature, cycle.name);
+  return Math.min(ceiling, Math.max(protectedRolledUnits, leftUnits + rolledUnits));
 }
 
 /** How many of the units that a cycle left are needed for what later cycles have spent or hold beyond their own. */

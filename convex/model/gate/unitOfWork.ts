@@ -111,7 +111,13 @@ export class UnitOfWork extends GateState<MutationCtx> {
   }
 
   /** Applies a refund's negative parts and draws. The caller records its ledger entry. */
-  async reverse(budget: BudgetRow, entryKey: string, line: LineKey, parts: Parts, draws: readonly Draw[]): Promise<void> {
+  async reverse(
+    budget: BudgetRow,
+    entryKey: string,
+    line: LineKey,
+    parts: Parts,
+    draws: readonly Draw[],
+  ): Promise<void> {
     this.addToBudget(budget, parts);
     addUnpriced(budget, line, parts.units);
     budget.spentRolledUnits &&= Math.min(budget.spentRolledUnits, budget.includedUnits ?? 0);

@@ -35,7 +35,11 @@ export function addUnpriced(budget: BudgetRow, line: LineKey, units: number): vo
 }
 
 /** The billable units of a budget that do not count toward the `maxOverage` of `terms`. */
-export async function freeUnitsUnder(reader: AccountReader, budget: BudgetRow, terms: Terms): Promise<number> {
+export async function freeUnitsUnder(
+  reader: AccountReader,
+  budget: BudgetRow,
+  terms: Terms,
+): Promise<number> {
   // A `maxOverage` without a price bounds free usage, so all of that counts.
   if (budget.unpricedLines === undefined || !(await terms.isPriced())) return 0;
   const { name: cycle, startMs: cycleStartMs, endMs: cycleEndMs } = terms.budgetCycle;

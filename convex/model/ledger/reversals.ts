@@ -30,7 +30,10 @@ export interface Refund {
 }
 
 /** Records the refund of an entry, unless it has one. */
-export async function recordRefund(reader: AccountReader<MutationCtx>, entry: Doc<"entries">): Promise<Refund> {
+export async function recordRefund(
+  reader: AccountReader<MutationCtx>,
+  entry: Doc<"entries">,
+): Promise<Refund> {
   const { ctx, nowMs } = reader;
   const key = `${correctionKeyPrefix(entry._id)}refund`;
   const meter = must(await ctx.db.get(entry.meterId), `meter ${entry.meterId} is missing`);

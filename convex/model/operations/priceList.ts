@@ -13,16 +13,9 @@ import { allModels, saveModel, viewModel } from "../catalog/models";
 import { listPacks, packArgs, savePack } from "../catalog/packs";
 import { CUSTOMERS_READ_MAX, CYCLE_MS_MAX } from "../catalog/pendingEdits";
 import { previewEdit } from "../catalog/planPreview";
-import {
-  findLocalPlan,
-  listPlans,
-  type LocalPlan,
-  planArgs,
-  planValidator,
-  savedPlanValidator,
-  savePlan,
-} from "../catalog/plans";
+import { findLocalPlan, listPlans, type LocalPlan, planArgs, planValidator } from "../catalog/plans";
 import { configuredFeatures, configuredValidator, configureFeature, featureArgs } from "../stripe/features";
+import { changedPlanValidator, changePlan } from "./planChange";
 import { keptPrices, keptPricesValidator } from "./keptPrices";
 
 export const experimental_reuseContext = true;
@@ -49,8 +42,7 @@ export const pushedValidator = v.object({
   models: v.array(edit(modelValidator)),
   plans: v.array(
     edit(planValidator).extend({
-      warnings: savedPlanValidator.fields.warnings,
-      preview: savedPlanValidator.fields.preview,
+      ...changedPlanValidator.omit("plan").fields,
       /** The features whose usage stays free although the plan's newest prices charge for them. */
       freeBefore: keys,
       /** Customers can still have the terms from before an edit for their next cycle. */
@@ -91,14 +83,14 @@ export async function pushPriceList(
     models.delete(after.name);
   }
   for (const change of list.plans) {
-    const { plan, warnings } = await saveItem(ctx, `plans.${change.key}`, () =>
-      savePlan(ctx, change, actor, nowMs),
+    const { plan, ...effects } = await saveItem(ctx, `plans.${change.key}`, () =>
+      changePlan(ctx, change, actor, nowMs),
     );
     const { freeBefore = [] } =
       (await lastRowBefore(ctx, planSubject(plan.key), Number.MAX_SAFE_INTEGER)) ?? {};
     const deferredAtMs = (await findLocalPlan(ctx, plan.key))?.deferredAtMs ?? -Infinity;
     const hasPendingEdit = deferredAtMs > nowMs - CYCLE_MS_MAX;
-    pushed.plans.push({ before: plans.get(plan.key), after: plan, warnings, freeBefore, hasPendingEdit });
+    pushed.plans.push({ before: plans.get(plan.key), after: plan, ...effects, freeBefore, hasPendingEdit });
     plans.delete(plan.key);
   }
   // Saving a default plan also edits the previous one, whether or not that is listed.
@@ -173,8 +165,8 @@ export async function previewPriceList(
     ctx.runMutation(internal.model.operations.priceList.pushAndRollBack, { ...list, actor }),
   );
   const edited = pushed.plans.filter(
-    ({ before, after }) =>
-      before && (!isSameValue(before.fee, after.fee) || before.currency !== after.currency),
+    ({ before, after, correction }) =>
+      before && (correction || !isSameValue(before.fee, after.fee) || before.currency !== after.currency),
   );
   for (const plan of edited) {
     const { after } = plan;
@@ -182,7 +174,7 @@ export async function previewPriceList(
     const before = await findLocalPlan(ctx, after.key);
     plan.preview = await previewEdit(
       ctx,
-      { before, after, isDeferred },
+      { before, after, isDeferred, correctedFromMs: plan.correction?.replaces.atMs },
       nowMs,
       Math.floor(CUSTOMERS_READ_MAX / edited.length),
     );

@@ -27,6 +27,14 @@ export function findSettings(ctx: Reader): Promise<Doc<"settings"> | null> {
   return ctx.db.query("settings").first();
 }
 
+/** Invalidates what was computed from the terms that a correction of a plan restates. */
+export async function countPlanCorrection(ctx: MutationCtx): Promise<void> {
+  const row = await findSettings(ctx);
+  const planCorrectionCount = (row?.planCorrectionCount ?? 0) + 1;
+  if (row === null) await ctx.db.insert("settings", { overdueBlockDays: null, planCorrectionCount });
+  else await ctx.db.patch(row._id, { planCorrectionCount });
+}
+
 export const settingsValidator = v.object({
   /** New jobs are refused once an invoice is overdue for this many days. Null never refuses them. */
   overdueBlockDays: v.union(v.number(), v.null()),

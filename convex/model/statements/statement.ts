@@ -88,9 +88,9 @@ export async function readBilledStatement(
   account: Doc<"accounts">,
   cycleName: string | undefined,
   nowMs: number,
+  state: GateState = new GateState(ctx, account, nowMs),
 ): Promise<BilledStatement> {
   const cycle = requireCycle(account, cycleName, nowMs);
-  const state = new GateState(ctx, account, nowMs);
   const lines: (Line & { name: string; isHidden: boolean })[] = [];
   const cycleDifferences: Statement["cycleDifferences"] = [];
   for (const { key: feature, name } of await listFeatures(ctx)) {

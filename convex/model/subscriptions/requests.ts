@@ -12,8 +12,15 @@ import { internalMutation, internalQuery, type QueryCtx } from "../../_generated
 import { refuse, requireCustomer } from "../../lib/functions";
 import { nextCursor } from "../../lib/lookups";
 import { requirePack } from "../catalog/packs";
-import { patchPlan } from "../catalog/planPatch";
-import { findLocalPlan, listPlans, type LocalPlan, planValidator, requirePlan } from "../catalog/plans";
+import { putOfPatch } from "../catalog/planPatch";
+import {
+  findLocalPlan,
+  listPlans,
+  type LocalPlan,
+  planValidator,
+  requirePlan,
+  savePlan,
+} from "../catalog/plans";
 import { customerValidator, viewCustomer } from "../customers/customers";
 import { decidingSubscription } from "../customers/stripeRules";
 import { requireRoomForGrant } from "../gate/grants";
@@ -187,7 +194,12 @@ export const saveSynced = internalMutation({
     for (const feature of features) await configureFeature(ctx, feature, actor, nowMs);
     const { stripePriceIds = [] } = must(await findLocalPlan(ctx, key), `the plan ${key} was deleted`);
     if (priceIds.length > 0)
-      await patchPlan(ctx, { key, stripePriceIds: [...stripePriceIds, ...priceIds] }, actor, nowMs);
+      await savePlan(
+        ctx,
+        await putOfPatch(ctx, { key, stripePriceIds: [...stripePriceIds, ...priceIds] }),
+        actor,
+        nowMs,
+      );
     return null;
   },
 });

@@ -1,6 +1,5 @@
 import { anchorAt, type Cycle, periodOf } from "../../../lib/billing/cycle";
 import { allowanceOf, isProrated, monthlyAllowance, type Scope } from "../../../lib/pricing/allowance";
-import { hasHigherFee, monthlyFee } from "../../../lib/pricing/fees";
 import { type Period, periodAt, type Purchase, RULESET } from "../../../lib/pricing/timeline";
 import { ownValue } from "../../../lib/shared/own-value";
 import type { Doc } from "../../_generated/dataModel";
@@ -17,8 +16,12 @@ export async function currentAllowance(reader: AccountReader, feature: string): 
   const ownUnits = ownValue(account.included, feature);
   if (plan === null || !dependsOnHistory(reader, plan))
     return monthlyAllowance({ terms: plan, seats: account.seats ?? 1 }, feature, ownUnits);
-  if (account.allowance?.basis === basisOf(reader, plan))
-    return ownValue(account.allowance.units, feature) ?? ownUnits ?? null;
+  const { basis, units, planCorrectionCount: count } = account.allowance ?? {};
+  if (
+    basis === basisOf(reader, plan) &&
+    (count === undefined || count === (await reader.planCorrectionCount()))
+  )
+    return ownValue(units, feature) ?? ownUnits ?? null;
   return await allowanceIn(reader, reader.cycle, feature);
 }
 
@@ -28,22 +31,10 @@ export async function storeAllowance(reader: AccountReader<MutationCtx>): Promis
   const plan = await reader.plan();
   let allowance: Doc<"accounts">["allowance"];
   const timeline = plan !== null && dependsOnHistory(reader, plan) ? await termsTimeline(reader, cycle) : [];
-  // Correcting another plan's fee can start or end kept units, which no basis would show. For example, after moves from
-  // A to B to C at equal fees, lowering B's fee makes the first move a downgrade.
-  const mayKeepUnits = timeline.some((move, index) => {
-    const isOtherPlan = move.planKey !== plan?.key;
-    if (move.planKey === timeline[index - 1]?.planKey && !(isOtherPlan && move.cause?.kind === "edit"))
-      return false;
-    return timeline
-      .slice(0, index)
-      .some(
-        (earlier) =>
-          earlier.billed !== null &&
-          (isOtherPlan ? Number(monthlyFee(earlier)) > 0 : hasHigherFee(earlier, move)),
-      );
-  });
-  if (plan !== null && timeline.length > 0 && !mayKeepUnits) {
-    allowance = { basis: basisOf(reader, plan), units: {} };
+  if (plan !== null && timeline.length > 0) {
+    const hasOtherPlan = timeline.some(({ planKey }) => planKey !== null && planKey !== plan.key);
+    const planCorrectionCount = hasOtherPlan ? await reader.planCorrectionCount() : undefined;
+    allowance = { basis: basisOf(reader, plan), units: {}, planCorrectionCount };
     for (const feature of new Set(
       timeline.flatMap(({ terms }) => Object.keys({ ...terms?.included, ...terms?.includedPerSeat })),
     ))
@@ -102,21 +93,11 @@ async function scopeOf(reader: AccountReader, cycle: Cycle, feature: string, atM
 function dependsOnHistory({ account, stored, cycle }: AccountReader, plan: Doc<"plans">): boolean {
   if ((plan.feeEditedAtMs ?? 0) >= cycle.startMs) return true;
   if (changedAtMs(account) < cycle.startMs) return false;
-  return (
-    account !== stored || account.hadFee === true || plan.includedPerSeat !== undefined || isProrated(plan)
-  );
+  const hasMoved = (account.planChangedAtMs ?? 0) > account.createdAtMs || account !== stored;
+  return hasMoved || account.hadFee === true || plan.includedPerSeat !== undefined || isProrated(plan);
 }
 
-/** Everything but the customer's history that the stored units follow from. */
-function basisOf({ account, cycle }: AccountReader, plan: Doc<"plans">): string {
-  const { priceRevision, included, includedPerSeat } = plan;
-  return JSON.stringify([
-    cycle.startMs,
-    changedAtMs(account),
-    account.included,
-    priceRevision,
-    included,
-    includedPerSeat,
-    isProrated(plan),
-  ]);
+/** Everything but the customer's history that the stored units follow from. It covers every field of the plan's terms. */
+function basisOf({ account, cycle }: AccountReader, { termsRevision }: Doc<"plans">): string {
+  return JSON.stringify([cycle.startMs, changedAtMs(account), account.included, termsRevision ?? 0]);
 }

@@ -10,7 +10,9 @@ import type { AccountReader } from "./reader";
 /** False for a customer that was never on a plan with a fee, whose history need not be read. */
 export async function mayOweFees(reader: AccountReader): Promise<boolean> {
   const { stored, nowMs } = reader;
-  return stored.hadFee ?? (isNextPlanDue(stored, nowMs) || (await reader.plan())?.hadFee === true);
+  // A correction can give a fee to a plan that the customer has left.
+  const hasMoved = (stored.planChangedAtMs ?? 0) > stored.createdAtMs || isNextPlanDue(stored, nowMs);
+  return stored.hadFee ?? (hasMoved || (await reader.plan())?.hadFee === true);
 }
 
 export async function feesOf(reader: AccountReader, cycle: Cycle): Promise<FeeLine[]> {

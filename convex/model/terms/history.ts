@@ -1,10 +1,10 @@
 import type { Cycle } from "../../../lib/billing/cycle";
 import { isAtProvider } from "../../../lib/billing/provider";
 import { JOB_MS_MAX } from "../../../lib/gate/lease";
-import { planTermsOf } from "../../../lib/pricing/fields";
 import { inForce, type SubscriberChange, type SubscriberPrices } from "../../../lib/pricing/subscriber";
 import {
   type Choice,
+  correctedChanges,
   type CustomerChange,
   type PlanEdit,
   RULESET,
@@ -16,6 +16,7 @@ import type { Doc } from "../../_generated/dataModel";
 import {
   accountSubject,
   type OwnTerms,
+  planEdits,
   planSubject,
   type PriceRow,
   replacedTerms,
@@ -29,28 +30,51 @@ import type { AccountReader } from "./reader";
 /** A change that is dated this long before a cycle can have been written in it, if the clock was set back. */
 export const CLOCK_ERROR_MS = MINUTE_MS;
 
-/** For amounts. The terms of its periods have only the currency and the fee, whose history never expires. */
+/** For amounts. The terms of its periods have only the currency, the prices and the fee, whose history never expires. */
 export function priceTimeline(reader: AccountReader, cycle: Cycle): Promise<Timeline> {
-  return loadTimeline(reader, "prices", cycle, async (planKey) =>
-    (await priceRows(reader, planKey, cycle)).map((row) => ({
-      ...row,
-      kind: "edit",
-      order: row._creationTime,
-      planKey,
-      terms: { limits: {}, currency: row.currency, fee: row.fee, priceRevision: row.revision },
-    })),
+  return loadTimeline(reader, "prices", cycle, reader.asCorrected, (key) => priceEdits(reader, key, cycle));
+}
+
+/**
+ * With every field of the terms. The open cycle takes all changes, also those from a clock that was ahead. A closed one takes
+ * later corrections, because its terms decide only late usage and what rolls over.
+ */
+export function termsTimeline(reader: AccountReader, cycle: Cycle): Promise<Timeline> {
+  const span = cycle.name === reader.cycle.name ? { ...cycle, endMs: Infinity } : cycle;
+  return loadTimeline(reader, "terms", span, true, async (key) =>
+    planEdits(reader.ctx, key, await reader.storedPlan(key), span),
   );
 }
 
-/** With every field of the terms. The open cycle takes all changes, also those from a clock that was ahead. */
-export function termsTimeline(reader: AccountReader, cycle: Cycle): Promise<Timeline> {
-  const span = cycle.name === reader.cycle.name ? { ...cycle, endMs: Infinity } : cycle;
-  return loadTimeline(reader, "terms", span, (planKey) => planEdits(reader, planKey, span));
-}
-
-/** The revisions that the lines of a cycle can have, oldest first. A job can keep a plan from before its cycle. */
-export function priceRows(reader: AccountReader, planKey: string, cycle: Cycle): Promise<PriceRow[]> {
-  return rowsBetween(reader, planSubject(planKey), cycle.startMs - JOB_MS_MAX, cycle.endMs);
+/**
+ * The revisions that the lines of a cycle can have, oldest first and as stored. A job can keep a plan from before its cycle.
+ * Corrections that were made after the cycle follow, up to `revisionMax`.
+ */
+export async function priceEdits(
+  reader: AccountReader,
+  planKey: string,
+  cycle: Cycle,
+  revisionMax: number = 0,
+): Promise<PlanEdit[]> {
+  const subject = planSubject(planKey);
+  const editOf = (row: PriceRow): PlanEdit => {
+    const { _creationTime: order, currency, prices, fee, revision: priceRevision } = row;
+    return {
+      ...row,
+      kind: "edit",
+      order,
+      planKey,
+      terms: { limits: {}, currency, prices, fee, priceRevision },
+    };
+  };
+  // A statement can have hundreds of lines, each of which needs these.
+  const edits = await reader.once(`price edits ${planKey} ${cycle.startMs} ${cycle.endMs}`, async () =>
+    (await rowsBetween(reader, subject, cycle.startMs - JOB_MS_MAX, cycle.endMs)).map(editOf),
+  );
+  const lastRevision = reader.asCorrected ? Infinity : revisionMax;
+  if (lastRevision <= (edits.at(-1)?.revision ?? 0)) return edits;
+  const later = await correctionsAfter(reader, subject, cycle.endMs);
+  return [...edits, ...later.filter(({ revision = 0 }) => revision <= lastRevision).map(editOf)];
 }
 
 /** The prices of the customer's Stripe subscriptions during a cycle, oldest first. */
@@ -105,21 +129,32 @@ function loadTimeline(
   reader: AccountReader,
   name: string,
   cycle: Cycle,
+  asCorrected: boolean,
   editsOf: (planKey: string) => Promise<PlanEdit[]>,
 ): Promise<Timeline> {
   return reader.once(`${name} timeline ${cycle.name} ${cycle.endMs}`, async () => {
-    const changes = await customerChanges(reader, cycle);
+    const changes = await customerChanges(reader, cycle, asCorrected);
     const planKeys = new Set(changes.flatMap(({ planKey }) => planKey ?? []));
     const edits = await Promise.all([...planKeys].map(editsOf));
-    return timelineOf([...changes, ...edits.flat()], cycle, reader.account);
+    return timelineOf(
+      correctedChanges([...changes, ...edits.flat()], cycle, asCorrected),
+      cycle,
+      reader.account,
+    );
   });
 }
 
-async function customerChanges(reader: AccountReader, { startMs, endMs }: Cycle): Promise<CustomerChange[]> {
+export async function customerChanges(
+  reader: AccountReader,
+  { startMs, endMs }: Cycle,
+  asCorrected: boolean,
+): Promise<CustomerChange[]> {
   const { stored, account, nowMs } = reader;
   if (!hasLocalPlans(account)) return [];
-  const rows = await rowsBetween(reader, accountSubject(stored._id), startMs - CLOCK_ERROR_MS, endMs);
-  const changes = rows.map((row): CustomerChange => ({
+  const subject = accountSubject(stored._id);
+  const rows = await rowsBetween(reader, subject, startMs - CLOCK_ERROR_MS, endMs);
+  const later = asCorrected && stored.correctionCount ? await correctionsAfter(reader, subject, endMs) : [];
+  const changes = [...rows, ...later].map((row): CustomerChange => ({
     seats: 1,
     // Earlier versions did not record the subscription, so today's is the best evidence.
     ...(row.ruleset === undefined &&
@@ -142,29 +177,19 @@ async function customerChanges(reader: AccountReader, { startMs, endMs }: Cycle)
   return changes;
 }
 
-/** Each row has the terms that an edit replaced, so the edit's result is the next row, or the plan itself. */
-async function planEdits(reader: AccountReader, planKey: string, cycle: Cycle): Promise<PlanEdit[]> {
-  const plan = await reader.storedPlan(planKey);
-  const isUnedited = plan !== null && (plan.termsSinceMs ?? 0) < cycle.startMs;
-  const rows = isUnedited ? [] : await replacedTerms(reader.ctx, planSubject(planKey), cycle);
-  return [...rows, ...(plan === null ? [] : [plan])].map((version, index) => {
-    const {
-      untilMs: fromMs = 0,
-      _creationTime: order = 0,
-      isDeferred,
-      ruleset,
-      correctsFee,
-    } = rows[index - 1] ?? {};
-    return {
-      kind: "edit",
-      fromMs,
-      order,
-      planKey,
-      isDeferred,
-      ruleset,
-      correctsFee,
-      terms: planTermsOf(version),
-    };
+/** The corrections that directly follow an instant. They replace the last change before it. */
+function correctionsAfter(reader: AccountReader, subject: string, afterMs: number): Promise<PriceRow[]> {
+  return reader.once(`corrections of ${subject} ${afterMs}`, async () => {
+    const rows: PriceRow[] = [];
+    if (afterMs === Infinity) return rows;
+    const oldestFirst = reader.ctx.db
+      .query("priceTerms")
+      .withIndex("by_subject", (q) => q.eq("subject", subject).gt("fromMs", afterMs));
+    for await (const row of oldestFirst) {
+      if (row.replaces === undefined) break;
+      rows.push(row);
+    }
+    return rows;
   });
 }
 

@@ -89,7 +89,9 @@ async function readPeriods(reader: AccountReader, job: Job): Promise<Period[]> {
     (name) => cycleByName(account, name) ?? [],
   );
   const timelines = await Promise.all(cycles.map((cycle) => termsTimeline(reader, cycle)));
-  const matches = ({ planKey }: Period): boolean => wasAdmittedOn(job, planKey);
+  const matches = ({ planKey, cause }: Period): boolean =>
+    wasAdmittedOn(job, planKey) ||
+    (cause?.mistake !== undefined && wasAdmittedOn(job, cause.mistake.planKey));
   // A clock that was set back can date the change in the cycle before the job's.
   if (!timelines.flat().some(matches))
     timelines.unshift(await termsTimeline(reader, reader.cycleAt((cycles[0] ?? reader.cycle).startMs - 1)));

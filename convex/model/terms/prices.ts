@@ -1,11 +1,13 @@
+import type { Cycle } from "../../../lib/billing/cycle";
 import type { Price } from "../../../lib/billing/prices";
 import { isAtProvider } from "../../../lib/billing/provider";
 import type { LineKey } from "../../../lib/ledger/lines";
-import { linePrice, priceIn } from "../../../lib/pricing/line-price";
+import { baseRevisionOf, linePrice, priceIn } from "../../../lib/pricing/line-price";
 import { inForce, subscriberPrice } from "../../../lib/pricing/subscriber";
+import { correctedChanges, type PlanEdit } from "../../../lib/pricing/timeline";
 import type { Doc } from "../../_generated/dataModel";
 import { lastUnnumberedRow, planSubject, type PriceRow } from "../catalog/history";
-import { priceRows, priceTimeline, subscriberChanges } from "./history";
+import { customerChanges, priceEdits, priceTimeline, subscriberChanges } from "./history";
 import { providerSubject } from "./providerPrices";
 import type { AccountReader } from "./reader";
 
@@ -34,7 +36,7 @@ export async function priceOfLine(
     const row = plan === null ? null : await lastUnnumberedRow(ctx, providerSubject(account, plan), endMs);
     return { plan, price: priceIn(row, feature), isFree: false };
   }
-  const { planKey, priceRevision, baseRevision = priceRevision } = line;
+  const { planKey, priceRevision } = line;
   if (planKey === null) return { plan: null, price: null, isFree: true };
 
   const cycle = { name: meter.cycle, startMs: meter.cycleStartMs, endMs: cycleEndMs };
@@ -43,16 +45,39 @@ export async function priceOfLine(
     const found = subscriberPrice(changes, line, feature);
     if (found !== undefined) return { plan: planKey, ...found, isFree: false };
   }
-  const revisions = await priceRows(reader, planKey, cycle);
-  const base =
-    revisions.findLast(({ revision = 0 }) => revision === baseRevision) ??
-    (await rowOfRevision(reader, planKey, baseRevision, cycleEndMs));
-  const isEdited = (revisions.at(-1)?.revision ?? 0) > priceRevision;
+  const stored = await priceEdits(reader, planKey, cycle, priceRevision);
+  const isEdited = (stored.at(-1)?.revision ?? 0) > priceRevision && !line.isPriceFixed;
   const untilMs = Math.min(endMs, account.deletedAtMs ?? Infinity);
   const periods = isEdited
     ? (await priceTimeline(reader, cycle)).filter(({ cause }) => cause && cause.fromMs < untilMs)
     : [];
-  return { plan: planKey, ...linePrice(line, feature, { base, revisions, periods }) };
+  const baseRevision = baseRevisionOf(line, periods);
+  // A line with a fixed price takes only the corrections that preceded its usage.
+  const reachable = line.isPriceFixed
+    ? stored.filter(({ revision = 0 }) => revision <= priceRevision)
+    : stored;
+  const edits = await withCorrections(reader, reachable, cycle, priceRevision);
+  const base =
+    edits.findLast(({ revision = 0 }) => revision === baseRevision)?.terms ??
+    (await rowOfRevision(reader, planKey, baseRevision, cycleEndMs));
+  return { plan: planKey, ...linePrice(line, feature, { base, edits, periods }) };
+}
+
+/** Late usage can have the revision of a correction that was made after its cycle. That correction then applies to its line. */
+async function withCorrections(
+  reader: AccountReader,
+  edits: PlanEdit[],
+  cycle: Cycle,
+  priceRevision: number,
+): Promise<PlanEdit[]> {
+  if (!edits.some(({ replaces }) => replaces)) return edits;
+  const { planKey, revision } = edits.at(-1) ?? {};
+  const asCorrected = reader.asCorrected || revision === priceRevision;
+  return await reader.once(`corrected ${planKey} ${revision} ${cycle.name} ${asCorrected}`, async () => {
+    // A cycle restart decides which changes of its millisecond belong to the cycle.
+    const changes = [...(await customerChanges(reader, cycle, false)), ...edits];
+    return correctedChanges(changes, cycle, asCorrected).filter((change) => change.kind === "edit");
+  });
 }
 
 /** Revision 0 is the last row from version 0.2 or earlier. */

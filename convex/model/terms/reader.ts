@@ -6,6 +6,7 @@ import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { agreementsOf, findBilling } from "../../lib/lookups";
 import { findLocalPlan } from "../catalog/plans";
+import { findSettings } from "../records/settings";
 import { termsTimeline } from "./history";
 import { accountAt } from "./nextPlan";
 
@@ -16,6 +17,9 @@ export class AccountReader<Ctx extends Pick<QueryCtx, "db"> = Pick<QueryCtx, "db
 
   /** The account as it is now, which `stored` is not if a scheduled plan change is due. */
   readonly account: Doc<"accounts">;
+
+  /** Shows what closed cycles would owe if later corrections applied to them. Set it before the first read. */
+  asCorrected = false;
 
   constructor(
     readonly ctx: Ctx,
@@ -66,6 +70,13 @@ export class AccountReader<Ctx extends Pick<QueryCtx, "db"> = Pick<QueryCtx, "db
   /** The newest version of any plan. */
   storedPlan(key: string): Promise<Doc<"plans"> | null> {
     return this.once(`plan ${key}`, () => findLocalPlan(this.ctx, key));
+  }
+
+  planCorrectionCount(): Promise<number> {
+    return this.once(
+      "plan corrections",
+      async () => (await findSettings(this.ctx))?.planCorrectionCount ?? 0,
+    );
   }
 
   billing(): Promise<Doc<"billing"> | null> {

@@ -61,15 +61,19 @@ export function termsAt(reader: AccountReader, feature: string, atMs: number = r
   );
 }
 
+export async function maxOverageOf(reader: AccountReader, terms: Terms): Promise<number | undefined> {
+  const { planMaxOverageUnits, ownMaxOverageUnits } = terms;
+  const isOwn = ownMaxOverageUnits !== undefined && (await ownMaxOverageApplies(reader, terms));
+  return isOwn ? ownMaxOverageUnits : planMaxOverageUnits;
+}
+
 /**
  * A customer's own `maxOverage` is a spending cap, so its plan's applies where usage costs nothing. Otherwise a cap of 10,000
  * would give 10,000 free units on a plan without overage, and a cap of 0 would block a plan that has only a limit.
  */
-export async function maxOverageOf({ account }: AccountReader, terms: Terms): Promise<number | undefined> {
-  const { planKey, planMaxOverageUnits, ownMaxOverageUnits } = terms;
-  if (ownMaxOverageUnits === undefined) return planMaxOverageUnits;
-  const hasNoPlan = planKey === null && !isAtProvider(account);
-  return hasNoPlan || (await terms.isPriced()) ? ownMaxOverageUnits : planMaxOverageUnits;
+export async function ownMaxOverageApplies({ account }: AccountReader, terms: Terms): Promise<boolean> {
+  const hasNoPlan = terms.planKey === null && !isAtProvider(account);
+  return hasNoPlan || (await terms.isPriced());
 }
 
 export async function currentPurchase(reader: AccountReader): Promise<Purchase> {
@@ -132,7 +136,8 @@ export async function readTerms(
       plan?.baseRevision === current?.baseRevision,
     budgetCycle,
     includedUnits,
-    listsIncluded: monthlyAllowance({ terms: plan, seats }, feature, ownValue(own.included, feature)) !== null,
+    listsIncluded:
+      monthlyAllowance({ terms: plan, seats }, feature, ownValue(own.included, feature)) !== null,
     hasRollover: rolloverCycles({ terms: plan, isTrial }, feature) > 0,
     planMaxOverageUnits: ownValue(plan?.maxOverage, feature),
     ownMaxOverageUnits: ownValue(own.maxOverage, feature),

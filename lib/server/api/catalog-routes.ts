@@ -6,7 +6,14 @@ import { invalidResponse, jsonResponse, problemResponse } from "./answers.ts";
 import { featureRoutes } from "./feature-routes.ts";
 import { NAME_LENGTH_MAX, text } from "./request-schemas.ts";
 import { type Route, route } from "./route.ts";
-import { clearable, planFields, planPatchBody, planTermsBody, withCapOverrides } from "./pricing-schemas.ts";
+import {
+  clearable,
+  correction,
+  planFields,
+  planPatchBody,
+  planTermsBody,
+  withCapOverrides,
+} from "./pricing-schemas.ts";
 
 const { catalog, apiKeys } = convexApi;
 
@@ -28,11 +35,17 @@ const planChange = {
       "Customers get this plan when their Stripe subscription ends. true takes that role from another plan",
     ),
   dryRun: z.boolean().optional().describe("Validate and return the result with a preview, but save nothing"),
+  correct: z
+    .boolean()
+    .optional()
+    .describe(
+      "Replaces the latest edit of the plan's terms, as if this request had been sent in its place. Closed statements keep their amounts",
+    ),
   correctFee: z
     .boolean()
     .optional()
     .describe(
-      "Undoes a mistaken fee. In each customer's open cycle, the time on this plan owes no higher fee than this request leaves. Closed cycles need adjustments",
+      "Lowers a mistaken fee that later edits have followed. Otherwise use correct. In each customer's open cycle, the time on this plan owes no higher fee than this request leaves. Closed cycles need adjustments",
     ),
   effective: z
     .enum(["now", "next_cycle"])
@@ -60,6 +73,7 @@ export const savedPlan = {
   description: "The plan",
   schema: z.object({
     plan,
+    correction,
     preview: z
       .object({
         customers: z.number().int().describe("The plan's customers. One request counts at most 2,000"),
@@ -78,7 +92,7 @@ export const savedPlan = {
     warnings: z
       .array(z.object({ code: z.string(), feature: z.string(), message: z.string() }))
       .describe(
-        "Effects that may be unintended. `price_removed`: a feature lost its price. `limit_missing`: it has included units or a price but no limit, so calls are refused. `included_above_limit`: some of its included units cannot be used. `limit_ignores_seats`: its included units grow with seats, and its limit does not. `price_missing`: it is unlimited and has no price. `rollover_without_included`: it has no included units to roll over. `stripe_amount_invalid`: Stripe would refuse its price. `fee_still_owed`, with an empty feature: the fee was lowered without correctFee",
+        "Effects that may be unintended. `price_removed`: a feature lost its price. `limit_missing`: it has included units or a price but no limit, so calls are refused. `included_above_limit`: some of its included units cannot be used. `limit_ignores_seats`: its included units grow with seats, and its limit does not. `price_missing`: it is unlimited and has no price. `rollover_without_included`: it has no included units to roll over. `stripe_amount_invalid`: Stripe would refuse its price. `price_changed`, `included_changed` and `rollover_changed`: the plan has customers, and the edit applies to their open cycle. The others have an empty feature. `per_seat_changed`: the fee starts or stops being per seat. `fee_still_owed`: the fee was lowered without a correction. `earlier_fee_lowered`: correctFee reaches further back than the latest edit. `change_reverted`: correct undoes a part of the edit that it replaces",
       ),
   }),
 };

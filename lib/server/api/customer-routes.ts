@@ -18,7 +18,14 @@ import {
   text,
 } from "./request-schemas.ts";
 import { customerKeyRoutes } from "./customer-key-routes.ts";
-import { nextPlan, nextPlanView, pricingBody, pricingFields, withCapOverrides } from "./pricing-schemas.ts";
+import {
+  nextPlan,
+  nextPlanView,
+  correction,
+  pricingBody,
+  pricingFields,
+  withCapOverrides,
+} from "./pricing-schemas.ts";
 import { type Route, route } from "./route.ts";
 import { invalidField, validate } from "./validate.ts";
 import { emulatorControl } from "../backend/emulator-control.ts";
@@ -75,11 +82,17 @@ export const customerBody = z
       .boolean()
       .optional()
       .describe("Validate and return the result with a preview, but save nothing"),
+    correct: z
+      .boolean()
+      .optional()
+      .describe(
+        "Replaces the customer's latest change, as if this request had been sent in its place. Closed statements keep their amounts",
+      ),
     correctFee: z
       .boolean()
       .optional()
       .describe(
-        "Undoes a mistaken plan or number of seats. Since the customer's last rise in the open cycle, or else for the whole cycle, it owes no higher fee than this request leaves",
+        "Lowers a mistaken fee that later changes have followed. Otherwise use correct. Since the customer's last rise in the open cycle, or else for the whole cycle, it owes no higher fee than this request leaves",
       ),
     limits: limitsByFeature
       .optional()
@@ -104,6 +117,7 @@ export const customerBody = z
 
 export const savedCustomer = z.object({ customer: customerSchema, created: z.boolean() });
 const changedCustomer = savedCustomer.extend({
+  correction,
   preview: z
     .object({
       cycle: z.string().describe("The cycle that is open after the change"),
@@ -113,14 +127,14 @@ const changedCustomer = savedCustomer.extend({
         .nullable()
         .describe("The total of the open statement. A cycle that the change restarts still owes it"),
       totalAfter: z.string().nullable().describe("The total of the open statement after the change"),
-      correctedFromMs: z.number().optional().describe("How far back correctFee reaches"),
+      correctedFromMs: z.number().optional().describe("How far back a correction reaches in this cycle"),
     })
     .optional()
     .describe("Present in a dry run"),
   warnings: z
     .array(z.object({ code: z.string(), message: z.string() }))
     .describe(
-      "Effects that may be unintended. `fee_still_owed`: the open cycle still owes a higher fee. `next_plan_removed`: a scheduled change was removed. `total_unknown`: the open cycle has adjustments in a currency other than the new plan's",
+      "Effects that may be unintended. `fee_still_owed`: the open cycle still owes a higher fee. `next_plan_removed`: a scheduled change was removed. `total_unknown`: the open cycle has adjustments in a currency other than the new plan's. `own_settings_kept`: the customer changed plans and keeps its own settings. `max_overage_ignored`: the feature has no price. `rolled_units_dropped`: the new plan has no rollover. `earlier_fee_lowered`: correctFee reaches further back than the latest change. `change_reverted`: correct undoes what the request omits",
     ),
 });
 export const customerParams = z.object({ externalId: externalIdSchema });

@@ -20,9 +20,7 @@ export const reviewsQuery = pageQuery.extend({ status: reviewStatus.default("ope
 export const decideBody = z.strictObject({
   decision: z
     .enum(["carry_over", "write_off", "accept", "remove_overrides"])
-    .describe(
-      "remove_overrides resolves an own_limits review by removing the settings that exceed the plan's",
-    ),
+    .describe("remove_overrides resolves an own_limits review by removing the settings that it lists"),
   billedUnits: z
     .number()
     .int()

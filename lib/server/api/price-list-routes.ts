@@ -31,13 +31,23 @@ function section<Item extends z.ZodType>(key: z.ZodString, item: Item, countMax:
     .describe(`At most ${countMax} ${what}`);
 }
 
-const listedPlan = planBody.omit({ key: true, effective: true, correctFee: true, dryRun: true });
+const listedPlan = planBody.omit({
+  key: true,
+  effective: true,
+  correct: true,
+  correctFee: true,
+  dryRun: true,
+});
 const priceListBody = z.strictObject({
   features: section(catalogKey, z.strictObject(featureBody.shape), FEATURES_MAX, "features by key"),
   plans: section(catalogKey, listedPlan, PLANS_PER_PUSH_MAX, "plans by key"),
   models: section(z.string(), modelBody.omit({ name: true }), MODELS_PER_PUSH_MAX, "models by name"),
   packs: section(catalogKey, z.strictObject(packBody.shape), PACKS_PER_PUSH_MAX, "packs by key"),
   effective: planBody.shape.effective,
+  correct: z
+    .array(catalogKey, "Must be a list of plan keys")
+    .optional()
+    .describe("The listed plans whose latest edit this push replaces. See PUT /plans/{key}"),
   correctFee: z
     .union([z.array(catalogKey), z.boolean()], "Must be a list of plan keys, or true for every listed plan")
     .optional()
@@ -57,6 +67,7 @@ const pushResult = z.object({
         preview: savedPlan.schema.shape.preview.describe(
           "Present in a dry run, for a plan whose fee changes",
         ),
+        correction: savedPlan.schema.shape.correction.describe("Present for a plan that correct names"),
         correctsFee: z.literal(true).optional().describe("Present for a plan that correctFee names"),
         warning: z.string().optional().describe("Present for a pack that Stripe cannot sell"),
         fields: z.array(
@@ -111,7 +122,16 @@ export const priceListRoutes: readonly Route[] = [
     },
     repeatAdvice: "It is safe to retry.",
     async handle({
-      body: { features = {}, plans = {}, packs = {}, models = {}, effective, correctFee, dryRun },
+      body: {
+        features = {},
+        plans = {},
+        packs = {},
+        models = {},
+        effective,
+        correct = [],
+        correctFee,
+        dryRun,
+      },
       backend,
       deps,
     }) {
@@ -119,9 +139,11 @@ export const priceListRoutes: readonly Route[] = [
       if (defaults.length > 1)
         throw invalidField("plans", `Only one plan can be the default, not ${defaults.join(" and ")}.`);
       const corrected = correctFee === true ? Object.keys(plans) : correctFee || [];
-      const unlisted = corrected.find((key) => !Object.hasOwn(plans, key));
-      if (unlisted !== undefined)
-        throw invalidField("correctFee", `The price list has no plan ${JSON.stringify(unlisted)}.`);
+      for (const [field, named] of Object.entries({ correct, correctFee: corrected })) {
+        const unlisted = named.find((key) => !Object.hasOwn(plans, key));
+        if (unlisted !== undefined)
+          throw invalidField(field, `The price list has no plan ${JSON.stringify(unlisted)}.`);
+      }
       const pushed = await backend.mutation(convexApi.catalog.push, {
         features: Object.entries(features).map(([key, feature]) => ({ ...feature, key })),
         plans: Object.entries(plans).map(([key, plan]) => ({
@@ -129,6 +151,7 @@ export const priceListRoutes: readonly Route[] = [
           ...plan,
           key,
           effective,
+          ...(correct.includes(key) && { correct: true }),
           correctFee: corrected.includes(key),
         })),
         packs: Object.entries(packs).map(([key, pack]) => ({ ...pack, key })),
@@ -182,9 +205,11 @@ function changeOf(
 }
 
 function planChange(pushed: PushedPlan, isImmediate: boolean, correctsFee: boolean): Change {
-  const { before, after } = pushed;
+  const { before, after, correction } = pushed;
   const reprices = ({ path }: FieldChange): boolean =>
-    (correctsFee && path[0] === "fee") || (isImmediate && repricesOpenCycle(pushed, path));
+    (correction !== undefined && ["fee", "prices", "currency"].includes(path[0] ?? "")) ||
+    (correctsFee && path[0] === "fee") ||
+    (isImmediate && repricesOpenCycle(pushed, path));
   const change = changeOf(
     "plan",
     after.key,
@@ -192,7 +217,7 @@ function planChange(pushed: PushedPlan, isImmediate: boolean, correctsFee: boole
     withCapOverrides(after),
     reprices,
   );
-  return { ...change, preview: pushed.preview, ...(correctsFee && { correctsFee }) };
+  return { ...change, preview: pushed.preview, correction, ...(correctsFee && { correctsFee }) };
 }
 
 function repricesOpenCycle(

@@ -185,7 +185,46 @@ export const planPatchBody = {
   rollover: mergeable(rollover),
   flags: mergeable(flags),
   lowBalance: mergeable(lowBalance),
-} satisfies Schemas<(typeof RECORD_FIELDS)[number] | "currency">;
+  fee: clearable(fee.partial(), "Merged by member, so an omitted perSeat stays. perSeat: false removes it"),
+} satisfies Schemas<(typeof RECORD_FIELDS)[number] | "currency" | "fee">;
+
+export const correction = z
+  .object({
+    replaces: z
+      .object({
+        atMs: z.number().describe("When it was made. The correction applies from then"),
+        effective: z.enum(["now", "next_cycle"]).optional().describe("Present for an edit of a plan"),
+        description: z.string(),
+      })
+      .describe("The change that the request replaces"),
+    statementsToAdjust: z
+      .number()
+      .int()
+      .describe("The closed statements that the correction would have changed. They keep their amounts"),
+    isCountExact: z
+      .boolean()
+      .describe(
+        "One request compares at most 25 statements. If false, the count includes others that may be right",
+      ),
+    statements: z
+      .array(
+        z.object({
+          accountId: z.string(),
+          name: z.string().describe("The customer's name"),
+          cycle: z.string(),
+          currency: z.string().nullable(),
+          amount: z
+            .string()
+            .nullable()
+            .describe(
+              "The corrected total less the closed one, whatever adjustments it has. null if the included units or the currency were wrong",
+            ),
+        }),
+      )
+      .describe("Those of them that were compared"),
+  })
+  .optional()
+  .describe("Present if the request has correct");
 
 /** Shows stored caps as the API accepts them, with `overrides` as an object. */
 export function withCapOverrides<Owner extends { caps?: Cap[] }>({

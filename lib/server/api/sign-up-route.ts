@@ -16,7 +16,7 @@ export const signUpRoute: Route = route({
   // Linking to Kinde calls Kinde, so it cannot be part of this transaction.
   body: z
     .strictObject(customerBody.shape)
-    .omit({ kindeUserId: true, kindeOrgCode: true, correctFee: true, dryRun: true }),
+    .omit({ kindeUserId: true, kindeOrgCode: true, correct: true, correctFee: true, dryRun: true }),
   answers: {
     201: { description: "The customer was created", schema: savedCustomer },
     200: { description: "The customer already exists and is unchanged", schema: savedCustomer },

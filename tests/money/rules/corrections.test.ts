@@ -25,6 +25,7 @@ import {
 
 const typo = [day(1), edit("starter", fee("2000")), day(1, 60)];
 const fix = edit("starter", { ...fee("20"), ...CORRECT }, warns());
+const fixEarlier = edit("starter", { ...fee("20"), ...CORRECT }, warns("earlier_fee_lowered"));
 const list = (amount: string) => ({
   plans: { starter: { name: "Starter", currency: "USD", limits: {}, ...fee(amount) } },
 });
@@ -85,7 +86,7 @@ const STORIES: Story[] = [
       edit("starter", { ...fee("200"), included: tokens(9000) }),
       edit("starter", { ...fee("20"), included: tokens(1000) }),
       included(9000),
-      fix,
+      fixEarlier,
       included(1000),
     ],
   ],
@@ -127,7 +128,7 @@ const STORIES: Story[] = [
       edit("starter", { ...fee("20"), ...LATER }),
       edit("starter", CORRECT, refused(/correctFee/)),
       edit("starter", { ...fee("2000"), ...LATER }),
-      fix,
+      fixEarlier,
       total("20.00"),
     ],
   ],

@@ -3,6 +3,8 @@ import {
   change,
   day,
   edit,
+  fee,
+  grant,
   hold,
   LATER,
   move,
@@ -23,6 +25,8 @@ import {
 
 const most = (units: number) => ({ maxOverage: tokens(units) });
 const room = (freeUnits: number | null) => usage({ freeUnits });
+const flat = { currency: "USD", ...fee("9"), limits: tokens(null) };
+const generous = { free: { limits: tokens(1000) } };
 const seated = { team: { includedPerSeat: tokens(3000), prices: {} } };
 const isRefused =
   (units: number): Step =>
@@ -66,6 +70,64 @@ const STORIES: Story[] = [
     { plan: "starter", ...most(800) },
     [use(1500), room(300), move("big"), room(19_300)],
   ],
+  [
+    "a customer's own value gives no free units on a plan without a price",
+    { plan: "metered", ...most(10_000) },
+    [move("small"), room(300), move("metered"), room(10_300)],
+    { small: { ...flat, included: tokens(300), ...most(0) } },
+  ],
+  [
+    "nor on a plan whose price is 0",
+    { plan: "small", ...most(10_000) },
+    [room(300)],
+    { small: { ...flat, included: tokens(300), ...most(0), prices: tokens("0") } },
+  ],
+  [
+    "a customer's own value of 0 does not block a plan that has only a limit",
+    { plan: "starter", ...most(0) },
+    [move("large"), room(100_000), change(most(5), warns("max_overage_ignored")), room(100_000)],
+    { large: { ...flat, limits: tokens(100_000) } },
+  ],
+  ["it applies to a customer without a plan", { limits: tokens(null), ...most(70) }, [room(70)]],
+  [
+    "usage without a price does not count",
+    { plan: "free" },
+    [
+      use(1000),
+      move("metered", most(400)),
+      room(400),
+      use(400),
+      room(0),
+      total("20.00"),
+      refundFirst,
+      room(0),
+    ],
+    generous,
+  ],
+  [
+    "nor toward the value of a plan",
+    { plan: "free" },
+    [use(1000), move("metered"), room(400)],
+    { ...generous, metered: most(400) },
+  ],
+  [
+    "it counts once an edit has given it a price",
+    { plan: "free", ...most(400) },
+    [use(300), edit("free", { currency: "USD", prices: tokens("0.05") }), total("15.00"), room(100)],
+    generous,
+  ],
+  [
+    "it does not count if it stays free after the plan's first price",
+    { plan: "free", ...most(400) },
+    [use(300), edit("free", { currency: "USD", prices: tokens("0.05") }), room(400)],
+    { free: { limits: tokens(1000), included: tokens(100) } },
+  ],
+  [
+    "it counts toward a value that bounds free usage",
+    { plan: "free" },
+    [use(300), move("small"), room(100)],
+    { ...generous, small: { ...flat, ...most(400) } },
+  ],
   ["it never raises a limit", { plan: "free", ...most(5000) }, [room(100)]],
   [
     "a customer's value overrides the plan's until it is cleared",
@@ -77,12 +139,7 @@ const STORIES: Story[] = [
   [
     "grants continue past it",
     { plan: "starter", ...most(0) },
-    [
-      ({ shop }) => shop.service("PUT /customers/own/grants/pack", { units: 500 }),
-      room(1500),
-      use(1500),
-      total("20.00"),
-    ],
+    [grant(500), room(1500), use(1500), total("20.00")],
   ],
   [
     "it can be deferred",

@@ -26,6 +26,10 @@ import {
 const rolls = (units: number, cycles: number) => ({ included: tokens(units), rollover: tokens(cycles) });
 const credits = { starter: { ...fee("22"), ...rolls(100_000, 2), prices: tokens("0.0003") } };
 const small = { starter: { ...rolls(100, 1), prices: tokens("1") }, big: rolls(3100, 2) };
+const leaving = { starter: rolls(1000, 1), big: { prorateIncluded: true } };
+const dropped = (text: RegExp) => ({
+  warnings: [{ code: "rolled_units_dropped", message: expect.stringMatching(text) }],
+});
 const starter = { plan: "starter" };
 const holdAcrossEnd = [use(40), day(30, -10), hold(50), day(30, 10)];
 
@@ -151,6 +155,30 @@ const STORIES: Story[] = [
       included(200),
     ],
     small,
+  ],
+  [
+    "spent rolled units do not count against a plan without rollover",
+    starter,
+    [day(31), use(2000), day(57.9), change({ plan: "big" }, warns()), use(1900), total("38.00", "2026-12")],
+    leaving,
+  ],
+  [
+    "nor against its limit",
+    starter,
+    [day(31), use(2000), day(57.9), move("big", { limits: tokens(2900) }), usage({ freeUnits: 1900 })],
+    leaving,
+  ],
+  [
+    "rolled units are spent first, and a move that drops the rest warns",
+    starter,
+    [day(31), use(400), day(57.9), change({ plan: "big" }, dropped(/600 unspent/)), included(3300)],
+    leaving,
+  ],
+  [
+    "a refund does not turn dropped units into the plan's own",
+    starter,
+    [day(31), use(400), day(57.9), move("big"), refundFirst, use(100), included(2900)],
+    leaving,
   ],
   [
     "an upgrade on the last day banks one day's units",

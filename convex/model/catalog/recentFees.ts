@@ -1,8 +1,8 @@
 import { type Infer, v } from "convex/values";
 import { storedFields } from "../../../lib/pricing/fields";
 import type { QueryCtx } from "../../_generated/server";
-import { planSubject } from "../catalog/history";
-import { CYCLE_MS_MAX } from "../catalog/pendingEdits";
+import { planSubject } from "./history";
+import { CYCLE_MS_MAX } from "./pendingEdits";
 
 /** A mistake that more price edits have followed can still be corrected through the API. */
 const EDITS_READ_MAX = 100;
@@ -22,8 +22,10 @@ export async function recentFeesOf(
     .order("desc")
     .take(EDITS_READ_MAX);
   const fees: FeeTerms[] = [];
-  for (const { currency, fee, correctsFee, fromMs } of rows) {
-    fees.push({ currency, fee });
+  let replacedRevision = Infinity;
+  for (const { currency, fee, correctsFee, fromMs, revision = 0, replaces } of rows) {
+    if (revision < replacedRevision) fees.push({ currency, fee });
+    replacedRevision = Math.min(replacedRevision, replaces?.revision ?? Infinity);
     if (correctsFee || fromMs < nowMs - CYCLE_MS_MAX) break;
   }
   return fees;

@@ -1,0 +1,129 @@
+import { describeDifference, type Difference, differences } from "../../../lib/pricing/edit";
+import { hasHigherFee } from "../../../lib/pricing/fees";
+import type { FieldName, FieldValues, PlanTerms } from "../../../lib/pricing/fields";
+import { SEATS_MAX } from "../../../lib/pricing/seats";
+import type { Doc } from "../../_generated/dataModel";
+import type { QueryCtx } from "../../_generated/server";
+import type { LatestEdit } from "./latestEdit";
+import { customersOfPlan } from "./pendingEdits";
+import type { Warning } from "./planWarnings";
+import { recentFeesOf } from "./recentFees";
+
+/** What an edit of a plan does to open cycles, where that may be a slip. */
+
+const CHANGES: Partial<Record<FieldName, { code: Warning["code"]; effect: string }>> = {
+  prices: { code: "price_changed", effect: "The new price also applies to usage so far in the open cycle" },
+  included: { code: "included_changed", effect: "The new amount applies in full to the open cycle" },
+  includedPerSeat: { code: "included_changed", effect: "The new amount applies in full to the open cycle" },
+  rollover: { code: "rollover_changed", effect: "It applies at the end of the open cycle" },
+};
+const DEFER = 'To leave open cycles as they are, use "effective": "next_cycle"';
+
+interface Effect {
+  readonly isDeferred: boolean;
+  readonly correctFee: boolean;
+  /** What a request with `correct` replaces. */
+  readonly latest: LatestEdit | undefined;
+}
+
+export async function editWarnings(
+  ctx: Pick<QueryCtx, "db">,
+  row: Doc<"plans">,
+  plan: PlanTerms,
+  { isDeferred, correctFee, latest }: Effect,
+  nowMs: number,
+): Promise<Warning[]> {
+  if (latest !== undefined) return revertedParts(row, plan, latest, isDeferred);
+  if (isDeferred) return [];
+  const changes = [
+    ...differences(row, plan).flatMap((each) => changeWarning(row, each)),
+    ...perSeatChange(row, plan),
+  ];
+  const hasCustomers = changes.length > 0 && (await customersOfPlan(ctx, row.key, 1)).length > 0;
+  return [
+    ...(hasCustomers ? changes : []),
+    ...(correctFee ? await earlierFeeLowered(ctx, row, plan, nowMs) : loweredFee(row, plan)),
+  ];
+}
+
+function changeWarning(before: PlanTerms, difference: Difference): Warning[] {
+  const { field, key: feature, after } = difference;
+  const change = CHANGES[field];
+  // A removed price has its own warning.
+  if (change === undefined || (field === "prices" && after === undefined)) return [];
+  const isRolloverRemoved = field === "rollover" && after === undefined;
+  const isFirstPrice = field === "prices" && difference.before === undefined && before.included?.[feature];
+  const effect = isRolloverRemoved
+    ? "Customers lose their unspent rolled units now"
+    : isFirstPrice
+      ? "It applies from now"
+      : change.effect;
+  return [
+    {
+      code: change.code,
+      feature,
+      message: `This changes ${describeDifference(difference)}. ${effect}. ${DEFER}`,
+    },
+  ];
+}
+
+function perSeatChange({ fee: before }: PlanTerms, { fee: after }: PlanTerms): Warning[] {
+  if (before === undefined || after === undefined || !before.perSeat === !after.perSeat) return [];
+  const message = after.perSeat
+    ? "The fee was the same for any number of seats, and is now charged per seat"
+    : "The fee was charged per seat, and is now the same for any number of seats. To keep it per seat, send fee.perSeat";
+  return [{ code: "per_seat_changed", feature: "", message }];
+}
+
+/** A correction is applied to the terms from before the edit, so it undoes whatever it does not repeat. */
+function revertedParts(
+  row: PlanTerms,
+  plan: PlanTerms,
+  { base, view }: LatestEdit,
+  isDeferred: boolean,
+): Warning[] {
+  const kept = new Set(differences(base, plan).map(({ path }) => path));
+  const reverted = differences(row, plan)
+    .filter(({ path }) => !kept.has(path))
+    .map(describeDifference);
+  const isBroughtForward = view.effective === "next_cycle" && !isDeferred && kept.size > 0;
+  const messages = [
+    // A correction that only undoes the edit, or only one value of it, is no surprise.
+    ...(reverted.length + kept.size > 1 && reverted.length > 0
+      ? [
+          `This undoes a part of the edit that it replaces, and changes ${reverted.join(", ")}. To keep a value, send it again`,
+        ]
+      : []),
+    ...(isBroughtForward
+      ? [
+          'The edit that this replaces was waiting for the next cycle, and now applies at once. To keep it waiting, send "effective": "next_cycle"',
+        ]
+      : []),
+  ];
+  return messages.map((message) => ({ code: "change_reverted", feature: "", message }));
+}
+
+function isLower(before: FieldValues<"currency" | "fee">, plan: PlanTerms): boolean {
+  const terms = { limits: {}, ...before };
+  return [1, SEATS_MAX].some((seats) => hasHigherFee({ terms, seats }, { terms: plan, seats }));
+}
+
+/** A new currency restates the fee of the open cycle, so nothing stays owed. */
+function loweredFee(before: PlanTerms, plan: PlanTerms): Warning[] {
+  if ((plan.fee !== undefined && plan.currency !== before.currency) || !isLower(before, plan)) return [];
+  const message =
+    'Customers still owe the higher fee for their open cycle. If it was a mistake, send this edit with "correct": true instead. If you have already saved it, save it again with "correctFee": true. Stripe subscribers are not affected, unless you moved them: then run holdfast stripe-sync --move-subscribers again';
+  return [{ code: "fee_still_owed", feature: "", message }];
+}
+
+async function earlierFeeLowered(
+  ctx: Pick<QueryCtx, "db">,
+  { key }: Doc<"plans">,
+  plan: PlanTerms,
+  nowMs: number,
+): Promise<Warning[]> {
+  const earlier = (await recentFeesOf(ctx, key, nowMs)).slice(1).find((each) => isLower(each, plan));
+  if (earlier?.fee === undefined) return [];
+  const message = `This also lowers the fee of ${earlier.fee.amount} ${earlier.currency} from before the latest edit. If that fee was right, use "correct": true instead of correctFee, which replaces only the latest edit`;
+  return [{ code: "earlier_fee_lowered", feature: "", message }];
+}

@@ -1,0 +1,52 @@
+import { literals } from "convex-helpers/validators";
+import { type Infer, v } from "convex/values";
+import { describeDifference, differences } from "../../../lib/pricing/edit";
+import { planTermsOf } from "../../../lib/pricing/fields";
+import type { Replaced } from "../../../lib/pricing/substitution";
+import type { Doc } from "../../_generated/dataModel";
+import type { QueryCtx } from "../../_generated/server";
+import { lastRowBefore, planSubject, replacedAfter, replacedBy } from "./history";
+
+/** The latest edit of a plan's terms, which a request with `correct` replaces. Its name or listing is not part of the terms. */
+
+export const replacedChangeValidator = v.object({
+  atMs: v.number(),
+  effective: v.optional(literals("now", "next_cycle")),
+  description: v.string(),
+});
+export type ReplacedChange = Infer<typeof replacedChangeValidator>;
+
+export interface LatestEdit {
+  /** The terms from before the edit. Null if the plan has had its terms since it was created, or for as long as history is kept. */
+  readonly earlier: Doc<"earlierTerms"> | null;
+  /** The plan that the correction is applied to. */
+  readonly base: Doc<"plans">;
+  readonly replaces: Replaced;
+  readonly view: ReplacedChange;
+}
+
+export async function latestEditOf(ctx: Pick<QueryCtx, "db">, plan: Doc<"plans">): Promise<LatestEdit> {
+  const subject = planSubject(plan.key);
+  const last = await ctx.db
+    .query("earlierTerms")
+    .withIndex("by_subject", (q) => q.eq("subject", subject))
+    .order("desc")
+    .first();
+  // An older row is that of a deleted plan with the same key.
+  const earlier = last !== null && last._creationTime > plan._creationTime ? last : null;
+  const newest = await lastRowBefore(ctx, subject, Infinity);
+  const atMs = plan.termsSinceMs ?? newest?.fromMs ?? 0;
+  const hasRow =
+    newest !== null && (earlier === null || (newest.revision ?? 0) > (earlier.priceRevision ?? 0));
+  const changes = earlier === null ? [] : differences(earlier, plan).map(describeDifference);
+  const description =
+    earlier === null
+      ? "The plan's first terms"
+      : `An edit of ${changes.join(", ") || "the plan that was undone"}`;
+  return {
+    earlier,
+    base: earlier === null ? plan : { ...plan, ...planTermsOf(earlier) },
+    replaces: hasRow ? replacedBy(newest) : replacedAfter(newest, atMs),
+    view: { atMs, effective: earlier?.isDeferred ? "next_cycle" : "now", description },
+  };
+}

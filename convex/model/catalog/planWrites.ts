@@ -1,0 +1,61 @@
+import type { WithoutSystemFields } from "convex/server";
+import { planTermsOf } from "../../../lib/pricing/fields";
+import { isSameValue } from "../../../lib/shared/same-value";
+import type { Doc } from "../../_generated/dataModel";
+import type { MutationCtx } from "../../_generated/server";
+import { markPlanChanged } from "../records/customerIndex";
+import { countPlanCorrection } from "../records/settings";
+import { planSubject, type PriceRow, recordPlanEdit, recordRevision } from "./history";
+import type { LatestEdit } from "./latestEdit";
+import { schedulePlanFollowUps } from "./planFollowUps";
+
+/**
+ * Writes a valid plan and its history. A correction is appended to the history of prices, because closed statements are
+ * computed from that. In the history of the other terms, it takes the place of the `latest` edit.
+ */
+export async function writePlan(
+  ctx: MutationCtx,
+  row: Doc<"plans"> | null,
+  plan: WithoutSystemFields<Doc<"plans">>,
+  { latest, ...effect }: Pick<PriceRow, "isDeferred" | "correctsFee"> & { latest: LatestEdit | undefined },
+  nowMs: number,
+): Promise<void> {
+  const { key: planKey, currency, prices, fee } = plan;
+  const { isDeferred, correctsFee } = effect;
+  const base = latest?.base ?? row;
+  const isNew = row === null || latest?.earlier === null;
+  const included = [isNew ? null : base, plan].flatMap((each) =>
+    [each?.included, each?.includedPerSeat].flatMap((units) => Object.entries(units ?? {})),
+  );
+  const includedFeatures = included.flatMap(([feature, units]) => (units > 0 ? feature : []));
+  const priceRevision = await recordRevision(
+    ctx,
+    planSubject(planKey),
+    { planKey, currency, prices, fee, ...effect, replaces: latest?.replaces },
+    nowMs,
+    { includedFeatures, isNew },
+  );
+  const revised = { ...plan, priceRevision, hadFee: fee === undefined ? row?.hadFee : (true as const) };
+  if (row === null || base === null) await ctx.db.insert("plans", { ...revised, termsSinceMs: nowMs });
+  else {
+    if (latest?.earlier) await ctx.db.patch(latest.earlier._id, { isDeferred });
+    const termsSinceMs = latest
+      ? row.termsSinceMs
+      : await recordPlanEdit(ctx, row, revised, { ...effect, nowMs });
+    const isFeeEdited =
+      row.hadFee && !isDeferred && (!isSameValue(base.fee, fee) || base.currency !== currency);
+    const isEdited = latest !== undefined || !isSameValue(planTermsOf(row), planTermsOf(revised));
+    await ctx.db.replace(row._id, {
+      ...revised,
+      termsSinceMs,
+      termsRevision: isEdited ? (row.termsRevision ?? 0) + 1 : row.termsRevision,
+      deferredAtMs: isDeferred ? termsSinceMs : row.deferredAtMs,
+      feeEditedAtMs: isFeeEdited ? termsSinceMs : row.feeEditedAtMs,
+    });
+    await schedulePlanFollowUps(ctx, row, plan, nowMs);
+  }
+  // A correction also reaches the customers that have left the plan.
+  const isCorrection = latest !== undefined || correctsFee === true;
+  if (isCorrection) await countPlanCorrection(ctx);
+  await markPlanChanged(ctx, isCorrection ? null : planKey);
+}

@@ -1,0 +1,181 @@
+import { literals } from "convex-helpers/validators";
+import { type Infer, v } from "convex/values";
+import { netAdjustments } from "../../../lib/billing/adjustments";
+import { lowersEarlierFee, owesHigherFee } from "../../../lib/pricing/corrections";
+import { hasHigherFee } from "../../../lib/pricing/fees";
+import { differences } from "../../../lib/pricing/edit";
+import { CUSTOMER_FIELDS, pickFields } from "../../../lib/pricing/fields";
+import type { CustomerSettings } from "../../../lib/pricing/requests";
+import { periodAt, type Timeline } from "../../../lib/pricing/timeline";
+import type { Doc } from "../../_generated/dataModel";
+import type { QueryCtx } from "../../_generated/server";
+import { rolledUnder, rolledUnitsOf } from "../gate/rollover";
+import { GateState } from "../gate/state";
+import { adjustmentsOf } from "../statements/adjustments";
+import { priceTimeline } from "../terms/history";
+import { AccountReader } from "../terms/reader";
+import { ownMaxOverageApplies, termsAt } from "../terms/terms";
+import { type CustomerChange, type SavedCustomer, viewCustomer } from "./customers";
+import { describeChanges, type LatestChange, latestChangeOf, settingsOf } from "./latestChange";
+
+/** The effects of a change to a customer that may be unintended. */
+
+export const warningValidator = v.object({
+  code: literals(
+    "fee_still_owed",
+    "next_plan_removed",
+    "total_unknown",
+    "own_settings_kept",
+    "max_overage_ignored",
+    "rolled_units_dropped",
+    "earlier_fee_lowered",
+    "change_reverted",
+  ),
+  message: v.string(),
+});
+type Warning = Infer<typeof warningValidator>;
+type Customer = SavedCustomer["customer"];
+
+/** What the warnings need to know from before the change. */
+interface Snapshot {
+  readonly account: Doc<"accounts">;
+  readonly settings: CustomerSettings;
+  /** With `correct`. */
+  readonly latest?: LatestChange;
+  /** With `correctFee`. */
+  readonly timeline?: Timeline;
+}
+
+export async function snapshotOf(
+  ctx: Pick<QueryCtx, "db">,
+  account: Doc<"accounts">,
+  { correct, correctFee }: CustomerChange,
+  nowMs: number,
+): Promise<Snapshot> {
+  const reader = new AccountReader(ctx, account, nowMs);
+  return {
+    account,
+    settings: settingsOf(await viewCustomer(ctx, account, nowMs)),
+    latest: correct ? await latestChangeOf(ctx, account) : undefined,
+    timeline: correctFee ? await priceTimeline(reader, reader.cycle) : undefined,
+  };
+}
+
+export async function warningsOf(
+  before: Snapshot,
+  reader: AccountReader,
+  customer: Customer,
+  change: CustomerChange,
+): Promise<Warning[]> {
+  const isMoved = before.account.localPlanKey !== reader.account.localPlanKey;
+  return [
+    ...(before.latest
+      ? revertedParts(before, customer, change)
+      : removedNextPlan(before.account, reader.account, change)),
+    ...(isMoved ? await currencyWarnings(reader) : []),
+    ...(isMoved ? keptSettings(customer, change) : []),
+    ...(await ignoredMaxOverage(reader, change)),
+    ...(isMoved ? await droppedRolledUnits(before.account, reader) : []),
+    ...(await feeWarnings(before, reader, change)),
+  ];
+}
+
+function removedNextPlan(
+  before: Doc<"accounts">,
+  after: Doc<"accounts">,
+  { nextPlan }: CustomerChange,
+): Warning[] {
+  if (before.nextPlanAtMs === undefined || after.nextPlanAtMs !== undefined || nextPlan !== undefined)
+    return [];
+  const what = before.nextPlanKey === undefined ? "cancellation" : `change to ${before.nextPlanKey}`;
+  const message = `This removes the ${what} that was scheduled for ${new Date(before.nextPlanAtMs).toISOString()}`;
+  return [{ code: "next_plan_removed", message }];
+}
+
+/** A correction is applied to the customer from before its latest change, so it undoes whatever it does not send. */
+function revertedParts({ settings }: Snapshot, customer: Customer, change: CustomerChange): Warning[] {
+  const reverted = [...describeChanges(settings, settingsOf(customer))].flatMap(([path, text]) =>
+    change[path.split(".")[0] as keyof CustomerSettings] === undefined ? text : [],
+  );
+  const message = `This undoes what the request omits of the change that it replaces, and changes ${reverted.join(", ")}. To keep a value, send it again`;
+  return reverted.length === 0 ? [] : [{ code: "change_reverted", message }];
+}
+
+/** Settings that the request itself sends are intended. */
+function keptSettings(customer: Customer, change: CustomerChange): Warning[] {
+  const kept = CUSTOMER_FIELDS.filter((name) => change[name] === undefined);
+  const paths = differences({}, pickFields(kept, customer)).map(({ path, after }) =>
+    typeof after === "number" ? `${path} (${after.toLocaleString("en-US")})` : path,
+  );
+  const message = `The customer keeps its own ${paths.join(", ")}. Its own settings replace those of every plan, so remove any that were meant for the previous plan`;
+  return paths.length === 0 ? [] : [{ code: "own_settings_kept", message }];
+}
+
+async function ignoredMaxOverage(reader: AccountReader, { maxOverage }: CustomerChange): Promise<Warning[]> {
+  const warnings: Warning[] = [];
+  for (const feature of Object.keys(maxOverage ?? {})) {
+    const terms = await termsAt(reader, feature);
+    const message = `${feature} has no price for this customer, so its own maxOverage does not apply now. To restrict free usage, set limits.${feature}`;
+    if (!(await ownMaxOverageApplies(reader, terms))) warnings.push({ code: "max_overage_ignored", message });
+  }
+  return warnings;
+}
+
+async function droppedRolledUnits(before: Doc<"accounts">, reader: AccountReader): Promise<Warning[]> {
+  const state = new GateState(reader.ctx, reader.stored, reader.nowMs);
+  const previous = before.localPlanKey === undefined ? null : await reader.storedPlan(before.localPlanKey);
+  const warnings: Warning[] = [];
+  for (const feature of Object.keys(previous?.rollover ?? {})) {
+    const units = await unspentRolled(state, feature);
+    const message = `The new plan has no rollover, so the customer loses ${units.toLocaleString("en-US")} unspent rolled units of ${feature}`;
+    if (units > 0) warnings.push({ code: "rolled_units_dropped", message });
+  }
+  return warnings;
+}
+
+/** The rolled units that the current terms do not give. */
+async function unspentRolled(state: GateState, feature: string): Promise<number> {
+  const usableUnits = await rolledUnder(state, await termsAt(state, feature));
+  return (await rolledUnitsOf(state, feature, state.cycle)) - usableUnits;
+}
+
+async function feeWarnings(
+  before: Snapshot,
+  reader: AccountReader,
+  change: CustomerChange,
+): Promise<Warning[]> {
+  const { account } = reader;
+  const isChanged =
+    before.account.localPlanKey !== account.localPlanKey || before.account.seats !== account.seats;
+  if (!account.hadFee || !(isChanged || change.correctFee) || change.correct) return [];
+  const timeline = await priceTimeline(reader, reader.cycle);
+  const owed = "The customer still owes the higher fee for the open cycle";
+  if (before.timeline === undefined) {
+    const message = `${owed}. If that fee came from a mistake in the previous change, send this change with "correct": true instead. If you have already saved it, send it again with "correctFee": true`;
+    return hasHigherFee(timeline.at(-2)?.billed ?? null, periodAt(timeline))
+      ? [{ code: "fee_still_owed", message }]
+      : [];
+  }
+  const warnings: Warning[] = [];
+  if (lowersEarlierFee(before.timeline, timeline)) {
+    const message =
+      'This also lowers a fee from before the customer\'s latest change. If that fee was right, use "correct": true instead of correctFee, which replaces only the latest change';
+    warnings.push({ code: "earlier_fee_lowered", message });
+  }
+  if (owesHigherFee(timeline)) {
+    const message = `${owed}. Only its last rise was corrected, so credit an earlier one with an adjustment`;
+    warnings.push({ code: "fee_still_owed", message });
+  }
+  return warnings;
+}
+
+async function currencyWarnings(reader: AccountReader): Promise<Warning[]> {
+  const planCurrency = (await reader.plan())?.currency;
+  if (planCurrency === undefined) return [];
+  const others = netAdjustments(await adjustmentsOf(reader.ctx, reader.account, reader.cycle.name))
+    .filter(({ amount, currency }) => currency !== planCurrency && Number(amount) !== 0)
+    .map(({ currency }) => currency);
+  if (others.length === 0) return [];
+  const message = `The open cycle has adjustments in ${others.join(" and ")}, so its statement has no total once this plan charges in ${planCurrency}. Reverse them, and add them again in ${planCurrency}`;
+  return [{ code: "total_unknown", message }];
+}

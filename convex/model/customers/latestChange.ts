@@ -1,0 +1,119 @@
+import { describeDifference, differences } from "../../../lib/pricing/edit";
+import { CUSTOMER_FIELDS, type FieldValues, mapFields } from "../../../lib/pricing/fields";
+import { changedFields, type CustomerSettings } from "../../../lib/pricing/requests";
+import type { Replaced } from "../../../lib/pricing/substitution";
+import { isSameValue } from "../../../lib/shared/same-value";
+import type { Doc } from "../../_generated/dataModel";
+import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import { refuse } from "../../lib/functions";
+import { accountSubject, lastRowBefore, replacedAfter, replacedBy } from "../catalog/history";
+import type { ReplacedChange } from "../catalog/latestEdit";
+import { ownLimitUnits } from "../terms/limits";
+
+/**
+ * A customer's latest change, which a request with `correct` replaces. The account stores the values that it overwrote. A
+ * change that no request made, such as a scheduled one, and the customer's creation have none: omitted fields then stay.
+ */
+
+type Account = Doc<"accounts">;
+
+/** A customer as the API shows it. */
+type Customer = FieldValues<(typeof CUSTOMER_FIELDS)[number]> &
+  Required<Pick<CustomerSettings, "plan" | "seats" | "nextPlan">>;
+
+export interface LatestChange {
+  readonly replaces: Replaced;
+  readonly before?: CustomerSettings;
+}
+
+const NAMES = ["plan", "seats", "nextPlan", ...CUSTOMER_FIELDS] as const;
+
+export async function latestChangeOf(ctx: Pick<QueryCtx, "db">, account: Account): Promise<LatestChange> {
+  if (account.latestChange !== undefined) {
+    const { before, ...replaces } = account.latestChange;
+    return { replaces, before };
+  }
+  const newest = await lastRowBefore(ctx, accountSubject(account._id), Infinity);
+  const ownMs = account.termsSinceMs ?? account.createdAtMs;
+  const isNewest = newest !== null && (newest.replaces !== undefined || newest.fromMs >= ownMs);
+  return { replaces: isNewest ? replacedBy(newest) : replacedAfter(newest, ownMs) };
+}
+
+/** What a correction of a change that is about to be made would replace. */
+export async function nextChangeOf(
+  ctx: Pick<QueryCtx, "db">,
+  account: Account,
+  nowMs: number,
+): Promise<Replaced> {
+  return replacedAfter(await lastRowBefore(ctx, accountSubject(account._id), Infinity), nowMs);
+}
+
+/** Call it before an operator changes one of a customer's own limits. */
+export async function recordLimitChange(ctx: MutationCtx, account: Account, nowMs: number): Promise<void> {
+  if (account.externalId === undefined) return;
+  const before = { limits: await ownLimitUnits(ctx, account._id) };
+  await ctx.db.patch(account._id, { latestChange: { ...(await nextChangeOf(ctx, account, nowMs)), before } });
+}
+
+/** The request that would restore a customer. */
+export function settingsOf(customer: Customer): CustomerSettings {
+  const { plan, seats, nextPlan } = customer;
+  const fields = mapFields(CUSTOMER_FIELDS, (name) => customer[name] ?? null) as CustomerSettings;
+  return { ...fields, plan, seats, nextPlan: nextPlan && { plan: nextPlan.plan, at: nextPlan.at } };
+}
+
+/** The values of `before` that differ in `after`. A change of plan can remove `nextPlan`, so that goes with the plan. */
+export function overwritten(before: CustomerSettings, after: CustomerSettings): CustomerSettings {
+  const differs = (name: (typeof NAMES)[number]): boolean => !isSameValue(before[name], after[name]);
+  const names = NAMES.filter((name) => differs(name) || (name === "nextPlan" && differs("plan")));
+  return Object.fromEntries(names.map((name) => [name, before[name]]));
+}
+
+/** The request that leaves a customer as `change` would have, if it had been sent in place of the latest change. */
+export function inPlaceOf<Change extends CustomerSettings>(
+  { before }: LatestChange,
+  current: CustomerSettings,
+  change: Change,
+  nowMs: number,
+): Change {
+  const earlier = { ...current, ...before };
+  const { plan = earlier.plan } = change;
+  // A move removes a scheduled change.
+  const nextPlan = before !== undefined && plan !== earlier.plan ? null : earlier.nextPlan;
+  const restored = overwritten({ ...earlier, plan, nextPlan }, current);
+  const omitted = Object.entries(restored).filter(([name]) => change[name as keyof Change] === undefined);
+  const request = { ...change, ...Object.fromEntries(omitted) };
+  if (request.nextPlan && Date.parse(request.nextPlan.at) <= nowMs)
+    refuse(
+      "invalid",
+      `A correction cannot schedule a change for ${request.nextPlan.at}, which has passed. Send "nextPlan": null with the correction, and then change the plan`,
+    );
+  return request;
+}
+
+/** Such as `plan from "starter" to "big"`, by path. */
+export function describeChanges(before: CustomerSettings, after: CustomerSettings): Map<string, string> {
+  const fieldsOf = (settings: CustomerSettings): FieldValues =>
+    changedFields(CUSTOMER_FIELDS, null, settings);
+  const choices = (["plan", "seats", "nextPlan"] as const)
+    .filter((path) => !isSameValue(before[path], after[path]))
+    .map((path) => ({ path, before: before[path], after: after[path] }));
+  const all = [...choices, ...differences(fieldsOf(before), fieldsOf(after))];
+  return new Map(all.map((each) => [each.path, describeDifference(each)]));
+}
+
+export function viewLatestChange(
+  { replaces: { fromMs: atMs }, before }: LatestChange,
+  { createdAtMs }: Account,
+  current: CustomerSettings,
+): ReplacedChange {
+  if (before !== undefined) {
+    const changes = [...describeChanges({ ...current, ...before }, current).values()];
+    return { atMs, description: `A change of ${changes.join(", ") || "the customer that was undone"}` };
+  }
+  const terms = `plan ${JSON.stringify(current.plan)} and seats ${current.seats}`;
+  return {
+    atMs,
+    description: `${atMs === createdAtMs ? "The customer's creation with" : "The change that left"} ${terms}`,
+  };
+}

@@ -1,0 +1,74 @@
+import { type Infer, type ObjectType, v } from "convex/values";
+import { internal } from "../../_generated/api";
+import type { Doc } from "../../_generated/dataModel";
+import { internalMutation, type MutationCtx } from "../../_generated/server";
+import { rollBack, rolledBack } from "../../lib/dryRun";
+import { accountSubject, rowBeforeRevision } from "../catalog/history";
+import { CUSTOMERS_READ_MAX, customersOfPlan } from "../catalog/pendingEdits";
+import { planArgs, savedPlanValidator, savePlan } from "../catalog/plans";
+import { correctionValidator, describeCorrection } from "../statements/misstated";
+
+/** Saves or previews a change to a plan. After a correction, it also finds the closed statements that need an adjustment. */
+
+/** Each customer that has changed since a mistake costs up to two queries. */
+const CHANGES_READ_MAX = 250;
+
+export const changedPlanValidator = savedPlanValidator
+  .omit("replaced")
+  .extend({ correction: v.optional(correctionValidator) });
+export type ChangedPlan = Infer<typeof changedPlanValidator>;
+
+export async function changePlan(
+  ctx: MutationCtx,
+  change: ObjectType<typeof planArgs>,
+  actor: string,
+  nowMs: number,
+): Promise<ChangedPlan> {
+  const { replaced, ...saved } = await savePlan(ctx, change, actor, nowMs);
+  if (replaced === undefined) return saved;
+  if (change.dryRun) {
+    const { changeAndRollBack } = internal.model.operations.planChange;
+    const { correction } = await rolledBack<ChangedPlan>(
+      ctx.runMutation(changeAndRollBack, { change, actor }),
+    );
+    return { ...saved, correction };
+  }
+  const reached = await customersSince(ctx, change.key, replaced.atMs);
+  return { ...saved, correction: await describeCorrection(ctx, replaced, reached, nowMs) };
+}
+
+export const changeAndRollBack = internalMutation({
+  args: { change: v.object(planArgs), actor: v.string() },
+  returns: v.null(),
+  handler: async (ctx, { change, actor }): Promise<null> =>
+    rollBack(await changePlan(ctx, { ...change, dryRun: false }, actor, Date.now())),
+});
+
+/** The customers that have been on a plan since an instant, including those that have left it or were deleted. */
+async function customersSince(
+  ctx: MutationCtx,
+  planKey: string,
+  sinceMs: number,
+): Promise<{ accounts: Doc<"accounts">[]; hasMore: boolean; planKey: string }> {
+  const current = await customersOfPlan(ctx, planKey, CUSTOMERS_READ_MAX);
+  const deleted = await ctx.db
+    .query("accounts")
+    .withIndex("by_local_plan", (q) => q.eq("localPlanKey", planKey).gte("deletedAtMs", sinceMs))
+    .take(CHANGES_READ_MAX);
+  // No index has the plan that a customer left, so this reads the changes of all customers.
+  const changes = await ctx.db
+    .query("priceTerms")
+    .withIndex("by_creation_time", (q) => q.gte("_creationTime", sinceMs))
+    .take(CHANGES_READ_MAX);
+  const accounts = new Map([...current, ...deleted].map((account) => [accountSubject(account._id), account]));
+  for (const { subject, revision = 0 } of changes) {
+    const id = ctx.db.normalizeId("accounts", subject.split(" ")[1] ?? "");
+    if (id === null || subject !== accountSubject(id) || accounts.has(subject)) continue;
+    const hasLeft = (await rowBeforeRevision(ctx, subject, revision))?.planKey === planKey;
+    const account = hasLeft ? await ctx.db.get(id) : null;
+    if (account !== null) accounts.set(subject, account);
+  }
+  const hasMore =
+    current.length === CUSTOMERS_READ_MAX || Math.max(deleted.length, changes.length) === CHANGES_READ_MAX;
+  return { accounts: [...accounts.values()], hasMore, planKey };
+}
