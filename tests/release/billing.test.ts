@@ -329,6 +329,8 @@ test("6b028155: its job, rollover, scheduled downgrade and invoice checks contin
   expect(await as("rolled")("GET /usage/statement")).toMatchObject({ total: "25.00" });
   await as("subscriber")("POST /usage/events", { events: [{ key: "upgraded", units: 100 }] });
   await backend.advanceMs(3 * MINUTE_MS);
+  // The engine removes a finished function after a week.
+  const finished = await scheduled("success");
 
   backend.clock.advanceMs(27 * DAY_MS);
   stripe.catchUp();
@@ -338,7 +340,7 @@ test("6b028155: its job, rollover, scheduled downgrade and invoice checks contin
     total: "40.00",
     invoicing: { status: "matches", invoicedAmount: "20.00" },
   });
-  expect(await scheduled("success")).toEqual(expect.arrayContaining(pending));
+  expect([...finished, ...(await scheduled("success"))]).toEqual(expect.arrayContaining(pending));
   expect(await operator("GET /ops/reviews?status=open")).toMatchObject({ reviews: [] });
   expect(await operator("POST /ops/audit")).toMatchObject({ repaired: 0 });
 });
