@@ -105,8 +105,14 @@ export class LedgerChecks {
     const left = [...sums.names()].filter((name) => sums.of(name) !== 0);
     const describe = (): string =>
       `${JSON.stringify(entry)}: ${left.map((name) => `${name} ${sums.of(name)}`).join()}`;
-    if (this.refunded.has(entry._id))
-      return check(left.length === 0, "a refund leaves nothing of its entry in any meter", describe);
+    if (this.refunded.has(entry._id)) {
+      // A refund can take billable units in place of included ones, and the reverse. The judge checks how many.
+      const [billable, included] = [`${entry.meterId} units`, `${entry.meterId} includedUnits`];
+      const isEven =
+        left.every((name) => name === billable || name === included) &&
+        sums.of(billable) + sums.of(included) === 0;
+      return check(isEven, "a refund leaves nothing of its entry in any meter", describe);
+    }
     // A refund of one of its jobs or events takes a part of a carry-over back.
     if (entry.origin.kind === "carry_over")
       return check(left.length <= 1, "carried usage is in one meter", describe);

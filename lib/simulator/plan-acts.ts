@@ -60,25 +60,48 @@ export function pickAllowances(chance: Chance, isLocal: boolean): Allowances {
 
 const editing = new WeakSet<World>();
 
+/** How many changes follow a mistake, which they correct, and how long other steps can happen under that mistake. */
+const MISTAKE_SHARE = 0.3;
+const MISTAKE_MS_MAX = 12_000;
+
+/** By customer, the changes that are on their way. Infinity while a mistake waits for its correction, which no other change may precede. */
+const changing = new WeakMap<World, Map<Actor["externalId"], number>>();
+
+function changesOf(world: World): Map<Actor["externalId"], number> {
+  if (!changing.has(world)) changing.set(world, new Map());
+  return changing.get(world)!;
+}
+
 /** Replaces a whole plan, so prices are changed, added and removed, alone or together with included units. */
 export async function editPlan(world: World, key: string, chance: Chance): Promise<void> {
   // A deferred edit copies from the stored plan, which must not change on the way.
   if (editing.has(world)) return;
   editing.add(world);
-  await sendEdit(world, key, chance).finally(() => editing.delete(world));
+  await editOrCorrect(world, key, chance).finally(() => editing.delete(world));
 }
 
-async function sendEdit(world: World, key: string, chance: Chance): Promise<void> {
+async function editOrCorrect(world: World, key: string, chance: Chance): Promise<void> {
+  const stored = [...world.checks.mirror.rows("plans").values()].find((row) => row["key"] === key) as
+    | PlanRequest
+    | undefined;
+  const request = pickEdit(key, stored, chance);
+  if (stored === undefined || !chance.strikes(MISTAKE_SHARE))
+    return void (await sendEdit(world, stored, request));
+  // The fee is new, so the mistake is certain to be the plan's latest edit.
+  const fee = { amount: String(5_000 + world.checks.history.plans.size), perSeat: false };
+  if (!(await sendEdit(world, stored, { ...pickEdit(key, stored, chance), fee, correctFee: false }))) return;
+  await world.server.machine.sleep(chance.below(MISTAKE_MS_MAX));
+  await sendEdit(world, stored, { ...request, correctFee: false, correct: true });
+}
+
+function pickEdit(key: string, stored: PlanRequest | undefined, chance: Chance): PlanRequest {
   const byFeature = <Value>(values: readonly Value[]): Record<string, Exclude<Value, undefined>> =>
     Object.fromEntries(
       FEATURES.map((feature) => [feature, chance.pick(values)]).filter(([, value]) => value !== undefined),
     );
-  const stored = [...world.checks.mirror.rows("plans").values()].find((row) => row["key"] === key) as
-    | PlanRequest
-    | undefined;
   // The checks of an admission read limits and caps from the plan's row, so a deferred edit leaves them alone.
   const isDeferred = stored !== undefined && chance.strikes(0.3);
-  const request: PlanRequest = {
+  return {
     key,
     limits: byFeature([null, null, 3_000, 10_000]),
     ...(chance.strikes(key === "free" ? 0.3 : 0.85) && {
@@ -93,11 +116,19 @@ async function sendEdit(world: World, key: string, chance: Chance): Promise<void
     correctFee: stored !== undefined && !isDeferred && chance.strikes(0.2),
     ...(isDeferred && { effective: "next_cycle", limits: stored.limits, caps: stored.caps }),
   };
+}
+
+/** Returns whether the edit is known to be saved. */
+async function sendEdit(
+  world: World,
+  stored: PlanRequest | undefined,
+  request: PlanRequest,
+): Promise<boolean> {
   const { plans } = world.checks.history;
   const name = `edit ${plans.size}`;
   plans.set(name, request);
   // An edit that cannot be separated from a deferred one is refused.
-  const refusals = stored !== undefined && "deferredAtMs" in stored && !isDeferred ? ["invalid"] : [];
+  const refusals = stored !== undefined && "deferredAtMs" in stored && !request.effective ? ["invalid"] : [];
   const answer = await mutate(
     world,
     OPERATOR_KEY_HASH,
@@ -106,6 +137,7 @@ async function sendEdit(world: World, key: string, chance: Chance): Promise<void
     refusals,
   );
   world.trace.note(`${answer === "invalid" ? "refused " : ""}plan ${JSON.stringify(request)}`);
+  return typeof answer === "object" && answer !== null;
 }
 
 /** The arguments of a change to a customer. Its name tells the history which request a commit belongs to. */
@@ -134,7 +166,26 @@ export function changeLocalPlan(world: World, { externalId }: Actor, chance: Cha
     // Stripe's events could not be assigned to cycles of less than a minute.
     { plan, restartCycle: externalId !== STRIPE_CUSTOMER },
   ];
-  return changeCustomer(world, externalId, chance.pick(requests));
+  const request = chance.pick(requests);
+  return chance.strikes(MISTAKE_SHARE) && !changesOf(world).get(externalId)
+    ? mistakeAndCorrect(world, externalId, { plan, seats, nextPlan: null }, chance)
+    : changeCustomer(world, externalId, request);
+}
+
+async function mistakeAndCorrect(
+  world: World,
+  externalId: Actor["externalId"],
+  right: CustomerRequest,
+  chance: Chance,
+): Promise<void> {
+  changesOf(world).set(externalId, Infinity);
+  // The seats are new, so the mistake is certain to be the customer's latest change.
+  const wrong = { ...right, plan: chance.pick(LOCAL_PLANS), seats: 6 + world.checks.history.customers.size };
+  if (await sendChange(world, externalId, wrong)) {
+    await world.server.machine.sleep(chance.below(MISTAKE_MS_MAX));
+    await sendChange(world, externalId, { ...right, correct: true });
+  }
+  changesOf(world).delete(externalId);
 }
 
 export function changePricing(scene: Scene, chance: Chance): Promise<void> {
@@ -160,8 +211,21 @@ async function changeCustomer(
   externalId: Actor["externalId"],
   request: CustomerRequest,
 ): Promise<void> {
+  const counts = changesOf(world);
+  if (counts.get(externalId) === Infinity) return;
+  counts.set(externalId, (counts.get(externalId) ?? 0) + 1);
+  await sendChange(world, externalId, request);
+  counts.set(externalId, counts.get(externalId)! - 1);
+}
+
+/** Returns whether the change is known to be saved. */
+async function sendChange(
+  world: World,
+  externalId: Actor["externalId"],
+  request: CustomerRequest,
+): Promise<boolean> {
   const args = customerArgs(world, externalId, request);
-  await mutate(
+  const answer = await mutate(
     world,
     SERVICE_KEY_HASH,
     "customers:put",
@@ -169,4 +233,5 @@ async function changeCustomer(
     request.restartCycle ? ["customer_conflict"] : [],
   );
   world.trace.note(`customer ${externalId} ${JSON.stringify(request)}`);
+  return typeof answer === "object" && answer !== null;
 }

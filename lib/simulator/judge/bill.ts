@@ -19,6 +19,8 @@ import { capsOf, limitOf, type Line, type Terms, Timeline } from "./terms.ts";
 interface Room {
   readonly included: number | undefined;
   readonly limitUnits: number;
+  /** 0 unless the terms have rollover. */
+  readonly rolledUnits: number;
 }
 
 interface Usage extends Room {
@@ -52,11 +54,13 @@ interface HoldWithTerms extends Hold {
 }
 
 export class Bill {
-  readonly timeline: Timeline = new Timeline();
+  timeline: Timeline = new Timeline();
   readonly charges: Charges;
   readonly grants: GrantRequest[] = [];
   /** What each balance has given, by names such as `used tokens 2026-10` and `grant top-up`. */
   readonly spent: Sums = new Sums();
+  /** By feature and cycle. */
+  private readonly spentRolled = new Map<string, number>();
   private readonly revoked = new Set<string>();
   /** Of running jobs. */
   private holds: HoldWithTerms[] = [];
@@ -77,9 +81,8 @@ export class Bill {
       case "time":
         return;
       case "plan":
-        return timeline.editPlan(operation.atMs, operation.request);
       case "customer":
-        return timeline.changeCustomer(operation.atMs, operation.request);
+        return operation.request.correct ? this.correct(operation) : timeline.apply(operation);
       case "grant":
         return void this.grants.push(operation.request);
       case "revoke":
@@ -100,7 +103,14 @@ export class Bill {
       case "refund": {
         const { charge, draws, budgetCycle } = this.refundable.get(operation.entryId)!;
         this.rollover.protectLater(charge.feature, this.cycleNamed(budgetCycle));
+        this.charges.passOnIncluded(charge, operation.atMs);
+        const budget = `${charge.feature} ${budgetCycle}`;
         for (const [name, units] of draws) this.spent.add(name, -units);
+        this.spent.add(`included ${budget}`, -charge.includedUnits);
+        this.spentRolled.set(
+          budget,
+          Math.min(this.spentRolled.get(budget) ?? 0, this.spent.of(`included ${budget}`)),
+        );
         return this.charges.refund(charge, operation.atMs);
       }
       case "accept":
@@ -108,6 +118,30 @@ export class Bill {
       case "decide":
         return this.charges.decide(operation);
     }
+  }
+
+  private correct(operation: Extract<Operation, { kind: "plan" | "customer" }>): void {
+    const { timeline, follow } = this.timeline.corrected(operation);
+    for (const charge of this.charges.all) Object.assign(charge, follow(charge));
+    this.timeline = this.charges.timeline = this.rollover.timeline = timeline;
+  }
+
+  private costsMoney(feature: string, terms: Terms): boolean {
+    return this.charges.costsMoney(this.timeline.lineOf(terms, feature, this.timeline.latestMs));
+  }
+
+  /** A customer's own value is a spending cap, so it needs a price or no plan at all. */
+  private maxOverageOf(feature: string, terms: Terms): number {
+    const own = terms.plan === null || this.costsMoney(feature, terms) ? terms.own.maxOverage : {};
+    return { ...terms.plan?.maxOverage, ...own }[feature] ?? Infinity;
+  }
+
+  /** The billable units of a budget that cost nothing, then and now. */
+  private freeUnitsIn(feature: string, { name: cycle }: Cycle): number {
+    return this.charges.all
+      .filter((each) => each.feature === feature && each.budgetCycle === cycle && each.freeUnits)
+      .filter((each) => !this.timeline.priceOf({ ...each, cycle, stripeCustomerId: null, link: null }).price)
+      .reduce((sum, { freeUnits = 0 }) => sum + freeUnits, 0);
   }
 
   /** The included units and the limit of a cycle under some terms, with rollover and `maxOverage`. */
@@ -121,19 +155,26 @@ export class Bill {
   ): Room {
     const { timeline, rollover, spent } = this;
     const allRolled = rollover.into(feature, cycle);
-    const rolled = rolls || terms.plan?.rollover?.[feature] ? allRolled : 0;
+    const hasRollover = rolls || terms.plan?.rollover?.[feature] !== undefined;
+    const rolled = hasRollover
+      ? allRolled
+      : Math.min(allRolled, this.spentRolled.get(`${feature} ${cycle.name}`) ?? 0);
     const units = (bought ?? 0) + rolled;
     const spareUnits = Math.max(0, (timeline.included(feature, cycle) ?? 0) + allRolled - units);
     const included = Math.max(0, units - Math.max(0, rollover.protectLater(feature, cycle) - spareUnits));
     const given = spent.of(`included ${feature} ${cycle.name}`);
     const billable = spent.of(`used ${feature} ${cycle.name}`) - given;
-    const maxOverage = { ...terms.plan?.maxOverage, ...terms.own.maxOverage }[feature] ?? Infinity;
+    const freeUnits = this.costsMoney(feature, terms)
+      ? Math.min(billable, this.freeUnitsIn(feature, cycle))
+      : 0;
+    const maxOverage = this.maxOverageOf(feature, terms) + freeUnits;
     const hasRoom = given < included || billable < maxOverage;
     const most = hasRoom ? Math.max(given, included) + Math.max(billable, maxOverage) : included + maxOverage;
     const limit = limitOf(terms, feature);
     return {
       included: bought === undefined && rolled === 0 ? undefined : included,
       limitUnits: Math.min(most, limit && limit + rolled),
+      rolledUnits: hasRollover ? rolled : 0,
     };
   }
 
@@ -145,14 +186,14 @@ export class Bill {
   private termsOfJob(admitted: Terms, feature: string, units: number, atMs: number): Terms {
     const { timeline } = this;
     const now = timeline.now(atMs);
-    const maxOverage = { ...now.plan?.maxOverage, ...now.own.maxOverage }[feature] ?? Infinity;
+    const maxOverage = this.maxOverageOf(feature, now);
     const most = Math.min(
       limitOf(now, feature),
       (timeline.included(feature, timeline.cycles.at(atMs), now) ?? 0) + maxOverage,
     );
     if (priceIn(now.plan, feature) !== undefined || (now.plan?.fee && units <= most)) return now;
     const left = timeline
-      .since(admitted)
+      .since(timeline.counterpartOf(admitted))
       .filter(({ plan }, index, all) => plan !== null && plan.key !== all[index + 1]?.plan?.key);
     return (
       left.findLast(({ plan }) => priceIn(plan, feature) !== undefined) ??
@@ -207,9 +248,11 @@ export class Bill {
         timeline.purchasesOf(timeline.cycles.at(started.endMs)).some((each) => each.terms === billed) ||
         billed.fromMs >= started.endMs);
     const amounts = [
-      isLaterPlan && prorates(billed.plan)
-        ? undefined
-        : timeline.included(feature, started, isLaterPlan ? terms : billed, terms.own),
+      !isLaterPlan
+        ? timeline.included(feature, started, billed, terms.own)
+        : prorates(billed.plan)
+          ? undefined
+          : monthlyUnits(billed, feature, terms.own),
       hasEnded ? timeline.included(feature, started) : undefined,
     ].filter((amount) => amount !== undefined);
     const room = this.roomOf(feature, started, terms, {
@@ -282,8 +325,9 @@ export class Bill {
         ...[...planWindows].map(([name, size]) => left(name, size)),
       );
     const includedLeft = left(`included ${budget}`, included ?? 0);
-    const costsMoney = this.charges.isSentToStripe(line) || (priceIn(terms.plan, feature) ?? 0) !== 0;
-    const isLimitFree = included === undefined && !costsMoney && limitUnits < Infinity;
+    const costsMoney = this.charges.costsMoney(line);
+    const hasIncluded = included !== undefined && monthlyUnits(terms, feature, terms.own) !== undefined;
+    const isLimitFree = !hasIncluded && !costsMoney && limitUnits < Infinity;
     const firstUnits = Math.min(units, roomUnder(limitUnits), isLimitFree ? Infinity : includedLeft);
 
     let prepaidUnits = 0;
@@ -303,12 +347,16 @@ export class Bill {
     const budgetUnits = units - prepaidUnits - shortUnits;
     const includedUnits = Math.min(budgetUnits, includedLeft);
     for (const name of [`used ${budget}`, ...planWindows.keys()]) draw(name, budgetUnits);
-    draw(`included ${budget}`, includedUnits);
+    // A refund returns the included units that its charge has by then.
+    this.spent.add(`included ${budget}`, includedUnits);
+    if (usage.rolledUnits > 0)
+      this.spentRolled.set(budget, Math.min(usage.rolledUnits, this.spent.of(`included ${budget}`)));
     draw(`prepaid ${budget}`, prepaidUnits);
     for (const [name, counted] of usage.countOthers(units - shortUnits)) draw(name, counted);
 
     const parts = { units: budgetUnits - includedUnits, includedUnits, prepaidUnits };
     const charge = this.charges.add(line, parts, recorded?.meterId ?? "", usage.nowMs);
+    Object.assign(charge, { budgetCycle, freeUnits: costsMoney ? 0 : parts.units });
     if (recorded !== null) this.refundable.set(recorded.entryId, { charge, draws, budgetCycle });
     return units - shortUnits;
   }
@@ -346,6 +394,16 @@ export function windowName(
   member: string | null | undefined,
 ): string {
   return `cap ${feature} ${key} ${cycle} ${member ?? ""}`;
+}
+
+/** The included units of a whole month under some terms, with these settings of the customer. */
+function monthlyUnits(
+  { plan, own: { seats = 1 } }: Terms,
+  feature: string,
+  own: Terms["own"],
+): number | undefined {
+  const [base, perSeat] = [{ ...plan?.included, ...own.included }[feature], plan?.includedPerSeat[feature]];
+  return perSeat === undefined ? base : (base ?? 0) + seats * perSeat;
 }
 
 /** Only caps per cycle are modelled. The judged customers' other caps count every unit, so they never change a payer. */

@@ -1,6 +1,7 @@
 /** What a customer is charged, what its provider has billed of that, and the corrections between the two. */
 import { check } from "../violation.ts";
 import type { Decision } from "./operations.ts";
+import { type Price, priceIn } from "./plans.ts";
 import { type Line, linkOf, type Timeline } from "./terms.ts";
 
 export interface Parts {
@@ -14,6 +15,10 @@ export interface Charge extends Line, Parts {
   readonly meterId: string;
   /** The billable units that the provider has. It differs from `units` after late usage or a refund. */
   billedUnits: number;
+  /** The cycle whose budget paid. Absent on a carry-over. */
+  budgetCycle?: string;
+  /** Its billable units, if they cost nothing when they were used. */
+  freeUnits?: number;
   readonly carried: Charge[];
 }
 
@@ -29,12 +34,40 @@ export class Charges {
   readonly all: Charge[] = [];
 
   constructor(
-    private readonly timeline: Timeline,
+    public timeline: Timeline,
     private readonly stripeFeatures: readonly string[],
   ) {}
 
   isSentToStripe(line: Line): boolean {
     return linkOf(line) !== null && this.stripeFeatures.includes(line.feature);
+  }
+
+  costsMoney(line: Line): boolean {
+    return this.isSentToStripe(line) || (priceIn(line.terms.plan, line.feature) ?? 0) !== 0;
+  }
+
+  /** Before a refund, gives the included units of a charge to billable usage on the same line of the statement. */
+  passOnIncluded(charge: Charge, nowMs: number): void {
+    const priceOf = (each: Charge): Price | null => this.timeline.priceOf(each).price;
+    const isOfLine = (each: Charge): boolean =>
+      each.meterId === charge.meterId &&
+      each.terms.plan?.key === charge.terms.plan?.key &&
+      each.budgetCycle === each.cycle &&
+      linkOf(each) === each.stripeCustomerId &&
+      priceOf(each) === priceOf(charge);
+    if (
+      !isOfLine(charge) ||
+      (priceOf(charge) === null ? !this.isSentToStripe(charge) : priceOf(charge) === 0)
+    )
+      return;
+    for (const other of this.all.filter((each) => each !== charge && isOfLine(each))) {
+      const units = Math.min(charge.includedUnits, other.units);
+      if (units <= 0) continue;
+      charge.includedUnits -= units;
+      other.includedUnits += units;
+      other.units -= units;
+      this.billLocally(other, nowMs);
+    }
   }
 
   add(line: Line, parts: Parts, meterId: string, nowMs: number): Charge {
@@ -46,7 +79,7 @@ export class Charges {
 
   /** Money returns only on the lines that still charge it. */
   refund(charge: Charge, nowMs: number): void {
-    Object.assign(charge, { units: 0, includedUnits: 0, prepaidUnits: 0 });
+    Object.assign(charge, { units: 0, includedUnits: 0, prepaidUnits: 0, freeUnits: 0 });
     this.billLocally(charge, nowMs);
     for (const carried of charge.carried) this.refund(carried, nowMs);
   }

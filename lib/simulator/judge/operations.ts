@@ -31,6 +31,7 @@ export interface PlanRequest extends Allowances {
   readonly includedPerSeat: Readonly<Record<string, number>>;
   readonly prorateIncluded?: boolean;
   readonly rollover?: Readonly<Record<string, number>>;
+  readonly correct?: boolean;
   readonly correctFee?: boolean;
   readonly effective?: "next_cycle";
 }
@@ -41,6 +42,8 @@ export interface CustomerRequest extends Allowances {
   readonly stripeCustomerId?: string | null;
   readonly seats?: number;
   readonly nextPlan?: { readonly plan: string | null; readonly at: string } | null;
+  /** The simulator sends every field of the replaced request again. */
+  readonly correct?: boolean;
   readonly correctFee?: boolean;
   readonly restartCycle?: boolean;
   /** Only when the customer is created. */

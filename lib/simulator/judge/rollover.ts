@@ -8,7 +8,7 @@ export class Rollover {
   private readonly protectedUnits = new Map<string, number>();
 
   constructor(
-    private readonly timeline: Timeline,
+    public timeline: Timeline,
     /** The included units that a cycle has given, plus what its jobs hold. */
     private readonly claimedIn: (feature: string, cycle: string) => number,
   ) {}

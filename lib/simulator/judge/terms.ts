@@ -10,6 +10,8 @@ export interface Terms {
   readonly datedMs?: number;
   readonly plan: Plan | null;
   readonly own: CustomerRequest;
+  /** The position in the timeline's log of the step that began it. */
+  readonly step: number;
   /** Why this version began, if not by a change to the customer. */
   readonly cause?: Edit | "new cycle";
 }
@@ -22,10 +24,21 @@ export interface Line {
   readonly terms: Terms;
   readonly stripeCustomerId: string | null;
   readonly isCarried?: boolean;
+  /** When the usage was dated, and the length of the timeline's log when it was recorded. */
+  readonly atMs: number;
+  readonly step: number;
+  /** A correction does not move usage into or out of a link. */
+  readonly link?: string | null;
 }
 
+type Step =
+  | { readonly kind: "time"; readonly atMs: number }
+  | { readonly kind: "plan"; readonly atMs: number; readonly request: PlanRequest }
+  | { readonly kind: "customer"; readonly atMs: number; readonly request: CustomerRequest };
+
 /** Usage at the price "0" is not part of the customer's Stripe link. Usage with no price is. */
-export function linkOf({ terms, feature, stripeCustomerId }: Line): string | null {
+export function linkOf({ terms, feature, stripeCustomerId, link }: Line): string | null {
+  if (link !== undefined) return link;
   return priceIn(terms.plan, feature) === 0 ? null : stripeCustomerId;
 }
 
@@ -49,7 +62,10 @@ interface CycleLog {
 
 /** Every version of one customer's terms. */
 export class Timeline {
-  private readonly versions: Terms[] = [{ fromMs: -Infinity, plan: null, own: {} }];
+  private readonly versions: Terms[] = [{ fromMs: -Infinity, plan: null, own: {}, step: -1 }];
+  private readonly log: Step[] = [];
+  /** By cycle, the timeline from before the first correction that was made after its end. It decides the cycle's amounts. */
+  private closed = new Map<string, Timeline>();
 
   private readonly plans = new Map<string, Plan>();
   private readonly logs = new Map<string, CycleLog>();
@@ -69,8 +85,53 @@ export class Timeline {
     return this.versions.findLast(({ cause, fromMs }) => cause !== "new cycle" || fromMs <= nowMs)!;
   }
 
+  apply(step: Step): void {
+    this.log.push(step);
+    this.passTime(step.atMs);
+    if (step.kind === "plan") this.editPlan(step.atMs, step.request);
+    else if (step.kind === "customer") this.changeCustomer(step.atMs, step.request);
+  }
+
+  advance(atMs: number): void {
+    this.apply({ kind: "time", atMs });
+  }
+
+  /** The history again, with a correction in place of its mistake. `follow` gives a line the terms that it has there. */
+  corrected(correction: Exclude<Step, { kind: "time" }>): {
+    timeline: Timeline;
+    follow: (line: Line) => Partial<Line>;
+  } {
+    const key = correction.kind === "plan" ? correction.request.key : undefined;
+    const position = this.log.findLastIndex(
+      (step) => step.kind === correction.kind && (step.kind !== "plan" || step.request.key === key),
+    );
+    const timeline = new Timeline();
+    for (const [index, step] of this.log.entries())
+      timeline.apply(index === position ? { ...correction, atMs: step.atMs } : step);
+    timeline.advance(correction.atMs);
+    const ended = this.cycles.until(Math.max(correction.atMs, this.current.fromMs)).slice(0, -1);
+    timeline.closed = new Map([...ended.map(({ name }) => [name, this] as const), ...this.closed]);
+    const follow = (line: Line): Partial<Line> => {
+      const { terms, cycle, atMs, step, isCarried } = line;
+      const link = linkOf(line);
+      const isFixed = isCarried || link !== line.stripeCustomerId || timeline.closed.has(cycle);
+      if (isFixed || terms.plan?.key !== key || key === undefined || step <= position) return {};
+      const right = timeline.versions.findLast(
+        (each) => each.plan?.key === key && each.step < step && each.fromMs <= Math.max(atMs, terms.fromMs),
+      );
+      if (right === undefined || right.step < position) {
+        const isOnlyByMistake = terms.step >= position && !this.versions.includes(terms);
+        return isOnlyByMistake
+          ? { link, terms: { ...terms, plan: timeline.plans.get(key)! } }
+          : { link, terms: right ?? terms };
+      }
+      return { link, terms: { ...right, own: terms.own } };
+    };
+    return { timeline, follow };
+  }
+
   /** Applies what time alone has changed. */
-  advance(nowMs: number): void {
+  private passTime(nowMs: number): void {
     this.latestMs = Math.max(this.latestMs, nowMs);
     const { next, renewsAtMs } = this;
     if (next !== null && next.atMs <= Math.min(nowMs, renewsAtMs)) {
@@ -80,10 +141,10 @@ export class Timeline {
       this.renewsAtMs = Infinity;
       this.add(renewsAtMs, { plan: this.plans.get(this.current.plan!.key)!, cause: "new cycle" });
     } else return;
-    this.advance(nowMs);
+    this.passTime(nowMs);
   }
 
-  editPlan(atMs: number, request: PlanRequest): void {
+  private editPlan(atMs: number, request: PlanRequest): void {
     const before = this.plans.get(request.key);
     const after = nextVersion(before, request);
     const unleft = this.versions.length > 1 ? this.openLog(atMs).unleft : undefined;
@@ -97,7 +158,10 @@ export class Timeline {
     else this.add(atMs, { plan: edited(plan, { before, after }), cause: { before, after } });
   }
 
-  changeCustomer(atMs: number, { nextPlan, restartCycle, correctFee, ...request }: CustomerRequest): void {
+  private changeCustomer(
+    atMs: number,
+    { nextPlan, restartCycle, correctFee, ...request }: CustomerRequest,
+  ): void {
     const before = this.current;
     if (this.versions.length === 1) this.cycles = new Cycles(Date.parse(request.cycleAnchor!));
     const own = { ...before.own, ...request };
@@ -122,7 +186,14 @@ export class Timeline {
   /** A clock that was set back does not put a change before an earlier one. */
   private add(atMs: number, change: Partial<Terms>): void {
     const fromMs = Math.max(atMs, this.current.fromMs);
-    const terms = { ...this.current, cause: undefined, ...change, datedMs: atMs, fromMs };
+    const terms = {
+      ...this.current,
+      cause: undefined,
+      ...change,
+      datedMs: atMs,
+      fromMs,
+      step: this.log.length - 1,
+    };
     const { purchases } = this.openLog(atMs);
     if (this.versions.length === 1 || atMs === this.cycles.at(fromMs).startMs) purchases.length = 0;
     purchases.push({
@@ -183,7 +254,7 @@ export class Timeline {
 
   /** The unrounded cents of a cycle's first fee and of each rise. */
   feesOf(cycle: Cycle): number[] {
-    const purchases = this.purchasesOf(cycle);
+    const purchases = (this.closed.get(cycle.name) ?? this).purchasesOf(cycle);
     return risesOf(purchases).flatMap((rise, index) =>
       rise === 0 ? [] : (rise * (cycle.plannedEndMs - purchases[index]!.fromMs)) / cycle.periodMs,
     );
@@ -193,9 +264,15 @@ export class Timeline {
     return this.versions.findLast(({ fromMs }) => fromMs <= atMs)!;
   }
 
-  /** These terms and all later ones. */
+  /** These terms and all later ones. They can be from before a correction. */
   since(terms: Terms): Terms[] {
-    return this.versions.slice(this.versions.indexOf(terms));
+    return [terms, ...this.versions.slice(this.versions.indexOf(this.counterpartOf(terms)) + 1)];
+  }
+
+  /** What took the place of terms from before a correction. */
+  counterpartOf(terms: Terms): Terms {
+    if (this.versions.includes(terms)) return terms;
+    return this.versions.findLast(({ step, fromMs }) => step <= terms.step && fromMs <= terms.fromMs)!;
   }
 
   cycleAt(atMs: number): string {
@@ -208,6 +285,8 @@ export class Timeline {
       cycle: this.cycleAt(atMs),
       span: this.cycles.at(atMs),
       terms,
+      atMs,
+      step: this.log.length,
       stripeCustomerId: terms.own.stripeCustomerId ?? null,
     };
   }
@@ -220,7 +299,8 @@ export class Timeline {
     const { terms, feature, cycle } = line;
     const link = linkOf(line);
     // Carried usage keeps its price, and so does usage that the price "0" kept out of a link.
-    const versions = line.isCarried || link !== line.stripeCustomerId ? [] : this.since(terms);
+    const versions =
+      line.isCarried || link !== line.stripeCustomerId ? [] : (this.closed.get(cycle) ?? this).since(terms);
     let price = priceIn(terms.plan, feature);
     let hasPrices = terms.plan?.hasPrices ?? false;
     const mayStayFree = !price && !terms.plan?.freeSoFar.includes(feature);
