@@ -58,6 +58,9 @@ test("an operator sees what a change costs, and undoes each mistake", async ({ p
     await press("Switch to Starter");
     await page.getByLabel("was a mistake").check();
     await confirm("Confirm", "$20.00", "20.00");
+    await service("/customers/acme", { seats: 9 }, "PUT");
+    await press("Undo change");
+    await confirm("Confirm", "seats from 1 to 9", "20.00");
     for (const seats of ["2", "1"]) {
       await press("Edit seats");
       await dialog.getByLabel("Seats").fill(seats);
@@ -70,12 +73,25 @@ test("an operator sees what a change costs, and undoes each mistake", async ({ p
     await page.goto(editor);
     await page.getByLabel("Monthly fee").fill("30");
     await press("Save");
-    await confirm("Raise the fee now", "$10.00", "30.00");
-    await operator("/plans/starter", paid("Starter", "20"), "PUT");
+    await confirm("Confirm", "$10.00", "30.00");
     await page.goto(editor);
+    await page.getByLabel("Monthly fee").fill("25");
     await page.getByLabel("was a mistake").check();
     await press("Save");
-    await confirm("Correct the fee", "$20.00", "20.00");
+    await expectAccessible(page, "the correction dialog");
+    await confirm("Correct", "Replaces", "25.00");
+    await operator("/plans/starter", paid("Starter", "20"), "PUT");
+    await page.goto(editor);
+    await page.getByLabel("Lower every higher fee").check();
+    await press("Save");
+    await confirm("Correct", "$20.00", "20.00");
+
+    await page.goto(editor);
+    await page.getByLabel("Tokens included", { exact: true }).fill("50");
+    await page.getByLabel("Monthly fee").fill("90");
+    await press("Save");
+    await dialog.getByLabel("from the next cycle").check();
+    await confirm("Confirm", "from none to 50", "20.00");
 
     await page.goto(`${stack.siteUrl}/ops/accounts/${accountId}`);
     await press("Adjust statement");

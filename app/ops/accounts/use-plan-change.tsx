@@ -6,13 +6,20 @@ import { api } from "../../../convex/_generated/api";
 import type { ChangedCustomer } from "../../../convex/model/customers/changeEffects.ts";
 import { formatMoney, sum, times } from "../../../lib/billing/money.ts";
 import { CheckField } from "../../components/field.tsx";
-import { FormDialog } from "../../components/form-dialog.tsx";
+import { FormDialog, refusalMessage } from "../../components/form-dialog.tsx";
 import { formatInstant } from "../../components/format.ts";
 import { toast } from "../../components/toast.tsx";
 import { useKept } from "../../components/use-kept.ts";
+import { CorrectionNotes, withoutRequestAdvice } from "../correction-notes.tsx";
 
 interface ChangeRequest {
-  readonly change: { accountId: string; plan?: string | null; seats?: number; correctFee?: true };
+  readonly change: {
+    accountId: string;
+    plan?: string | null;
+    seats?: number;
+    correct?: true;
+    correctFee?: true;
+  };
   /** The title of the confirmation, and the message after the change. */
   readonly question: string;
   readonly done: string;
@@ -20,8 +27,8 @@ interface ChangeRequest {
 
 interface Previewed extends ChangeRequest {
   readonly result: ChangedCustomer;
-  /** The result with `correctFee`, if the change leaves a higher fee owed. */
-  readonly corrected: ChangedCustomer | null;
+  /** The result with `correct`, or why that would be refused. Null if the request is a correction already. */
+  readonly corrected: ChangedCustomer | string | null;
 }
 
 /** Changes a local plan or seats. If that changes the total or has a warning, `confirmation` asks first. */
@@ -33,8 +40,8 @@ export function usePlanChange(): {
   const [pending, setPending] = useState<Previewed>();
   const shown = useKept(pending);
 
-  async function apply({ change, done }: ChangeRequest, correctFee: boolean): Promise<null> {
-    await send({ correctFee, ...change });
+  async function apply({ change, done }: ChangeRequest, correct: boolean): Promise<null> {
+    await send({ correct, ...change });
     toast.done(done);
     return null;
   }
@@ -44,12 +51,14 @@ export function usePlanChange(): {
     const result = await send({ ...change, dryRun: true });
     const { totalBefore, totalAfter } = result.preview ?? {};
     const isSameTotal = totalBefore && totalAfter && Number(totalBefore) === Number(totalAfter);
-    if (isSameTotal && result.warnings.length === 0 && !change.correctFee) return await apply(wanted, false);
-    const canCorrect = !change.correctFee && result.warnings.some(({ code }) => code === "fee_still_owed");
+    const isCorrection = change.correct ?? change.correctFee;
+    if (isSameTotal && result.warnings.length === 0 && !isCorrection) return await apply(wanted, false);
     setPending({
       ...wanted,
       result,
-      corrected: canCorrect ? await send({ ...change, correctFee: true, dryRun: true }) : null,
+      corrected: isCorrection
+        ? null
+        : await send({ ...change, correct: true, dryRun: true }).catch(refusalMessage),
     });
     return null;
   }
@@ -60,7 +69,7 @@ export function usePlanChange(): {
       submitLabel="Confirm"
       isOpen={pending !== undefined}
       onClose={() => setPending(undefined)}
-      submit={(form) => apply(shown, form.has("correctFee"))}
+      submit={(form) => apply(shown, form.has("correct"))}
     >
       <Effects {...shown} />
     </FormDialog>
@@ -68,37 +77,42 @@ export function usePlanChange(): {
   return { request, confirmation };
 }
 
-function Effects({ change, result, corrected }: Previewed): ReactNode {
+function Effects({ result, corrected }: Previewed): ReactNode {
   const [isMistake, setIsMistake] = useState(false);
-  const { preview, warnings } = (isMistake && corrected) || result;
-  const stillOwed =
-    isMistake || change.correctFee
-      ? "The customer still owes a higher fee from before its last rise. Credit that with an adjustment."
-      : "The customer still owes the higher fee until this cycle ends.";
+  const shown = (isMistake && corrected) || result;
   return (
     <>
       {corrected !== null && (
         <CheckField
-          name="correctFee"
-          label="The higher fee was a mistake: correct it"
+          name="correct"
+          label="The previous change was a mistake: replace it with this one"
           checked={isMistake}
           onChange={({ target }) => setIsMistake(target.checked)}
         />
       )}
       <div role="status" className="flex flex-col gap-2 text-sm">
-        {preview !== undefined && <p className="font-medium">{totalsText(preview)}</p>}
-        {preview?.correctedFromMs !== undefined && (
-          <p className="text-muted">
-            The fee is corrected from {formatInstant(preview.correctedFromMs)}. Cycles that have closed need
-            an adjustment.
-          </p>
-        )}
-        {warnings.map(({ code, message }) => (
-          <p key={code} className="text-warn">
-            {code === "fee_still_owed" ? stillOwed : `${message}.`}
-          </p>
-        ))}
+        {typeof shown === "string" ? <p className="text-warn">{shown}</p> : <Result {...shown} />}
       </div>
+    </>
+  );
+}
+
+function Result({ preview, correction, warnings }: ChangedCustomer): ReactNode {
+  return (
+    <>
+      {preview !== undefined && <p className="font-medium">{totalsText(preview)}</p>}
+      {correction !== undefined && <CorrectionNotes correction={correction} />}
+      {correction === undefined && preview?.correctedFromMs !== undefined && (
+        <p className="text-muted">
+          The fee is corrected from {formatInstant(preview.correctedFromMs)}. Cycles that have closed need an
+          adjustment.
+        </p>
+      )}
+      {warnings.map(({ message }) => (
+        <p key={message} className="wrap-anywhere text-warn">
+          {withoutRequestAdvice(message)}
+        </p>
+      ))}
     </>
   );
 }

@@ -35,7 +35,12 @@ export function DetailsColumn(props: {
         <dl className={`${LIST} border-b border-line pb-4`}>
           {isLocal &&
             (customer.subscription === undefined ? (
-              <PlanDetails owesHigherFee={details.owesHigherFee} account={account} customer={customer} />
+              <PlanDetails
+                owesHigherFee={details.owesHigherFee}
+                canUndo={details.canUndo}
+                account={account}
+                customer={customer}
+              />
             ) : (
               <SubscriptionDetails
                 customer={customer}

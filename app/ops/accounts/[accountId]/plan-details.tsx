@@ -25,7 +25,9 @@ export function PlanDetails({
   account,
   customer,
   owesHigherFee,
+  canUndo,
 }: {
+  canUndo: boolean;
   owesHigherFee: boolean;
   account: AccountView;
   customer: Customer;
@@ -56,16 +58,13 @@ export function PlanDetails({
     });
   }
 
-  function correctFee(): void {
-    request({
-      change: { accountId, correctFee: true },
-      question: "Correct this cycle's fee?",
-      done: "Fee corrected",
-    }).catch((error: unknown) =>
-      toast.failed(
-        "Fee not corrected",
-        error instanceof ConvexError ? refusalMessage(error) : "The request failed. Try again.",
-      ),
+  function correct(option: { correct: true } | { correctFee: true }, question: string): void {
+    request({ change: { accountId, ...option }, question, done: "Customer corrected" }).catch(
+      (error: unknown) =>
+        toast.failed(
+          "Not corrected",
+          error instanceof ConvexError ? refusalMessage(error) : "The request failed. Try again.",
+        ),
     );
   }
 
@@ -78,8 +77,13 @@ export function PlanDetails({
             <Button size="sm" onClick={() => setIsChanging(true)}>
               Change plan
             </Button>
+            {canUndo && (
+              <Button size="sm" onClick={() => correct({ correct: true }, "Undo the latest change?")}>
+                Undo change
+              </Button>
+            )}
             {owesHigherFee && (
-              <Button size="sm" onClick={correctFee}>
+              <Button size="sm" onClick={() => correct({ correctFee: true }, "Correct this cycle's fee?")}>
                 Correct fee
               </Button>
             )}

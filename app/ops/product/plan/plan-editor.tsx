@@ -5,7 +5,7 @@ import { SearchX } from "lucide-react";
 import { useRouter } from "next/navigation";
 import { type FormEvent, type ReactNode, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
-import type { LocalPlan, SavedPlan } from "../../../../convex/model/catalog/plans.ts";
+import type { LocalPlan } from "../../../../convex/model/catalog/plans.ts";
 import { type Feature, FEATURE_CLICKS } from "../../../../lib/billing/features.ts";
 import { previewOf } from "../../../../lib/business/price-sentence.ts";
 import { BackLink } from "../../../components/back-link.tsx";
@@ -21,10 +21,16 @@ import { useUnitName } from "../../accounts/customer-cells.tsx";
 import { renamed } from "../key-errors.ts";
 import { AccessSection, CapsSection } from "./access-sections.tsx";
 import { bindCheck, bindText, FIELD_GRID, itemsOf, partOf } from "./bind.ts";
+import {
+  ConfirmEditDialog,
+  isShownBeforeSaving,
+  mustConfirm,
+  type PreviewedEdit,
+  useCanCorrectFee,
+} from "./confirm-edit.tsx";
 import { draftOf, NEW_PLAN } from "./draft.ts";
 import { FeatureSection } from "./feature-section.tsx";
-import { FeeCorrectionDialog, FeeRiseDialog, useCanCorrectFee } from "./fee-changes.tsx";
-import { type PlanChange, readDraft } from "./read-draft.ts";
+import { readDraft } from "./read-draft.ts";
 
 const PLANS_PATH = "/ops/product";
 
@@ -33,10 +39,6 @@ const EFFECTS = {
   next_cycle:
     "Each customer keeps today's terms until its next cycle. A customer that joins gets the new ones at once.",
 } as const;
-
-const OWED_FEE = "Unless you correct it, customers still owe the higher fee for their open cycle.";
-const CORRECTION =
-  "Open cycles will owe no more than this fee. Cycles that have closed need an adjustment on each customer's page.";
 
 /** Edits the plan with this key, or else a new one. */
 export function PlanEditor({ planKey }: { planKey: string | undefined }): ReactNode {
@@ -81,38 +83,32 @@ function PlanForm(props: {
   const isNew = stored === NEW_PLAN;
   const { plan, errors } = readDraft(draft, stored, props.taken);
   const part = { value: draft, onChange: setDraft, errors: isRefused ? errors : {} };
-  const canCorrect = useCanCorrectFee(plan, isNew);
-  const [isMistake, setIsMistake] = useState(false);
-  const [rise, setRise] = useState<SavedPlan["preview"]>();
-  const [correction, setCorrection] = useState<PlanChange>();
-  const change = { ...plan, correctFee: canCorrect && isMistake };
+  const canCorrectFee = useCanCorrectFee(plan, isNew);
+  const [mistake, setMistake] = useState<"edit" | "fee" | null>(null);
+  const [previewed, setPreviewed] = useState<PreviewedEdit>();
 
   /** The empty message keeps the editor open behind the confirmation. */
   async function previewAndSend(): Promise<string | null> {
-    const preview = isNew ? undefined : (await save({ ...change, dryRun: true })).preview;
-    if (Number(preview?.maxAdditionalFee ?? 0) === 0) return await send();
-    setRise(preview);
+    const change = { ...plan, correct: mistake === "edit", correctFee: canCorrectFee && mistake === "fee" };
+    const edit = isNew ? undefined : { change, result: await save({ ...change, dryRun: true }) };
+    if (edit === undefined || !mustConfirm(edit)) return await send(change);
+    setPreviewed(edit);
     return "";
   }
 
-  /** A correction can also raise the fee, which has its own confirmation. */
-  async function confirmCorrection(): Promise<null> {
-    if ((await previewAndSend()) === null) sending.close();
-    return null;
-  }
-
-  async function confirmRise(): Promise<null> {
-    await send();
+  async function confirm(change: PreviewedEdit["change"]): Promise<null> {
+    await send(change);
     sending.close();
     return null;
   }
 
-  async function send(): Promise<null> {
+  async function send(change: PreviewedEdit["change"]): Promise<null> {
     const { warnings } = await save(change);
     toast.done(`${plan.name} saved`);
-    // The editor has already offered the correction.
-    for (const { code, message } of warnings)
-      if (code !== "fee_still_owed") toast.kept("Check this plan", `${message}.`);
+    for (const warning of warnings) {
+      if (!isShownBeforeSaving(warning) && warning.code !== "fee_still_owed")
+        toast.kept("Check this plan", `${warning.message}.`);
+    }
     return null;
   }
 
@@ -121,7 +117,6 @@ function PlanForm(props: {
     const hasErrors = Object.keys(errors).length > 0;
     setIsRefused(hasErrors);
     if (hasErrors) setTimeout(() => document.querySelector<HTMLElement>("[aria-invalid]")?.focus());
-    else if (change.correctFee) setCorrection(plan);
     else
       void sending.send(() => previewAndSend().catch(refusalMessage), {
         noAnswer: "The request failed. Try again.",
@@ -211,14 +206,20 @@ function PlanForm(props: {
               {previewOf(plan, unitName)}
             </output>
             {!isNew && <p className="text-xs text-muted">{EFFECTS[draft.effective]}</p>}
-            {canCorrect && (
+            {!isNew && (
               <div className="mt-2">
                 <CheckField
-                  label="The higher fee was a mistake: correct it"
-                  checked={isMistake}
-                  onChange={({ target }) => setIsMistake(target.checked)}
+                  label="The latest edit was a mistake: replace it with this one"
+                  checked={mistake === "edit"}
+                  onChange={({ target }) => setMistake(target.checked ? "edit" : null)}
                 />
-                <p className="text-xs text-muted">{isMistake ? CORRECTION : OWED_FEE}</p>
+                {canCorrectFee && (
+                  <CheckField
+                    label="Lower every higher fee that open cycles still owe to this one"
+                    checked={mistake === "fee"}
+                    onChange={({ target }) => setMistake(target.checked ? "fee" : null)}
+                  />
+                )}
               </div>
             )}
             <FormError error={sending.fault} />
@@ -235,12 +236,7 @@ function PlanForm(props: {
           </Button>
         </div>
       </form>
-      <FeeCorrectionDialog
-        plan={correction}
-        onClose={() => setCorrection(undefined)}
-        save={confirmCorrection}
-      />
-      <FeeRiseDialog preview={rise} onClose={() => setRise(undefined)} save={confirmRise} />
+      <ConfirmEditDialog edit={previewed} onClose={() => setPreviewed(undefined)} save={confirm} />
     </>
   );
 }

@@ -1,0 +1,115 @@
+"use client";
+
+import { useQuery } from "convex/react";
+import type { ReactNode } from "react";
+import { api } from "../../../../convex/_generated/api";
+import type { ChangedPlan } from "../../../../convex/model/operations/planChange.ts";
+import { formatMoney } from "../../../../lib/billing/money.ts";
+import { hasHigherFee } from "../../../../lib/pricing/fees.ts";
+import { SEATS_MAX } from "../../../../lib/pricing/seats.ts";
+import { needsConfirmation } from "../../../../lib/pricing/slips.ts";
+import { CheckField } from "../../../components/field.tsx";
+import { FormDialog } from "../../../components/form-dialog.tsx";
+import { countOf, formatUnits } from "../../../components/format.ts";
+import { useKept } from "../../../components/use-kept.ts";
+import { CorrectionNotes, withoutRequestAdvice } from "../../correction-notes.tsx";
+import type { PlanChange } from "./read-draft.ts";
+
+/** Whether customers can owe more than the edited fee, because it is being lowered or was lowered recently. */
+export function useCanCorrectFee({ key, currency, fee, effective }: PlanChange, isNew: boolean): boolean {
+  const recent = useQuery(api.dashboard.plan.recentFees, isNew ? "skip" : { key }) ?? [];
+  const edited = { limits: {}, currency, fee: fee ?? undefined };
+  return (
+    effective === "now" &&
+    recent.some((terms) =>
+      [1, SEATS_MAX].some((seats) =>
+        hasHigherFee({ terms: { limits: {}, ...terms }, seats }, { terms: edited, seats }),
+      ),
+    )
+  );
+}
+
+/** A request and the result of its dry run. */
+export interface PreviewedEdit {
+  readonly change: PlanChange & { readonly correct: boolean; readonly correctFee: boolean };
+  readonly result: ChangedPlan;
+}
+
+/** Whether an edit changes what open cycles owe or include. */
+export function mustConfirm({ change, result: { preview, warnings } }: PreviewedEdit): boolean {
+  const raisesFee = Number(preview?.maxAdditionalFee ?? 0) > 0;
+  return change.correct || change.correctFee || raisesFee || warnings.some(needsConfirmation);
+}
+
+export function isShownBeforeSaving(warning: ChangedPlan["warnings"][number]): boolean {
+  return needsConfirmation(warning) || ["change_reverted", "earlier_fee_lowered"].includes(warning.code);
+}
+
+/** Open while there is an `edit`. */
+export function ConfirmEditDialog(props: {
+  edit: PreviewedEdit | undefined;
+  onClose: () => void;
+  save: (change: PreviewedEdit["change"]) => Promise<null>;
+}): ReactNode {
+  const edit = useKept(props.edit);
+  if (edit === undefined) return null;
+  const { change, result } = edit;
+  const isCorrection = change.correct || change.correctFee;
+  const warnings = result.warnings.filter(isShownBeforeSaving);
+  const submit = (form: FormData): Promise<null> =>
+    props.save(form.has("isDeferred") ? { ...change, effective: "next_cycle" } : change);
+  return (
+    <FormDialog
+      title={isCorrection ? "Correct the open cycle?" : "Change the open cycle?"}
+      submitLabel={isCorrection ? "Correct" : "Confirm"}
+      isOpen={props.edit !== undefined}
+      onClose={props.onClose}
+      submit={submit}
+    >
+      <div className="flex flex-col gap-2 text-sm">
+        {result.correction !== undefined && <CorrectionNotes correction={result.correction} />}
+        {change.correctFee && <LoweredFee {...change} />}
+        <FeeRise preview={result.preview} />
+        {warnings.map(({ message }) => (
+          <p key={message} className="wrap-anywhere text-warn">
+            {withoutRequestAdvice(message)}
+          </p>
+        ))}
+        <p className="text-muted">Stripe subscribers keep their fee and prices until you move them.</p>
+      </div>
+      {!isCorrection && (
+        <CheckField
+          name="isDeferred"
+          label="Leave open cycles as they are, and apply this edit from the next cycle"
+        />
+      )}
+    </FormDialog>
+  );
+}
+
+function FeeRise({ preview }: Pick<ChangedPlan, "preview">): ReactNode {
+  if (!preview?.currency || Number(preview.maxAdditionalFee) === 0) return null;
+  const { customers, hasMoreCustomers, maxAdditionalFee, currency } = preview;
+  return (
+    <p>
+      This plan has {hasMoreCustomers && "more than "}
+      {countOf(customers, "customer")}. Each will owe up to{" "}
+      <strong>{formatMoney(maxAdditionalFee, currency)}</strong> more for its open cycle.
+      {hasMoreCustomers &&
+        ` Only ${formatUnits(customers)} were checked. If the fee is per seat, others with more seats can owe more.`}
+    </p>
+  );
+}
+
+function LoweredFee({ fee, currency }: PlanChange): ReactNode {
+  const owed =
+    fee && currency
+      ? `at most ${formatMoney(fee.amount, currency)}${fee.perSeat ? " per seat" : ""} per month`
+      : "no fee";
+  return (
+    <p>
+      Customers will owe <strong>{owed}</strong> for all their time on this plan in the open cycle. Closed
+      cycles need an adjustment.
+    </p>
+  );
+}
