@@ -2,6 +2,7 @@
 import { HoldfastConnectionError } from "../lib/sdk/errors.ts";
 import type { PushResult } from "../lib/server/api/price-list-routes.ts";
 import type { FieldError } from "../lib/shared/problem.ts";
+import { askInTerminal, confirmEffective, type Effective } from "./push/confirm.ts";
 import { readPriceList } from "./push/file.ts";
 import { reportOf } from "./push/report.ts";
 import { answerFault, type Call, createApiClient } from "./support/api-client.mjs";
@@ -16,11 +17,17 @@ const OPTIONS = {
   },
   "dry-run": { type: "boolean", help: "validate and show the differences, but save nothing" },
   "next-cycle": { type: "boolean", help: "apply plan edits at each customer's next cycle instead of now" },
+  correct: {
+    type: "string",
+    multiple: true,
+    help: "a plan whose latest edit was a mistake, which this push replaces; repeat it for more",
+  },
   "correct-fee": {
     type: "string",
     multiple: true,
     help: "a plan whose higher fee in the open cycle was a mistake; repeat it for more",
   },
+  yes: { type: "boolean", help: "do not ask before changing open cycles; it asks only in a terminal" },
   ...SERVER_OPTIONS,
   json: { type: "boolean", help: "print the result as JSON only" },
 } as const;
@@ -32,15 +39,19 @@ Without --data-dir, the operator key is read from HOLDFAST_OPERATOR_KEY if that 
 await runCommand("push", USAGE, OPTIONS, async (options) => {
   if (options.file === undefined) throw usageError("name the file to push (see --help)");
   const url = serverUrl(options);
-  const effective = options["next-cycle"] ? "next_cycle" : "now";
-  const correctFee = options["correct-fee"]?.split(",").map((key) => key.trim());
-  const body = { ...(await readPriceList(options.file)), effective, correctFee, dryRun: options["dry-run"] };
-  const result = await send(url, {
-    method: "PUT",
-    path: "/price-list",
-    token: operatorKey(options["data-dir"]),
-    body,
-  });
+  const [correct, correctFee] = [options.correct, options["correct-fee"]].map((keys) =>
+    keys?.split(",").map((key) => key.trim()),
+  );
+  const list = { ...(await readPriceList(options.file)), correct, correctFee };
+  const token = operatorKey(options["data-dir"]);
+  const push = (effective: Effective, dryRun: boolean | undefined): Promise<PushResult> =>
+    send(url, { method: "PUT", path: "/price-list", token, body: { ...list, effective, dryRun } });
+  let effective: Effective | null = options["next-cycle"] ? "next_cycle" : "now";
+  const mayAsk = process.stdin.isTTY && process.stdout.isTTY && !options.yes && !options.json;
+  if (mayAsk && effective === "now" && !options["dry-run"])
+    effective = await confirmEffective(await push("now", true), url, askInTerminal);
+  if (effective === null) throw new CliError("canceled, so nothing was saved");
+  const result = await push(effective, options["dry-run"]);
   console.log(options.json ? JSON.stringify(result, null, 2) : reportOf(result, url));
   return 0;
 });
@@ -53,7 +64,10 @@ async function send(url: string, call: Call): Promise<PushResult> {
     if (answer.status === 200 && Array.isArray(answer.body?.changes)) return answer.body as PushResult;
     const errors = (answer.body?.errors ?? []) as FieldError[];
     if (errors.length === 0) throw new CliError(answerFault(call, answer));
-    if (errors[0]?.path.startsWith("correctFee")) throw usageError(`--correct-fee: ${errors[0].message}`);
+    if (errors[0]?.path.startsWith("correct"))
+      throw usageError(
+        `--correct${errors[0].path.startsWith("correctFee") ? "-fee" : ""}: ${errors[0].message}`,
+      );
     const lines = errors.map(({ path, message }) => `\n  ${path && `${path}: `}${message}`);
     throw new CliError(`the file is invalid, so nothing was saved${lines.join("")}`);
   } catch (cause) {

@@ -2,6 +2,7 @@ import { formatMoney } from "../../lib/billing/money.ts";
 import type { PushResult } from "../../lib/server/api/price-list-routes.ts";
 
 type Change = PushResult["changes"][number];
+type Correction = NonNullable<Change["correction"]>;
 
 /** What `holdfast push` prints. */
 export function reportOf({ dryRun, changes, unlisted, warnings }: PushResult, url: string): string {
@@ -11,10 +12,7 @@ export function reportOf({ dryRun, changes, unlisted, warnings }: PushResult, ur
   const sections = [
     changes.flatMap(linesOf),
     others.map(([section, keys]) => `Not in the file, left unchanged: ${section} ${keys.join(", ")}`),
-    warnings.map(
-      ({ plan, message }) =>
-        `Warning: plan ${plan}: ${message.replace('"correctFee": true', `--correct-fee ${plan}`)}.`,
-    ),
+    warnings.map(({ plan, message }) => `Warning: plan ${plan}: ${withFlags(message, plan)}.`),
     changes.flatMap(({ type, key, warning }) => (warning ? `Warning: ${type} ${key}: ${warning}.` : [])),
     [
       dryRun
@@ -25,8 +23,27 @@ export function reportOf({ dryRun, changes, unlisted, warnings }: PushResult, ur
   return sections.flatMap((lines) => (lines.length > 0 ? lines.join("\n") : [])).join("\n\n");
 }
 
-function linesOf({ type, key, action, fields, correctsFee, preview }: Change): string[] {
-  if (action === "none" && !correctsFee) return [];
+/** Names the command's options in place of the request's fields. */
+function withFlags(message: string, plan: string): string {
+  return message
+    .replace('"correct": true', `--correct ${plan}`)
+    .replace(/"correctFee": true|correctFee/, `--correct-fee ${plan}`)
+    .replace('"effective": "next_cycle"', "--next-cycle");
+}
+
+function correctionLines({ replaces, statementsToAdjust, isCountExact, statements }: Correction): string[] {
+  return [
+    `    Replaces, from ${new Date(replaces.atMs).toISOString()}: ${replaces.description}.`,
+    `    Closed statements that need an adjustment: ${isCountExact ? "" : "about "}${statementsToAdjust}.`,
+    ...statements.map(
+      ({ accountId, cycle, currency, amount }) =>
+        `      ${accountId} ${cycle}: ${amount === null || currency === null ? "check its amount" : formatMoney(amount, currency)}`,
+    ),
+  ];
+}
+
+function linesOf({ type, key, action, fields, correctsFee, correction, preview }: Change): string[] {
+  if (action === "none" && !correctsFee && !correction) return [];
   const lines = fields.map(({ path, before, after, reprices }) => {
     const values = action === "create" ? shown(after) : `${shown(before)} -> ${shown(after)}`;
     return `    ${path.join(".")}: ${values}${reprices ? "  (reprices the open cycle)" : ""}`;
@@ -42,6 +59,7 @@ function linesOf({ type, key, action, fields, correctsFee, preview }: Change): s
         `    Only ${customers} were checked. If the fee is per seat, others with more seats can owe more.`,
       );
   }
+  if (correction) lines.push(...correctionLines(correction));
   if (correctsFee) lines.push("    The fee is corrected in open cycles. Closed cycles need adjustments.");
   return [`${action === "create" ? "+" : "~"} ${type} ${key}`, ...lines];
 }

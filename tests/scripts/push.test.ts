@@ -2,7 +2,9 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterAll, expect, test } from "vitest";
+import { Holdfast } from "../../lib/sdk/client.ts";
 import { startHoldfast } from "../../lib/testing/start-holdfast.ts";
+import { confirmEffective } from "../../scripts/push/confirm.ts";
 import { readPriceList } from "../../scripts/push/file.ts";
 import { ROOT } from "../../scripts/support/root.ts";
 import { runScript } from "./run-script.ts";
@@ -65,6 +67,38 @@ test("a list that the server refuses exits with 1 and names each field", async (
     stdout: "",
     stderr: expect.stringMatching(/\n {2}plans\.a\.name: .*\n {2}plans\.b\.limits\.tokens: /),
   });
+}, 60_000);
+
+const operator = new Holdfast({ baseUrl: holdfast.baseUrl, apiKey: holdfast.operatorKey });
+const service = new Holdfast({ baseUrl: holdfast.baseUrl, apiKey: holdfast.apiKey });
+const tariff = (price: string) => ({
+  plans: { tariff: { name: "Tariff", currency: "USD", limits: { tokens: null }, prices: { tokens: price } } },
+});
+
+test.each([
+  ["0.05", "cancel", "now", 0],
+  ["5", " Now ", "now", 1],
+  ["5", "next", "next_cycle", 1],
+  ["5", "", null, 1],
+])("a push of the price %s with the answer %j is applied %s", async (price, answer, expected, questions) => {
+  await operator.call("pushPriceList", tariff("0.05"));
+  await service.customers.upsert("buyer", { plan: "tariff" });
+  const preview = await operator.call("pushPriceList", { ...tariff(price), dryRun: true });
+  const asked: string[] = [];
+  const ask = async (question: string) => [asked.push(question), answer][1] as string;
+  expect(await confirmEffective(preview, holdfast.baseUrl, ask)).toBe(expected);
+  expect(asked).toEqual(Array(questions).fill(expect.stringMatching(/"0\.05" to "5".*--next-cycle/s)));
+});
+
+test("without a terminal a push does not ask, and --correct replaces it", async () => {
+  const pushPrice = (price: string, ...more: string[]) =>
+    push(write("tariff.json", JSON.stringify(tariff(price))), ...more);
+  expect(await pushPrice("5")).toMatchObject({ status: 0, stdout: expect.stringContaining("Warning") });
+  expect(await pushPrice("0.5", "--correct", "tarif")).toMatchObject({
+    status: 2,
+    stderr: expect.stringContaining("--correct: "),
+  });
+  expect((await pushPrice("0.5", "--correct", "tariff")).stdout).toMatch(/Replaces.*"0\.05" to "5"/);
 }, 60_000);
 
 const JSON_LIST = '{\r\n"features": {"a": {"name": "Café"}}}';
