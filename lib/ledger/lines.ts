@@ -51,7 +51,13 @@ export function lineKeyOf(line: LineKey): LineKey {
 }
 
 export function newLine(key: LineKey, sinceMs: number, isOpen: boolean): MeterLine {
-  return { ...lineKeyOf(key), sinceMs, parts: isOpen ? null : sumParts([]), lateUnits: 0, correctionUnits: 0 };
+  return {
+    ...lineKeyOf(key),
+    sinceMs,
+    parts: isOpen ? null : sumParts([]),
+    lateUnits: 0,
+    correctionUnits: 0,
+  };
 }
 
 export function indexOfLine(lines: readonly LineKey[], key: LineKey): number {
@@ -83,7 +89,11 @@ export function withEntry(
   lines: readonly MeterLine[],
   index: number,
   entry: Parts,
-  { isLate, isCorrection, isEarlier = false }: { isLate: boolean; isCorrection: boolean; isEarlier?: boolean },
+  {
+    isLate,
+    isCorrection,
+    isEarlier = false,
+  }: { isLate: boolean; isCorrection: boolean; isEarlier?: boolean },
 ): readonly MeterLine[] {
   const line = must(lines[index], `the meter has no line ${index}`);
   const earlierUnits = isEarlier ? entry.units : 0;
@@ -111,7 +121,8 @@ export function refundedParts(entry: Parts, lines: readonly CountedLine[], costs
   const moreUnits = costsMoney ? Math.min(includedUnits, Math.max(0, billableUnits - units)) : 0;
   // Units that were written off or carried over are not missing, because the refund reverses that too.
   const missingUnits = Math.max(0, units - (billableUnits - sumOf("correctionUnits")));
-  const movedUnits = moreUnits - Math.min(missingUnits, units, Math.max(0, total.includedUnits - includedUnits));
+  const movedUnits =
+    moreUnits - Math.min(missingUnits, units, Math.max(0, total.includedUnits - includedUnits));
   return makeParts(units + movedUnits, includedUnits - movedUnits, prepaidUnits);
 }
 
