@@ -332,8 +332,6 @@ test("6b028155: its job, rollover, scheduled downgrade and invoice checks contin
   // The engine removes a finished function after a week.
   const finished = await scheduled("success");
 
-  // Retention can remove these rows after the jump.
-  const succeeded = await scheduled("success");
   backend.clock.advanceMs(27 * DAY_MS);
   stripe.catchUp();
   await backend.advanceMs(10 * MINUTE_MS);
