@@ -13,6 +13,8 @@ import { customerArgs, type CustomerChange, saveCustomer, savedCustomerValidator
 import { viewLatestChange } from "./latestChange";
 import { applyDuePlan } from "./planChanges";
 
+export const experimental_reuseContext = true;
+
 /** Saves or previews a change to a customer, and describes its effects to the seller. */
 
 export const changedCustomerValidator = savedCustomerValidator.extend({

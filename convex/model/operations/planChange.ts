@@ -8,6 +8,8 @@ import { CUSTOMERS_READ_MAX, customersOfPlan } from "../catalog/pendingEdits";
 import { planArgs, savedPlanValidator, savePlan } from "../catalog/plans";
 import { correctionValidator, describeCorrection } from "../statements/misstated";
 
+export const experimental_reuseContext = true;
+
 /** Saves or previews a change to a plan. After a correction, it also finds the closed statements that need an adjustment. */
 
 /** Each customer that has changed since a mistake costs up to two queries. */
