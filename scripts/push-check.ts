@@ -18,7 +18,7 @@ await runCommand("push-check", USAGE, OPTIONS, async (options) => {
   const found =
     faults.length > 0
       ? faults
-      : [...reuseFaults(options.functions, modules), ...(await sizeFaults(options.functions))];
+      : [...reuseFaults(options.functions, modules), ...(await sizeFaults(options.functions, modules))];
   const lines = [
     ...found.map(({ file, what, why }) => `${file} ${what}. ${why}`),
     ...typeFaults(options.functions),

@@ -15,6 +15,6 @@ export function reuseFaults(functionsFolder: string, modules: Exports): PushFaul
     }));
 }
 
-function isQueryOrMutation(value: unknown): boolean {
+export function isQueryOrMutation(value: unknown): value is object {
   return typeof value === "function" && ("isQuery" in value || "isMutation" in value);
 }

@@ -1,10 +1,11 @@
 // Checks the size limit under "Keep calls fast on Convex" in CONTRIBUTING.md.
-import { readFileSync } from "node:fs";
 import { basename, join, resolve } from "node:path";
 import { build, type Metafile } from "esbuild";
 import { shims } from "../../lib/local-convex/bundle-shims.ts";
+import type { Exports } from "../../lib/local-convex/push-check/check.ts";
 import { findEntryPoints } from "../../lib/local-convex/push-check/entry-points.ts";
 import type { PushFault } from "../../lib/local-convex/push-check/fault.ts";
+import { isQueryOrMutation } from "./context-reuse.ts";
 
 /** For modules with a public query or mutation. Either zod or Stripe's library would take one beyond it. */
 const PUBLIC_KIB_MAX = 750;
@@ -12,10 +13,9 @@ const PUBLIC_KIB_MAX = 750;
 const OTHER_KIB_MAX = 2_300;
 /** These load zod for their calls to Kinde. Their queries and mutations serve only screens and operators. */
 const PROVIDER_MODULES: ReadonlySet<string> = new Set(["ops.ts", "screensAccounts.ts", "signIn.ts"]);
-const PUBLIC_TRANSACTION = /^\s*export const \w+ = (?!internal)\w*(?:query|mutation)\(/im;
 
 /** The modules that load too much code. The folder must bundle without errors. */
-export async function sizeFaults(functionsFolder: string): Promise<PushFault[]> {
+export async function sizeFaults(functionsFolder: string, modules: Exports): Promise<PushFault[]> {
   const folder = resolve(functionsFolder);
   const paths = findEntryPoints(folder).defaultRuntime;
   const { metafile } = await build({
@@ -37,7 +37,9 @@ export async function sizeFaults(functionsFolder: string): Promise<PushFault[]> 
   });
   return Object.entries(metafile.outputs).flatMap(([output, { entryPoint = "" }]) => {
     if (!paths.includes(entryPoint)) return [];
-    const isPublic = PUBLIC_TRANSACTION.test(readFileSync(join(folder, entryPoint), "utf8"));
+    const isPublic = Object.values(modules[entryPoint] ?? {}).some(
+      (value) => isQueryOrMutation(value) && "isPublic" in value,
+    );
     const kibMax = isPublic && !PROVIDER_MODULES.has(entryPoint) ? PUBLIC_KIB_MAX : OTHER_KIB_MAX;
     const kib = Math.ceil(loadedBytes(metafile, output) / 1024);
     if (kib <= kibMax) return [];

@@ -341,15 +341,17 @@ test("invalid table, field and index names are reported", async () => {
   expect(faults.map((fault) => fault.split('"')[1])).toEqual(["my-table", "_mine", "_own", "a b", "by-list"]);
 });
 
-test("a large import is refused in a module with a public query, and accepted in one with only actions", async () => {
+test("a large import is refused in a module with a public query, and accepted in one with only actions or internal functions", async () => {
   const large = 'export { text } from "../large";';
   write({
     "large.ts": `export const text = "${"x".repeat(800_000)}";`,
     "convex/small.ts": QUERY,
     "convex/reads.ts": large + QUERY,
     "convex/calls.ts": large + ACTION,
+    "convex/scheduled.ts": large + QUERY.replace("queryGeneric", "internalMutationGeneric"),
   });
-  expect(await sizeFaults(join(root, "convex"))).toMatchObject([{ file: "convex/reads.ts" }]);
+  const { modules } = await checkPush(join(root, "convex"));
+  expect(await sizeFaults(join(root, "convex"), modules)).toMatchObject([{ file: "convex/reads.ts" }]);
 });
 
 test("a module with a query or mutation must ask Convex to keep it loaded", async () => {
