@@ -169,7 +169,7 @@ export class Engine {
         modules.schema?.schemaValidation === true,
         rollback?.check(runtime.catalog, modules),
       );
-      rollback?.record();
+      rollback?.record((text) => this.options.onReport?.("rollback", text));
       runtime.modules = modules;
       this.authenticator.use(providers);
       for (const listener of runtime.listeners) listener.reloaded();

@@ -28,6 +28,7 @@ export class Rollback {
   readonly #own: StoredRelease;
   /** Null unless a newer release, or another build of this one, was the last to open the data. */
   readonly #newer: StoredRelease | null;
+  readonly #emptied = new Set<string>();
 
   constructor(
     private readonly storage: Storage,
@@ -61,7 +62,11 @@ export class Rollback {
   }
 
   /** Call after the schema has been applied. */
-  record(): void {
+  record(report: (text: string) => void): void {
+    if (this.#emptied.size > 0)
+      report(
+        `rebuilding tables that Holdfast ${this.#newer?.version} derived: ${[...this.#emptied].join(", ")}`,
+      );
     const text = JSON.stringify(this.#own);
     if (this.storage.getMeta(META_NAME) !== text) this.storage.setMeta(META_NAME, text);
   }
@@ -76,6 +81,7 @@ export class Rollback {
       newer.derivedTables.flat().includes(name) &&
       (!known.has(name) || this.#own.derivedTables.flat().includes(name));
     if (![...tables].every(isDerived)) throw this.#refusal(newer, table, reason);
+    for (const name of tables) this.#emptied.add(name);
     return [...tables];
   }
 

@@ -17,11 +17,12 @@ const OLD: Version = { version: "0.9.0" };
 const NOTE = "note: v.optional(v.string())";
 
 /** Opens one database with one version after another. */
-function database(): { file: string; open: (version: Version) => Promise<LocalBackend> } {
+function database(): { file: string; reports: string[]; open: (version: Version) => Promise<LocalBackend> } {
   const root = tempFolder();
   const [file, functionsDir] = [join(root, "data.sqlite"), join(root, "convex")];
   mkdirSync(functionsDir);
   symlinkSync(join(ROOT, "node_modules"), join(root, "node_modules"));
+  const reports: string[] = [];
   let backend: LocalBackend | undefined;
   onTestFinished(() => backend?.close());
   const open = async ({ tables, functions = "", ...release }: Version): Promise<LocalBackend> => {
@@ -51,10 +52,11 @@ function database(): { file: string; open: (version: Version) => Promise<LocalBa
     return (backend = await localBackend({
       functionsDir,
       dataFile: file,
+      onReport: (_source, text) => void reports.push(text),
       release: { ...defaults, ...release },
     }));
   };
-  return { file, open };
+  return { file, reports, open };
 }
 
 async function fill(backend: LocalBackend, table: string, row: object): Promise<void> {
@@ -77,13 +79,14 @@ test.each<[string, Version, string, object]>([
 ])(
   "derived tables with %s are emptied with their group, and both versions open the result",
   async (_name, newer, table, row) => {
-    const { open } = database();
+    const { reports, open } = database();
     await fill(await open(newer), table, row);
     const older = await open(OLD);
     expect(await counts(older)).toEqual([1, 0, 0, 1]);
     await older.mutation("rows:add", { table: "cursors" });
     expect(await counts(await open(OLD))).toEqual([1, 0, 1, 1]);
     expect(await counts(await open(newer), ["cursors", table])).toEqual([1, 0]);
+    expect(reports).toEqual([expect.stringContaining(table)]);
   },
 );
 
