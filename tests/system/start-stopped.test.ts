@@ -53,7 +53,9 @@ async function expectNothingRuns(): Promise<void> {
 test(
   "a first part that dies while it starts ends the start with exit code 1, and no other part begins",
   async () => {
-    const { ended } = start({ KINDE_EMULATOR_STRICT: "maybe" });
+    const crash = join(root, "crash.cjs");
+    writeFileSync(crash, 'if (process.argv[1]?.endsWith("emulator/main.ts")) process.exit(1);');
+    const { ended } = start({ NODE_OPTIONS: `--require ${crash}` });
     expect(await ended).toEqual({
       code: 1,
       output: expect.stringMatching(/"holdfast: kinde .*\(exit code 1\).*\n$/),
