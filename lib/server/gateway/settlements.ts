@@ -187,9 +187,9 @@ async function billLate({ accountId, ...usage }: CallUsage, deps: Deps): Promise
   await deps.convex.mutation(convexApi.gateway.settleLate, usage, { kind: "account", accountId });
 }
 
-/** Whether the usage can never be billed, for example because a restore removed its job. A wrong server secret can be corrected. */
+/** Whether the usage can never be billed, for example because a restore removed its job. */
 function isRejected(error: unknown): boolean {
-  return error instanceof BackendError && error.fault === "refused" && error.refusedCode !== "unauthorized";
+  return error instanceof BackendError && error.fault === "refused";
 }
 
 function logLoss({ usage: { model, ...bill }, log }: Pick<Pending, "usage" | "log">, cause: unknown): void {

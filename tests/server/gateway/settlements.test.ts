@@ -7,6 +7,7 @@ import { Settlements } from "../../../lib/server/gateway/settlements.ts";
 import { type CallUsage, UsageFiles } from "../../../lib/server/gateway/usage-files.ts";
 import { MINUTE_MS } from "../../../lib/shared/durations.ts";
 import { tempFolder } from "../../helpers/running-stack.ts";
+import { runScript } from "../../scripts/run-script.ts";
 import { HI, json, openGateway } from "./harness.ts";
 
 const ANSWER = {
@@ -110,4 +111,17 @@ test.each([
   await settlements.follow({ ...usage, jobId: "settled" }, Promise.resolve(), deps).ended;
   settlements.saveAll();
   expect(logged.filter(({ event }) => event === "gateway_usage_not_recorded")).toMatchObject([usage]);
+});
+
+test.each([
+  ["saves pending usage", true, "usage_file_saved"],
+  ["logs it without a spool", false, "gateway_usage_not_recorded"],
+])("a process that exits %s", async (_name, hasSpool, event) => {
+  const script = `import { processSettlements } from "./lib/server/gateway/settlements.ts";
+    const log = ({ event }) => console.log(event);
+    processSettlements().follow({ accountId: "a", jobId: "j" }, new Promise(() => {}), { log });
+    process.exit(1);`;
+  const env = { HOLDFAST_SPOOL_DIR: hasSpool ? tempFolder() : "" };
+  const { stdout } = await runScript(["--import", "tsx", "--input-type=module", "-e", script], env);
+  expect(stdout).toBe(`${event}\n`);
 });
