@@ -128,7 +128,11 @@ export const ledgerTables = {
   }).index("by_account_feature_cycle", ["accountId", "feature", "cycle"]),
 
   /** A day whose rows are in a file, and how far their deletion is. Written by model/archive. */
-  archives: defineTable(archiveFields).index("by_day", ["dayMs"]),
+  archives: defineTable({
+    ...archiveFields,
+    /** Its run set `hasArchivedEvent` on accounts, which earlier releases did not. */
+    marksAccounts: v.optional(v.literal(true)),
+  }).index("by_day", ["dayMs"]),
 
   /** "This meter may be behind": at most one a meter. Written by ledger.ts, taken by the reporter when it is due. */
   marks: defineTable({ meterId: v.id("meters"), dueAtMs: v.number() })

@@ -123,6 +123,8 @@ export const operationTables = {
     lowBalanceSent: v.optional(
       v.record(v.string(), v.object({ grantCount: v.number(), thresholdUnits: v.number() })),
     ),
+    /** The archive has deleted an event that the service recorded for it. */
+    hasArchivedEvent: v.optional(v.literal(true)),
     /** A test account, whose events are sent to no webhook endpoint. */
     muteWebhooks: v.optional(v.boolean()),
     /** Left out of the dashboard's customer list and business figures. */

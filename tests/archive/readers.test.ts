@@ -75,6 +75,7 @@ test.each(["before", "after"])(
     const refund = (fields: object = {}, client = acme) =>
       client("POST /usage/refunds", { eventKey: "shared", ...fields });
     await event(5, { key: "shared" });
+    const other = await customer("other", { plan: "pro" });
     await passDays(41);
     if (when === "after") await archive();
     await record(await ownKey(acme));
@@ -90,10 +91,9 @@ test.each(["before", "after"])(
     });
     expect(await refund()).toMatchObject({ replayed: true });
 
-    // Nothing of a newer customer can be in the archive.
-    const newer = await customer("newer", { plan: "pro" });
-    await record(await ownKey(newer));
-    expect(await refund({}, newer)).toMatchObject({ refund: { refundedUnits: 130 }, replayed: false });
+    // The service has recorded no event for this customer.
+    await record(await ownKey(other));
+    expect(await refund({}, other)).toMatchObject({ refund: { refundedUnits: 130 }, replayed: false });
   },
 );
 

@@ -50,8 +50,8 @@ export async function recordDay(
   if (unfinished === null && dayMs !== (await nextDayMs(ctx, endOf(last))))
     refuse("invalid", "This is not the next day to archive. Another run may have archived it");
   const day = { dayMs, sha256, lines, doneLines: 0, keptLines: 0 };
-  if (unfinished === null) await ctx.db.insert("archives", day);
-  else await ctx.db.replace(unfinished._id, day);
+  if (unfinished === null) await ctx.db.insert("archives", { ...day, marksAccounts: true });
+  else await ctx.db.patch(unfinished._id, day);
   const lost = unfinished && {
     lostFile: unfinished.sha256,
     lostLines: unfinished.doneLines - unfinished.keptLines,

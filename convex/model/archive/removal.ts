@@ -6,8 +6,15 @@ import {
   batchValidator,
   endOf,
 } from "../../../lib/archive/rules";
+import { eventEntryKey } from "../../../lib/usage/event";
 import { internal } from "../../_generated/api";
-import { type ActionCtx, internalMutation, internalQuery, type QueryCtx } from "../../_generated/server";
+import {
+  type ActionCtx,
+  internalMutation,
+  internalQuery,
+  type MutationCtx,
+  type QueryCtx,
+} from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import { findCheckpoint } from "../ledger/entrySums";
 import { findRollupState } from "../records/customerIndex";
@@ -55,12 +62,25 @@ export const commit = internalMutation({
       const sum = capWindow && (await findCheckpoint(ctx, { kind: "balance", balanceId: capWindow._id }));
       for (const row of [entry, job, ...draws, capWindow, sum]) if (row) await ctx.db.delete(row._id);
     }
+    await markAccounts(ctx, lines);
     const doneLines = day.doneLines + batch.lines.length;
     const keptLines = day.keptLines + batch.lines.length - lines.length;
     await ctx.db.patch(day._id, { doneLines, keptLines });
     return viewDay({ ...day, doneLines, keptLines });
   },
 });
+
+/** A refund must know whose service events can be gone, because their keys are gone too. */
+async function markAccounts(ctx: MutationCtx, lines: readonly Line[]): Promise<void> {
+  const accountIds = lines.flatMap(({ entry }) =>
+    entry?.key.startsWith(eventEntryKey(entry.accountId, true, "")) ? entry.accountId : [],
+  );
+  for (const accountId of new Set(accountIds)) {
+    const account = await ctx.db.get(accountId);
+    if (account !== null && !account.hasArchivedEvent)
+      await ctx.db.patch(accountId, { hasArchivedEvent: true });
+  }
+}
 
 async function deletableLines(ctx: Pick<QueryCtx, "db">, batch: Batch): Promise<Line[]> {
   const lines = await Promise.all(batch.lines.map((text) => deletableRows(ctx, text, endOf(batch))));

@@ -20,6 +20,17 @@ export async function archivedBeforeMs(ctx: Reader, sinceMs: number = 0): Promis
   return cutMs > Math.max(0, sinceMs) ? cutMs : undefined;
 }
 
+/** Whether an event that the service recorded for this account may be gone. */
+export async function mayHaveArchivedEvent(ctx: Reader, account: Doc<"accounts">): Promise<boolean> {
+  if (account.hasArchivedEvent) return true;
+  // Days that marked no accounts precede all others.
+  const first = await ctx.db
+    .query("archives")
+    .withIndex("by_day", (q) => q.gt("dayMs", account.createdAtMs - DAY_MS))
+    .first();
+  return first !== null && !first.marksAccounts;
+}
+
 /** Whether the key of usage at this time may be gone. For recent usage it reads nothing. */
 export async function mayBeArchived(ctx: Reader, atMs: number, nowMs: number): Promise<boolean> {
   // The sender's clock can be ahead of the database's.

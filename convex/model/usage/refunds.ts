@@ -11,7 +11,7 @@ import type { UnitOfWork } from "../gate/unitOfWork";
 import { recordRefund } from "../ledger/reversals";
 import { findEntryByKey } from "../ledger/entries";
 import { recordAct } from "../records/auditLog";
-import { archivedBeforeMs, withRefundWindow } from "../records/archiveCut";
+import { mayHaveArchivedEvent, withRefundWindow } from "../records/archiveCut";
 
 export const refundArgs = {
   jobId: v.optional(v.string()),
@@ -103,7 +103,7 @@ async function requireEvent(
   const missing = await withRefundWindow(ctx, `No such usage event: ${JSON.stringify(key)}`);
   const own = (recordedBy === undefined ? await find(false) : null) ?? refuse("not_found", missing);
   // The archive keeps no keys, so the request may mean an event of the service that is gone. A replay changes nothing.
-  const isAmbiguous = (await archivedBeforeMs(ctx, account.createdAtMs)) !== undefined;
+  const isAmbiguous = await mayHaveArchivedEvent(ctx, account);
   if (isAmbiguous && (await findEntryByKey(ctx, `${correctionKeyPrefix(own._id)}refund`)) === null)
     refuse(
       "not_found",

@@ -104,7 +104,7 @@ export const usageRoutes: readonly Route[] = [
         .enum(["service", "customer"])
         .optional()
         .describe(
-          "Whose key recorded the event. By default the service's event is refunded, or else the customer's. Once a day since the customer's creation is archived, the customer's event needs `customer`",
+          "Whose key recorded the event. By default the service's event is refunded, or else the customer's. If an event that the service recorded for this customer may be archived, the customer's event needs `customer`",
         ),
     }),
     answers: {
