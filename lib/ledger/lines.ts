@@ -107,23 +107,35 @@ export function withEntry(
   });
 }
 
+interface RefundContext {
+  readonly costsMoney: boolean;
+  /** Usage that reviews have written off or carried out of the lines, and how much of that is the entry's. */
+  readonly removedUnits: number;
+  readonly restoredUnits: number;
+}
+
 /**
  * What the refund of an entry takes from `lines`, which a statement shows as one. Billable units go first. For example,
  * after 1,000 included units and 900 billable ones, refunding the first entry takes 900 billable and 100 included units.
  * A refund of the second then takes the other 900 included units.
  */
-export function refundedParts(entry: Parts, lines: readonly CountedLine[], costsMoney: boolean): Parts {
-  const { units, includedUnits = 0, prepaidUnits } = entry;
+export function refundedParts(
+  { units, includedUnits = 0, prepaidUnits }: Parts,
+  lines: readonly CountedLine[],
+  { costsMoney, removedUnits, restoredUnits }: RefundContext,
+): Parts {
   const total = sumParts(lines.map(({ parts }) => parts));
   const sumOf = (name: "earlierUnits" | "correctionUnits"): number =>
     lines.reduce((sum, line) => sum + (line[name] ?? 0), 0);
-  const billableUnits = total.units - sumOf("earlierUnits");
-  const moreUnits = costsMoney ? Math.min(includedUnits, Math.max(0, billableUnits - units)) : 0;
-  // Units that were written off or carried over are not missing, because the refund reverses that too.
-  const missingUnits = Math.max(0, units - (billableUnits - sumOf("correctionUnits")));
-  const movedUnits =
-    moreUnits - Math.min(missingUnits, units, Math.max(0, total.includedUnits - includedUnits));
-  return makeParts(units + movedUnits, includedUnits - movedUnits, prepaidUnits);
+  // Carrying a credit over adds its units to the line again, although their usage was refunded.
+  const creditedUnits = sumOf("correctionUnits") + removedUnits;
+  const billedUnits = Math.max(0, total.units - creditedUnits - sumOf("earlierUnits")) + restoredUnits;
+  const allUnits = units + includedUnits;
+  const billableUnits = Math.max(
+    Math.min(costsMoney ? allUnits : units, billedUnits),
+    Math.min(units, allUnits - total.includedUnits),
+  );
+  return makeParts(billableUnits, allUnits - billableUnits, prepaidUnits);
 }
 
 /**

@@ -1,5 +1,6 @@
 import { isZeroPrice } from "../../../lib/billing/prices";
 import { isAtProvider } from "../../../lib/billing/provider";
+import { sumUnits } from "../../../lib/gate/audit";
 import { correctionKeyPrefix } from "../../../lib/ledger/corrections";
 import { carriedKey, closingKey } from "../../../lib/ledger/late-usage";
 import { indexOfLine, type LineKey, refundedParts } from "../../../lib/ledger/lines";
@@ -40,33 +41,56 @@ export async function recordRefund(
   const line = await lineOfEntry(ctx, meter, entry);
   const stored = await findEntryByKey(ctx, key);
   if (stored !== null) return { key, parts: negateParts(stored), line, isReplayed: true };
-  const parts = await partsToRefund(reader, entry, meter, line);
+  const { parts, otherLine } = await divideRefund(reader, entry, meter, line);
   const refund = { key, origin: { kind: "take_back" as const }, budgetCycle: entry.budgetCycle ?? undefined };
-  await reverse(ctx, entry, parts, refund, entry._id, nowMs);
-  return { key, parts, line, isReplayed: false };
+  await reverse(ctx, entry, { parts, otherLine }, refund, entry._id, nowMs);
+  return { key, parts, line: otherLine ?? line, isReplayed: false };
 }
 
-async function partsToRefund(
-  reader: AccountReader,
+interface Reversal {
+  readonly parts: Parts;
+  /** The line that has the billable units, if an edit of the plan separates it from the entry's. */
+  readonly otherLine?: LineKey;
+}
+
+async function divideRefund(
+  reader: AccountReader<MutationCtx>,
   entry: Doc<"entries">,
   meter: Doc<"meters">,
   line: LineKey,
-): Promise<Parts> {
+): Promise<Reversal> {
   // Kinde's entries can still move between meters one by one. The included units of an earlier cycle cannot pay in this one.
-  if (isAtProvider(reader.account) || entry.budgetCycle !== meter.cycle || line.isPriceFixed) return entry;
-  const lines = (await pricedLinesOf(reader, meter)).filter(({ isPriceFixed }) => !isPriceFixed);
-  const group = groupsOf(lines).find((each) => indexOfLine(each, line) >= 0);
-  if (group === undefined) return entry;
-  const [{ price }] = group;
-  if (price !== null) return refundedParts(entry, group, !isZeroPrice(price.rule));
-  return refundedParts(entry, group, await (await termsAt(reader, entry.feature, entry.atMs)).isPriced());
+  if (isAtProvider(reader.account) || entry.budgetCycle !== meter.cycle || line.isPriceFixed)
+    return { parts: entry };
+  const all = await pricedLinesOf(reader, meter);
+  const own = all[indexOfLine(all, line)];
+  const group = groupsOf(all.filter(({ isPriceFixed }) => !isPriceFixed)).find(
+    (each) => own && each.includes(own),
+  );
+  if (own === undefined || group === undefined) return { parts: entry };
+  const costsMoney =
+    own.price === null
+      ? await (await termsAt(reader, entry.feature, entry.atMs)).isPriced()
+      : !isZeroPrice(own.price.rule);
+  const removals = await removalsOf(reader.ctx, meter);
+  const indexes = group.map((each) => all.indexOf(each));
+  const removed = removals.flatMap(({ removed: { lines } }) =>
+    lines.filter(({ line: index, units }) => units > 0 && (index === null || indexes.includes(index))),
+  );
+  const restoredUnits = findRemoval(removals, all.indexOf(own), entry, entry.units)?.units ?? 0;
+  const parts = refundedParts(entry, group, { costsMoney, removedUnits: sumUnits(removed), restoredUnits });
+  if (restoredUnits > 0 || own.parts.units >= parts.units) return { parts };
+  return {
+    parts,
+    otherLine: group.reduce((most, each) => (each.parts.units > most.parts.units ? each : most)),
+  };
 }
 
 /** Takes `parts` of an entry out of the meter that it is in now. */
 async function reverse(
   ctx: MutationCtx,
   entry: Doc<"entries">,
-  parts: Parts,
+  { parts, otherLine }: Reversal,
   fields: Pick<EntryInput, "key" | "origin" | "budgetCycle">,
   refundedId: Id<"entries">,
   nowMs: number,
@@ -76,13 +100,20 @@ async function reverse(
   const line = await lineOfEntry(ctx, meter, placed);
   const reversal = { ...fields, ...negateParts(parts), atMs: entry.atMs, correctsEntryId: entry._id };
   const isCorrection = entry.origin.kind === "carry_over";
-  if (!(await recordInMeter(ctx, meter._id, { entry: reversal, line, isCorrection }, nowMs))) return;
+  const posting = { entry: reversal, line: otherLine ?? line, isCorrection };
+  if (!(await recordInMeter(ctx, meter._id, posting, nowMs))) return;
 
   const index = indexOfLine(await linesOf(ctx, meter, nowMs), line);
-  const ownUnits = Math.min(parts.units, entry.units);
-  const removal = ownUnits > 0 ? await takeRemovedUnits(ctx, meter, index, placed, ownUnits) : null;
+  const removal = findRemoval(
+    await removalsOf(ctx, meter),
+    index,
+    placed,
+    Math.min(parts.units, entry.units),
+  );
   if (removal === null) return;
-  const { closing, units } = removal;
+  const { reviewId, removed, closing, units } = removal;
+  // The units are taken off the review, so they count once.
+  await ctx.db.patch(reviewId, { removed });
   const { origin, atMs } = closing;
   const restored = { key: `${closing.key}:refund:${refundedId}`, units, atMs, origin };
   await recordInMeter(ctx, meter._id, { entry: restored, line, isCorrection: true }, nowMs);
@@ -92,32 +123,46 @@ async function reverse(
       "the carried entry is missing",
     );
     const key = `${correctionKeyPrefix(carried._id)}refund:${refundedId}`;
-    await reverse(ctx, carried, { units }, { key, origin }, refundedId, nowMs);
+    await reverse(ctx, carried, { parts: { units } }, { key, origin }, refundedId, nowMs);
   }
 }
 
-/** How many of an entry's units a review removed from its line. They are taken off the review, so they count once. */
-async function takeRemovedUnits(
-  ctx: MutationCtx,
-  meter: Doc<"meters">,
-  line: number,
-  entry: Doc<"entries">,
-  unitsMax: number,
-): Promise<{ closing: Doc<"entries">; units: number } | null> {
+/** What a review wrote off or carried out of a meter, by line. */
+interface Removal {
+  readonly reviewId: Id<"reviews">;
+  readonly closing: Doc<"entries">;
+  readonly removed: NonNullable<Doc<"reviews">["removed"]>;
+}
+
+async function removalsOf(ctx: MutationCtx, meter: Doc<"meters">): Promise<Removal[]> {
+  const removals: Removal[] = [];
   for await (const review of decidedLateReviews(ctx, meter._id)) {
     const closing = await findEntryByKey(ctx, closingKey(review._id));
-    if (closing === null || closing._creationTime < entry._creationTime) continue;
+    if (closing === null) continue;
     const removed = review.removed ?? {
       reportedBeforeMs: await reportedBeforeMs(ctx, meter),
       lines: [{ line: null, units: -closing.units }],
     };
+    removals.push({ reviewId: review._id, closing, removed });
+  }
+  return removals;
+}
+
+/** How many of an entry's units a review removed from its line, and that removal without them. */
+function findRemoval(
+  removals: readonly Removal[],
+  line: number,
+  entry: Doc<"entries">,
+  unitsMax: number,
+): (Removal & { readonly units: number }) | null {
+  for (const removal of removals) {
+    const { closing, removed } = removal;
     const own = removed.lines.find((each) => (each.line ?? line) === line);
-    if (own === undefined) continue;
+    if (own === undefined || closing._creationTime < entry._creationTime) continue;
     const units = Math.min(unitsMax, own.units);
     if (units <= 0 || entry._creationTime < removed.reportedBeforeMs) return null;
     const lines = removed.lines.map((each) => (each === own ? { ...each, units: each.units - units } : each));
-    await ctx.db.patch(review._id, { removed: { ...removed, lines } });
-    return { closing, units };
+    return { ...removal, removed: { ...removed, lines }, units };
   }
   return null;
 }

@@ -74,6 +74,10 @@ export const refund =
   ({ shop, events }) =>
     shop.refund(events[index]!, "own");
 export const refundFirst = refund(0);
+export const decide =
+  (decision: string): Step =>
+  async ({ shop }) =>
+    expect(await shop.decide(decision)).toMatchObject({ status: 200 });
 export const grant =
   (units: number): Step =>
   ({ shop }) =>
