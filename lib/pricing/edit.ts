@@ -84,12 +84,21 @@ export function describeDifference({
   before,
   after,
 }: Pick<Difference, "path" | "before" | "after">): string {
-  const shown = (value: Part): string => {
-    if (value === null && path.startsWith("limits.")) return "unlimited";
-    if (typeof value === "number") return value.toLocaleString("en-US");
-    return value === undefined || value === null ? "none" : JSON.stringify(value);
-  };
-  return `${path} from ${shown(before)} to ${shown(after)}`;
+  return `${path} from ${describeValue(path, before)} to ${describeValue(path, after)}`;
+}
+
+export function describeValue(path: string, value: Part): string {
+  if (value === null && path.startsWith("limits.")) return "unlimited";
+  if (typeof value === "number") return value.toLocaleString("en-US");
+  return value === undefined || value === null ? "none" : JSON.stringify(value);
+}
+
+/** A field's value without one of its `differences`. Null if nothing is left. */
+export function withoutPart(values: FieldValues, field: FieldName, key: string): Part {
+  const parts = key === "" ? new Map<string, Value>() : partsOf(field, values);
+  parts.delete(key);
+  if (parts.size === 0) return null;
+  return FIELDS[field].merge === "record" ? Object.fromEntries(parts) : [...parts.values()];
 }
 
 type Part = Value | undefined;

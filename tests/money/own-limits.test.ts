@@ -129,14 +129,21 @@ test("a canceled Stripe subscription opens the review when it ends", async () =>
   expect(await shop.reviews()).toMatchObject([{ kind: "own_limits", externalId: "acme" }]);
 });
 
-test("a purchase that keeps own included units opens the review, which can remove them", async () => {
+test("a purchase that keeps own settings opens the review, which can remove them", async () => {
   const shop = await openStripeShop();
   const buyer = await shop.signUp();
-  await buyer.put({ included: { tokens: 15 } });
+  await buyer.put({
+    included: { tokens: 15 },
+    flags: { sso: false },
+    jobsPerMinute: 3,
+    lowBalance: { tokens: 1 },
+  });
   await buyer.subscribe("pro");
   await shop.deliver();
   const [review, ...others] = await shop.reviews();
   expect([review, others]).toMatchObject([{ kind: "own_limits" }, []]);
   await shop.ok(shop.operator(`POST /ops/reviews/${review.id}/decide`, { decision: "remove_overrides" }));
   expect(await buyer.own("GET /usage")).toMatchObject({ included: { units: 1000 } });
+  const { included, flags, jobsPerMinute, lowBalance } = (await buyer.put({})).customer;
+  expect({ included, flags, jobsPerMinute, lowBalance }).toEqual({ lowBalance: { tokens: 1 } });
 });

@@ -1,16 +1,19 @@
 import { isFreePlan } from "../../../lib/billing/prices";
 import { isAtProvider } from "../../../lib/billing/provider";
+import { describeValue, type Difference, differences } from "../../../lib/pricing/edit";
+import { ACCOUNT_FIELDS, pickFields } from "../../../lib/pricing/fields";
 import { must } from "../../../lib/shared/assert";
 import { ownValue } from "../../../lib/shared/own-value";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
-import { nextCursor } from "../../lib/lookups";
+import { findBilling, nextCursor } from "../../lib/lookups";
 import { findPlanOf } from "../catalog/plans";
 import { withdrawReview } from "../ledger/meterReviews";
 import { closedStatusOf } from "../records/customerIndex";
 import { findOpenReview, openReview } from "../records/reviews";
 import { ownLimitUnits } from "../terms/limits";
 import { accountAt } from "../terms/nextPlan";
+import { ownRateOf } from "../terms/rate";
 
 /**
  * A customer's own settings outlast its plan. An operator decides whether it keeps them when it stops paying, and after any
@@ -21,15 +24,10 @@ const kind = "own_limits";
 const WITHDRAWAL = { actor: "Holdfast", note: "the customer no longer has these overrides" } as const;
 const REVIEWS_PAGE = 50;
 
-/** Unlimited is `Infinity`. */
-interface Override {
-  readonly field: "limits" | "included" | "maxOverage";
-  readonly feature: string;
-  readonly ownUnits: number;
-  readonly planUnits: number;
-}
+/** `after` is the customer's value, and `before` the plan's. */
+type Override = Difference;
 
-/** The subject of a review that lists every setting that differs from the plan's. The other's is the account's id. */
+/** The review of settings that exceed a free plan has the account's id as its subject. This one has all other settings. */
 const moveSubject = (accountId: Id<"accounts">): string => `${accountId}/move`;
 
 /** Opens, updates or withdraws the review. Call it after a change, with the account as it was before. */
@@ -43,20 +41,15 @@ export async function reviewOverrides(
   const account = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
   const isMoved = account.localPlanKey !== before.localPlanKey;
   const plan = account.localPlanKey === undefined ? "no plan" : `the plan ${account.localPlanKey}`;
-  const review = async (subject: string, isDue: boolean, situation: string): Promise<boolean> => {
-    if (!isDue && (await findOpenReview(ctx, kind, subject)) === null) return false;
+  const review = async (subject: string, isDue: boolean): Promise<void> => {
+    if (!isDue && (await findOpenReview(ctx, kind, subject)) === null) return;
     const overrides = await reviewedOverrides(ctx, { accountId, subject }, nowMs);
-    const detail = `The customer ${situation} and has ${plan}, but keeps its own ${overrides.map(describe).join(", ")}.`;
+    const detail = `The customer changed plans and has ${plan}, but keeps its own ${overrides.map(describe).join(", ")}.`;
     if (overrides.length > 0) await openReview(ctx, { kind, subject, accountId, detail, nowMs });
     else await withdrawReview(ctx, { _id: subject, accountId }, kind, WITHDRAWAL, nowMs);
-    return overrides.length > 0;
   };
-  const isOpen = await review(
-    accountId,
-    isMoved && isPaid(await findPlanOf(ctx, before)),
-    "left a paid plan",
-  );
-  await review(moveSubject(accountId), isMoved && isUnwarned && !isOpen, "changed plans");
+  await review(accountId, isMoved && (isUnwarned || isPaid(await findPlanOf(ctx, before))));
+  await review(moveSubject(accountId), isMoved && isUnwarned);
 }
 
 /** Checks one page of open reviews again, after a plan edit. Returns the next page's cursor. */
@@ -77,7 +70,7 @@ export async function recheckOverrideReviews(
   return nextCursor(page);
 }
 
-/** The settings that a review is about. After a cancellation, those that give more than a plan that charges nothing. */
+/** The settings that a review is about. */
 export async function reviewedOverrides(
   ctx: MutationCtx,
   { accountId, subject }: { readonly accountId: Id<"accounts">; readonly subject: string },
@@ -86,29 +79,29 @@ export async function reviewedOverrides(
   const account = accountAt(must(await ctx.db.get(accountId), `account ${accountId} is missing`), nowMs);
   const plan = await findPlanOf(ctx, account);
   const isOfMove = subject === moveSubject(accountId);
-  if (closedStatusOf(account) !== null || isAtProvider(account) || (isPaid(plan) && !isOfMove)) return [];
-  const own = { ...account, limits: await ownLimitUnits(ctx, accountId) };
-  const planUnitsOf = (field: Override["field"], feature: string): number => {
-    const listed = ownValue(plan?.[field], feature);
-    if (listed !== undefined) return listed ?? Infinity;
-    // The plan's limit bounds its overage.
-    return field === "maxOverage" ? planUnitsOf("limits", feature) : 0;
+  if (closedStatusOf(account) !== null || isAtProvider(account)) return [];
+  const rate = ownRateOf(await findBilling(ctx, accountId));
+  // A pause and the threshold of a notification are not terms of a plan.
+  const settings = {
+    ...pickFields(ACCOUNT_FIELDS, account),
+    jobsPerMinute: rate || undefined,
+    lowBalance: undefined,
   };
-  return (["limits", "included", "maxOverage"] as const).flatMap((field) =>
-    Object.entries(own[field] ?? {}).flatMap(([feature, units]) => {
-      const [ownUnits, planUnits] = [units ?? Infinity, planUnitsOf(field, feature)];
-      return (isOfMove ? ownUnits !== planUnits : ownUnits > planUnits)
-        ? { field, feature, ownUnits, planUnits }
-        : [];
-    }),
-  );
+  const own = { ...settings, limits: await ownLimitUnits(ctx, accountId) };
+  const differing = differences(plan ?? {}, own).filter(({ after }) => after !== undefined);
+  const isExcess = ({ field, key, before, after }: Override): boolean => {
+    if (isPaid(plan) || !(field === "limits" || field === "included" || field === "maxOverage")) return false;
+    // The plan's limit bounds its overage.
+    const listed = field === "maxOverage" && before === undefined ? ownValue(plan?.limits, key) : before;
+    return Number(after ?? Infinity) > (listed === null ? Infinity : Number(listed ?? 0));
+  };
+  return differing.filter((each) => isExcess(each) !== isOfMove);
 }
 
 const isPaid = (plan: Doc<"plans"> | null): boolean => plan !== null && !isFreePlan(plan);
 
-function describe({ field, feature, ownUnits, planUnits }: Override): string {
-  const [own, inherited] = [ownUnits, planUnits].map((units) =>
-    units === Infinity ? "unlimited" : units.toLocaleString("en-US"),
-  );
-  return `${field}.${feature} (${own} instead of ${inherited})`;
+/** Caps are named without their values, which can name people. */
+function describe({ field, path, before, after }: Override): string {
+  if (field === "caps") return path;
+  return `${path} (${describeValue(path, after)} instead of ${describeValue(path, before)})`;
 }

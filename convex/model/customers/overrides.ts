@@ -1,5 +1,12 @@
 import { type Infer, v } from "convex/values";
-import { limitsValidator, unitsValidator } from "../../../lib/pricing/fields";
+import { withoutPart } from "../../../lib/pricing/edit";
+import {
+  ACCOUNT_FIELDS,
+  type FieldValues,
+  limitsValidator,
+  pickFields,
+  unitsValidator,
+} from "../../../lib/pricing/fields";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { findBilling } from "../../lib/lookups";
@@ -75,14 +82,15 @@ export async function removeReviewedOverrides(
   nowMs: number,
 ): Promise<void> {
   const account = await requireOpenAccount(ctx, review.accountId);
-  const own = await readOverrides(ctx, account);
+  const own: FieldValues = {
+    ...pickFields(ACCOUNT_FIELDS, account),
+    limits: await ownLimitUnits(ctx, account._id),
+  };
   const change: CustomerChange = { externalId: requireExternalId(account) };
-  for (const { field, feature } of await reviewedOverrides(ctx, review, nowMs)) {
-    const left = changeWithout(
-      { ...own, [field]: change[field] ?? own[field] },
-      { kind: field === "limits" ? "limit" : field, feature },
-    );
-    Object.assign(change, left);
+  for (const { field, key } of await reviewedOverrides(ctx, review, nowMs)) {
+    const left = withoutPart(own, field, key) ?? (field === "limits" ? {} : null);
+    Object.assign(own, { [field]: left ?? undefined });
+    Object.assign(change, { [field]: left });
   }
   await saveCustomer(ctx, change, null, actor, nowMs);
 }
