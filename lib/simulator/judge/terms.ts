@@ -114,17 +114,16 @@ export class Timeline {
     const follow = (line: Line): Partial<Line> => {
       const { terms, cycle, atMs, step, isCarried } = line;
       const link = linkOf(line);
-      const isFixed = isCarried || link !== line.stripeCustomerId || timeline.closed.has(cycle);
+      const isCarriedLater =
+        isCarried && (this.log[position]!.atMs >= line.span.startMs || !priceIn(terms.plan, line.feature));
+      const isFixed = isCarriedLater || link !== line.stripeCustomerId || timeline.closed.has(cycle);
       if (isFixed || terms.plan?.key !== key || key === undefined || step <= position) return {};
+      // The customer had this plan only by a mistake that has been corrected.
+      if (this.counterpartOf(terms).plan?.key !== key)
+        return terms.step < position ? {} : { link, terms: { ...terms, plan: timeline.plans.get(key)! } };
       const right = timeline.versions.findLast(
         (each) => each.plan?.key === key && each.step < step && each.fromMs <= Math.max(atMs, terms.fromMs),
-      );
-      if (right === undefined || right.step < position) {
-        const isOnlyByMistake = terms.step >= position && !this.versions.includes(terms);
-        return isOnlyByMistake
-          ? { link, terms: { ...terms, plan: timeline.plans.get(key)! } }
-          : { link, terms: right ?? terms };
-      }
+      )!;
       return { link, terms: { ...right, own: terms.own } };
     };
     return { timeline, follow };
