@@ -5,7 +5,9 @@ import { checkPageSize } from "./lib/pagination";
 import { requireFeature } from "./model/catalog/features";
 import { readRate } from "./model/terms/rate";
 import { recordAct } from "./model/records/auditLog";
-import { recordLimitChange } from "./model/customers/latestChange";
+import { ownLimitUnits } from "./model/terms/limits";
+import { ownRateOf } from "./model/terms/rate";
+import { recordOwnChange } from "./model/customers/latestChange";
 import { reviewOverrides } from "./model/customers/overrideReviews";
 import { moveFees, moveNextPlan } from "./model/customers/subscription";
 import { setAnchor } from "./model/ledger/cycleAnchor";
@@ -107,7 +109,8 @@ export const setLimit = operatorMutation({
     const nowMs = Date.now();
     const accountId = account._id;
     const fixed = await findFixedLimit(ctx, accountId, feature);
-    if (fixed?.limitUnits !== limitUnits) await recordLimitChange(ctx, account, nowMs);
+    if (fixed?.limitUnits !== limitUnits)
+      await recordOwnChange(ctx, account, { limits: await ownLimitUnits(ctx, accountId) }, nowMs);
     if (fixed === null)
       await ctx.db.insert("fixedLimits", { accountId, feature, limitUnits, setAtMs: nowMs });
     else await ctx.db.patch(fixed._id, { limitUnits, setAtMs: nowMs });
@@ -138,7 +141,7 @@ export const removeLimit = operatorMutation({
     if (account === null) return { kind: "not_found" as const };
     const fixed = await findFixedLimit(ctx, account._id, await requireFeature(ctx, args.feature));
     if (fixed !== null) {
-      await recordLimitChange(ctx, account, Date.now());
+      await recordOwnChange(ctx, account, { limits: await ownLimitUnits(ctx, account._id) }, Date.now());
       await ctx.db.delete(fixed._id);
       const details = { feature: fixed.feature, before: fixed.limitUnits };
       await recordAct(ctx, {
@@ -163,6 +166,9 @@ export const setRate = operatorMutation({
     const billing = account === null ? null : await findBilling(ctx, account._id);
     if (account === null || billing === null) return { kind: "not_found" as const };
     checkRate(jobsPerMinute);
+    const ownRate = ownRateOf(billing) ?? null;
+    if (ownRate !== jobsPerMinute)
+      await recordOwnChange(ctx, account, { jobsPerMinute: ownRate }, Date.now());
     await ctx.db.patch(billing._id, {
       limitPerMinute: jobsPerMinute,
       isOwnRate: true,

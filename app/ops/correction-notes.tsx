@@ -1,13 +1,12 @@
 import Link from "next/link";
 import type { ReactNode } from "react";
 import type { Correction } from "../../convex/model/statements/misstated.ts";
-import { formatMoney } from "../../lib/billing/money.ts";
+import { remedyText } from "../../lib/business/misstated.ts";
 import { countOf, formatInstant } from "../components/format.ts";
 
 /** The change that a correction replaces, and the closed statements that it leaves wrong. */
 export function CorrectionNotes({ correction }: { correction: Correction }): ReactNode {
   const { replaces, statementsToAdjust, isCountExact, statements } = correction;
-  const count = `${isCountExact ? "" : "About "}${countOf(statementsToAdjust, "closed statement")}`;
   return (
     <>
       <p className="wrap-anywhere">
@@ -15,18 +14,18 @@ export function CorrectionNotes({ correction }: { correction: Correction }): Rea
       </p>
       {statementsToAdjust > 0 && (
         <p className="text-warn">
-          {count} will keep the wrong amount, and {statementsToAdjust === 1 ? "needs" : "need"} an adjustment.
+          Closed statements keep their amounts. {countOf(statementsToAdjust, "statement")}{" "}
+          {isCountExact ? "will" : "may"} need an adjustment.
         </p>
       )}
       {statements.length > 0 && (
         <ul className="max-h-32 list-inside list-disc overflow-y-auto">
-          {statements.map(({ accountId, name, cycle, currency, amount }) => (
-            <li key={`${accountId} ${cycle}`}>
-              <Link className="underline" href={`/ops/accounts/${accountId}`} target="_blank">
-                {name}
+          {statements.map((each) => (
+            <li key={`${each.accountId} ${each.cycle}`}>
+              <Link className="underline" href={`/ops/accounts/${each.accountId}`} target="_blank">
+                {each.name}
               </Link>
-              , {cycle}:{" "}
-              {amount === null || currency === null ? "check its amount" : formatMoney(amount, currency)}
+              , {each.cycle}: {remedyText(each)}
             </li>
           ))}
         </ul>

@@ -1,8 +1,10 @@
 import type { Cycle } from "../billing/cycle.ts";
 import { rounded } from "../billing/money.ts";
 import { ownValue } from "../shared/own-value.ts";
+import { isSameValue } from "../shared/same-value.ts";
 import { UNITS_MAX } from "../shared/units.ts";
 import { hasHigherFee, monthlyFee } from "./fees.ts";
+import { type FieldValues, pickFields } from "./fields.ts";
 import { chargesPerSeat, type PaidSeats, withSeats } from "./seats.ts";
 import type { Period, Purchase } from "./timeline.ts";
 
@@ -39,6 +41,12 @@ interface Bought {
 /** Without proration, an upgrade on the last day would roll a whole month's units over. */
 export function isProrated(terms: Purchase["terms"]): boolean {
   return terms?.prorateIncluded === true || Object.keys(terms?.rollover ?? {}).length > 0;
+}
+
+/** Whether the same customer can have other included units under `after` than under `before`. */
+export function changesIncluded(before: FieldValues, after: FieldValues): boolean {
+  const names = ["included", "includedPerSeat", "prorateIncluded", "rollover"] as const;
+  return !isSameValue(pickFields(names, before), pickFields(names, after));
 }
 
 /** For how many cycles a feature's unused included units stay. A trial rolls nothing. */

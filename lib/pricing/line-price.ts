@@ -31,6 +31,25 @@ export function baseRevisionOf(
   return baseRevision ?? restated?.terms?.baseRevision ?? priceRevision;
 }
 
+/**
+ * The edits that decide a fixed price: those before the usage. Usage that was carried over also takes the correction of a
+ * mistake from before the cycle, because it was used under that mistake. Usage that a price of 0 kept from Stripe stays free.
+ */
+export function editsOfFixedLine(
+  edits: readonly PlanEdit[],
+  { priceRevision }: LineKey,
+  feature: string,
+  cycleStartMs: number,
+): PlanEdit[] {
+  const earlier = edits.filter(({ revision = 0 }) => revision <= priceRevision);
+  const price = priceIn(earlier.at(-1)?.terms, feature);
+  if (price === null || isZeroPrice(price.rule)) return earlier;
+  return edits.filter(
+    ({ revision = 0, replaces }) =>
+      revision <= priceRevision || (replaces?.fromMs ?? Infinity) < cycleStartMs,
+  );
+}
+
 /** `isFree` means that the units are waived, or that the plan has no prices at all. */
 export function linePrice(
   line: LineKey,

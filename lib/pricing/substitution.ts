@@ -53,9 +53,9 @@ function withValuesOf(correction: Change, change: Change, isFirst: boolean): Cha
   const mistake = change.mistake ?? change;
   if (change.kind === "edit" && correction.kind === "edit") {
     const { isDeferred, freeBefore } = isFirst ? correction : {};
-    return { ...change, mistake, terms: correction.terms, isDeferred, freeBefore };
+    return { ...change, mistake, terms: correction.terms, isDeferred, freeBefore, correctsFee: undefined };
   }
   if (change.kind === "edit" || correction.kind === "edit") return change;
   const { planKey, seats, isTrial, subscribedMeters } = correction;
-  return { ...change, mistake, planKey, seats, isTrial, subscribedMeters };
+  return { ...change, mistake, planKey, seats, isTrial, subscribedMeters, correctsFee: undefined };
 }

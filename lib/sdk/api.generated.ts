@@ -1291,9 +1291,13 @@ export interface Operations {
           cycle: string;
           currency: string | null;
           /**
-           * The corrected total less the closed one, whatever adjustments it has. null if the included units or the currency were wrong
+           * What the right fees and prices would add to the total, whatever adjustments it has. null if a total is unknown or the currency was wrong
            */
           amount: string | null;
+          /**
+           * The cycle gave too many or too few included units. The amount does not cover that
+           */
+          hasWrongIncluded: boolean;
         }[];
       };
       /**
@@ -2909,9 +2913,13 @@ export interface Operations {
           cycle: string;
           currency: string | null;
           /**
-           * The corrected total less the closed one, whatever adjustments it has. null if the included units or the currency were wrong
+           * What the right fees and prices would add to the total, whatever adjustments it has. null if a total is unknown or the currency was wrong
            */
           amount: string | null;
+          /**
+           * The cycle gave too many or too few included units. The amount does not cover that
+           */
+          hasWrongIncluded: boolean;
         }[];
       };
       /**
@@ -3270,9 +3278,13 @@ export interface Operations {
           cycle: string;
           currency: string | null;
           /**
-           * The corrected total less the closed one, whatever adjustments it has. null if the included units or the currency were wrong
+           * What the right fees and prices would add to the total, whatever adjustments it has. null if a total is unknown or the currency was wrong
            */
           amount: string | null;
+          /**
+           * The cycle gave too many or too few included units. The amount does not cover that
+           */
+          hasWrongIncluded: boolean;
         }[];
       };
       /**
@@ -4499,9 +4511,13 @@ export interface Operations {
             cycle: string;
             currency: string | null;
             /**
-             * The corrected total less the closed one, whatever adjustments it has. null if the included units or the currency were wrong
+             * What the right fees and prices would add to the total, whatever adjustments it has. null if a total is unknown or the currency was wrong
              */
             amount: string | null;
+            /**
+             * The cycle gave too many or too few included units. The amount does not cover that
+             */
+            hasWrongIncluded: boolean;
           }[];
         };
         /**

@@ -1,4 +1,5 @@
 import { formatMoney } from "../../lib/billing/money.ts";
+import { remedyText } from "../../lib/business/misstated.ts";
 import type { PushResult } from "../../lib/server/api/price-list-routes.ts";
 
 type Change = PushResult["changes"][number];
@@ -35,10 +36,7 @@ function correctionLines({ replaces, statementsToAdjust, isCountExact, statement
   return [
     `    Replaces, from ${new Date(replaces.atMs).toISOString()}: ${replaces.description}.`,
     `    Closed statements that need an adjustment: ${isCountExact ? "" : "about "}${statementsToAdjust}.`,
-    ...statements.map(
-      ({ accountId, cycle, currency, amount }) =>
-        `      ${accountId} ${cycle}: ${amount === null || currency === null ? "check its amount" : formatMoney(amount, currency)}`,
-    ),
+    ...statements.map((each) => `      ${each.accountId} ${each.cycle}: ${remedyText(each)}`),
   ];
 }
 

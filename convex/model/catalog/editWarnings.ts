@@ -1,3 +1,4 @@
+import { monthlyAllowance } from "../../../lib/pricing/allowance";
 import { describeDifference, type Difference, differences } from "../../../lib/pricing/edit";
 import { hasHigherFee } from "../../../lib/pricing/fees";
 import type { FieldName, FieldValues, PlanTerms } from "../../../lib/pricing/fields";
@@ -52,7 +53,10 @@ function changeWarning(before: PlanTerms, difference: Difference): Warning[] {
   // A removed price has its own warning.
   if (change === undefined || (field === "prices" && after === undefined)) return [];
   const isRolloverRemoved = field === "rollover" && after === undefined;
-  const isFirstPrice = field === "prices" && difference.before === undefined && before.included?.[feature];
+  const isFirstPrice =
+    field === "prices" &&
+    difference.before === undefined &&
+    monthlyAllowance({ terms: before, seats: 1 }, feature);
   const effect = isRolloverRemoved
     ? "Customers lose their unspent rolled units now"
     : isFirstPrice

@@ -36,14 +36,14 @@ export async function writePlan(
     { includedFeatures, isNew },
   );
   const revised = { ...plan, priceRevision, hadFee: fee === undefined ? row?.hadFee : (true as const) };
-  if (row === null || base === null) await ctx.db.insert("plans", { ...revised, termsSinceMs: nowMs });
+  if (row === null) await ctx.db.insert("plans", { ...revised, termsSinceMs: nowMs });
   else {
-    if (latest?.earlier) await ctx.db.patch(latest.earlier._id, { isDeferred });
+    if (latest?.earlier) await ctx.db.patch(latest.earlier._id, { isDeferred, correctsFee: undefined });
     const termsSinceMs = latest
       ? row.termsSinceMs
       : await recordPlanEdit(ctx, row, revised, { ...effect, nowMs });
     const isFeeEdited =
-      row.hadFee && !isDeferred && (!isSameValue(base.fee, fee) || base.currency !== currency);
+      row.hadFee && !isDeferred && (!isSameValue(base?.fee, fee) || base?.currency !== currency);
     const isEdited = latest !== undefined || !isSameValue(planTermsOf(row), planTermsOf(revised));
     await ctx.db.replace(row._id, {
       ...revised,

@@ -128,8 +128,12 @@ export async function savePlan(
   const latest = correct && row !== null ? await latestEditOf(ctx, row) : undefined;
   const base = latest?.base ?? row;
   const plan = await changedPlan(ctx, base, change);
-  // A plan's first terms have nothing that customers could keep until their next cycle.
-  const isDeferred = effective === "next_cycle" && row !== null && latest?.earlier !== null;
+  const isDeferred = effective === "next_cycle" && row !== null;
+  if (isDeferred && latest?.earlier === null)
+    refuse(
+      "invalid",
+      'This would correct the plan\'s first terms, so customers have no earlier ones to keep. Omit either "correct" or "effective"',
+    );
   if (row !== null && !isDeferred)
     await checkImmediateEdit(ctx, row, { before: base ?? row, after: plan, correct, correctFee }, nowMs);
   const warnings = planWarnings(base, plan, await quantityFeatures(ctx));
@@ -147,7 +151,7 @@ export async function savePlan(
   }
   const isNewCorrection = correctFee
     ? !(await lastRowBefore(ctx, planSubject(plan.key), Infinity))?.correctsFee
-    : latest !== undefined && isDeferred !== (latest.earlier?.isDeferred ?? false);
+    : latest?.earlier && (latest.earlier.correctsFee ?? isDeferred !== (latest.earlier.isDeferred ?? false));
   // Every request of the plan's customers reads its row, so a repeated save must not write it.
   if (row === null || isNewCorrection || !isSameValue(viewPlan(row), plan)) {
     const effect = { isDeferred: isDeferred || undefined, correctsFee: correctFee || undefined };

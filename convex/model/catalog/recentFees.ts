@@ -24,8 +24,9 @@ export async function recentFeesOf(
   const fees: FeeTerms[] = [];
   let replacedRevision = Infinity;
   for (const { currency, fee, correctsFee, fromMs, revision = 0, replaces } of rows) {
-    if (revision < replacedRevision) fees.push({ currency, fee });
-    replacedRevision = Math.min(replacedRevision, replaces?.revision ?? Infinity);
+    if (revision >= replacedRevision) continue;
+    fees.push({ currency, fee });
+    replacedRevision = replaces?.revision ?? Infinity;
     if (correctsFee || fromMs < nowMs - CYCLE_MS_MAX) break;
   }
   return fees;

@@ -1,4 +1,5 @@
 import { type Infer, v } from "convex/values";
+import { isSameValue } from "../../../lib/shared/same-value";
 import { internal } from "../../_generated/api";
 import type { Id } from "../../_generated/dataModel";
 import { internalMutation, type MutationCtx } from "../../_generated/server";
@@ -50,12 +51,11 @@ export async function changeCustomer(
   const warnings = await warningsOf(before, reader, saved.customer, change);
   if (before.latest === undefined) return { ...saved, warnings };
   const replaces = viewLatestChange(before.latest, before.account, before.settings);
-  const correction = await describeCorrection(
-    ctx,
-    replaces,
-    { accounts: [reader.stored], hasMore: false },
-    nowMs,
+  const changesIncluded = (["plan", "seats", "included"] as const).some(
+    (name) => !isSameValue(before.settings[name] ?? null, saved.customer[name] ?? null),
   );
+  const reach = { accounts: [reader.stored], hasMore: false, changesIncluded };
+  const correction = await describeCorrection(ctx, replaces, reach, nowMs);
   return { ...saved, warnings, correction };
 }
 

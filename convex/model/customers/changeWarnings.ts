@@ -9,11 +9,11 @@ import type { CustomerSettings } from "../../../lib/pricing/requests";
 import { periodAt, type Timeline } from "../../../lib/pricing/timeline";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
-import { rolledUnder, rolledUnitsOf } from "../gate/rollover";
+import { rolledUnitsOf } from "../gate/rollover";
 import { GateState } from "../gate/state";
 import { adjustmentsOf } from "../statements/adjustments";
 import { priceTimeline } from "../terms/history";
-import { AccountReader } from "../terms/reader";
+import type { AccountReader } from "../terms/reader";
 import { ownMaxOverageApplies, termsAt } from "../terms/terms";
 import { type CustomerChange, type SavedCustomer, viewCustomer } from "./customers";
 import { describeChanges, type LatestChange, latestChangeOf, settingsOf } from "./latestChange";
@@ -40,6 +40,8 @@ type Customer = SavedCustomer["customer"];
 interface Snapshot {
   readonly account: Doc<"accounts">;
   readonly settings: CustomerSettings;
+  /** If the request can change the plan. */
+  readonly rolledUnits?: ReadonlyMap<string, number>;
   /** With `correct`. */
   readonly latest?: LatestChange;
   /** With `correctFee`. */
@@ -49,13 +51,15 @@ interface Snapshot {
 export async function snapshotOf(
   ctx: Pick<QueryCtx, "db">,
   account: Doc<"accounts">,
-  { correct, correctFee }: CustomerChange,
+  { plan, nextPlan, correct, correctFee }: CustomerChange,
   nowMs: number,
 ): Promise<Snapshot> {
-  const reader = new AccountReader(ctx, account, nowMs);
+  const reader = new GateState(ctx, account, nowMs);
+  const mayMove = correct || nextPlan || (plan !== undefined && plan !== account.localPlanKey);
   return {
     account,
     settings: settingsOf(await viewCustomer(ctx, account, nowMs)),
+    rolledUnits: mayMove ? await unspentRolled(reader) : undefined,
     latest: correct ? await latestChangeOf(ctx, account) : undefined,
     timeline: correctFee ? await priceTimeline(reader, reader.cycle) : undefined,
   };
@@ -75,7 +79,7 @@ export async function warningsOf(
     ...(isMoved ? await currencyWarnings(reader) : []),
     ...(isMoved ? keptSettings(customer, change) : []),
     ...(await ignoredMaxOverage(reader, change)),
-    ...(isMoved ? await droppedRolledUnits(before.account, reader) : []),
+    ...(isMoved ? await droppedRolledUnits(before, reader) : []),
     ...(await feeWarnings(before, reader, change)),
   ];
 }
@@ -121,22 +125,24 @@ async function ignoredMaxOverage(reader: AccountReader, { maxOverage }: Customer
   return warnings;
 }
 
-async function droppedRolledUnits(before: Doc<"accounts">, reader: AccountReader): Promise<Warning[]> {
-  const state = new GateState(reader.ctx, reader.stored, reader.nowMs);
-  const previous = before.localPlanKey === undefined ? null : await reader.storedPlan(before.localPlanKey);
-  const warnings: Warning[] = [];
-  for (const feature of Object.keys(previous?.rollover ?? {})) {
-    const units = await unspentRolled(state, feature);
-    const message = `The new plan has no rollover, so the customer loses ${units.toLocaleString("en-US")} unspent rolled units of ${feature}`;
-    if (units > 0) warnings.push({ code: "rolled_units_dropped", message });
+/** By feature. */
+async function unspentRolled(state: GateState): Promise<Map<string, number>> {
+  const unspent = new Map<string, number>();
+  for (const feature of Object.keys((await state.plan())?.rollover ?? {})) {
+    const { includedUnits: givenUnits = 0 } = await state.budget(feature);
+    unspent.set(feature, (await rolledUnitsOf(state, feature, state.cycle)) - givenUnits);
   }
-  return warnings;
+  return unspent;
 }
 
-/** The rolled units that the current terms do not give. */
-async function unspentRolled(state: GateState, feature: string): Promise<number> {
-  const usableUnits = await rolledUnder(state, await termsAt(state, feature));
-  return (await rolledUnitsOf(state, feature, state.cycle)) - usableUnits;
+async function droppedRolledUnits({ rolledUnits }: Snapshot, reader: AccountReader): Promise<Warning[]> {
+  const warnings: Warning[] = [];
+  for (const [feature, units] of rolledUnits ?? []) {
+    const message = `The new plan has no rollover, so the customer loses ${units.toLocaleString("en-US")} unspent rolled units of ${feature}`;
+    if (units > 0 && !(await termsAt(reader, feature)).hasRollover)
+      warnings.push({ code: "rolled_units_dropped", message });
+  }
+  return warnings;
 }
 
 async function feeWarnings(

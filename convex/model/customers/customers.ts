@@ -228,7 +228,7 @@ export async function saveCustomer(
   const stripeSubscription =
     stripeCustomerId === stored.stripeCustomerId ? stored.stripeSubscription : undefined;
   const customer = await viewCustomer(ctx, { ...account, stripeCustomerId, stripeSubscription }, nowMs);
-  if (correctFee || !isSameValue(customer, before)) {
+  if (correctFee || change.replacesFeeCorrection || !isSameValue(customer, before)) {
     if (before && latest && !change.fromStripe)
       await recordLatestChange(ctx, accountId, latest, before, customer, change, nowMs);
     const isRestarted = found.cycleRestarts?.length !== stored.cycleRestarts?.length;
@@ -259,7 +259,11 @@ function correctionOf(
       "invalid",
       `"correct" cannot change ${owner ? "kindeUserId or kindeOrgCode" : "stripeCustomerId"}. Send that separately`,
     );
-  return { ...inPlaceOf(latest, settingsOf(before), request, nowMs), replaces: latest.replaces };
+  return {
+    ...inPlaceOf(latest, settingsOf(before), request, nowMs),
+    replaces: latest.replaces,
+    replacesFeeCorrection: latest.correctsFee,
+  };
 }
 
 async function recordLatestChange(

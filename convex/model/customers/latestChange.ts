@@ -8,7 +8,6 @@ import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import { accountSubject, lastRowBefore, replacedAfter, replacedBy } from "../catalog/history";
 import type { ReplacedChange } from "../catalog/latestEdit";
-import { ownLimitUnits } from "../terms/limits";
 
 /**
  * A customer's latest change, which a request with `correct` replaces. The account stores the values that it overwrote. A
@@ -24,19 +23,25 @@ type Customer = FieldValues<(typeof CUSTOMER_FIELDS)[number]> &
 export interface LatestChange {
   readonly replaces: Replaced;
   readonly before?: CustomerSettings;
+  /** A correction that sends nothing else has something to take back, or repeats one that did. */
+  readonly canUndo?: boolean;
+  /** The change was sent with `correctFee`, which a correction takes back too. */
+  readonly correctsFee?: true;
 }
 
 const NAMES = ["plan", "seats", "nextPlan", ...CUSTOMER_FIELDS] as const;
 
 export async function latestChangeOf(ctx: Pick<QueryCtx, "db">, account: Account): Promise<LatestChange> {
-  if (account.latestChange !== undefined) {
-    const { before, ...replaces } = account.latestChange;
-    return { replaces, before };
-  }
   const newest = await lastRowBefore(ctx, accountSubject(account._id), Infinity);
   const ownMs = account.termsSinceMs ?? account.createdAtMs;
   const isNewest = newest !== null && (newest.replaces !== undefined || newest.fromMs >= ownMs);
-  return { replaces: isNewest ? replacedBy(newest) : replacedAfter(newest, ownMs) };
+  const { before, ...replaces } = account.latestChange ?? {
+    ...(isNewest ? replacedBy(newest) : replacedAfter(newest, ownMs)),
+    before: undefined,
+  };
+  const row = (newest?.revision ?? 0) >= replaces.revision ? newest : null;
+  const canUndo = before !== undefined || row?.correctsFee === true || row?.replaces !== undefined;
+  return { replaces, before, canUndo, correctsFee: row?.correctsFee };
 }
 
 /** What a correction of a change that is about to be made would replace. */
@@ -48,10 +53,14 @@ export async function nextChangeOf(
   return replacedAfter(await lastRowBefore(ctx, accountSubject(account._id), Infinity), nowMs);
 }
 
-/** Call it before an operator changes one of a customer's own limits. */
-export async function recordLimitChange(ctx: MutationCtx, account: Account, nowMs: number): Promise<void> {
+/** For an operator's change of one own setting. `before` is what that setting was. */
+export async function recordOwnChange(
+  ctx: MutationCtx,
+  account: Account,
+  before: CustomerSettings,
+  nowMs: number,
+): Promise<void> {
   if (account.externalId === undefined) return;
-  const before = { limits: await ownLimitUnits(ctx, account._id) };
   await ctx.db.patch(account._id, { latestChange: { ...(await nextChangeOf(ctx, account, nowMs)), before } });
 }
 
@@ -71,11 +80,16 @@ export function overwritten(before: CustomerSettings, after: CustomerSettings): 
 
 /** The request that leaves a customer as `change` would have, if it had been sent in place of the latest change. */
 export function inPlaceOf<Change extends CustomerSettings>(
-  { before }: LatestChange,
+  { before, canUndo }: LatestChange,
   current: CustomerSettings,
   change: Change,
   nowMs: number,
 ): Change {
+  if (!canUndo && NAMES.every((name) => change[name] === undefined))
+    refuse(
+      "invalid",
+      "The values from before the customer's latest change are not stored, so it cannot be undone. Send the right plan, seats or settings with the correction",
+    );
   const earlier = { ...current, ...before };
   const { plan = earlier.plan } = change;
   // A move removes a scheduled change.

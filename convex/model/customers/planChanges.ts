@@ -52,7 +52,8 @@ export async function recordPlanChange(
     hasSamePrices(newest ?? { planKey: null }, choice) &&
     plan === previousPlan &&
     !cause.restart &&
-    !cause.correctsFee
+    !cause.correctsFee &&
+    !cause.replaces
   )
     return;
   await recordRevision(ctx, subject, { ...choice, ...cause }, atMs);

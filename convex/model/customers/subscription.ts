@@ -12,7 +12,7 @@ import type { MutationCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import { anchorFrom } from "../accounts/accounts";
 import { hasUsage } from "../accounts/merge";
-import { requirePlan } from "../catalog/plans";
+import { findLocalPlan, requirePlan } from "../catalog/plans";
 import { setAnchor } from "../ledger/cycleAnchor";
 import { watchFees } from "../statements/feeStatements";
 import { mayOweFees } from "../terms/fees";
@@ -42,6 +42,8 @@ export const subscriptionArgs = {
 export type SubscriptionChange = ObjectType<typeof subscriptionArgs> & {
   /** What a request with `correct` replaces. */
   readonly replaces?: Replaced;
+  /** That change was sent with `correctFee`, so replacing it has an effect even with the same plan and seats. */
+  readonly replacesFeeCorrection?: true;
   /** What only a subscription at Stripe sets. `nextSeats` goes with `nextPlan`. */
   readonly fromStripe?: { readonly isTrial?: true; readonly nextSeats?: number };
 };
@@ -89,7 +91,7 @@ export async function changeSubscription(
   const correctsFee =
     change.correctFee === true &&
     (isChanged || (await isCorrectable(new AccountReader(ctx, account, nowMs))));
-  if (isChanged || correctsFee || fromStripe !== undefined) {
+  if (isChanged || correctsFee || change.replacesFeeCorrection || fromStripe !== undefined) {
     const restart = isRestart ? { ended: cycleAt(before, nowMs).name, began: cycle.name } : undefined;
     await recordPlanChange(
       ctx,
@@ -169,7 +171,7 @@ async function checkChange(ctx: MutationCtx, account: Account, change: Subscript
     (typeof plan === "string" || nextPlan || change.restartCycle || change.correctFee)
   )
     refuse("limit_of_plan", "Kinde sets this customer's plan. Change it there, or override it with limits");
-  if (change.replaces !== undefined) checkCorrection(account, change, change.replaces);
+  if (change.replaces !== undefined) await checkCorrection(ctx, account, change, change.replaces);
   if (change.correctFee && change.restartCycle)
     refuse(
       "invalid",
@@ -186,8 +188,20 @@ async function checkChange(ctx: MutationCtx, account: Account, change: Subscript
 }
 
 /** Budgets and meters are named after their cycles, so a correction can repeat a restart but cannot add or move one. */
-function checkCorrection(account: Account, change: SubscriptionChange, { fromMs }: Replaced): void {
+async function checkCorrection(
+  ctx: MutationCtx,
+  account: Account,
+  change: SubscriptionChange,
+  { fromMs }: Replaced,
+): Promise<void> {
   if (change.correctFee) refuse("invalid", "Send either correct or correctFee");
+  const plan =
+    change.plan && change.plan !== account.localPlanKey ? await findLocalPlan(ctx, change.plan) : null;
+  if (plan !== null && Math.floor(plan._creationTime) > fromMs)
+    refuse(
+      "invalid",
+      `The plan ${JSON.stringify(plan.key)} was created after the change that this would replace. Correct the customer to another plan or none, and then move it`,
+    );
   const isRepeated = account.cycleRestarts?.at(-1)?.atMs === fromMs;
   const isMoved =
     change.cycleAnchor !== undefined && anchorFrom(change.cycleAnchor) !== account.cycleAnchorMs;

@@ -99,7 +99,9 @@ async function computeRolled(
   unitsMax: number = UNITS_MAX,
   cyclesMax: number = ROLLOVER_CYCLES_MAX,
 ): Promise<number> {
-  if (cyclesMax === 0 || cycle.startMs < state.account.createdAtMs) return 0;
+  if (cycle.startMs < state.account.createdAtMs) return 0;
+  // A balance can be older than any of its units, so a stored one counts even if a correction has been made since.
+  if (cyclesMax === 0) return (await state.budget(feature, cycle.name)).rolledUnits ?? 0;
   const previous = cycleBefore(state, cycle);
   const ceiling = Math.min(unitsMax, await ceilingAfter(state, feature, previous));
   if (ceiling === 0) return 0;

@@ -1,19 +1,21 @@
 import { type Infer, type ObjectType, v } from "convex/values";
+import { changesIncluded } from "../../../lib/pricing/allowance";
 import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
 import { internalMutation, type MutationCtx } from "../../_generated/server";
 import { rollBack, rolledBack } from "../../lib/dryRun";
 import { accountSubject, rowBeforeRevision } from "../catalog/history";
 import { CUSTOMERS_READ_MAX, customersOfPlan } from "../catalog/pendingEdits";
-import { planArgs, savedPlanValidator, savePlan } from "../catalog/plans";
+import { findLocalPlan, planArgs, savedPlanValidator, savePlan } from "../catalog/plans";
+import { watchFees } from "../statements/feeStatements";
 import { correctionValidator, describeCorrection } from "../statements/misstated";
 
 export const experimental_reuseContext = true;
 
 /** Saves or previews a change to a plan. After a correction, it also finds the closed statements that need an adjustment. */
 
-/** Each customer that has changed since a mistake costs up to two queries. */
-const CHANGES_READ_MAX = 250;
+/** Each customer that has changed since a mistake costs up to four queries. */
+const CHANGES_READ_MAX = 200;
 
 export const changedPlanValidator = savedPlanValidator
   .omit("replaced")
@@ -26,8 +28,9 @@ export async function changePlan(
   actor: string,
   nowMs: number,
 ): Promise<ChangedPlan> {
+  const mistaken = change.correct ? await findLocalPlan(ctx, change.key) : null;
   const { replaced, ...saved } = await savePlan(ctx, change, actor, nowMs);
-  if (replaced === undefined) return saved;
+  if (replaced === undefined || mistaken === null) return saved;
   if (change.dryRun) {
     const { changeAndRollBack } = internal.model.operations.planChange;
     const { correction } = await rolledBack<ChangedPlan>(
@@ -36,7 +39,24 @@ export async function changePlan(
     return { ...saved, correction };
   }
   const reached = await customersSince(ctx, change.key, replaced.atMs);
-  return { ...saved, correction: await describeCorrection(ctx, replaced, reached, nowMs) };
+  if (saved.plan.fee !== undefined) await watchFormerCustomers(ctx, reached.accounts, change.key, nowMs);
+  const isRedated = replaced.effective !== (change.effective ?? "now");
+  const reach = { ...reached, changesIncluded: isRedated || changesIncluded(mistaken, saved.plan) };
+  return { ...saved, correction: await describeCorrection(ctx, replaced, reach, nowMs) };
+}
+
+/** A correction can give a fee to customers that left a plan without one. Their statements must then be announced. */
+async function watchFormerCustomers(
+  ctx: MutationCtx,
+  accounts: readonly Doc<"accounts">[],
+  planKey: string,
+  nowMs: number,
+): Promise<void> {
+  for (const { _id, hadFee, localPlanKey, deletedAtMs } of accounts) {
+    if (hadFee || (localPlanKey === planKey && deletedAtMs === null)) continue;
+    await ctx.db.patch(_id, { hadFee: true });
+    await watchFees(ctx, _id, nowMs);
+  }
 }
 
 export const changeAndRollBack = internalMutation({

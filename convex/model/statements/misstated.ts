@@ -22,8 +22,9 @@ const misstatedValidator = v.object({
   name: v.string(),
   cycle: v.string(),
   currency: v.nullable(v.string()),
-  /** The adjustment that would make the total right. Null if it cannot be computed, as for wrong included units. */
+  /** What the right fees and prices would add to the total. Null if a total is unknown or the currency was wrong. */
   amount: v.nullable(v.string()),
+  hasWrongIncluded: v.boolean(),
 });
 type Misstated = Infer<typeof misstatedValidator>;
 
@@ -35,32 +36,36 @@ export const correctionValidator = v.object({
 });
 export type Correction = Infer<typeof correctionValidator>;
 
+export interface Reach {
+  readonly accounts: readonly Doc<"accounts">[];
+  readonly hasMore: boolean;
+  /** The corrected plan, unless a customer was corrected. */
+  readonly planKey?: string;
+  /** Whether the correction can change included units. */
+  readonly changesIncluded: boolean;
+}
+
 /**
- * Compares the cycles that closed since the replaced change. Those beyond the limit are counted without a comparison. With
- * `planKey`, only that plan was corrected.
+ * Compares the cycles that closed since the replaced change. Those beyond the limit are counted without a comparison.
  */
 export async function describeCorrection(
   ctx: MutationCtx,
   replaces: Correction["replaces"],
-  {
-    accounts,
-    hasMore,
-    planKey,
-  }: { accounts: readonly Doc<"accounts">[]; hasMore: boolean; planKey?: string },
+  reach: Reach,
   nowMs: number,
 ): Promise<Correction> {
-  const closed = accounts.flatMap((account) =>
+  const closed = reach.accounts.flatMap((account) =>
     cyclesClosedSince(account, replaces.atMs, nowMs).map((cycle) => ({ account, cycle })),
   );
   const statements: Misstated[] = [];
   let uncompared = closed.length;
   for (const { account, cycle } of closed.slice(0, COMPARED_MAX)) {
     if ((await ctx.meta.getTransactionMetrics()).databaseQueries.remaining < QUERIES_RESERVE) break;
-    statements.push(...(await compare(ctx, account, cycle, planKey, nowMs)));
+    statements.push(...(await compare(ctx, account, cycle, reach, nowMs)));
     uncompared -= 1;
   }
   const statementsToAdjust = statements.length + uncompared;
-  return { replaces, statementsToAdjust, isCountExact: uncompared === 0 && !hasMore, statements };
+  return { replaces, statementsToAdjust, isCountExact: uncompared === 0 && !reach.hasMore, statements };
 }
 
 function cyclesClosedSince(account: Doc<"accounts">, sinceMs: number, nowMs: number): Cycle[] {
@@ -76,25 +81,30 @@ async function compare(
   ctx: MutationCtx,
   account: Doc<"accounts">,
   cycle: Cycle,
-  planKey: string | undefined,
+  { planKey, changesIncluded }: Reach,
   nowMs: number,
 ): Promise<Misstated[]> {
   const state = Object.assign(new GateState(ctx, account, nowMs), { asCorrected: true });
   const { statement: closed } = await readBilledStatement(ctx, account, cycle.name, nowMs);
   const { statement: right } = await readBilledStatement(ctx, account, cycle.name, nowMs, state);
   const currency = closed.currency ?? right.currency;
-  const found = { accountId: account._id, name: account.name, cycle: cycle.name, currency, amount: null };
-  if ((right.currency ?? currency) !== currency || (await hasWrongIncluded(state, right, planKey)))
-    return [found];
-  if (closed.total === null || right.total === null) return closed.total === right.total ? [] : [found];
-  const amount = sum([right.total, times(closed.total, -1)]);
-  return Number(amount) === 0
-    ? []
-    : [{ ...found, amount: currency === null ? amount : rounded(amount, currency) }];
+  const hasWrongIncluded = changesIncluded && (await gaveWrongIncluded(state, right, planKey));
+  const isSameCurrency = (right.currency ?? currency) === currency;
+  const added =
+    isSameCurrency && closed.total !== null && right.total !== null
+      ? sum([right.total, times(closed.total, -1)])
+      : null;
+  const isSame =
+    added === null ? closed.total === right.total && closed.currency === right.currency : Number(added) === 0;
+  if (isSame && !hasWrongIncluded) return [];
+  const amount = added !== null && currency !== null ? rounded(added, currency) : added;
+  return [
+    { accountId: account._id, name: account.name, cycle: cycle.name, currency, amount, hasWrongIncluded },
+  ];
 }
 
 /** Whether the cycle gave more included units than it should have had, or billed usage although it should have had some left. */
-async function hasWrongIncluded(
+async function gaveWrongIncluded(
   state: GateState,
   { cycle, lines }: Statement,
   planKey: string | undefined,

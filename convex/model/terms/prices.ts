@@ -2,7 +2,7 @@ import type { Cycle } from "../../../lib/billing/cycle";
 import type { Price } from "../../../lib/billing/prices";
 import { isAtProvider } from "../../../lib/billing/provider";
 import type { LineKey } from "../../../lib/ledger/lines";
-import { baseRevisionOf, linePrice, priceIn } from "../../../lib/pricing/line-price";
+import { baseRevisionOf, editsOfFixedLine, linePrice, priceIn } from "../../../lib/pricing/line-price";
 import { inForce, subscriberPrice } from "../../../lib/pricing/subscriber";
 import { correctedChanges, type PlanEdit } from "../../../lib/pricing/timeline";
 import type { Doc } from "../../_generated/dataModel";
@@ -52,10 +52,7 @@ export async function priceOfLine(
     ? (await priceTimeline(reader, cycle)).filter(({ cause }) => cause && cause.fromMs < untilMs)
     : [];
   const baseRevision = baseRevisionOf(line, periods);
-  // A line with a fixed price takes only the corrections that preceded its usage.
-  const reachable = line.isPriceFixed
-    ? stored.filter(({ revision = 0 }) => revision <= priceRevision)
-    : stored;
+  const reachable = line.isPriceFixed ? editsOfFixedLine(stored, line, feature, cycle.startMs) : stored;
   const edits = await withCorrections(reader, reachable, cycle, priceRevision);
   const base =
     edits.findLast(({ revision = 0 }) => revision === baseRevision)?.terms ??

@@ -217,8 +217,11 @@ export const correction = z
             .string()
             .nullable()
             .describe(
-              "The corrected total less the closed one, whatever adjustments it has. null if the included units or the currency were wrong",
+              "What the right fees and prices would add to the total, whatever adjustments it has. null if a total is unknown or the currency was wrong",
             ),
+          hasWrongIncluded: z
+            .boolean()
+            .describe("The cycle gave too many or too few included units. The amount does not cover that"),
         }),
       )
       .describe("Those of them that were compared"),

@@ -6,6 +6,7 @@ import {
   CORRECT,
   dateOfDay,
   day,
+  decide,
   deleteCustomer,
   edit,
   fee,
@@ -20,6 +21,7 @@ import {
   REPLACE,
   runStory,
   settle,
+  type Step,
   type Story,
   titled,
   tokens,
@@ -53,6 +55,10 @@ const toAdjust = (...amounts: (string | null)[]) => ({
 const replaces = (onDay: number, text: RegExp) => ({
   correction: { replaces: { atMs: msOfDay(onDay), description: expect.stringMatching(text) } },
 });
+const announced: Step = async ({ shop, accountId }) =>
+  expect(await shop.backend().readAll("closedStatements")).toContainEqual(
+    expect.objectContaining({ accountId }),
+  );
 const rolling = { starter: { rollover: tokens(1) } };
 
 const PLAN_STORIES: Story[] = [
@@ -219,7 +225,7 @@ const PLAN_STORIES: Story[] = [
       fix("metered", { ...price("1"), ...LATER }),
       use(100, 20),
       day(32),
-      ({ shop }) => shop.decide("carry_over"),
+      decide("carry_over"),
       total("5.00", "2026-12"),
     ],
   ],
@@ -256,22 +262,73 @@ const PLAN_STORIES: Story[] = [
     ],
   ],
   [
-    "a mistyped correctFee stays a correction of the fee",
+    "a mistaken correctFee is taken back, with or without its fee",
+    { plan: "big" },
+    [
+      day(27),
+      edit("big", fee("20")),
+      edit("big", { ...fee("100"), ...CORRECT }),
+      total("100.00"),
+      fix("big", fee("100")),
+      total("200.00"),
+      fix("big", {}),
+      total("200.00"),
+    ],
+  ],
+  [
+    "a correction of another plan leaves a rolled balance that is over a year old",
     starter,
     [
-      day(1),
-      edit("starter", fee("2000")),
-      day(2),
-      edit("starter", { ...fee("2"), ...CORRECT }),
-      day(3),
-      fix("starter", fee("20")),
-      total("20.00"),
+      ...Array.from({ length: 14 }, (_, month) => [day(45 + 30.4 * month), use(1000)]).flat(),
+      fix("big", fee("9")),
+      included(2000),
     ],
+    rolling,
+  ],
+  [
+    "usage that was carried over from under the mistake gets the right price",
+    { plan: "metered" },
+    [
+      day(1),
+      edit("metered", price("5")),
+      day(31),
+      use(100, 20),
+      decide("carry_over"),
+      fix("metered", {}),
+      total("5.00", "2026-12"),
+    ],
+  ],
+  [
+    "a wrong fee does not count as wrong included units",
+    { plan: "team" },
+    [
+      day(1),
+      edit("team", fee("49", true)),
+      use(1500),
+      day(15),
+      change({ seats: 2 }),
+      day(31),
+      fix("team", {}, { correction: { statements: [{ amount: "-44.00", hasWrongIncluded: false }] } }),
+    ],
+  ],
+  [
+    "a plan's first terms cannot be deferred",
+    { plan: "metered" },
+    [use(1000), fix("metered", { ...price("1"), ...LATER }, refused(/effective/)), total("50.00")],
   ],
   [
     "a fee that was forgotten is owed by a customer that has left",
     { plan: "metered" },
-    [day(15), edit("metered", units(5)), day(16), move("free"), fix("metered", fee("30")), total("15.00")],
+    [
+      day(15),
+      edit("metered", units(5)),
+      day(16),
+      move("free"),
+      fix("metered", fee("30")),
+      total("15.00"),
+      day(32),
+      announced,
+    ],
   ],
   [
     "closed statements keep their amounts, and the response lists their adjustments",
@@ -301,7 +358,7 @@ const PLAN_STORIES: Story[] = [
       edit("starter", units(100)),
       use(500),
       day(31),
-      fix("starter", {}, toAdjust(null)),
+      fix("starter", {}, { correction: { statements: [{ amount: "0.00", hasWrongIncluded: true }] } }),
       total("40.00"),
     ],
   ],
@@ -312,6 +369,7 @@ const PLAN_STORIES: Story[] = [
       use(10),
       day(1),
       edit("metered", price("5")),
+      day(2),
       move("big", { restartCycle: true }),
       fix("metered", {}, toAdjust("-49.50")),
       total("50.00"),
@@ -439,6 +497,45 @@ const CUSTOMER_STORIES: Story[] = [
     ],
   ],
   [
+    "nor that of a rate that an operator set",
+    starter,
+    [
+      day(15),
+      move("big"),
+      ({ shop, accountId }) => shop.operator(`PATCH /accounts/${accountId}`, { jobsPerMinute: 1 }),
+      redo({ jobsPerMinute: 100 }),
+      total("110.00"),
+    ],
+  ],
+  [
+    "a mistaken correctFee is taken back",
+    { plan: "team", seats: 50 },
+    [
+      day(27),
+      change({ seats: 1 }),
+      change({ seats: 10, ...CORRECT }),
+      total("190.00"),
+      redo({ seats: 10 }),
+      total("950.00"),
+      redo({}),
+      total("950.00"),
+    ],
+  ],
+  [
+    "also one that changed nothing else",
+    { plan: "team", seats: 50 },
+    [day(27), change({ seats: 1 }), change(CORRECT), total("19.00"), redo({}), redo({}), total("950.00")],
+  ],
+  [
+    "a plan that did not exist at the mistake is refused",
+    { plan: "big" },
+    [
+      day(15),
+      ({ shop }) => shop.put("custom", { limits: {} }),
+      redo({ plan: "custom" }, refused(/created after/)),
+    ],
+  ],
+  [
     "a change that should have been a move counts from its time",
     starter,
     [day(15), change(units(5)), day(29), redo({ plan: "big" }), total("110.00"), included(20_000)],
@@ -456,7 +553,12 @@ const CUSTOMER_STORIES: Story[] = [
   [
     "a scheduled change that has taken effect",
     { ...starter, nextPlan: { plan: "big", at: dateOfDay(15) } },
-    [day(20), redo({ plan: "team", seats: 2 }, replaces(15, /big/)), total("29.00")],
+    [
+      day(20),
+      redo({}, refused(/cannot be undone/)),
+      redo({ plan: "team", seats: 2 }, replaces(15, /big/)),
+      total("29.00"),
+    ],
   ],
   [
     "own included units that were wrong over a cycle's end do not roll",

@@ -175,6 +175,12 @@ const STORIES: Story[] = [
     leaving,
   ],
   [
+    "so does a restart",
+    starter,
+    [day(31), change({ plan: "big", restartCycle: true }, dropped(/1,000 unspent/))],
+    leaving,
+  ],
+  [
     "a refund does not turn dropped units into the plan's own",
     starter,
     [day(31), use(400), day(57.9), move("big"), refundFirst, use(100), included(2900)],

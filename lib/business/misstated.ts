@@ -1,0 +1,16 @@
+import { formatMoney } from "../billing/money.ts";
+
+interface Misstated {
+  readonly currency: string | null;
+  readonly amount: string | null;
+  readonly hasWrongIncluded: boolean;
+}
+
+/** What a closed statement needs after a correction, such as "adjust by -$90.00". */
+export function remedyText({ currency, amount, hasWrongIncluded }: Misstated): string {
+  const adjustment =
+    amount === null || currency === null
+      ? "check its total"
+      : Number(amount) !== 0 && `adjust by ${formatMoney(amount, currency)}`;
+  return [adjustment, hasWrongIncluded && "check its included units"].filter(Boolean).join(", and ");
+}
