@@ -60,8 +60,8 @@ export const gateTables = {
     correctionCount: v.optional(v.number()),
     /** How many of them this cycle needed when an earlier one last changed. They stay, even if that cycle leaves fewer. */
     protectedRolledUnits: v.optional(v.number()),
-    /** How many of them were given. They stay given under a plan without rollover. */
-    spentRolledUnits: v.optional(v.number()),
+    /** Included units that were given under a plan with rollover. A later plan without it drops the other rolled units. */
+    givenWithRolloverUnits: v.optional(v.number()),
     /** Billable units that cost nothing when they were used. Written by model/gate/unpricedUsage.ts. */
     unpricedLines: v.optional(v.array(v.object({ ...lineKeyFields, units: v.number() }))),
     /** Unbilled work of the cycle's jobs. */

@@ -23,7 +23,7 @@ import { findLapsedJobs } from "../../lib/lookups";
 import { termsOfJob } from "../terms/jobTerms";
 import { lastKnownUnits } from "../terms/limits";
 import { type Terms, termsAt } from "../terms/terms";
-import { countSpentRolled, rollForward } from "./rollover";
+import { countGiven, rollForward } from "./rollover";
 import { type BalanceRow, type BudgetRow, type GateState, inOrderOfPayment, isGrant } from "./state";
 import { countUnpriced } from "./unpricedUsage";
 
@@ -139,7 +139,7 @@ export async function applyCharge(
 ): Promise<{ parts: Parts; draws: Draw[] }> {
   const parts = splitPayment(charge, await state.includedUnder(charge.terms), charge.budget);
   state.addToBudget(charge.budget, parts);
-  countSpentRolled(charge.budget, charge.terms);
+  countGiven(charge.budget, charge.terms, parts.includedUnits ?? 0);
   await countUnpriced(state, charge.budget, charge.terms, parts.units);
   await rollForward(state, charge.budget);
   const draws: Draw[] = charge.grants.map(({ grantId, units }) => ({ balanceId: grantId, units }));

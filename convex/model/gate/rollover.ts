@@ -1,5 +1,6 @@
 import { type Cycle, cycleByName, periodOf } from "../../../lib/billing/cycle";
 import { cyclesBetween } from "../../../lib/business/months";
+import type { LineKey } from "../../../lib/ledger/lines";
 import { monthlyAllowance, rolloverCycles } from "../../../lib/pricing/allowance";
 import { ROLLOVER_CYCLES_MAX } from "../../../lib/pricing/fields";
 import { periodAt, type Purchase } from "../../../lib/pricing/timeline";
@@ -45,15 +46,30 @@ export async function rolledUnder(state: GateState, terms: Terms): Promise<numbe
   const { feature, budgetCycle: cycle, hasRollover } = terms;
   if (hasRollover) return await rolledUnitsOf(state, feature, cycle);
   if (!hasLocalPlans(state.account)) return 0;
-  const { spentRolledUnits = 0 } = await state.budget(feature, cycle.name);
-  if (spentRolledUnits === 0) return 0;
-  return Math.min(spentRolledUnits, await rolledUnitsOf(state, feature, cycle));
+  const { givenWithRolloverUnits: givenUnits = 0 } = await state.budget(feature, cycle.name);
+  if (givenUnits === 0) return 0;
+  return Math.min(givenUnits, await rolledUnitsOf(state, feature, cycle));
 }
 
 /** Call it after a budget has given included units. Rolled units are spent before the cycle's own. */
-export function countSpentRolled(budget: BudgetRow, { hasRollover }: Terms): void {
-  const { rolledUnits = 0, includedUnits: givenUnits = 0 } = budget;
-  if (hasRollover && rolledUnits > 0) budget.spentRolledUnits = Math.min(rolledUnits, givenUnits);
+export function countGiven(budget: BudgetRow, { hasRollover }: Terms, includedUnits: number): void {
+  if (!hasRollover || !budget.rolledUnits) return;
+  const { givenWithRolloverUnits: units } = budget;
+  budget.givenWithRolloverUnits = units === undefined ? budget.includedUnits : units + includedUnits;
+}
+
+/** Call it after a refund has returned included units of a line. Rolled units that return are unspent again. */
+export async function countReturned(
+  state: GateState,
+  budget: BudgetRow,
+  { planKey }: LineKey,
+  includedUnits: number,
+): Promise<void> {
+  if (!budget.givenWithRolloverUnits) return;
+  const terms = planKey === null ? null : await state.storedPlan(planKey);
+  const leftUnits =
+    budget.givenWithRolloverUnits - (rolloverCycles({ terms }, budget.feature) > 0 ? includedUnits : 0);
+  budget.givenWithRolloverUnits = Math.max(0, Math.min(leftUnits, budget.includedUnits ?? 0));
 }
 
 /** The included units of the terms with those that rolled in, less those that a later cycle has spent or holds. */

@@ -24,7 +24,7 @@ import { notifyBudget, notifyGrant, notifyLimitReached } from "./notifications";
 import { grantRefreshLease, type RefreshAnswer } from "./refreshLease";
 import { type RefusedRequest, storeRefusals } from "./refusals";
 import { applyCharge, type Charge, type Draw } from "./payment";
-import { rollForward } from "./rollover";
+import { countReturned, rollForward } from "./rollover";
 import { type BudgetRow, GateState, isGrant, type NewWindow } from "./state";
 import { addUnpriced } from "./unpricedUsage";
 import { cachedLimitName } from "../terms/limits";
@@ -120,7 +120,7 @@ export class UnitOfWork extends GateState<MutationCtx> {
   ): Promise<void> {
     this.addToBudget(budget, parts);
     addUnpriced(budget, line, parts.units);
-    budget.spentRolledUnits &&= Math.min(budget.spentRolledUnits, budget.includedUnits ?? 0);
+    await countReturned(this, budget, line, -(parts.includedUnits ?? 0));
     await rollForward(this, budget);
     for (const { balanceId, units } of draws) await this.addToBalance(balanceId, units, 0);
     await this.insertDraws(entryKey, draws);

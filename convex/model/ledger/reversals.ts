@@ -9,7 +9,7 @@ import { must } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import type { AccountReader } from "../terms/reader";
-import { termsAt } from "../terms/terms";
+import { eventNameOf } from "../terms/terms";
 import { findEntryByKey, findLastMove } from "./entries";
 import { type EntryInput, recordInMeter } from "./ledger";
 import { groupsOf, lineOfEntry, linesOf, pricedLinesOf } from "./lines";
@@ -68,10 +68,7 @@ async function divideRefund(
     (each) => own && each.includes(own),
   );
   if (own === undefined || group === undefined) return { parts: entry };
-  const costsMoney =
-    own.price === null
-      ? await (await termsAt(reader, entry.feature, entry.atMs)).isPriced()
-      : !isZeroPrice(own.price.rule);
+  const costsMoney = own.price === null ? await isSentToStripe(reader, meter) : !isZeroPrice(own.price.rule);
   const removals = await removalsOf(reader.ctx, meter);
   const indexes = group.map((each) => all.indexOf(each));
   const removed = removals.flatMap(({ removed: { lines } }) =>
@@ -84,6 +81,15 @@ async function divideRefund(
     parts,
     otherLine: group.reduce((most, each) => (each.parts.units > most.parts.units ? each : most)),
   };
+}
+
+/** Such usage has a price at Stripe, even if it has none here. */
+async function isSentToStripe(
+  reader: AccountReader,
+  { agreementId, feature }: Doc<"meters">,
+): Promise<boolean> {
+  const agreement = (await reader.agreements()).find((each) => each.agreementId === agreementId);
+  return agreement?.provider === "stripe" && (await eventNameOf(reader, feature)) !== undefined;
 }
 
 /** Takes `parts` of an entry out of the meter that it is in now. */

@@ -148,7 +148,7 @@ export async function readTerms(
   };
 }
 
-async function eventNameOf(reader: AccountReader, feature: string): Promise<string | undefined> {
+export async function eventNameOf(reader: AccountReader, feature: string): Promise<string | undefined> {
   return (await reader.once(`feature ${feature}`, () => findFeature(reader.ctx, feature)))?.stripe?.eventName;
 }
 

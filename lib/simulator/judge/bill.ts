@@ -60,7 +60,7 @@ export class Bill {
   /** What each balance has given, by names such as `used tokens 2026-10` and `grant top-up`. */
   readonly spent: Sums = new Sums();
   /** By feature and cycle. */
-  private readonly spentRolled = new Map<string, number>();
+  private readonly givenWithRollover = new Map<string, number>();
   private readonly revoked = new Set<string>();
   /** Of running jobs. */
   private holds: HoldWithTerms[] = [];
@@ -107,10 +107,15 @@ export class Bill {
         const budget = `${charge.feature} ${budgetCycle}`;
         for (const [name, units] of draws) this.spent.add(name, -units);
         this.spent.add(`included ${budget}`, -charge.includedUnits);
-        this.spentRolled.set(
-          budget,
-          Math.min(this.spentRolled.get(budget) ?? 0, this.spent.of(`included ${budget}`)),
-        );
+        const givenUnits = this.givenWithRollover.get(budget);
+        const rolls = timeline.newest(charge.terms.plan?.key)?.rollover?.[charge.feature] !== undefined;
+        if (givenUnits !== undefined) {
+          const leftUnits = givenUnits - (rolls ? charge.includedUnits : 0);
+          this.givenWithRollover.set(
+            budget,
+            Math.max(0, Math.min(leftUnits, this.spent.of(`included ${budget}`))),
+          );
+        }
         return this.charges.refund(charge, operation.atMs);
       }
       case "accept":
@@ -158,7 +163,7 @@ export class Bill {
     const hasRollover = rolls || terms.plan?.rollover?.[feature] !== undefined;
     const rolled = hasRollover
       ? allRolled
-      : Math.min(allRolled, this.spentRolled.get(`${feature} ${cycle.name}`) ?? 0);
+      : Math.min(allRolled, this.givenWithRollover.get(`${feature} ${cycle.name}`) ?? 0);
     const units = (bought ?? 0) + rolled;
     const spareUnits = Math.max(0, (timeline.included(feature, cycle) ?? 0) + allRolled - units);
     const included = Math.max(0, units - Math.max(0, rollover.protectLater(feature, cycle) - spareUnits));
@@ -349,8 +354,12 @@ export class Bill {
     for (const name of [`used ${budget}`, ...planWindows.keys()]) draw(name, budgetUnits);
     // A refund returns the included units that its charge has by then.
     this.spent.add(`included ${budget}`, includedUnits);
-    if (usage.rolledUnits > 0)
-      this.spentRolled.set(budget, Math.min(usage.rolledUnits, this.spent.of(`included ${budget}`)));
+    const givenUnits = this.givenWithRollover.get(budget);
+    if (usage.rolledUnits > 0 && this.spent.of(`included ${budget}`) > 0)
+      this.givenWithRollover.set(
+        budget,
+        givenUnits === undefined ? this.spent.of(`included ${budget}`) : givenUnits + includedUnits,
+      );
     draw(`prepaid ${budget}`, prepaidUnits);
     for (const [name, counted] of usage.countOthers(units - shortUnits)) draw(name, counted);
 

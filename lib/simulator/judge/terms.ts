@@ -229,6 +229,10 @@ export class Timeline {
     return [{ terms, plan: terms.plan, seats: terms.own.seats ?? 1, fromMs: startMs }];
   }
 
+  newest(key: string | undefined): Plan | undefined {
+    return this.plans.get(key ?? "");
+  }
+
   lastOf(cycle: Cycle): Terms {
     return this.purchasesOf(cycle).at(-1)!.terms;
   }

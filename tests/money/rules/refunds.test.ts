@@ -96,6 +96,12 @@ const STORIES: Story[] = [
     { starter: { prices: tokens("0") } },
   ],
   [
+    "also if the customer was then corrected to a plan with a price",
+    {},
+    [day(1), move("starter"), use(1000), use(900), move("big", { correct: true }), refundFirst, given(0)],
+    { starter: { prices: {} } },
+  ],
+  [
     "this cycle's included units do not pay for a job of the previous one",
     starter,
     [

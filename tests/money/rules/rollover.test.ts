@@ -181,9 +181,15 @@ const STORIES: Story[] = [
     leaving,
   ],
   [
+    "nor does backdated usage bring them back",
+    starter,
+    [day(31), use(400), day(57.9), move("big"), use(1000), use(1, 40), included(3301)],
+    leaving,
+  ],
+  [
     "a refund does not turn dropped units into the plan's own",
     starter,
-    [day(31), use(400), day(57.9), move("big"), refundFirst, use(100), included(2900)],
+    [day(31), use(400), day(57.9), move("big"), use(1000), refundFirst, included(2900)],
     leaving,
   ],
   [
