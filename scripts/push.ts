@@ -49,7 +49,7 @@ await runCommand("push", USAGE, OPTIONS, async (options) => {
   let effective: Effective | null = options["next-cycle"] ? "next_cycle" : "now";
   const mayAsk = process.stdin.isTTY && process.stdout.isTTY && !options.yes && !options.json;
   if (mayAsk && effective === "now" && !options["dry-run"])
-    effective = await confirmEffective(await push("now", true), url, askInTerminal);
+    effective = await confirmEffective(() => push("now", true), url, askInTerminal);
   if (effective === null) throw new CliError("canceled, so nothing was saved");
   const result = await push(effective, options["dry-run"]);
   console.log(options.json ? JSON.stringify(result, null, 2) : reportOf(result, url));

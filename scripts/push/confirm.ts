@@ -1,6 +1,8 @@
 import { createInterface } from "node:readline/promises";
+import { isDeepStrictEqual } from "node:util";
 import { needsConfirmation } from "../../lib/pricing/slips.ts";
 import type { PushResult } from "../../lib/server/api/price-list-routes.ts";
+import { CliError } from "../support/cli.mjs";
 import { reportOf } from "./report.ts";
 
 export type Effective = "now" | "next_cycle";
@@ -8,18 +10,28 @@ export type Effective = "now" | "next_cycle";
 const QUESTION =
   'This changes open cycles. Type "now" to apply it now, or "next" to apply it from each customer\'s next cycle. Anything else cancels: ';
 
-/** When to apply a push, given its dry run. It asks only if the push changes open cycles. Null means that it was canceled. */
+/** When to apply a push. It asks only if the push changes open cycles. Null means that it was canceled. */
 export async function confirmEffective(
-  preview: PushResult,
+  dryRun: () => Promise<PushResult>,
   url: string,
   ask: (question: string) => Promise<string>,
 ): Promise<Effective | null> {
+  const preview = await dryRun();
   const isAsked =
     preview.warnings.some(needsConfirmation) ||
     preview.changes.some((change) => change.correction ?? Number(change.preview?.maxAdditionalFee ?? 0) > 0);
   if (!isAsked) return "now";
   const answer = (await ask(`${reportOf(preview, url)}\n\n${QUESTION}`)).trim().toLowerCase();
-  return answer === "now" ? "now" : answer === "next" ? "next_cycle" : null;
+  if (answer !== "now" && answer !== "next") return null;
+  if (!isDeepStrictEqual(editsOf(preview), editsOf(await dryRun())))
+    throw new CliError(
+      "the price list changed on the server while you were asked, so nothing was saved; push again",
+    );
+  return answer === "now" ? "now" : "next_cycle";
+}
+
+function editsOf({ changes }: PushResult): unknown[] {
+  return changes.map(({ fields, correction }) => [fields, correction?.replaces]);
 }
 
 /** The end of the input counts as an empty answer. */

@@ -7,7 +7,8 @@ type Correction = NonNullable<Change["correction"]>;
 
 /** What `holdfast push` prints. */
 export function reportOf({ dryRun, changes, unlisted, warnings }: PushResult, url: string): string {
-  const count = (action: Change["action"]): number => changes.filter((each) => each.action === action).length;
+  const count = (action: Change["action"]): number =>
+    changes.filter((each) => (each.correction ? "update" : each.action) === action).length;
   const [created, updated, unchanged] = [count("create"), count("update"), count("none")];
   const others = Object.entries(unlisted).filter(([, keys]) => keys.length > 0);
   const sections = [

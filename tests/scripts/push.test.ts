@@ -83,11 +83,18 @@ test.each([
 ])("a push of the price %s with the answer %j is applied %s", async (price, answer, expected, questions) => {
   await operator.call("pushPriceList", tariff("0.05"));
   await service.customers.upsert("buyer", { plan: "tariff" });
-  const preview = await operator.call("pushPriceList", { ...tariff(price), dryRun: true });
+  const preview = () => operator.call("pushPriceList", { ...tariff(price), dryRun: true });
   const asked: string[] = [];
   const ask = async (question: string) => [asked.push(question), answer][1] as string;
   expect(await confirmEffective(preview, holdfast.baseUrl, ask)).toBe(expected);
   expect(asked).toEqual(Array(questions).fill(expect.stringMatching(/"0\.05" to "5".*--next-cycle/s)));
+});
+
+test("a push is not applied if a plan was edited while it asked", async () => {
+  const preview = () => operator.call("pushPriceList", { ...tariff("5"), dryRun: true });
+  const ask = () => operator.call("pushPriceList", tariff("0.06")).then(() => "now");
+  await expect(confirmEffective(preview, holdfast.baseUrl, ask)).rejects.toThrow(/changed on the server/);
+  await operator.call("pushPriceList", tariff("0.05"));
 });
 
 test("without a terminal a push does not ask, and --correct replaces it", async () => {
