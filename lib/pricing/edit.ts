@@ -1,6 +1,7 @@
 import type { Value } from "convex/values";
 import { isSameValue } from "../shared/same-value.ts";
 import {
+  type Fee,
   FIELD_NAMES,
   type FieldName,
   FIELDS,
@@ -90,6 +91,7 @@ export function describeDifference({
 export function describeValue(path: string, value: Part): string {
   if (value === null && path.startsWith("limits.")) return "unlimited";
   if (typeof value === "number") return value.toLocaleString("en-US");
+  if (path === "fee" && value) return `${(value as Fee).amount}${(value as Fee).perSeat ? " per seat" : ""}`;
   return value === undefined || value === null ? "none" : JSON.stringify(value);
 }
 

@@ -13,7 +13,14 @@ import { recentFeesOf } from "./recentFees";
 /** What an edit of a plan does to open cycles, where that may be a slip. */
 
 const CHANGES: Partial<Record<FieldName, { code: Warning["code"]; effect: string }>> = {
-  prices: { code: "price_changed", effect: "The new price also applies to usage so far in the open cycle" },
+  prices: {
+    code: "price_changed",
+    effect: "The new price also applies to usage so far in the open cycle, except for Stripe subscribers",
+  },
+  currency: {
+    code: "price_changed",
+    effect: "The open cycle is billed in the new currency, except for Stripe subscribers",
+  },
   included: { code: "included_changed", effect: "The new amount applies in full to the open cycle" },
   includedPerSeat: { code: "included_changed", effect: "The new amount applies in full to the open cycle" },
   rollover: { code: "rollover_changed", effect: "It applies at the end of the open cycle" },
@@ -34,7 +41,13 @@ export async function editWarnings(
   { isDeferred, correctFee, latest }: Effect,
   nowMs: number,
 ): Promise<Warning[]> {
-  if (latest !== undefined) return revertedParts(row, plan, latest, isDeferred);
+  if (latest !== undefined) {
+    const isOwed = latest.earlier !== null && !isDeferred && loweredFee(latest.base, plan).length > 0;
+    const message =
+      'Customers still owe the higher fee from before the replaced edit. If that fee was a mistake too, send "correctFee": true next';
+    const owed: Warning[] = isOwed ? [{ code: "fee_still_owed", feature: "", message }] : [];
+    return [...revertedParts(row, plan, latest, isDeferred), ...owed];
+  }
   if (isDeferred) return [];
   const changes = [
     ...differences(row, plan).flatMap((each) => changeWarning(row, each)),
@@ -52,6 +65,7 @@ function changeWarning(before: PlanTerms, difference: Difference): Warning[] {
   const change = CHANGES[field];
   // A removed price has its own warning.
   if (change === undefined || (field === "prices" && after === undefined)) return [];
+  if (field === "currency" && (difference.before === undefined || after === undefined)) return [];
   const isRolloverRemoved = field === "rollover" && after === undefined;
   const isFirstPrice =
     field === "prices" &&
@@ -95,7 +109,7 @@ function revertedParts(
     // A correction that only undoes the edit, or only one value of it, is no surprise.
     ...(reverted.length + kept.size > 1 && reverted.length > 0
       ? [
-          `This undoes a part of the edit that it replaces, and changes ${reverted.join(", ")}. To keep a value, send it again`,
+          `This also takes back other parts of the replaced edit, and changes ${reverted.join(", ")}. To keep a value, send it again`,
         ]
       : []),
     ...(isBroughtForward

@@ -16,7 +16,7 @@ import { priceTimeline } from "../terms/history";
 import type { AccountReader } from "../terms/reader";
 import { ownMaxOverageApplies, termsAt } from "../terms/terms";
 import { type CustomerChange, type SavedCustomer, viewCustomer } from "./customers";
-import { describeChanges, type LatestChange, latestChangeOf, settingsOf } from "./latestChange";
+import { describeChanges, isPlainUndo, type LatestChange, latestChangeOf, settingsOf } from "./latestChange";
 
 /** The effects of a change to a customer that may be unintended. */
 
@@ -78,7 +78,7 @@ export async function warningsOf(
       : removedNextPlan(before.account, reader.account, change)),
     ...(isMoved ? await currencyWarnings(reader) : []),
     ...(isMoved ? keptSettings(customer, change) : []),
-    ...(await ignoredMaxOverage(reader, change)),
+    ...(await ignoredMaxOverage(reader, isMoved ? customer : change)),
     ...(isMoved ? await droppedRolledUnits(before, reader) : []),
     ...(await feeWarnings(before, reader, change)),
   ];
@@ -98,10 +98,11 @@ function removedNextPlan(
 
 /** A correction is applied to the customer from before its latest change, so it undoes whatever it does not send. */
 function revertedParts({ settings }: Snapshot, customer: Customer, change: CustomerChange): Warning[] {
+  if (isPlainUndo(change)) return [];
   const reverted = [...describeChanges(settings, settingsOf(customer))].flatMap(([path, text]) =>
     change[path.split(".")[0] as keyof CustomerSettings] === undefined ? text : [],
   );
-  const message = `This undoes what the request omits of the change that it replaces, and changes ${reverted.join(", ")}. To keep a value, send it again`;
+  const message = `This also takes back other parts of the replaced change, and changes ${reverted.join(", ")}. To keep a value, send it again`;
   return reverted.length === 0 ? [] : [{ code: "change_reverted", message }];
 }
 
@@ -111,11 +112,14 @@ function keptSettings(customer: Customer, change: CustomerChange): Warning[] {
   const paths = differences({}, pickFields(kept, customer)).map(({ path, after }) =>
     typeof after === "number" ? `${path} (${after.toLocaleString("en-US")})` : path,
   );
-  const message = `The customer keeps its own ${paths.join(", ")}. Its own settings replace those of every plan, so remove any that were meant for the previous plan`;
+  const message = `The customer keeps its own ${paths.join(", ")}. Its own settings outlast a plan, so remove any that were meant for the previous plan`;
   return paths.length === 0 ? [] : [{ code: "own_settings_kept", message }];
 }
 
-async function ignoredMaxOverage(reader: AccountReader, { maxOverage }: CustomerChange): Promise<Warning[]> {
+export async function ignoredMaxOverage(
+  reader: AccountReader,
+  { maxOverage }: Pick<CustomerChange, "maxOverage">,
+): Promise<Warning[]> {
   const warnings: Warning[] = [];
   for (const feature of Object.keys(maxOverage ?? {})) {
     const terms = await termsAt(reader, feature);
@@ -129,7 +133,8 @@ async function ignoredMaxOverage(reader: AccountReader, { maxOverage }: Customer
 async function unspentRolled(state: GateState): Promise<Map<string, number>> {
   const unspent = new Map<string, number>();
   for (const feature of Object.keys((await state.plan())?.rollover ?? {})) {
-    const { includedUnits: givenUnits = 0 } = await state.budget(feature);
+    const { includedUnits = 0, givenWithRolloverUnits: givenUnits = includedUnits } =
+      await state.budget(feature);
     unspent.set(feature, (await rolledUnitsOf(state, feature, state.cycle)) - givenUnits);
   }
   return unspent;
@@ -153,9 +158,13 @@ async function feeWarnings(
   const { account } = reader;
   const isChanged =
     before.account.localPlanKey !== account.localPlanKey || before.account.seats !== account.seats;
-  if (!account.hadFee || !(isChanged || change.correctFee) || change.correct) return [];
+  if (!account.hadFee || !(isChanged || change.correctFee || change.correct)) return [];
   const timeline = await priceTimeline(reader, reader.cycle);
   const owed = "The customer still owes the higher fee for the open cycle";
+  if (change.correct) {
+    const message = `${owed}, from before the replaced change. If that fee was a mistake too, send "correctFee": true next`;
+    return owesHigherFee(timeline) ? [{ code: "fee_still_owed", message }] : [];
+  }
   if (before.timeline === undefined) {
     const message = `${owed}. If that fee came from a mistake in the previous change, send this change with "correct": true instead. If you have already saved it, send it again with "correctFee": true`;
     return hasHigherFee(timeline.at(-2)?.billed ?? null, periodAt(timeline))

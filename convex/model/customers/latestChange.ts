@@ -78,6 +78,11 @@ export function overwritten(before: CustomerSettings, after: CustomerSettings): 
   return Object.fromEntries(names.map((name) => [name, before[name]]));
 }
 
+/** Whether a correction sends no value, and so only takes the latest change back. */
+export function isPlainUndo(change: CustomerSettings & { readonly cycleAnchor?: string }): boolean {
+  return change.cycleAnchor === undefined && NAMES.every((name) => change[name] === undefined);
+}
+
 /** The request that leaves a customer as `change` would have, if it had been sent in place of the latest change. */
 export function inPlaceOf<Change extends CustomerSettings>(
   { before, canUndo }: LatestChange,
@@ -85,7 +90,7 @@ export function inPlaceOf<Change extends CustomerSettings>(
   change: Change,
   nowMs: number,
 ): Change {
-  if (!canUndo && NAMES.every((name) => change[name] === undefined))
+  if (!canUndo && isPlainUndo(change))
     refuse(
       "invalid",
       "The values from before the customer's latest change are not stored, so it cannot be undone. Send the right plan, seats or settings with the correction",
@@ -128,6 +133,6 @@ export function viewLatestChange(
   const terms = `plan ${JSON.stringify(current.plan)} and seats ${current.seats}`;
   return {
     atMs,
-    description: `${atMs === createdAtMs ? "The customer's creation with" : "The change that left"} ${terms}`,
+    description: `${atMs === createdAtMs ? "The customer's creation with" : "The change to"} ${terms}`,
   };
 }

@@ -419,7 +419,7 @@ const CUSTOMER_STORIES: Story[] = [
         { seats: 10, dryRun: true },
         { ...replaces(27, /seats from 50 to 1/), preview: { totalAfter: "950.00" } },
       ),
-      redo({ seats: 10 }, warns()),
+      redo({ seats: 10 }, warns("fee_still_owed")),
       total("950.00"),
     ],
   ],

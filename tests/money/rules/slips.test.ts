@@ -35,6 +35,11 @@ const STORIES: Story[] = [
       edit("starter", { included: tokens(1_000_000) }, says("included_changed", /1,000 to 1,000,000/)),
       edit("starter", { includedPerSeat: tokens(5) }, says("included_changed", /none to 5/)),
       edit("starter", { rollover: tokens(12) }, says("rollover_changed", /none to 12/)),
+      edit(
+        "starter",
+        { currency: "EUR", ...fee("20"), prices: tokens("0.05") },
+        says("price_changed", /"USD" to "EUR"/),
+      ),
       edit("starter", { rollover: null }, says("rollover_changed", /lose their unspent/)),
     ],
   ],

@@ -207,7 +207,7 @@ function PlanForm(props: {
             </output>
             {!isNew && <p className="text-xs text-muted">{EFFECTS[draft.effective]}</p>}
             {!isNew && (
-              <div className="mt-2">
+              <div className="mt-2 flex flex-col gap-1.5">
                 <CheckField
                   label="The latest edit was a mistake: replace it with this one"
                   checked={mistake === "edit"}
