@@ -4,14 +4,44 @@ import { join } from "node:path";
 import type { TableNames } from "../../convex/_generated/dataModel";
 import { businessTables } from "../../convex/tables/business.ts";
 import type { Release } from "../../lib/local-convex/rollback.ts";
+import { PERIODIC_WORKERS } from "../../lib/shared/periodic-workers.ts";
 import { ROOT } from "../support/root.ts";
 
-/**
- * The scheduled functions that a rollback or an export can drop: a cron finds their work in the tables again, or they belong
- * to a demo.
- */
-export const DROPPABLE =
-  /^(?:(?:alerts|audit|billing\/stripeEvents|drift|model\/subscriptions\/catchUp|engineRoomSteps|inboxWorker|labPurge|labSteps|limits|ops|reconciler|reporter|retention|runner|statements|sweeper|wake):\w+|reminders:(?:deliver|run)|usage:checkpoint)$/;
+/** The scheduled functions that a rollback or an export can drop. Add one only if losing a call is harmless. */
+export const DROPPABLE_PATHS: readonly string[] = [
+  "wake:run",
+  ...PERIODIC_WORKERS.map(({ path }) => path),
+  // Their worker's next run finds the work in the tables again.
+  "alerts:send",
+  "alerts:sendAll",
+  "billing/stripeEvents:compareLinks",
+  "billing/stripeEvents:compareSubscriptions",
+  "drift:checkOne",
+  "drift:goOn",
+  "drift:retry",
+  "inboxWorker:kick",
+  "model/subscriptions/catchUp:recount",
+  "reconciler:goOn",
+  "reconciler:retry",
+  "reminders:deliver",
+  "reporter:flush",
+  // A missing checkpoint only makes reads longer until the next one.
+  "usage:checkpoint",
+  // An operator's run of a worker, which also runs on its own schedule.
+  "ops:removeRun",
+  "ops:runStep",
+  // Demos.
+  "engineRoomSteps:drive",
+  "labPurge:removePastWarmUp",
+  "labPurge:removeSurplus",
+  "labSteps:startHeld",
+  "labSteps:startPlain",
+  "labSteps:stepHeld",
+  "labSteps:stepPlain",
+  "runner:step",
+];
+
+export const DROPPABLE: RegExp = new RegExp(`^(?:${DROPPABLE_PATHS.join("|")})$`);
 
 /** A cached credential and the workers' status. Checkpoints of the ledger are not derived, because their entries can be archived. */
 const CACHES: readonly TableNames[] = ["providerTokens", "runs", "idleChecks", "runHistory"];

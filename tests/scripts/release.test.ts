@@ -1,9 +1,11 @@
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { Storage } from "../../lib/local-convex/storage.ts";
 import { RULESET } from "../../lib/pricing/timeline.ts";
 import { MINUTE_MS } from "../../lib/shared/durations.ts";
-import { thisRelease } from "../../scripts/stack/release.ts";
+import { DROPPABLE, DROPPABLE_PATHS, thisRelease } from "../../scripts/stack/release.ts";
+import { ROOT } from "../../scripts/support/root.ts";
 import { screensOf } from "../helpers/business.ts";
 import { openProduct } from "../helpers/product.ts";
 import { tempFolder } from "../helpers/running-stack.ts";
@@ -74,4 +76,19 @@ test.each([
   await expect(rollBack(await openShop(), [table], fields).then(() => "opened")).rejects.toThrow(
     new RegExp(`99.0.0.*"${table}"`),
   );
+});
+
+test.each([
+  "statements:watchPlan",
+  "limits:readInBackground",
+  "billing/stripeEvents:check",
+  "sweeper:runLater",
+])("%s cannot be dropped", (path) => expect(DROPPABLE.test(path)).toBe(false));
+
+test("every droppable path names a function", () => {
+  for (const path of DROPPABLE_PATHS) {
+    const [file, name] = path.split(":");
+    expect(readFileSync(join(ROOT, "convex", `${file}.ts`), "utf8")).toContain(`export const ${name} =`);
+    expect(DROPPABLE.test(path)).toBe(true);
+  }
 });
