@@ -43,14 +43,21 @@ export const DROPPABLE_PATHS: readonly string[] = [
 
 export const DROPPABLE: RegExp = new RegExp(`^(?:${DROPPABLE_PATHS.join("|")})$`);
 
-/** A cached credential and the workers' status. Checkpoints of the ledger are not derived, because their entries can be archived. */
-const CACHES: readonly TableNames[] = ["providerTokens", "runs", "idleChecks", "runHistory"];
+/**
+ * A cached credential and the workers' status. `idleChecks` stands in for writes to `runs`, so they are emptied together.
+ * Checkpoints of the ledger are not derived, because their entries can be archived.
+ */
+const CACHES: readonly (readonly TableNames[])[] = [
+  ["providerTokens"],
+  ["runs", "idleChecks"],
+  ["runHistory"],
+];
 
 export function thisRelease(): Release {
   const { version } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as { version: string };
   return {
     version,
-    derivedTables: [Object.keys(businessTables), ...CACHES.map((table) => [table])],
+    derivedTables: [Object.keys(businessTables), ...CACHES],
     droppableFunctions: DROPPABLE.source,
   };
 }

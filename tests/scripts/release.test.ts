@@ -92,3 +92,12 @@ test("every droppable path names a function", () => {
     expect(DROPPABLE.test(path)).toBe(true);
   }
 });
+
+test("idle workers report again after a rollback has emptied their runs", async () => {
+  const { backend } = await rollBack(await openShop(), ["runs"], { newer: true });
+  await backend.advanceMs(5 * MINUTE_MS);
+  const { runs } = await screensOf(backend).query("health:forOperators");
+  expect(runs.map(({ name }: { name: string }) => name)).toEqual(
+    expect.arrayContaining(["sweeper", "alerts"]),
+  );
+});
