@@ -2,6 +2,7 @@ import { v } from "convex/values";
 
 import type { QueryCtx } from "./_generated/server";
 import { operatorQuery, serverQuery } from "./lib/functions";
+import { workersSinceMs } from "./lib/runs";
 import { type Backlog, backlogValidator, readBacklog } from "./model/operations/backlog";
 import { latestRuns } from "./model/operations/idleChecks";
 import { afterArgs } from "./tables/validators";
@@ -10,6 +11,7 @@ export const experimental_reuseContext = true;
 
 const healthValidator = v.object({
   nowMs: v.number(),
+  workersSinceMs: v.optional(v.number()),
   runs: v.array(
     v.object({
       name: v.string(),
@@ -45,5 +47,5 @@ async function readHealth(ctx: Pick<QueryCtx, "db">) {
   const runs = rows.map(({ name, status, lastStartedAtMs, lastFinishedAtMs, lastGoodAtMs, counts }) => {
     return { name, status, lastStartedAtMs, lastFinishedAtMs, lastGoodAtMs, counts };
   });
-  return { nowMs: Date.now(), runs };
+  return { nowMs: Date.now(), workersSinceMs: await workersSinceMs(ctx), runs };
 }

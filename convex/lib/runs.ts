@@ -136,6 +136,25 @@ export async function updateRun(
 ): Promise<void> {
   const row = await findRun(ctx, name);
   if (row !== null) return await ctx.db.patch(row._id, change);
+  // Also here, in case the cron that wakes workers never runs.
+  await noteWorkersSince(ctx);
   const first = { lastStartedAtMs: Date.now(), lastFinishedAtMs: null, lastGoodAtMs: null, counts: {} };
   await ctx.db.insert("runs", { name, status: "running", ...first, ...change });
+}
+
+/** A row of `idleChecks` that names no worker. A release that adds a worker starts a new row. */
+const SINCE_GROUP: string = `workers:${PERIODIC_WORKERS.length}`;
+
+/** When this deployment first had the current workers. Undefined until one of them starts. */
+export async function workersSinceMs(ctx: Pick<QueryCtx, "db">): Promise<number | undefined> {
+  const row = await ctx.db
+    .query("idleChecks")
+    .withIndex("by_group", (q) => q.eq("group", SINCE_GROUP))
+    .unique();
+  return row?.atMs;
+}
+
+export async function noteWorkersSince(ctx: MutationCtx): Promise<void> {
+  if ((await workersSinceMs(ctx)) === undefined)
+    await ctx.db.insert("idleChecks", { group: SINCE_GROUP, workers: [], atMs: Date.now() });
 }

@@ -122,7 +122,7 @@ export const RETENTION = {
   runs: bounded("one per worker"),
   operationRuns: bounded("those of the last two days; each run schedules its own removal"),
   importedSchedule: bounded("emptied just after an import"),
-  idleChecks: bounded("one per cron that wakes workers"),
+  idleChecks: bounded("one per cron that wakes workers, and one per release that adds a worker"),
   runHistory: bounded("50 per worker"),
 
   // The overview and the customer list

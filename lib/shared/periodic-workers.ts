@@ -197,7 +197,7 @@ export function msUntilDailyRun({ name, dailyAt }: PeriodicWorker, nowMs: number
   return DAY_MS - ((nowMs - hourUTC * HOUR_MS - minuteUTC * MINUTE_MS) % DAY_MS);
 }
 
-/** `waiting`: no run has finished yet. `late`: the last successful run is too old. `failed`: the last run failed. */
+/** `waiting`: no run has finished yet. `late`: a successful run is overdue. `failed`: the last run failed. */
 export type WorkerState = "ok" | "waiting" | "late" | "failed";
 
 /** Whether an operator should look at the worker. */
@@ -208,17 +208,18 @@ export function isTroubled(state: WorkerState): boolean {
 /**
  * `nowMs` is the database's time. If its clock was set back by an hour, a run from before that counts as an hour old.
  * Otherwise a worker that stopped then would look healthy for that hour.
+ * `workersSinceMs` is when the deployment first had these workers. The first run is due from then.
  */
 export function workerState(
   { lateAfterMs, retries }: PeriodicWorker,
   run: { readonly lastGoodAtMs: number | null; readonly lastFinishedAtMs: number | null } | undefined,
   nowMs: number,
+  workersSinceMs: number = nowMs,
 ): WorkerState {
   const { lastGoodAtMs, lastFinishedAtMs } = run ?? { lastGoodAtMs: null, lastFinishedAtMs: null };
   // While a retry is running, the failed run before it still counts.
   const hasFailed = lastFinishedAtMs !== null && lastFinishedAtMs !== lastGoodAtMs;
-  // A worker that has never succeeded could never become late.
   if (hasFailed && (retries !== undefined || lastGoodAtMs === null)) return "failed";
-  if (lastGoodAtMs === null) return "waiting";
+  if (lastGoodAtMs === null) return nowMs - workersSinceMs > lateAfterMs ? "late" : "waiting";
   return Math.abs(nowMs - lastGoodAtMs) > lateAfterMs ? "late" : "ok";
 }

@@ -27,7 +27,11 @@ export function HealthScreen() {
   const inState = (wanted: WorkerState) =>
     PERIODIC_WORKERS.filter((worker) => {
       const run = health?.runs.find(({ name }) => name === worker.name);
-      return health !== undefined && nowMs !== null && workerState(worker, run, nowMs) === wanted;
+      return (
+        health !== undefined &&
+        nowMs !== null &&
+        workerState(worker, run, nowMs, health.workersSinceMs) === wanted
+      );
     });
   const late = inState("late");
   return (
@@ -59,7 +63,7 @@ export function HealthScreen() {
         </Notice>
       )}
       <WaitingPanel />
-      <WorkersPanel runs={health?.runs} nowMs={nowMs} />
+      <WorkersPanel runs={health?.runs} sinceMs={health?.workersSinceMs} nowMs={nowMs} />
     </>
   );
 }

@@ -19,7 +19,15 @@ import { retryText, WorkerLink } from "../worker-words.tsx";
 type Run = FunctionReturnType<typeof api.health.forOperators>["runs"][number];
 
 /** Each worker with the age of its last good run; red when that is too long ago. `nowMs` is the server's time. */
-export function WorkersPanel({ runs, nowMs }: { runs: readonly Run[] | undefined; nowMs: number | null }) {
+export function WorkersPanel({
+  runs,
+  sinceMs,
+  nowMs,
+}: {
+  runs: readonly Run[] | undefined;
+  sinceMs?: number;
+  nowMs: number | null;
+}) {
   return (
     <Panel
       id="workers"
@@ -32,7 +40,7 @@ export function WorkersPanel({ runs, nowMs }: { runs: readonly Run[] | undefined
         <ul aria-label="Workers" className="grid gap-3 lg:grid-cols-2">
           {PERIODIC_WORKERS.map((worker) => {
             const run = runs.find(({ name }) => name === worker.name);
-            const state = workerState(worker, run, nowMs);
+            const state = workerState(worker, run, nowMs, sinceMs);
             return (
               <li
                 key={worker.name}

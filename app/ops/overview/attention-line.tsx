@@ -60,7 +60,7 @@ function useItems({ counts, asOfMs }: Props): Item[] | undefined {
     return undefined;
   const troubled = PERIODIC_WORKERS.filter((worker) => {
     const run = health.runs.find(({ name }) => name === worker.name);
-    return isTroubled(workerState(worker, run, nowMs));
+    return isTroubled(workerState(worker, run, nowMs, health.workersSinceMs));
   });
   const open = (count: number, noun: string, href: string): Item[] =>
     count === 0 ? [] : [[`${countOf(count, noun)}${count >= waiting.countedMax ? " or more" : ""}`, href]];

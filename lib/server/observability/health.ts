@@ -203,6 +203,6 @@ function runPart(answer: HealthAnswer, worker: PeriodicWorker): RunPart {
   const run = answer.runs.find(({ name }) => name === worker.name);
   const lastGoodAtMs = run?.lastGoodAtMs ?? null;
   const ageMs = lastGoodAtMs === null ? null : Math.abs(answer.nowMs - lastGoodAtMs);
-  const status = workerState(worker, run, answer.nowMs);
+  const status = workerState(worker, run, answer.nowMs, answer.workersSinceMs);
   return { status, lastGoodAtMs, ageMs, lastStatus: run?.status ?? null, counts: run?.counts ?? null };
 }

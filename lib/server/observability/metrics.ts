@@ -33,6 +33,7 @@ interface DatabaseMetrics {
   readonly atMs: number;
   readonly isDatabaseUp: boolean;
   readonly runs: Answered<typeof convexApi.health.forOperators>["runs"];
+  readonly workersSinceMs?: number;
   /** Null when it could not be read. */
   readonly backlog: Answered<typeof convexApi.health.backlog> | null;
 }
@@ -90,10 +91,11 @@ async function readDatabase(
   ]);
   if (health.status === "fulfilled") {
     scrapers.set(caller.keyHash, true);
-    const { nowMs: atMs, runs } = health.value;
-    if (backlog.status === "fulfilled") return { atMs, isDatabaseUp: true, runs, backlog: backlog.value };
+    const { nowMs: atMs, runs, workersSinceMs } = health.value;
+    const workers = { atMs, isDatabaseUp: true, runs, workersSinceMs };
+    if (backlog.status === "fulfilled") return { ...workers, backlog: backlog.value };
     log({ event: "backlog_not_read", message: String(backlog.reason) });
-    return { atMs, isDatabaseUp: true, runs, backlog: null };
+    return { ...workers, backlog: null };
   }
   const error: unknown = health.reason;
   const operatorKeyHash = process.env.HOLDFAST_OPERATOR_KEY_HASH ?? "";

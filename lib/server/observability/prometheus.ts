@@ -111,7 +111,7 @@ function trafficFamilies({ batches, clicks, linkCache, webhooks, heldBack, refus
   ];
 }
 
-function workerFamilies({ isDatabaseUp, runs, atMs }: Metrics): Family[] {
+function workerFamilies({ isDatabaseUp, runs, atMs, workersSinceMs }: Metrics): Family[] {
   const runOf = (name: string): Metrics["runs"][number] | undefined => runs.find((run) => run.name === name);
   return [
     ["database_up", "1 if the database responded to this scrape.", isDatabaseUp],
@@ -126,7 +126,7 @@ function workerFamilies({ isDatabaseUp, runs, atMs }: Metrics): Family[] {
       labelled(
         "name",
         isDatabaseUp ? PERIODIC_WORKERS : [],
-        (worker) => !isTroubled(workerState(worker, runOf(worker.name), atMs)),
+        (worker) => !isTroubled(workerState(worker, runOf(worker.name), atMs, workersSinceMs)),
       ),
     ],
   ];

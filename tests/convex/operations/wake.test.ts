@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 
 import { HOUR_MS, SECOND_MS } from "../../../lib/shared/durations.ts";
-import { PERIODIC_WORKERS, workerState } from "../../../lib/shared/periodic-workers.ts";
+import { PERIODIC_WORKERS, WORKER_BY_NAME, workerState } from "../../../lib/shared/periodic-workers.ts";
 import { type Backend, createBackend, SERVER_SECRET, type StoredRow } from "../../helpers/backend.ts";
 import { createTenant } from "../../helpers/tenant.ts";
 
@@ -40,6 +40,28 @@ test("a deployment that nobody uses needs less than half of them, and its worker
   });
   // These have their first run in the night.
   expect(unwell.map(({ name }) => name)).toEqual(["reconciler", "stripeSearch", "invoiceReader"]);
+});
+
+test("a worker without a finished run is late once it has been expected for too long", async () => {
+  const { reconciler } = WORKER_BY_NAME;
+  const stateAfter = async (laterMs: number): Promise<string> => {
+    const { nowMs, workersSinceMs } = await backend.query<{ nowMs: number; workersSinceMs?: number }>(
+      "health:get",
+      { serverSecret: SERVER_SECRET },
+    );
+    return workerState(reconciler, undefined, nowMs + laterMs, workersSinceMs);
+  };
+  await backend.advanceMs(HOUR_MS);
+  expect([await stateAfter(24 * HOUR_MS), await stateAfter(26 * HOUR_MS)]).toEqual(["waiting", "late"]);
+
+  // As after an upgrade from a release with other workers.
+  const checks = await backend.readAll<StoredRow & { group: string }>("idleChecks");
+  await backend.patchRow(checks.find(({ group }) => group.startsWith("workers:"))!._id, {
+    group: "workers:1",
+  });
+  expect(await stateAfter(26 * HOUR_MS)).toBe("waiting");
+  await backend.advanceMs(15 * SECOND_MS);
+  expect([await stateAfter(25.5 * HOUR_MS), await stateAfter(27 * HOUR_MS)]).toEqual(["waiting", "late"]);
 });
 
 test("a worker that is still at it is not started a second time", async () => {

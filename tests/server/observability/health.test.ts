@@ -143,6 +143,14 @@ describe("the health check", () => {
     expect(whole).toMatchObject({ status: "ok", parts: { spool: { status: "ok" } } });
   });
 
+  test("is degraded when a worker has never run and is overdue", async () => {
+    api.convex.on("health:get", { value: { nowMs: NOW_MS, runs: [], workersSinceMs: NOW_MS - 120_000 } });
+    expect(await checkHealth(deps)).toMatchObject({
+      status: "degraded",
+      parts: { sweeper: { status: "late" }, labPurge: { status: "waiting" } },
+    });
+  });
+
   test.each([{ status: "ok" as const }, null])(
     "is degraded when a click has waited for more than five minutes, with %o as the spool",
     async (spool) => {
