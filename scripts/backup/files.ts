@@ -25,7 +25,7 @@ const PLAIN_FILES = [
 /** Clicks, or the usage of one model call. */
 const SEGMENT = /^(?:[0-9a-f]{32}\.\d{8}\.clicks|\w+\.usage)$/;
 /** Clicks that the ledger refused and records that could not be read: a person decides, and they are nowhere else. */
-const SET_ASIDE = /^[0-9a-f]{32}(?:\.refused|\.\d{8}\.damaged)$/;
+const SET_ASIDE = /^(?:[0-9a-f]{32}(?:\.refused|\.\d{8}\.damaged)|\w+\.usage\.damaged)$/;
 
 const manifestShape = z.object({
   format: z.literal(1),

@@ -37,6 +37,8 @@ export class Settlements {
   /** The files whose failure has been logged. */
   readonly #reported = new Set<string>();
   #timer: NodeJS.Timeout | undefined;
+  /** The age of the oldest unbilled file, as of the last `billFiles`. */
+  oldestFileAgeMs: number = 0;
 
   /** `files` is null on a host without a disk. */
   constructor(private readonly files: UsageFiles | null) {}
@@ -120,10 +122,12 @@ export class Settlements {
         try {
           await billFile(files, jobId, deps);
         } catch (error) {
-          if (error instanceof BackendError && error.fault === "unreachable") return;
+          if (error instanceof BackendError && error.fault === "unreachable") break;
           report(files.pathOf(jobId), error);
         }
       }
+      // File times follow the real clock, even under a test clock.
+      this.oldestFileAgeMs = files.oldestAgeMs(Date.now());
     } catch (error) {
       report(files.pathOf("*"), error);
     }

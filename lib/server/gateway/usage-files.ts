@@ -1,5 +1,5 @@
 // The usage of model calls that ended while the database was away, as one file per job in the spool folder.
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, renameSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
 import { syncFolder } from "../../shared/durable-commits.ts";
@@ -9,6 +9,7 @@ import { createFolder, removeFile, writeWhole } from "../redirect/spool-files.ts
 export type CallUsage = Sent<typeof convexApi.gateway.settleLate> & { readonly accountId: string };
 
 const USAGE_FILE = /^(\w+)\.usage$/;
+const UNBILLED_FILE = /^\w+\.usage(?:\.damaged)?$/;
 
 /** Other fields pass through to the mutation, which refuses any that this version does not know. */
 const fileShape = z.looseObject({ accountId: z.string(), jobId: z.string() });
@@ -18,21 +19,35 @@ export class UsageFiles {
   constructor(private readonly folder: string) {}
 
   jobIds(): string[] {
-    if (!existsSync(this.folder)) return [];
-    return readdirSync(this.folder).flatMap((name) => USAGE_FILE.exec(name)?.[1] ?? []);
+    return this.#names().flatMap((name) => USAGE_FILE.exec(name)?.[1] ?? []);
+  }
+
+  /** Includes the files that were set aside. 0 without files. */
+  oldestAgeMs(nowMs: number): number {
+    return this.#names()
+      .filter((name) => UNBILLED_FILE.test(name))
+      .map((name) => statSync(join(this.folder, name), { throwIfNoEntry: false })?.mtimeMs ?? nowMs)
+      .reduce((oldestMs, atMs) => Math.max(oldestMs, nowMs - atMs), 0);
+  }
+
+  #names(): string[] {
+    return existsSync(this.folder) ? readdirSync(this.folder) : [];
   }
 
   pathOf(jobId: string): string {
     return join(this.folder, `${jobId}.usage`);
   }
 
-  /** Null if another process has just billed and removed it. */
+  /** Null if another process has just billed and removed it. A corrupt file is set aside before this throws. */
   read(jobId: string): CallUsage | null {
     try {
       return fileShape.parse(JSON.parse(readFileSync(this.pathOf(jobId), "utf8"))) as CallUsage;
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === "ENOENT") return null;
-      throw error;
+      if (!(error instanceof SyntaxError || error instanceof z.ZodError)) throw error;
+      const aside = `${this.pathOf(jobId)}.damaged`;
+      renameSync(this.pathOf(jobId), aside);
+      throw new Error(`The file is corrupt and was moved to ${aside}: ${error.message}`, { cause: error });
     }
   }
 

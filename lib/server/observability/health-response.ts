@@ -1,5 +1,6 @@
 import { jsonResponse } from "../api/answers.ts";
 import { processDrain } from "../drain.ts";
+import { processSettlements } from "../gateway/settlements.ts";
 import { checkHealth, type HealthReport } from "./health.ts";
 import { readDisk } from "./resources.ts";
 import { installationId } from "./server-setup.ts";
@@ -21,6 +22,7 @@ export async function currentHealth(): Promise<HealthReport> {
     convex: configuredGateway(),
     spool: redirects?.spoolState() ?? null,
     oldestClickAtMs: clicks?.oldestQueuedAtMs ?? null,
+    usageFileAgeMs: processSettlements().oldestFileAgeMs,
     backlog: clicks && { queuedClicks: clicks.queued, files: clicks.segments },
     freeDiskBytes: readDisk(process.env.HOLDFAST_SPOOL_DIR)?.freeBytes,
     diskFault: stackStatus().diskFault,

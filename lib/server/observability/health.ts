@@ -13,8 +13,8 @@ import { BackendError, type ConvexGateway } from "../backend/convex.ts";
 
 type HealthAnswer = Answered<typeof convexApi.health.get>;
 
-/** No restart of the database keeps a click waiting for so long: something keeps it out of the ledger. */
-const CLICK_LATE_MS = 5 * MINUTE_MS;
+/** No restart of the database keeps a click or usage waiting for so long: something keeps it out of the ledger. */
+const SPOOL_LATE_MS = 5 * MINUTE_MS;
 /** Well above the difference between synchronized clocks. */
 const CLOCK_OFF_MS = 10 * SECOND_MS;
 
@@ -42,7 +42,7 @@ interface RunPart {
 type SpoolPart =
   | SpoolState
   | { readonly status: "none" }
-  /** Clicks are kept, and do not get into the ledger. */
+  /** Clicks or usage are kept, and do not get into the ledger. */
   | { readonly status: "degraded"; readonly reason: string };
 
 export interface HealthReport {
@@ -88,6 +88,8 @@ export interface HealthDeps {
   readonly diskFault?: string | null;
   /** When the oldest click happened that is not in the ledger yet; null when none waits. */
   readonly oldestClickAtMs: number | null;
+  /** The age of the oldest file with unbilled usage of a model call. */
+  readonly usageFileAgeMs?: number;
   /** The time of day as this process has it, which is what its clicks are booked by. */
   readonly nowMs: () => number;
   /** A stopwatch. */
@@ -177,8 +179,12 @@ function replicaPart(deps: HealthDeps): HealthReport["parts"]["replica"] {
 }
 
 /** A process without a spool has clicks that wait as well, in memory. */
-function spoolPart({ spool, backlog, oldestClickAtMs, nowMs }: HealthDeps): SpoolPart {
+function spoolPart({ spool, backlog, oldestClickAtMs, usageFileAgeMs = 0, nowMs }: HealthDeps): SpoolPart {
   if (spool?.status === "down") return spool;
+  if (usageFileAgeMs > SPOOL_LATE_MS) {
+    const reason = `a usage file has been unbilled for ${Math.floor(usageFileAgeMs / MINUTE_MS)} min`;
+    return { status: "degraded", reason };
+  }
   if (backlog !== undefined && backlog.files > BACKLOG_FILES_MAX) {
     return {
       status: "degraded",
@@ -186,7 +192,7 @@ function spoolPart({ spool, backlog, oldestClickAtMs, nowMs }: HealthDeps): Spoo
     };
   }
   const waitedMs = oldestClickAtMs === null ? 0 : nowMs() - oldestClickAtMs;
-  if (waitedMs <= CLICK_LATE_MS) return spool ?? { status: "none" };
+  if (waitedMs <= SPOOL_LATE_MS) return spool ?? { status: "none" };
   const minutes = Math.floor(waitedMs / MINUTE_MS);
   return { status: "degraded", reason: `clicks have been queued for ${minutes} min` };
 }

@@ -1,4 +1,4 @@
-import { copyFileSync, readdirSync, writeFileSync } from "node:fs";
+import { copyFileSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { startServer } from "../../../lib/local-convex/server.ts";
@@ -6,6 +6,7 @@ import { createConvexGateway } from "../../../lib/server/backend/convex.ts";
 import { Settlements } from "../../../lib/server/gateway/settlements.ts";
 import { type CallUsage, UsageFiles } from "../../../lib/server/gateway/usage-files.ts";
 import { MINUTE_MS } from "../../../lib/shared/durations.ts";
+import { segmentsOf, setAsideOf } from "../../../scripts/backup/files.ts";
 import { tempFolder } from "../../helpers/running-stack.ts";
 import { runScript } from "../../scripts/run-script.ts";
 import { HI, json, openGateway } from "./harness.ts";
@@ -87,6 +88,35 @@ test("a damaged file, and one with a newer version's field, are kept, logged onc
   expect(logged.map(({ event }) => event)).toEqual(["usage_file_failed", "usage_file_failed"]);
   expect(readdirSync(folder)).toHaveLength(2);
   expect((await acme("GET /usage")).usedUnits).toBe(0);
+});
+
+test.each(["", "{", "{}"])(
+  "a file that contains %j is set aside, and counts until it is removed",
+  async (text) => {
+    const { deps } = await openGateway();
+    const dataDir = tempFolder();
+    const files = new UsageFiles(join(dataDir, "spool"));
+    files.write({ accountId: "a", jobId: "job", outcome: "completed" });
+    writeFileSync(files.pathOf("job"), text);
+    utimesSync(files.pathOf("job"), 0, 0);
+    const settlements = new Settlements(files);
+    await settlements.billFiles(deps);
+    expect([segmentsOf(dataDir), setAsideOf(dataDir)]).toEqual([[], ["spool/job.usage.damaged"]]);
+    const aside = join(dataDir, "spool/job.usage.damaged");
+    expect(readFileSync(aside, "utf8")).toBe(text);
+    expect(settlements.oldestFileAgeMs).toBeGreaterThan(5 * MINUTE_MS);
+    rmSync(aside);
+    await settlements.billFiles(deps);
+    expect(settlements.oldestFileAgeMs).toBe(0);
+  },
+);
+
+test("a file that keeps failing stays, and its age is reported", async () => {
+  const { deps, next, folder, usage } = await openAfterExit({ newer: true });
+  utimesSync(join(folder, `${usage.jobId}.usage`), 0, 0);
+  await next.billFiles(deps);
+  expect(readdirSync(folder)).toEqual([`${usage.jobId}.usage`]);
+  expect(next.oldestFileAgeMs).toBeGreaterThan(5 * MINUTE_MS);
 });
 
 test("a file outlasts a start with the wrong server secret", async () => {

@@ -151,6 +151,17 @@ describe("the health check", () => {
     });
   });
 
+  test.each([
+    [300_000, "ok"],
+    [300_001, "degraded"],
+  ])("with a usage file that is %i ms old is %s", async (usageFileAgeMs, status) => {
+    api.convex.on("health:get", { value: { nowMs: NOW_MS, runs: [] } });
+    expect(await checkHealth({ ...deps, spool: { status: "ok" }, usageFileAgeMs })).toMatchObject({
+      status,
+      parts: { spool: { status } },
+    });
+  });
+
   test.each([{ status: "ok" as const }, null])(
     "is degraded when a click has waited for more than five minutes, with %o as the spool",
     async (spool) => {
