@@ -34,8 +34,7 @@ const PATHS = [
 ];
 
 /** The most expensive path of each cost, and the other routes that need no key. */
-const FLOODED =
-  "/docs/api /docs/sdk /not/found /api/v1/openapi.json /ops /icon.svg /api/health /missing".split(" ");
+const FLOODED = "/docs/api /docs/sdk /not/found /api/v1/openapi.json /api/health /missing".split(" ");
 const FLOOD_PER_SECOND = 50;
 /** Above every burst, so that only a path without a limit reaches it. */
 const BURST_REQUESTS_MAX = 3_000;

@@ -196,10 +196,8 @@ export function createFrontDoor(options: FrontDoorOptions): RequestListener {
       return;
     }
     const guard = guardedRest.find(({ matches }) => matches.test(pathname))?.guard;
-    const admitted = guard?.admit(visitOf(request, pathname, outgoing)) ?? null;
-    if (admitted !== null && "status" in admitted) return send(admitted);
-    // Not on "close": a response that was cut off before its headers still has the default status, 200.
-    if (admitted !== null) outgoing.once("finish", () => admitted.answered(outgoing.statusCode));
+    const refusal = guard?.admit(visitOf(request, pathname, outgoing)) ?? null;
+    if (refusal !== null) return send(refusal);
     void pass(rest, incoming, outgoing);
   };
 }

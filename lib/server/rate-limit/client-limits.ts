@@ -83,7 +83,9 @@ export const UNKNOWN_CODES: LimitRule = { burst: 120, everyMs: SECOND_MS / 4 };
 export const SIGN_INS: LimitRule = { burst: 120, everyMs: SECOND_MS / 2 };
 /** Monitors ask once in some seconds, the start of the stack ten times a second; each asks the database. */
 export const HEALTH_CHECKS: LimitRule = { burst: 120, everyMs: SECOND_MS / 20 };
-/** Milliseconds of CPU time for public pages and files: 240 guides at once, and then a tenth of a core. */
+/** The hosted billing page, the sign-in form and model jobs. Their own allowance, so that public pages cannot use it up. */
+export const ENTRY_PAGES: LimitRule = { burst: 240, everyMs: SECOND_MS / 10 };
+/** Milliseconds of CPU time for public pages: 240 guides at once, and then about a tenth of a core. */
 export const PUBLIC_CPU_MS: LimitRule = { burst: 12 * SECOND_MS, everyMs: 10 };
 /** After a restart, every tab behind one address reconnects several times. */
 export const SYNC_CONNECTS: LimitRule = { burst: 240, everyMs: SECOND_MS / 4 };

@@ -4,6 +4,7 @@ import { withBodyRead } from "../http/buffered-request.ts";
 import type { RenewalTurn } from "../auth/browser-token.ts";
 import {
   ClientLimits,
+  ENTRY_PAGES,
   FAILED_KEYS,
   FAILED_OPERATOR_SIGN_INS,
   FAILED_SESSIONS,
@@ -55,7 +56,7 @@ export interface Guard {
 
 /** A guard that never queues a request. */
 export interface SyncGuard extends Guard {
-  admit(visit: Visit): Admission;
+  admit(visit: Visit): PlainResponse | null;
 }
 
 export interface KeyGuard extends Guard {
@@ -277,6 +278,9 @@ export const healthGuard = (): Guard =>
 
 export const signInGuard = (): SyncGuard =>
   everyRequest(new ClientLimits(SIGN_INS), refusing("sign_ins", asPage));
+
+export const entryPageGuard = (): SyncGuard =>
+  everyRequest(new ClientLimits(ENTRY_PAGES), refusing("pages", asPage));
 
 /** Shared by all public pages, so that a client gains nothing by alternating between them. */
 const publicCpuMs = new ClientLimits(PUBLIC_CPU_MS);

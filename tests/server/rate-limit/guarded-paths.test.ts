@@ -1,27 +1,27 @@
 import { once } from "node:events";
+import { readdirSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
+import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { createFrontDoor, openApiRoute } from "../../../lib/server/http/fast-path.ts";
-import { PUBLIC_CPU_MS } from "../../../lib/server/rate-limit/client-limits.ts";
+import { ENTRY_PAGES, PUBLIC_CPU_MS } from "../../../lib/server/rate-limit/client-limits.ts";
 import { COST_MS, guardedPaths } from "../../../lib/server/rate-limit/guarded-paths.ts";
 import { SECOND_MS } from "../../../lib/shared/durations.ts";
+import { ROOT } from "../../../scripts/support/root.ts";
 
 let clients = 0;
 
-/** One new client of the front door, on a manual clock. The stand-in for Next.js renders a screen only for `state.cookie`. */
+/** One new client of the front door, on a manual clock. */
 async function openClient() {
   const address = `203.0.113.${(clients += 1)}`;
-  const state = { nowMs: 0, cookie: `access_token=valid.session.${clients}` };
+  const state = { nowMs: 0 };
   const server = createServer(
     createFrontDoor({
       routes: [{ ...openApiRoute, handle: async () => ({ status: 200, headers: {}, text: "" }) }],
       siteUrl: undefined,
       headers: {},
-      rest: async ({ url = "", headers }, outgoing) => {
-        const needsSession = /^\/(?:app|ops)/.test(url) && url !== "/ops/sign-in";
-        outgoing.writeHead(needsSession && headers.cookie !== state.cookie ? 307 : 200).end();
-      },
+      rest: async (_, outgoing) => void outgoing.end(),
       guardedRest: guardedPaths,
       trustedProxies: 1,
       elapsedMs: () => state.nowMs,
@@ -29,11 +29,11 @@ async function openClient() {
   );
   await once(server.listen(0, "127.0.0.1"), "listening");
   onTestFinished(() => server.close().closeAllConnections());
-  const ask = async (path: string, cookie = ""): Promise<number> => {
+  const ask = async (path: string): Promise<number> => {
     const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}${path}`;
     const response = await fetch(url, {
       redirect: "manual",
-      headers: { "x-forwarded-for": address, cookie },
+      headers: { "x-forwarded-for": address },
     });
     await response.arrayBuffer();
     return response.status;
@@ -41,8 +41,6 @@ async function openClient() {
   const spendBurst = async (): Promise<void> => {
     for (let spentMs = 0; spentMs < PUBLIC_CPU_MS.burst; spentMs += COST_MS.apiReference)
       await ask("/docs/api");
-    for (let spentMs = 0; spentMs < COST_MS.apiReference; spentMs += COST_MS.unrendered)
-      await ask("/icon.svg");
   };
   return { state, ask, spendBurst };
 }
@@ -53,11 +51,8 @@ test.each<readonly [path: string, costMs: number]>([
   ["/docs/sdk", COST_MS.guide],
   ["/docs/search?q=limit", COST_MS.guide],
   ["/api/v1/openapi.json", COST_MS.openApi],
-  ...["/", "/llms.txt", "/ops/sign-in", "/billing/usage", "/not/found", "/api/not-found"].map(
+  ...["/", "/llms.txt", "/billing/missing", "/assets/missing", "/not/found", "/api/not-found"].map(
     (path) => [path, COST_MS.page] as const,
-  ),
-  ...["/ops", "/app/jobs", "/_next/static/a.js", "/icon.svg", "/api/model-jobs"].map(
-    (path) => [path, COST_MS.unrendered] as const,
   ),
 ])("after a burst of another page, %s gets a tenth of the time that passes", async (path, costMs) => {
   const { state, ask, spendBurst } = await openClient();
@@ -69,21 +64,22 @@ test.each<readonly [path: string, costMs: number]>([
   expect(served * costMs).toBe(SECOND_MS / 2);
 });
 
-test("a session that has opened a screen keeps the screens and their files, until it ends", async () => {
-  const { state, ask, spendBurst } = await openClient();
-  const { cookie } = state;
-  expect(await ask("/ops", cookie)).toBe(200);
-  await spendBurst();
-  const paths = ["/ops/accounts", "/_next/static/a.js", "/docs/api"];
-  expect(await Promise.all(paths.map((path) => ask(path, cookie)))).toEqual([200, 200, 429]);
-  state.cookie = "signed out";
-  expect([await ask("/ops", cookie), await ask("/ops", cookie)]).toEqual([307, 429]);
+const FILES: readonly string[] = readdirSync(join(ROOT, "public"), { recursive: true, encoding: "utf8" })
+  .filter((file) => file.includes("."))
+  .map((file) => `/${file}`);
+
+test.each(["/ops", "/app/jobs", "/_next/static/a.js", ...FILES])("%s has no limit", (path) => {
+  expect(guardedPaths.find(({ matches }) => matches.test(path))?.guard).toBeNull();
 });
 
-test("a forged session gains nothing from pages that need none", async () => {
-  const { ask, spendBurst } = await openClient();
-  const cookie = "access_token=a.forged.session";
-  for (const path of ["/ops", "/ops/sign-in", "/_next/static/a.js", "/docs"]) await ask(path, cookie);
-  await spendBurst();
-  expect([await ask("/ops", cookie), await ask("/_next/static/a.js", cookie)]).toEqual([429, 429]);
-});
+test.each(["/billing/usage", "/ops/sign-in", "/api/model-jobs"])(
+  "%s has a limit that public pages and files do not use up",
+  async (path) => {
+    const { ask, spendBurst } = await openClient();
+    await spendBurst();
+    expect([await ask("/docs"), await ask("/icon.svg"), await ask("/ops")]).toEqual([429, 200, 200]);
+    let served = 0;
+    while (served <= ENTRY_PAGES.burst && (await ask(path)) !== 429) served += 1;
+    expect(served).toBe(ENTRY_PAGES.burst);
+  },
+);
