@@ -25,6 +25,7 @@ export const stripeTables = {
   })
     .index("by_account", ["accountId"])
     .index("by_due", ["dueAtMs"])
+    .index("by_failing", ["failingSinceMs"])
     .index("by_lease", ["leasedUntilMs"]),
 
   /** The evidence of what Stripe charged. Written by model/invoices/store.ts and model/providers/stripe/debts.ts. */

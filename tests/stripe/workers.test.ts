@@ -56,6 +56,22 @@ test("a failed read of invoices shows in health until a read succeeds", async ()
   expect(await stateOf(backend, "invoiceReader")).toBe("ok");
 });
 
+test("another customer's successful read does not hide a failure", async () => {
+  const { backend, stripe, tick, checkAgain, signUp, ok, operator, deliver } = await openSubscriber();
+  const other = await signUp("other");
+  await ok(other.put({ stripeCustomerId: (await other.subscribe("pro")).customer }));
+  await deliver();
+  await tick(2 * HOUR_MS);
+  stripe.fault = () => "403";
+  await checkAgain();
+  await tick(SECOND_MS);
+  stripe.fault = () => null;
+  await ok(operator(`POST /accounts/${other.accountId}/invoices/check`));
+  expect(await stateOf(backend, "invoiceReader")).toBe("failed");
+  await tick(2 * MINUTE_MS);
+  expect(await stateOf(backend, "invoiceReader")).toBe("ok");
+});
+
 test.each([
   ["without Stripe", openProduct],
   ["without subscribers", openStripeShop],

@@ -168,7 +168,11 @@ export const finish = internalMutation({
       ...(isRequested && { dueAtMs: nowMs }),
       leasedUntilMs: undefined,
     });
-    if (error === undefined) await markGoodRun(ctx, NAME, nowMs);
+    const failing = await ctx.db
+      .query("invoiceReads")
+      .withIndex("by_failing", (q) => q.gte("failingSinceMs", 0))
+      .first();
+    if (failing === null) await markGoodRun(ctx, NAME, nowMs);
     else await markFinished(ctx, NAME, "failed", {}, nowMs);
     if ((await nextDue(ctx, nowMs)) !== null)
       await ctx.scheduler.runAfter(0, internal.billing.invoiceReader.run, {});
