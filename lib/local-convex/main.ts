@@ -3,10 +3,12 @@
  * HOLDFAST_* and KINDE_* variables are handed to the functions. One line says when it is ready, one line why it ended.
  */
 import { writeSync } from "node:fs";
+import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { stop as stopBundler } from "esbuild";
 import { fileClock } from "./file-clock.ts";
-import { createEngine } from "./engine.ts";
+import { createEngine, type Engine } from "./engine.ts";
+import { StorageError } from "./errors.ts";
 import { recordOrderlyStop } from "./orderly-stop.ts";
 import { startServer } from "./server.ts";
 import { failFunctionsOnRejection } from "./unhandled-rejections.ts";
@@ -14,6 +16,7 @@ import { startWatchdog } from "./watchdog.ts";
 import { watchFunctions } from "./watch-functions.ts";
 
 const STUCK_MS = 30_000;
+const LOCK_POLL_MS = 250;
 
 // Functions run in UTC, as in real Convex.
 process.env["TZ"] = "UTC";
@@ -40,6 +43,7 @@ function readOptions() {
       "pages-max": { type: "string" },
       "litestream-socket": { type: "string" },
       "exit-with-parent": { type: "boolean", default: false },
+      "wait-for-lock": { type: "boolean", default: false },
       "stuck-ms": { type: "string", default: String(STUCK_MS) },
       watch: { type: "boolean", default: false },
     },
@@ -60,6 +64,19 @@ function readPort(name: string, text: string): number {
   return port;
 }
 
+/** Waits without a limit, because the other process may be indexing a table of any size. */
+async function createWhenUnlocked(options: Parameters<typeof createEngine>[0]): Promise<Engine> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await createEngine(options);
+    } catch (error) {
+      if (!(error instanceof StorageError && error.code === "locked")) throw error;
+      if (attempt === 1) say(`local-convex: ${error.message} Waiting for it to exit.`);
+      await sleep(LOCK_POLL_MS);
+    }
+  }
+}
+
 async function main(): Promise<void> {
   const options = readOptions();
   const env = Object.fromEntries(
@@ -71,7 +88,8 @@ async function main(): Promise<void> {
   // Without a port of their own, HTTP actions are below /http of this one.
   const siteUrl = options.sitePort === null ? `${url}/http` : `http://${options.host}:${options.sitePort}`;
   let hasFailed = false;
-  const engine = await createEngine({
+  const create = options["wait-for-lock"] ? createWhenUnlocked : createEngine;
+  const engine = await create({
     dataFile: options.dataFile,
     functionsDir: options.functions,
     env: { ...env, CONVEX_CLOUD_URL: url, CONVEX_SITE_URL: siteUrl },

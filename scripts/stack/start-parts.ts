@@ -124,7 +124,8 @@ export async function restartDataParts(
   const replica = earlier.replica && (await resumeReplica(options.dataDir, earlier.replica));
   const setup = { ...earlier, replica };
   await startEmulator(options, setup.kinde, setup.clockFile, starting);
-  startEngine(options, setup, starting);
+  // The engine of a killed server can hold the database without a port, while it builds an index.
+  startEngine(options, setup, starting, ["--wait-for-lock"]);
   await waitForEngine(convexUrlOf(options), signal);
   await orphansGone;
   if (replica !== null && !signal.aborted) startReplication(options.dataDir, replica, starting);
@@ -214,6 +215,7 @@ function startEngine(
   options: SupervisorOptions,
   { secrets, kinde, clockFile, replica }: Setup,
   starting: Starting,
+  flags: readonly string[] = [],
 ): void {
   const dataFile = join(options.dataDir, ENGINE_FILE);
   const spec = engineSpec({
@@ -227,7 +229,7 @@ function startEngine(
     replica,
   });
   void starting.watch(
-    { ...spec, beforeStop: () => starting.uploads.wait() },
+    { ...spec, args: [...spec.args, ...flags], beforeStop: () => starting.uploads.wait() },
     `${convexUrlOf(options)}/version`,
   );
 }

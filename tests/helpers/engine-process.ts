@@ -29,6 +29,7 @@ export interface EndedProcess {
 export async function startEngineProcess(
   args: Record<string, string | true>,
   env: Record<string, string> = {},
+  onOutput?: (text: string) => void,
 ): Promise<EngineProcess> {
   const { child, stdout, stderr, ended } = launch(args, env);
   const output = () => stdout.join("") + stderr.join("");
@@ -36,6 +37,7 @@ export async function startEngineProcess(
     const failed = () => reject(new Error(`the engine did not start: ${output()}`));
     const timer = setTimeout(failed, READY_WITHIN_MS);
     child.stdout!.on("data", () => {
+      onOutput?.(output());
       const match = /listening on (http:\S+)/.exec(stdout.join(""));
       if (match === null) return;
       clearTimeout(timer);

@@ -195,6 +195,20 @@ test("a file in use by another process is left to it", async () => {
   }
 });
 
+test("with --wait-for-lock, the engine starts when the other process has gone", async () => {
+  const args = { "data-file": dataFile, functions: FUNCTIONS };
+  const first = await startEngineProcess(args);
+  try {
+    const second = await startEngineProcess({ ...args, "wait-for-lock": true }, {}, (text) => {
+      if (text.includes("is in use by another process. Waiting")) void first.kill();
+    });
+    await second.kill();
+    expect(second.output()).toMatch(/Waiting[^]*listening/);
+  } finally {
+    await first.kill();
+  }
+});
+
 test("a port in use is named, with the option that changes it", async () => {
   const server = createServer();
   await new Promise<void>((resolve) => {
