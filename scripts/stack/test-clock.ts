@@ -18,7 +18,6 @@ export function checkClock(dataDir: string, testClock: boolean): void {
 
 /** Returns the clock file of a stack with --test-clock, and creates it at the first start. */
 export function prepareClock(dataDir: string, testClock: boolean, realMs: number): string | null {
-  checkClock(dataDir, testClock);
   if (!testClock) return null;
   const path = clockFile(dataDir);
   if (!existsSync(path)) replaceClock(path, startingState(realMs));

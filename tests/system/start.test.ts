@@ -7,7 +7,7 @@ import { fileClock, formatClockState, startingState } from "../../lib/shared/clo
 import { takeLock } from "../../lib/shared/file-lock.ts";
 import { freePort } from "../../scripts/stack/ports.ts";
 import { openDataDir } from "../../scripts/stack/data-dir.ts";
-import { clockFile, prepareClock } from "../../scripts/stack/test-clock.ts";
+import { checkClock, clockFile, prepareClock } from "../../scripts/stack/test-clock.ts";
 import { runScript } from "../scripts/run-script.ts";
 
 let root = "";
@@ -162,7 +162,7 @@ describe("the test clock", () => {
   test("stays with a data directory that has lived on it", () => {
     openDataDir(dataDir);
     writeFileSync(clockFile(dataDir), formatClockState(startingState(5)));
-    expect(() => prepareClock(dataDir, false, 10)).toThrow(/was used with --test-clock/);
+    expect(() => checkClock(dataDir, false)).toThrow(/was used with --test-clock/);
     expect(prepareClock(dataDir, true, 10)).toBe(clockFile(dataDir));
     expect(fileClock(clockFile(dataDir), () => 7).nowMs()).toBe(7);
   });
