@@ -55,7 +55,10 @@ export const claim = internalMutation({
     meterId: v.id("meters"),
     /** Whether reading the account's agreements succeeded. Absent until this run has tried. */
     areAgreementsRead: v.optional(v.boolean()),
-    /** Writes Holdfast's own copy in this transaction, instead of returning its total for two more calls. */
+    /**
+     * Writes Holdfast's own copy in this transaction, instead of returning its total for two more calls. Always true, except
+     * from an action of the previous release that is still running during a deploy.
+     */
     writesOwnCopy: v.optional(v.boolean()),
   },
   returns: claimValidator,
