@@ -94,7 +94,9 @@ await runMain("serve", async (argv) => {
   const drain = processDrain();
   const drainAndStop = async (): Promise<void> => {
     if (drain.isDraining) return;
-    const calls = await drain.run(drainSeconds * SECOND_MS, orphaned.signal);
+    const calls = await drain.run(drainSeconds * SECOND_MS, orphaned.signal, () =>
+      processSettlements().stopWaiting(),
+    );
     if (calls > 0) logLine({ event: "model_calls_cut", calls, drainSeconds });
     stop.abort();
   };

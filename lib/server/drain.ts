@@ -55,9 +55,10 @@ export class Drain {
   }
 
   /** Gives running calls `drainMs` to finish, or until `hurry` aborts, and then cuts them. Returns how many were cut. */
-  async run(drainMs: number, hurry?: AbortSignal): Promise<number> {
+  async run(drainMs: number, hurry?: AbortSignal, beforeCut?: () => void): Promise<number> {
     this.#isDraining = true;
     await this.wait(drainMs, hurry);
+    beforeCut?.();
     const { size } = this.#calls;
     for (const { call } of this.#calls) call?.abort(new ServerStopping());
     if (size > 0) await this.wait(CUT_WAIT_MS);

@@ -36,6 +36,8 @@ export class Settlements {
   readonly #pending = new Map<string, Pending>();
   /** The files whose failure has been logged. */
   readonly #reported = new Set<string>();
+  /** Each ends a response's wait for the database. Null once responses no longer wait. */
+  #waits: Set<() => void> | null = new Set();
   #timer: NodeJS.Timeout | undefined;
   /** The age of the oldest unbilled file, as of the last `billFiles`. */
   oldestFileAgeMs: number = 0;
@@ -54,13 +56,27 @@ export class Settlements {
       )
       .finally(() => this.#pending.delete(usage.jobId));
     const stored = new Promise<void>((resolve) => {
-      const timer = setTimeout(() => {
-        this.#save(pending);
+      const endWait = (): void => {
+        clearTimeout(timer);
+        this.#waits?.delete(saveNow);
         resolve();
-      }, SETTLE_WAIT_MS);
-      void ended.then(() => resolve(clearTimeout(timer)));
+      };
+      const saveNow = (): void => {
+        this.#save(pending);
+        endWait();
+      };
+      const timer = setTimeout(saveNow, SETTLE_WAIT_MS);
+      if (this.#waits === null) saveNow();
+      else this.#waits.add(saveNow);
+      void ended.then(endWait);
     });
     return { stored, ended };
+  }
+
+  /** Call at the drain's deadline. From then on usage is saved at once, so that responses end before their connections close. */
+  stopWaiting(): void {
+    for (const saveNow of this.#waits ?? []) saveNow();
+    this.#waits = null;
   }
 
   /** The same for a job that the SDK's middleware settles. Its `settle` then never rejects. */

@@ -1,6 +1,6 @@
 import { copyFileSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { startServer } from "../../../lib/local-convex/server.ts";
 import { createConvexGateway } from "../../../lib/server/backend/convex.ts";
 import { Settlements } from "../../../lib/server/gateway/settlements.ts";
@@ -9,7 +9,7 @@ import { MINUTE_MS } from "../../../lib/shared/durations.ts";
 import { segmentsOf, setAsideOf } from "../../../scripts/backup/files.ts";
 import { tempFolder } from "../../helpers/running-stack.ts";
 import { runScript } from "../../scripts/run-script.ts";
-import { HI, json, openGateway } from "./harness.ts";
+import { HI, json, openGateway, sse } from "./harness.ts";
 
 const ANSWER = {
   choices: [{ message: { content: "Hello" } }],
@@ -54,6 +54,30 @@ test("an answer ends only when its usage is on disk, and the file goes when the 
   await new Settlements(new UsageFiles(copy)).billFiles(gateway.deps);
   expect(readdirSync(copy)).toEqual([]);
   expect((await gateway.acme("GET /usage")).usedUnits).toBe(42);
+});
+
+test.each([
+  ["is cut", false, /event: error\n.*"code":"unavailable"/],
+  ["has just finished", true, /\[DONE\]\n\n$/],
+])("without the database, a stream that %s ends within the drain", async (_name, isFinished, ending) => {
+  const folder = tempFolder();
+  const settlements = new Settlements(new UsageFiles(folder));
+  const follow = vi.spyOn(settlements, "follow");
+  const gateway = await openGateway({ settlements });
+  gateway.upstream.script = (response) => {
+    gateway.database.isDown = true;
+    response.writeHead(200, { "content-type": "text/event-stream" });
+    response.write(sse({ choices: [{ delta: { content: "Hello" } }] }));
+    if (isFinished) response.end(sse({ choices: [], usage: ANSWER.usage }) + sse("[DONE]"));
+  };
+  const response = await gateway.post("/chat/completions", { model: "gpt", stream: true, messages: HI });
+  await expect.poll(() => follow.mock.calls).toHaveLength(isFinished ? 1 : 0);
+  await gateway.drain.run(0, undefined, () => settlements.stopWaiting());
+  expect(readdirSync(folder)).toHaveLength(1);
+  expect(await response.text()).toMatch(ending);
+  gateway.database.isDown = false;
+  expect((await gateway.billed()).usedUnits).toBeGreaterThan(0);
+  expect(readdirSync(folder)).toEqual([]);
 });
 
 test.each([
