@@ -58,6 +58,8 @@ export interface PortUse {
   readonly isBrowsed?: boolean;
 }
 
+export class PortInUse extends CliError {}
+
 const PROBE_EVERY_MS = 100;
 
 /**
@@ -73,7 +75,8 @@ export async function requirePort(use: PortUse, graceMs: number): Promise<void> 
       await sleep(PROBE_EVERY_MS);
       continue;
     }
-    throw new CliError(portFault(state, use));
+    const fault = portFault(state, use);
+    throw state === "taken" ? new PortInUse(fault) : new CliError(fault);
   }
 }
 

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { type Lock, type LockOwner, takeLock } from "../../lib/shared/file-lock.ts";
+import { type Lock, type LockOwner, lockOwner, takeLock } from "../../lib/shared/file-lock.ts";
 import { ENGINE_FILE } from "../backup/files.ts";
 import { CliError } from "../support/cli.mjs";
 import { checkStart } from "./check-start.ts";
@@ -14,6 +14,7 @@ import { hasTenant } from "./kinde.ts";
 import { LastUploads } from "./last-uploads.ts";
 import { log, logFormat } from "./log-format.ts";
 import type { Setup, SupervisorOptions } from "./options.ts";
+import { PortInUse } from "./ports.ts";
 import { ENGINE, localUrl, LOOPBACK, offlineSpec, WEB } from "./processes.ts";
 import { keepRunning } from "./restart.ts";
 import { build, restartDataParts, type Starting, startStack } from "./start-parts.ts";
@@ -35,9 +36,11 @@ export async function supervise(options: SupervisorOptions, stop: AbortControlle
     await checkStart(options, { predecessor });
     await build(options, children);
   };
-  if (options.handover)
-    await requestHandover(lockPathOf(options.dataDir), noteOf(options), prepare, stop.signal);
-  return report(await new Supervisor(options, children, stop).run());
+  const lockPath = lockPathOf(options.dataDir);
+  // Not an error by itself, because the systemd unit passes --handover on every start.
+  const hasNoPredecessor = options.handover && lockOwner(lockPath) === null;
+  if (options.handover) await requestHandover(lockPath, noteOf(options), prepare, stop.signal);
+  return report(await new Supervisor(options, children, stop).run(hasNoPredecessor));
 }
 
 class Supervisor {
@@ -65,7 +68,7 @@ class Supervisor {
   }
 
   /** Resolves to the reason for stopping, or to null if it was asked to. */
-  async run(): Promise<string | null> {
+  async run(hasNoPredecessor: boolean): Promise<string | null> {
     const { signal } = this.#stop;
     // Without a listener, the signal would end the process. A request is ignored unless the server is ready for it,
     // because its sender may have given up by then.
@@ -75,6 +78,11 @@ class Supervisor {
       if (setup !== null) await this.#serve(setup);
       await aborted(signal);
     } catch (error) {
+      if (error instanceof PortInUse && hasNoPredecessor && !this.#hasStarted && !signal.aborted)
+        throw new CliError(
+          `no server runs on ${this.#options.dataDir}, so --handover has nothing to replace; check --data-dir. If it is correct: ${error.message}`,
+          { cause: error },
+        );
       // An error that the stop itself caused is not worth reporting.
       if (!signal.aborted) throw error;
     } finally {

@@ -4,6 +4,7 @@ import { type AddressInfo, createServer } from "node:net";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { checkStart } from "../../scripts/stack/check-start.ts";
 import type { SupervisorOptions } from "../../scripts/stack/options.ts";
+import { supervise } from "../../scripts/stack/supervisor.ts";
 import { prepareClock } from "../../scripts/stack/test-clock.ts";
 import { ROOT } from "../../scripts/support/root.ts";
 import { freePorts } from "../../scripts/support/temp/stack.ts";
@@ -78,4 +79,15 @@ test("a port that is in use is accepted only if the running server will release 
   const options = await optionsWith({ kindePort: (server.address() as AddressInfo).port });
   await expect(checkStart(options, { predecessor: { emulatorUrl: "" } })).rejects.toThrow("--kinde-port");
   await checkStart(options, { predecessor: { emulatorUrl: `http://127.0.0.1:${options.kindePort}` } });
+});
+
+test("a handover that finds no server and a port in use names the data directory", async () => {
+  const server = createServer();
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  onTestFinished(() => void server.close());
+  const options = await optionsWith({ apiOnly: true, convexPort: (server.address() as AddressInfo).port });
+  await expect(supervise(options, new AbortController())).rejects.toThrow(/^port \d+ \(local-convex\)/);
+  await expect(supervise({ ...options, handover: true }, new AbortController())).rejects.toThrow(
+    `no server runs on ${options.dataDir}`,
+  );
 });
