@@ -35,8 +35,10 @@ export async function requestHandover(
   const running = `the running server (process ${owner.pid})`;
   if (owner.note["handsOver"] !== true)
     throw new CliError(`${running} does not support --handover; stop it first`);
-  if (owner.note["engineUrl"] !== engineUrl)
-    throw new CliError(`--handover needs the same --convex-port as ${running}`);
+  if (owner.note["engineUrl"] !== engineUrl) {
+    const port = /\d+$/.exec(String(owner.note["engineUrl"]))?.[0] ?? "CONVEX_URL";
+    throw new CliError(`--handover needs the same --convex-port as ${running}, which uses ${port}`);
+  }
   if (owner.note["replicates"] === true && !replicates)
     throw new CliError(`--handover needs --replica-url, because ${running} has a replica`);
   // The directory would need --test-clock from then on, so the running server could not be started again.

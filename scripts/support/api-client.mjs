@@ -10,7 +10,7 @@ import { createPool } from "./http-pool.ts";
 /**
  * @typedef {{status: number, body: any, retryAfterMs: number | null}} Answer  `body` is the parsed JSON, or the text
  * @typedef {{method: "GET" | "POST" | "PUT" | "DELETE", path: string, token: string, body?: unknown, retrySeconds?: number}} Call
- * @typedef {{call(request: Call): Promise<Answer>, close(): void, readonly requests: number}} ApiClient
+ * @typedef {{call(request: Call): Promise<Answer>, close(): void, readonly url: string, readonly requests: number}} ApiClient
  */
 
 /**
@@ -24,6 +24,7 @@ export function createApiClient({ url, connections, timeoutMs, retrySeconds = 0 
   const closed = new AbortController();
   setMaxListeners(0, closed.signal);
   return {
+    url,
     get requests() {
       return pool.requests;
     },
@@ -72,7 +73,7 @@ export async function mustCall(client, call) {
   } catch (error) {
     if (error instanceof HoldfastConnectionError) {
       throw new CliError(
-        `cannot reach the server (${error.reason}); check --url, or start it with: npm start`,
+        `cannot reach the server at ${client.url} (${error.reason}); check --url, or start it with: npm start`,
         {
           cause: error,
         },

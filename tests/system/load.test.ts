@@ -142,16 +142,11 @@ describe("a load run", () => {
   });
 
   test("says in one line that the server is down", async () => {
-    const run = await runScript([
-      "scripts/load.mjs",
-      "--url",
-      `http://localhost:${await freePort()}`,
-      "--operator-key",
-      "hf_op_test",
-    ]);
+    const url = `http://localhost:${await freePort()}`;
+    const run = await runScript(["scripts/load.mjs", "--url", url, "--operator-key", "hf_op_test"]);
     expect(run.status).toBe(1);
     expect(run.stderr).toBe(
-      "load: cannot reach the server (ECONNREFUSED); check --url, or start it with: npm start\n",
+      `load: cannot reach the server at ${url} (ECONNREFUSED); check --url, or start it with: npm start\n`,
     );
   });
 
