@@ -119,8 +119,11 @@ export class Timeline {
       const isFixed = isCarriedLater || link !== line.stripeCustomerId || timeline.closed.has(cycle);
       if (isFixed || terms.plan?.key !== key || key === undefined || step <= position) return {};
       // The customer had this plan only by a mistake that has been corrected.
-      if (this.counterpartOf(terms).plan?.key !== key)
-        return terms.step < position ? {} : { link, terms: { ...terms, plan: timeline.plans.get(key)! } };
+      if (this.counterpartOf(terms).plan?.key !== key) {
+        const isImmediate = correction.kind === "plan" && !correction.request.effective;
+        const isReached = terms.step >= position || (isImmediate && atMs >= this.log[position]!.atMs);
+        return isReached ? { link, terms: { ...terms, plan: timeline.plans.get(key)! } } : {};
+      }
       const right = timeline.versions.findLast(
         (each) => each.plan?.key === key && each.step < step && each.fromMs <= Math.max(atMs, terms.fromMs),
       )!;
