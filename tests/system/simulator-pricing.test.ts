@@ -50,8 +50,8 @@ const GATE_BUGS: readonly Bug[] = [
   ["meter + included + prepaid = usage", "makeParts(budgetUnits - givenUnits,", "makeParts(budgetUnits,"],
   [
     "units are included up to the included amount, and billed only beyond it",
-    "(includedUnits ?? 0) - (budget.includedUnits ?? 0)",
-    "includedUnits ?? 0",
+    "(includedUnits ?? 0) - (budget.includedUnits ?? 0))",
+    "includedUnits ?? 0)",
   ],
   [
     "a refund returns units to the rows that paid",
@@ -100,7 +100,7 @@ const BILLING_BUGS: readonly Bug[] = [
     "termsTimeline(reader, budgetCycle), reader.nowMs",
   ],
   ["an edit that reprices a customer who left", " || !reached.has(revision)", ""],
-  ["a refund that credits written-off usage", "if (removal === null) return true;", "return true;"],
+  ["a refund that credits written-off usage", "if (removal === null) return;", "return;"],
 ];
 
 test.each(everyNth(4, BILLING_BUGS))(
