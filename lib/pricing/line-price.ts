@@ -21,14 +21,17 @@ export function baseRevisionOf(
   { planKey, priceRevision, baseRevision }: LineKey,
   periods: readonly Period[],
 ): number {
-  const restated = periods.find(
-    ({ cause }) =>
-      cause?.kind === "edit" &&
-      cause.mistake &&
-      cause.planKey === planKey &&
-      cause.revision === priceRevision,
+  const onceImmediate = periods.flatMap(({ cause, terms }) =>
+    cause?.kind === "edit" &&
+    cause.planKey === planKey &&
+    cause.mistake?.kind === "edit" &&
+    !cause.mistake.isDeferred
+      ? { isDeferred: cause.isDeferred, revision: cause.mistake.revision, base: terms?.baseRevision }
+      : [],
   );
-  return baseRevision ?? restated?.terms?.baseRevision ?? priceRevision;
+  const restated = onceImmediate.find(({ revision }) => revision === priceRevision)?.base;
+  const isDeferred = onceImmediate.some((each) => each.isDeferred && each.base === restated);
+  return baseRevision ?? (isDeferred ? restated : undefined) ?? priceRevision;
 }
 
 /**

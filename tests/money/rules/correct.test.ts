@@ -230,6 +230,20 @@ const PLAN_STORIES: Story[] = [
     ],
   ],
   [
+    "a customer that joins again gets a corrected deferred price at once",
+    { plan: "metered" },
+    [
+      day(1),
+      edit("metered", { ...price("9"), ...LATER }),
+      fix("metered", { ...price("1"), ...LATER }),
+      move("free"),
+      move("metered"),
+      use(10),
+      edit("metered", fee("0")),
+      total("10.00"),
+    ],
+  ],
+  [
     "an edit that should not have waited",
     starter,
     [
