@@ -46,9 +46,13 @@ export interface DrawRow extends Row {
   readonly units: number;
 }
 
-/** The entries of one commit in the order of payment: jobs as they were written, then events as their batch lists them. */
+/** The entries of one commit in the order of payment: jobs as they were written, then each batch of events as it lists them. */
 export function inOrder(entries: readonly EntryRow[]): EntryRow[] {
   const indexOf = ({ origin, key }: EntryRow): number =>
     origin.kind === "event" ? Number(key.split("-").at(-1)) : -1;
-  return entries.toSorted((one, other) => indexOf(one) - indexOf(other));
+  const batchOf = ({ origin, key }: EntryRow): string =>
+    origin.kind === "event" ? key.replace(/-\d+$/, "") : "";
+  const batches = [...new Set(["", ...entries.map(batchOf)])];
+  const placeOf = (entry: EntryRow): number => batches.indexOf(batchOf(entry));
+  return entries.toSorted((one, other) => placeOf(one) - placeOf(other) || indexOf(one) - indexOf(other));
 }
