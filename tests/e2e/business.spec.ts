@@ -116,6 +116,8 @@ test("an operator prices a plan, adds a customer, finds it blocked and unblocks 
   await expect(rowsOf(page, "Customers")).toHaveCount(1);
   await page.getByRole("button", { name: "change plan" }).click();
   await press("Switch to Pro");
+  await expect(dialog.getByText(/keeps its own limits\.images/)).toBeVisible();
+  await press("Confirm");
   await expect(dialog).toHaveCount(0);
   await page.getByRole("link", { name: "painter" }).click();
   await expect(page.getByText("Plan: Pro")).toBeVisible();

@@ -93,6 +93,8 @@ test("an operator sets up a product, and a team sees its usage by model", async 
   await limit.press("Enter");
   await openTab(page, "Usage");
   await expect(rowsOf(page, "Usage by feature")).toContainText([/Images.*Override 250/, /Tokens.*40,000/]);
+  // A customer's own maximum overage applies only to usage that has a price.
+  await operator("/plans/pro", { currency: "USD", prices: { tokens: "0.01" } }, "PATCH");
   await service(
     "/customers/local",
     { included: { tokens: 10 }, maxOverage: { tokens: 5, images: 7 } },
