@@ -16,7 +16,8 @@ const reportTo = (name: string): string[] => [
 /** Each of these simulator seeds once failed. Add a seed when you fix what it found. `npm run test:long` tries fresh ones. */
 const FAILED_SEEDS: readonly number[] = [
   18, 61_525, 102_500, 322_748, 517_762, 518_943, 532_367, 545_375, 903_350, 72_020_184, 93_070_045,
-  93_070_074, 93_070_082, 93_070_119, 96_270_174, 97_100_063, 97_100_180, 580_821_021,
+  93_070_074, 93_070_082, 93_070_119, 96_270_174, 97_100_063, 97_100_180, 222_358_897, 222_358_956,
+  222_358_989, 580_821_021,
 ];
 
 const BUILD: Step = { name: "build", command: npmRun("build", "--if-needed") };
