@@ -110,6 +110,7 @@ import type * as model_catalog_pricing from "../model/catalog/pricing.js";
 import type * as model_catalog_recentFees from "../model/catalog/recentFees.js";
 import type * as model_customers_changeEffects from "../model/customers/changeEffects.js";
 import type * as model_customers_changeWarnings from "../model/customers/changeWarnings.js";
+import type * as model_customers_collector from "../model/customers/collector.js";
 import type * as model_customers_customerLink from "../model/customers/customerLink.js";
 import type * as model_customers_customers from "../model/customers/customers.js";
 import type * as model_customers_deletion from "../model/customers/deletion.js";
@@ -483,6 +484,7 @@ declare const fullApi: ApiFromModules<{
   "model/catalog/recentFees": typeof model_catalog_recentFees;
   "model/customers/changeEffects": typeof model_customers_changeEffects;
   "model/customers/changeWarnings": typeof model_customers_changeWarnings;
+  "model/customers/collector": typeof model_customers_collector;
   "model/customers/customerLink": typeof model_customers_customerLink;
   "model/customers/customers": typeof model_customers_customers;
   "model/customers/deletion": typeof model_customers_deletion;

@@ -15,6 +15,7 @@ import {
   type ChangedCustomer,
   changedCustomerValidator,
 } from "../model/customers/changeEffects";
+import { collectorOf, collectorValidator } from "../model/customers/collector";
 import { customerArgs, customerValidator, saveCustomer, viewCustomer } from "../model/customers/customers";
 import { requireAccount, requireExternalId, requireOpenAccount } from "../model/customers/openAccount";
 import { setPaused } from "../model/customers/pause";
@@ -43,6 +44,7 @@ export const details = operatorQuery({
     /** As it applies to this customer, without edits that wait for its next cycle. */
     plan: v.union(planValidator, v.null()),
     subscriber: v.optional(subscriberPricesValidator),
+    collector: v.union(collectorValidator, v.null()),
     /** The root of Stripe's Dashboard, in the mode of the key. */
     stripeUrl: v.string(),
     canLinkStripe: v.boolean(),
@@ -61,6 +63,7 @@ export const details = operatorQuery({
       customer: account?.externalId === undefined ? null : await viewCustomer(ctx, account, nowMs),
       plan: plan && viewPlan(plan),
       subscriber: reader === null ? undefined : await currentSubscriberPrices(reader),
+      collector: account && collectorOf(account),
       stripeUrl: dashboardUrl(process.env, ""),
       canLinkStripe: stripeSettings(process.env) !== null,
       canSell: followsStripe(process.env),

@@ -7798,6 +7798,10 @@ export interface Customer {
   };
   provider: "fixed" | "kinde";
   /**
+   * Who collects the fees and usage charges. `seller`: you invoice them from the statements
+   */
+  collector: "seller" | "stripe" | "kinde";
+  /**
    * Cycles start on this day and time of each month, in UTC
    */
   cycleAnchorMs: number;

@@ -28,6 +28,7 @@ import { ownRateOf } from "../terms/rate";
 import { recordAct } from "../records/auditLog";
 import { insertAccount } from "../accounts/accounts";
 import { readAccount } from "../terms/reader";
+import { collectorOf, collectorValidator } from "./collector";
 import { obstaclesOf } from "./deletion";
 import { type KindeOwner, linkOwner } from "./linkOwner";
 import {
@@ -83,6 +84,7 @@ export const customerValidator = v.object({
     }),
   ),
   provider: providerValidator,
+  collector: collectorValidator,
   cycleAnchorMs: v.number(),
   createdAtMs: v.number(),
 });
@@ -128,6 +130,7 @@ export async function viewCustomer(
     stripeCustomerId: account.stripeCustomerId,
     subscription: viewSubscription(account),
     provider,
+    collector: collectorOf(account),
     cycleAnchorMs: account.cycleAnchorMs,
     createdAtMs,
   };
@@ -225,9 +228,8 @@ export async function saveCustomer(
     followsStripe(process.env)
   )
     await queueStripeCheck(ctx, stripeCustomerId, nowMs);
-  const stripeSubscription =
-    stripeCustomerId === stored.stripeCustomerId ? stored.stripeSubscription : undefined;
-  const customer = await viewCustomer(ctx, { ...account, stripeCustomerId, stripeSubscription }, nowMs);
+  const saved = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
+  const customer = await viewCustomer(ctx, saved, nowMs);
   if (correctFee || change.replacesFeeCorrection || !isSameValue(customer, before)) {
     if (before && latest && !change.fromStripe)
       await recordLatestChange(ctx, accountId, latest, before, customer, change, nowMs);

@@ -33,6 +33,10 @@ import { emulatorControl } from "../backend/emulator-control.ts";
 const TAG = "Customers";
 const { customers, limits } = convexApi;
 
+export const collector = z
+  .enum(["seller", "stripe", "kinde"])
+  .describe("Who collects the fees and usage charges. `seller`: you invoice them from the statements");
+
 export const customerSchema = z
   .object({
     externalId: z.string().describe("Your own id for the customer"),
@@ -57,6 +61,7 @@ export const customerSchema = z
       .optional()
       .describe("Present while a Stripe subscription sets the plan"),
     provider: account.shape.provider,
+    collector,
     cycleAnchorMs: account.shape.cycleAnchorMs,
     createdAtMs: z.number(),
   })

@@ -19,6 +19,12 @@ import { SubscriptionDetails } from "./subscription-details.tsx";
 
 const LIST = "grid gap-4 text-sm sm:grid-cols-2 xl:grid-cols-1";
 
+const COLLECTORS = {
+  seller: "You, with your own invoices",
+  stripe: "Stripe",
+  kinde: "Kinde",
+} as const;
+
 /** What is set for a customer. Each button appears only where its change is valid. */
 export function DetailsColumn(props: {
   account: AccountView;
@@ -56,6 +62,7 @@ export function DetailsColumn(props: {
         </dl>
       )}
       <dl className={LIST}>
+        {details.collector !== null && <Detail name="Collected by">{COLLECTORS[details.collector]}</Detail>}
         <Facts account={account} isCycleOfStripe={details.isCycleOfStripe} />
       </dl>
     </Panel>
