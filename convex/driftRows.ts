@@ -9,7 +9,6 @@ import { customerState } from "./model/inbox/customerState";
 import { tellOfOtherCycle } from "./model/ledger/cycleAnchor";
 import { writeEffects } from "./model/inbox/effects";
 import { operatorQuery, refuse } from "./lib/functions";
-import { isToldGone, openReview } from "./model/records/reviews";
 import { nextCursor } from "./lib/lookups";
 import { dropSighting } from "./model/accounts/softDelete";
 import {
@@ -27,6 +26,7 @@ import {
   lastSignedAtMs,
   lastArrivalMs,
 } from "./model/inbox/driftFindings";
+import { setFinding } from "./model/reviews/findings";
 import { recordProviderPrices } from "./model/terms/providerPrices";
 import { entitlementsValidator } from "./tables/validators";
 
@@ -142,9 +142,13 @@ export const noteGone = internalMutation({
     if (account === null || checked(account) === null) return null;
     if (!isGoneForGood(account.createdAtMs, nowMs)) return null;
     await dropSighting(ctx, accountId);
-    if (await isToldGone(ctx, accountId)) return null;
-    const detail = `Customer ${account.customerId} no longer exists at the provider, and no deletion event was received.`;
-    await openReview(ctx, { kind: "customer_gone", subject: accountId, accountId, detail, nowMs });
+    await setFinding(
+      ctx,
+      "customer_gone",
+      { subject: accountId, accountId },
+      { customerId: account.customerId },
+      nowMs,
+    );
     return null;
   },
 });
@@ -161,10 +165,7 @@ export const judgeWebhooks = internalMutation({
   handler: async (ctx, { newestSubscribedAtMs, isDisabled }) => {
     const nowMs = Date.now();
     if (isDisabled) {
-      const detail =
-        "The provider disabled the webhook endpoint, which happens after 72 hours of failures. Fix the " +
-        "failing deliveries, then enable it again. Drift checks continue in the meantime.";
-      await alarm(ctx, null, detail, nowMs);
+      await alarm(ctx, null, { isDisabled }, nowMs);
       return null;
     }
     const hours = parseSilenceHours(process.env.HOLDFAST_WEBHOOK_SILENCE_HOURS) ?? SILENCE_HOURS_DEFAULT;
@@ -173,13 +174,7 @@ export const judgeWebhooks = internalMutation({
     // What somebody has signed is over: only silence since then is news.
     const quietSinceMs = Math.max(lastMs, await lastSignedAtMs(ctx));
     if (!isSilent(quietSinceMs, newestSubscribedAtMs, hours, nowMs)) return null;
-    const since = new Date(lastMs).toISOString();
-    await alarm(
-      ctx,
-      null,
-      `No webhook has arrived since ${since}, but customers have subscribed at the provider.`,
-      nowMs,
-    );
+    await alarm(ctx, null, { silentSince: new Date(lastMs).toISOString() }, nowMs);
     return null;
   },
 });

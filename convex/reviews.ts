@@ -7,12 +7,13 @@ import { externalIdOf } from "./model/accounts/accounts";
 import { recheckOverrideReviews } from "./model/customers/overrideReviews";
 import { removeReviewedOverrides } from "./model/customers/overrides";
 import { applyInvoiceDecision } from "./model/providers/stripe/invoiceQueue";
-import { recordAct } from "./model/records/auditLog";
 import { operatorMutation, operatorQuery, refuse } from "./lib/functions";
 import { nextCursor } from "./lib/lookups";
 import { notFoundValidator, reviewStatusValidator } from "./tables/validators";
-import { reviewValidator, viewReview } from "./model/records/reviews";
 import { applyDecision, decisionArgs } from "./model/metering/reviewDecisions";
+import { saveDecision } from "./model/reviews/findings";
+import { findReview, reviewsWithStatus } from "./model/reviews/reads";
+import { reviewValidator, viewReview } from "./model/reviews/views";
 
 export const experimental_reuseContext = true;
 
@@ -43,11 +44,7 @@ export const list = operatorQuery({
     if (checkUnits("limit", limit, { minimum: 1, maximum: LIST_LIMIT_MAX }) !== null) {
       refuse("invalid", `limit must be a whole number from 1 to ${LIST_LIMIT_MAX}`);
     }
-    const page = await ctx.db
-      .query("reviews")
-      .withIndex("by_status", (q) => q.eq("status", status))
-      .order("desc")
-      .paginate({ numItems: limit, cursor });
+    const page = await reviewsWithStatus(ctx, status).order("desc").paginate({ numItems: limit, cursor });
     const reviews = await Promise.all(page.page.map((review) => viewForApi(ctx, review)));
     return { reviews, cursor: nextCursor(page) };
   },
@@ -62,8 +59,7 @@ export const decide = operatorMutation({
     notFoundValidator,
   ),
   handler: async (ctx, args) => {
-    const id = ctx.db.normalizeId("reviews", args.reviewId);
-    const review = id === null ? null : await ctx.db.get(id);
+    const review = await findReview(ctx, args.reviewId);
     if (review === null) return { kind: "not_found" as const };
     if (review.status === "withdrawn") {
       const message = `The review was withdrawn: ${review.note}`;
@@ -80,25 +76,16 @@ export const decide = operatorMutation({
       decided.kind === "decided" ? decided.removed.length + Number(args.decision === "carry_over") : 0;
     if (decided.kind === "decided") {
       const { decision } = args;
-      const signed = { status: "decided" as const, decision, decidedBy: ctx.actor, decidedAtMs: nowMs, note };
-      await ctx.db.patch(review._id, signed);
+      await saveDecision(
+        ctx,
+        review,
+        { decision, note, actor: ctx.actor },
+        { units: decided.lateUnits, entries },
+        nowMs,
+      );
       await applyInvoiceDecision(ctx, review, nowMs);
       if (decision === "remove_overrides" && review.accountId !== null)
         await removeReviewedOverrides(ctx, { ...review, accountId: review.accountId }, ctx.actor, nowMs);
-      await recordAct(ctx, {
-        actor: ctx.actor,
-        action: "review_decided",
-        accountId: review.accountId,
-        details: {
-          reviewId: review._id,
-          kind: review.kind,
-          decision,
-          units: decided.lateUnits,
-          entries,
-          note,
-        },
-        nowMs,
-      });
     }
     return {
       kind: "decided" as const,

@@ -2,9 +2,10 @@ import { mergedStream, type QueryStream, stream } from "convex-helpers/server/st
 import { type Infer, v } from "convex/values";
 
 import { agreementAt } from "../lib/ledger/meter";
+import { factOf } from "../lib/reviews/stored";
 import type { Doc } from "./_generated/dataModel";
 import type { QueryCtx } from "./_generated/server";
-import { accountsNamed, eventsNamed, reviewsNamed } from "./model/records/idSearch";
+import { accountsNamed, eventsNamed } from "./model/records/idSearch";
 import { operatorQuery } from "./lib/functions";
 import { livePage } from "./lib/pagination";
 import { meteredAccount } from "./model/ledger/meters";
@@ -13,8 +14,8 @@ import { actorReader, ownerReader, ownerValidator } from "./model/records/displa
 import { hasPart } from "./lib/lookups";
 import schema from "./schema";
 import { eventViewValidator, viewEvent } from "./model/inbox/eventViews";
+import { reviewValidator, searchReviews, viewReview } from "./model/reviews/views";
 import { eventStatusValidator } from "./tables/inboxValidators";
-import { reviewValidator, viewReview } from "./model/records/reviews";
 import { reviewStatusValidator } from "./tables/validators";
 
 export const experimental_reuseContext = true;
@@ -56,52 +57,27 @@ export const reviews = operatorQuery({
         /** Whether the account has an agreement now, under which late usage that is carried over would be billed. */
         isAgreementInForce: v.boolean(),
         difference: v.union(differenceValidator, v.null()),
+        /** The page in Stripe's Dashboard that `detail` ends with. */
+        url: v.union(v.string(), v.null()),
       }),
     ),
     cursor: cursorValidator,
   }),
-  handler: async (ctx, { status, kind, text: part, cursor }) => {
-    const ownerOf = ownerReader(ctx);
-    const actorOf = actorReader(ctx);
-    const isWanted = (review: Doc<"reviews">) =>
-      review.status === status && (kind === undefined || review.kind === kind);
-    const view = async (rows: readonly Doc<"reviews">[]) => {
-      const found = [];
-      for (const row of rows) {
-        const account = await ownerOf(row.accountId);
-        const decidedByAccount = await actorOf(row.decidedBy);
-        const now = { read: await readSince(ctx, row), isAgreementInForce: await hasAgreement(ctx, row) };
-        const difference = await differenceOf(ctx, row, Date.now());
-        found.push({ ...viewReview(row), account, decidedByAccount, ...now, difference });
-      }
-      return found;
-    };
-    const accounts = await accountsNamed(ctx, part);
-    // Some reviews are about an account or its customer: who names one wants all there is of it.
-    const isOfAccount = accounts.some(({ _id: id, customerId }) =>
-      [id, customerId].includes(part?.trim() ?? ""),
-    );
-    const named = isOfAccount ? [] : await reviewsNamed(ctx, part);
-    if (named.length > 0) return { reviews: await view(named.filter(isWanted)), cursor: null };
-    const owned = accounts.map(({ _id: id }) =>
-      stream(ctx.db, schema)
-        .query("reviews")
-        .withIndex("by_account", (q) => q.eq("accountId", id))
-        .order("desc"),
-    );
-    const all = stream(ctx.db, schema)
-      .query("reviews")
-      .withIndex("by_status", (q) => q.eq("status", status))
-      .order("desc");
-    const rows: QueryStream<Doc<"reviews">> = owned.length > 0 ? mergedStream(owned, NEWEST) : all;
-    const fitting = rows.filterWith(async (review) => {
-      if (!isWanted(review)) return false;
-      if (part === undefined || owned.length > 0) return true;
-      const owner = await ownerOf(review.accountId);
-      return hasPart([review.detail, review.subject, review.note, owner?.name], part);
-    });
-    const page = await livePage(fitting, { cursor, numItems: PAGE, maximumRowsRead: ROWS_READ_MAX });
-    return { reviews: await view(page.rows), cursor: page.cursor };
+  handler: async (ctx, search) => {
+    const [ownerOf, actorOf] = [ownerReader(ctx), actorReader(ctx)];
+    const { rows, cursor } = await searchReviews(ctx, search);
+    const found = [];
+    for (const row of rows)
+      found.push({
+        ...viewReview(row),
+        account: await ownerOf(row.accountId),
+        decidedByAccount: await actorOf(row.decidedBy),
+        read: await readSince(ctx, row),
+        isAgreementInForce: await hasAgreement(ctx, row),
+        difference: await differenceOf(ctx, row, Date.now()),
+        url: factOf(row, "url"),
+      });
+    return { reviews: found, cursor };
   },
 });
 

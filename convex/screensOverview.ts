@@ -10,6 +10,7 @@ import {
   recentRefusalValidator,
 } from "./model/dashboard/overview";
 import { findRollupState } from "./model/records/customerIndex";
+import { reviewsWithStatus } from "./model/reviews/reads";
 
 export const experimental_reuseContext = true;
 
@@ -61,12 +62,7 @@ export const waiting = operatorQuery({
   }),
   handler: async (ctx) => ({
     countedMax: COUNTED_MAX,
-    openReviews: (
-      await ctx.db
-        .query("reviews")
-        .withIndex("by_status", (q) => q.eq("status", "open"))
-        .take(COUNTED_MAX)
-    ).length,
+    openReviews: (await reviewsWithStatus(ctx, "open").take(COUNTED_MAX)).length,
     deadEvents: await countEvents(ctx, "dead"),
     quarantinedEvents: await countEvents(ctx, "quarantined"),
     failingEvents: await countEvents(ctx, "failed"),

@@ -1,5 +1,7 @@
+import { literals } from "convex-helpers/validators";
 import { defineTable } from "convex/server";
 import { v } from "convex/values";
+import { KIND_NAMES } from "../../lib/reviews/kinds";
 
 import { ACCOUNT_FIELDS, storedFields } from "../../lib/pricing/fields";
 import { customerSettingsValidator } from "../../lib/pricing/requests";
@@ -227,44 +229,17 @@ export const operationTables = {
   /** Kinde organizations that were checked at a sign-in. Written by model/accounts/organizations.ts. */
   organizations: defineTable({ code: v.string(), isDefault: v.boolean() }).index("by_code", ["code"]),
 
-  /** What a person must look at. Written by whoever finds it, once while it is open. */
+  /** Problems that an operator must resolve. Written only by model/reviews. */
   reviews: defineTable({
-    kind: v.union(
-      v.literal("broken_job"),
-      v.literal("audit_too_large"),
-      v.literal("archive_mismatch"),
-      v.literal("archived_usage_not_moved"),
-      v.literal("late_usage"),
-      v.literal("closed_cycle_drift"),
-      v.literal("repeated_failure"),
-      v.literal("zero_rejected"),
-      v.literal("dead_event"),
-      v.literal("unknown_plan"),
-      v.literal("missed_webhooks"),
-      v.literal("customer_gone"),
-      v.literal("customer_taken"),
-      v.literal("cycle_differs"),
-      v.literal("default_organization"),
-      v.literal("own_limits"),
-      v.literal("import_not_scheduled"),
-      v.literal("stripe_paused"),
-      v.literal("stripe_mismatch"),
-      v.literal("stripe_customer_missing"),
-      v.literal("stripe_price_unknown"),
-      v.literal("stripe_item_missing"),
-      v.literal("stripe_second_subscription"),
-      v.literal("stripe_usage_discarded"),
-      v.literal("stripe_purchase_unsettled"),
-      v.literal("stripe_upgrade_unfinished"),
-      v.literal("stripe_invoice_differs"),
-      v.literal("stripe_invoice_uncollected"),
-      v.literal("stripe_invoices_unreadable"),
-      v.literal("stripe_payment_disputed"),
-    ),
+    kind: literals(...KIND_NAMES),
     /** What it is about, by id or by name; with the kind it is unique among the open ones. */
     subject: v.string(),
     accountId: v.union(v.id("accounts"), v.null()),
     detail: v.string(),
+    /** What `detail` describes. Each kind declares its facts in lib/reviews. Absent before version 0.4. */
+    facts: v.optional(v.record(v.string(), v.any())),
+    /** When the problem of a resolved review was found repaired. */
+    repairedAtMs: v.optional(v.number()),
     /** For late usage: the numbers that the person is shown. */
     late: v.union(lateUsageValidator, v.null()),
     status: reviewStatusValidator,

@@ -7,7 +7,7 @@ const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 
 const LIB_LAYERS = `
   shared stripe-emulator sdk local-convex retention archive lab
-  billing links usage ledger gate pricing statements business gateway
+  reviews billing links usage ledger gate pricing statements business gateway
   kinde webhooks inbox stripe kinde-emulator
   server doctor testing simulator`
   .trim()
@@ -66,6 +66,11 @@ function create(context) {
     /** @param {{ property: { name: string } }} node */
     'MemberExpression[object.object.name="internal"][object.property.name="model"]': (node) =>
       check(node, `convex/model/${node.property.name}`),
+    /** @param {unknown} node */
+    'CallExpression[callee.property.name=/^(query|insert)$/][arguments.0.value="reviews"]': (node) => {
+      if (file.startsWith("convex/") && !file.startsWith("convex/model/reviews/"))
+        context.report({ node, message: "Read and write reviews through convex/model/reviews." });
+    },
   };
 }
 

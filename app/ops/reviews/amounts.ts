@@ -26,10 +26,10 @@ function sizeOf({ feature, units, amounts }: Difference, unitName: UnitName): st
 }
 
 export function summaryOf(
-  { difference, late, detail }: Pick<ReviewView, "difference" | "late" | "detail">,
+  { difference, late, detail, url }: Pick<ReviewView, "difference" | "late" | "detail" | "url">,
   unitName: UnitName,
 ): string {
-  if (difference === null) return detail;
+  if (difference === null) return url === null ? detail : detail.slice(0, -url.length).trimEnd();
   const { units, cycle, provider, amounts, isMixed } = difference;
   const size = sizeOf(difference, unitName);
   if (provider !== undefined)

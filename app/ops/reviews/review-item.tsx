@@ -11,22 +11,12 @@ import { Actor } from "../actor.tsx";
 import { OwnerLink } from "../owner-link.tsx";
 import { CheckInvoices } from "../stripe/check-invoices.tsx";
 import { summaryOf } from "./amounts.ts";
-import { splitStripeLink } from "./stripe-link.ts";
 import { type AnyDecision, DECISIONS, kindOf, type ReviewView } from "./words.ts";
-
-const METER_KINDS: readonly string[] = [
-  "late_usage",
-  "closed_cycle_drift",
-  "repeated_failure",
-  "zero_rejected",
-  "stripe_paused",
-  "stripe_mismatch",
-];
 
 /** One review: what it is, the evidence, and the decision or the way to it. */
 export function ReviewItem({ review, onDecide }: { review: ReviewView; onDecide: () => void }) {
   const { name, about } = kindOf(review.kind);
-  const { text: summary, url } = splitStripeLink(review.kind, summaryOf(review, useUnitName()));
+  const [summary, { url }] = [summaryOf(review, useUnitName()), review];
   const isOpen = review.status === "open";
   return (
     <li className="flex flex-col gap-3 py-5 first:pt-1 last:pb-1">
@@ -58,7 +48,7 @@ export function ReviewItem({ review, onDecide }: { review: ReviewView; onDecide:
         </div>
       </div>
       <p className={`text-sm break-words ${review.difference === null ? "" : "font-medium"}`}>
-        {summary} {url !== undefined && <ExternalLink href={url}>View in Stripe</ExternalLink>}
+        {summary} {url !== null && <ExternalLink href={url}>View in Stripe</ExternalLink>}
       </p>
       {review.late !== null && (
         <dl className="grid grid-cols-2 gap-3 text-sm sm:flex sm:gap-8">
@@ -94,21 +84,22 @@ export function ReviewItem({ review, onDecide }: { review: ReviewView; onDecide:
 }
 
 function Evidence({ review: { kind, accountId } }: { review: ReviewView }) {
-  if (METER_KINDS.includes(kind) && accountId !== null) {
+  const { evidence } = kindOf(kind);
+  if (evidence === "meter" && accountId !== null) {
     return (
       <ButtonLink size="sm" href={`/ops/reconciliation/${accountId}`}>
         Evidence
       </ButtonLink>
     );
   }
-  if (kind === "dead_event") {
+  if (evidence === "inbox") {
     return (
       <ButtonLink size="sm" href="/ops/inbox?status=dead">
         Failed events
       </ButtonLink>
     );
   }
-  return kind === "missed_webhooks" || kind === "customer_gone" ? (
+  return evidence === "drift" ? (
     <ButtonLink size="sm" href="/ops/drift">
       Plan drift
     </ButtonLink>

@@ -4,6 +4,7 @@ import { Stamp } from "lucide-react";
 
 import { useState } from "react";
 import { api } from "../../../convex/_generated/api";
+import { KINDS } from "../../../lib/reviews/kinds.ts";
 
 import { filterBy, FilteredList } from "../../components/filtered-list.tsx";
 import { optionsOf } from "../../components/list-controls.tsx";
@@ -14,7 +15,7 @@ import { useList } from "../../components/use-list.ts";
 import { BulkResolve } from "./bulk-resolve.tsx";
 import { DecideDialog } from "./decide-dialog.tsx";
 import { ReviewItem } from "./review-item.tsx";
-import { KINDS, type ReviewView } from "./words.ts";
+import type { ReviewView } from "./words.ts";
 
 type Status = ReviewView["status"];
 

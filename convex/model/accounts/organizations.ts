@@ -3,9 +3,9 @@ import { internal } from "../../_generated/api";
 import { type ActionCtx, internalMutation } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import { findAccountOfUser, findOrganization } from "../../lib/lookups";
-import { openReview } from "../records/reviews";
 import type { CustomerSearch } from "../providers/directory";
 import { ownerDirectory } from "../providers/providers";
+import { setFinding } from "../reviews/findings";
 
 export const experimental_reuseContext = true;
 
@@ -27,13 +27,13 @@ export const record = internalMutation({
     await ctx.db.insert("organizations", { code, isDefault });
     const account = isDefault ? await findAccountOfUser(ctx, code) : null;
     if (account === null || account.deletedAtMs !== null || account.externalId !== undefined) return null;
-    await openReview(ctx, {
-      kind: "default_organization",
-      subject: code,
-      accountId: account._id,
-      detail: `This account belongs to Kinde's default organization, ${code}, so unrelated users may have shared it.`,
-      nowMs: Date.now(),
-    });
+    await setFinding(
+      ctx,
+      "default_organization",
+      { subject: code, accountId: account._id },
+      { code },
+      Date.now(),
+    );
     return null;
   },
 });

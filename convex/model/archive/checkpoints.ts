@@ -19,7 +19,7 @@ import {
   TAIL_MAX,
 } from "../ledger/entrySums";
 import { isSummaryPinnedPast, pinSummaryPage } from "../ledger/summaries";
-import { findOpenReview, openReviewOnce } from "../records/reviews";
+import { setFinding } from "../reviews/findings";
 import type { Line } from "./lines";
 
 export const experimental_reuseContext = true;
@@ -176,10 +176,9 @@ export const report = internalMutation({
   handler: async (ctx, { mismatches }): Promise<boolean> => {
     let open = 0;
     for (const { target, accountId, difference } of mismatches) {
-      const [kind, subject] = ["archive_mismatch" as const, `${storedName(target)} ${difference}`];
-      const detail = `The ${target.kind} ${storedName(target)} differs from the sum of its entries: ${difference}.`;
-      await openReviewOnce(ctx, { kind, subject, accountId, detail, nowMs: Date.now() });
-      if ((await findOpenReview(ctx, kind, subject)) !== null) open += 1;
+      const facts = { table: target.kind, total: storedName(target), difference };
+      const about = { subject: `${facts.total} ${difference}`, accountId };
+      if (await setFinding(ctx, "archive_mismatch", about, facts, Date.now())) open += 1;
       if (open === REVIEWS_MAX) break;
     }
     return open > 0;

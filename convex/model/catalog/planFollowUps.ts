@@ -2,6 +2,7 @@ import type { PlanTerms } from "../../../lib/pricing/fields";
 import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
+import { hasReview } from "../reviews/reads";
 
 /** An edit writes only its plan. Work for each of the plan's customers follows in scheduled pages. */
 export async function schedulePlanFollowUps(
@@ -11,11 +12,8 @@ export async function schedulePlanFollowUps(
   nowMs: number,
 ): Promise<void> {
   if (before.fee === undefined && after.fee !== undefined) await scheduleFeeWatch(ctx, before.key, nowMs);
-  const review = await ctx.db
-    .query("reviews")
-    .withIndex("by_kind_subject_status", (q) => q.eq("kind", "own_limits"))
-    .first();
-  if (review !== null) await ctx.scheduler.runAfter(0, internal.reviews.recheckOverrides, { cursor: null });
+  if (await hasReview(ctx, "own_limits"))
+    await ctx.scheduler.runAfter(0, internal.reviews.recheckOverrides, { cursor: null });
 }
 
 /** Makes sure that the statements of the plan's customers are announced, also without usage. */

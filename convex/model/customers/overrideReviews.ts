@@ -8,9 +8,9 @@ import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { findBilling, nextCursor } from "../../lib/lookups";
 import { findPlanOf } from "../catalog/plans";
-import { withdrawReview } from "../ledger/meterReviews";
 import { closedStatusOf } from "../records/customerIndex";
-import { findOpenReview, openReview } from "../records/reviews";
+import { setFinding } from "../reviews/findings";
+import { newestReview, reviewsWithStatus } from "../reviews/reads";
 import { ownLimitUnits } from "../terms/limits";
 import { accountAt } from "../terms/nextPlan";
 import { ownRateOf } from "../terms/rate";
@@ -21,7 +21,6 @@ import { ownRateOf } from "../terms/rate";
  */
 
 const kind = "own_limits";
-const WITHDRAWAL = { actor: "Holdfast", note: "the customer no longer has these overrides" } as const;
 const REVIEWS_PAGE = 50;
 
 /** `after` is the customer's value, and `before` the plan's. */
@@ -40,13 +39,17 @@ export async function reviewOverrides(
   const accountId = before._id;
   const account = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
   const isMoved = account.localPlanKey !== before.localPlanKey;
-  const plan = account.localPlanKey === undefined ? "no plan" : `the plan ${account.localPlanKey}`;
+  const planKey = account.localPlanKey ?? null;
   const review = async (subject: string, isDue: boolean): Promise<void> => {
-    if (!isDue && (await findOpenReview(ctx, kind, subject)) === null) return;
-    const overrides = await reviewedOverrides(ctx, { accountId, subject }, nowMs);
-    const detail = `The customer changed plans and has ${plan}, but keeps its own ${overrides.map(describe).join(", ")}.`;
-    if (overrides.length > 0) await openReview(ctx, { kind, subject, accountId, detail, nowMs });
-    else await withdrawReview(ctx, { _id: subject, accountId }, kind, WITHDRAWAL, nowMs);
+    if (!isDue && (await newestReview(ctx, kind, subject, "open")) === null) return;
+    const overrides = (await reviewedOverrides(ctx, { accountId, subject }, nowMs)).map(describe);
+    await setFinding(
+      ctx,
+      kind,
+      { subject, accountId },
+      overrides.length > 0 ? { planKey, overrides } : null,
+      nowMs,
+    );
   };
   await review(accountId, isMoved && (isUnwarned || isPaid(await findPlanOf(ctx, before))));
   await review(moveSubject(accountId), isMoved && isUnwarned);
@@ -58,10 +61,7 @@ export async function recheckOverrideReviews(
   cursor: string | null,
   nowMs: number,
 ): Promise<string | null> {
-  const page = await ctx.db
-    .query("reviews")
-    .withIndex("by_status", (q) => q.eq("status", "open"))
-    .paginate({ numItems: REVIEWS_PAGE, cursor });
+  const page = await reviewsWithStatus(ctx, "open").paginate({ numItems: REVIEWS_PAGE, cursor });
   for (const review of page.page) {
     const account =
       review.kind === kind && review.accountId !== null ? await ctx.db.get(review.accountId) : null;

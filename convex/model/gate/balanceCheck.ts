@@ -20,7 +20,7 @@ import {
   TAIL_MAX,
 } from "../ledger/entrySums";
 import { recordAct } from "../records/auditLog";
-import { openReview } from "../records/reviews";
+import { setFinding } from "../reviews/findings";
 import { isGrant } from "./state";
 
 export const experimental_reuseContext = true;
@@ -129,8 +129,13 @@ export const repair = internalMutation({
     const drawn = await sumEntries(ctx, { kind: "balance", balanceId }, TAIL_MAX);
     const expected = recompute(balanceId, running, drawn);
     if (expected === null) {
-      const detail = `check skipped: more than ${TAIL_MAX} running jobs or new entries`;
-      await openReview(ctx, { kind: "audit_too_large", subject: balanceId, accountId, detail, nowMs });
+      await setFinding(
+        ctx,
+        "audit_too_large",
+        { subject: balanceId, accountId },
+        { rowsMax: TAIL_MAX },
+        nowMs,
+      );
       return false;
     }
     if (!differs(row, expected)) return false;

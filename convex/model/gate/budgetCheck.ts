@@ -17,7 +17,7 @@ import {
   TAIL_MAX,
 } from "../ledger/entrySums";
 import { recordAct } from "../records/auditLog";
-import { openReview } from "../records/reviews";
+import { setFinding } from "../reviews/findings";
 import { type BalanceGroup, balanceGroupsOf, balanceGroupValidator, checkBalances } from "./balanceCheck";
 
 export const experimental_reuseContext = true;
@@ -178,14 +178,8 @@ export const repair = internalMutation({
     const running = await findRunningJobs(ctx, accountId, TAIL_MAX);
     const summed = await sumEntries(ctx, { kind: "budget", accountId, feature, cycle }, TAIL_MAX);
     if (summed === null || running.length === TAIL_MAX) {
-      const detail = `check skipped: more than ${TAIL_MAX} running jobs or new entries`;
-      await openReview(ctx, {
-        kind: "audit_too_large",
-        subject: `${accountId}/${cycle}`,
-        accountId,
-        detail,
-        nowMs,
-      });
+      const about = { subject: `${accountId}/${cycle}`, accountId };
+      await setFinding(ctx, "audit_too_large", about, { rowsMax: TAIL_MAX }, nowMs);
       return false;
     }
     const jobs = running.filter((job) => job.feature === feature);

@@ -5,7 +5,7 @@ import { decideEnd } from "../../../lib/gate/settle";
 import { UNITS_MAX } from "../../../lib/shared/units";
 import type { Doc } from "../../_generated/dataModel";
 import { queueWebhook } from "../records/webhooks/queue";
-import { openReview } from "../records/reviews";
+import { setFinding } from "../reviews/findings";
 import { endedPlanOf } from "../terms/jobTerms";
 import { recordUnbilledUse } from "./modelUse";
 import { damageOf, releaseAndCharge } from "./payment";
@@ -44,9 +44,14 @@ export async function endJob(
     const entry = { key: jobId, atMs: unit.nowMs, sinceMs, origin: { kind: "job" as const, jobId }, use };
     const { units } = await unit.spend(charge, entry);
     if (units > 0 && endedPlanOf(unit, job) !== null && (await charge.terms.isPriced())) {
-      const detail = `A job outlasted the subscription. Its billable ${feature} (${units.toLocaleString("en-US")}) are on the statement for ${unit.cycle.name}, but on no invoice.`;
-      const review = { subject: jobId, accountId: job.accountId, detail, nowMs: unit.nowMs };
-      await openReview(unit.ctx, { kind: "stripe_usage_discarded", ...review });
+      const facts = { cause: "job", feature, units, jobCycle: unit.cycle.name } as const;
+      await setFinding(
+        unit.ctx,
+        "stripe_usage_discarded",
+        { subject: jobId, accountId: job.accountId },
+        facts,
+        unit.nowMs,
+      );
     }
   } else if (use !== undefined) await recordUnbilledUse(unit, job, jobId, use);
   const budget = await unit.budget(feature, cycle);
@@ -68,11 +73,10 @@ export async function expireNow(unit: UnitOfWork, job: Doc<"jobs">): Promise<Doc
 /** The same for callers that must go on: a damaged job opens a review instead. Returns whether the job ended. */
 export async function expireOrReport(unit: UnitOfWork, job: Doc<"jobs">): Promise<boolean> {
   const { ctx, nowMs } = unit;
-  const detail = await damageOf(unit, job);
-  if (detail === null) await expireNow(unit, job);
-  else
-    await openReview(ctx, { kind: "broken_job", subject: job._id, accountId: job.accountId, detail, nowMs });
-  return detail === null;
+  const error = await damageOf(unit, job);
+  if (error === null) await expireNow(unit, job);
+  else await setFinding(ctx, "broken_job", { subject: job._id, accountId: job.accountId }, { error }, nowMs);
+  return error === null;
 }
 
 /** Releases the holds of the account's expired jobs without waiting for the sweeper. Returns how many ended. */

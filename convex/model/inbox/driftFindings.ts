@@ -5,8 +5,10 @@ import { RETENTION } from "../../../lib/retention/rules";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { recordAct } from "../records/auditLog";
-import { openReview } from "../records/reviews";
 import { PROVIDERS } from "../../../lib/billing/provider";
+import type { FactsOf } from "../../../lib/reviews/kinds";
+import { setFinding } from "../reviews/findings";
+import { newestReview } from "../reviews/reads";
 
 type Reader = Pick<QueryCtx, "db">;
 
@@ -63,23 +65,18 @@ export async function tellOfRepair(
     before === after
       ? `ended ${endedAgreementIds.length} of this customer's agreements`
       : `changed this customer's plan from ${before} to ${after}`;
-  await alarm(
-    ctx,
-    accountId,
-    `A drift check ${what} to match the provider. No webhook for this customer reported the change.`,
-    nowMs,
-  );
+  await alarm(ctx, accountId, { change: what }, nowMs);
 }
 
 /** One is open at a time, about the tenant as a whole; with the customer that it was seen at last, if at one. */
 export async function alarm(
   ctx: MutationCtx,
   accountId: Id<"accounts"> | null,
-  detail: string,
+  facts: FactsOf<"missed_webhooks">,
   nowMs: number,
 ): Promise<void> {
   const subject = process.env.KINDE_ISSUER_URL ?? "";
-  await openReview(ctx, { kind: "missed_webhooks", subject, accountId, detail, nowMs });
+  await setFinding(ctx, "missed_webhooks", { subject, accountId }, facts, nowMs);
 }
 
 export async function keepEvidence(
@@ -131,14 +128,7 @@ export async function newestFactStoredAtMs(ctx: Reader, accountId: Id<"accounts"
 
 export async function lastSignedAtMs(ctx: Reader): Promise<number> {
   const subject = process.env.KINDE_ISSUER_URL ?? "";
-  const newest = await ctx.db
-    .query("reviews")
-    .withIndex("by_kind_subject_status", (q) =>
-      q.eq("kind", "missed_webhooks").eq("subject", subject).eq("status", "decided"),
-    )
-    .order("desc")
-    .first();
-  return newest?.decidedAtMs ?? 0;
+  return (await newestReview(ctx, "missed_webhooks", subject, "decided"))?.decidedAtMs ?? 0;
 }
 
 /**

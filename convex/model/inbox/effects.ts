@@ -12,11 +12,11 @@ import { rebookFrom } from "../ledger/agreements";
 import { insertCredit } from "../accounts/credits";
 import { markReopened } from "../ledger/meters";
 import { findAgreement } from "../ledger/meterState";
-import { openReview, wasTold } from "../records/reviews";
 import { findAccountOfUser } from "../../lib/lookups";
 import { buryAccount } from "../accounts/softDelete";
 import { isAtProvider } from "../../../lib/billing/provider";
 import { indexCustomer } from "../records/customerIndex";
+import { setFinding } from "../reviews/findings";
 
 /** Writes what lib/inbox decided. The only writer of plan facts, payments, plans and grants. */
 
@@ -114,12 +114,7 @@ async function writeEffect(
       return await buryAccount(ctx, account, effect.deletedAtMs);
     case "review": {
       const { review: kind, subject } = effect;
-      // Who has signed that the plan is worth none is not asked again at each event that names it.
-      if (await wasTold(ctx, kind, subject)) return account;
-      const detail =
-        `A billing event refers to the plan "${subject}", which is not in ` +
-        "HOLDFAST_ALLOWANCES. The plan was assigned but grants no credits.";
-      await openReview(ctx, { kind, subject, accountId, detail, nowMs });
+      await setFinding(ctx, kind, { subject, accountId }, { planKey: subject }, nowMs);
       return account;
     }
   }

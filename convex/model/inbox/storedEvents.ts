@@ -1,7 +1,7 @@
 import type { EventProgress } from "../../../lib/inbox/worker";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
-import { openReview } from "../records/reviews";
+import { setFinding } from "../reviews/findings";
 
 /** Stored events: their rows, their bodies in parts, and what a person is told of one that died. */
 
@@ -61,12 +61,6 @@ export async function reportDead(
   reason: string | null,
   nowMs: number,
 ): Promise<void> {
-  const detail = `${row.type ?? "Malformed event"}: ${reason ?? "unknown reason"}`;
-  await openReview(ctx, {
-    kind: "dead_event",
-    subject: row.eventKey,
-    accountId: row.accountId,
-    detail,
-    nowMs,
-  });
+  const about = { subject: row.eventKey, accountId: row.accountId };
+  await setFinding(ctx, "dead_event", about, { type: row.type, reason }, nowMs);
 }

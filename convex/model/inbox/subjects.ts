@@ -7,8 +7,8 @@ import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { rebookFrom } from "../ledger/agreements";
 import { settleFacts } from "./customerState";
 import { chooseSurvivor, mergeAccounts } from "../accounts/merge";
-import { openReview, wasTold } from "../records/reviews";
 import { findAccountOfCustomer, findAccountOfUser } from "../../lib/lookups";
+import { setFinding } from "../reviews/findings";
 
 /** Whose account it is that an event or a sign-in names by the provider's ids. */
 
@@ -74,11 +74,6 @@ export async function tellTaken(
   nowMs: number,
 ): Promise<void> {
   const subject = must(owner.customerId, "the owner has no customer id");
-  if (await wasTold(ctx, "customer_taken", subject)) return;
-  const keeper =
-    owner.kindeUserId === null
-      ? "it remains linked to an account that has its own usage and no user"
-      : `it remains linked to the account of ${owner.kindeUserId}`;
-  const detail = `The provider links ${subject} to the user ${userId}, but ${keeper}.`;
-  await openReview(ctx, { kind: "customer_taken", subject, accountId: owner._id, detail, nowMs });
+  const facts = { customerId: subject, userId, ownerUserId: owner.kindeUserId };
+  await setFinding(ctx, "customer_taken", { subject, accountId: owner._id }, facts, nowMs);
 }

@@ -1,6 +1,7 @@
 import { v } from "convex/values";
 import type { Cycle } from "../../../lib/billing/cycle";
 import { rounded, sum, times } from "../../../lib/billing/money";
+import { factOf } from "../../../lib/reviews/stored";
 import { must } from "../../../lib/shared/assert";
 import {
   compareInvoices,
@@ -15,12 +16,12 @@ import type { Doc } from "../../_generated/dataModel";
 import { internalMutation } from "../../_generated/server";
 import { meteredFeatures } from "../catalog/features";
 import { chargeOfGroup, groupsOf, type PricedLine } from "../ledger/lines";
-import { withdrawReview } from "../ledger/meterReviews";
 import { findMark, metersOfCycle } from "../ledger/meterState";
 import { unreportedLinesOf } from "../ledger/unreported";
 import { EXPLAINING_KINDS, findInvoiceCheck } from "../providers/stripe/invoiceQueue";
 import { findStripeMeter, type StripeMeter } from "../providers/stripe/outbox";
-import { openReview } from "../records/reviews";
+import { setFinding, withdrawReview } from "../reviews/findings";
+import { reviewsOfAccount } from "../reviews/reads";
 import { isLinked } from "../statements/invoicing";
 import { readBilledStatement } from "../statements/statement";
 import { listSentFeatures } from "../stripe/eventNames";
@@ -69,8 +70,9 @@ export const run = internalMutation({
     const subject = before?._id ?? (await ctx.db.insert("invoiceChecks", { accountId, cycle: name, ...row }));
     if (needsReview) {
       const invoice = invoicesOfCycle(evidence).at(-1) ?? evidence.invoices.at(-1);
-      const detail = `${describeDifference(evidence, invoicing)} ${dashboardUrl(process.env, `invoices/${invoice?.id ?? ""}`)}`;
-      await openReview(ctx, { kind, subject, accountId, detail, nowMs });
+      const url = dashboardUrl(process.env, `invoices/${invoice?.id ?? ""}`);
+      const facts = { explanation: describeDifference(evidence, invoicing), url };
+      await setFinding(ctx, kind, { subject, accountId }, facts, nowMs);
     } else if (status !== "pending") {
       const note =
         status === "differs"
@@ -79,13 +81,7 @@ export const run = internalMutation({
       const withdrawn =
         status === "matches" ? reviews.filter((each) => each.kind === "stripe_usage_discarded") : [];
       for (const review of [{ kind, subject } as const, ...withdrawn])
-        await withdrawReview(
-          ctx,
-          { _id: review.subject, accountId },
-          review.kind,
-          { actor: "Stripe", note },
-          nowMs,
-        );
+        await withdrawReview(ctx, review.kind, review.subject, { actor: "Stripe", note }, nowMs);
     }
     return true;
   },
@@ -131,16 +127,11 @@ async function gather(
       .map(({ stripeCustomerId }) => stripeCustomerId),
   );
 
-  const reviews = (
-    await ctx.db
-      .query("reviews")
-      .withIndex("by_account", (q) => q.eq("accountId", account._id).gte("_creationTime", cycle.startMs))
-      .collect()
-  )
+  const reviews = (await reviewsOfAccount(ctx, account._id, cycle.startMs).collect())
     .filter((review) => EXPLAINING_KINDS.has(review.kind) && review.status !== "withdrawn")
     .filter(
-      ({ subject, detail }) =>
-        meters.some(({ meter }) => meter._id === subject) || detail.includes(`was canceled within ${name},`),
+      (review) =>
+        meters.some(({ meter }) => meter._id === review.subject) || factOf(review, "cycle") === name,
     );
   const unreported = await Promise.all(meters.map((meter) => unreportedAmount(reader, meter)));
   const marks = await Promise.all(meters.map(({ meter }) => findMark(ctx, meter._id)));

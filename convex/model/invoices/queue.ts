@@ -11,10 +11,9 @@ import { internalMutation, type MutationCtx, type QueryCtx } from "../../_genera
 import { refuse } from "../../lib/functions";
 import { agreementsOf, findSurvivor } from "../../lib/lookups";
 import { findRun, markFinished, markGoodRun } from "../../lib/runs";
-import { withdrawReview } from "../ledger/meterReviews";
 import { invoicesWithStatus } from "../providers/stripe/debts";
 import { findInvoiceReads } from "../providers/stripe/invoiceQueue";
-import { openReview } from "../records/reviews";
+import { setFinding } from "../reviews/findings";
 
 export const experimental_reuseContext = true;
 
@@ -180,21 +179,14 @@ export const finish = internalMutation({
   },
 });
 
-const UNREADABLE = { kind: "stripe_invoices_unreadable", subject: "invoices" } as const;
+const ALL_INVOICES = { subject: "invoices", accountId: null };
 
 async function afterSuccess(
   ctx: MutationCtx,
   { accountId, failures }: Doc<"invoiceReads">,
   nowMs: number,
 ): Promise<Partial<Doc<"invoiceReads">>> {
-  if (failures > 0)
-    await withdrawReview(
-      ctx,
-      { _id: UNREADABLE.subject, accountId },
-      UNREADABLE.kind,
-      { actor: "Stripe", note: "invoices can be read again" },
-      nowMs,
-    );
+  if (failures > 0) await setFinding(ctx, "stripe_invoices_unreadable", ALL_INVOICES, null, nowMs);
   const account = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
   const times = (await unsettledOf(ctx, account)).times.map(
     (atMs) => nowMs + Math.min(WAIT_MS.most, Math.max(WAIT_MS.least, (nowMs - atMs) / 5)),
@@ -223,11 +215,6 @@ async function afterFailure(
   if (waitMs < HOUR_MS) await ctx.scheduler.runAfter(waitMs, internal.billing.invoiceReader.run, {});
   // One review for all customers, because the cause is usually the key.
   if (nowMs - failingSinceMs > DAY_MS)
-    await openReview(ctx, {
-      ...UNREADABLE,
-      accountId: null,
-      detail: `Reading invoices has failed for over a day: ${error}`,
-      nowMs,
-    });
+    await setFinding(ctx, "stripe_invoices_unreadable", ALL_INVOICES, { error }, nowMs);
   return { failures, failingSinceMs, dueAtMs: nowMs + waitMs };
 }

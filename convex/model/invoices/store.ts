@@ -12,9 +12,8 @@ import { dashboardUrl } from "../../../lib/stripe/settings";
 import type { Doc } from "../../_generated/dataModel";
 import { internalMutation, type MutationCtx, type QueryCtx } from "../../_generated/server";
 import { listPlans } from "../catalog/plans";
-import { withdrawReview } from "../ledger/meterReviews";
 import { findInvoice, invoicesWithStatus, updateOverdue } from "../providers/stripe/debts";
-import { openReviewOnce } from "../records/reviews";
+import { setFinding, withdrawReview } from "../reviews/findings";
 import { findStripePrice } from "../stripe/prices";
 import { rowOfTicket, ticketValidator } from "./queue";
 
@@ -122,8 +121,9 @@ export async function openUncollected(
   { id: subject, number, status, total, currency }: InvoiceView,
   nowMs: number,
 ): Promise<void> {
-  const detail = `The invoice ${number ?? subject} for ${formatMoney(total, currency)} has the status ${status}. ${dashboardUrl(process.env, `invoices/${subject}`)}`;
-  await openReviewOnce(ctx, { kind, subject, accountId, detail, nowMs });
+  const url = dashboardUrl(process.env, `invoices/${subject}`);
+  const facts = { invoice: number ?? subject, amount: formatMoney(total, currency), status, url };
+  await setFinding(ctx, kind, { subject, accountId }, facts, nowMs);
 }
 
 /** A subscription stays active while its collection is paused. The comparison reports a void or draft invoice that has usage. */
@@ -140,8 +140,8 @@ async function reviewUncollected(
   else if (status === "open" || status === "paid")
     await withdrawReview(
       ctx,
-      { _id: subject, accountId },
       kind,
+      subject,
       { actor: "Stripe", note: `the invoice is now ${status}` },
       nowMs,
     );

@@ -1,6 +1,7 @@
 import type { Doc, Id, TableNames } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { operationValidator } from "../../tables/operations";
+import { reviewsOfAccount } from "../reviews/reads";
 import { eventsOf } from "./engineRoomState";
 
 /**
@@ -24,7 +25,6 @@ const BY_ACCOUNT = [
   "evidence",
   "driftSightings",
   "driftEvidence",
-  "reviews",
   "apiKeys",
   "audit",
 ] as const;
@@ -115,6 +115,7 @@ async function removeRowsOf(removal: Removal, accountId: Id<"accounts">): Promis
         .take(count),
     );
   }
+  await removal.rows((count) => reviewsOfAccount(removal.ctx, accountId).take(count));
   for (const table of BY_ACCOUNT) {
     await removal.rows((count) =>
       db

@@ -14,7 +14,7 @@ import { nextCursor } from "../../lib/lookups";
 import { providerValidator } from "../../../lib/gate/validators";
 import { planHistory } from "../terms/planHistory";
 import { archivedBeforeMs } from "../records/archiveCut";
-import { openReview } from "../records/reviews";
+import { setFinding } from "../reviews/findings";
 
 /** Families in one batch. Each may have corrections to read and two rows to write. */
 const MOVE_BATCH = 200;
@@ -104,14 +104,13 @@ async function reviewArchived(ctx: MutationCtx, accountId: Id<"accounts">, fromM
   if (cutMs === undefined) return;
   const meters = await metersOfAccount(ctx, accountId);
   if (!meters.some((meter) => meter._creationTime < cutMs && meter.cycleEndMs > fromMs - JOB_MS_MAX)) return;
-  const detail = `Usage recorded before ${dayName(cutMs)} may belong to another agreement.`;
-  await openReview(ctx, {
-    kind: "archived_usage_not_moved",
-    subject: accountId,
-    accountId,
-    detail,
-    nowMs: Date.now(),
-  });
+  await setFinding(
+    ctx,
+    "archived_usage_not_moved",
+    { subject: accountId, accountId },
+    { day: dayName(cutMs) },
+    Date.now(),
+  );
 }
 
 interface Range {

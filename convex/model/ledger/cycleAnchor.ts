@@ -3,8 +3,8 @@ import { DAY_MS } from "../../../lib/shared/durations";
 import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
-import { openReview, wasTold } from "../records/reviews";
 import { isAtProvider } from "../../../lib/billing/provider";
+import { setFinding } from "../reviews/findings";
 
 /**
  * Where the cycles of an account begin. They are to begin where the provider's do: a total that is sent goes to the cycle
@@ -81,11 +81,10 @@ export async function tellOfOtherCycle(
   const newestMs = cycleAt(cycleAnchorMs, nowMs - DAY_MS).startMs;
   const isOnOtherDay = Math.abs(besideMs - periodStartMs) > DAY_MS;
   const hasGoneOn = newestMs - periodStartMs > DAY_MS;
-  if (!(isOnOtherDay || hasGoneOn) || (await wasTold(ctx, "cycle_differs", accountId))) return;
-  const ourStartMs = isOnOtherDay ? besideMs : newestMs;
-  const [theirs, ours] = [periodStartMs, ourStartMs].map((startMs) => new Date(startMs).toISOString());
-  const detail = `The provider's billing cycle started at ${theirs}, but Holdfast's started at ${ours}.`;
-  await openReview(ctx, { kind: "cycle_differs", subject: accountId, accountId, detail, nowMs });
+  if (!isOnOtherDay && !hasGoneOn) return;
+  const ourStart = new Date(isOnOtherDay ? besideMs : newestMs).toISOString();
+  const facts = { providerStart: new Date(periodStartMs).toISOString(), ourStart };
+  await setFinding(ctx, "cycle_differs", { subject: accountId, accountId }, facts, nowMs);
 }
 
 /** An operator's word outranks the provider's, and of two readings of a subscription the first one stays. */

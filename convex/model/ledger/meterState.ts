@@ -1,10 +1,9 @@
-import type { NamedTableInfo, Query } from "convex/server";
 import { type Parts, sumParts } from "../../../lib/ledger/parts";
 import { closesAtMs } from "../../../lib/ledger/report";
 import { NEVER_REPORTED, type ReportState } from "../../../lib/ledger/report-state";
 import { SHARDS, sumOfShards, totalOfShards } from "../../../lib/ledger/shard";
 import { must } from "../../../lib/shared/assert";
-import type { DataModel, Doc, Id } from "../../_generated/dataModel";
+import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 
 /** What is known of one meter: its counters, its end, and how far the provider follows. Shared by its workers. */
@@ -137,15 +136,4 @@ export async function meterAndAccount(
   const meter = must(await ctx.db.get(meterId), `meter ${meterId} is missing`);
   const account = must(await ctx.db.get(meter.accountId), `account ${meter.accountId} is missing`);
   return { meter, account };
-}
-
-export function decidedLateReviews(
-  ctx: Reader,
-  meterId: Id<"meters">,
-): Query<NamedTableInfo<DataModel, "reviews">> {
-  return ctx.db
-    .query("reviews")
-    .withIndex("by_kind_subject_status", (q) =>
-      q.eq("kind", "late_usage").eq("subject", meterId).eq("status", "decided"),
-    );
 }

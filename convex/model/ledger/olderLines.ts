@@ -7,7 +7,8 @@ import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { correctionsOf, findEntryByKey } from "./entries";
 import { accountSubject, lastUnnumberedRow } from "../catalog/history";
-import { closingOf, decidedLateReviews, ledgerUnitsOf, reportStateOf } from "./meterState";
+import { carriedReviews, reviewsAbout } from "../reviews/reads";
+import { closingOf, ledgerUnitsOf, reportStateOf } from "./meterState";
 
 /**
  * The lines of a meter from version 0.2 or earlier. Those stored each ended plan's share in `planPeriods`, and gave the
@@ -85,18 +86,14 @@ async function lastPlanKeyOf(ctx: Reader, { accountId, cycleEndMs }: Meter): Pro
 
 /** From the meter's own reviews, and from those that were carried over during its cycle. */
 async function correctionUnitsOf(ctx: Reader, meter: Meter): Promise<number> {
-  const own = await decidedLateReviews(ctx, meter._id).collect();
-  const carried = await ctx.db
-    .query("reviews")
-    .withIndex("by_account_decision", (q) =>
-      q
-        .eq("accountId", meter.accountId)
-        .eq("decision", "carry_over")
-        // Usage can count toward an agreement that starts a minute later.
-        .gte("decidedAtMs", meter.cycleStartMs - MINUTE_MS)
-        .lt("decidedAtMs", meter.cycleEndMs),
-    )
-    .collect();
+  const own = await reviewsAbout(ctx, "late_usage", meter._id, "decided").collect();
+  // Usage can count toward an agreement that starts a minute later.
+  const carried = await carriedReviews(
+    ctx,
+    meter.accountId,
+    meter.cycleStartMs - MINUTE_MS,
+    meter.cycleEndMs,
+  ).collect();
   let units = 0;
   for (const key of [
     ...own.map(({ _id }) => closingKey(_id)),

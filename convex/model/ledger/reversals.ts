@@ -8,12 +8,13 @@ import { negateParts, type Parts } from "../../../lib/ledger/parts";
 import { must } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
+import { saveRemovedUsage } from "../reviews/findings";
+import { reviewsAbout } from "../reviews/reads";
 import type { AccountReader } from "../terms/reader";
 import { eventNameOf } from "../terms/terms";
 import { findEntryByKey, findLastMove } from "./entries";
 import { type EntryInput, recordInMeter } from "./ledger";
 import { groupsOf, lineOfEntry, linesOf, pricedLinesOf } from "./lines";
-import { decidedLateReviews } from "./meterState";
 import { reportedBeforeMs } from "./unreported";
 
 /**
@@ -119,7 +120,7 @@ async function reverse(
   if (removal === null) return;
   const { reviewId, removed, closing, units } = removal;
   // The units are taken off the review, so they count once.
-  await ctx.db.patch(reviewId, { removed });
+  await saveRemovedUsage(ctx, reviewId, removed);
   const { origin, atMs } = closing;
   const restored = { key: `${closing.key}:refund:${refundedId}`, units, atMs, origin };
   await recordInMeter(ctx, meter._id, { entry: restored, line, isCorrection: true }, nowMs);
@@ -142,7 +143,7 @@ interface Removal {
 
 async function removalsOf(ctx: MutationCtx, meter: Doc<"meters">): Promise<Removal[]> {
   const removals: Removal[] = [];
-  for await (const review of decidedLateReviews(ctx, meter._id)) {
+  for await (const review of reviewsAbout(ctx, "late_usage", meter._id, "decided")) {
     const closing = await findEntryByKey(ctx, closingKey(review._id));
     if (closing === null) continue;
     const removed = review.removed ?? {

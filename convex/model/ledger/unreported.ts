@@ -2,9 +2,10 @@ import { isZeroPrice } from "../../../lib/billing/prices";
 import { netByPrice, reportedByLine, type UnreportedLine } from "../../../lib/ledger/unreported";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import { reviewsAbout } from "../reviews/reads";
 import type { AccountReader } from "../terms/reader";
 import { type PricedLine, pricedLinesOf } from "./lines";
-import { closingOf, decidedLateReviews, reportStateOf } from "./meterState";
+import { closingOf, reportStateOf } from "./meterState";
 
 /** Which of a meter's lines the units belong to that its provider does not have. */
 
@@ -102,7 +103,7 @@ export async function removeAcceptance(ctx: MutationCtx, meterId: Id<"meters">):
 
 /** The last decision made by version 0.2 or earlier, if it accepted the difference. Those recorded no lines. */
 async function olderAcceptanceOf(ctx: Reader, meterId: Id<"meters">): Promise<Doc<"reviews"> | null> {
-  for await (const review of decidedLateReviews(ctx, meterId).order("desc")) {
+  for await (const review of reviewsAbout(ctx, "late_usage", meterId, "decided").order("desc")) {
     if (review.removed?.lines.some(({ line }) => line !== null)) continue;
     return review.decision === "accept" ? review : null;
   }

@@ -1,9 +1,9 @@
 import { v } from "convex/values";
 import type { Doc } from "../../_generated/dataModel";
 import { internalMutation, type MutationCtx } from "../../_generated/server";
-import { newestReview } from "../ledger/meterReviews";
+import { nameOfMeter } from "../ledger/meterReviews";
 import { closingOf, ledgerSumOf } from "../ledger/meterState";
-import { openReview } from "../records/reviews";
+import { aboutMeter, setFinding } from "../reviews/findings";
 
 export const experimental_reuseContext = true;
 
@@ -15,26 +15,18 @@ export const review = internalMutation({
     const nowMs = Date.now();
     const meter = await ctx.db.get(meterId);
     if (meter !== null && (await reviewNegativeTotal(ctx, meter, nowMs))) return null;
-    const finding = {
-      kind: "repeated_failure",
-      subject: meterId,
-      accountId: meter?.accountId ?? null,
-    } as const;
+    const about = { subject: meterId, accountId: meter?.accountId ?? null };
     if (detail !== undefined)
-      await openReview(ctx, { ...finding, detail: `not reconciled: ${detail}`, nowMs });
+      await setFinding(ctx, "repeated_failure", about, { cause: "reconciliation", error: detail }, nowMs);
     return null;
   },
 });
 
 /** An open meter cannot be reported while its total is negative. Returns whether it is. */
 async function reviewNegativeTotal(ctx: MutationCtx, meter: Doc<"meters">, nowMs: number): Promise<boolean> {
-  const { _id: subject, accountId, feature, cycle } = meter;
-  const units = await ledgerSumOf(ctx, subject);
+  const units = await ledgerSumOf(ctx, meter._id);
   if (units >= 0n || (await closingOf(ctx, meter)) <= nowMs) return false;
-  const kind = "repeated_failure";
-  // Compared with stored text: rewording the detail would reopen resolved reviews.
-  const detail = `${feature} ${cycle} comes to ${units} units: more was taken back than was booked, and nothing is sent`;
-  if ((await newestReview(ctx, meter, kind, "decided"))?.detail !== detail)
-    await openReview(ctx, { kind, subject, accountId, detail, nowMs });
+  const facts = { cause: "negative_total", meter: nameOfMeter(meter), units: String(units) } as const;
+  await setFinding(ctx, "repeated_failure", aboutMeter(meter), facts, nowMs);
   return true;
 }

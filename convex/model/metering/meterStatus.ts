@@ -13,6 +13,7 @@ import { lastEvidence } from "./evidence";
 import { RECONCILED_FOR_MS } from "./reconcileScope";
 import { AccountReader } from "../terms/reader";
 import { isMeterAtProvider, PROVIDER_REVIEW_KINDS } from "../providers/meters";
+import { newestReview } from "../reviews/reads";
 
 /** A meter with its three numbers and what can be said of it now (lib/ledger/standing.ts), for operators. */
 
@@ -168,20 +169,8 @@ function shownReading({ verdict, error }: Doc<"evidence">, reading: LastReading)
 async function isDecided(ctx: Reader, subject: string): Promise<boolean> {
   let isSigned = false;
   for (const kind of ["late_usage", "closed_cycle_drift", ...PROVIDER_REVIEW_KINDS] as const) {
-    const open = await ctx.db
-      .query("reviews")
-      .withIndex("by_kind_subject_status", (q) =>
-        q.eq("kind", kind).eq("subject", subject).eq("status", "open"),
-      )
-      .first();
-    if (open !== null) return false;
-    const decided = await ctx.db
-      .query("reviews")
-      .withIndex("by_kind_subject_status", (q) =>
-        q.eq("kind", kind).eq("subject", subject).eq("status", "decided"),
-      )
-      .first();
-    isSigned ||= decided !== null;
+    if ((await newestReview(ctx, kind, subject, "open")) !== null) return false;
+    isSigned ||= (await newestReview(ctx, kind, subject, "decided")) !== null;
   }
   return isSigned;
 }

@@ -20,7 +20,7 @@ import {
 import { lapsed, withResend } from "../../../lib/ledger/report-state";
 import { HOUR_MS } from "../../../lib/shared/durations";
 import { internalMutation, internalQuery } from "../../_generated/server";
-import { reviewLateUsage, WITHDRAWALS, withdrawReview } from "../ledger/meterReviews";
+import { reviewLateUsage, WITHDRAWALS } from "../ledger/meterReviews";
 import { removeAcceptance } from "../ledger/unreported";
 import { AccountReader } from "../terms/reader";
 import {
@@ -32,7 +32,8 @@ import {
 } from "../ledger/meterState";
 import { findDeltaMeter } from "../providers/meters";
 import { meterTarget, meterTargetValidator, placeOf } from "../providers/meterTarget";
-import { isToldGone } from "../records/reviews";
+import { withdrawReview } from "../reviews/findings";
+import { hasReview } from "../reviews/reads";
 import { type Comparison, comparisonValidator, lastEvidence, resultValidator, saveFinding } from "./evidence";
 import {
   applyOutcome,
@@ -70,7 +71,8 @@ export const inspect = internalQuery({
     const { version, pending } = lapsed(await reportStateOf(ctx, meterId), nowMs);
     const target = await meterTarget(ctx, meter, account);
     const isClosed = nowMs >= target.closesAtMs;
-    const isCustomerDeleted = account.deletedAtMs !== null || (await isToldGone(ctx, account._id));
+    const isCustomerDeleted =
+      account.deletedAtMs !== null || (await hasReview(ctx, "customer_gone", account._id));
     const last = isClosed && pending === null ? await lastEvidence(ctx, meterId) : null;
     const isVerified =
       last?.status === "proven" &&
@@ -132,8 +134,8 @@ export const compare = internalMutation({
     if (!isClosed)
       await withdrawReview(
         ctx,
-        meter,
         "closed_cycle_drift",
+        meter._id,
         { ...WITHDRAWALS.reopened, actor: "reconciler" },
         nowMs,
       );
@@ -183,7 +185,7 @@ export const compare = internalMutation({
     if (verdict === "closed_cycle_drift")
       await applyStep(ctx, meter, account, nextStep(updated, place, ledgerUnits, nowMs), updated, nowMs);
     if (isFinal) {
-      await withdrawReview(ctx, meter, "closed_cycle_drift", WITHDRAWALS.readingMatches, nowMs);
+      await withdrawReview(ctx, "closed_cycle_drift", meter._id, WITHDRAWALS.readingMatches, nowMs);
       // A report without a response had arrived after all. Carrying its usage over would bill it twice.
       if (ledgerUnits !== (stored.confirmed?.totalUnits ?? 0)) await removeAcceptance(ctx, meterId);
       const totals = { sentUnits: ledgerUnits, maybeSentUnits: null };

@@ -10,12 +10,13 @@ import {
   withoutAttempt,
   withStraddler,
 } from "../../../lib/ledger/report-state";
+import type { Withdrawal } from "../../../lib/reviews/kind";
 import { must } from "../../../lib/shared/assert";
 import { WAIT_MS_MAX } from "../../../lib/shared/due";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { countedLinesOf, pricedLinesOf } from "../ledger/lines";
-import { reviewLateUsage, type Withdrawal, WITHDRAWALS, withdrawReview } from "../ledger/meterReviews";
+import { nameOfMeter, reviewLateUsage, WITHDRAWALS } from "../ledger/meterReviews";
 import { openMeter } from "../ledger/meters";
 import {
   closingOf,
@@ -27,7 +28,7 @@ import {
 } from "../ledger/meterState";
 import { saveSnapshot, unitsWithoutReview } from "../ledger/unreported";
 import { findOwnCopy, saveOwnCopy } from "../providers/fixed";
-import { openReview } from "../records/reviews";
+import { aboutMeter, setFinding, withdrawReview } from "../reviews/findings";
 import { AccountReader } from "../terms/reader";
 import { refreshUnbilledReview } from "./unbilledUsage";
 
@@ -92,14 +93,14 @@ export async function applyStep(
     await saveSnapshot(ctx, meterId, unitsByLine, stored.confirmed?.totalUnits ?? 0);
   }
   if (step.kind === "send" || step.kind === "read_back") {
-    await withdrawReview(ctx, meter, "late_usage", WITHDRAWALS.reopened, nowMs);
+    await withdrawReview(ctx, "late_usage", meter._id, WITHDRAWALS.reopened, nowMs);
     await setMark(ctx, meterId, step.kind === "send" ? null : step.untilMs);
     await saveReportState(ctx, meterId, step.state);
     return;
   }
   const isFinished = step.kind === "done" || step.kind === "review";
   if (isFinished) await withdrawFailures(ctx, meter, stored, WITHDRAWALS.nothingToReport, nowMs);
-  if (isDoneOpen) await withdrawReview(ctx, meter, "late_usage", WITHDRAWALS.totalsMatch, nowMs);
+  if (isDoneOpen) await withdrawReview(ctx, "late_usage", meter._id, WITHDRAWALS.totalsMatch, nowMs);
   else if (isFinished) {
     // Equal totals can still differ in price, or from what was accepted.
     const matching = { sentUnits: stored.confirmed?.totalUnits ?? 0, maybeSentUnits: null };
@@ -152,17 +153,16 @@ export async function applyOutcome(
   nowMs: number,
 ): Promise<boolean> {
   if (settled.kind === "stale") return false;
-  const { _id: subject, accountId, feature, cycle } = meter;
+  const subject = meter._id;
   const { state, markNotBeforeMs } = settled;
   const before = await saveReportState(ctx, subject, state);
   if (state.attempts === 0) await withdrawFailures(ctx, meter, before, WITHDRAWALS.reported, nowMs);
   if (markNotBeforeMs !== null) await markMeter(ctx, subject, markNotBeforeMs);
-  if (settled.isZeroRejected) {
-    const detail = `The provider rejected a total of 0 for ${feature} ${cycle}: ${state.error}`;
-    await openReview(ctx, { kind: "zero_rejected", subject, accountId, detail, nowMs });
-  } else if (settled.review) {
-    const detail = `Reporting ${feature} ${cycle} failed ${state.attempts} times: ${state.error}`;
-    await openReview(ctx, { kind: "repeated_failure", subject, accountId, detail, nowMs });
+  const facts = { meter: nameOfMeter(meter), error: state.error };
+  if (settled.isZeroRejected) await setFinding(ctx, "zero_rejected", aboutMeter(meter), facts, nowMs);
+  else if (settled.review) {
+    const failure = { ...facts, cause: "report", attempts: state.attempts } as const;
+    await setFinding(ctx, "repeated_failure", aboutMeter(meter), failure, nowMs);
   }
   return true;
 }
@@ -176,6 +176,6 @@ async function withdrawFailures(
   nowMs: number,
 ): Promise<void> {
   if (attempts >= REVIEW_AFTER_ATTEMPTS)
-    await withdrawReview(ctx, meter, "repeated_failure", withdrawal, nowMs);
-  if (attempts > 0) await withdrawReview(ctx, meter, "zero_rejected", withdrawal, nowMs);
+    await withdrawReview(ctx, "repeated_failure", meter._id, withdrawal, nowMs);
+  if (attempts > 0) await withdrawReview(ctx, "zero_rejected", meter._id, withdrawal, nowMs);
 }

@@ -1,3 +1,4 @@
+import { literals } from "convex-helpers/validators";
 import { type ObjectType, v } from "convex/values";
 import {
   carriedKey,
@@ -9,6 +10,7 @@ import {
 } from "../../../lib/ledger/late-usage";
 import type { LineKey } from "../../../lib/ledger/lines";
 import type { ReportState } from "../../../lib/ledger/report-state";
+import { DECISIONS } from "../../../lib/reviews/kind";
 import { must } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
@@ -24,21 +26,15 @@ import {
 } from "../ledger/meterState";
 import { acceptedBeforeMs, reportedBeforeMs, saveAcceptance, undecidedLinesOf } from "../ledger/unreported";
 import { decideProviderReview, isMeterAtProvider } from "../providers/meters";
+import { saveRemovedUsage } from "../reviews/findings";
 import { priceOfLine } from "../terms/prices";
 import { AccountReader } from "../terms/reader";
 import { termsAt } from "../terms/terms";
 
 /** Applies an operator's decision about a review. The rules for late usage are in lib/ledger/late-usage.ts. */
 
-const decisionValidator = v.union(
-  v.literal("carry_over"),
-  v.literal("write_off"),
-  v.literal("accept"),
-  v.literal("remove_overrides"),
-);
-
 export const decisionArgs = {
-  decision: decisionValidator,
+  decision: literals(...DECISIONS),
   /** The provider's total. Late usage needs it only if the last report had no response. */
   billedUnits: v.optional(v.number()),
   /** For late usage: the ledger total that the operator saw. The decision is refused if it has changed. */
@@ -128,7 +124,7 @@ async function decideLate(
   }
   const lines = outcome.removed.map(({ line, units }) => ({ line, units }));
   const beforeMs = (await acceptedBeforeMs(ctx, meterId)) ?? (await reportedBeforeMs(ctx, meter));
-  await ctx.db.patch(review._id, { removed: { reportedBeforeMs: beforeMs, lines } });
+  await saveRemovedUsage(ctx, review._id, { reportedBeforeMs: beforeMs, lines });
   return outcome;
 }
 

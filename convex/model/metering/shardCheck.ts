@@ -15,7 +15,7 @@ import {
   sumTargetValidator,
 } from "../ledger/entrySums";
 import { recordAct } from "../records/auditLog";
-import { openReview } from "../records/reviews";
+import { setFinding } from "../reviews/findings";
 
 export const experimental_reuseContext = true;
 
@@ -185,14 +185,8 @@ export const rebuild = internalMutation({
     const accountId = (await ctx.db.get(meterId))?.accountId ?? null;
     const summed = await sumEntries(ctx, { kind: "counter", meterId, shard });
     if (summed === null) {
-      const detail = `check skipped: more than ${ENTRIES_MAX} new entries in counter ${shard}`;
-      await openReview(ctx, {
-        kind: "audit_too_large",
-        subject: `${meterId}/${shard}`,
-        accountId,
-        detail,
-        nowMs,
-      });
+      const about = { subject: `${meterId}/${shard}`, accountId };
+      await setFinding(ctx, "audit_too_large", about, { rowsMax: ENTRIES_MAX, counter: shard }, nowMs);
       return { rows: 0, addedUnits: 0 };
     }
     const [units, rows] = [summed.units, summed.rows.length];

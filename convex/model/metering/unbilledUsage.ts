@@ -5,8 +5,10 @@ import { must } from "../../../lib/shared/assert";
 import type { Doc } from "../../_generated/dataModel";
 import { internalMutation, type MutationCtx } from "../../_generated/server";
 import { agreementsOf } from "../../lib/lookups";
-import { newestReview, reviewLateUsage, WITHDRAWALS, withdrawReview } from "../ledger/meterReviews";
+import { reviewLateUsage, WITHDRAWALS } from "../ledger/meterReviews";
 import { ledgerUnitsOf, meterAndAccount } from "../ledger/meterState";
+import { withdrawReview } from "../reviews/findings";
+import { newestReview } from "../reviews/reads";
 import { AccountReader } from "../terms/reader";
 
 export const experimental_reuseContext = true;
@@ -25,7 +27,7 @@ export const review = internalMutation({
     // Links keep counting clicks after a cancellation. One decision covers them until the cycle ends or a plan starts.
     const isCovered =
       nowMs < meter.cycleEndMs &&
-      (await newestReview(ctx, meter, "late_usage", "decided")) !== null &&
+      (await newestReview(ctx, "late_usage", meter._id, "decided")) !== null &&
       agreementAt(await agreementsOf(ctx, meter.accountId), nowMs) === null;
     if (!isCovered) await reviewUnbilled(ctx, meter, nowMs);
     return null;
@@ -38,14 +40,14 @@ export async function refreshUnbilledReview(
   meter: Doc<"meters">,
   nowMs: number,
 ): Promise<void> {
-  if ((await newestReview(ctx, meter, "late_usage", "open")) !== null)
+  if ((await newestReview(ctx, "late_usage", meter._id, "open")) !== null)
     await reviewUnbilled(ctx, meter, nowMs);
 }
 
 async function reviewUnbilled(ctx: MutationCtx, meter: Doc<"meters">, nowMs: number): Promise<void> {
   const ledgerUnits = await ledgerUnitsOf(ctx, meter._id);
   if (ledgerUnits === 0)
-    return await withdrawReview(ctx, meter, "late_usage", WITHDRAWALS.nothingToReport, nowMs);
+    return await withdrawReview(ctx, "late_usage", meter._id, WITHDRAWALS.nothingToReport, nowMs);
   const reader = new AccountReader(ctx, (await meterAndAccount(ctx, meter._id)).account, nowMs);
   await reviewLateUsage(reader, meter, { sentUnits: 0, maybeSentUnits: null });
 }

@@ -5,6 +5,7 @@ import type { QueryCtx } from "../../_generated/server";
 import { archiveProgressValidator, readArchiveProgress } from "../archive/progress";
 import { allEndpoints } from "../records/webhooks/queue";
 import { reportStateOf } from "../ledger/meterState";
+import { reviewsWithStatus } from "../reviews/reads";
 
 /* Work that is waiting, for the metrics. A scrape reads about 3,000 rows at most, whatever the size of the database. */
 
@@ -35,10 +36,7 @@ export type Backlog = Infer<typeof backlogValidator>;
 type Reader = Pick<QueryCtx, "db">;
 
 export async function readBacklog(ctx: Reader, nowMs: number): Promise<Backlog> {
-  const reviews = await ctx.db
-    .query("reviews")
-    .withIndex("by_status", (q) => q.eq("status", "open"))
-    .take(COUNTED_MAX);
+  const reviews = await reviewsWithStatus(ctx, "open").take(COUNTED_MAX);
   const endpoints = [undefined, ...(await allEndpoints(ctx))];
   return {
     countedMax: COUNTED_MAX,

@@ -2,7 +2,7 @@ import { makeFunctionReference } from "convex/server";
 import { internal } from "../../_generated/api";
 import { type MutationCtx } from "../../_generated/server";
 import { forEachRow } from "../../lib/background";
-import { openReviewOnce } from "../records/reviews";
+import { setFinding } from "../reviews/findings";
 
 export const experimental_reuseContext = true;
 
@@ -28,8 +28,9 @@ export const resume = forEachRow("model/operations/importedSchedule:resume", {
       await ctx.scheduler.runAt(dueAtMs, makeFunctionReference<"mutation" | "action">(name), args);
     } catch (error) {
       // The row stays, so that its work runs once the function is deployed.
-      const review = { subject: name, accountId: null, detail: String(error), nowMs: Date.now() };
-      return await openReviewOnce(ctx, { kind: "import_not_scheduled", ...review });
+      const about = { subject: name, accountId: null };
+      await setFinding(ctx, "import_not_scheduled", about, { error: String(error) }, Date.now());
+      return;
     }
     await ctx.db.delete(_id);
   },

@@ -79,18 +79,3 @@ export async function eventsNamed(ctx: Reader, text: string | undefined): Promis
     .withIndex("by_webhook", (q) => q.eq("webhookId", name))
     .take(SAME_MAX);
 }
-
-/** Reviews by their own id, or by what they are about; of a dead event by the provider's id of it as well. */
-export async function reviewsNamed(ctx: Reader, text: string | undefined): Promise<Doc<"reviews">[]> {
-  const name = text?.trim() ?? "";
-  if (name === "") return [];
-  const id = ctx.db.normalizeId("reviews", name);
-  const own = id === null ? null : await ctx.db.get(id);
-  if (own !== null) return [own];
-  const found: Doc<"reviews">[] = [];
-  for (const subject of [name, `event:${name}`]) {
-    const rows = ctx.db.query("reviews").withIndex("by_subject", (q) => q.eq("subject", subject));
-    found.push(...(await rows.order("desc").take(SAME_MAX)));
-  }
-  return found;
-}

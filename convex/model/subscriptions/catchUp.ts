@@ -13,7 +13,7 @@ import { listPlans } from "../catalog/plans";
 import { saveCustomer } from "../customers/customers";
 import { findEventByKey } from "../inbox/storedEvents";
 import { queueStripeCheck, readStripeEvent, storeStripeEvent } from "../inbox/stripeIntake";
-import { wasTold } from "../records/reviews";
+import { hasReview } from "../reviews/reads";
 import { listSentFeatures } from "../stripe/eventNames";
 import { ACTOR } from "./customer";
 import { findReads, saveReads } from "./readState";
@@ -79,7 +79,7 @@ export const compareSubscriptions = internalMutation({
         !account.stripeSubscription?.isBeforeSwap &&
         (deciding === undefined || account.subscribedSinceMs !== undefined) &&
         deciding?.planKey === (account.stripeSubscription?.planKey ?? undefined) &&
-        (!lacksItem || (await wasTold(ctx, "stripe_item_missing", deciding.subscription.id)));
+        (!lacksItem || (await hasReview(ctx, "stripe_item_missing", deciding.subscription.id)));
       if (!isApplied || !known.some((each) => isSameValue(each, subscription)))
         await queueStripeCheck(ctx, customer, nowMs);
     }

@@ -25,7 +25,7 @@ import { NEXT_PLAN_DAYS_MAX, type SubscriptionChange } from "../customers/subscr
 import { updateOverdue } from "../providers/stripe/debts";
 import { reviewMissingCustomer, setIdle } from "../providers/stripe/links";
 import { markChanged } from "../records/customerIndex";
-import { openReviewOnce } from "../records/reviews";
+import { setFinding } from "../reviews/findings";
 import { reviewDiscardedUsage, reviewSubscriptions } from "./reviews";
 
 /** Brings a customer to what was read of it at Stripe. Changes take effect now, never backwards. */
@@ -200,7 +200,7 @@ async function restartFor(
   // A restart begins one cycle, and its anchor can begin another in the same month.
   if (cyclesOfMonth(account, cycleAt(null, nowMs).name).length + 2 <= CYCLES_PER_MONTH_MAX)
     return { cycleAnchor, restartCycle: true };
-  const detail = `The subscription ${id} renews from ${cycleAnchor}, but the customer has too many cycles this month to restart again.`;
-  await openReviewOnce(ctx, { kind: "cycle_differs", subject: id, accountId: account._id, detail, nowMs });
+  const facts = { subscriptionId: id, anchor: cycleAnchor };
+  await setFinding(ctx, "cycle_differs", { subject: id, accountId: account._id }, facts, nowMs);
   return {};
 }

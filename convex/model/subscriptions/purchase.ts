@@ -8,9 +8,8 @@ import { formatAmount } from "../../../lib/shared/unit-text";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { findGrant, requireGrant, resizeGrant, saveGrant } from "../gate/grants";
-import { withdrawReview } from "../ledger/meterReviews";
 import { markChanged } from "../records/customerIndex";
-import { openReview, openReviewOnce } from "../records/reviews";
+import { setFinding } from "../reviews/findings";
 import { ACTOR } from "./customer";
 
 const kind = "stripe_purchase_unsettled";
@@ -24,7 +23,7 @@ export async function applyPurchase(
   nowMs: number,
 ): Promise<string> {
   const { feature, units, expiresAfterDays, paidMinor, currency } = purchase;
-  const review = { kind, subject: sessionId, accountId: account._id, nowMs } as const;
+  const about = { subject: sessionId, accountId: account._id };
   const priceOf = (count: number): string =>
     formatMoney(fromMinor(shareOf(paidMinor, count, units), currency), currency);
   const keptUnits = keptUnitsOf(purchase);
@@ -33,8 +32,8 @@ export async function applyPurchase(
   let grant = await findGrant(ctx, account._id, sessionId);
   if (grant === null) {
     if (account.deletedAtMs !== null || account.mergedIntoAccountId !== null) {
-      const detail = `${priceOf(units)} was paid in ${sessionId} for a customer that no longer exists.`;
-      if (keptUnits > 0) await openReviewOnce(ctx, { ...review, detail });
+      const facts = { cause: "deleted_buyer", sessionId, amount: priceOf(units) } as const;
+      if (keptUnits > 0) await setFinding(ctx, kind, about, facts, nowMs);
       return "the customer no longer exists, so nothing is granted";
     }
     const expiresAtMs = expiresAfterDays === undefined ? null : nowMs + expiresAfterDays * DAY_MS;
@@ -49,14 +48,17 @@ export async function applyPurchase(
   if (keptUnits !== grant.units) {
     await resizeGrant(ctx, (await ctx.db.get(account._id)) ?? account, grant, keptUnits, ACTOR, nowMs);
     const unpaidUnits = Math.min(units, grant.usedUnits + grant.heldUnits) - keptUnits;
-    const spent = grant.heldUnits > 0 ? "spent, or held by running jobs" : "spent";
-    if (unpaidUnits > 0) {
-      const detail = `The payment in ${sessionId} was refunded or disputed, but ${formatAmount(unpaidUnits, feature)} of it (${priceOf(unpaidUnits)}) were already ${spent}.`;
-      await openReview(ctx, { ...review, detail });
-    } else {
-      const withdrawal = { actor: ACTOR, note: "the spent units are paid for again" } as const;
-      await withdrawReview(ctx, { _id: sessionId, accountId: account._id }, kind, withdrawal, nowMs);
-    }
+    const facts =
+      unpaidUnits <= 0
+        ? null
+        : {
+            cause: "spent" as const,
+            sessionId,
+            usage: formatAmount(unpaidUnits, feature),
+            amount: priceOf(unpaidUnits),
+            isHeld: grant.heldUnits > 0,
+          };
+    await setFinding(ctx, kind, about, facts, nowMs);
   }
   return `${keptUnits} of ${units} ${feature} are granted`;
 }

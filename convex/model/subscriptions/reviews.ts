@@ -13,8 +13,8 @@ import { agreementsOf } from "../../lib/lookups";
 import { formatAmount } from "../../../lib/shared/unit-text";
 import { listPlans, type LocalPlan } from "../catalog/plans";
 import { invoicesSince } from "../invoices/queue";
-import { newestReview, withdrawReview } from "../ledger/meterReviews";
-import { openReview, openReviewOnce } from "../records/reviews";
+import { setFinding } from "../reviews/findings";
+import { newestReview } from "../reviews/reads";
 import { readStatement } from "../statements/statement";
 import { listSentFeatures } from "../stripe/eventNames";
 
@@ -51,7 +51,6 @@ export async function reviewSubscriptions(
   const { id: subject, items, upgradeKey } = subscription;
   // Between the two steps of an upgrade, the items belong to two plans.
   if (plan !== undefined && upgradeKey === plan.key) return;
-  const names = others.map((other) => `${other.subscription.id} (${other.planKey})`).join(", ");
   const sent = await listSentFeatures(ctx);
   const unbilled = unbilledFeatures(subscription, plan, sent);
   const billedCount = sent.filter(({ stripeEventName }) =>
@@ -59,38 +58,16 @@ export async function reviewSubscriptions(
   ).length;
   const hasIdleItem =
     plan !== undefined && items.filter(({ quantity }) => quantity === null).length > billedCount;
-  const findings = [
-    { kind: "stripe_upgrade_unfinished", isFound: false, detail: "" },
-    {
-      kind: "stripe_price_unknown",
-      isFound: plan === undefined,
-      detail: `No plan lists a price of the subscription ${subject}: ${items.map(({ priceId }) => priceId).join(", ")}.`,
-    },
-    {
-      kind: "stripe_item_missing",
-      isFound: unbilled.length > 0 || hasIdleItem,
-      detail:
-        unbilled.length === 0
-          ? `No feature is sent to the meter of an item of the subscription ${subject}.`
-          : `The plan ${plan?.key} charges for ${unbilled.join(", ")}, but the subscription ${subject} has no such item.`,
-    },
-    {
-      kind: "stripe_second_subscription",
-      isFound: others.length > 0,
-      detail: `The customer has the plan ${plan?.key} of ${subject}, but also pays for ${names}.`,
-    },
-  ] as const;
-  for (const { kind, isFound, detail } of findings) {
-    if (isFound) await openReviewOnce(ctx, { kind, subject, accountId, detail, nowMs });
-    else
-      await withdrawReview(
-        ctx,
-        { _id: subject, accountId },
-        kind,
-        { actor: "Stripe", note: "it no longer applies" },
-        nowMs,
-      );
-  }
+  const [about, subscriptionId] = [{ subject, accountId }, subject];
+  await setFinding(ctx, "stripe_upgrade_unfinished", about, null, nowMs);
+  const priceIds = items.map(({ priceId }) => priceId);
+  await setFinding(ctx, "stripe_price_unknown", about, plan ? null : { subscriptionId, priceIds }, nowMs);
+  const lacksItem = plan !== undefined && (unbilled.length > 0 || hasIdleItem);
+  const missing = lacksItem ? { subscriptionId, planKey: plan.key, features: unbilled } : null;
+  await setFinding(ctx, "stripe_item_missing", about, missing, nowMs);
+  const paid = others.map((other) => ({ id: other.subscription.id, planKey: other.planKey }));
+  const second = paid.length > 0 ? { subscriptionId, planKey: plan?.key ?? null, others: paid } : null;
+  await setFinding(ctx, "stripe_second_subscription", about, second, nowMs);
 }
 
 /** A Checkout Session can be paid, or a subscription revived, after its customer was deleted. */
@@ -102,9 +79,9 @@ export async function reviewOrphans(
 ): Promise<void> {
   for (const { subscription, planKey } of subscribedPlans(subscriptions, await listPlans(ctx), nowMs)) {
     const { id: subject, cancelAtMs } = subscription;
-    const detail = `The customer was deleted, but its subscription ${subject} to ${planKey} goes on.`;
+    const facts = { cause: "deleted_subscriber", subscriptionId: subject, planKey } as const;
     if (cancelAtMs === null)
-      await openReviewOnce(ctx, { kind: "stripe_purchase_unsettled", subject, accountId, detail, nowMs });
+      await setFinding(ctx, "stripe_purchase_unsettled", { subject, accountId }, facts, nowMs);
   }
 }
 
@@ -134,14 +111,6 @@ export async function reviewDiscardedUsage(
       return `${formatAmount(units, feature)} (${amount})`;
     });
   if (amounts.length === 0 || invoicing?.status === "matches") return;
-  // model/invoices/compare.ts finds the cycle in this text, because stored reviews have no field for it.
-  const detail = `The subscription ${subject} was canceled within ${cycle.name}, with this usage not yet invoiced: ${amounts.join(", ")}.`;
-  const kind = "stripe_usage_discarded";
-  // A resolved review opens again only for another amount.
-  const decided = await newestReview(ctx, { _id: subject }, kind, "decided");
-  if (decided?.detail.startsWith(detail)) return;
-  const earlier =
-    decided === null ? "" : " This includes the usage of the resolved review, so bill only the difference.";
   // An upgrade can have invoiced some of it.
   const invoices = invoicesOfCycle({
     cycle,
@@ -149,11 +118,20 @@ export async function reviewDiscardedUsage(
   }).filter(
     (each) => isCharged(each) && !each.isRenewal && each.lines.every((line) => line.cycle === undefined),
   );
-  const invoiced = invoices.map(
-    ({ id, number, currency, lines: usage }) =>
-      ` ${number ?? id} has already invoiced ${formatMoney(sum(usage.map(({ amount }) => amount)), currency)} of this cycle's usage, so deduct that.`,
-  );
-  await openReview(ctx, { kind, subject, accountId, detail: detail + invoiced.join("") + earlier, nowMs });
+  const invoiced = invoices.map(({ id, number, currency, lines: usage }) => ({
+    invoice: number ?? id,
+    amount: formatMoney(sum(usage.map(({ amount }) => amount)), currency),
+  }));
+  const kind = "stripe_usage_discarded";
+  const facts = {
+    cause: "cancellation" as const,
+    subscriptionId: subject,
+    cycle: cycle.name,
+    usage: amounts.join(", "),
+    invoiced,
+    hasResolvedReview: (await newestReview(ctx, kind, subject, "decided")) !== null,
+  };
+  await setFinding(ctx, kind, { subject, accountId }, facts, nowMs);
 }
 
 /** A dispute ends no subscription, and its invoice stays paid. Returns a note for the event. */
@@ -163,17 +141,14 @@ export async function reviewChargeback(
   { invoiceId: subject, amount, currency }: Chargeback,
   nowMs: number,
 ): Promise<string> {
-  const kind = "stripe_payment_disputed";
-  const note = `${formatMoney(amount, currency)} of the payment for the invoice ${subject} is withdrawn by a dispute`;
-  const detail = `${note}. ${dashboardUrl(process.env, `invoices/${subject}`)}`;
-  if (Number(amount) > 0) await openReviewOnce(ctx, { kind, subject, accountId, detail, nowMs });
-  else
-    await withdrawReview(
-      ctx,
-      { _id: subject, accountId },
-      kind,
-      { actor: "Stripe", note: "the dispute was won" },
-      nowMs,
-    );
-  return note;
+  const url = dashboardUrl(process.env, `invoices/${subject}`);
+  const facts = { invoiceId: subject, amount: formatMoney(amount, currency), url };
+  await setFinding(
+    ctx,
+    "stripe_payment_disputed",
+    { subject, accountId },
+    Number(amount) > 0 ? facts : null,
+    nowMs,
+  );
+  return `${facts.amount} of the payment for the invoice ${subject} is withdrawn by a dispute`;
 }

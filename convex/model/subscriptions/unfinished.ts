@@ -13,7 +13,7 @@ import { internalMutation, internalQuery, type MutationCtx } from "../../_genera
 import { listPlans } from "../catalog/plans";
 import { metersOfAccount } from "../ledger/meterState";
 import { findStripeMeter } from "../providers/stripe/outbox";
-import { openReview } from "../records/reviews";
+import { setFinding } from "../reviews/findings";
 import { saveReads } from "./readState";
 
 export const experimental_reuseContext = true;
@@ -100,14 +100,13 @@ export const reviewUpgrade = internalMutation({
     const subscription = (await ctx.db.get(accountId))?.stripeSubscription;
     if (!subscription?.isBeforeSwap) return null;
     const { id: subject, planKey } = subscription;
-    const detail = `The subscription ${subject} has the fee of ${planKey}, but still the usage prices of its previous plan.`;
-    await openReview(ctx, {
-      kind: "stripe_upgrade_unfinished",
-      subject,
-      accountId,
-      detail,
-      nowMs: Date.now(),
-    });
+    await setFinding(
+      ctx,
+      "stripe_upgrade_unfinished",
+      { subject, accountId },
+      { subscriptionId: subject, planKey },
+      Date.now(),
+    );
     return null;
   },
 });

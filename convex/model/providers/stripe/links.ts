@@ -4,15 +4,12 @@ import type { MutationCtx } from "../../../_generated/server";
 import { refuse } from "../../../lib/functions";
 import { agreementsOf, findStripeAccount } from "../../../lib/lookups";
 import { isAtProvider } from "../../../../lib/billing/provider";
-import { withdrawReview } from "../../ledger/meterReviews";
-import { openReviewOnce } from "../../records/reviews";
+import { setFinding } from "../../reviews/findings";
 
 /*
  * A link that sends usage to a Stripe customer is an agreement. It overlays the account's local agreement, which has no
  * end, so usage before and after it goes to local meters and is never sent.
  */
-
-const UNLINKED = { actor: "Stripe", note: "the customer is no longer linked to this id" } as const;
 
 export function requireStripe(field: string): void {
   if (stripeSettings(process.env) === null)
@@ -43,11 +40,11 @@ export async function linkStripeCustomer(
   });
   await sendUsageTo(ctx, account._id, isIdle ? undefined : stripeCustomerId, nowMs);
   if (account.stripeCustomerId !== undefined)
-    await withdrawReview(
+    await setFinding(
       ctx,
-      { _id: account.stripeCustomerId, accountId: account._id },
       "stripe_customer_missing",
-      UNLINKED,
+      { subject: account.stripeCustomerId, accountId: account._id },
+      null,
       nowMs,
     );
   return stripeCustomerId;
@@ -93,8 +90,13 @@ export async function reviewMissingCustomer(
   subject: string,
   nowMs: number,
 ): Promise<void> {
-  const detail = `Stripe has no customer ${subject}. Check the id, and whether it is from the other mode (live or test).`;
-  await openReviewOnce(ctx, { kind: "stripe_customer_missing", subject, accountId, detail, nowMs });
+  await setFinding(
+    ctx,
+    "stripe_customer_missing",
+    { subject, accountId },
+    { stripeCustomerId: subject },
+    nowMs,
+  );
 }
 
 async function checkLink(

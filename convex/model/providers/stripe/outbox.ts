@@ -1,6 +1,7 @@
 import { type Infer, v } from "convex/values";
 import { NEVER_REPORTED, REVIEW_AFTER_ATTEMPTS, type ReportState } from "../../../../lib/ledger/report-state";
 import { netByPrice } from "../../../../lib/ledger/unreported";
+import type { FactsOf } from "../../../../lib/reviews/kinds";
 import { must } from "../../../../lib/shared/assert";
 import { WAIT_MS_MAX } from "../../../../lib/shared/due";
 import { afterDelivery, type Destination, newOutbox, nextDelta } from "../../../../lib/stripe/outbox";
@@ -8,11 +9,11 @@ import { lastDeltaMs } from "../../../../lib/stripe/span";
 import { deliveryValidator, meterEventValidator, type Outbox } from "../../../../lib/stripe/validators";
 import type { Doc, Id } from "../../../_generated/dataModel";
 import { internalMutation, type MutationCtx, type QueryCtx } from "../../../_generated/server";
-import { reviewLateUsage, WITHDRAWALS, withdrawReview } from "../../ledger/meterReviews";
+import { nameOfMeter, reviewLateUsage, WITHDRAWALS } from "../../ledger/meterReviews";
 import { meterAndAccount, saveReportState, setMark } from "../../ledger/meterState";
 import { saveSnapshot, unreportedLinesOf } from "../../ledger/unreported";
+import { aboutMeter, setFinding, withdrawReview } from "../../reviews/findings";
 import { AccountReader } from "../../terms/reader";
-import { openReview } from "../../records/reviews";
 import { destinationOf, findOutbox } from "./destination";
 
 export const experimental_reuseContext = true;
@@ -81,7 +82,7 @@ export async function claimDelta(
   const reader = new AccountReader(ctx, (await meterAndAccount(ctx, meterId)).account, nowMs);
   await reviewLateUsage(reader, meter, { sentUnits: acceptedUnits, maybeSentUnits: null });
   if (step.kind === "done" && isBalanced) return { kind: "done" };
-  await withdrawReview(ctx, meter, "repeated_failure", WITHDRAWALS.replaced, nowMs);
+  await withdrawReview(ctx, "repeated_failure", meter._id, WITHDRAWALS.replaced, nowMs);
   return { kind: "review" };
 }
 
@@ -130,9 +131,16 @@ export const settle = internalMutation({
       outbox.pending === null && (await unitsToReport(ctx, { ...stripe, outbox }, nowMs)).isBalanced;
     await setMark(ctx, meterId, isDone ? null : Math.max(nowMs, outbox.notBeforeMs));
     if (outbox.failures >= REVIEW_AFTER_ATTEMPTS) {
-      const { feature, cycle, accountId } = stripe.meter;
-      const detail = `Reporting ${feature} ${cycle} to Stripe failed ${outbox.failures} times: ${outbox.error}`;
-      await openReview(ctx, { kind: "repeated_failure", subject: meterId, accountId, detail, nowMs });
+      const { meter } = stripe;
+      const { failures: attempts, error } = outbox;
+      const facts = {
+        cause: "report",
+        meter: nameOfMeter(meter),
+        provider: "Stripe",
+        attempts,
+        error,
+      } as const;
+      await setFinding(ctx, "repeated_failure", aboutMeter(meter), facts, nowMs);
     }
     return null;
   },
@@ -145,7 +153,7 @@ export async function saveOutbox(
   state: Outbox,
   nowMs: number,
 ): Promise<void> {
-  const { _id: meterId, accountId } = meter;
+  const meterId = meter._id;
   const row = await findOutbox(ctx, meterId);
   if (row === null) await ctx.db.insert("stripeOutboxes", { meterId, state });
   else if (state === before) return;
@@ -155,18 +163,12 @@ export async function saveOutbox(
   }
   await saveReportState(ctx, meterId, reportStateFor(state));
   if (state.failures === 0 && before.failures >= REVIEW_AFTER_ATTEMPTS)
-    await withdrawReview(ctx, meter, "repeated_failure", WITHDRAWALS.reported, nowMs);
+    await withdrawReview(ctx, "repeated_failure", meter._id, WITHDRAWALS.reported, nowMs);
   if (state.pause === null) return;
   // Their amounts rest on an accepted total that is now in doubt.
   for (const kind of ["late_usage", "stripe_mismatch"] as const)
-    await withdrawReview(ctx, meter, kind, WITHDRAWALS.replaced, nowMs);
-  await openReview(ctx, {
-    kind: "stripe_paused",
-    subject: meterId,
-    accountId,
-    detail: pauseDetail(meter, state),
-    nowMs,
-  });
+    await withdrawReview(ctx, kind, meter._id, WITHDRAWALS.replaced, nowMs);
+  await setFinding(ctx, "stripe_paused", aboutMeter(meter), pauseFacts(meter, state), nowMs);
 }
 
 function reportStateFor({ acceptedUnits, acceptedAtMs, pause, error, failures }: Outbox): ReportState {
@@ -177,14 +179,13 @@ function reportStateFor({ acceptedUnits, acceptedAtMs, pause, error, failures }:
   return { ...NEVER_REPORTED, confirmed, lastTotalUnits, lastOutcome, attempts: failures, error: problem };
 }
 
-function pauseDetail({ feature, cycle }: Doc<"meters">, outbox: Outbox): string {
+function pauseFacts(meter: Doc<"meters">, outbox: Outbox): FactsOf<"stripe_paused"> {
   const { pause, pending, reading, acceptedUnits, customerId } = outbox;
-  const cause =
-    pause?.reason === "restored"
-      ? "the database was restored"
-      : `Stripe did not confirm ${pending?.event.units} units (event ${pending?.event.identifier})`;
-  const summary = reading?.isSettled
-    ? `Stripe's summary shows ${reading.totalUnits}.`
-    : "Reconcile after an hour to read Stripe's summary.";
-  return `${feature} ${cycle} of ${customerId} is paused because ${cause}. The last confirmed total is ${acceptedUnits}. ${summary}`;
+  const event = pause?.reason === "restored" ? undefined : pending?.event;
+  return {
+    meter: `${nameOfMeter(meter)} of ${customerId}`,
+    unconfirmed: event && { units: event.units, identifier: event.identifier },
+    acceptedUnits,
+    summaryUnits: reading?.isSettled ? reading.totalUnits : null,
+  };
 }

@@ -6,9 +6,9 @@ import { must } from "../../../../lib/shared/assert";
 import type { Reading } from "../../../../lib/ledger/report-outcome";
 import type { Doc } from "../../../_generated/dataModel";
 import { internalMutation, type MutationCtx } from "../../../_generated/server";
-import { withdrawReview } from "../../ledger/meterReviews";
+import { nameOfMeter } from "../../ledger/meterReviews";
 import { ledgerUnitsOf, markMeter } from "../../ledger/meterState";
-import { openReview } from "../../records/reviews";
+import { aboutMeter, setFinding } from "../../reviews/findings";
 import { findOutbox } from "./destination";
 import { reviewMissingCustomer } from "./links";
 import { loadStripeMeter, saveOutbox, type StripeMeter } from "./outbox";
@@ -61,33 +61,13 @@ export const finishRead = internalMutation({
     await saveOutbox(ctx, stripe, outbox, nowMs);
     await ctx.db.patch(must(await findOutbox(ctx, meterId), "the outbox is missing")._id, { stripeMeterId });
     if (outbox.pause !== null) return null;
-    await withdrawReview(
-      ctx,
-      meter,
-      "stripe_paused",
-      { actor: "reconciler", note: "Stripe's summary includes the unconfirmed usage" },
-      nowMs,
-    );
-    if (outbox.gapSinceMs === null)
-      await withdrawReview(
-        ctx,
-        meter,
-        "stripe_mismatch",
-        { actor: "reconciler", note: "Stripe's summary no longer shows this difference" },
-        nowMs,
-      );
+    await setFinding(ctx, "stripe_paused", aboutMeter(meter), null, nowMs);
+    if (outbox.gapSinceMs === null) await setFinding(ctx, "stripe_mismatch", aboutMeter(meter), null, nowMs);
     const gapUnits = lastingGap(outbox, to.span);
     if (gapUnits !== null) {
-      const detail =
-        `${meter.feature} ${meter.cycle} of ${to.customerId}: Stripe's summary shows ${totalUnits}, which is ` +
-        `${Math.abs(gapUnits)} ${gapUnits < 0 ? "fewer" : "more"} than the ${comparison.expectedUnits} units it accepted.`;
-      await openReview(ctx, {
-        kind: "stripe_mismatch",
-        subject: meterId,
-        accountId: meter.accountId,
-        detail,
-        nowMs,
-      });
+      const name = `${nameOfMeter(meter)} of ${to.customerId}`;
+      const facts = { meter: name, totalUnits, gapUnits, acceptedUnits: comparison.expectedUnits };
+      await setFinding(ctx, "stripe_mismatch", aboutMeter(meter), facts, nowMs);
     }
     return null;
   },

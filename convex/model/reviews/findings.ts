@@ -1,0 +1,112 @@
+import type { Value } from "convex/values";
+import type { Decision, Withdrawal } from "../../../lib/reviews/kind";
+import { detailOf, type FactsOf, type KindName, KINDS } from "../../../lib/reviews/kinds";
+import { isSameProblem } from "../../../lib/reviews/stored";
+import { isSameValue } from "../../../lib/shared/same-value";
+import type { Doc, Id } from "../../_generated/dataModel";
+import type { MutationCtx } from "../../_generated/server";
+import { recordAct } from "../records/auditLog";
+import { queueWebhook, raiseAlert } from "../records/webhooks/queue";
+import { newestReview, type Review } from "./reads";
+
+/* Every write to the reviews table. Each kind's text and rules are in lib/reviews. */
+
+interface About {
+  /** With the kind, it is unique among open reviews. */
+  readonly subject: string;
+  readonly accountId: Id<"accounts"> | null;
+  /** The caller knows that the problem is new, even if a resolved review has the same facts. */
+  readonly isNew?: boolean;
+}
+
+export const aboutMeter = ({ _id, accountId }: Doc<"meters">): About => ({ subject: _id, accountId });
+
+const NO_LONGER_APPLIES: Withdrawal = { actor: "Holdfast", note: "it no longer applies" };
+
+/**
+ * Records what a check found. Facts open a review or update the open one, because an operator decides on the figures that
+ * are shown. Null withdraws it. Returns whether a review is open afterwards.
+ */
+export async function setFinding<Kind extends KindName>(
+  ctx: MutationCtx,
+  kind: Kind,
+  { subject, accountId, isNew = false }: About,
+  facts: FactsOf<Kind> | null,
+  nowMs: number,
+): Promise<boolean> {
+  if (facts === null) {
+    await withdrawReview(ctx, kind, subject, KINDS[kind].withdrawal ?? NO_LONGER_APPLIES, nowMs);
+    return false;
+  }
+  const detail = detailOf(kind, facts);
+  const late = "late" in facts ? facts.late : null;
+  const shown = { accountId, detail, late, facts: { ...facts } };
+  const open = await newestReview(ctx, kind, subject, "open");
+  if (open !== null) {
+    if (
+      open.detail !== detail ||
+      open.accountId !== accountId ||
+      !isSameValue(open.facts, shown.facts as Value)
+    )
+      await ctx.db.patch(open._id, shown);
+    return true;
+  }
+  const resolved = isNew ? null : await standingDecision(ctx, kind, subject);
+  if (resolved !== null && isSameProblem(resolved, kind, facts)) return false;
+
+  const undecided = { decision: null, decidedBy: null, decidedAtMs: null, note: null };
+  const row = { kind, subject, ...shown, status: "open" as const, openedAtMs: nowMs, ...undecided };
+  const reviewId = await ctx.db.insert("reviews", row);
+  await raiseAlert(ctx, { kind, subject, detail, nowMs });
+  const account = accountId === null ? null : await ctx.db.get(accountId);
+  const data = { reviewId, kind, subject, accountId, detail };
+  await queueWebhook(ctx, { type: "review.opened", account, data, nowMs });
+  return true;
+}
+
+/** Closes a review whose cause is gone, and keeps it with the reason. If the problem returns, it gets a new review. */
+export async function withdrawReview(
+  ctx: MutationCtx,
+  kind: KindName,
+  subject: string,
+  { actor, note }: Withdrawal,
+  nowMs: number,
+): Promise<void> {
+  const resolved = await standingDecision(ctx, kind, subject);
+  if (resolved !== null) await ctx.db.patch(resolved._id, { repairedAtMs: nowMs });
+  const open = await newestReview(ctx, kind, subject, "open");
+  if (open === null) return;
+  await ctx.db.patch(open._id, { status: "withdrawn", decidedBy: actor, decidedAtMs: nowMs, note });
+  const details = { reviewId: open._id, kind, note };
+  await recordAct(ctx, { actor, action: "review_withdrawn", accountId: open.accountId, details, nowMs });
+}
+
+/** The resolved review that keeps the same problem from being reported again. */
+async function standingDecision(ctx: MutationCtx, kind: KindName, subject: string): Promise<Review | null> {
+  if (KINDS[kind].identity === undefined) return null;
+  const resolved = await newestReview(ctx, kind, subject, "decided");
+  return resolved?.repairedAtMs === undefined ? resolved : null;
+}
+
+/** Stores an operator's decision. The layer that owns the money applies it. */
+export async function saveDecision(
+  ctx: MutationCtx,
+  review: Review,
+  { decision, note, actor }: { decision: Decision; note: string | null; actor: string },
+  effect: { readonly units: number; readonly entries: number },
+  nowMs: number,
+): Promise<void> {
+  const { _id: reviewId, kind, accountId } = review;
+  await ctx.db.patch(reviewId, { status: "decided", decision, decidedBy: actor, decidedAtMs: nowMs, note });
+  const details = { reviewId, kind, decision, ...effect, note };
+  await recordAct(ctx, { actor, action: "review_decided", accountId, details, nowMs });
+}
+
+/** Stores the usage that a decision took out of its meter, and that has not been refunded since. */
+export async function saveRemovedUsage(
+  ctx: MutationCtx,
+  reviewId: Id<"reviews">,
+  removed: NonNullable<Review["removed"]>,
+): Promise<void> {
+  await ctx.db.patch(reviewId, { removed });
+}

@@ -1,0 +1,75 @@
+import type { NamedTableInfo, Query } from "convex/server";
+import type { KindName } from "../../../lib/reviews/kinds";
+import type { DataModel, Doc, Id } from "../../_generated/dataModel";
+import type { QueryCtx } from "../../_generated/server";
+
+/* Reads of the reviews table. Functions that return a query leave its order and its limit to the caller. */
+
+export type Review = Doc<"reviews">;
+type Reviews = Query<NamedTableInfo<DataModel, "reviews">>;
+type Reader = Pick<QueryCtx, "db">;
+
+export async function findReview({ db }: Reader, id: string): Promise<Review | null> {
+  const reviewId = db.normalizeId("reviews", id);
+  return reviewId === null ? null : await db.get(reviewId);
+}
+
+export function reviewsAbout(
+  { db }: Reader,
+  kind: KindName,
+  subject: string,
+  status: Review["status"],
+): Reviews {
+  return db
+    .query("reviews")
+    .withIndex("by_kind_subject_status", (q) =>
+      q.eq("kind", kind).eq("subject", subject).eq("status", status),
+    );
+}
+
+export function newestReview(
+  ctx: Reader,
+  kind: KindName,
+  subject: string,
+  status: Review["status"],
+): Promise<Review | null> {
+  return reviewsAbout(ctx, kind, subject, status).order("desc").first();
+}
+
+/** Whether there is a review of this kind in any status. Without a subject, any subject counts. */
+export async function hasReview({ db }: Reader, kind: KindName, subject?: string): Promise<boolean> {
+  const found = db
+    .query("reviews")
+    .withIndex("by_kind_subject_status", (q) =>
+      subject === undefined ? q.eq("kind", kind) : q.eq("kind", kind).eq("subject", subject),
+    );
+  return (await found.first()) !== null;
+}
+
+export function reviewsWithStatus({ db }: Reader, status: Review["status"]): Reviews {
+  return db.query("reviews").withIndex("by_status", (q) => q.eq("status", status));
+}
+
+export function reviewsOfAccount({ db }: Reader, accountId: Id<"accounts">, sinceMs: number = 0): Reviews {
+  return db
+    .query("reviews")
+    .withIndex("by_account", (q) => q.eq("accountId", accountId).gte("_creationTime", sinceMs));
+}
+
+/** The reviews whose usage was carried over from `fromMs` up to but not including `untilMs`. */
+export function carriedReviews(
+  { db }: Reader,
+  accountId: Id<"accounts">,
+  fromMs: number,
+  untilMs: number,
+): Reviews {
+  return db
+    .query("reviews")
+    .withIndex("by_account_decision", (q) =>
+      q
+        .eq("accountId", accountId)
+        .eq("decision", "carry_over")
+        .gte("decidedAtMs", fromMs)
+        .lt("decidedAtMs", untilMs),
+    );
+}

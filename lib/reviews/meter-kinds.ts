@@ -1,0 +1,107 @@
+import { kind, ONCE } from "./kind.ts";
+
+/* Reviews about the ledger and its meters. */
+
+interface LateFacts {
+  /** The meter's feature and cycle, in words. */
+  readonly meter: string;
+  readonly hasAgreement: boolean;
+  readonly late: {
+    readonly ledgerUnits: number;
+    readonly sentUnits: number;
+    readonly acceptedUnits?: number;
+    readonly lateUnits: number;
+    readonly maybeSentUnits: number | null;
+  };
+  /** Refunded units that no later usage at the same price has absorbed. */
+  readonly overbilledUnits: number;
+}
+
+function describeLate({ meter, hasAgreement, late, overbilledUnits }: LateFacts): string {
+  const { ledgerUnits, sentUnits, acceptedUnits, lateUnits, maybeSentUnits } = late;
+  const unconfirmed =
+    maybeSentUnits === null ? "" : ` (or ${maybeSentUnits}, which was sent but not confirmed)`;
+  const totals = hasAgreement
+    ? `${meter} closed with ${sentUnits} sent${unconfirmed}; the ledger has ${ledgerUnits}`
+    : `${meter} has ${ledgerUnits} unbilled units under no known agreement`;
+  const moved = ledgerUnits < 0 ? ": previously settled usage now belongs to another meter" : "";
+  const earlier = acceptedUnits ? `. A difference of ${acceptedUnits} was accepted earlier` : "";
+  const mixed =
+    overbilledUnits > 0 && overbilledUnits !== -lateUnits
+      ? `. ${lateUnits + overbilledUnits} units are late, and ${overbilledUnits} at another price were refunded`
+      : "";
+  return totals + moved + earlier + mixed;
+}
+
+type FailureFacts =
+  | { cause: "report"; meter: string; provider?: string; attempts: number; error: string | null }
+  | { cause: "reconciliation"; error: string }
+  | { cause: "negative_total"; meter: string; units: string };
+
+function describeFailure(facts: FailureFacts): string {
+  if (facts.cause === "reconciliation") return `not reconciled: ${facts.error}`;
+  if (facts.cause === "negative_total")
+    return `${facts.meter} comes to ${facts.units} units: more was taken back than was booked, and nothing is sent`;
+  const { meter, provider, attempts, error } = facts;
+  return `Reporting ${meter}${provider ? ` to ${provider}` : ""} failed ${attempts} times: ${error}`;
+}
+
+export const METER_KINDS = {
+  late_usage: kind<LateFacts>({
+    name: "Unbilled usage",
+    about:
+      "This usage was recorded after its meter closed, or under no known agreement. Carry it over, write it off or accept the difference.",
+    describe: describeLate,
+    decisions: ["carry_over", "write_off", "accept"],
+    evidence: "meter",
+  }),
+  closed_cycle_drift: kind<{ meter: string; providerUnits: number | null; ledgerUnits: number }>({
+    name: "Closed meter mismatch",
+    about:
+      "A closed meter differs from the ledger and cannot be changed. Correct the invoice at the provider if needed, then resolve this review.",
+    describe: ({ meter, providerUnits, ledgerUnits }) =>
+      `${meter} has closed: the meter shows ${providerUnits}, the ledger ${ledgerUnits}`,
+    identity: ({ providerUnits, ledgerUnits }) => [providerUnits, ledgerUnits],
+    evidence: "meter",
+  }),
+  repeated_failure: kind<FailureFacts>({
+    name: "Reports keep failing",
+    about: "Reporting failed repeatedly. Retries continue. Check why the provider rejects the report.",
+    describe: describeFailure,
+    identity: (facts) => (facts.cause === "negative_total" ? facts.units : undefined),
+    evidence: "meter",
+  }),
+  zero_rejected: kind<{ meter: string; error: string | null }>({
+    name: "Meter cannot be reset to 0",
+    about:
+      "The ledger has no usage for this meter, but the provider rejects a total of 0 and may bill the old total. Correct the meter or the invoice at the provider. Retries continue.",
+    describe: ({ meter, error }) => `The provider rejected a total of 0 for ${meter}: ${error}`,
+    evidence: "meter",
+  }),
+  broken_job: kind<{ error: string }>({
+    name: "Job cannot be settled",
+    about: "The job's record is inconsistent, so the sweeper skips it. Inspect it in the database.",
+    describe: ({ error }) => error,
+  }),
+  audit_too_large: kind<{ rowsMax: number; counter?: number }>({
+    name: "Too many entries to reconcile",
+    about:
+      "New entries exceeded the read limit of one transaction. Resolve this review after the next run has compared them.",
+    describe: ({ rowsMax, counter }) =>
+      `check skipped: more than ${rowsMax} ${counter === undefined ? "running jobs or new entries" : `new entries in counter ${counter}`}`,
+  }),
+  archive_mismatch: kind<{ table: string; total: string; difference: string }>({
+    name: "Archive stopped at a wrong total",
+    about:
+      "The entries were not deleted. Run the audit and reconciliation, which repair recent totals. If you resolve this review, the next run archives the entries even if the total still differs.",
+    describe: ({ table, total, difference }) =>
+      `The ${table} ${total} differs from the sum of its entries: ${difference}.`,
+    identity: ONCE,
+  }),
+  archived_usage_not_moved: kind<{ day: string }>({
+    name: "Archived usage was not moved",
+    about:
+      "The customer's agreements changed for a time that is archived. That usage stays on its original meter. Check it in the archive files, and correct the invoice at the provider if needed.",
+    describe: ({ day }) => `Usage recorded before ${day} may belong to another agreement.`,
+  }),
+};

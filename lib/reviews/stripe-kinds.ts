@@ -1,0 +1,177 @@
+import { kind, ONCE, type Withdrawal } from "./kind.ts";
+
+/* Reviews about Stripe's meters, subscriptions and payments. Amounts in the facts are formatted, such as "$5.00". */
+
+const REPAIRED: Withdrawal = { actor: "Stripe", note: "it no longer applies" };
+
+interface PauseFacts {
+  readonly meter: string;
+  /** Absent if the cause is a restore. */
+  readonly unconfirmed?: { readonly units: number; readonly identifier: string };
+  readonly acceptedUnits: number;
+  readonly summaryUnits: number | null;
+}
+
+function describePause({ meter, unconfirmed, acceptedUnits, summaryUnits }: PauseFacts): string {
+  const cause = unconfirmed
+    ? `Stripe did not confirm ${unconfirmed.units} units (event ${unconfirmed.identifier})`
+    : "the database was restored";
+  const summary =
+    summaryUnits === null
+      ? "Reconcile after an hour to read Stripe's summary."
+      : `Stripe's summary shows ${summaryUnits}.`;
+  return `${meter} is paused because ${cause}. The last confirmed total is ${acceptedUnits}. ${summary}`;
+}
+
+type DiscardedFacts =
+  | { cause: "job"; feature: string; units: number; jobCycle: string }
+  | {
+      cause: "cancellation";
+      subscriptionId: string;
+      cycle: string;
+      usage: string;
+      invoiced: { invoice: string; amount: string }[];
+      hasResolvedReview: boolean;
+    };
+
+function describeDiscarded(facts: DiscardedFacts): string {
+  if (facts.cause === "job")
+    return `A job outlasted the subscription. Its billable ${facts.feature} (${facts.units.toLocaleString("en-US")}) are on the statement for ${facts.jobCycle}, but on no invoice.`;
+  return [
+    `The subscription ${facts.subscriptionId} was canceled within ${facts.cycle}, with this usage not yet invoiced: ${facts.usage}.`,
+    ...facts.invoiced.map(
+      ({ invoice, amount }) =>
+        `${invoice} has already invoiced ${amount} of this cycle's usage, so deduct that.`,
+    ),
+    ...(facts.hasResolvedReview
+      ? ["This includes the usage of the resolved review, so bill only the difference."]
+      : []),
+  ].join(" ");
+}
+
+type UnsettledFacts =
+  | { cause: "deleted_subscriber"; subscriptionId: string; planKey: string }
+  | { cause: "deleted_buyer"; sessionId: string; amount: string }
+  | { cause: "spent"; sessionId: string; usage: string; amount: string; isHeld: boolean };
+
+function describeUnsettled(facts: UnsettledFacts): string {
+  if (facts.cause === "deleted_subscriber")
+    return `The customer was deleted, but its subscription ${facts.subscriptionId} to ${facts.planKey} goes on.`;
+  if (facts.cause === "deleted_buyer")
+    return `${facts.amount} was paid in ${facts.sessionId} for a customer that no longer exists.`;
+  return `The payment in ${facts.sessionId} was refunded or disputed, but ${facts.usage} of it (${facts.amount}) were already spent${facts.isHeld ? ", or held by running jobs" : ""}.`;
+}
+
+export const STRIPE_KINDS = {
+  stripe_paused: kind<PauseFacts>({
+    name: "Stripe reporting paused",
+    about:
+      "Holdfast does not know how much of this usage Stripe has. Resolve this review with Stripe's total to resume reporting.",
+    describe: describePause,
+    withdrawal: { actor: "reconciler", note: "Stripe's summary includes the unconfirmed usage" },
+    evidence: "meter",
+  }),
+  stripe_mismatch: kind<{ meter: string; totalUnits: number; gapUnits: number; acceptedUnits: number }>({
+    name: "Stripe summary mismatch",
+    about: "Check Stripe for invalid meter events or another sender before you resolve this.",
+    describe: ({ meter, totalUnits, gapUnits, acceptedUnits }) =>
+      `${meter}: Stripe's summary shows ${totalUnits}, which is ${Math.abs(gapUnits)} ${gapUnits < 0 ? "fewer" : "more"} than the ${acceptedUnits} units it accepted.`,
+    withdrawal: { actor: "reconciler", note: "Stripe's summary no longer shows this difference" },
+    evidence: "meter",
+  }),
+  stripe_customer_missing: kind<{ stripeCustomerId: string }>({
+    name: "Customer not found at Stripe",
+    about:
+      "Stripe has no customer with the linked id, so it bills none of this usage. Correct stripeCustomerId, and invoice earlier usage from the statement.",
+    describe: ({ stripeCustomerId }) =>
+      `Stripe has no customer ${stripeCustomerId}. Check the id, and whether it is from the other mode (live or test).`,
+    identity: ONCE,
+    withdrawal: { actor: "Stripe", note: "the customer is no longer linked to this id" },
+  }),
+  stripe_price_unknown: kind<{ subscriptionId: string; priceIds: string[] }>({
+    name: "Unknown Stripe price",
+    about:
+      "The subscription moved to a price that no plan lists, so the customer keeps its plan. Add the price to a plan's stripePriceIds.",
+    describe: ({ subscriptionId, priceIds }) =>
+      `No plan lists a price of the subscription ${subscriptionId}: ${priceIds.join(", ")}.`,
+    identity: ({ priceIds }) => priceIds.toSorted(),
+    withdrawal: REPAIRED,
+  }),
+  stripe_item_missing: kind<{ subscriptionId: string; planKey: string; features: string[] }>({
+    name: "Usage price missing in Stripe",
+    about:
+      "The subscription's metered items do not match the features, so Stripe may not invoice all usage. Add the plan's price in Stripe, or correct the feature's event name.",
+    describe: ({ subscriptionId, planKey, features }) =>
+      features.length === 0
+        ? `No feature is sent to the meter of an item of the subscription ${subscriptionId}.`
+        : `The plan ${planKey} charges for ${features.join(", ")}, but the subscription ${subscriptionId} has no such item.`,
+    identity: ({ features }) => features.toSorted(),
+    withdrawal: REPAIRED,
+  }),
+  stripe_second_subscription: kind<{
+    subscriptionId: string;
+    planKey: string | null;
+    others: { id: string; planKey: string }[];
+  }>({
+    name: "Two subscriptions",
+    about:
+      "The customer pays for more than one plan, and has the newest. Cancel and refund the others in Stripe.",
+    describe: ({ subscriptionId, planKey, others }) =>
+      `The customer has the plan ${planKey} of ${subscriptionId}, but also pays for ${others.map((other) => `${other.id} (${other.planKey})`).join(", ")}.`,
+    identity: ({ others }) => others.map(({ id }) => id).toSorted(),
+    withdrawal: REPAIRED,
+  }),
+  stripe_usage_discarded: kind<DiscardedFacts>({
+    name: "Usage left at cancellation",
+    about:
+      "Stripe does not invoice usage after a subscription's end, or by default that of a period that was cut short. Check the last invoice, and bill the rest yourself.",
+    describe: describeDiscarded,
+    identity: (facts) => (facts.cause === "job" ? undefined : [facts.cycle, facts.usage]),
+  }),
+  stripe_purchase_unsettled: kind<UnsettledFacts>({
+    name: "Purchase to settle",
+    about:
+      "What the customer pays no longer matches what it has. Settle the difference in Stripe, or accept it.",
+    describe: describeUnsettled,
+    identity: ({ cause }) => (cause === "spent" ? undefined : null),
+    withdrawal: { actor: "Stripe", note: "the spent units are paid for again" },
+  }),
+  stripe_upgrade_unfinished: kind<{ subscriptionId: string; planKey: string | null }>({
+    name: "Upgrade not finished",
+    about:
+      "The customer has paid for its new plan, but Stripe still bills its usage at the old prices. The inbox shows the error. Correct it, then replay the event.",
+    describe: ({ subscriptionId, planKey }) =>
+      `The subscription ${subscriptionId} has the fee of ${planKey}, but still the usage prices of its previous plan.`,
+    withdrawal: REPAIRED,
+  }),
+  stripe_invoice_differs: kind<{ explanation: string; url: string }>({
+    name: "Invoice differs from statement",
+    about:
+      "Stripe invoiced another amount of usage than the statement has. Correct it in Stripe and check again, or accept the difference.",
+    describe: ({ explanation }) => explanation,
+  }),
+  stripe_invoice_uncollected: kind<{ invoice: string; amount: string; status: string; url: string }>({
+    name: "Invoice not collected",
+    about:
+      "Stripe is not collecting a subscription's invoice. Resume collection or end the subscription, or accept it if that is intended.",
+    describe: ({ invoice, amount, status }) =>
+      `The invoice ${invoice} for ${amount} has the status ${status}.`,
+    identity: ONCE,
+  }),
+  stripe_invoices_unreadable: kind<{ error: string }>({
+    name: "Invoices cannot be read",
+    about:
+      "Plans still follow Stripe, but invoices are not compared and add no debt. Run holdfast doctor to check the key. Retries continue.",
+    describe: ({ error }) => `Reading invoices has failed for over a day: ${error}`,
+    withdrawal: { actor: "Stripe", note: "invoices can be read again" },
+  }),
+  stripe_payment_disputed: kind<{ invoiceId: string; amount: string; url: string }>({
+    name: "Payment disputed",
+    about:
+      "The customer's bank took back the payment of an invoice. The plan continues. Respond to the dispute in Stripe, or cancel the subscription.",
+    describe: ({ invoiceId, amount }) =>
+      `${amount} of the payment for the invoice ${invoiceId} is withdrawn by a dispute.`,
+    identity: ({ amount }) => amount,
+    withdrawal: { actor: "Stripe", note: "the dispute was won" },
+  }),
+};
