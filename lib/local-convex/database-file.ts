@@ -24,8 +24,8 @@ const APPLICATION_ID_AT = 68;
  * to come in from the file: a third less time with the smaller page while the cache fills, the same once it is full.
  */
 const PAGE_BYTES = 4_096;
-/** 128 MiB of page cache: a million-row table (370 MB) stays mostly on disk, the engine well under 300 MB. */
-const CACHE_KIB = 128 * 1024;
+/** Small, because the system caches the file too, and a commit can scan this whole cache. */
+const CACHE_KIB = 8 * 1024;
 /** Files up to this size are checked page by page at start (a second or two at most). */
 const CHECK_BYTES_MAX = 256 * 1024 * 1024;
 /** Pages the log holds before they are moved into the file: 16 MiB. */

@@ -25,8 +25,8 @@ export interface Growth {
 const LEVEL_RATIO_MAX = 1.3;
 /** Megabytes that a heap may take before it is collected. */
 const MEMORY_SLACK_MB = 24;
-/** The engine's pages of the database: as many as it has, up to this (lib/local-convex/storage.ts). */
-const PAGE_CACHE_MB_MAX = 128;
+/** The engine's pages of the database: as many as it has, up to this (lib/local-convex/database-file.ts). */
+const PAGE_CACHE_MB_MAX = 8;
 const DATABASE = "database, MB";
 const OPEN_FILES_SLACK = 10;
 const LOG_MB_MAX = 64;

@@ -33,20 +33,20 @@ describe("growth", () => {
     expect(growth(MEMORY, levels(285)).isLeak).toBe(true);
   });
 
-  test("of the engine's memory may be that of its pages of the database, up to 128 MB", () => {
+  test("of the engine's memory may be that of its pages of the database, up to 8 MB", () => {
     const memory = "memory of local-convex, MB";
     const leaks = (lastMb: number, databaseMb: number) =>
       growthOf(
         [0, 0, 1, 1, 1, 1, 2, 2].map((level, index) => ({
           atSeconds: index,
-          values: { [memory]: level === 2 ? lastMb : 100, "database, MB": level === 2 ? databaseMb : 100 },
+          values: { [memory]: level === 2 ? lastMb : 100, "database, MB": level === 2 ? databaseMb : 2 },
         })),
       ).find(({ name }) => name === memory)?.isLeak;
-    expect(leaks(154, 100)).toBe(false);
-    expect(leaks(155, 100)).toBe(true);
-    expect(leaks(164, 110)).toBe(false);
-    expect(leaks(182, 900)).toBe(false);
-    expect(leaks(183, 900)).toBe(true);
+    expect(leaks(154, 2)).toBe(false);
+    expect(leaks(155, 2)).toBe(true);
+    expect(leaks(157, 5)).toBe(false);
+    expect(leaks(160, 900)).toBe(false);
+    expect(leaks(161, 900)).toBe(true);
   });
 
   test("of memory before the second quarter is none: processes warm up", () => {
