@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 
 const COMMANDS = [
-  { name: "start", script: "./start.ts", help: "run Holdfast with its data in ./.holdfast" },
+  { name: "start", script: "./start.mjs", help: "run Holdfast with its data in ./.holdfast" },
   { name: "doctor", script: "./doctor.ts", help: "check the configuration, Kinde, Convex and Stripe" },
   { name: "push", script: "./push.ts", help: "apply a file of features, plans and models" },
   { name: "stripe-sync", script: "./stripe-sync.ts", help: "create the plans' prices in Stripe" },
@@ -39,7 +39,7 @@ const command = COMMANDS.find(({ name }) => name === word);
 if (command !== undefined) {
   // Otherwise tsx reads the tsconfig.json of the project that Holdfast is installed in.
   process.env.TSX_TSCONFIG_PATH = join(root, "tsconfig.json");
-  (await import("tsx/esm/api")).register();
+  if (command.name !== "start") (await import("tsx/esm/api")).register();
   await import(command.script);
 } else if (["--version", "-v"].includes(word)) {
   console.log(JSON.parse(readFileSync(join(root, "package.json"), "utf8")).version);

@@ -5,7 +5,7 @@ import { refuseDemoData } from "./demo/guards.ts";
 import type { SupervisorOptions } from "./stack/options.ts";
 import { type Parsed, runCommand, usageError } from "./support/cli.mjs";
 import { readEnvFile, unknownVariableWarnings } from "./stack/env-file.ts";
-import { isPrebuilt } from "./build/stamp.ts";
+import { isPrebuilt } from "./build/bundle.mjs";
 import { checkReplicaUrl } from "./backup/replica.ts";
 import { devEnvironment } from "./stack/convex-dev.ts";
 import { hasTenant } from "./stack/kinde.ts";

@@ -1,9 +1,9 @@
 // `npm run test:install`: installs Holdfast into empty projects, from `npm pack` and from a git URL of HEAD, and uses
-// every command there. It needs the npm registry and takes several minutes, so it is not part of `npm run check`.
+// every command there, from a read-only folder. It needs the npm registry and takes several minutes, so it is not part of `npm run check`.
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, lstatSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { createCall } from "../lib/sdk/api.ts";
@@ -48,12 +48,31 @@ await runCommand("test:install", USAGE, OPTIONS, async (options) => {
 });
 
 async function checkInstall(project: string): Promise<void> {
-  const holdfast = (...args: string[]): string => run(project, join(project, BIN), ...args);
   for (const path of ["holdfast/tests", "holdfast/scripts/bench", "vitest", "tailwindcss"]) {
     assert(!existsSync(join(project, "node_modules", path)), `${path} is installed`);
   }
-  assert.equal(holdfast("--version"), JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")).version);
 
+  // Root ignores permissions, so the folder is also compared afterwards.
+  const installed = join(project, "node_modules");
+  run(project, "chmod", "-R", "a-w", installed);
+  const before = changeTimes(installed);
+  try {
+    await checkCommands(project);
+    assert.deepEqual(changeTimes(installed), before, "a command wrote to node_modules");
+  } finally {
+    run(project, "chmod", "-R", "u+w", installed);
+  }
+}
+
+/** When each file and folder below `folder` was last written. */
+function changeTimes(folder: string): Map<string, number> {
+  const paths = [".", ...readdirSync(folder, { recursive: true, encoding: "utf8" })];
+  return new Map(paths.map((path) => [path, lstatSync(join(folder, path)).mtimeMs]));
+}
+
+async function checkCommands(project: string): Promise<void> {
+  const holdfast = (...args: string[]): string => run(project, join(project, BIN), ...args);
+  assert.equal(holdfast("--version"), JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")).version);
   await withServer(project, [], async (url) => {
     for (const path of ["/", "/docs"]) {
       const page = await fetch(`${url}${path}`);

@@ -28,11 +28,6 @@ const SOURCE_FILES = [
 ];
 const NOT_BUILT = new Set(["lib/local-convex"]);
 
-/** The installed package ships the build instead of the app's sources, and its folder may be read-only. */
-export function isPrebuilt(root: string): boolean {
-  return !existsSync(join(root, "app")) && existsSync(join(root, ".next/BUILD_ID"));
-}
-
 /** A hash over the names and the contents of all sources of the build. */
 export function hashSources(root: string, nodeVersion: string = process.version): string {
   const hash = createHash("sha256").update(`node ${nodeVersion}\n`);

@@ -1,6 +1,6 @@
 import { spawn, type ChildProcess } from "node:child_process";
 import { join } from "node:path";
-import { bundle } from "../../scripts/build/serve-bundle.ts";
+import { bundle } from "../../scripts/build/bundle.mjs";
 
 const REPOSITORY = join(import.meta.dirname, "..", "..");
 const READY_WITHIN_MS = 30_000;

@@ -12,6 +12,7 @@ beforeEach(() => {
   write("package.json", "{}");
   write("scripts/stack/exit-with-parent.mjs", "");
   write("scripts/serve.ts", "");
+  write("scripts/start.ts", "");
   write("lib/testing/start-holdfast.ts", "");
   write("lib/local-convex/main.ts", "");
   write("node_modules/next/dist/bin/next", `require("node:fs").mkdirSync(".next");`);

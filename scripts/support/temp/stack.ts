@@ -53,7 +53,11 @@ export async function startTempStack(
   const { port, convexPort, kindePort } = ports ?? (await freePorts());
   const options = { "data-dir": dataDir, port, "convex-port": convexPort, "kinde-port": kindePort };
   const argv = Object.entries(options).flatMap(([name, value]) => [`--${name}`, String(value)]);
-  const script = ["--import", "tsx", "scripts/start.ts", "--exit-with-parent"];
+  // Another checkout may start differently.
+  const { scripts } = JSON.parse(readFileSync(join(checkout, "package.json"), "utf8")) as {
+    scripts: { start: string };
+  };
+  const script = [...scripts.start.split(" ").slice(1), "--exit-with-parent"];
   const child = spawn(process.execPath, [...script, ...argv, ...more], {
     cwd: checkout,
     env: {

@@ -1,0 +1,17 @@
+// `npm start` and `holdfast start`: runs start.ts as a bundle. Under tsx, a loader thread and an esbuild process would
+// use memory for as long as the server runs.
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { bundleSupervisor, isPrebuilt, SUPERVISOR_BUNDLE } from "./build/bundle.mjs";
+
+const root = join(import.meta.dirname, "..");
+
+if (process.argv.includes("--demo")) {
+  // The demo loads modules that find their data files beside their sources.
+  (await import("tsx/esm/api")).register({ tsconfig: join(root, "tsconfig.json") });
+  await import("./start.ts");
+} else {
+  if (!isPrebuilt(root)) bundleSupervisor(root);
+  process.setSourceMapsEnabled(true);
+  await import(pathToFileURL(join(root, SUPERVISOR_BUNDLE)).href);
+}
