@@ -21,8 +21,10 @@ export const LITESTREAM = "litestream";
 export const LOOPBACK = "127.0.0.1";
 
 const EXIT_WITH_PARENT = ["--import", "./scripts/stack/exit-with-parent.mjs"];
+/** AsyncLocalStorage without a hook on every promise. This is the default in Node 24, and Node 20 lacks it. */
+const CONTEXT_FLAGS = process.version.startsWith("v22.") ? ["--experimental-async-context-frame"] : [];
 /** By default, V8 lets the heap grow to four times its live size before it collects old garbage. */
-const BUNDLE_FLAGS = ["--enable-source-maps", "--heap-growing-percent=50"];
+const BUNDLE_FLAGS = ["--enable-source-maps", "--heap-growing-percent=50", ...CONTEXT_FLAGS];
 
 /** local-convex on a data file. It binds 127.0.0.1 only and ends when its stdin closes. */
 export function engineSpec(options: {
