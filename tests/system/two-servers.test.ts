@@ -67,11 +67,12 @@ function withAddresses(file: string, servers: readonly { url: string }[]): strin
   );
 }
 
-async function startProxy(servers: readonly { url: string }[]): Promise<string> {
+async function startProxy(servers: readonly { url: string }[], isRouted = true): Promise<string> {
   const address = `127.0.0.1:${await freePort()}`;
   const site = withAddresses("deploy/nginx-servers.conf", servers)
     .replace("listen 80", `listen 127.0.0.1:${await freePort()}`)
     .replace("listen 443 ssl", `listen ${address}`)
+    .replace(/^ *hash .*/m, (line) => (isRouted ? line : ""))
     .replaceAll(/ssl_certificate.*/g, "");
   expect(site).not.toMatch(/^\s*(?:server|listen) (?!\{|127\.0\.0\.1:)/m);
   runNginx(site);
@@ -132,13 +133,13 @@ function startLoad(lanes: readonly ((key: string) => Promise<unknown>)[]) {
   return { failures, advance, stop };
 }
 
-async function setUp() {
+async function setUp(isRouted: boolean) {
   const backend = await startBackend();
   // The servers must serve although their audits never end.
   backend.audits.hang = true;
   const servers = await Promise.all([backend.startServer(), backend.startServer()]);
   backend.audits.hang = false;
-  const [url, model] = [await startProxy(servers), await startModel()];
+  const [url, model] = [await startProxy(servers, isRouted), await startModel()];
   const api = async (key: string, line: string, body?: object) => {
     const response = await send(url, key, line, body);
     if (!response.ok && response.status !== 402)
@@ -173,11 +174,13 @@ async function setUp() {
   };
 }
 
-test.skipIf(!hasNginx)(
-  "two servers keep limits and bills exact through a rolling restart",
+// Without routing, both servers compete for one customer's limit.
+test.skipIf(!hasNginx).for([true, false])(
+  "two servers keep limits and bills exact through a rolling restart (routed by customer: %s)",
   { timeout: 180_000 },
-  async () => {
-    const { servers, startServer, url, model, api, service, operatorKey, open, limited } = await setUp();
+  async (isRouted) => {
+    const { servers, startServer, url, model, api, service, operatorKey, open, limited } =
+      await setUp(isRouted);
     const counts = { calls: 0, open: 0, limited: 0 };
     const readAnswer = async (response: Response): Promise<void> => {
       expect(await response.text()).toBe(`${FIRST}data: [DONE]\n\n`);
@@ -283,4 +286,32 @@ test.skipIf(!hasNginx).each([
   onTestFinished(() => crashing.close());
   const { status } = await chat(await startProxy([crashing, crashing]), "key", "Hello");
   expect([status, received]).toEqual([502, times]);
+});
+
+test.skipIf(!hasNginx)("nginx keeps a customer on one server, and spreads everything else", async () => {
+  const servers = await Promise.all(
+    [0, 1].map((index) => standIn((_, response) => response.end(String(index)))),
+  );
+  onTestFinished(async () => void (await Promise.all(servers.map((server) => server.close()))));
+  const url = await startProxy(servers);
+  const service = { authorization: "Bearer hf_svc_abcdefgh" };
+  const key = "hf_live_abcdefgh";
+  const cases: [string, number, (index: number) => Record<string, string>][] = [
+    ["a named customer", 1, (n) => ({ authorization: `Bearer hf_svc_${n}`, "holdfast-customer": "acme" })],
+    [
+      "a key in either header",
+      1,
+      (n) => ({ [n % 2 ? "authorization" : "x-api-key"]: n % 2 ? `bearer ${key}` : key }),
+    ],
+    ["many named customers", 2, (n) => ({ ...service, "holdfast-customer": `team_${n}` })],
+    ["many customers' keys", 2, (n) => ({ authorization: `Bearer hf_live_${1000 + n}efgh` })],
+    ["a service key alone", 2, () => service],
+    ["no key", 2, () => ({})],
+  ];
+  for (const [name, count, headersOf] of cases) {
+    const reached = new Set<string>();
+    for (let index = 0; index < 40; index++)
+      reached.add(await (await fetch(`${url}/api/v1/usage`, { headers: headersOf(index) })).text());
+    expect([name, reached.size]).toEqual([name, count]);
+  }
 });
