@@ -1,35 +1,39 @@
-// The other processes of bench:gateway. `model PORT` answers chat completions at once; `relay PORT UPSTREAM` only pipes
-// bytes; `portkey PORT FILE` runs Portkey's gateway. All listen on loopback.
+// The other processes of bench:gateway. `model PORT` answers chat completions, and `relay PORT UPSTREAM` only pipes bytes.
 import { Agent, createServer, request, type RequestListener } from "node:http";
-import { Server } from "node:net";
 import { text } from "node:stream/consumers";
-import { pathToFileURL } from "node:url";
+import { answerTo, type BenchBody, WORD } from "./gateway-calls.ts";
 
 const [kind, port, target = ""] = process.argv.slice(2);
-const USAGE = { prompt_tokens: 20, completion_tokens: 10, total_tokens: 30 };
 const HEAD = { id: "chatcmpl-1", created: 1, model: "bench" };
-const ANSWER = JSON.stringify({
-  ...HEAD,
-  object: "chat.completion",
-  choices: [
-    { index: 0, message: { role: "assistant", content: "A tower with a lamp." }, finish_reason: "stop" },
-  ],
-  usage: USAGE,
-});
+const CHOICE = {
+  index: 0,
+  message: { role: "assistant", content: "A tower with a lamp." },
+  finish_reason: "stop",
+};
 const event = (fields: object): string =>
   `data: ${JSON.stringify({ ...HEAD, object: "chat.completion.chunk", ...fields })}\n\n`;
-const TOKEN = event({ choices: [{ index: 0, delta: { content: "lamp " } }] });
-const END = `${event({ choices: [], usage: USAGE })}data: [DONE]\n\n`;
+const TOKEN = event({ choices: [{ index: 0, delta: { content: `${WORD} ` }, finish_reason: null }] });
+const FINISH = event({ choices: [{ index: 0, delta: {}, finish_reason: "stop" }] });
 
-/** A request with `endless` streams a token a second until its client leaves. */
+/** Sends the answer, or a stream's first token, at once. */
 const model: RequestListener = (incoming, outgoing) => {
-  void text(incoming).then((body) => {
-    const { stream, endless } = JSON.parse(body) as { stream?: true; endless?: true };
-    if (!stream) return outgoing.setHeader("content-type", "application/json").end(ANSWER);
-    outgoing.setHeader("content-type", "text/event-stream").write(TOKEN);
-    if (!endless) return outgoing.end(END);
-    const timer = setInterval(() => outgoing.write(TOKEN), 1_000);
-    return outgoing.on("close", () => clearInterval(timer));
+  void text(incoming).then((json) => {
+    const body = JSON.parse(json) as BenchBody;
+    const { usage, gapMs } = answerTo(body);
+    if (!body.stream) {
+      const answer = JSON.stringify({ ...HEAD, object: "chat.completion", choices: [CHOICE], usage });
+      return outgoing.setHeader("content-type", "application/json").end(answer);
+    }
+    let left = usage.completion_tokens;
+    const send = (): void => {
+      outgoing.write(TOKEN);
+      if (--left > 0) return;
+      clearInterval(timer);
+      outgoing.end(`${FINISH}${event({ choices: [], usage })}data: [DONE]\n\n`);
+    };
+    const timer = setInterval(send, gapMs);
+    outgoing.setHeader("content-type", "text/event-stream").on("close", () => clearInterval(timer));
+    return send();
   });
 };
 
@@ -42,17 +46,8 @@ const relay: RequestListener = (incoming, outgoing) => {
   incoming.pipe(upstream.on("error", () => outgoing.destroy()));
 };
 
-if (kind === "portkey") {
-  // It has no option for the address, and would be an open relay on every interface.
-  const listen = Reflect.get(Server.prototype, "listen") as (this: Server, ...args: unknown[]) => Server;
-  Server.prototype.listen = function (this: Server, ...args: unknown[]) {
-    return listen.call(this, Number(port), "127.0.0.1", ...args.filter((arg) => typeof arg === "function"));
-  };
-  process.argv.push(`--port=${port}`, "--headless");
-  await import(pathToFileURL(target).href);
-} else {
-  createServer({ keepAliveTimeout: 65_000 }, kind === "model" ? model : relay).listen(
-    Number(port),
-    "127.0.0.1",
-  );
-}
+// Longer than a run, so that no relay reuses a connection just as it closes.
+createServer({ keepAliveTimeout: 3_600_000 }, kind === "model" ? model : relay).listen(
+  Number(port),
+  "127.0.0.1",
+);

@@ -1,58 +1,64 @@
 // `npm run bench:gateway`: the gateway beside a bare Node relay and, if installed, Portkey's gateway. Neither of those
-// meters anything. All relay to one model server that answers at once, and take turns within a round.
-import { spawn } from "node:child_process";
-import { once } from "node:events";
+// meters anything. All relay to one model server, and take turns within a round.
 import { existsSync } from "node:fs";
-import { connect, type Socket } from "node:net";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { inParallel } from "../load/jobs.mjs";
-import { freePort } from "../stack/ports.ts";
 import { type Started, withServers } from "../stack/servers.ts";
-import { createApiClient, mustCall } from "../support/api-client.mjs";
 import { CliError, type Parsed, runCommand } from "../support/cli.mjs";
 import { RESULT_OPTIONS } from "../support/results.ts";
 import { ROOT } from "../support/root.ts";
-import { median, rounded } from "../support/statistics.mjs";
+import { median, quantile, rounded, splitEvenly } from "../support/statistics.mjs";
 import { withTempFolder } from "../support/temp/engine.ts";
-import { startTempStack, type TempStack } from "../support/temp/stack.ts";
+import { startTempStack } from "../support/temp/stack.ts";
 import { AGAINST_OPTION, otherCheckout } from "./against.ts";
-import { memoryMb, processTree } from "./peak-memory.ts";
-import { postText, sendMany } from "./raw-http.ts";
+import {
+  firstTokenMs,
+  sendChats,
+  sendShort,
+  type Target,
+  targetAt,
+  warmUpChats,
+  withOpenStreams,
+} from "./gateway-calls.ts";
+import { loadPage, type Metered, setUp, startOwnServer, startPortkey } from "./gateway-targets.ts";
+import { memoryMb, processTree, treeCpuMs, treeMemoryMb } from "./peak-memory.ts";
 import { reportBench, ROUNDS_OPTION } from "./results.ts";
 import { StealLog } from "./steal.ts";
 
+const CALLS_OPTION = { type: "integer", minimum: 200, maximum: 100_000 } as const;
 const OPTIONS = {
   rounds: { ...ROUNDS_OPTION, default: 5 },
-  calls: {
-    type: "integer",
-    minimum: 200,
-    maximum: 100_000,
-    default: 3_000,
-    help: "calls per round and server",
-  },
+  calls: { ...CALLS_OPTION, default: 3_000, help: "short calls per round and server" },
+  "chat-rounds": { ...ROUNDS_OPTION, minimum: 0, default: 3, help: "rounds of each chat load; 0 skips them" },
+  "warm-up": { ...CALLS_OPTION, default: 5_000, help: "short calls per server before the first round" },
   portkey: { type: "string", help: "folder in which @portkey-ai/gateway is installed" },
   against: AGAINST_OPTION,
   ...RESULT_OPTIONS,
 } as const;
 
-const CUSTOMERS = 200;
-const CLIENTS = 16;
+const CLIENT_COUNTS = [16, 64];
 const SINGLE_CALLS = 100;
+/** A chat lasts 6 seconds, so these have up to 20, 120 and 420 streams open. */
+const CHAT_LOADS = [
+  { perSecond: 4, seconds: 5 },
+  { perSecond: 20, seconds: 8 },
+  { perSecond: 70, seconds: 8 },
+];
+const WARM_UP_TURNS = 5;
+const WARM_UP_CHATS = 64;
 const OPEN_STREAMS = 500;
 /** Long enough for two charges of every stream. */
 const OPEN_MS = 12_000;
-/** What the model server reports for each call. */
-const TOKENS_PER_CALL = 30;
-const BODY = {
-  model: "bench",
-  messages: [{ role: "user", content: "Describe a lighthouse." }],
-  max_tokens: 100,
-};
 
-interface Target {
-  readonly port: number;
-  readonly requestOf: (index: number, fields?: object) => string;
+type Options = Parsed<typeof OPTIONS>;
+type Measure = (target: Target) => Promise<Record<string, number>>;
+type Figures = Record<string, Record<string, number>>;
+
+interface Run {
+  readonly options: Options;
+  readonly steal: StealLog;
+  /** Starts this checkout and the one in --against. */
+  readonly startMetered: (mode: "--standalone" | "--api-only", started: Started) => Promise<Metered[]>;
 }
 
 const USAGE = "npm run bench:gateway -- [options]: compares the model gateway with relays that meter nothing";
@@ -63,207 +69,150 @@ await runCommand("bench:gateway", USAGE, OPTIONS, async (options) => {
   return 0;
 });
 
-async function bench(folder: string, options: Parsed<typeof OPTIONS>, started: Started) {
-  const { rounds, calls, portkey } = options;
+async function bench(folder: string, options: Options, started: Started): Promise<object> {
   const other = otherCheckout(options.against);
+  const checkouts = Object.entries({ Holdfast: ROOT, ...(other !== null && { against: other }) });
   const portkeyFile = join(
-    resolve(portkey ?? ROOT),
+    resolve(options.portkey ?? ROOT),
     "node_modules/@portkey-ai/gateway/build/start-server.js",
   );
-  if (portkey !== undefined && !existsSync(portkeyFile)) throw new CliError(`${portkeyFile} does not exist`);
-  const model = await started(startServer("model"));
+  if (options.portkey !== undefined && !existsSync(portkeyFile))
+    throw new CliError(`${portkeyFile} does not exist`);
+  const model = await started(startOwnServer("direct", "model"));
   const modelUrl = `http://127.0.0.1:${model.port}`;
-  const open = async (name: string, checkout: string) => {
-    const stack = await started(startTempStack(join(folder, name), { more: ["--api-only"], checkout }));
-    const customers = await setUp(stack, modelUrl);
-    return { name, stack, ...customers, target: targetAt(stack.ports.port, "/api/gateway", customers.keys) };
+  const startMetered: Run["startMetered"] = async (mode, startedHere) => {
+    const metered: Metered[] = [];
+    for (const [name, checkout] of checkouts) {
+      const stack = await startedHere(startTempStack(join(folder, name + mode), { more: [mode], checkout }));
+      if (mode === "--standalone") await loadPage(stack);
+      metered.push(await setUp(name, stack, modelUrl));
+    }
+    return metered;
   };
-  const metered = [await open("Holdfast", ROOT), ...(other === null ? [] : [await open("against", other)])];
-  const { keys } = metered[0]!;
-  const targets = new Map([
-    ["direct", targetAt(model.port, "", keys)],
-    ["bare relay", targetAt((await started(startServer("relay", modelUrl))).port, "", keys)],
-    ...metered.map(({ name, target }) => [name, target] as const),
-  ]);
-  if (existsSync(portkeyFile)) {
-    const headers = `x-portkey-provider: openai\r\nx-portkey-custom-host: ${modelUrl}/v1\r\n`;
-    targets.set(
-      "Portkey",
-      targetAt((await started(startServer("portkey", portkeyFile))).port, "", keys, headers),
-    );
-  }
+  const run = { options, steal: new StealLog(), startMetered };
 
-  const steal = new StealLog();
-  const samples = new Map<string, number[]>();
-  const add = (name: string, value: number) => samples.set(name, [...(samples.get(name) ?? []), value]);
-  for (const target of targets.values()) await send(target, calls, CLIENTS);
+  const standalone = await withServers(async (startedHere) => {
+    const metered = await startMetered("--standalone", startedHere);
+    const gateways: Target[] = [...metered];
+    if (existsSync(portkeyFile)) {
+      const headers = `x-portkey-provider: openai\r\nx-portkey-custom-host: ${modelUrl}/v1\r\n`;
+      gateways.push(targetAt(await startedHere(startPortkey(portkeyFile)), ["key"], { headers }));
+    }
+    const relay = await startedHere(startOwnServer("bare relay", "relay", modelUrl));
+    const all = [...gateways, targetAt(relay, ["key"]), targetAt(model, ["key"])];
+    await warmUp(run, all);
+    return {
+      ...(await benchShort(run, all)),
+      ...(await benchChat(run, gateways)),
+      ...(await checkBilling(metered)),
+    };
+  });
+  const apiOnly = await withServers((startedHere) => benchMemory(run, startedHere));
+  return { ...standalone, "--api-only": apiOnly, ...run.steal.figures() };
+}
+
+/** By turns, because servers with unequal histories are not comparable. */
+async function warmUp({ options }: Run, targets: readonly Target[]): Promise<void> {
+  for (const calls of splitEvenly(options["warm-up"], WARM_UP_TURNS))
+    for (const target of targets) await sendShort(target, calls, 32);
+  for (const target of targets) await warmUpChats(target, WARM_UP_CHATS);
+}
+
+/** The median of each figure for each target. Every round starts with the next target. */
+async function alternate(
+  { steal }: Run,
+  targets: readonly Target[],
+  rounds: number,
+  measure: Measure,
+): Promise<Figures> {
+  const results = new Map(targets.map((target) => [target, [] as Record<string, number>[]]));
   for (let round = 0; round < rounds; round++) {
-    for (const [name, target] of targets) {
-      await steal.round(name, async () => {
-        add(`${name} rate`, calls / (await send(target, calls, CLIENTS)).seconds);
-        const pid = metered.find((each) => each.name === name)?.stack.pid;
-        if (pid)
-          add(
-            `${name} memory`,
-            processTree(pid).reduce((sum, { residentMb }) => sum + residentMb, 0),
-          );
-        add(`${name} latency`, median((await send(target, SINGLE_CALLS, 1)).answerMs));
-        // Portkey's streams fail on Node 20.
-        if (name !== "Portkey") add(`${name} first`, await firstTokenMs(target));
-      });
+    for (const index of targets.keys()) {
+      const target = targets[(round + index) % targets.length]!;
+      const result = await steal.round(target.name, () => measure(target));
+      results.get(target)!.push(result);
+      const values = Object.entries(result).map(([figure, value]) => `${figure}: ${rounded(value)}`);
+      console.error(`round ${round + 1}, ${target.name}: ${values.join("; ")}`);
     }
   }
-  const meteredCalls = calls + rounds * (calls + 2 * SINGLE_CALLS);
-  for (const { name, stack, target, usedUnits } of metered) {
-    const billed = await usedUnits();
-    if (billed !== meteredCalls * TOKENS_PER_CALL)
-      throw new CliError(
-        `${name}: ${meteredCalls} calls of ${TOKENS_PER_CALL} tokens were billed as ${billed}`,
+  const figures: Figures = {};
+  for (const [{ name }, each] of results)
+    for (const figure of Object.keys(each[0] ?? {}))
+      (figures[figure] ??= {})[name] = rounded(median(each.map((result) => result[figure]!)), 2);
+  return figures;
+}
+
+/** Adds Holdfast's ratio to each of the other gateways. */
+function withRatios(figures: Figures): Figures {
+  for (const values of Object.values(figures))
+    for (const other of ["Portkey", "against"].filter((name) => name in values))
+      values[`Holdfast ÷ ${other}`] = rounded(values["Holdfast"]! / values[other]!, 2);
+  return figures;
+}
+
+async function benchShort(run: Run, targets: readonly Target[]): Promise<Figures> {
+  const { rounds, calls } = run.options;
+  const figures = await alternate(run, targets, rounds, async (target) => {
+    const result: Record<string, number> = {};
+    for (const clients of CLIENT_COUNTS)
+      result[`calls a second, ${clients} clients`] =
+        calls / (await sendShort(target, calls, clients)).seconds;
+    result["latency, ms"] = median((await sendShort(target, SINGLE_CALLS, 1)).answerMs);
+    result["time to first token, ms"] = await firstTokenMs(target, SINGLE_CALLS);
+    return result;
+  });
+  const net: Figures = {};
+  for (const [figure, { direct = 0, ...values }] of Object.entries(figures)) {
+    const isTime = figure.endsWith(", ms");
+    net[isTime ? `added ${figure}` : figure] = Object.fromEntries(
+      Object.entries(values).map(([name, value]) => [name, rounded(isTime ? value - direct : value, 2)]),
+    );
+  }
+  return withRatios(net);
+}
+
+async function benchChat(run: Run, targets: readonly Target[]): Promise<Record<string, Figures>> {
+  const loads: Record<string, Figures> = {};
+  for (const { perSecond, seconds } of CHAT_LOADS) {
+    const figures = await alternate(run, targets, run.options["chat-rounds"], async (target) => {
+      const beforeMs = treeCpuMs(target.pid);
+      const times = await sendChats(target, perSecond, seconds);
+      return {
+        "CPU per call, ms": (treeCpuMs(target.pid) - beforeMs) / times.length,
+        "first token, median ms": median(times),
+        "first token, p99 ms": quantile(times, 0.99)!,
+        "MB of all processes": treeMemoryMb(target.pid),
+      };
+    });
+    loads[`${perSecond} chats a second`] = withRatios(figures);
+  }
+  return loads;
+}
+
+async function benchMemory(run: Run, started: Started): Promise<object> {
+  const metered = await run.startMetered("--api-only", started);
+  await warmUp(run, metered);
+  const underLoad = await alternate(run, metered, run.options.rounds, async (target) => {
+    await sendShort(target, run.options.calls, 64);
+    return { "MB of all processes under load": treeMemoryMb(target.pid) };
+  });
+  const billing = await checkBilling(metered);
+  const withStreams = await alternate(run, metered, 1, (target) =>
+    withOpenStreams(target, OPEN_STREAMS, async () => {
+      await sleep(OPEN_MS);
+      const web = processTree(target.pid).find(
+        ({ parentPid, command }) => parentPid === target.pid && command.includes("--api-only"),
       );
-    add(`${name} streams`, await memoryWithStreams(stack, target));
-  }
-
-  const figure = (kind: string, isAdded: boolean) => {
-    const middle = (name: string) => median(samples.get(`${name} ${kind}`) ?? []);
-    const names = [...targets.keys()].filter((name) => name !== "direct" && samples.has(`${name} ${kind}`));
-    return Object.fromEntries(
-      names.map((name) => [name, rounded(middle(name) - (isAdded ? middle("direct") : 0), 2)]),
-    );
-  };
-  return {
-    "calls a second": figure("rate", false),
-    "added latency, ms": figure("latency", true),
-    "added time to first token, ms": figure("first", true),
-    "calls billed exactly": meteredCalls,
-    "MB of all processes under load": figure("memory", false),
-    [`peak MB of the web process with ${OPEN_STREAMS} open streams`]: figure("streams", false),
-    ...steal.figures(),
-  };
-}
-
-function targetAt(port: number, prefix: string, keys: readonly string[], headers = ""): Target {
-  return {
-    port,
-    requestOf: (index, fields) =>
-      postText(`${prefix}/v1/chat/completions`, keys[index % keys.length]!, { ...BODY, ...fields }).replace(
-        "\r\n",
-        `\r\n${headers}`,
-      ),
-  };
-}
-
-function send({ port, requestOf }: Target, count: number, atATime: number) {
-  return sendMany({ port, count, atATime, status: 200, requestOf: (index) => requestOf(index) });
-}
-
-/** Resolves when `marker` arrives on the socket. */
-function arrival(socket: Socket, marker: string): Promise<void> {
-  return new Promise((resolve, reject) => {
-    let text = "";
-    socket
-      .on("error", reject)
-      .on("close", () => reject(new Error(`the stream closed: ${text.slice(0, 400)}`)));
-    socket.on("data", (chunk: Buffer) => {
-      text = (text + chunk.toString("latin1")).slice(-2_000);
-      if (text.includes(marker)) resolve();
-      else if (/^HTTP\/1.1 [^2]/.test(text)) socket.destroy();
-    });
-  });
-}
-
-async function firstTokenMs({ port, requestOf }: Target): Promise<number> {
-  const times: number[] = [];
-  for (let index = 0; index < SINGLE_CALLS; index++) {
-    const socket = connect({ port, host: "127.0.0.1", noDelay: true });
-    await once(socket, "connect");
-    const startMs = performance.now();
-    socket.write(requestOf(index, { stream: true }));
-    const first = arrival(socket, "lamp").then(() => times.push(performance.now() - startMs));
-    await Promise.all([first, arrival(socket, "[DONE]")]);
-    socket.destroy();
-  }
-  return median(times);
-}
-
-async function memoryWithStreams(stack: TempStack, { port, requestOf }: Target): Promise<number> {
-  const sockets: Socket[] = [];
-  try {
-    await inParallel(OPEN_STREAMS, CLIENTS, async (index) => {
-      const socket = connect({ port, host: "127.0.0.1" });
-      sockets.push(socket);
-      socket.write(requestOf(index, { stream: true, endless: true, max_tokens: 1_000 }));
-      await arrival(socket, "lamp");
-    });
-    await sleep(OPEN_MS);
-    const web = processTree(stack.pid).find(
-      ({ parentPid, command }) => parentPid === stack.pid && command.includes("--api-only"),
-    );
-    if (web === undefined) throw new CliError("the web process was not found");
-    return memoryMb(web.pid);
-  } finally {
-    for (const socket of sockets) socket.destroy();
-  }
-}
-
-/** Creates the model and the customers, each with a key of its own. */
-async function setUp({ url, operatorKey }: TempStack, modelUrl: string) {
-  const call = async (method: "GET" | "POST" | "PUT", path: string, token: string, body?: object) => {
-    const client = createApiClient({ url, connections: 1, timeoutMs: 60_000 });
-    return await mustCall(client, { method, path, token, body }).finally(() => client.close());
-  };
-  await call("PUT", "/models/bench", operatorKey, {
-    protocol: "openai",
-    baseUrl: `${modelUrl}/v1`,
-    maxOutputTokens: 1_000,
-  });
-  const { secret } = await call("POST", "/service-keys", operatorKey, {});
-  const keys: string[] = [];
-  await inParallel(CUSTOMERS, CLIENTS, async (index) => {
-    await call("PUT", `/customers/c${index}`, secret, { limits: { tokens: 1e12 }, jobsPerMinute: 1e6 });
-    keys[index] = (await call("POST", `/customers/c${index}/keys`, secret, {})).secret;
-  });
-  const usedUnits = async (): Promise<number> => {
-    let total = 0;
-    await inParallel(CUSTOMERS, CLIENTS, async (index) => {
-      const { usage } = await call("GET", `/customers/c${index}`, secret);
-      total += (usage as { feature: string; usedUnits: number }[]).find(
-        ({ feature }) => feature === "tokens",
-      )!.usedUnits;
-    });
-    return total;
-  };
-  return { keys, usedUnits };
-}
-
-async function startServer(kind: string, target = ""): Promise<{ port: number; stop(): Promise<unknown> }> {
-  const port = await freePort();
-  const preload = ["--import", "tsx", "--import", "./scripts/stack/exit-with-parent.mjs"];
-  const child = spawn(
-    process.execPath,
-    [...preload, "scripts/bench/gateway-servers.ts", kind, String(port), target],
-    {
-      cwd: ROOT,
-      env: { ...process.env, NODE_ENV: "production" },
-      stdio: ["pipe", "ignore", "inherit"],
-      // exit-with-parent signals the whole process group, so the child needs its own.
-      detached: true,
-    },
+      if (web === undefined) throw new CliError("the web process was not found");
+      return { [`peak MB of the web process with ${OPEN_STREAMS} open streams`]: memoryMb(web.pid) };
+    }),
   );
-  const ended = once(child, "close");
-  const stop = () => {
-    child.kill();
-    return ended;
+  return { ...withRatios({ ...underLoad, ...withStreams }), ...billing };
+}
+
+async function checkBilling(metered: readonly Metered[]): Promise<object> {
+  for (const each of metered) await each.checkBilling();
+  return {
+    "calls billed exactly": Object.fromEntries(metered.map(({ name, answered }) => [name, answered.calls])),
   };
-  for (let attempt = 0; attempt < 300 && child.exitCode === null; attempt++) {
-    await sleep(200);
-    const socket = connect({ port, host: "127.0.0.1" });
-    const isListening = await once(socket, "connect").then(
-      () => true,
-      () => false,
-    );
-    socket.destroy();
-    if (isListening) return { port, stop };
-  }
-  await stop();
-  throw new CliError(`the ${kind} server did not start`);
 }

@@ -32,3 +32,17 @@ export function processTree(rootPid: number): RunningProcess[] {
   for (const { pid } of tree) tree.push(...all.filter(({ parentPid }) => parentPid === pid));
   return tree;
 }
+
+export function treeMemoryMb(rootPid: number): number {
+  return processTree(rootPid).reduce((sum, { residentMb }) => sum + residentMb, 0);
+}
+
+/** The CPU time of a process and its running descendants so far. Only Linux reports it precisely enough; elsewhere NaN. */
+export function treeCpuMs(rootPid: number): number {
+  if (process.platform !== "linux") return Number.NaN;
+  return processTree(rootPid).reduce((sum, { pid }) => {
+    const fields = readFileSync(`/proc/${pid}/stat`, "utf8").split(") ").at(-1)!.split(" ");
+    // User and system time, in ticks of 10 ms.
+    return sum + 10 * (Number(fields[11]) + Number(fields[12]));
+  }, 0);
+}
