@@ -14,8 +14,8 @@ const weightsValidator = v.object({
 });
 export type Weights = Infer<typeof weightsValidator>;
 
-/** After a client disconnects, `auto` reads on only while that is cheap, and `finish` reads the whole answer. */
-const onDisconnectValidator = v.union(v.literal("auto"), v.literal("finish"));
+/** After a client disconnects, `finish` reads the whole answer and `cancel` ends the call. `auto` is a released name for `finish`. */
+const onDisconnectValidator = v.union(v.literal("auto"), v.literal("finish"), v.literal("cancel"));
 
 /** A model that an operator offers through the gateway. */
 export const storedModelValidator = v.object({
@@ -45,8 +45,8 @@ export const modelValidator = storedModelValidator.extend({
 export type Model = Infer<typeof modelValidator>;
 
 export function withDefaults(model: StoredModel): Model {
-  const { maxInputTokens = MAX_INPUT_TOKENS_DEFAULT, onDisconnect = "auto" } = model;
-  return { ...model, maxInputTokens, onDisconnect };
+  const { maxInputTokens = MAX_INPUT_TOKENS_DEFAULT, onDisconnect } = model;
+  return { ...model, maxInputTokens, onDisconnect: onDisconnect === "cancel" ? "cancel" : "finish" };
 }
 
 export const MODELS_MAX = 500;

@@ -3,6 +3,7 @@ import type { OutputEstimate } from "../sdk/metering/estimate.ts";
 import { isCount, type ReportedUsage } from "../sdk/metering/usage.ts";
 import { anthropicUsage, openAiUsage } from "../sdk/metering/usage-formats.ts";
 import { isObject, objectOf, objectsOf, parseResponse, textOf } from "./fields.ts";
+import { hasNoAnswer } from "./no-answer.ts";
 import { isWebSearch } from "./provider-tools.ts";
 import type { Api } from "./request.ts";
 import { Rereads } from "./rereads.ts";
@@ -12,6 +13,9 @@ export type EventKind = "content" | "usage" | "last";
 
 /** Above any `n` that a request may have. */
 const CHOICES_MAX = 256;
+/** The events of Responses and Messages that can come without any part of an answer. */
+const OPENING_EVENT =
+  /^(?:ping|keepalive|(?:message|content_block)_start|response\.(?:created|queued|in_progress|failed|\w+\.added))$/;
 
 /** Collects the output, usage and ending of one response, streamed or whole. */
 export class ResponseReader {
@@ -20,6 +24,8 @@ export class ResponseReader {
   hasFailed = false;
   /** The provider reported the failure, as opposed to sending something unreadable. */
   isError = false;
+  /** Includes output that the estimate cannot count, such as audio or events in an unfamiliar format. */
+  hasOutput = false;
   readonly #api: Api;
   readonly #output: OutputEstimate;
   readonly #searchesMax: number;
@@ -41,7 +47,7 @@ export class ResponseReader {
         ? this.#rereads.addedTo(anthropicUsage(this.#usage))
         : openAiUsage({ ...this.#usageOfChoices(), ...this.#usage });
     return Object.assign(usage, this.#api === "embeddings" ? { outputTokens: 0 } : null, {
-      isError: this.isError,
+      hasOutput: this.hasOutput,
       // A count above the bound is believed only as far as the response shows those searches.
       webSearches: isCount(usage.webSearches)
         ? Math.min(usage.webSearches, Math.max(this.#searchesMax, this.#searches))
@@ -71,6 +77,8 @@ export class ResponseReader {
       // In Responses, `response.failed` follows with the usage.
       return event.error ? "last" : "content";
     }
+    if (!Array.isArray(event.choices))
+      this.hasOutput ||= !OPENING_EVENT.test(textOf(event.type)) && !hasNoAnswer(data);
     if (this.#api === "responses") return this.#readResponsesEvent(event);
     return this.#api === "messages" ? this.#readMessagesEvent(event) : this.#readChatChunk(event);
   }
@@ -84,6 +92,9 @@ export class ResponseReader {
 
   #readChoice({ index, finish_reason: reason, error, usage }: Fields, part: unknown): void {
     this.#addPart(objectOf(part));
+    this.hasOutput ||= Object.entries(objectOf(part)).some(
+      ([name, value]) => name !== "role" && (Array.isArray(value) ? value.length > 0 : Boolean(value)),
+    );
     if (isObject(usage) && this.#choiceUsage.size < CHOICES_MAX) this.#choiceUsage.set(index, usage);
     if (reason) this.isFinished = true;
     // Portkey sends the type of an error, such as `overloaded_error`, as the finish reason.

@@ -3679,9 +3679,9 @@ export interface Operations {
        */
       maxInputTokens?: number;
       /**
-       * After a client disconnects, auto (the default) reads on briefly to get the exact usage, and finish reads the whole answer
+       * After a client disconnects, finish (the default) reads the whole answer and bills its reported usage, and cancel ends the call at once and bills an estimate. auto is saved as finish
        */
-      onDisconnect?: "auto" | "finish";
+      onDisconnect?: "auto" | "finish" | "cancel";
       /**
        * The model's name at the server. Defaults to its name here
        */
@@ -3820,7 +3820,7 @@ export interface Operations {
         baseUrl: string;
         maxOutputTokens: number;
         maxInputTokens: number;
-        onDisconnect: "auto" | "finish";
+        onDisconnect: "auto" | "finish" | "cancel";
         upstreamModel: string;
         capField: "max_tokens" | "max_completion_tokens";
         feature: string;
@@ -3946,7 +3946,7 @@ export interface Operations {
         baseUrl: string;
         maxOutputTokens: number;
         maxInputTokens: number;
-        onDisconnect: "auto" | "finish";
+        onDisconnect: "auto" | "finish" | "cancel";
         upstreamModel: string;
         capField: "max_tokens" | "max_completion_tokens";
         feature: string;
@@ -4266,9 +4266,9 @@ export interface Operations {
            */
           maxInputTokens?: number;
           /**
-           * After a client disconnects, auto (the default) reads on briefly to get the exact usage, and finish reads the whole answer
+           * After a client disconnects, finish (the default) reads the whole answer and bills its reported usage, and cancel ends the call at once and bills an estimate. auto is saved as finish
            */
-          onDisconnect?: "auto" | "finish";
+          onDisconnect?: "auto" | "finish" | "cancel";
           /**
            * The model's name at the server. Defaults to its name here
            */

@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { afterAll, afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
 import { z } from "zod";
+import type { MiddlewareOptions, ModelUsage } from "../../lib/sdk/ai/index.ts";
 import type { Job } from "../../lib/sdk/index.ts";
 import { AI_VERSIONS, gatedModel } from "./gated-model.ts";
 import { startProxiedHoldfast } from "./holdfast-server.ts";
@@ -19,15 +20,18 @@ const ESTIMATED = 4 + 4 + 30;
 /** Half of the prompt's four words, and a sixth of the 120 characters of output. */
 const PROGRESS = 2 + 20;
 
-async function setUp(version: number, replies: Reply[]) {
+const cost = ({ inputTokens, cacheReadTokens, outputTokens }: ModelUsage) =>
+  1.25 * (inputTokens - 0.9 * cacheReadTokens) + 10 * outputTokens;
+
+async function setUp(version: number, replies: Reply[], options?: Partial<MiddlewareOptions>) {
   const server = await startModel(...replies);
   onTestFinished(() => server.close());
   const failedUrls: string[] = [];
-  const account = await holdfast.createCustomer(10_000, {
+  const account = await holdfast.createCustomer(100_000, {
     fetch: (url, init) =>
       fetch(url, init).catch((error: unknown) => (failedUrls.push(url), Promise.reject(error))),
   });
-  const { ai, request } = gatedModel(version, server.url, account);
+  const { ai, request } = gatedModel(version, server.url, { ...account, ...options });
   const abort = new AbortController();
   const streamErrors: unknown[] = [];
   const common = { ...request, abortSignal: abort.signal };
@@ -40,7 +44,8 @@ async function setUp(version: number, replies: Reply[]) {
     failedUrls,
     streamErrors,
     generate: (maxRetries?: number) => ai.generateText({ ...common, maxRetries }),
-    stream: () => ai.streamText({ ...common, onError: ({ error }) => void streamErrors.push(error) }),
+    stream: (more?: object) =>
+      ai.streamText({ ...common, ...more, onError: ({ error }) => void streamErrors.push(error) }),
     streamWithTools: () => ai.streamText({ ...common, tools, stopWhen: ai.stepCountIs(5) }),
     progressCharged: () =>
       vi.waitUntil(async () => (await account.jobs())[0]?.usedUnits === PROGRESS, 20_000),
@@ -50,6 +55,7 @@ async function setUp(version: number, replies: Reply[]) {
 interface Ending {
   readonly name: string;
   readonly replies: Reply[];
+  readonly options?: Partial<MiddlewareOptions>;
   readonly act: (call: Awaited<ReturnType<typeof setUp>>) => PromiseLike<unknown>;
   /** What `act` resolves to. */
   readonly result?: unknown;
@@ -66,7 +72,61 @@ const ENDINGS: Ending[] = [
   },
   {
     name: "abort",
+    replies: [{ pause: true, tokens: 600, inputTokens: 20_000, cachedTokens: 19_000 }],
+    options: { cost },
+    async act(call) {
+      const parts = [];
+      for await (const { type } of call.stream({ maxOutputTokens: 1_000 }).fullStream) {
+        parts.push(type);
+        if (type === "text-delta") call.abort.abort();
+      }
+      call.server.release();
+      return [parts.at(-1), call.streamErrors];
+    },
+    result: ["abort", []],
+    jobs: [["completed", 9_625]],
+  },
+  {
+    name: "abort before the provider's response",
+    replies: [{ pause: true, tokens: 0 }],
+    async act(call) {
+      const consumed = call.stream().consumeStream();
+      await vi.waitUntil(() => call.server.requests.length > 0, 20_000);
+      call.abort.abort();
+      await consumed;
+      call.server.release();
+    },
+    jobs: [["completed", INPUT_TOKENS]],
+  },
+  {
+    name: "abort, and then a cut socket",
+    replies: [{ pause: true, tokens: 0, ending: "cut" }],
+    async act(call) {
+      const consumed = call.stream().consumeStream();
+      await vi.waitUntil(() => call.server.requests.length > 0, 20_000);
+      call.abort.abort();
+      await consumed;
+      call.server.release();
+    },
+    jobs: [["failed", 0]],
+  },
+  ...[1_500, { stepMs: 1_500 }, { chunkMs: 500 }].map((timeout): Ending => ({
+    name: `a timeout of ${JSON.stringify(timeout)}`,
     replies: [{ pause: true }],
+    act: (call) => call.stream({ timeout }).consumeStream(),
+    jobs: [["cancelled", ESTIMATED, "estimated"]],
+  })),
+  {
+    name: "a provider's failure after output, whose input is priced as cached",
+    replies: [{ ending: "error" }],
+    options: { cost },
+    act: (call) => call.stream().consumeStream(),
+    jobs: [["failed", 1 + 300, "estimated"]],
+  },
+  {
+    name: 'abort with onDisconnect: "cancel"',
+    replies: [{ pause: true }],
+    options: { onDisconnect: "cancel" },
     async act(call) {
       const consumed = call.stream().consumeStream();
       await call.progressCharged();
@@ -228,7 +288,7 @@ const ENDINGS: Ending[] = [
     replies: [{ ending: "cut" }],
     act: (call) => call.generate(0).then(String, () => "rejected"),
     result: "rejected",
-    jobs: [["failed", 4 + 4, "estimated"]],
+    jobs: [["failed", 0]],
   },
   ...(["stream", "generate"] as const).flatMap((method): Ending[] => {
     const act: Ending["act"] = async (call) =>
@@ -271,8 +331,8 @@ const ENDINGS: Ending[] = [
 ];
 
 describe.each(AI_VERSIONS)("AI SDK %i bills the right amount and leaves nothing held", (version) => {
-  test.each(ENDINGS)("$name", async ({ replies, act, result, jobs }) => {
-    const call = await setUp(version, replies);
+  test.each(ENDINGS)("$name", async ({ replies, options, act, result, jobs }) => {
+    const call = await setUp(version, replies, options);
     expect(await act(call)).toEqual(result);
     await call.client.flush();
 

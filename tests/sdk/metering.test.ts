@@ -2,7 +2,6 @@ import { expect, test } from "vitest";
 import { promptContent } from "../../lib/sdk/ai/prompt.ts";
 import type { CallParams } from "../../lib/sdk/ai/types.ts";
 import { estimateInput, OutputEstimate } from "../../lib/sdk/metering/estimate.ts";
-import { wasAccepted } from "../../lib/sdk/metering/failed-request.ts";
 import { billableUsage } from "../../lib/sdk/metering/usage.ts";
 
 const OBSERVED = { isComplete: true, likelyInputTokens: 8, likelyOutputTokens: 30, leastOutputTokens: 10 };
@@ -44,34 +43,6 @@ test.each([
   const reported = { inputTokens, outputTokens, totalTokens, ...details };
   const { counts, estimated } = billableUsage(reported, { ...OBSERVED, ...observed })!;
   expect([counts.inputTokens, counts.outputTokens, estimated]).toEqual(expected);
-});
-
-test.each([
-  ["a refused connection", { cause: { code: "ECONNREFUSED" } }, false],
-  [
-    "a failed TLS handshake",
-    {
-      code: "ECONNRESET",
-      message: "Client network socket disconnected before secure TLS connection was established",
-    },
-    false,
-  ],
-  [
-    "a rejection whose body was cut",
-    { statusCode: 500, responseHeaders: {}, cause: { code: "ECONNRESET" } },
-    false,
-  ],
-  [
-    "a reset that a client gave a status",
-    { statusCode: 500, cause: { cause: { code: "ECONNRESET" } } },
-    true,
-  ],
-  ["a timeout waiting for the response", { cause: { code: "UND_ERR_HEADERS_TIMEOUT" } }, true],
-  ["a timeout of the caller's fetch", new DOMException("", "TimeoutError"), true],
-  ["an unreadable success", { statusCode: 200 }, true],
-  ["no error object", null, false],
-])("whether a request is billed after %s", (_name, error, expected) => {
-  expect(wasAccepted(error)).toBe(expected);
 });
 
 /** 3,891 characters of JSON, or about 973 tokens. */

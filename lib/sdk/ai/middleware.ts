@@ -1,13 +1,13 @@
 import type { LanguageModelMiddleware } from "ai";
 import type { PriceList } from "../api.ts";
 import { requireInteger } from "../errors.ts";
-import type { Outcome } from "../job.ts";
 import { estimateInput, type InputEstimate } from "../metering/estimate.ts";
 import { holdModelCall } from "../metering/hold.ts";
 import { type ModelCall, SETTLE_WAIT_MS } from "../metering/model-call.ts";
 import type { ReportedUsage } from "../metering/usage.ts";
 import { openAiUsage } from "../metering/usage-formats.ts";
 import { sleep } from "../transport.ts";
+import { eagerStream, watchCaller } from "./caller.ts";
 import { planOutput } from "./output-cap.ts";
 import { promptContent } from "./prompt.ts";
 import type { CallParams, FinishPart, MiddlewareOptions, Model, StreamPart } from "./types.ts";
@@ -27,6 +27,8 @@ export function holdfastMiddleware(options: MiddlewareOptions): LanguageModelMid
   ] as const) {
     if (options[name] !== undefined) requireInteger(name, options[name], 1);
   }
+  if (![undefined, "finish", "cancel"].includes(options.onDisconnect))
+    throw new TypeError(`onDisconnect must be "finish" or "cancel", got ${options.onDisconnect}`);
   // With an account key, the API would refuse every settlement.
   if (options.providerCost && options.customer === undefined)
     throw new TypeError("providerCost needs a service key and a customer");
@@ -39,14 +41,30 @@ export function holdfastMiddleware(options: MiddlewareOptions): LanguageModelMid
         if (part.type === "text" || part.type === "reasoning") call.output.add(part.text);
         if (part.type === "tool-call") call.output.add(part.input);
       }
-      const isError = isFailure(result.finishReason);
-      await call.end(call.settle(isError ? "failed" : "completed", { ...reported(result.usage), isError }));
+      const usage = { ...reported(result.usage), hasOutput: result.content.some(isFile) };
+      await call.end(
+        isFailure(result.finishReason) ? call.settleFailure(null, usage) : call.settle("completed", usage),
+      );
       return result;
     },
     async wrapStream({ model, params }) {
-      const call = await begin(options, model, params);
-      const result = await request(call, () => model.doStream(call.params));
-      return { ...result, stream: eagerStream((emit) => drain(options, call, result.stream, emit)) };
+      const caller = watchCaller(params.abortSignal);
+      try {
+        const call = await begin(options, model, { ...params, abortSignal: caller.stopSignal });
+        // No estimate knows the input that a provider's tools add.
+        if (options.onDisconnect !== "cancel" || params.tools?.some(({ type }) => type === "provider"))
+          caller.readOn();
+        const started = request(call, () => model.doStream(call.params)).then((result) => ({
+          ...result,
+          stream: eagerStream<StreamPart>(caller.left, (emit) =>
+            drain(options, call, result.stream, emit).finally(caller.release),
+          ),
+        }));
+        return await Promise.race([started, caller.left]);
+      } catch (error) {
+        caller.release();
+        throw error;
+      }
     },
   };
 }
@@ -115,11 +133,15 @@ function isFailure({ unified, raw }: FinishPart["finishReason"]): boolean {
   return unified === "error" || raw?.endsWith("error") === true;
 }
 
+function isFile({ type }: { readonly type: string }): boolean {
+  return type.endsWith("file");
+}
+
 async function request<Result>(call: TrackedCall, send: () => PromiseLike<Result>): Promise<Result> {
   try {
     return await send();
   } catch (error) {
-    await call.end(call.settleFailedRequest(error));
+    await call.end(call.settleFailure(error));
     throw error;
   }
 }
@@ -134,52 +156,26 @@ async function drain(
   const stopCharging = call.chargeEvery(options.chargeEveryMs ?? CHARGE_EVERY_MS);
 
   let finish: FinishPart | undefined;
-  let outcome: Outcome = "completed";
-  let isError = false;
+  let failure: { error: unknown } | undefined;
+  let hasOutput = false;
   const write = (part: StreamPart): void => {
     if ("delta" in part) call.output.add(part.delta);
-    if (part.type === "error" || (part.type === "finish" && isFailure(part.finishReason))) {
-      outcome = call.interruption();
-      isError = outcome === "failed";
-    }
+    // Some providers send a tool call whole, without deltas.
+    hasOutput ||= isFile(part) || part.type === "tool-call";
+    if (part.type === "error" || (part.type === "finish" && isFailure(part.finishReason)))
+      failure = { error: null };
     if (part.type === "finish") finish = part;
     else emit(part);
   };
   try {
     await source.pipeTo(new WritableStream({ write }), { signal: call.job.signal });
   } catch (error) {
-    outcome = call.interruption();
+    failure = { error };
     throw error;
   } finally {
     stopCharging();
-    await call.end(call.settle(outcome, { ...reported(finish?.usage), isError }));
+    const usage = { ...reported(finish?.usage), hasOutput };
+    await call.end(failure ? call.settleFailure(failure.error, usage) : call.settle("completed", usage));
   }
   if (finish) emit(finish);
-}
-
-/**
- * A stream whose producer runs to its end even if the reader is slow or leaves, because usage arrives in the last
- * chunk. The output cap bounds the buffer. An error is delivered after the buffered parts, not instead of them.
- */
-function eagerStream<Part>(produce: (emit: (part: Part) => void) => Promise<void>): ReadableStream<Part> {
-  let isCancelled = false;
-  let failure: { error: unknown } | undefined;
-  const failIfDrained = (controller: ReadableStreamDefaultController<Part>): void => {
-    if (failure && controller.desiredSize === 1) controller.error(failure.error);
-  };
-  return new ReadableStream<Part>({
-    start(controller) {
-      produce((part) => isCancelled || controller.enqueue(part)).then(
-        () => isCancelled || controller.close(),
-        (error: unknown) => {
-          failure = { error };
-          failIfDrained(controller);
-        },
-      );
-    },
-    pull: failIfDrained,
-    cancel() {
-      isCancelled = true;
-    },
-  });
 }

@@ -26,6 +26,11 @@ export interface MiddlewareOptions<List extends PriceList = PriceList> extends O
   readonly maxInputTokens?: number;
   /** Replaces the built-in input estimate, for example with the model's tokenizer. */
   readonly countInputTokens?: (params: CallParams) => number | Promise<number>;
+  /**
+   * After `abortSignal` aborts a stream, "finish" reads the answer to its end and bills the reported usage. "cancel" stops the
+   * model and bills an estimate. Default: "finish".
+   */
+  readonly onDisconnect?: "finish" | "cancel";
   /** How often a stream charges its progress. Default: 1,000. */
   readonly chargeEveryMs?: number;
   /** Called for each model call once its hold is placed. */

@@ -3,7 +3,6 @@ import type { Holdfast } from "../client.ts";
 import type { Outcome, StartedJob } from "../job.ts";
 import type { JobOptions } from "../start-job.ts";
 import { type InputEstimate, OutputEstimate } from "./estimate.ts";
-import { wasAccepted } from "./failed-request.ts";
 import { modelUse } from "./model-use.ts";
 import { type ModelUsage, possiblePrices, pricing } from "./pricing.ts";
 import { billableUsage, type ReportedUsage } from "./usage.ts";
@@ -36,16 +35,14 @@ export interface ModelCall {
   readonly allowedSearches: number;
   /** Receives the output as it arrives. */
   readonly output: OutputEstimate;
-  /** The outcome of a call that ends early. */
-  interruption(): Outcome;
   /** Charges a low estimate of the usage so far at this interval, until the returned function is called. */
   readonly chargeEvery: (intervalMs: number) => () => void;
   /** What the settlement reports, also if it fails. */
   bill(): { readonly usedUnits: number; readonly estimated: boolean; readonly model?: ModelUse };
   /** Settles with the provider's usage, estimating any count that is missing or implausible. */
   settle(outcome: Outcome, usage?: ReportedUsage): Promise<void>;
-  /** A request that the provider never accepted is free; one that was interrupted pays for its input. */
-  settleFailedRequest(error: unknown): Promise<void>;
+  /** Settles a call that ended with `error`, by whether the caller or the provider ended it. */
+  settleFailure(error: unknown, usage?: ReportedUsage): Promise<void>;
 }
 
 export interface HeldCall extends Pick<ModelCall, "job" | "allowedTokens" | "allowedSearches"> {
@@ -60,7 +57,6 @@ export function meterCall({ client, cost, providerCost }: MeteringOptions, held:
   const { job, allowedTokens, modelId, input, choices, signal } = held;
   const price = pricing(cost, modelId);
   const output = new OutputEstimate();
-  const interruption = (): Outcome => (signal?.aborted ? "cancelled" : "failed");
   let bill: ReturnType<ModelCall["bill"]> = { usedUnits: 0, estimated: false };
   const chargeProgress = async (): Promise<void> => {
     // A charge cannot be lowered, and a call that fails before any output is free.
@@ -93,12 +89,11 @@ export function meterCall({ client, cost, providerCost }: MeteringOptions, held:
     allowedTokens,
     allowedSearches: held.allowedSearches,
     output,
-    interruption,
     settle,
-    settleFailedRequest(error) {
-      const usage = usageOfErrorBody(error);
-      if (usage !== undefined) return settle("failed", usage);
-      return job.signal.aborted || wasAccepted(error) ? settle(interruption()) : job.settle("failed");
+    settleFailure(error, usage = usageOfErrorBody(error)) {
+      // The caller's own `fetch` can abort too.
+      const isAborted = job.signal.aborted || /^(?:Abort|Timeout)Error$/.test(String(valueAt(error, "name")));
+      return settle(signal?.aborted ? "cancelled" : "failed", { ...usage, isProviderFault: !isAborted });
     },
     bill: () => bill,
     chargeEvery(intervalMs) {
@@ -113,7 +108,7 @@ export function meterCall({ client, cost, providerCost }: MeteringOptions, held:
   };
 }
 
-/** The AI SDK's providers throw for a body that is an error, also if its status was 200. */
+/** The AI SDK's providers throw for a body that is an error or that they cannot read, also if its status was 200. */
 function usageOfErrorBody(failure: unknown): ReportedUsage | undefined {
   let body: unknown;
   try {
@@ -121,10 +116,6 @@ function usageOfErrorBody(failure: unknown): ReportedUsage | undefined {
   } catch {
     return undefined;
   }
-  if (!valueAt(body, "error") && valueAt(body, "object") !== "error") return undefined;
-  const usage = valueAt(body, "usage");
-  return {
-    ...(valueAt(body, "type") === "error" ? anthropicUsage(usage) : openAiUsage(usage)),
-    isError: true,
-  };
+  const isAnthropic = valueAt(body, "type") === "error" || valueAt(body, "type") === "message";
+  return (isAnthropic ? anthropicUsage : openAiUsage)(valueAt(body, "usage"));
 }

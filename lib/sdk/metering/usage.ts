@@ -17,8 +17,10 @@ export interface TokenCounts {
 
 /** Counts as the provider sent them. Any of them can be missing or wrong. */
 export type ReportedUsage = { readonly [Name in keyof TokenCounts | "totalTokens"]?: unknown } & {
-  /** The provider ended the call with an error of its own, in a response with the status 200. */
-  readonly isError?: boolean;
+  /** The call failed through no fault of its caller, so any doubt favors the customer. */
+  readonly isProviderFault?: boolean;
+  /** The caller received output, even if none of it could be counted. */
+  readonly hasOutput?: boolean;
 };
 
 /** What the caller saw of the call. */
@@ -35,7 +37,7 @@ export interface BillableUsage {
   readonly estimated: boolean;
 }
 
-/** Keeps the reported counts that are plausible, and derives or estimates the others. Null for a rejected call. */
+/** Keeps the reported counts that are plausible, and derives or estimates the others. Null for a free call. */
 export function billableUsage(reported: ReportedUsage, observed: Observed): BillableUsage | null {
   const details = {
     cacheReadTokens: countOf(reported.cacheReadTokens),
@@ -49,12 +51,8 @@ export function billableUsage(reported: ReportedUsage, observed: Observed): Bill
   let input = countOf(reported.inputTokens);
   let output = countOf(reported.outputTokens);
 
-  // An error with neither output nor usage is a rejection, whatever its status.
-  if (
-    reported.isError &&
-    observed.likelyOutputTokens + input + output + total + cached + reasoning + webSearches === 0
-  )
-    return null;
+  const seenTokens = observed.likelyOutputTokens + input + output + total + cached + reasoning;
+  if (reported.isProviderFault && !reported.hasOutput && seenTokens + webSearches === 0) return null;
 
   // Such usage stands, although a reasoning summary can be longer than the output, and reasoning can overshoot a cap.
   // A stream that broke off may have only an early running count.
@@ -90,6 +88,8 @@ export function billableUsage(reported: ReportedUsage, observed: Observed): Bill
   }
   if (!hasInput) input = total > output ? total - output : observed.likelyInputTokens;
   input = Math.max(input, cached);
+  if (!hasInput && total <= output && reported.isProviderFault)
+    details.cacheReadTokens = input - details.cacheWriteTokens;
   if (total > input + output) {
     // Tokens that appear only in the total are hidden reasoning.
     details.reasoningTokens += total - input - output;
@@ -98,7 +98,10 @@ export function billableUsage(reported: ReportedUsage, observed: Observed): Bill
   }
   const parts = Object.entries({
     cacheWrite1hTokens: Math.min(countOf(reported.cacheWrite1hTokens), details.cacheWriteTokens),
-    audioInputTokens: Math.min(countOf(reported.audioInputTokens), input - cached),
+    audioInputTokens: Math.min(
+      countOf(reported.audioInputTokens),
+      input - details.cacheReadTokens - details.cacheWriteTokens,
+    ),
     audioOutputTokens: Math.min(countOf(reported.audioOutputTokens), output),
     webSearches,
   }).filter(([, count]) => count > 0);

@@ -14,7 +14,7 @@ const { gateway } = convexApi;
 
 const protocol = z.enum(["openai", "anthropic"]).describe("The API that the model server speaks");
 const capField = z.enum(["max_tokens", "max_completion_tokens"]);
-const onDisconnect = z.enum(["auto", "finish"]);
+const onDisconnect = z.enum(["auto", "finish", "cancel"]);
 const tokenLimit = z.number().int().min(1).max(10_000_000);
 const rounds = z.number().int().min(1).max(ROUNDS_MAX).default(ROUNDS_DEFAULT);
 const providerTools = z
@@ -55,7 +55,7 @@ export const modelBody = z.strictObject({
   onDisconnect: onDisconnect
     .optional()
     .describe(
-      "After a client disconnects, auto (the default) reads on briefly to get the exact usage, and finish reads the whole answer",
+      "After a client disconnects, finish (the default) reads the whole answer and bills its reported usage, and cancel ends the call at once and bills an estimate. auto is saved as finish",
     ),
   upstreamModel: text(1_000).optional().describe("The model's name at the server. Defaults to its name here"),
   capField: capField

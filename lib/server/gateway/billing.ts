@@ -26,9 +26,7 @@ export interface BilledCall extends Pick<
   readonly settled: Promise<void>;
   /** Resolves when the usage is stored, or after a short wait while the settlement continues. Only the first call counts. */
   end(outcome: Outcome, usage?: ReportedUsage): Promise<void>;
-  /** Ends a call that got no response. */
-  endUnanswered(error: unknown): Promise<void>;
-  /** Ends a call that the model server rejected or that a shutdown cut before any response, which is free. */
+  /** Ends a call that failed without an answer, through no fault of its client. It is free. */
   endRejected(): Promise<void>;
   /** Calls `stop` if the job is capped or cancelled. An outage does not stop an answer that its hold already bounds. */
   onStopped(stop: (reason: HoldfastError) => void): void;
@@ -86,7 +84,6 @@ export function billed(
     output,
     chargeEvery,
     end: (outcome, usage) => endWith(outcome, () => call.settle(outcome, usage)),
-    endUnanswered: (error) => endWith("failed", () => call.settleFailedRequest(error)),
     endRejected: () => endWith("failed", () => job.settle("failed")),
     onStopped(stop) {
       job.signal.addEventListener("abort", () => {

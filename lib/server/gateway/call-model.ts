@@ -15,7 +15,7 @@ import type { ServerDeps } from "../deps.ts";
 import { ServerStopping } from "../drain.ts";
 import type { Answer, PlainRequest } from "../http/messages.ts";
 import type { RequestDetails } from "../observability/request-counts.ts";
-import type { Payer } from "./billing.ts";
+import type { BilledCall, Payer } from "./billing.ts";
 import { type GatewayCaller } from "./caller.ts";
 import { Confirmation, Unconfirmed } from "./confirmation.ts";
 import type { HoldWaits } from "./hold-waits.ts";
@@ -32,7 +32,7 @@ export const GATEWAY_BODY_BYTES_MAX = 32 * 1024 * 1024;
 /** The top level of a request is copied several times. Providers define fewer than 100 fields. */
 const FIELDS_MAX = 1_000;
 
-export interface GatewayContext extends Pick<ReadOnRules, "readOnMs" | "outlive"> {
+export interface GatewayContext extends Pick<ReadOnRules, "outlive"> {
   readonly settings: GatewaySettings;
   /** How long a model server may send nothing. */
   readonly silenceMs: number;
@@ -83,7 +83,7 @@ async function tryCall(
   deps: ServerDeps,
   context: GatewayContext,
 ): Promise<Answer> {
-  const { chargeEveryMs, readOnMs, outlive, isDraining, accept } = context;
+  const { chargeEveryMs, holdWaits, outlive, isDraining, accept } = context;
   const prepared = await prepareCall(modelCall, text, mayAssume, deps, context);
   if (isDraining()) throw new ServerStopping();
   const { payer, plan } = prepared;
@@ -91,7 +91,7 @@ async function tryCall(
   const send = sender(modelCall, text, payer, context);
   if (modelCall.isFree) return await relayFreeCall(send({ model: model.upstreamModel }), accept(), deps.log);
 
-  const { call, isCheap, onAbandoned, signal } = await admitCall(prepared, deps, context);
+  const { call, signal } = await admitCall(prepared, deps, context);
   const { allowedTokens, allowedSearches } = call;
   let upstream;
   try {
@@ -116,12 +116,10 @@ async function tryCall(
       }),
     },
     signal,
-    // No estimate knows the input that a provider's tools add.
     readOn: {
-      onDisconnect: plan.tools ? "finish" : model.onDisconnect,
-      readOnMs,
-      isCheap,
-      onAbandoned,
+      // No estimate knows the input that a provider's tools add.
+      cancels: model.onDisconnect === "cancel" && plan.tools === undefined,
+      onAbandoned: holdWaits.extendUntil.bind(holdWaits, payer.accountId, call.settled),
       outlive,
     },
     chargeEveryMs,
@@ -135,7 +133,7 @@ async function admitCall(
   { payer, assumed, input, plan }: PreparedCall,
   deps: ServerDeps,
   { holdWaits, payers, settlements, isDraining, accept, waitUntil }: GatewayContext,
-): Promise<Awaited<ReturnType<typeof holdCall>> & { signal: AbortSignal }> {
+): Promise<{ call: BilledCall; signal: AbortSignal }> {
   let signal = assumed ? undefined : accept();
   const confirmation =
     assumed &&
@@ -155,7 +153,7 @@ async function admitCall(
   // A shutdown must wait for a hold that is on its way, to release it.
   if (assumed) waitUntil(Promise.allSettled([held]));
   try {
-    return Object.assign(await held, { signal: must(signal, "an admitted call is confirmed") });
+    return { call: await held, signal: must(signal, "an admitted call is confirmed") };
   } catch (error) {
     if (signal === undefined && !isOutage(error)) throw new Unconfirmed();
     throw isDraining() && isApiError(error, ...WAITS_FOR_JOBS) ? new ServerStopping() : error;

@@ -1,7 +1,6 @@
 import { getFunctionName } from "convex/server";
 import { waitsForJobs } from "../../gate/running-jobs.ts";
 import { holdModelCall, type HoldSizes, holdSizes, type ModelRequest } from "../../sdk/metering/hold.ts";
-import { pricing } from "../../sdk/metering/pricing.ts";
 import { admitWithRefresh } from "../backend/admission.ts";
 import { retryForCaller } from "../backend/conflict-retry.ts";
 import { convexApi, type Sent } from "../backend/convex-functions.ts";
@@ -11,7 +10,6 @@ import { billed, type BilledCall, meteringOf, type Payer } from "./billing.ts";
 import type { Confirmation } from "./confirmation.ts";
 import type { HoldWaits } from "./hold-waits.ts";
 import type { Assumed } from "./payers.ts";
-import type { ReadOnRules } from "./read-on.ts";
 import type { Settlements } from "./settlements.ts";
 
 export interface HoldContext {
@@ -30,30 +28,11 @@ export async function holdCall(
   { input, output }: Pick<ModelRequest, "input" | "output">,
   deps: ServerDeps,
   context: HoldContext,
-): Promise<{ call: BilledCall } & Pick<ReadOnRules, "isCheap" | "onAbandoned">> {
+): Promise<BilledCall> {
   const request = { input, output, modelId: payer.model.name };
   const sizes = (): HoldSizes => holdSizes(metering, request);
   const metering = meteringOf(payer, { ...deps, convex: waiting(payer.accountId, sizes, deps, context) });
-  const call = billed(await holdModelCall(metering, request), payer.accountId, deps, context);
-
-  const price = pricing(metering.cost, request.modelId);
-  const unitsWith = (outputTokens: number, cacheReadTokens: number = 0): number =>
-    price({
-      inputTokens: input.likely,
-      outputTokens,
-      cacheReadTokens,
-      cacheWriteTokens: 0,
-      reasoningTokens: 0,
-    });
-  return {
-    call,
-    onAbandoned: () => void context.holdWaits.extendUntil(payer.accountId, call.settled),
-    isCheap: (outputTokens, isInputKnown) =>
-      // A tenth of the input. Prices are rounded, so the output is multiplied instead of the input's price divided.
-      unitsWith(10 * outputTokens) < 2 * unitsWith(0) ||
-      // The cache discount. An estimate cannot assume it, or a client could buy long prompts cheaply by disconnecting.
-      (!isInputKnown && unitsWith(outputTokens, input.likely) < unitsWith(0)),
-  };
+  return billed(await holdModelCall(metering, request), payer.accountId, deps, context);
 }
 
 /** Makes the admission wait for other jobs to end. This is below the API, which therefore sees and counts one request. */

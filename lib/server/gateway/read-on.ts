@@ -1,64 +1,44 @@
-import type { Model } from "../../gateway/model.ts";
-import type { ResponseReader } from "../../gateway/response.ts";
-import type { OutputEstimate } from "../../sdk/metering/estimate.ts";
-
 export class ClientLeft extends Error {
   override readonly name = "ClientLeft";
 }
 
 export interface ReadOnRules {
-  readonly onDisconnect: Model["onDisconnect"];
-  readonly readOnMs: number;
-  /** Whether this much more output costs less than the error that an estimate could have. */
-  readonly isCheap: (outputTokens: number, isInputKnown: boolean) => boolean;
-  readonly onAbandoned: () => void;
-  /** Makes a shutdown wait for `ended`. The signal aborts when it can wait no longer. */
+  /** The model's `onDisconnect` is `cancel`. */
+  readonly cancels: boolean;
+  readonly onAbandoned: () => unknown;
+  /** Makes a shutdown wait for `ended`. The signal aborts with `ServerStopping` when it can wait no longer. */
   readonly outlive: (ended: Promise<unknown>) => AbortSignal;
 }
 
-/**
- * Decides how long a call continues after its client has left. Usage arrives last, and without it the bill is an estimate
- * that misses cached input and hidden reasoning.
- */
+/** Continues a call after its client has left, because usage arrives last and an estimate misses cached and hidden tokens. */
 export class ReadOn {
   readonly #rules: ReadOnRules;
-  readonly #output: OutputEstimate;
-  readonly #cancel: () => void;
-  #left: { readonly outputTokens: number; readonly end: () => void } | undefined;
+  readonly #answer: { readonly isFinished: boolean };
+  readonly #cancel: (reason: Error) => void;
+  #onEnd: (() => void) | undefined;
   #isEnded = false;
   hasClientLeft = false;
 
-  constructor(rules: ReadOnRules, output: OutputEstimate, cancel: (reason: Error) => void) {
+  constructor(rules: ReadOnRules, answer: { readonly isFinished: boolean }, cancel: (reason: Error) => void) {
     this.#rules = rules;
-    this.#output = output;
-    this.#cancel = () => cancel(new ClientLeft());
+    this.#answer = answer;
+    this.#cancel = cancel;
   }
 
   clientLeft(): void {
     if (this.hasClientLeft) return;
     this.hasClientLeft = true;
-    // Some servers keep the connection open after the last event.
-    if (this.#isEnded) return this.#cancel();
-    const { onDisconnect, readOnMs, outlive, onAbandoned } = this.#rules;
+    const { cancels, outlive, onAbandoned } = this.#rules;
+    // Some servers keep the connection open after the last event. Cancelling a finished answer would only lose its usage.
+    if (this.#isEnded || (cancels && !this.#answer.isFinished)) return this.#cancel(new ClientLeft());
     onAbandoned();
-    const timer = onDisconnect === "finish" ? undefined : setTimeout(this.#cancel, readOnMs);
-    const ended = new Promise<void>((end) => (this.#left = { outputTokens: this.#output.likely, end }));
-    outlive(ended.then(() => clearTimeout(timer))).addEventListener("abort", this.#cancel);
-  }
-
-  /** Call it after each piece of an unfinished answer. */
-  checkOutput(reader: ResponseReader): void {
-    const { onDisconnect, isCheap } = this.#rules;
-    if (this.#left === undefined || onDisconnect === "finish") return;
-    const furtherTokens = this.#output.likely - this.#left.outputTokens;
-    const { inputTokens, cacheReadTokens } = reader.usage;
-    const isInputKnown = Boolean(inputTokens) && cacheReadTokens !== undefined;
-    if (furtherTokens > 0 && !isCheap(furtherTokens, isInputKnown)) this.#cancel();
+    const cut = outlive(new Promise<void>((resolve) => (this.#onEnd = resolve)));
+    cut.addEventListener("abort", () => this.#cancel(cut.reason as Error));
   }
 
   /** No more usage can arrive. */
   end(): void {
     this.#isEnded = true;
-    this.#left?.end();
+    this.#onEnd?.();
   }
 }

@@ -18,8 +18,6 @@ import { withinTimeLimit } from "./time-limit.ts";
 const SILENCE_MS_MAX = 10 * MINUTE_MS;
 /** Each charge is a transaction, so 500 open streams cost 100 a second. */
 const CHARGE_EVERY_MS = 5 * SECOND_MS;
-/** After a disconnect, a short answer ends within this time, and hidden reasoning cannot run up a large cost. */
-const READ_ON_MS = 30 * SECOND_MS;
 
 const holdWaits = new HoldWaits();
 const payers = new Payers();
@@ -37,7 +35,6 @@ export function callContext(
     holdWaits,
     payers,
     settlements: processSettlements(),
-    readOnMs: READ_ON_MS,
     outlive: (ended) => drain.startCall(new AbortController().signal, ended),
     isDraining: () => drain.isDraining,
     accept() {

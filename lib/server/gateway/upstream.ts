@@ -49,7 +49,7 @@ export interface UpstreamCall {
   readonly cancel: (reason: Error) => void;
 }
 
-/** The request never reached the model server. It has no `cause`, which could make it count as accepted. */
+/** The request never reached the model server. */
 class CannotConnect extends Error {
   override readonly name = "CannotConnect";
 }

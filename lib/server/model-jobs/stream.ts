@@ -45,6 +45,8 @@ export async function streamModelJob(job: ModelJobRequest, context: StreamContex
     client,
     waitUntil,
     kind: "prompt",
+    // The page has a Cancel button, and a shutdown uses the same signal.
+    onDisconnect: "cancel",
     chargeEveryMs: CHARGE_EVERY_MS,
     onHold({ jobId, maxOutputTokens }) {
       hold = { type: "hold", jobId, maxOutputTokens };

@@ -48,28 +48,36 @@ test.each<
     20_020,
   ],
   [
-    "a short answer to a cached prompt",
-    { weights: WEIGHTS },
+    "after hidden reasoning",
+    { weights: WEIGHTS, maxOutputTokens: 32_000 },
+    { content: "Hi" },
+    stream([text(1)], "hang"),
+    async (response) => {
+      await write(text(299))(response);
+      await sleep(50);
+      write(STOP, usage(50, 8_300), "[DONE]")(response);
+    },
+    83_063,
+  ],
+  [
+    "a long answer to a cached prompt",
+    { weights: WEIGHTS, onDisconnect: "auto" },
     { content: LONG },
     stream([text(3)], "hang"),
     async (response) => {
-      await write(text(1_200))(response);
+      await write(text(1_997))(response);
       await sleep(50);
-      write(STOP, usage(100_000, 1_203, 99_000), "[DONE]")(response);
+      write(STOP, usage(100_000, 2_000, 95_000), "[DONE]")(response);
     },
-    1_250 + 12_375 + 12_030,
+    38_125,
   ],
   [
-    "an answer that costs less than the cache discount",
-    { weights: WEIGHTS },
-    { content: "word ".repeat(16_000) },
-    stream([text(3)], "hang"),
-    async (response) => {
-      await write(text(597))(response);
-      await sleep(50);
-      write(STOP, usage(20_000, 600, 19_000), "[DONE]")(response);
-    },
-    9_625,
+    "a finished answer of a model that cancels",
+    { onDisconnect: "cancel" },
+    { content: "Hi" },
+    stream([text(5), STOP], "hang"),
+    write(usage(10, 900), "[DONE]"),
+    910,
   ],
   [
     "before the last words",
@@ -88,57 +96,30 @@ test.each<
 ])(
   "a client that leaves %s pays the reported usage",
   async (_name, model, body, before, after, usedUnits) => {
-    const gateway = await openGateway({ limit: 1_000_000, readOnMs: 20_000 });
+    const gateway = await openGateway({ limit: 1_000_000 });
     await gateway.putModel("gpt", model);
     await after(await leave(gateway, body, before));
     expect(await gateway.billed()).toMatchObject({ status: "completed", usedUnits, estimated: false });
   },
 );
 
-test.each<
-  [
-    string,
-    readOnMs: number,
-    body: { content: string; stream?: boolean },
-    before: Script,
-    after: Script,
-    number,
-  ]
->([
-  [
-    "more output costs a tenth of the input, whose cached share is known",
-    20_000,
-    { content: LONG },
-    stream([{ ...usage(100_005, 0), ...text(3) }], "hang"),
-    write(text(1_251)),
-    137_547,
-  ],
-  [
-    "more output costs the whole cache discount",
-    20_000,
-    { content: "word ".repeat(16_000) },
-    stream([text(3)], "hang"),
-    write(text(2_251)),
-    47_547,
-  ],
-  ["the time is up during a stream", 50, { content: "Hi" }, stream([text(10)], "hang"), silent, 107],
-  ["the time is up before a stream", 50, { content: "Hi" }, silent, silent, 7],
-  ["the time is up before a whole response", 50, { content: "Hi", stream: false }, silent, silent, 7],
+test.each<[string, stream: boolean, before: Script, number]>([
+  ["during a stream", true, stream([text(10)], "hang"), 107],
+  ["before a stream", true, silent, 7],
+  ["before a whole response", false, silent, 7],
 ])(
-  "a call without a client is cancelled and estimated when %s",
-  async (_name, readOnMs, body, before, after, usedUnits) => {
-    const gateway = await openGateway({ limit: 1_000_000, readOnMs });
-    await gateway.putModel("gpt", { weights: WEIGHTS });
-    const response = await leave(gateway, body, before);
-    after(response);
+  'onDisconnect: "cancel" ends a call %s and bills an estimate',
+  async (_name, isStreamed, before, usedUnits) => {
+    const gateway = await openGateway();
+    await gateway.putModel("gpt", { weights: WEIGHTS, onDisconnect: "cancel" });
+    const response = await leave(gateway, { content: "Hi", stream: isStreamed }, before);
     await expect.poll(() => response.destroyed).toBe(true);
     expect(await gateway.billed()).toMatchObject({ status: "cancelled", usedUnits, estimated: true });
   },
 );
 
-test('with onDisconnect: "finish", neither time nor cost ends the call, and nothing is buffered for the client', async () => {
-  const gateway = await openGateway({ readOnMs: 10 });
-  await gateway.putModel("gpt", { onDisconnect: "finish" });
+test("nothing is buffered for a client that has left", async () => {
+  const gateway = await openGateway();
   const response = await leave(gateway, { content: "Hi" }, stream([text(5)], "hang"));
   for (let piece = 0; piece < 3; piece++) {
     response.write(`: ${"x".repeat(100_000)}\n\n${sse(text(1_000))}`);
@@ -151,11 +132,10 @@ test('with onDisconnect: "finish", neither time nor cost ends the call, and noth
 
 test.each<[string, stream: boolean, before: Script, after: Script, cut: number, bill: object]>([
   ["waits for", true, stream([text(5)], "hang"), write(usage(10, 5), "[DONE]"), 0, { usedUnits: 15 }],
-  ["cuts", true, stream([text(5)], "hang"), silent, 1, { status: "cancelled", usedUnits: 10 }],
-  ["cuts an unstreamed", false, silent, silent, 1, { status: "cancelled", usedUnits: 5 }],
+  ["cuts", true, stream([text(5)], "hang"), silent, 1, { status: "failed", usedUnits: 10 }],
+  ["cuts an unstreamed", false, silent, silent, 1, { status: "failed", usedUnits: 0 }],
 ])("a shutdown %s call whose client has left", async (_name, isStreamed, before, after, cut, bill) => {
   const gateway = await openGateway();
-  await gateway.putModel("gpt", { onDisconnect: "finish" });
   const response = await leave(gateway, { content: "Hi", stream: isStreamed }, before);
   const drained = gateway.drain.run(cut === 0 ? 20_000 : 50);
   after(response);
@@ -165,7 +145,6 @@ test.each<[string, stream: boolean, before: Script, after: Script, cut: number, 
 
 test("ending the job stops a call whose client has left", async () => {
   const gateway = await openGateway({ chargeEveryMs: 20 });
-  await gateway.putModel("gpt", { onDisconnect: "finish" });
   const response = await leave(gateway, { content: "Hi" }, stream([text(5)], "hang"));
   const [{ id }] = (await gateway.acme("GET /jobs")).jobs;
   await gateway.acme(`POST /jobs/${id}/settle`, { outcome: "cancelled" });
@@ -179,7 +158,7 @@ test.each([
   { caps: [{ key: "day", units: 50_000, per: "day" }] },
   { maxRunningJobs: 1 },
 ])("under %j, a new call waits as long as an abandoned one is read", async (terms) => {
-  const gateway = await openGateway({ waitMs: 10, readOnMs: 20_000 });
+  const gateway = await openGateway({ waitMs: 10 });
   await gateway.service("PUT /customers/acme", terms);
   await gateway.putModel("gpt", { maxOutputTokens: 32_000 });
   const thinking = await leave(gateway, { content: "Hi" }, silent);

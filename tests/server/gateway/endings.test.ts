@@ -161,7 +161,7 @@ test.each<[CallName, string, Script, shown: RegExp, units: number]>([
     0,
   ],
   ["chat", "a redirect", json({}, 307, { location: "/v1/elsewhere" }), /^502 .*redirect/, 0],
-  ["chat", "a dropped connection", drop, /^502 .*ECONNRESET/, 5],
+  ["chat", "a dropped connection", drop, /^502 .*ECONNRESET/, 0],
   ["chatStream", "a cut connection", stream([CHUNK], "cut"), /incomplete/, 15],
   ["chatStream", "an early end", stream([CHUNK]), /ended early/, 15],
   ["chatStream", "an error chunk", stream([CHUNK, { error: { message: "Overloaded" } }]), /Overloaded/, 15],
@@ -290,7 +290,7 @@ test("a failed response is billed by the usage that follows its error event", as
 });
 
 test.each<[CallName, Script, number]>([
-  ["chat", () => undefined, 5],
+  ["chat", () => undefined, 0],
   ["chatStream", stream([CHUNK], "hang"), 15],
 ])("%s times out when the model is silent", async (call, script, usedUnits) => {
   const gateway = await openGateway({ silenceMs: 1_000 });

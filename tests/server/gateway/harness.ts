@@ -70,14 +70,13 @@ interface Options {
   readonly timeLimitMs?: number;
   readonly modelsQueryCache?: boolean;
   readonly waitMs?: number;
-  readonly readOnMs?: number;
   readonly settlements?: Settlements;
 }
 
 /** The gateway behind the real HTTP server and functions, with a scripted model server and the customer `acme`. */
 export async function openGateway(options: Options = {}) {
   const { limit = 100_000, env, silenceMs = 20_000, chargeEveryMs = 60_000, stillMsMax } = options;
-  const { waitMs = 50, readOnMs = 50 } = options;
+  const { waitMs = 50 } = options;
   const product = await openProduct({ modelsQueryCache: options.modelsQueryCache });
   const upstream = {
     script: json({ choices: [] }),
@@ -149,7 +148,6 @@ export async function openGateway(options: Options = {}) {
         ),
         ...(options.settlements && { settlements: options.settlements }),
         holdWaits,
-        readOnMs,
       };
       const handle = (given: GatewayContext) => handleGateway(request, deps, given);
       return options.timeLimitMs ? withinTimeLimit(options.timeLimitMs, context, handle) : handle(context);

@@ -15,7 +15,7 @@ const responses = (fields = {}) =>
 type Request = readonly [path: string, body: object];
 
 async function open(limit = 10_000_000, model: object = { weights: { webSearch: 500 } }) {
-  const gateway = await openGateway({ limit, readOnMs: 0 });
+  const gateway = await openGateway({ limit });
   await gateway.putModel("gpt", { providerTools, ...model });
   await gateway.putModel("claude", { protocol: "anthropic", providerTools, ...model });
   return gateway;
@@ -169,7 +169,7 @@ test.each([
 
 test("a search is read to its end after the client leaves, and extends its hold", async () => {
   const model = { weights: { webSearch: 500 }, cost: { input: "3", output: "15" }, maxInputTokens: 1 };
-  const { post, upstream, billed, disconnects } = await open(undefined, model);
+  const { post, upstream, billed, disconnects } = await open(undefined, { ...model, onDisconnect: "cancel" });
   upstream.script = stream([START], "hang");
   await (await post(...messages({ ...SEARCH, max_uses: 2 }))).body!.cancel();
   await Promise.all(disconnects);

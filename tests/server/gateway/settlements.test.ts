@@ -9,7 +9,7 @@ import { MINUTE_MS } from "../../../lib/shared/durations.ts";
 import { segmentsOf, setAsideOf } from "../../../scripts/backup/files.ts";
 import { tempFolder } from "../../helpers/running-stack.ts";
 import { runScript } from "../../scripts/run-script.ts";
-import { HI, json, openGateway, sse } from "./harness.ts";
+import { HI, json, openGateway, sse, stream } from "./harness.ts";
 
 const ANSWER = {
   choices: [{ message: { content: "Hello" } }],
@@ -79,6 +79,31 @@ test.each([
   expect((await gateway.billed()).usedUnits).toBeGreaterThan(0);
   expect(readdirSync(folder)).toEqual([]);
 });
+
+test.each([
+  ["ends", true, 42],
+  ["is cut", false, 5 + 2],
+])(
+  "without the database, a stopped call that %s during the drain is billed from its file",
+  async (_name, ends, usedUnits) => {
+    const folder = tempFolder();
+    const settlements = new Settlements(new UsageFiles(folder));
+    const gateway = await openGateway({ settlements });
+    gateway.upstream.script = stream([{ choices: [{ delta: { content: "Hello" } }] }], "hang");
+    const response = await gateway.post("/chat/completions", { model: "gpt", stream: true, messages: HI });
+    await response.body!.cancel();
+    await Promise.all(gateway.disconnects);
+    gateway.database.isDown = true;
+    const drained = gateway.drain.run(500, undefined, () => settlements.stopWaiting());
+    if (ends)
+      gateway.upstream.requests[0]!.response.end(sse({ choices: [], usage: ANSWER.usage }) + sse("[DONE]"));
+    await drained;
+    const saved = readdirSync(folder).map((name) => JSON.parse(readFileSync(join(folder, name), "utf8")));
+    expect(saved).toMatchObject([{ usedUnits }]);
+    gateway.database.isDown = false;
+    expect(await gateway.billed()).toMatchObject({ usedUnits });
+  },
+);
 
 test.each([
   ["within its lease", 0],

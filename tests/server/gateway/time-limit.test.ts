@@ -14,7 +14,6 @@ test("only Vercel has a limit, which leaves time to settle", () => {
 
 async function startStream() {
   const gateway = await openGateway({ timeLimitMs: LIMIT_MS });
-  await gateway.putModel("gpt", { onDisconnect: "finish" });
   gateway.upstream.script = stream([{ choices: [{ delta: { content: "word ".repeat(200) } }] }], "hang");
   const timers = vi.spyOn(globalThis, "setTimeout");
   onTestFinished(() => timers.mockRestore());

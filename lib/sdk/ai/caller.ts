@@ -1,0 +1,65 @@
+/** Separates the caller of a stream from its model call, which can outlive it. */
+
+export interface Caller {
+  /** Ends the model call. It follows the caller's signal until `readOn` is called. */
+  readonly stopSignal: AbortSignal;
+  /** Rejects with the reason of an abort that did not end the model call. */
+  readonly left: Promise<never>;
+  readonly readOn: () => void;
+  readonly release: () => void;
+}
+
+export function watchCaller(signal: AbortSignal | undefined): Caller {
+  const stop = new AbortController();
+  let readsOn = false;
+  let leave: (reason: unknown) => void;
+  const left = new Promise<never>((_, reject) => (leave = reject));
+  const onAbort = (): void => {
+    const reason: unknown = signal?.reason;
+    // A timeout exists to end a model that hangs, whose hold would otherwise be renewed without end.
+    if (readsOn && (reason as Error | undefined)?.name !== "TimeoutError") leave(reason);
+    else stop.abort(reason);
+  };
+  if (signal?.aborted) onAbort();
+  signal?.addEventListener("abort", onAbort);
+  return {
+    stopSignal: stop.signal,
+    left,
+    readOn: () => void (readsOn = true),
+    release: () => signal?.removeEventListener("abort", onAbort),
+  };
+}
+
+/**
+ * A stream whose producer runs to its end even if the reader is slow or leaves, because usage arrives in the last
+ * chunk. The output cap bounds the buffer. The producer's error is delivered after the buffered parts, and that of `left` at once.
+ */
+export function eagerStream<Part>(
+  left: Promise<never>,
+  produce: (emit: (part: Part) => void) => Promise<void>,
+): ReadableStream<Part> {
+  let isCancelled = false;
+  let failure: { error: unknown } | undefined;
+  const failIfDrained = (controller: ReadableStreamDefaultController<Part>): void => {
+    if (failure && controller.desiredSize === 1) controller.error(failure.error);
+  };
+  return new ReadableStream<Part>({
+    start(controller) {
+      left.catch((reason: unknown) => {
+        isCancelled = true;
+        controller.error(reason);
+      });
+      produce((part) => isCancelled || controller.enqueue(part)).then(
+        () => isCancelled || controller.close(),
+        (error: unknown) => {
+          failure = { error };
+          failIfDrained(controller);
+        },
+      );
+    },
+    pull: failIfDrained,
+    cancel() {
+      isCancelled = true;
+    },
+  });
+}
