@@ -38,6 +38,7 @@ export function estimateRequest(api: Api, body: Fields, maxInputTokens?: number)
   const content = {
     prose: "",
     structured: "",
+    deferred: "",
     files: 0,
     messages: 0,
     documents: [] as PromptDocument[],
@@ -79,7 +80,21 @@ export function estimateRequest(api: Api, body: Fields, maxInputTokens?: number)
     // A plain string, such as `input` or `system`, becomes a message with its own template tokens.
     if (api !== "embeddings" && typeof body[name] === "string") content.messages++;
   }
-  for (const name of SCHEMA_FIELDS) if (body[name]) content.structured += JSON.stringify(body[name]);
+  /** Responses can also defer the tools inside a namespace. */
+  const withoutDeferred = (list: unknown): unknown =>
+    !Array.isArray(list)
+      ? list
+      : list.flatMap((tool: unknown) => {
+          const { type, tools: inner, defer_loading: isDeferred } = objectOf(tool);
+          if (isDeferred !== true)
+            return [type === "namespace" ? { ...objectOf(tool), tools: withoutDeferred(inner) } : tool];
+          content.deferred += JSON.stringify(tool);
+          return [];
+        });
+  for (const name of SCHEMA_FIELDS) {
+    const schema = name === "tools" && api !== "chat" ? withoutDeferred(body.tools) : body[name];
+    if (schema) content.structured += JSON.stringify(schema);
+  }
   if (tools.length > 0 || hasSchema(body)) content.addedTokens += TOOL_PROMPT_TOKENS;
   for (const { type } of tools) content.addedTokens += builtInToolTokens(type);
   const { low, likely, high, ceiling } = estimateInput(content, maxInputTokens);

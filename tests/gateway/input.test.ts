@@ -4,7 +4,7 @@ import { countTokens as o200k } from "gpt-tokenizer/encoding/o200k_base";
 import { expect, test } from "vitest";
 import { estimateRequest } from "../../lib/gateway/input.ts";
 import type { Model } from "../../lib/gateway/model.ts";
-import { planRequest } from "../../lib/gateway/request.ts";
+import { type Api, planRequest } from "../../lib/gateway/request.ts";
 
 const estimate = (content: unknown, maxInputTokens?: number) =>
   estimateRequest("chat", { messages: [{ role: "user", content }] }, maxInputTokens);
@@ -45,16 +45,16 @@ const BASE64 = "A".repeat(16_000);
 const PDF = `data:application/pdf;base64,${BASE64}`;
 const URL = "https://example.com/a";
 
-test.each<[string, part: object, tokens: number | "link"]>([
-  ["Chat's file", { type: "file", file: { file_data: PDF } }, 3_000],
+test.each<[string, part: object, tokens: number | "pdf" | "link"]>([
+  ["Chat's file", { type: "file", file: { file_data: PDF } }, "pdf"],
   ["Chat's file by URL", { type: "file", file: { file_data: URL } }, "link"],
-  ["Responses' file", { type: "input_file", file_data: BASE64 }, 3_000],
+  ["Responses' file", { type: "input_file", file_data: BASE64 }, "pdf"],
   ["Responses' file by URL", { type: "input_file", file_data: "", file_url: URL }, "link"],
   ["a CSV file", { type: "input_file", file_data: `data:text/csv;base64,${BASE64}` }, 12_000],
-  ["Anthropic's document", { type: "document", source: { type: "base64", data: BASE64 } }, 3_000],
+  ["Anthropic's document", { type: "document", source: { type: "base64", data: BASE64 } }, "pdf"],
   ["Anthropic's document by URL", { type: "document", source: { type: "url", url: URL } }, "link"],
   ["Mistral's document", { type: "document_url", document_url: URL }, "link"],
-  ["a PDF sent as an image", { type: "image_url", image_url: { url: PDF } }, 3_000],
+  ["a PDF sent as an image", { type: "image_url", image_url: { url: PDF } }, "pdf"],
   ["an image sent as a file", { type: "file", file: { file_data: `data:image/png;base64,${BASE64}` } }, 0],
   ["an image", { type: "image", source: { type: "base64", media_type: "image/png", data: BASE64 } }, 0],
   ["an image by URL", { type: "input_image", image_url: URL }, 0],
@@ -72,14 +72,17 @@ test.each<[string, part: object, tokens: number | "link"]>([
   ],
   ["a video by URL", { type: "video_url", video_url: { url: URL } }, "link"],
 ])("the hold of %s", (_name, part, tokens) => {
-  const held = tokens === "link" ? { high: 1_064, ceiling: 200_000 } : { high: 1_064 + tokens };
+  const held =
+    typeof tokens === "number"
+      ? { high: 1_064 + tokens }
+      : { pdf: { high: 1_184, ceiling: 4_064 }, link: { high: 1_064, ceiling: 200_000 } }[tokens];
   for (const content of [[part], [{ type: "tool_result", content: [part] }]])
     expect(estimate(content)).toEqual({ hasRecording: expect.any(Boolean), low: 0, likely: 1_004, ...held });
 });
 
 test("maxInputTokens bounds all documents together, but not the text", () => {
   const file = { type: "input_file", file_data: PDF };
-  expect(estimate([file, file], 5_000).high).toBe(5_000);
+  expect(estimate([file, file], 5_000).ceiling).toBe(5_000);
   const text = ENGLISH.repeat(1_000);
   expect(estimate([file, text], 5_000).high).toBe(estimate(text).high);
 });
@@ -142,3 +145,24 @@ test.each<[string, object, used: number]>([
   expect(high).toBeGreaterThanOrEqual(used);
   expect(likely).toBeLessThan(50);
 });
+
+const DEFERRED = { type: "function", name: "f", description: LONG, defer_loading: true };
+
+test.each<[string, Api, body: object, isDeferred: boolean]>([
+  ["in Messages", "messages", { tools: [DEFERRED] }, true],
+  ["in a namespace", "responses", { tools: [{ type: "namespace", tools: [DEFERRED] }] }, true],
+  [
+    "that a search has loaded",
+    "responses",
+    { input: [{ type: "tool_search_output", tools: [DEFERRED] }] },
+    false,
+  ],
+  ["in Chat, which has no such field", "chat", { tools: [DEFERRED] }, false],
+])(
+  "a deferred tool %s is wanted in full, but needed only if it is in the prompt",
+  (_name, api, body, isDeferred) => {
+    const { likely, high, ceiling = high } = estimateRequest(api, { ...body });
+    expect(ceiling).toBeGreaterThan(o200k(LONG));
+    expect([likely < 100, high < 3_000]).toEqual([isDeferred, isDeferred]);
+  },
+);

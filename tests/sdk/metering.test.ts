@@ -81,22 +81,43 @@ const result = (part: object) => ({
 });
 
 test.each<[string, part: object, documents: unknown[]]>([
-  ["bytes", { ...PDF, data: new Uint8Array(40_000) }, [10_000]],
-  ["base64", { ...PDF, data: "A".repeat(16_000) }, [3_000]],
-  ["a text file", { ...PDF, mediaType: "text/csv", data: new Uint8Array(500) }, [500]],
-  ["a URL", { ...PDF, data: LINK }, ["link"]],
-  ["a file id", { ...PDF, data: "file-abc" }, ["link"]],
-  ["bytes in AI SDK 7", { ...PDF, data: { type: "data", data: new Uint8Array(400) } }, [100]],
-  ["text in AI SDK 7", { ...PDF, data: { type: "text", text: "灯台" } }, [6]],
-  ["a URL in AI SDK 7", { ...PDF, data: { type: "url", url: LINK } }, ["link"]],
-  ["a reference in AI SDK 7", { ...PDF, data: { type: "reference", reference: { openai: "f" } } }, ["link"]],
-  ["a tool's file", result({ ...PDF, type: "file-data", data: "A".repeat(160) }), [30]],
-  ["a tool's link", result({ type: "file-url", url: LINK.href }), ["link"]],
+  ["bytes", { ...PDF, data: new Uint8Array(40_000) }, [[400, 10_000]]],
+  ["base64", { ...PDF, data: "A".repeat(16_000) }, [[120, 3_000]]],
+  ["a text file", { ...PDF, mediaType: "text/csv", data: new Uint8Array(500) }, [[500, 500]]],
+  ["a URL", { ...PDF, data: LINK }, [[0, Infinity]]],
+  ["a file id", { ...PDF, data: "file-abc" }, [[0, Infinity]]],
+  ["bytes in AI SDK 7", { ...PDF, data: { type: "data", data: new Uint8Array(400) } }, [[4, 100]]],
+  ["text in AI SDK 7", { ...PDF, data: { type: "text", text: "灯台" } }, [[6, 6]]],
+  ["a URL in AI SDK 7", { ...PDF, data: { type: "url", url: LINK } }, [[0, Infinity]]],
+  [
+    "a reference in AI SDK 7",
+    { ...PDF, data: { type: "reference", reference: { openai: "f" } } },
+    [[0, Infinity]],
+  ],
+  ["a tool's file", result({ ...PDF, type: "file-data", data: "A".repeat(160) }), [[2, 30]]],
+  ["a tool's link", result({ type: "file-url", url: LINK.href }), [[0, Infinity]]],
   ["a tool's image link", result({ type: "image-url", url: LINK.href }), []],
   ["an image link", { type: "file", mediaType: "image/*", data: LINK }, []],
 ])("a document given as %s", (_name, part, documents) => {
   const content = promptContent({ prompt: [{ role: "user", content: [part] }] } as CallParams);
-  expect([content.files, content.documents]).toEqual([1, documents]);
+  expect([content.files, content.documents.map(({ needed, wanted }) => [needed, wanted])]).toEqual([
+    1,
+    documents,
+  ]);
+});
+
+test("the middleware needs a 25th of its deferred tools, and wants all of them", () => {
+  const estimateWith = (deferLoading: boolean) => {
+    const tool = {
+      type: "function",
+      description: "word ".repeat(40_000),
+      providerOptions: { anthropic: { deferLoading } },
+    };
+    return estimateInput(promptContent({ prompt: [], tools: [tool] } as unknown as CallParams));
+  };
+  const { high, ceiling } = estimateWith(true);
+  expect(ceiling! / estimateWith(false).high).toBeCloseTo(1, 2);
+  expect((high - 1_634) / (ceiling! - 634)).toBeCloseTo(1 / 25, 3);
 });
 
 test("the low output estimate stays below the word count when a proxy sends single characters", () => {

@@ -40,11 +40,12 @@ describe.each(AI_VERSIONS)("AI SDK %i", (version) => {
   });
 
   test.each([
-    [{}, "limit_reached"],
-    [{ maxInputTokens: 5_000 }, 5_100],
-  ])("with %j, a large document on a limit of 10,000 gives %j", async (options, expected) => {
+    [{}, 1_000_000, "limit_reached"],
+    [{}, 100_000, 10_000],
+    [{ maxInputTokens: 5_000 }, 100_000, 5_100],
+  ])("with %j, a PDF of %i bytes on a limit of 10,000 gives %j", async (options, bytes, expected) => {
     const call = await setUp(10_000, {}, { countInputTokens: undefined, ...options });
-    const file = { type: "file", mediaType: "application/pdf", data: new Uint8Array(100_000) } as const;
+    const file = { type: "file", mediaType: "application/pdf", data: new Uint8Array(bytes) } as const;
     const prompt = [{ role: "user" as const, content: [file] }];
     const ending = await call.ai.generateText({ ...call.request, prompt }).then(
       async () => (await call.jobs())[0]?.heldUnits,

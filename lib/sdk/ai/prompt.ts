@@ -9,7 +9,9 @@ const FILE_PART = /^(?:file|image|media|reasoning-file)(?:-|$)/;
 export function promptContent({ prompt, tools = [], responseFormat }: CallParams): PromptContent {
   let prose = "";
   const files: (PromptDocument | null)[] = [];
-  let structured = tools.length > 0 ? `[${tools.map(serialize).join(",")}]` : "";
+  const loaded = tools.filter((tool) => !isDeferred(tool));
+  const deferred = tools.filter(isDeferred).map(serialize).join("");
+  let structured = tools.length > 0 ? `[${loaded.map(serialize).join(",")}]` : "";
   if (responseFormat?.type === "json") structured += serialize(responseFormat);
   let addedTokens = structured === "" ? 0 : TOOL_PROMPT_TOKENS;
   for (const tool of tools) if (tool.type === "provider") addedTokens += builtInToolTokens(tool.id);
@@ -30,7 +32,20 @@ export function promptContent({ prompt, tools = [], responseFormat }: CallParams
     }
   }
   const documents = files.filter((file) => file !== null);
-  return { prose, structured, files: files.length, documents, messages: prompt.length, addedTokens };
+  return {
+    prose,
+    structured,
+    deferred,
+    files: files.length,
+    documents,
+    messages: prompt.length,
+    addedTokens,
+  };
+}
+
+function isDeferred(tool: object): boolean {
+  const options = Object.values(fieldsOf(fieldsOf(tool).providerOptions));
+  return options.some((each) => fieldsOf(each).deferLoading === true);
 }
 
 function documentIn(part: { readonly type: string }): PromptDocument | null {

@@ -6,6 +6,8 @@ export interface PromptContent {
   readonly prose: string;
   /** Tool definitions, calls, results and schemas, serialized. */
   readonly structured: string;
+  /** The definitions of tools that enter the context only if a search finds them, serialized. */
+  readonly deferred?: string;
   /** Images, audio, video and documents. */
   readonly files: number;
   readonly documents: readonly PromptDocument[];
@@ -14,8 +16,14 @@ export interface PromptContent {
   readonly addedTokens?: number;
 }
 
-/** The tokens to hold for a document or recording, or "link" if only the provider learns its size. */
-export type PromptDocument = number | "link";
+/** The tokens of content whose size says little about them. The call is refused only if `needed` cannot be held. */
+export interface PromptDocument {
+  readonly needed: number;
+  readonly wanted: number;
+}
+
+/** Only the provider learns the size of a linked file. */
+const LINK: PromptDocument = { needed: 0, wanted: Infinity };
 
 /** Token counts without a tokenizer. Each use needs its error in a different direction. */
 export interface InputEstimate {
@@ -23,9 +31,9 @@ export interface InputEstimate {
   readonly low: number;
   /** For the bill, when the provider reports no usage. */
   readonly likely: number;
-  /** For the hold. */
+  /** For the smallest hold, and for the output cap. */
   readonly high: number;
-  /** If a document has no known size, the hold grows toward this count as far as the quota allows. */
+  /** With documents or deferred tools, the hold grows toward this count as far as the quota allows. */
   readonly ceiling?: number;
 }
 
@@ -34,6 +42,8 @@ const FILE_TOKENS = 1_000;
 export const MAX_INPUT_TOKENS_DEFAULT = 200_000;
 /** A PDF of scanned pages has far fewer tokens for its size, and one of compressed text can have more. */
 const DOCUMENT_TOKENS_PER_BYTE = 0.25;
+/** A call needs this fraction of the allowance for a PDF or for deferred tools. */
+const NEEDED_DIVISOR = 25;
 /** Gemini counts 32 tokens per second of speech, which compresses to 2,000 bytes, and about 300 per second of video. */
 const RECORDING_BYTES_PER_TOKEN = 64;
 /** Telephone quality has 8,000 bytes per second. */
@@ -52,29 +62,38 @@ const CHARS_PER_TOKEN_MAX = 64;
 
 /** Documents and additions raise the hold to at most `maxInputTokens`, because the model rejects a longer input. */
 export function estimateInput(
-  { prose, structured, files, documents, messages, addedTokens = 0 }: PromptContent,
+  { prose, structured, deferred = "", files, documents, messages, addedTokens = 0 }: PromptContent,
   maxInputTokens: number = MAX_INPUT_TOKENS_DEFAULT,
 ): InputEstimate {
   const text = prose + structured;
   const tokens = likelyTokens(text);
-  // A token is at least one byte. For long prompts that bound would hold four times too much, so a margin replaces it.
-  const textTokens = Math.min(
-    new TextEncoder().encode(text).length,
-    Math.max(tokens * 1.25, denseTokens(text)) + 256,
-  );
   const known =
-    Math.ceil(textTokens) + (files - documents.length) * FILE_TOKENS + (messages + 1) * TEMPLATE_TOKENS_HIGH;
-  const ceiling = Math.max(known, maxInputTokens);
-  const documentTokens = documents.map((size) => FILE_TOKENS + (size === "link" ? 0 : size));
+    heldTokens(text, tokens) +
+    (files - documents.length) * FILE_TOKENS +
+    (messages + 1) * TEMPLATE_TOKENS_HIGH;
+  const deferredTokens = heldTokens(deferred);
+  const totalOf = (amount: keyof PromptDocument, ofTools: number): number =>
+    Math.min(
+      Math.max(known, maxInputTokens),
+      documents.reduce((sum, each) => sum + FILE_TOKENS + each[amount], known + addedTokens + ofTools),
+    );
+  const high = totalOf(
+    "needed",
+    Math.min(deferredTokens, FILE_TOKENS + Math.ceil(deferredTokens / NEEDED_DIVISOR)),
+  );
+  const ceiling = totalOf("wanted", deferredTokens);
   return {
     low: Math.floor(Math.min(prose.trim().split(/\s+/, LOW_INPUT_TOKENS_MAX * 2).length, tokens) / 2),
     likely: Math.ceil(tokens) + files * FILE_TOKENS + messages * TEMPLATE_TOKENS_LIKELY,
-    high: Math.min(
-      ceiling,
-      documentTokens.reduce((sum, each) => sum + each, known + addedTokens),
-    ),
-    ...(documents.includes("link") && { ceiling }),
+    high,
+    ...(ceiling > high && { ceiling }),
   };
+}
+
+/** A token is at least one byte. For long prompts that bound would hold four times too much, so a margin replaces it. */
+function heldTokens(text: string, tokens: number = likelyTokens(text)): number {
+  const withMargin = Math.max(tokens * 1.25, denseTokens(text)) + 256;
+  return Math.ceil(Math.min(new TextEncoder().encode(text).length, withMargin));
 }
 
 /** Null for an image. `data` is bytes, base64 or a data URL. Anything else refers to a file elsewhere. */
@@ -82,19 +101,21 @@ export function documentOf(mediaType: string, data: unknown): PromptDocument | n
   const [prefix = "", type = mediaType] =
     (typeof data === "string" && /^data:([^;,]+)?[^,]*,/i.exec(data.slice(0, DATA_URL_PREFIX_MAX))) || [];
   // Some servers take a recording as `image_url`.
-  if (/^image\b/i.test(type)) return typeof data === "string" && RECORDING_URL.test(data) ? "link" : null;
+  if (/^image\b/i.test(type)) return typeof data === "string" && RECORDING_URL.test(data) ? LINK : null;
   let bytes: number;
   if (data instanceof Uint8Array) bytes = data.byteLength;
   // OpenAI's file ids begin with "file-".
-  else if (typeof data !== "string" || (prefix === "" && /^$|^file-|:/.test(data))) return "link";
+  else if (typeof data !== "string" || (prefix === "" && /^$|^file-|:/.test(data))) return LINK;
   else bytes = (data.length - prefix.length) * (prefix === "" || /base64,$/i.test(prefix) ? 0.75 : 1);
-  if (/^(?:audio|video)\b/i.test(type))
-    return Math.max(
-      0,
-      Math.ceil(bytes / (/wav/i.test(type) ? WAV_BYTES_PER_TOKEN : RECORDING_BYTES_PER_TOKEN)) - FILE_TOKENS,
-    );
+  const inFull = (tokens: number): PromptDocument => ({ needed: tokens, wanted: tokens });
+  if (/^(?:audio|video)\b/i.test(type)) {
+    const tokens = Math.ceil(bytes / (/wav/i.test(type) ? WAV_BYTES_PER_TOKEN : RECORDING_BYTES_PER_TOKEN));
+    return inFull(Math.max(0, tokens - FILE_TOKENS));
+  }
   // A text file can have a token per byte.
-  return Math.ceil(bytes * (/^text\b|[/+](?:json|xml|csv)$/i.test(type) ? 1 : DOCUMENT_TOKENS_PER_BYTE));
+  if (/^text\b|[/+](?:json|xml|csv)$/i.test(type)) return inFull(Math.ceil(bytes));
+  const wanted = Math.ceil(bytes * DOCUMENT_TOKENS_PER_BYTE);
+  return { needed: Math.ceil(wanted / NEEDED_DIVISOR), wanted };
 }
 
 /** Estimates output tokens from the chunks seen so far. */

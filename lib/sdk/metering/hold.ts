@@ -53,11 +53,14 @@ export interface HoldSizes {
   readonly usefulUnits?: number[];
 }
 
-/** The full hold, and the hold for each number of searches. A linked document of unknown size can use any amount. */
+/**
+ * The full hold, and the hold for each number of searches. A document can use any amount up to the ceiling, so its call waits
+ * for other jobs. Otherwise a customer could start many dense PDFs on small parts of one balance, and exceed it with each.
+ */
 export function holdSizes(options: MeteringOptions, request: ModelRequest): HoldSizes {
   const { input, output } = request;
   const holdFor = holdSizer(options, request);
-  const belowUnits = holdFor(output.wantedTokens);
+  const belowUnits = holdFor(output.wantedTokens, input.ceiling);
   if (output.tools === undefined || input.ceiling !== undefined) return { belowUnits };
   const usefulUnits = Array.from({ length: output.tools.wantedSearches }, (_, index) =>
     holdFor(output.wantedTokens, input.high, index + 1),

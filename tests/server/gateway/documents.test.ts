@@ -1,0 +1,74 @@
+import { expect, test } from "vitest";
+import { HI, json, openGateway } from "./harness.ts";
+
+const file = (media_type: string) => ({
+  type: "document",
+  source: { type: "base64", media_type, data: Buffer.alloc(1_000_000).toString("base64") },
+});
+const LINK = { type: "document", source: { type: "url", url: "https://example.com/a.pdf" } };
+const asking = (part: object) => ({ messages: [{ role: "user", content: [part] }] });
+const PDF = asking(file("application/pdf"));
+const DEFERRED = {
+  messages: HI,
+  tools: [
+    { type: "tool_search_tool_bm25_20251119", name: "tool_search_tool_bm25" },
+    ...Array.from({ length: 200 }, (_, index) => ({
+      name: `tool_${index}`,
+      description: "Looks up a record. ".repeat(50),
+      input_schema: { type: "object" },
+      defer_loading: true,
+    })),
+  ],
+};
+
+async function open(limit: number) {
+  const gateway = await openGateway({ limit, waitMs: 0 });
+  await gateway.putModel("claude", { protocol: "anthropic", providerTools: { toolSearch: {} } });
+  const ask = (body: object) => gateway.post("/messages", { model: "claude", max_tokens: 1_000, ...body });
+  return { ...gateway, ask };
+}
+
+test.each([
+  ["one scanned page of 1 MB", PDF, 1_600, 1_700],
+  ["a tool search over 200 deferred tools", DEFERRED, 2_420, 2_520],
+])(
+  "with 100,000 left, %s holds all of it, keeps its cap and bills its usage",
+  async (_name, body, input_tokens, usedUnits) => {
+    const { ask, upstream, billed } = await open(100_000);
+    upstream.script = json({ usage: { input_tokens, output_tokens: 100 } });
+    expect((await ask(body)).status).toBe(200);
+    expect(upstream.lastBody().max_tokens).toBe(1_000);
+    expect(await billed()).toMatchObject({ heldUnits: 100_000, usedUnits });
+  },
+);
+
+test.each([
+  ["a PDF", PDF, 11_081],
+  ["a text file", asking(file("text/plain")), 200_016],
+])("the refusal of %s of 1 MB names what it needs", async (_name, body, requestedUnits) => {
+  const response = await (await open(10_000)).ask(body);
+  expect((await response.json()).error).toMatchObject({ code: "limit_reached", requestedUnits });
+});
+
+test.each([
+  ["a PDF", PDF],
+  ["a linked document", asking(LINK)],
+  ["deferred tools", DEFERRED],
+])("only one call with %s can exceed a balance, however the customer divides it", async (_name, body) => {
+  const { ask, acme, upstream, billed } = await open(100_000);
+  upstream.script = () => undefined;
+  const { job } = await acme("POST /jobs", { key: "own", units: 60_000 });
+  expect((await ask(body)).status).toBe(429);
+  await acme(`POST /jobs/${job.id}/settle`, { outcome: "cancelled" });
+
+  const calls = [ask(body), ask(body)];
+  expect((await Promise.race(calls)).status).toBe(429);
+  await expect.poll(() => upstream.requests.length).toBe(1);
+  json({ usage: { input_tokens: 190_000, output_tokens: 100 } })(upstream.requests[0]!.response);
+  await Promise.all(calls);
+  await billed();
+  expect((await acme("GET /jobs")).jobs).toContainEqual(
+    expect.objectContaining({ usedUnits: 100_000, overCapUnits: 90_100 }),
+  );
+  expect((await ask(body)).status).toBe(402);
+});
