@@ -6,9 +6,17 @@ import { json, openGateway } from "./harness.ts";
 const LIMIT = { limits: { tokens: 50_000 } };
 const CAP = { limits: { tokens: null }, caps: [{ key: "day", units: 50_000, per: "day" }] };
 
+const FIVE: number[] = Array(5).fill(40_000);
+
 /** A number is a call with that many words. */
 test.each<
-  [string, terms: object, left: number, steps: (number | "pack" | "day")[], reason: string | undefined]
+  [
+    string,
+    terms: object,
+    left: number,
+    steps: (number | "pack" | "day" | "hold")[],
+    reason: string | undefined,
+  ]
 >([
   ["a short call under a cap", CAP, 59, [1], "cap"],
   ["a short call under a limit", LIMIT, 59, [1], "limit"],
@@ -21,7 +29,19 @@ test.each<
   ["one oversized request", LIMIT, 2_000, [3_000], undefined],
   ["three large requests", LIMIT, 2_000, [3_000, 3_000, 3_000], "limit"],
   ["three large requests and one that fits", LIMIT, 2_000, [3_000, 3_000, 3_000, 1], undefined],
-  ["three oversized requests", LIMIT, 30_000, [40_000, 40_000, 40_000], undefined],
+  ["two refusals with half of the limit left", LIMIT, 25_000, [40_000, 40_000], undefined],
+  ["five refusals with half of the limit left", LIMIT, 25_000, FIVE, "limit"],
+  ["five refusals with half of a cap left", CAP, 25_000, FIVE, "cap"],
+  ["five refusals and a call that fits", LIMIT, 25_000, [...FIVE, 1], undefined],
+  [
+    "five refusals and a call that fits both",
+    { ...CAP, limits: { tokens: 55_000 } },
+    25_000,
+    [...FIVE, 1],
+    undefined,
+  ],
+  ["five refusals beside a hold, and a call that fits", LIMIT, 25_000, ["hold", ...FIVE, 1], undefined],
+  ["five refusals and a pack that is enough", LIMIT, 25_000, [...Array(5).fill(22_000), "pack"], undefined],
 ])(
   "the hosted page and the dashboard agree on the block after %s",
   async (_name, terms, left, steps, reason) => {
@@ -35,6 +55,7 @@ test.each<
     upstream.script = json({ usage: { prompt_tokens: 10, completion_tokens: 5 } });
     for (const step of steps) {
       if (step === "day") await pass(DAY_MS);
+      else if (step === "hold") await acme("POST /jobs", { key: "hold", units: 1_000, leaseMs: 3_600_000 });
       else if (step === "pack") await service("PUT /customers/acme/grants/p", { units: 10_000 });
       else
         await post("/chat/completions", {
