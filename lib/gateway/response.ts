@@ -1,7 +1,7 @@
 import type { Fields } from "../sdk/metering/cap-fields.ts";
 import type { OutputEstimate } from "../sdk/metering/estimate.ts";
 import { isCount, type ReportedUsage } from "../sdk/metering/usage.ts";
-import { anthropicUsage, openAiUsage } from "../sdk/metering/usage-formats.ts";
+import { anthropicUsage, openAiUsage, valueAt } from "../sdk/metering/usage-formats.ts";
 import { isObject, objectOf, objectsOf, parseResponse, textOf } from "./fields.ts";
 import { hasNoAnswer } from "./no-answer.ts";
 import { isWebSearch } from "./provider-tools.ts";
@@ -13,6 +13,8 @@ export type EventKind = "content" | "usage" | "last";
 
 /** Above any `n` that a request may have. */
 const CHOICES_MAX = 256;
+/** Responses counts its searches beside `usage`. */
+const SEARCH_COUNT = "tool_usage.web_search.num_requests";
 /** The events of Responses and Messages that can come without any part of an answer. */
 const OPENING_EVENT =
   /^(?:ping|keepalive|(?:message|content_block)_start|response\.(?:created|queued|in_progress|failed|\w+\.added))$/;
@@ -32,6 +34,7 @@ export class ResponseReader {
   readonly #choiceUsage = new Map<unknown, Fields>();
   #usage: Fields = {};
   #searches = 0;
+  #reportedSearches: unknown;
   #rereads = new Rereads();
 
   /** `allowedSearches` is 0 if the request set no bound, as for a model that searches by itself. */
@@ -48,16 +51,21 @@ export class ResponseReader {
         : openAiUsage({ ...this.#usageOfChoices(), ...this.#usage });
     return Object.assign(usage, this.#api === "embeddings" ? { outputTokens: 0 } : null, {
       hasOutput: this.hasOutput,
-      // A count above the bound is believed only as far as the response shows those searches.
-      webSearches: isCount(usage.webSearches)
-        ? Math.min(usage.webSearches, Math.max(this.#searchesMax, this.#searches))
-        : this.#searches,
+      webSearches: this.#billedSearches(this.#reportedSearches ?? usage.webSearches),
     });
+  }
+
+  /** One paid search can show as several items, so the provider's count comes first. */
+  #billedSearches(reported: unknown): number {
+    // A count above the bound is believed only as far as the response shows those searches.
+    if (isCount(reported)) return Math.min(reported, Math.max(this.#searchesMax, this.#searches));
+    return this.isFinished && !this.hasFailed ? this.#searches : Math.min(this.#searches, this.#searchesMax);
   }
 
   readBody(body: unknown): void {
     const { usage, error, status, type, object, choices, output, content } = objectOf(body);
     this.#addUsage(usage);
+    this.#reportedSearches = valueAt(body, SEARCH_COUNT);
     for (const choice of objectsOf(choices)) this.#readChoice(choice, choice.message);
     const parts = [...objectsOf(output), ...objectsOf(content)];
     for (const part of parts) this.#addPart(part);
@@ -115,6 +123,7 @@ export class ResponseReader {
     if (!/^response\.(?:completed|incomplete|failed)$/.test(textOf(type))) return "content";
     const { usage, output } = objectOf(response);
     this.#addUsage(usage);
+    this.#reportedSearches = valueAt(response, SEARCH_COUNT);
     this.#searches = Math.max(this.#searches, objectsOf(output).filter(isWebSearch).length);
     if (type === "response.failed") this.#fail();
     return this.#finish();

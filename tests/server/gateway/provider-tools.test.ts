@@ -106,6 +106,8 @@ const output = [
   item("completed", "search"),
 ];
 const done = output.map((each) => ({ type: "response.output_item.done", item: each }));
+const MANY = { usage, output: Array(22).fill(output[0]), tool_usage: { web_search: { num_requests: 2 } } };
+const manyDone = Array(22).fill(done[0]);
 const START = { type: "message_start", message: { usage: counted(0) } };
 const RESULT = {
   type: "content_block_start",
@@ -126,6 +128,19 @@ test.each<[string, Request, Script, cost: string]>([
   ["a model that searches by itself", messages(), json({ usage: counted(2) }), "0.0515"],
   ["a streamed message", messages(SEARCH), stream([START, ...END]), "0.0515"],
   ["a message that breaks off", messages(SEARCH), stream([START, RESULT, RESULT], "cut"), "0.05"],
+  ["a response with 22 items and its own count", responses(), json(MANY), "0.0515"],
+  [
+    "a streamed response with 22 items and its own count",
+    responses(),
+    stream([...manyDone, { type: "response.completed", response: MANY }]),
+    "0.0515",
+  ],
+  [
+    "a response that fails after 22 items",
+    responses({ max_tool_calls: 2 }),
+    stream([...manyDone, { type: "response.failed", response: { usage } }]),
+    "0.0515",
+  ],
   ["a response", responses(), json({ usage, output }), "0.0515"],
   [
     "a streamed response",
