@@ -32,6 +32,7 @@ const OPENAI_PATHS = {
     "reasoning_tokens", // SGLang
   ],
   audioInputTokens: ["prompt_tokens_details.audio_tokens", "input_tokens_details.audio_tokens"],
+  audioInputSeconds: ["prompt_audio_seconds"], // Mistral
   audioOutputTokens: ["completion_tokens_details.audio_tokens", "output_tokens_details.audio_tokens"],
   webSearches: ["server_tool_use.web_search_requests"],
 } satisfies { [Name in keyof ReportedUsage]: string[] };

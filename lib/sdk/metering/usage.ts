@@ -16,7 +16,9 @@ export interface TokenCounts {
 }
 
 /** Counts as the provider sent them. Any of them can be missing or wrong. */
-export type ReportedUsage = { readonly [Name in keyof TokenCounts | "totalTokens"]?: unknown } & {
+export type ReportedUsage = {
+  readonly [Name in keyof TokenCounts | "totalTokens" | "audioInputSeconds"]?: unknown;
+} & {
   /** The call failed through no fault of its caller, so any doubt favors the customer. */
   readonly isProviderFault?: boolean;
   /** The caller received output, even if none of it could be counted. */
@@ -38,7 +40,8 @@ export interface BillableUsage {
 }
 
 /** Keeps the reported counts that are plausible, and derives or estimates the others. Null for a free call. */
-export function billableUsage(reported: ReportedUsage, observed: Observed): BillableUsage | null {
+export function billableUsage(sent: ReportedUsage, observed: Observed): BillableUsage | null {
+  const reported = withAudioInside(sent);
   const details = {
     cacheReadTokens: countOf(reported.cacheReadTokens),
     cacheWriteTokens: countOf(reported.cacheWriteTokens),
@@ -109,6 +112,19 @@ export function billableUsage(reported: ReportedUsage, observed: Observed): Bill
     counts: { inputTokens: input, outputTokens: output, ...details, ...Object.fromEntries(parts) },
     estimated,
   };
+}
+
+/** Voxtral counts audio beside the prompt. Older versions give only its seconds, and its tokens in the total. */
+function withAudioInside(reported: ReportedUsage): ReportedUsage {
+  const { inputTokens: input, outputTokens: output, totalTokens: total } = reported;
+  if (!isCount(input) || !isCount(output)) return reported;
+  const surplus = countOf(total) - input - output;
+  const audio = countOf(reported.audioInputTokens) || (Number(reported.audioInputSeconds) > 0 ? surplus : 0);
+  const reasoning = countOf(reported.reasoningTokens);
+  const isOutside = total ? surplus !== reasoning && [0, reasoning].includes(surplus - audio) : audio > input;
+  return audio > 0 && isOutside
+    ? { ...reported, inputTokens: input + audio, audioInputTokens: audio }
+    : reported;
 }
 
 /** OpenRouter reports and charges no input for a linked video. For a longer prompt, 0 is a missing count. */

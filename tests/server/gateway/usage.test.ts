@@ -135,6 +135,18 @@ const FORMATS: [string, usage: object, units: number][] = [
   ["older LiteLLM", { ...counts(5_010, 5_030), ...cached(5_000), ...ANTHROPIC_NAMES }, 3_330],
   ["OpenRouter", { ...counts(5_410, 5_430), ...cached(5_000, { cache_write_tokens: 400 }) }, 3_330],
   [
+    "Voxtral, with audio beside the prompt",
+    { ...counts(10, 405), ...cached(0, { audio_tokens: 375 }) },
+    1_455,
+  ],
+  ["Voxtral with cached audio", { ...counts(10, 405), ...cached(370, { audio_tokens: 375 }) }, 456],
+  ["Voxtral with only the audio's seconds", { ...counts(10, 405), prompt_audio_seconds: 30 }, 1_455],
+  [
+    "audio inside the prompt",
+    { ...counts(385, 405), ...cached(0, { audio_tokens: 375 }), prompt_audio_seconds: 30 },
+    1_455,
+  ],
+  [
     "a proxy that fills in 0",
     { ...counts(5_010, 5_030), ...cached(0), prompt_cache_hit_tokens: 5_000 },
     1_830,
