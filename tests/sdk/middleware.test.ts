@@ -1,5 +1,5 @@
 import { afterAll, describe, expect, onTestFinished, test } from "vitest";
-import { type MiddlewareOptions, refusalResponse } from "../../lib/sdk/ai/index.ts";
+import { holdfastMiddleware, type MiddlewareOptions, refusalResponse } from "../../lib/sdk/ai/index.ts";
 import { Holdfast } from "../../lib/sdk/index.ts";
 import { AI_VERSIONS, gatedModel } from "./gated-model.ts";
 import { startProxiedHoldfast } from "./holdfast-server.ts";
@@ -147,4 +147,20 @@ describe.each(AI_VERSIONS)("AI SDK %i", (version) => {
     const call = await setUp(1_000, {}, { client, customer: undefined });
     await expect(refusalResponse(call.stream())).rejects.toMatchObject({ code: "unauthorized" });
   });
+});
+
+test.each(["wrapGenerate", "wrapStream"] as const)(
+  "%s refuses a model of AI SDK 5 by name, before any hold",
+  async (method) => {
+    const account = await holdfast.createCustomer(1_000);
+    const model = { specificationVersion: "v2", provider: "openai.chat", modelId: "gpt-4o" };
+    const call = holdfastMiddleware(account)[method]!({ model, params: { prompt: [] } } as never);
+    await expect(call).rejects.toThrow(/AI SDK 6 or 7.*gpt-4o/);
+    expect(await account.jobs()).toEqual([]);
+  },
+);
+
+test("an unknown onDisconnect is refused", async () => {
+  const options = { ...(await holdfast.createCustomer(1)), onDisconnect: "stop" as never };
+  expect(() => holdfastMiddleware(options)).toThrow('"finish" or "cancel"');
 });

@@ -1,5 +1,5 @@
 import { execFile } from "node:child_process";
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -28,6 +28,16 @@ beforeAll(() => installSdk(installed), 120_000);
 test("the package loads without any other package", async () => {
   const script = 'import("@holdfast/sdk").then((sdk) => process.stdout.write(typeof sdk.Holdfast))';
   expect((await exec(process.execPath, ["-e", script], { cwd: installed })).stdout).toBe("function");
+});
+
+test("the package installs beside AI SDK 5", async () => {
+  const cwd = join(folder, "ai-5");
+  mkdirSync(join(cwd, "old"), { recursive: true });
+  writeFileSync(join(cwd, "old/package.json"), '{"name":"ai","version":"5.0.0"}');
+  writeFileSync(join(cwd, "package.json"), '{"dependencies":{"ai":"file:old"}}');
+  const tarball = readdirSync(`${installed}-sdk`).find((name) => name.endsWith(".tgz"))!;
+  await exec("npm", ["install", "--offline", "--no-audit", join(`${installed}-sdk`, tarball)], { cwd });
+  expect((await exec("npm", ["ls", "--all"], { cwd })).stdout).toMatch(/@holdfast\/sdk@.*\n.*ai@5\.0\.0/);
 });
 
 test.for([

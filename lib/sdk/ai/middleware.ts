@@ -5,7 +5,7 @@ import { estimateInput, type InputEstimate } from "../metering/estimate.ts";
 import { holdModelCall } from "../metering/hold.ts";
 import { type ModelCall, SETTLE_WAIT_MS } from "../metering/model-call.ts";
 import type { ReportedUsage } from "../metering/usage.ts";
-import { openAiUsage } from "../metering/usage-formats.ts";
+import { openAiUsage, valueAt } from "../metering/usage-formats.ts";
 import { sleep } from "../transport.ts";
 import { eagerStream, watchCaller } from "./caller.ts";
 import { planOutput } from "./output-cap.ts";
@@ -78,6 +78,12 @@ interface TrackedCall extends ModelCall {
 
 /** Registers the settlement before the model is called, while a serverless host still accepts `waitUntil`. */
 async function begin(options: MiddlewareOptions, model: Model, params: CallParams): Promise<TrackedCall> {
+  // The package installs beside any version of `ai`, but older models report their usage in another format.
+  const version = String(valueAt(model, "specificationVersion"));
+  if (/^v[12]$/.test(version))
+    throw new TypeError(
+      `holdfastMiddleware needs AI SDK 6 or 7, but the model ${model.modelId} of ${model.provider} implements the older specification ${version}. Update ai and the provider's package.`,
+    );
   const output = planOutput(options, model, params);
   const call = await holdModelCall(options, {
     modelId: model.modelId,
