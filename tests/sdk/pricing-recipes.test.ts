@@ -3,8 +3,14 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { afterAll, expect, test } from "vitest";
+import { compileFunction } from "node:vm";
+import { createOpenAICompatible } from "@ai-sdk/openai-compatible";
+import { generateText, wrapLanguageModel } from "ai";
+import { afterAll, expect, onTestFinished, test } from "vitest";
+import { holdfastMiddleware } from "../../lib/sdk/ai/index.ts";
+import { Holdfast } from "../../lib/sdk/index.ts";
 import { startHoldfast } from "../../lib/testing/start-holdfast.ts";
+import { startModel } from "./model-server.ts";
 
 const holdfast = await startHoldfast();
 const folder = mkdtempSync(join(tmpdir(), "recipes-"));
@@ -20,14 +26,14 @@ function examplesOf(guide: string) {
   const sections = readFileSync(join(import.meta.dirname, `../../docs/${guide}.md`), "utf8").split("\n## ");
   return sections.flatMap((section) => {
     const script = /```sh\n(.*?)\n```/s.exec(section)?.[1];
-    return script === undefined ? [] : [{ title: section.split("\n")[0], script }];
+    return script === undefined ? [] : [{ title: section.split("\n")[0], script, section }];
   });
 }
 
 const [setup, ...recipes] = examplesOf("pricing");
 const functions = `${examplesOf("usage-and-customers")[0]!.script}\n${setup!.script}`;
 
-test.each(recipes)("the recipe $title gives the responses that it shows", async ({ script }) => {
+async function run(script: string) {
   const commands = script.split("\n");
   const { stdout } = await promisify(execFile)("bash", ["-c", `${functions}\n${commands.join("\necho\n")}`], {
     cwd: folder,
@@ -38,7 +44,51 @@ test.each(recipes)("the recipe $title gives the responses that it shows", async 
       HOLDFAST_API_KEY: holdfast.apiKey,
     },
   });
-  const responses = stdout.split("\n").map((line) => JSON.parse(line));
+  return { commands, responses: stdout.split("\n").map((line) => JSON.parse(line)) };
+}
+
+test.each(recipes)("the recipe $title gives the responses that it shows", async ({ script }) => {
+  const { commands, responses } = await run(script);
   expect(responses.filter((response) => "detail" in response)).toEqual([]);
   expect(responses).toMatchObject(commands.map((command) => JSON.parse(command.split(" # ")[1] ?? "{}")));
+});
+
+test("selling per message counts a retried message once, refunds a failed one and keeps the model's cost", async () => {
+  const { script, section } = recipes.find(({ title }) => title === "Sell per message")!;
+  await run(script);
+  const server = await startModel({ status: 500 }, {}, { status: 400 });
+  onTestFinished(() => server.close());
+  const client = new Holdfast(holdfast);
+  const customer = "writer";
+  await client.events.enforce({ customer, key: "earlier", feature: "messages", units: 98 });
+  const scope = {
+    client,
+    customer,
+    generateText,
+    wrapLanguageModel,
+    holdfastMiddleware,
+    prompt: "Hi",
+    model: createOpenAICompatible({ name: "test", baseURL: server.url })("tiny"),
+    providerCost: () => "0.002",
+  };
+  const code = /```js\n(.*?)\n```/s.exec(section)![1];
+  const send = compileFunction(`return (async () => {${code}})()`, Object.keys(scope));
+  const endings = [];
+  for (let message = 0; message < 4; message++) {
+    const ending = await send(...Object.values(scope)).then(
+      () => "answered",
+      (error: Error) => error.name,
+    );
+    endings.push([ending, (await client.usage.get({ customer, feature: "messages" })).usedUnits]);
+  }
+  expect(endings).toEqual([
+    ["answered", 99],
+    ["AI_APICallError", 99],
+    ["answered", 100],
+    ["HoldfastRefusalError", 100],
+  ]);
+  expect(server.requests).toHaveLength(4);
+  const { jobs } = await client.jobs.list({ customer });
+  expect(jobs.flatMap(({ model }) => model?.cost ?? [])).toEqual(["0.002", "0.002"]);
+  expect(await client.usage.statement({ customer })).toMatchObject({ total: "10.00" });
 });
