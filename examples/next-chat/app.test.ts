@@ -56,7 +56,9 @@ test("the paywall stays until the upgrade is paid", async () => {
     expect(await usageOf("user_1")).toMatchObject({ usedUnits });
   }
   const checkout = await choosePlan("user_1", "chat_plus", PAGE);
-  expect((await ask("user_1")).status).toBe(402);
+  const refused = await ask("user_1");
+  expect(refused.status).toBe(402);
+  expect(await refused.text()).toMatch(/needs at least \d+ tokens, and you have 0 left/);
   await holdfast.stripe.completeCheckout(checkout);
   expect(await (await ask("user_1")).text()).toBe("Hello");
 });

@@ -8,12 +8,17 @@ export function Chat(): ReactNode {
   const router = useRouter();
   const [messages, setMessages] = useState<Message[]>([]);
   const [draft, setDraft] = useState("");
+  const [refusal, setRefusal] = useState("");
   const [status, setStatus] = useState<"ready" | "busy" | "refused" | "failed">("ready");
 
   async function send(): Promise<typeof status> {
     const sent: Message[] = [...messages, { role: "user", content: draft }];
     const response = await fetch("/api/chat", { method: "POST", body: JSON.stringify(sent) });
-    if (!response.ok || response.body === null) return response.status === 402 ? "refused" : "failed";
+    if (response.status === 402) {
+      setRefusal(await response.text());
+      return "refused";
+    }
+    if (!response.ok || response.body === null) return "failed";
     setDraft("");
     const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
     let content = "";
@@ -36,7 +41,7 @@ export function Chat(): ReactNode {
       </div>
       {status === "refused" && (
         <p role="alert">
-          Your plan does not cover another answer. <a href="/pricing">Upgrade to continue</a>
+          {refusal} <a href="/pricing">Upgrade to continue</a>
         </p>
       )}
       {status === "failed" && <p role="alert">The answer failed. Try again.</p>}

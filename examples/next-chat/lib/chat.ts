@@ -7,13 +7,27 @@ export interface Message {
   readonly content: string;
 }
 
-const isRefusal = (error: unknown): boolean => APICallError.isInstance(error) && error.statusCode === 402;
+function isRefusal(error: unknown): error is APICallError {
+  return APICallError.isInstance(error) && error.statusCode === 402;
+}
+
+/** A long conversation can need more tokens than are left, although the meter is far from full. */
+function paywallText({ responseBody }: APICallError): string {
+  const { error } = JSON.parse(responseBody ?? "{}") as {
+    error?: { requestedUnits?: number; freeUnits: number };
+  };
+  if (error?.requestedUnits === undefined) return "Your plan does not cover another answer.";
+  const [needed, left] = [error.requestedUnits, error.freeUnits].map((units) =>
+    units.toLocaleString("en-US"),
+  );
+  return `The next answer needs at least ${needed} tokens, and you have ${left} left.`;
+}
 
 function onError({ error }: { error: unknown }): void {
   if (!isRefusal(error)) process.stderr.write(`The model call failed: ${String(error)}\n`);
 }
 
-/** Streams the answer as text. The status is 402 if the user cannot afford one. */
+/** Streams the answer as text. The status is 402, with the reason, if the user cannot afford one. */
 export async function answer(user: string, messages: Message[]): Promise<Response> {
   const provider = createOpenAICompatible({ name: "holdfast", ...gatewayFor(user) });
   const result = streamText({ model: provider(process.env.CHAT_MODEL ?? "demo-chat"), messages, onError });
@@ -22,5 +36,6 @@ export async function answer(user: string, messages: Message[]): Promise<Respons
   let part = (await parts.read()).value;
   while (part?.type === "start") part = (await parts.read()).value;
   if (part?.type !== "error") return result.toTextStreamResponse();
-  return new Response(null, { status: isRefusal(part.error) ? 402 : 502 });
+  if (isRefusal(part.error)) return new Response(paywallText(part.error), { status: 402 });
+  return new Response(null, { status: 502 });
 }
