@@ -34,7 +34,9 @@ test("a provider that drops all three of a client's attempts bills nothing", asy
   const call = openai.chat.completions.create({ model: "gpt", messages }, { maxRetries: 2 });
   await expect(call).rejects.toMatchObject({ status: 502 });
   await billed();
-  expect((await acme("GET /jobs")).jobs).toMatchObject(Array(3).fill({ status: "failed", usedUnits: 0 }));
+  expect((await acme("GET /jobs")).jobs).toMatchObject(
+    [1, 2, 3].map(() => ({ status: "failed", usedUnits: 0 })),
+  );
 });
 
 test.each<[keyof typeof REQUESTS, string, Script, number]>([
