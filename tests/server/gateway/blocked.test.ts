@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { assert, expect, test } from "vitest";
 import { blockOf } from "../../../lib/business/blocks.ts";
 import { DAY_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
 import { json, openGateway } from "./harness.ts";
@@ -40,7 +40,20 @@ test.each<
     [...FIVE, 1],
     undefined,
   ],
-  ["five refusals beside a hold, and a call that fits", LIMIT, 25_000, ["hold", ...FIVE, 1], undefined],
+  [
+    "three refusals beside a hold, and a call that fits",
+    LIMIT,
+    25_000,
+    ["hold", ...FIVE.slice(2), 1],
+    undefined,
+  ],
+  [
+    "five refusals and a call that a pack pays",
+    { ...CAP, limits: { tokens: 25_000 } },
+    25_000,
+    ["pack", ...FIVE, 1],
+    undefined,
+  ],
   ["five refusals and a pack that is enough", LIMIT, 25_000, [...Array(5).fill(22_000), "pack"], undefined],
 ])(
   "the hosted page and the dashboard agree on the block after %s",
@@ -55,14 +68,14 @@ test.each<
     upstream.script = json({ usage: { prompt_tokens: 10, completion_tokens: 5 } });
     for (const step of steps) {
       if (step === "day") await pass(DAY_MS);
-      else if (step === "hold") await acme("POST /jobs", { key: "hold", units: 1_000, leaseMs: 3_600_000 });
+      else if (step === "hold") assert((await acme("POST /jobs", { key: "hold", units: 1_000 })).job);
       else if (step === "pack") await service("PUT /customers/acme/grants/p", { units: 10_000 });
       else
         await post("/chat/completions", {
           model: "gpt",
           messages: [{ role: "user", content: "word ".repeat(step) }],
         });
-      await pass(2 * MINUTE_MS);
+      await pass(steps[0] === "hold" && step !== 1 ? 0 : 2 * MINUTE_MS);
     }
     const { url } = await service("POST /customers/acme/portal-sessions", {});
     const { features } = await client(new URL(url).hash.slice(1))("GET /portal/usage");

@@ -53,3 +53,14 @@ test("usage that arrives just before a broken connection is billed while streams
   response.write(sse({ choices: [], usage }), () => response.socket?.end());
   expect(await billed()).toMatchObject({ status: "failed", usedUnits: 760, estimated: false });
 });
+
+test("text that arrives before a failure is kept while the reader is busy", async () => {
+  const body = new PassThrough({ encoding: "utf8" });
+  const texts = paced(body);
+  body.write("word");
+  await texts.next();
+  await turn(body.write("usage"));
+  await turn(body.destroy(new Error("cut")));
+  expect(await texts.next()).toMatchObject({ value: "usage" });
+  await expect(texts.next()).rejects.toThrow("cut");
+});
