@@ -2,7 +2,7 @@ import { mergedStream, type QueryStream, stream } from "convex-helpers/server/st
 import { type Infer, v } from "convex/values";
 
 import { agreementAt } from "../lib/ledger/meter";
-import { factOf } from "../lib/reviews/stored";
+import { factOf, titleOf } from "../lib/reviews/stored";
 import type { Doc } from "./_generated/dataModel";
 import type { QueryCtx } from "./_generated/server";
 import { accountsNamed, eventsNamed } from "./model/records/idSearch";
@@ -14,6 +14,7 @@ import { actorReader, ownerReader, ownerValidator } from "./model/records/displa
 import { hasPart } from "./lib/lookups";
 import schema from "./schema";
 import { eventViewValidator, viewEvent } from "./model/inbox/eventViews";
+import { correctionOf, correctionValidator } from "./model/invoices/corrections";
 import { reviewValidator, searchReviews, viewReview } from "./model/reviews/views";
 import { eventStatusValidator } from "./tables/inboxValidators";
 import { reviewStatusValidator } from "./tables/validators";
@@ -59,6 +60,9 @@ export const reviews = operatorQuery({
         difference: v.union(differenceValidator, v.null()),
         /** The page in Stripe's Dashboard that `detail` ends with. */
         url: v.union(v.string(), v.null()),
+        correction: v.union(correctionValidator, v.null()),
+        name: v.string(),
+        about: v.string(),
       }),
     ),
     cursor: cursorValidator,
@@ -76,6 +80,8 @@ export const reviews = operatorQuery({
         isAgreementInForce: await hasAgreement(ctx, row),
         difference: await differenceOf(ctx, row, Date.now()),
         url: factOf(row, "url"),
+        correction: await correctionOf(ctx, row, Date.now()),
+        ...titleOf(row),
       });
     return { reviews: found, cursor };
   },

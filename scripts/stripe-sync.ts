@@ -45,7 +45,14 @@ await runCommand("stripe-sync", USAGE, OPTIONS, async (options) => {
           path: `/plans/${key}/move-subscribers`,
           body: { dryRun, cursor },
         });
-        for (const { externalId, status, reason = "moves at the end of its period" } of page.subscribers) {
+        for (const {
+          externalId,
+          status,
+          addedPriceIds,
+          reason = "moves at the end of its period",
+        } of page.subscribers) {
+          if (addedPriceIds)
+            console.log(`  added to ${JSON.stringify(externalId)}: ${addedPriceIds.join(", ")}`);
           counts[status] += 1;
           if (status !== "current") console.log(`  ${status} ${JSON.stringify(externalId)}: ${reason}`);
         }

@@ -1,9 +1,11 @@
 import { v } from "convex/values";
 import { followsStripe } from "../../lib/stripe/settings";
+import { internal } from "../_generated/api";
 import { scheduledAction } from "../lib/background";
 import { operatorAction, refuse } from "../lib/functions";
 import { finishRun } from "../lib/runs";
 import { checkInvoices } from "../model/invoices/read";
+import { correctArgs, type Outcome, outcomeValidator } from "../model/operations/decisions";
 
 /** Reads the invoices of one customer. The queue schedules the next read, and any retry. */
 export const run = scheduledAction({
@@ -18,5 +20,18 @@ export const checkNow = operatorAction({
   handler: async (ctx, { accountId }): Promise<null> => {
     const error = await checkInvoices(ctx, accountId);
     return error === undefined ? null : refuse("unavailable", error);
+  },
+});
+
+/** Resolves a review by putting its difference on the next invoice. It reads Stripe first, in case that was settled there. */
+export const correct = operatorAction({
+  args: correctArgs,
+  returns: outcomeValidator,
+  handler: async (ctx, args): Promise<Outcome> => {
+    const [{ decisions }, nowMs] = [internal.model.operations, Date.now()];
+    const accountId = await ctx.runQuery(decisions.accountToRead, { reviewId: args.reviewId, nowMs });
+    const error = accountId === null ? undefined : await checkInvoices(ctx, accountId);
+    if (error !== undefined) refuse("unavailable", error);
+    return await ctx.runMutation(decisions.correct, { ...args, actor: ctx.actor, readSinceMs: nowMs });
   },
 });

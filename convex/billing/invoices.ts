@@ -1,15 +1,29 @@
 import { v } from "convex/values";
+import { itemViewValidator } from "../../lib/stripe/invoice-items";
 import { invoiceViewValidator } from "../../lib/stripe/invoices";
-import { operatorOrServiceQuery, requireCustomer } from "../lib/functions";
+import { operatorOrServiceQuery, operatorQuery, requireCustomer } from "../lib/functions";
 import { listInvoices } from "../model/invoices/store";
+import { listWaived, waivedValidator } from "../model/invoices/waived";
+import { recentItems, viewItem } from "../model/providers/stripe/invoiceItems";
 
 export const experimental_reuseContext = true;
 
 export const list = operatorOrServiceQuery({
   allowReadOnly: true,
   args: { externalId: v.string() },
-  returns: v.object({ invoices: v.array(invoiceViewValidator) }),
-  handler: async (ctx, { externalId }) => ({
-    invoices: await listInvoices(ctx, await requireCustomer(ctx, externalId)),
-  }),
+  returns: v.object({ invoices: v.array(invoiceViewValidator), items: v.array(itemViewValidator) }),
+  handler: async (ctx, { externalId }) => {
+    const account = await requireCustomer(ctx, externalId);
+    return {
+      invoices: await listInvoices(ctx, account),
+      items: (await recentItems(ctx, account._id)).map(viewItem),
+    };
+  },
+});
+
+export const waived = operatorQuery({
+  allowReadOnly: true,
+  args: {},
+  returns: v.array(waivedValidator),
+  handler: (ctx) => listWaived(ctx),
 });

@@ -166,6 +166,10 @@ export const ledgerTables = {
     state: outboxValidator,
     /** Stripe's id for the meter of the event name, once it has been looked up. */
     stripeMeterId: v.optional(v.string()),
+    /** The keys of the newest jobs and events that were refunded after Stripe had received their usage. */
+    refundKeys: v.optional(v.array(v.string())),
+    /** The cycle closed short by less than Stripe's minimum payment, so it has no review. */
+    isWaived: v.optional(v.literal(true)),
   }).index("by_meter", ["meterId"]),
 
   /** The meters of the fixed provider. Kept apart from the ledger, so that the two can be compared. */

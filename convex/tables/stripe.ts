@@ -1,6 +1,8 @@
+import { literals } from "convex-helpers/validators";
 import { defineTable } from "convex/server";
 import { v } from "convex/values";
-import { invoiceValidator, invoicingValidator } from "../../lib/stripe/invoices";
+import { itemViewValidator } from "../../lib/stripe/invoice-items";
+import { invoiceValidator, invoicingValidator, OBSTACLES } from "../../lib/stripe/invoices";
 import { priceFactsValidator } from "../../lib/stripe/price-facts";
 
 export const stripeTables = {
@@ -51,5 +53,34 @@ export const stripeTables = {
     /** The part of the difference that is not the subject of another review, and how much of that an operator has accepted. */
     difference: v.string(),
     acceptedDifference: v.optional(v.string()),
+    /** The part of the meters' accepted difference that invoices should have, because it was corrected or invoiced by hand. */
+    settledAmount: v.optional(v.string()),
+    /** While the cycle differs: the amount that nothing explains, and why it cannot be corrected. */
+    open: v.optional(
+      v.object({ amount: v.string(), currency: v.string(), obstacle: v.optional(literals(...OBSTACLES)) }),
+    ),
   }).index("by_account", ["accountId", "cycle"]),
+
+  /** Amounts for subscribers' next invoices. Written by model/providers/stripe/invoiceItems.ts and model/invoices/items.ts. */
+  invoiceItems: defineTable({
+    ...itemViewValidator.fields,
+    accountId: v.id("accounts"),
+    stripeCustomerId: v.string(),
+    subscriptionId: v.string(),
+    itemId: v.optional(v.string()),
+    /** Stripe's reason for a rejection. */
+    error: v.optional(v.string()),
+    /** It failed, and an adjustment that was not sent has reversed it. */
+    isReversed: v.optional(v.literal(true)),
+  })
+    .index("by_account", ["accountId"])
+    .index("by_cycle", ["accountId", "cycle"]),
+
+  /** Written by model/invoices/waived.ts. */
+  waivedTotals: defineTable({
+    month: v.string(),
+    currency: v.string(),
+    amount: v.string(),
+    cycleCount: v.number(),
+  }).index("by_month", ["month", "currency"]),
 };

@@ -14,6 +14,8 @@ export const adjustmentValidator = v.object({
   amount: v.string(),
   currency: v.string(),
   reason: v.string(),
+  /** Set if Stripe was asked to put it on the next invoice. Otherwise the seller collects it. */
+  collector: v.optional(v.literal("stripe")),
   createdAtMs: v.number(),
 });
 export type Adjustment = Infer<typeof adjustmentValidator>;

@@ -58,6 +58,8 @@ export const RETENTION = {
   stripeInvoices: forEver("the evidence of what Stripe charged"),
   invoiceReads: bounded("one per subscriber"),
   invoiceChecks: forEver("one per subscriber and cycle, shown on its statement"),
+  invoiceItems: forEver("the evidence of what a seller asked to have invoiced"),
+  waivedTotals: forEver("one per month and currency"),
   packs: bounded("200"),
   fixedTotals: bounded("one per meter"),
   evidence: removed(

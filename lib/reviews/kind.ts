@@ -1,7 +1,8 @@
 import type { Value } from "convex/values";
 
 export const DECISIONS = ["carry_over", "write_off", "accept", "remove_overrides"] as const;
-export type Decision = (typeof DECISIONS)[number];
+/** `correct` reads Stripe first, so it has its own function. */
+export type Decision = (typeof DECISIONS)[number] | "correct";
 
 /** Who closed a review whose cause is gone, and why. */
 export interface Withdrawal {
@@ -13,6 +14,8 @@ export interface ReviewKind<Facts> {
   readonly name: string;
   /** What the problem means, and what an operator can do about it. */
   readonly about: string;
+  /** Another name and explanation, for some of the facts. */
+  variant?(facts: Facts): { readonly name: string; readonly about: string } | undefined;
   /** The review's `detail`. If the facts have a `url`, it is appended. */
   describe(facts: Facts): string;
   /**

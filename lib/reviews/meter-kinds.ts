@@ -15,9 +15,11 @@ interface LateFacts {
   };
   /** Refunded units that no later usage at the same price has absorbed. */
   readonly overbilledUnits: number;
+  /** The keys of the newest refunded jobs and events whose usage the provider had received. */
+  readonly refundKeys?: string[];
 }
 
-function describeLate({ meter, hasAgreement, late, overbilledUnits }: LateFacts): string {
+function describeLate({ meter, hasAgreement, late, overbilledUnits, refundKeys }: LateFacts): string {
   const { ledgerUnits, sentUnits, acceptedUnits, lateUnits, maybeSentUnits } = late;
   const unconfirmed =
     maybeSentUnits === null ? "" : ` (or ${maybeSentUnits}, which was sent but not confirmed)`;
@@ -30,7 +32,8 @@ function describeLate({ meter, hasAgreement, late, overbilledUnits }: LateFacts)
     overbilledUnits > 0 && overbilledUnits !== -lateUnits
       ? `. ${lateUnits + overbilledUnits} units are late, and ${overbilledUnits} at another price were refunded`
       : "";
-  return totals + moved + earlier + mixed;
+  const refunds = refundKeys ? `. Refunded: ${refundKeys.map((key) => JSON.stringify(key)).join(", ")}` : "";
+  return totals + moved + earlier + mixed + refunds;
 }
 
 type FailureFacts =
@@ -51,8 +54,15 @@ export const METER_KINDS = {
     name: "Unbilled usage",
     about:
       "This usage was recorded after its meter closed, or under no known agreement. Carry it over, write it off or accept the difference.",
+    variant: ({ refundKeys, late }) =>
+      refundKeys && late.lateUnits < 0
+        ? {
+            name: "Refund not credited yet",
+            about: `Stripe had already received the usage of ${refundKeys.map((key) => JSON.stringify(key)).join(", ")} when it was refunded. Credit it on the next invoice, or issue a credit note in Stripe.`,
+          }
+        : undefined,
     describe: describeLate,
-    decisions: ["carry_over", "write_off", "accept"],
+    decisions: ["correct", "carry_over", "write_off", "accept"],
     evidence: "meter",
   }),
   closed_cycle_drift: kind<{ meter: string; providerUnits: number | null; ledgerUnits: number }>({

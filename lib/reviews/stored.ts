@@ -1,4 +1,5 @@
 import { isSameValue } from "../shared/same-value.ts";
+import type { ReviewKind } from "./kind.ts";
 import { detailOf, type FactsOf, type KindName, KINDS } from "./kinds.ts";
 
 /* Reads stored reviews. Those of version 0.3 and earlier have no facts, so this is the only code that parses a review's text. */
@@ -42,4 +43,11 @@ export function isSameProblem<Name extends KindName>(
   if (name === "stripe_usage_discarded")
     return isSameValue(identity, [factOf(review, "cycle"), factOf(review, "usage")]);
   return review.detail === detailOf(name, facts);
+}
+
+/** The review's heading, and what an operator can do about it. */
+export function titleOf({ kind, facts }: StoredReview): { name: string; about: string } {
+  const declared: ReviewKind<never> = KINDS[kind];
+  const { name, about } = (facts && declared.variant?.(facts as never)) ?? declared;
+  return { name, about };
 }

@@ -100,7 +100,7 @@ export const STRIPE_KINDS = {
   stripe_item_missing: kind<{ subscriptionId: string; planKey: string; features: string[] }>({
     name: "Usage price missing in Stripe",
     about:
-      "The subscription's metered items do not match the features, so Stripe may not invoice all usage. Add the plan's price in Stripe, or correct the feature's event name.",
+      "The subscription's metered items do not match the features, so Stripe may not invoice all usage. Sync the plan and move its subscribers before the cycle ends, or correct the feature's event name.",
     describe: ({ subscriptionId, planKey, features }) =>
       features.length === 0
         ? `No feature is sent to the meter of an item of the subscription ${subscriptionId}.`
@@ -147,8 +147,19 @@ export const STRIPE_KINDS = {
   stripe_invoice_differs: kind<{ explanation: string; url: string }>({
     name: "Invoice differs from statement",
     about:
-      "Stripe invoiced another amount of usage than the statement has. Correct it in Stripe and check again, or accept the difference.",
+      "Stripe invoiced another amount of usage than the statement has. Put the difference on the next invoice, correct it in Stripe, or accept it.",
     describe: ({ explanation }) => explanation,
+    decisions: ["correct", "accept"],
+  }),
+  stripe_adjustment_failed: kind<{ key: string; amount: string; cause: string; isAtStripe: boolean }>({
+    name: "Adjustment not invoiced",
+    about:
+      "This adjustment is on the statement, but on no invoice. To try again, reverse it and add a new one. Or settle it in Stripe, and accept this review.",
+    describe: ({ key, amount, cause, isAtStripe }) =>
+      `The adjustment ${JSON.stringify(key)} of ${amount} was not invoiced, because ${cause}.` +
+      (isAtStripe ? " Delete its pending item in Stripe before you settle it in another way." : ""),
+    identity: ONCE,
+    withdrawal: { actor: "Stripe", note: "the adjustment has reached Stripe" },
   }),
   stripe_invoice_uncollected: kind<{ invoice: string; amount: string; status: string; url: string }>({
     name: "Invoice not collected",

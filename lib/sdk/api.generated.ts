@@ -626,6 +626,15 @@ export interface Operations {
        * It had already been refunded
        */
       replayed: boolean;
+      /**
+       * `billed_by_stripe`: Stripe has already received refunded usage of this cycle that is worth `amount`
+       */
+      warnings?: {
+        code: string;
+        message: string;
+        amount: string;
+        currency: string;
+      }[];
     };
   };
   getUsageSummary: {
@@ -899,6 +908,10 @@ export interface Operations {
         amount: string;
         currency: string;
         reason: string;
+        /**
+         * Set if it goes on the subscriber's next Stripe invoice. Otherwise you collect it
+         */
+        collector?: "stripe";
         createdAtMs: number;
       }[];
       /**
@@ -1013,6 +1026,10 @@ export interface Operations {
          * The credit notes on that usage
          */
         creditedAmount: string | null;
+        /**
+         * A shortfall below Stripe's minimum payment, which was accepted without a review
+         */
+        waivedAmount?: string;
         checkedAtMs: number | null;
       };
       /**
@@ -1097,6 +1114,10 @@ export interface Operations {
         amount: string;
         currency: string;
         reason: string;
+        /**
+         * Set if it goes on the subscriber's next Stripe invoice. Otherwise you collect it
+         */
+        collector?: "stripe";
         createdAtMs: number;
       };
       created: boolean;
@@ -2193,6 +2214,10 @@ export interface Operations {
         amount: string;
         currency: string;
         reason: string;
+        /**
+         * Set if it goes on the subscriber's next Stripe invoice. Otherwise you collect it
+         */
+        collector?: "stripe";
         createdAtMs: number;
       }[];
       /**
@@ -2307,6 +2332,10 @@ export interface Operations {
          * The credit notes on that usage
          */
         creditedAmount: string | null;
+        /**
+         * A shortfall below Stripe's minimum payment, which was accepted without a review
+         */
+        waivedAmount?: string;
         checkedAtMs: number | null;
       };
       /**
@@ -4830,6 +4859,30 @@ export interface Operations {
          */
         url: string | null;
       }[];
+      /**
+       * The newest 100 amounts that you asked Holdfast to put on an invoice
+       */
+      items: {
+        /**
+         * The adjustment's key, or the id of the corrected review
+         */
+        key: string;
+        source: "adjustment" | "correction";
+        cycle: string;
+        /**
+         * A credit is negative
+         */
+        amount: string;
+        currency: string;
+        description: string;
+        /**
+         * unsent: Stripe has not confirmed it yet. pending: it waits for the next invoice. failed: it gets a review
+         */
+        status: "unsent" | "pending" | "invoiced" | "failed";
+        failure?: "rejected" | "subscription_ended" | "deleted" | "voided" | "other_amount";
+        invoiceId?: string;
+        createdAtMs: number;
+      }[];
     };
   };
   checkInvoices: {
@@ -4902,6 +4955,10 @@ export interface Operations {
          * Why it was skipped
          */
         reason?: string;
+        /**
+         * Usage prices that the subscription lacked and gets at once, even if it was skipped
+         */
+        addedPriceIds?: string[];
       }[];
       /**
        * Send it to continue. null after the last page
@@ -7034,6 +7091,20 @@ export interface Operations {
           acceptedUnits?: number;
         } | null;
         /**
+         * Set on an open review about a Stripe subscriber's invoice, as of the last read of Stripe
+         */
+        correction?: {
+          /**
+           * What the decision correct would put on the next invoice. A credit is negative
+           */
+          amount?: string;
+          currency?: string;
+          /**
+           * Set instead of amount: why correct would be refused
+           */
+          obstacle?: string;
+        };
+        /**
          * withdrawn: the cause cleared before the review was resolved. The note has the reason
          */
         status: "open" | "decided" | "withdrawn";
@@ -7050,9 +7121,13 @@ export interface Operations {
     input: {
       reviewId: string;
       /**
-       * remove_overrides resolves an own_limits review by removing the settings that it lists
+       * correct puts a subscriber's difference on its next Stripe invoice. remove_overrides resolves an own_limits review by removing the settings that it lists
        */
-      decision: "carry_over" | "write_off" | "accept" | "remove_overrides";
+      decision: "carry_over" | "write_off" | "accept" | "remove_overrides" | "correct";
+      /**
+       * Required for correct: the review's `correction.amount`. The request fails if that has changed
+       */
+      amount?: string;
       /**
        * The total billed for the closed meter. Required if the last report was not confirmed. In a Stripe review, the total at Stripe
        */
@@ -7087,6 +7162,20 @@ export interface Operations {
           maybeSentUnits: number | null;
           acceptedUnits?: number;
         } | null;
+        /**
+         * Set on an open review about a Stripe subscriber's invoice, as of the last read of Stripe
+         */
+        correction?: {
+          /**
+           * What the decision correct would put on the next invoice. A credit is negative
+           */
+          amount?: string;
+          currency?: string;
+          /**
+           * Set instead of amount: why correct would be refused
+           */
+          obstacle?: string;
+        };
         /**
          * withdrawn: the cause cleared before the review was resolved. The note has the reason
          */
@@ -7543,6 +7632,10 @@ export interface CustomerStatement {
     amount: string;
     currency: string;
     reason: string;
+    /**
+     * Set if it goes on the subscriber's next Stripe invoice. Otherwise you collect it
+     */
+    collector?: "stripe";
     createdAtMs: number;
   }[];
   /**
@@ -7657,6 +7750,10 @@ export interface CustomerStatement {
      * The credit notes on that usage
      */
     creditedAmount: string | null;
+    /**
+     * A shortfall below Stripe's minimum payment, which was accepted without a review
+     */
+    waivedAmount?: string;
     checkedAtMs: number | null;
   };
   /**

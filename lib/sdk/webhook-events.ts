@@ -24,6 +24,8 @@ interface Bill {
     amount: string;
     currency: string;
     reason: string;
+    /** Set if it goes on the subscriber's next Stripe invoice. Otherwise you collect it. */
+    collector?: "stripe";
     createdAtMs: number;
   }[];
   lines: {

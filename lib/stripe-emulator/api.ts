@@ -1,4 +1,5 @@
 import { Account } from "./account.ts";
+import { DAY } from "./periods.ts";
 import { answer } from "./routes.ts";
 import { catchUp } from "./time.ts";
 import { type Answer, failure } from "./wire.ts";
@@ -24,7 +25,7 @@ export class StripeApi extends Account {
   fault: (customer: string, method: string, path: string) => StripeFault | null = () => null;
   /** Holds back a response that has already been computed. */
   delay: (method: string, path: string, form: URLSearchParams) => Promise<void> | undefined = () => undefined;
-  private readonly firstResponses = new Map<string, Answer>();
+  private readonly firstResponses = new Map<string, { response: Answer; at: number }>();
 
   /** Renews, finalizes, expires and cancels, up to now. Every request does this first. */
   catchUp(): void {
@@ -41,9 +42,11 @@ export class StripeApi extends Account {
 
     const idempotencyKey = request.headers.get("idempotency-key");
     const replay = this.firstResponses.get(idempotencyKey ?? "");
-    if (replay !== undefined) return toResponse(replay);
+    if (replay !== undefined && replay.at > this.now() - DAY) return toResponse(replay.response);
     const response = this.respond(request.method, pathname, form);
-    if (idempotencyKey !== null) this.firstResponses.set(idempotencyKey, response);
+    // Stripe keeps the response for a day, even a server error. It keeps none for a request that it did not start.
+    if (idempotencyKey !== null && response.status !== 429 && response.status !== 403)
+      this.firstResponses.set(idempotencyKey, { response, at: this.now() });
     await this.delay(request.method, pathname, form);
     return toResponse(response);
   };

@@ -2,8 +2,10 @@ import { z } from "zod";
 import { createCreditNote } from "./corrections.ts";
 import { created, type Handler, matches, none, route } from "./handler.ts";
 import { subscriptionOf } from "./invoices.ts";
-import { creditNoteParams } from "./params.ts";
-import { flag, found, optional, page, paging, text } from "./wire.ts";
+import { addPendingItem, oneOffLine } from "./lines.ts";
+import { creditNoteParams, invoiceItemParams } from "./params.ts";
+import { hasEnded } from "./subscriptions.ts";
+import { flag, found, optional, page, paging, Refusal, text } from "./wire.ts";
 
 export const INVOICE_ROUTES: Readonly<Record<string, Handler<unknown>>> = {
   "GET invoices": route(
@@ -39,6 +41,16 @@ export const INVOICE_ROUTES: Readonly<Record<string, Handler<unknown>>> = {
         params,
       ),
   ),
+  "POST invoiceitems": route(invoiceItemParams, (account, { customer, subscription: id, ...fields }) => {
+    const subscription = id === undefined ? undefined : found(account.subscriptions, "subscription", id);
+    if (subscription && (hasEnded(subscription) || subscription.customer !== customer))
+      throw new Refusal(`The customer has no running subscription ${id}`);
+    if (subscription && subscription.currency !== fields.currency)
+      throw new Refusal("You cannot combine currencies on a single customer");
+    const item = addPendingItem(account, customer, oneOffLine(account, fields));
+    item.internal.subscription = id ?? null;
+    return item;
+  }),
   "GET invoice_payments": route(
     optional({
       ...paging,

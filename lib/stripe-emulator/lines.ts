@@ -130,7 +130,7 @@ export function cutUsage(account: Account, subscription: Subscription, item: Ite
 }
 
 export type OneOff = Pick<Line, "amount"> &
-  Partial<Pick<Line, "currency" | "description" | "metadata" | "period">>;
+  Partial<Pick<Line, "currency" | "description" | "discountable" | "metadata" | "period">>;
 
 export function oneOffLine(account: Account, { currency = "usd", ...fields }: OneOff): Line {
   return {

@@ -103,6 +103,20 @@ export const customerParams = optional({
   test_clock: text,
 });
 
+export const invoiceItemParams = optional({
+  description: text,
+  discountable: flag,
+  metadata,
+  subscription: text,
+}).extend({
+  customer: text,
+  currency,
+  amount: z
+    .string()
+    .regex(/^-?\d{1,8}$/, "must be a whole number of at most 8 digits")
+    .transform(Number),
+});
+
 export const creditNoteParams = optional({
   email_type: z.literal("none"),
   out_of_band_amount: integer,

@@ -168,3 +168,10 @@ export async function changeAtPeriodEnd(
     }),
   );
 }
+
+/** A new metered item bills the usage that is sent from now on, and makes no invoice. */
+export async function addMeteredItems(stripe: Stripe, id: string, items: readonly Item[]): Promise<void> {
+  await checked(
+    stripe.subscriptions.update(id, { items: items.map(withoutMeter), proration_behavior: "none" }),
+  );
+}

@@ -2,7 +2,8 @@ import type { Cycle } from "../billing/cycle.ts";
 import { formatMoney, fromScaled, rounded, sum, toScaled } from "../billing/money.ts";
 import { DAY_MS, MINUTE_MS } from "../shared/durations.ts";
 import { fromMinor } from "./amounts.ts";
-import { CYCLE_MARK, type Invoice, type Invoicing, type UsageLine } from "./invoices.ts";
+import { CYCLE_MARK, type Invoice, type Invoicing, type OBSTACLES, type UsageLine } from "./invoices.ts";
+import { isBelowMinimum } from "./limits.ts";
 
 /* Compares the usage of one ended cycle with the usage lines of invoices. Fees are not compared: Stripe is their record. */
 
@@ -23,7 +24,11 @@ export interface Evidence {
   /** When the customer's usage was sent to Stripe. */
   readonly links: readonly { readonly fromMs: number; readonly untilMs: number | null }[];
   readonly invoices: readonly Invoice[];
+  /** The amounts of Holdfast's corrections that wait for the next invoice. They are not among `pendingItems`. */
+  readonly awaited: readonly string[];
   readonly pendingItems: readonly UsageLine[];
+  /** Another review of the cycle is open, so an operator decides about even a small shortfall. */
+  readonly isInReview: boolean;
   /** Parts of the difference that an operator has accepted. Positive if they were not invoiced. */
   readonly accepted: readonly string[];
 }
@@ -68,11 +73,13 @@ export function invoicesOfCycle({ cycle, invoices }: Pick<Evidence, "cycle" | "i
     .filter(({ lines }) => lines.length > 0);
 }
 
+/** Oldest first. */
+const renewalsAfter = ({ cycle, invoices }: Evidence): Invoice[] =>
+  invoices.filter(({ isRenewal, createdAtMs }) => isRenewal && createdAtMs >= cycle.endMs - SKEW_MS);
+
 function isFinal(evidence: Evidence, nowMs: number): boolean {
-  const { cycle, invoices } = evidence;
-  const renewals = invoices.filter(
-    ({ isRenewal, createdAtMs }) => isRenewal && createdAtMs >= cycle.endMs - SKEW_MS,
-  );
+  const { cycle } = evidence;
+  const renewals = renewalsAfter(evidence);
   const hasDraft = [...renewals, ...invoicesOfCycle(evidence)].some(({ status }) => status === "draft");
   return nowMs >= cycle.endMs + FINAL_AFTER_MS || (renewals.length > 0 && !hasDraft);
 }
@@ -108,7 +115,7 @@ export function compareInvoices(evidence: Evidence, nowMs: number): Invoicing {
 
   // Stripe rounds each line, and has one for each tier.
   const tolerance = toScaled(fromMinor(Math.max(lines.length, evidence.expectedLines), currency));
-  const missing = toScaled(expected) - invoiced;
+  const missing = toScaled(expected) - invoiced - toScaled(sum(evidence.awaited));
   const isExplainedBy = (parts: readonly bigint[]): boolean =>
     missing >= parts.reduce((low, part) => (part < 0n ? low + part : low), -tolerance) &&
     missing <= parts.reduce((high, part) => (part > 0n ? high + part : high), tolerance);
@@ -116,8 +123,15 @@ export function compareInvoices(evidence: Evidence, nowMs: number): Invoicing {
   const explained = [credited, ...evidence.accepted.map(toScaled)];
   const unassigned = toScaled(sum(invoices.map(({ unassignedCredit }) => unassignedCredit)));
   if (unassigned > 0n && isExplainedBy([...explained, -unassigned])) return unchecked("credit_without_lines");
-  if (isExplainedBy([])) return { ...amounts, status: "matches" };
-  if (isExplainedBy(explained)) return { ...amounts, status: "accepted" };
+  const settled = (status: Invoicing["status"]): Invoicing => ({
+    ...amounts,
+    status: evidence.awaited.length > 0 ? "pending" : status,
+  });
+  if (isExplainedBy([])) return settled("matches");
+  if (isExplainedBy(explained)) return settled("accepted");
+  const waivedAmount = unexplainedAmount(evidence, amounts);
+  if (missing > 0n && !evidence.isInReview && isBelowMinimum(waivedAmount, currency))
+    return { ...settled("accepted"), waivedAmount };
   if (evidence.invoices.some((invoice) => invoice.lines.some((line) => crosses(evidence, line))))
     return unchecked("period_differs");
   if (missing < 0n && lines.some((line) => exceedsLinks(evidence, line))) return unchecked("period_differs");
@@ -125,39 +139,65 @@ export function compareInvoices(evidence: Evidence, nowMs: number): Invoicing {
   return doubt === undefined ? { ...amounts, status: "differs" } : unchecked(doubt);
 }
 
-/** The text of a review: the amounts, the likely cause and what to enter in Stripe. */
-export function describeDifference(
-  evidence: Evidence,
-  { expectedAmount, invoicedAmount, creditedAmount }: Invoicing,
+type Amounts = Pick<Invoicing, "expectedAmount" | "invoicedAmount" | "creditedAmount">;
+
+/** What is missing from the invoices, or negative if they have too much. Credit notes and accepted amounts only reduce it. */
+export function unexplainedAmount(
+  { awaited, accepted, currency }: Evidence,
+  { expectedAmount, invoicedAmount, creditedAmount }: Amounts,
 ): string {
-  const { cycle, currency, pendingItems } = evidence;
+  const missing = toScaled(expectedAmount ?? "0") - toScaled(sum([invoicedAmount ?? "0", ...awaited]));
+  const parts = [creditedAmount ?? "0", ...accepted].filter((part) => Number(part) > 0 === missing > 0n);
+  const rest = missing - toScaled(sum(parts));
+  return rounded(fromScaled(rest > 0n === missing > 0n ? rest : 0n), currency);
+}
+
+type Obstacle = (typeof OBSTACLES)[number];
+
+const WAIT = "still has usage of this cycle. Charge nothing until that is on a final invoice";
+export const OBSTACLE_TEXTS: Readonly<Record<Obstacle, string>> = {
+  draft: `A draft invoice ${WAIT}`,
+  pending_update: `An unpaid change of the subscription ${WAIT}`,
+  pending_item: `A pending invoice item ${WAIT}`,
+  discounted:
+    "The cycle's usage has a discount, which Holdfast cannot apply. Settle the difference in Stripe",
+};
+
+export function obstacleOf(evidence: Evidence): Obstacle | undefined {
+  const invoices = invoicesOfCycle(evidence);
+  if (invoices.some(({ status }) => status === "draft")) return "draft";
+  if (invoices.some(({ isPendingUpdate }) => isPendingUpdate)) return "pending_update";
+  if (evidence.pendingItems.some((item) => isOf(evidence.cycle, item))) return "pending_item";
+  // An invoice that has only an item naming the cycle is a later one, whose discount did not apply to the cycle.
+  const metered = invoices.filter(({ lines }) => lines.some(({ cycle }) => cycle === undefined));
+  const isDiscounted = [...metered, ...renewalsAfter(evidence).slice(0, 1)].some((each) => each.isDiscounted);
+  return isDiscounted ? "discounted" : undefined;
+}
+
+/** The text of a review: the amounts, the likely cause and what to enter in Stripe. */
+export function describeDifference(evidence: Evidence, invoicing: Invoicing): string {
+  const { cycle, currency } = evidence;
   const money = (scaled: bigint): string => formatMoney(fromScaled(scaled < 0n ? -scaled : scaled), currency);
-  const [expected, invoiced] = [toScaled(expectedAmount ?? "0"), toScaled(invoicedAmount ?? "0")];
-  const parts = [creditedAmount ?? "0", ...evidence.accepted].filter(
-    (part) => Number(part) > 0 === expected > invoiced,
-  );
-  const settled = toScaled(sum(parts));
-  const rest = money(expected - invoiced - settled);
+  const [expected, invoiced] = [
+    toScaled(invoicing.expectedAmount ?? "0"),
+    toScaled(invoicing.invoicedAmount ?? "0"),
+  ];
+  const rest = toScaled(unexplainedAmount(evidence, invoicing));
+  const settled = expected - invoiced - rest;
   const summary =
     `The statement for ${cycle.name} has ${money(expected)} of usage, and Stripe invoiced ${formatMoney(fromScaled(invoiced), currency)}.` +
-    (settled === 0n ? "" : ` ${money(settled)} of the difference was credited or accepted earlier.`);
-
-  const invoices = invoicesOfCycle(evidence);
-  const [waiting] =
-    Object.entries({
-      "A draft invoice": invoices.some(({ status }) => status === "draft"),
-      "An unpaid change of the subscription": invoices.some(({ isPendingUpdate }) => isPendingUpdate),
-      "A pending invoice item": pendingItems.some((item) => isOf(cycle, item)),
-    }).find(([, applies]) => applies) ?? [];
-  if (waiting !== undefined)
-    return `${summary} ${waiting} still has usage of this cycle. Charge nothing until that is on a final invoice.`;
+    (settled === 0n
+      ? ""
+      : ` ${money(settled)} of the difference was credited, corrected or accepted earlier.`);
+  const obstacle = obstacleOf(evidence);
+  if (obstacle !== undefined && obstacle !== "discounted") return `${summary} ${OBSTACLE_TEXTS[obstacle]}.`;
 
   const repriced = "usage may have been sent to Stripe after a change of its price";
-  if (invoiced > expected)
-    return `${summary} Another sender may use the meter, two prices may bill it, or ${repriced}. To return the difference, issue a credit note of ${rest} on the usage line.`;
-  const voided = invoices.find(({ status }) => status === "void");
+  if (rest < 0n)
+    return `${summary} Another sender may use the meter, two prices may bill it, or ${repriced}. To return the difference yourself, issue a credit note of ${money(rest)} on the usage line.`;
+  const voided = invoicesOfCycle(evidence).find(({ status }) => status === "void");
   const cause = voided
     ? `The invoice ${voided.number ?? voided.id} was voided with usage on it`
     : `A metered price may have been missing or replaced, or ${repriced}`;
-  return `${summary} ${cause}. To collect the difference, invoice an item of ${rest} with the metadata ${CYCLE_MARK} = ${cycle.name}.`;
+  return `${summary} ${cause}. To collect the difference yourself, invoice an item of ${money(rest)} with the metadata ${CYCLE_MARK} = ${cycle.name}.`;
 }

@@ -81,6 +81,7 @@ function headerOf(invoice: Stripe.Invoice, nowMs: number): ReadInvoice {
     ),
     isRenewal: reason === "subscription_cycle",
     isPendingUpdate,
+    isDiscounted: hasDiscount(invoice, invoice.lines.data) || undefined,
     finalizedAtMs: finalizedAt === null ? null : finalizedAt * SECOND_MS,
     isUnpaid:
       status === "open" && invoice.amount_remaining > 0 && isLate && !isOffer && subscription !== undefined,
@@ -89,6 +90,10 @@ function headerOf(invoice: Stripe.Invoice, nowMs: number): ReadInvoice {
       priceIds: subscription.items.data.map(({ price }) => price.id),
     },
   };
+}
+
+function hasDiscount(invoice: Stripe.Invoice, lines: readonly Stripe.InvoiceLineItem[]): boolean {
+  return invoice.discounts.length > 0 || lines.some(({ discount_amounts: amounts }) => amounts?.length);
 }
 
 /** A bank debit takes days, and its invoice is open meanwhile. */
@@ -125,9 +130,7 @@ async function readDetails(
       if (line.priceId === null && (isProration || each.parent?.subscription_item_details))
         return { ...line, doubt: "unknown_line" };
       // The amount of a proration already includes its discount.
-      const isDiscounted =
-        invoice.discounts.length > 0 || all.some(({ discount_amounts: amounts }) => amounts?.length);
-      return isProration && isDiscounted ? { ...line, doubt: "discounted_proration" } : line;
+      return isProration && hasDiscount(invoice, all) ? { ...line, doubt: "discounted_proration" } : line;
     });
   return { lines, unassignedCredit: amountOf(credits.get(undefined) ?? 0, currency) };
 }
@@ -150,6 +153,10 @@ function lineOf({
     amount: amountOf(amount, currency),
     credited: "0",
   };
+}
+
+export function listItems(stripe: Stripe, customer: string): Promise<Stripe.InvoiceItem[]> {
+  return readAll((page) => stripe.invoiceItems.list({ customer, ...page }));
 }
 
 /** The items that wait for the customer's next invoice. */

@@ -43,6 +43,7 @@ const headerValidator = invoiceViewValidator.extend({
   credited: v.string(),
   isRenewal: v.boolean(),
   isPendingUpdate: v.boolean(),
+  isDiscounted: v.optional(v.literal(true)),
 });
 
 export const invoiceValidator = headerValidator.extend({
@@ -73,6 +74,9 @@ export const UNCHECKED_REASONS = [
   "before_first_read",
 ] as const;
 
+/** Why a difference cannot be put on the next invoice. */
+export const OBSTACLES = ["draft", "pending_update", "pending_item", "discounted"] as const;
+
 /** How the usage on a statement compares with the usage on invoices. */
 export const invoicingValidator = v.object({
   status: literals(...INVOICING_STATUSES),
@@ -81,6 +85,8 @@ export const invoicingValidator = v.object({
   invoicedAmount: nullableString,
   /** Credit notes, which `invoicedAmount` already deducts. */
   creditedAmount: nullableString,
+  /** A shortfall that was accepted without a review, because it is below Stripe's minimum payment. */
+  waivedAmount: v.optional(v.string()),
   checkedAtMs: v.union(v.number(), v.null()),
 });
 export type Invoicing = Infer<typeof invoicingValidator>;

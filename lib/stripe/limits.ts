@@ -18,6 +18,11 @@ const PAYMENT_MIN: Readonly<Record<string, string>> = {
   JPY: "50",
 };
 
+/** In a currency whose minimum is not known, only 0 counts. */
+export function isBelowMinimum(amount: string, currency: string): boolean {
+  return toScaled(amount) === 0n || toScaled(amount) < toScaled(PAYMENT_MIN[currency] ?? "0");
+}
+
 export function packError({ key, amount, currency }: Pack): string | null {
   const least = PAYMENT_MIN[currency] ?? "0";
   if (toScaled(amount) >= toScaled(least)) return null;

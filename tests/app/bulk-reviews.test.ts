@@ -88,12 +88,16 @@ test("a bulk decision that is sent twice bills once, and reports the reviews tha
   await record("even later", 5, ["c3"]);
   const keys = { serverSecret: SERVER_SECRET, keyHash: hashApiKey(OPERATOR) };
   const lostId = reviews.find(({ account }) => account?.name === "c7")!.id;
-  const decide: Parameters<typeof decideAll>[0] = async (args) => {
+  const decide: Parameters<typeof decideAll>[0]["decide"] = async (args) => {
     if (args.reviewId === lostId) throw new Error("connection lost");
     return await backend.mutation("reviews:decide", { ...keys, ...args });
   };
   const request = { decision: "carry_over", note: null } as const;
-  const runs = await Promise.all([1, 2].map(() => decideAll(decide, reviews, request, () => undefined)));
+  const runs = await Promise.all(
+    [1, 2].map(() =>
+      decideAll({ decide, correct: () => expect.unreachable() }, reviews, request, () => undefined),
+    ),
+  );
   for (const failures of runs)
     expect(Object.fromEntries(failures.map(({ review, reason }) => [review.account?.name, reason]))).toEqual({
       c3: expect.stringContaining("changed from 130 to 135"),

@@ -34,7 +34,8 @@ test("a customer goes from Checkout to a paid renewal, and its statement matches
   afterPageAction(() => deliver(stack.url));
   try {
     const operator = bearer(`${stack.url}/api/v1`, stack.operatorKey);
-    const service = bearer(`${stack.url}/api/v1`, (await operator("/service-keys", {})).json.secret);
+    const { secret } = (await operator("/service-keys", {})).json;
+    const service = bearer(`${stack.url}/api/v1`, secret);
     const press = (name: string) => page.getByRole("button", { name, exact: true }).click();
     const region = (name: string) => page.getByRole("region", { name, exact: true });
     const link = async (): Promise<string> =>
@@ -51,6 +52,11 @@ test("a customer goes from Checkout to a paid renewal, and its statement matches
       await page.setViewportSize({ width: 390, height: 844 });
       await expect.poll(() => scrollWidth(page), what).toBeLessThanOrEqual(390);
       await page.setViewportSize({ width: 1280, height: 720 });
+    };
+    const advanceTo = async (atMs: number) => {
+      const advanceMs = Math.ceil(atMs - nowMs());
+      replaceClock(clock, moveClock(parseClockState(readFileSync(clock, "utf8")), Date.now(), { advanceMs }));
+      await deliver(stack.url);
     };
     await operator("/plans/pro", PRO, "PUT");
     await operator("/plans/pro/stripe-sync", {});
@@ -77,9 +83,7 @@ test("a customer goes from Checkout to a paid renewal, and its statement matches
     const { accountId, stripeCustomerId, subscription } = (await service("/customers/acme")).json.customer;
     stripe.declining.add(stripeCustomerId);
     await page.goto("about:blank");
-    const advanceMs = Math.ceil(subscription.periodEndMs + 3 * HOUR_MS - nowMs());
-    replaceClock(clock, moveClock(parseClockState(readFileSync(clock, "utf8")), Date.now(), { advanceMs }));
-    await deliver(stack.url);
+    await advanceTo(subscription.periodEndMs + 3 * HOUR_MS);
     await expect
       .poll(async () => (await service("/customers/acme/invoices")).json.invoices[0].status, {
         timeout: 45_000,
@@ -132,6 +136,45 @@ test("a customer goes from Checkout to a paid renewal, and its statement matches
     bill(-500);
     await press("Check again");
     await expect(page.getByText("No open reviews")).toBeVisible();
+
+    // Support refunds that cycle's usage and credits it, and then gives $5 back.
+    await page.request.post(`${stack.url}/api/v1/usage/refunds`, {
+      headers: { authorization: `Bearer ${secret}`, "holdfast-customer": "acme" },
+      data: { eventKey: "e" },
+    });
+    await operator("/ops/report", {});
+    await operator(`/accounts/${accountId}/invoices/check`, {});
+    await page
+      .getByRole("listitem")
+      .filter({ hasText: "Refund not credited yet" })
+      .getByRole("button", { name: /^Resolve/ })
+      .click();
+    await expect(page.getByRole("dialog")).toContainText(
+      "Stripe credits $50.00 on the customer's next invoice",
+    );
+    await page.getByRole("radio", { name: "Put on the next invoice" }).check();
+    await check("correction");
+    await press("Put on the next invoice");
+    await expect(page.getByText("No open reviews")).toBeVisible();
+    await page.goto(`${stack.siteUrl}/ops/accounts/${accountId}?tab=statement`);
+    await press("Adjust statement");
+    await page.getByLabel("Amount").fill("5");
+    await page.getByLabel("Reason").fill("Outage on Monday");
+    await check("adjustment");
+    await press("Add adjustment");
+    const items = page.getByRole("list", { name: "Adjustments and corrections" }).getByRole("listitem");
+    await expect(items).toHaveText([
+      /Outage on MondayWaits for the next invoice-\$5\.00/,
+      /Waits.*-\$50\.00/,
+    ]);
+    await check("items");
+    const endMs = (await service("/customers/acme")).json.customer.subscription.periodEndMs;
+    await page.goto("about:blank");
+    await advanceTo(endMs + 3 * HOUR_MS);
+    await signIn();
+    await page.goto(`${stack.siteUrl}/ops/accounts/${accountId}?tab=statement`);
+    await expect(items).toHaveText([/On the invoice TEST/, /On the invoice TEST/], { timeout: 45_000 });
+    await expect(region("Invoices")).toContainText("paid-$55.00");
   } finally {
     await stack.stop();
     await close();

@@ -171,7 +171,7 @@ test("an adjustment is immutable, audited and exported, fixes the anchor, and co
     expect((await adjust(shop, `k${count}`)).status).toBe(count < ADJUSTMENTS_PER_CYCLE_MAX ? 201 : 409);
 });
 
-test("only the cycles that a Stripe subscription bills are refused", async () => {
+test("a former subscriber is refused only for the cycles that Stripe billed", async () => {
   const shop = await openStripeShop();
   const buyer = await shop.signUp();
   const statusIn = async (name: string): Promise<number> =>
@@ -180,7 +180,6 @@ test("only the cycles that a Stripe subscription bills are refused", async () =>
   await shop.days(2);
   await buyer.subscribe("pro");
   await shop.deliver();
-  expect(await statusIn("2026-10.2")).toBe(409);
   await shop.days(31);
   await buyer.cancel();
   await shop.days(30.1);

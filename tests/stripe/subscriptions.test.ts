@@ -345,6 +345,7 @@ const CASES: [string, (scene: Scene) => Promise<unknown>, object][] = [
     async (s) => {
       await s.deliver();
       await s.operator("PATCH /plans/pro", { prices: { tokens: null, images: "1" } });
+      await s.acme.use(5, { feature: "images" });
       await s.days(1);
       await s.acme.use(1500);
     },
@@ -409,10 +410,11 @@ const CASES: [string, (scene: Scene) => Promise<unknown>, object][] = [
     { plan: "free", total: "27.00", reviews: ["stripe_usage_discarded"] },
   ],
   [
-    "a price that the subscription has no item for opens a review",
+    "usage at a price that the subscription has no item for opens a review",
     async (s) => [
       await s.deliver(),
       await s.operator("PATCH /plans/pro", { prices: { images: "1" } }),
+      await s.acme.use(5, { feature: "images" }),
       await s.days(1),
     ],
     { plan: "pro", reviews: ["stripe_item_missing"] },

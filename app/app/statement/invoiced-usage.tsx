@@ -6,7 +6,11 @@ import { Badge, type Tone } from "../../components/badge.tsx";
 import { formatInstant } from "../../components/format.ts";
 
 const STATUSES: Readonly<Record<Invoicing["status"], readonly [name: string, tone: Tone, about: string]>> = {
-  pending: ["Pending", "accent", "Usage is compared after the cycle has ended and its invoice is final."],
+  pending: [
+    "Pending",
+    "accent",
+    "Usage is compared once the cycle has ended, and its usage and corrections are on final invoices.",
+  ],
   matches: ["Matches", "good", "Fees, discounts and taxes are not compared."],
   differs: ["Differs", "warn", "See Reviews for the likely cause."],
   accepted: ["Difference accepted", "neutral", "Only a further difference opens a review."],
@@ -22,6 +26,8 @@ const REASONS: Readonly<Record<NonNullable<Invoicing["reason"]>, string>> = {
   credit_without_lines: "A credit note does not name the line that it credits.",
   before_first_read: "The cycle ended before invoices were first read.",
 };
+
+const WAIVED = "The shortfall is below Stripe's minimum payment, so it needs no review.";
 
 /** What Stripe invoiced for a statement's usage. Without `hasComparison`, it shows only that amount. */
 export function InvoicedUsage({
@@ -64,7 +70,7 @@ export function InvoicedUsage({
       )}
       {hasComparison && (
         <p className="text-xs text-muted">
-          {reason === undefined ? about : REASONS[reason]}
+          {reason !== undefined ? REASONS[reason] : invoicing.waivedAmount ? WAIVED : about}
           {checkedAtMs !== null && ` Last read ${formatInstant(checkedAtMs)}.`}
         </p>
       )}

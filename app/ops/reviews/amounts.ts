@@ -1,10 +1,10 @@
 import type { Difference } from "../../../convex/model/metering/reviewAmounts.ts";
-import { formatTotal, times } from "../../../lib/billing/money.ts";
+import { formatMoney, formatTotal, times } from "../../../lib/billing/money.ts";
 import { type Amounts, largestFirst } from "../../../lib/business/totals.ts";
 import { formatAmount } from "../../../lib/shared/unit-text.ts";
 import { cycleMonth } from "../../components/cycle-text.ts";
 import { formatUnits } from "../../components/format.ts";
-import type { ReviewView } from "./words.ts";
+import { DECISIONS, type ReviewView } from "./words.ts";
 
 /** A review's difference in words and money. */
 
@@ -69,3 +69,24 @@ export function gapChoicesOf(difference: Difference | null, unitName: UnitName):
     { value: "keep", name: "Keep the difference", consequence: kept },
   ];
 }
+
+/** The choice `correct` with what it does, or with why it is unavailable. Empty unless Stripe invoices the difference. */
+export function correctionChoices({
+  correction,
+}: ReviewView): { value: "correct"; name: string; consequence: string }[] {
+  if (correction === null) return [];
+  const choice = { value: "correct", name: DECISIONS.correct.name } as const;
+  if ("obstacle" in correction) return [{ ...choice, consequence: `Unavailable. ${correction.obstacle}.` }];
+  const { amount, currency } = correction;
+  const effect = `${amount.startsWith("-") ? "credits" : "charges"} ${formatMoney(amount.replace("-", ""), currency)}`;
+  return [
+    {
+      ...choice,
+      consequence: `Stripe ${effect} on the customer's next invoice. The statement does not change.`,
+    },
+  ];
+}
+
+/** The amount that `correct` must be sent with. */
+export const correctionAmount = ({ correction }: ReviewView): string | undefined =>
+  correction !== null && "amount" in correction ? correction.amount : undefined;

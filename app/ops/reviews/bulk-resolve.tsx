@@ -1,9 +1,9 @@
 "use client";
 
-import { useConvex, useMutation, useQuery } from "convex/react";
+import { useAction, useConvex, useMutation, useQuery } from "convex/react";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api";
-import { sumByKey } from "../../../lib/business/totals.ts";
+import { type Amounts, sumByKey } from "../../../lib/business/totals.ts";
 import { Button } from "../../components/button.tsx";
 import { Dialog, DialogActions } from "../../components/dialog.tsx";
 import { CheckField, FormError, TextField } from "../../components/field.tsx";
@@ -13,20 +13,28 @@ import { useList } from "../../components/use-list.ts";
 import { useSending } from "../../components/use-sending.ts";
 import { useUnitName } from "../accounts/customer-cells.tsx";
 import { moneyOf, summaryOf } from "./amounts.ts";
-import { type Batch, BULK_MAX, decideAll, errorText, readBatch } from "./bulk.ts";
+import { type Batch, BULK_MAX, type BulkDecision, decideAll, errorText, readBatch } from "./bulk.ts";
 import { Choices } from "./choices.tsx";
-import { type Decision, DECISIONS, LATE_DECISIONS, type ReviewView } from "./words.ts";
+import { DECISIONS, LATE_DECISIONS, type ReviewView } from "./words.ts";
 
-const CONSEQUENCES: Readonly<Record<Decision, string>> = {
+const CONSEQUENCES: Readonly<Record<BulkDecision, string>> = {
+  correct:
+    "Stripe charges or credits each difference on the subscriber's next invoice. The statements do not change.",
   carry_over: "Bills or credits each difference in the customer's current cycle, at the same price.",
   write_off: "Removes the unbilled usage from the closed statements. It is never billed.",
   accept: "Leaves the statements as they are. Invoice or refund the differences yourself.",
 };
 
-/** Offered while several late-usage reviews match the search. The dialog works on them as they were when it opened. */
-export function BulkResolve({ text }: { text: string }): ReactNode {
+/** Offered while several reviews of the kind match the search. The dialog works on them as they were when it opened. */
+export function BulkResolve({
+  text,
+  kind,
+}: {
+  text: string;
+  kind: "late_usage" | "stripe_invoice_differs";
+}): ReactNode {
   const convex = useConvex();
-  const filter = { status: "open", kind: "late_usage", ...(text !== "" && { text }) } as const;
+  const filter = { status: "open", kind, ...(text !== "" && { text }) } as const;
   const { page, hasMore } = useList(api.screensOperators.reviews, filter);
   const isAdmin = useQuery(api.access.operatorKeys.me, {})?.role === "admin";
   const [opened, setOpened] = useState<{ batch: Batch; count: number } | null>(null);
@@ -68,10 +76,16 @@ export function BulkResolve({ text }: { text: string }): ReactNode {
 function BulkDialog(props: { batch: Batch; isOpen: boolean; onClose: () => void }): ReactNode {
   const { batch, isOpen, onClose } = props;
   const decide = useMutation(api.reviews.decide);
+  const correct = useAction(api.billing.invoiceReader.correct);
+  const isLate = batch.reviews.some(({ late }) => late !== null);
+  const decisions: BulkDecision[] = [
+    ...(batch.reviews.some(({ correction }) => correction !== null) ? (["correct"] as const) : []),
+    ...(isLate ? LATE_DECISIONS : (["accept"] as const)),
+  ];
   const [reviews, setReviews] = useState(batch.reviews);
   const [reasons, setReasons] = useState<ReadonlyMap<string, string>>(new Map());
   const [excluded, setExcluded] = useState<ReadonlySet<string>>(new Set());
-  const [decision, setDecision] = useState<Decision | null>(null);
+  const [decision, setDecision] = useState<BulkDecision | null>(null);
   const [note, setNote] = useState("");
   const [doneCount, setDoneCount] = useState(0);
   const sending = useSending<string>(onClose);
@@ -81,7 +95,12 @@ function BulkDialog(props: { batch: Batch; isOpen: boolean; onClose: () => void 
     if (decision === null) return "Select a resolution.";
     if (selected.length === 0) return "Select at least one review.";
     setDoneCount(0);
-    const failures = await decideAll(decide, selected, { decision, note: note.trim() || null }, setDoneCount);
+    const failures = await decideAll(
+      { decide, correct },
+      selected,
+      { decision, note: note.trim() || null },
+      setDoneCount,
+    );
     const done = `${DECISIONS[decision].done}: ${countOf(selected.length - failures.length, "review")}`;
     if (failures.length === 0) {
       toast.done(done, "Each resolution is recorded in the audit log.");
@@ -105,8 +124,8 @@ function BulkDialog(props: { batch: Batch; isOpen: boolean; onClose: () => void 
       isOpen={isOpen}
       onClose={sending.close}
       sending={sending}
-      title="Resolve unbilled usage"
-      description={totalOf(selected)}
+      title={isLate ? "Resolve unbilled usage" : "Resolve invoice differences"}
+      description={totalOf(selected, decision === "correct" || !isLate)}
     >
       <Selection {...{ reviews, reasons, excluded }} onChange={setExcluded} isDisabled={sending.isBusy} />
       {batch.hasMore && (
@@ -121,7 +140,7 @@ function BulkDialog(props: { batch: Batch; isOpen: boolean; onClose: () => void 
         </p>
       )}
       <Choices
-        choices={LATE_DECISIONS.map((value) => ({
+        choices={decisions.map((value) => ({
           value,
           name: DECISIONS[value].name,
           consequence: CONSEQUENCES[value],
@@ -130,7 +149,7 @@ function BulkDialog(props: { batch: Batch; isOpen: boolean; onClose: () => void 
         onChoose={setDecision}
       />
       <TextField
-        label="Note (optional)"
+        label={!isLate && decision === "accept" ? "Resolution note" : "Note (optional)"}
         value={note}
         maxLength={2_000}
         onChange={(event) => setNote(event.target.value)}
@@ -151,18 +170,26 @@ function BulkDialog(props: { batch: Batch; isOpen: boolean; onClose: () => void 
 }
 
 /** Unbilled and overbilled amounts are kept apart, because their net would hide both. */
-function totalOf(reviews: readonly ReviewView[]): string {
-  const amounts = reviews.flatMap(({ difference }) => Object.entries(difference?.amounts ?? {}));
+function totalOf(reviews: readonly ReviewView[], isCorrection: boolean): string {
+  const amountsOf = ({ difference, correction }: ReviewView): Amounts | null => {
+    if (!isCorrection) return difference?.amounts ?? null;
+    return correction !== null && "amount" in correction
+      ? { [correction.currency]: correction.amount }
+      : null;
+  };
+  const amounts = reviews.flatMap((review) => Object.entries(amountsOf(review) ?? {}));
   const unbilled = sumByKey(amounts.filter(([, amount]) => !amount.startsWith("-")));
   const overbilled = sumByKey(
     amounts.flatMap(([currency, amount]) => (amount.startsWith("-") ? [[currency, amount.slice(1)]] : [])),
   );
-  const unpriced = reviews.filter(({ difference }) => difference?.amounts == null).length;
+  const unpriced = reviews.filter((review) => amountsOf(review) === null).length;
   return [
     `${countOf(reviews.length, "review")} selected`,
     ...(Object.keys(unbilled).length > 0 ? [`${moneyOf(unbilled)} not billed`] : []),
     ...(Object.keys(overbilled).length > 0 ? [`${moneyOf(overbilled)} overbilled`] : []),
-    ...(unpriced > 0 ? [`${formatUnits(unpriced)} without a price`] : []),
+    ...(unpriced > 0
+      ? [`${formatUnits(unpriced)} ${isCorrection ? "that cannot go on an invoice" : "without a price"}`]
+      : []),
   ].join(" · ");
 }
 

@@ -2,16 +2,20 @@ import { ConvexError } from "convex/values";
 import type { FunctionArgs, FunctionReturnType } from "convex/server";
 import type { api } from "../../../convex/_generated/api";
 import { refusalMessage } from "../../components/form-dialog.tsx";
+import { correctionAmount } from "./amounts.ts";
 import type { Decision, ReviewView } from "./words.ts";
 
-/** Resolves late-usage reviews in bulk, with the same transaction as a single one. */
+/** Resolves reviews of late usage or of invoices in bulk, with the same functions as a single one. */
 
 export const BULK_MAX = 1_000;
 
 type Page = FunctionReturnType<typeof api.screensOperators.reviews>;
-type Decide = (
-  args: FunctionArgs<typeof api.reviews.decide>,
-) => Promise<FunctionReturnType<typeof api.reviews.decide>>;
+type Outcome = Promise<FunctionReturnType<typeof api.reviews.decide>>;
+interface Resolvers {
+  decide(args: FunctionArgs<typeof api.reviews.decide>): Outcome;
+  correct(args: FunctionArgs<typeof api.billing.invoiceReader.correct>): Outcome;
+}
+export type BulkDecision = Decision | "correct";
 
 export interface Batch {
   readonly reviews: readonly ReviewView[];
@@ -28,7 +32,7 @@ export async function readBatch(readPage: (cursor: string | null) => Promise<Pag
     all.push(...page.reviews);
     ({ cursor } = page);
   } while (cursor !== null && all.length <= BULK_MAX);
-  const reviews = all.filter(({ late }) => late?.maybeSentUnits === null);
+  const reviews = all.filter(({ late }) => (late?.maybeSentUnits ?? null) === null);
   return {
     reviews: reviews.slice(0, BULK_MAX),
     unconfirmedCount: all.length - reviews.length,
@@ -43,18 +47,17 @@ export interface Failure {
 
 /** One failure does not stop the others. A review that already has this decision counts as done. */
 export async function decideAll(
-  decide: Decide,
+  resolvers: Resolvers,
   reviews: readonly ReviewView[],
-  { decision, note }: { decision: Decision; note: string | null },
+  { decision, note }: { decision: BulkDecision; note: string | null },
   onProgress: (count: number) => void,
 ): Promise<Failure[]> {
-  const reasonOf = async ({ id: reviewId, late }: ReviewView): Promise<string | null> => {
-    const answer = await decide({
-      reviewId,
-      decision,
-      note: note ?? undefined,
-      ledgerUnits: late?.ledgerUnits,
-    });
+  const reasonOf = async (review: ReviewView): Promise<string | null> => {
+    const request = { reviewId: review.id, note: note ?? undefined };
+    // An amount of 0 is always refused, with the reason or the amount that applies now.
+    const answer = await (decision === "correct"
+      ? resolvers.correct({ ...request, amount: correctionAmount(review) ?? "0" })
+      : resolvers.decide({ ...request, decision, ledgerUnits: review.late?.ledgerUnits }));
     if (answer.kind === "decided") return null;
     return answer.kind === "refused" ? answer.message : "Review not found.";
   };

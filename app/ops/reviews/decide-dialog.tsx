@@ -1,8 +1,9 @@
 "use client";
 
-import { useMutation } from "convex/react";
+import { useAction, useMutation } from "convex/react";
 import { useState } from "react";
 import { api } from "../../../convex/_generated/api";
+import type { Decision } from "../../../lib/reviews/kind.ts";
 import { Button } from "../../components/button.tsx";
 import { Dialog, DialogActions } from "../../components/dialog.tsx";
 import { FormError, SelectField, TextField } from "../../components/field.tsx";
@@ -12,18 +13,22 @@ import { toast } from "../../components/toast.tsx";
 import { UnitsField } from "../../components/units-field.tsx";
 import { useSending } from "../../components/use-sending.ts";
 import { useUnitName } from "../accounts/customer-cells.tsx";
-import { type GapChoice, gapChoicesOf, summaryOf } from "./amounts.ts";
+import { correctionAmount, correctionChoices, type GapChoice, gapChoicesOf, summaryOf } from "./amounts.ts";
 import { Choices } from "./choices.tsx";
 import {
   consequenceOf,
-  type AnyDecision,
   DECISIONS,
-  kindOf,
   LATE_DECISIONS,
   notSignedText,
   OVERRIDE_CHOICES,
   type ReviewView,
 } from "./words.ts";
+
+const ACCEPT_CHOICE = {
+  value: "accept",
+  name: DECISIONS.accept.name,
+  consequence: "Sends nothing to Stripe. Only a further difference opens another review.",
+} as const;
 
 /** Asks for a decision, says what it will do, and does it. */
 export function DecideDialog(props: {
@@ -35,9 +40,11 @@ export function DecideDialog(props: {
   const { review, userId, isOpen, onClose } = props;
   const { late, read } = review;
   const decide = useMutation(api.reviews.decide);
+  const correct = useAction(api.billing.invoiceReader.correct);
+  const corrections = correctionChoices(review);
   const isOwnLimits = review.kind === "own_limits";
-  const [decision, setDecision] = useState<AnyDecision | null>(
-    late === null && !isOwnLimits ? "accept" : null,
+  const [decision, setDecision] = useState<Decision | null>(
+    late === null && !isOwnLimits && corrections.length === 0 ? "accept" : null,
   );
   // What was read is chosen already; a person may know better.
   const possible = late === null ? [] : [late.sentUnits, late.maybeSentUnits];
@@ -53,7 +60,7 @@ export function DecideDialog(props: {
   const gapChoices = gapChoicesOf(review.difference, unitName);
   const [gapChoice, setGapChoice] = useState<GapChoice["value"] | null>(null);
   const gap = gapChoices.find(({ value }) => value === gapChoice);
-  const needsNote = late === null && !isOwnLimits && gapChoices.length === 0;
+  const needsNote = late === null && !isOwnLimits && gapChoices.length === 0 && decision === "accept";
   const sending = useSending<string>(onClose);
 
   const mustSayBilled = late !== null && late.maybeSentUnits !== null;
@@ -74,21 +81,24 @@ export function DecideDialog(props: {
     const providerUnits = gap?.billedUnits ?? stripeTotal;
     const amount = mustSayBilled && billedUnits !== null ? { billedUnits } : {};
     const shown = late === null ? {} : { ledgerUnits: late.ledgerUnits };
-    const answer = await decide({
-      reviewId: review.id,
-      decision,
-      ...(said === null ? {} : { note: said }),
-      ...amount,
-      ...(providerUnits === undefined ? {} : { billedUnits: providerUnits }),
-      ...shown,
-    });
+    const request = { reviewId: review.id, ...(said === null ? {} : { note: said }) };
+    const answer =
+      decision === "correct"
+        ? await correct({ ...request, amount: correctionAmount(review) ?? "0" })
+        : await decide({
+            ...request,
+            decision,
+            ...amount,
+            ...(providerUnits === undefined ? {} : { billedUnits: providerUnits }),
+            ...shown,
+          });
     if (answer.kind === "refused") return `Could not resolve the review: ${answer.message}`;
     if (answer.kind === "not_found") return "Review not found.";
     const fault = notSignedText(answer.review, userId, said);
     if (fault !== null) return fault;
     toast.done(
-      late === null ? "Resolved" : DECISIONS[decision].done,
-      `${kindOf(review.kind).name}: resolved and recorded in the audit log.`,
+      late === null && decision !== "correct" ? "Resolved" : DECISIONS[decision].done,
+      `${review.name}: resolved and recorded in the audit log.`,
     );
     return null;
   }
@@ -97,7 +107,7 @@ export function DecideDialog(props: {
     sending.send(sign, {
       noAnswer: "The request failed. Try again.",
       onDone: onClose,
-      onLateFault: (fault) => toast.failed(`${kindOf(review.kind).name}: not resolved`, fault),
+      onLateFault: (fault) => toast.failed(`${review.name}: not resolved`, fault),
     });
 
   return (
@@ -105,7 +115,7 @@ export function DecideDialog(props: {
       isOpen={isOpen}
       onClose={sending.close}
       sending={sending}
-      title={kindOf(review.kind).name}
+      title={review.name}
       description={summaryOf(review, unitName)}
     >
       {late !== null && (
@@ -131,22 +141,28 @@ export function DecideDialog(props: {
           <Choices
             value={decision}
             onChoose={setDecision}
-            choices={LATE_DECISIONS.map((one) => ({
-              value: one,
-              name: DECISIONS[one].name,
-              consequence:
-                billedUnits === null
-                  ? "Select the billed total first."
-                  : consequenceOf(
-                      one,
-                      late.ledgerUnits,
-                      billedUnits,
-                      review.isAgreementInForce,
-                      late.acceptedUnits,
-                    ),
-            }))}
+            choices={[
+              ...corrections,
+              ...LATE_DECISIONS.map((one) => ({
+                value: one,
+                name: DECISIONS[one].name,
+                consequence:
+                  billedUnits === null
+                    ? "Select the billed total first."
+                    : consequenceOf(
+                        one,
+                        late.ledgerUnits,
+                        billedUnits,
+                        review.isAgreementInForce,
+                        late.acceptedUnits,
+                      ),
+              })),
+            ]}
           />
         </>
+      )}
+      {late === null && corrections.length > 0 && (
+        <Choices choices={[...corrections, ACCEPT_CHOICE]} value={decision} onChoose={setDecision} />
       )}
       {isOwnLimits && <Choices choices={OVERRIDE_CHOICES} value={decision} onChoose={setDecision} />}
       {gapChoices.length > 0 && <Choices choices={gapChoices} value={gapChoice} onChoose={setGapChoice} />}
@@ -164,9 +180,12 @@ export function DecideDialog(props: {
           onChange={(event) => setStripeText(event.target.value)}
         />
       )}
-      {needsNote && review.kind !== "stripe_paused" && review.kind !== "stripe_mismatch" && (
-        <p className="text-sm">Resolving saves your note without changing the ledger or the provider.</p>
-      )}
+      {needsNote &&
+        corrections.length === 0 &&
+        review.kind !== "stripe_paused" &&
+        review.kind !== "stripe_mismatch" && (
+          <p className="text-sm">Resolving saves your note without changing the ledger or the provider.</p>
+        )}
       <TextField
         label={needsNote ? "Resolution note" : "Note (optional)"}
         value={note}
@@ -179,7 +198,9 @@ export function DecideDialog(props: {
           Close
         </Button>
         <Button look="primary" isBusy={sending.isBusy} onClick={() => void onDecide()}>
-          {decision === null ? "Resolve" : late === null ? "Resolve" : DECISIONS[decision].name}
+          {decision === null || (late === null && decision !== "correct")
+            ? "Resolve"
+            : DECISIONS[decision].name}
         </Button>
       </DialogActions>
     </Dialog>

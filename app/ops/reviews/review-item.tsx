@@ -11,11 +11,11 @@ import { Actor } from "../actor.tsx";
 import { OwnerLink } from "../owner-link.tsx";
 import { CheckInvoices } from "../stripe/check-invoices.tsx";
 import { summaryOf } from "./amounts.ts";
-import { type AnyDecision, DECISIONS, kindOf, type ReviewView } from "./words.ts";
+import { DECISIONS, kindOf, type ReviewView } from "./words.ts";
 
 /** One review: what it is, the evidence, and the decision or the way to it. */
 export function ReviewItem({ review, onDecide }: { review: ReviewView; onDecide: () => void }) {
-  const { name, about } = kindOf(review.kind);
+  const { name, about } = review;
   const [summary, { url }] = [summaryOf(review, useUnitName()), review];
   const isOpen = review.status === "open";
   return (
@@ -25,7 +25,9 @@ export function ReviewItem({ review, onDecide }: { review: ReviewView; onDecide:
           <h3 className="flex flex-wrap items-center gap-2 text-sm font-semibold">
             {name}
             {review.decision !== null && (
-              <Badge tone="good">{DECISIONS[review.decision as AnyDecision]?.done ?? review.decision}</Badge>
+              <Badge tone="good">
+                {DECISIONS[review.decision as keyof typeof DECISIONS]?.done ?? review.decision}
+              </Badge>
             )}
           </h3>
           <p className="flex flex-wrap items-center gap-x-2 text-sm text-muted">

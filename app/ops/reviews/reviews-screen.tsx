@@ -15,6 +15,7 @@ import { useList } from "../../components/use-list.ts";
 import { BulkResolve } from "./bulk-resolve.tsx";
 import { DecideDialog } from "./decide-dialog.tsx";
 import { ReviewItem } from "./review-item.tsx";
+import { WaivedTotals } from "./waived-totals.tsx";
 import type { ReviewView } from "./words.ts";
 
 type Status = ReviewView["status"];
@@ -53,7 +54,11 @@ export function ReviewsScreen({ userId }: { userId: string }) {
       <Panel
         id="reviews"
         title={TITLES[status].title}
-        aside={status === "open" && <BulkResolve text={text} />}
+        aside={
+          status === "open" && (
+            <BulkResolve text={text} kind={kind === "stripe_invoice_differs" ? kind : "late_usage"} />
+          )
+        }
       >
         <FilteredList
           search={{
@@ -94,6 +99,7 @@ export function ReviewsScreen({ userId }: { userId: string }) {
           )}
         </FilteredList>
       </Panel>
+      <WaivedTotals />
       {shown !== null && (
         <DecideDialog
           key={shown.id}

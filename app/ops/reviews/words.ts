@@ -1,19 +1,19 @@
-import type { FunctionArgs, FunctionReturnType } from "convex/server";
+import type { FunctionReturnType } from "convex/server";
 import type { api } from "../../../convex/_generated/api";
-import type { ReviewKind } from "../../../lib/reviews/kind.ts";
+import type { Decision as AnyDecision, ReviewKind } from "../../../lib/reviews/kind.ts";
 import { type KindName, KINDS } from "../../../lib/reviews/kinds.ts";
 import { formatUnits } from "../../components/format.ts";
 
 export type ReviewView = FunctionReturnType<typeof api.screensOperators.reviews>["reviews"][number];
-export type AnyDecision = FunctionArgs<typeof api.reviews.decide>["decision"];
-/** A decision about usage. */
-export type Decision = Exclude<AnyDecision, "remove_overrides">;
+/** A decision about usage in the ledger. */
+export type Decision = Exclude<AnyDecision, "remove_overrides" | "correct">;
 
-export function kindOf(kind: string): Pick<ReviewKind<never>, "name" | "about" | "evidence"> {
-  return KINDS[kind as KindName] ?? { name: kind, about: "" };
+export function kindOf(kind: string): Pick<ReviewKind<never>, "name" | "evidence"> {
+  return KINDS[kind as KindName] ?? { name: kind };
 }
 
 export const DECISIONS: Record<AnyDecision, { name: string; done: string }> = {
+  correct: { name: "Put on the next invoice", done: "Put on the next invoice" },
   carry_over: { name: "Carry over", done: "Carried over" },
   write_off: { name: "Write off", done: "Written off" },
   accept: { name: "Accept difference", done: "Accepted" },

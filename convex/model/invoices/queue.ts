@@ -5,13 +5,15 @@ import { must } from "../../../lib/shared/assert";
 import { backoffMs } from "../../../lib/shared/backoff";
 import { isDue } from "../../../lib/shared/due";
 import { DAY_MS, HOUR_MS, MINUTE_MS } from "../../../lib/shared/durations";
+import { itemRequestValidator } from "../../../lib/stripe/invoice-items";
 import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import { internalMutation, type MutationCtx, type QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import { agreementsOf, findSurvivor } from "../../lib/lookups";
 import { findRun, markFinished, markGoodRun } from "../../lib/runs";
-import { invoicesWithStatus } from "../providers/stripe/debts";
+import { findInvoice, invoicesWithStatus } from "../providers/stripe/debts";
+import { recentItems } from "../providers/stripe/invoiceItems";
 import { findInvoiceReads } from "../providers/stripe/invoiceQueue";
 import { setFinding } from "../reviews/findings";
 
@@ -39,6 +41,8 @@ const claimValidator = v.object({
   stored: v.array(v.object({ id: v.string(), credited: v.string() })),
   /** The ended cycles to compare. */
   cycles: v.array(v.string()),
+  /** The requested items to send or follow. `isLive` is false once their subscription has ended. */
+  items: v.array(itemRequestValidator.extend({ id: v.id("invoiceItems"), isLive: v.boolean() })),
 });
 export type Claim = Infer<typeof claimValidator>;
 
@@ -93,9 +97,41 @@ export const claim = internalMutation({
       fromMs,
       stored: final.map(({ id, credited }) => ({ id, credited })),
       cycles: [...new Set([...unsettled.cycles, ...recent])],
+      items: await itemsToFollow(ctx, account, fromMs),
     };
   },
 });
+
+/** An invoiced item needs no read unless its invoice can still be voided. A failed one can still reach an invoice. */
+async function itemsToFollow(
+  ctx: MutationCtx,
+  account: Doc<"accounts">,
+  fromMs: number,
+): Promise<Claim["items"]> {
+  const items: Claim["items"] = [];
+  for (const item of (await recentItems(ctx, account._id)).toReversed()) {
+    const { _id: id, key, source, cycle, amount, currency, description, status, itemId, invoiceId } = item;
+    const invoice = invoiceId === undefined ? null : await findInvoice(ctx, account._id, invoiceId);
+    const isFinal =
+      status === "invoiced"
+        ? invoice?.status !== "open" && invoice?.status !== "void"
+        : status === "failed" && item.createdAtMs < fromMs;
+    if (isFinal) continue;
+    const isLive = account.stripeSubscription?.id === item.subscriptionId;
+    const target = { customer: item.stripeCustomerId, subscription: item.subscriptionId, isLive };
+    const request = {
+      id,
+      mark: `${source}/${key}/${account._id}`,
+      source,
+      cycle,
+      amount,
+      currency,
+      description,
+    };
+    items.push({ ...request, ...target, itemId, maySend: isLive && status === "unsent" });
+  }
+  return items;
+}
 
 /** Only a read can end a failure. Skipping a recent row saves write conflicts when many events wake the reader at once. */
 async function markIdle(ctx: MutationCtx, nowMs: number): Promise<void> {

@@ -1,7 +1,9 @@
 import type { Stripe } from "stripe";
+import { groupBy } from "../../../lib/shared/group-by";
 import { connectStripe, failureOf, isMissing } from "../../../lib/stripe/client";
-import { readInvoices, readPendingItems } from "../../../lib/stripe/invoice-reads";
+import { listItems, readInvoices, readPendingItems } from "../../../lib/stripe/invoice-reads";
 import type { ReadLine } from "../../../lib/stripe/invoices";
+import { findOrSendItem } from "../../../lib/stripe/item-sends";
 import { readPrice } from "../../../lib/stripe/price-reads";
 import { internal } from "../../_generated/api";
 import type { ActionCtx } from "../../_generated/server";
@@ -11,7 +13,10 @@ import type { Claim } from "./queue";
 /** An invoice takes a read for each of its prices, and a transaction has 4,096. */
 const INVOICES_PER_WRITE = 25;
 
-/** Reads and compares the invoices of one account, by default the next that is due. Returns the error, if that failed. */
+/**
+ * Reads the invoices of one account, sends its requested items and compares its cycles.
+ * Returns the error, if that failed. Without an id, it takes the next account that is due.
+ */
 export async function checkInvoices(ctx: ActionCtx, accountId?: string): Promise<string | undefined> {
   const { queue } = internal.model.invoices;
   const claim: Claim | null = await ctx.runMutation(queue.claim, { accountId });
@@ -31,7 +36,7 @@ export async function checkInvoices(ctx: ActionCtx, accountId?: string): Promise
 async function readAndCompare(
   ctx: ActionCtx,
   stripe: Stripe,
-  { ticket, customers, fromMs, stored, cycles }: Claim,
+  { ticket, customers, fromMs, stored, cycles, items }: Claim,
 ): Promise<void> {
   const { store, compare } = internal.model.invoices;
   const storePrices = (lines: readonly ReadLine[]): Promise<void> =>
@@ -55,6 +60,19 @@ async function readAndCompare(
         invoices: oldestFirst.splice(0, INVOICES_PER_WRITE),
       });
     while (oldestFirst.length > 0);
+  }
+  // After the invoices, so that no item counts as awaited while it is also on a stored invoice.
+  for (const [customer, requests] of groupBy(items, (item) => item.customer)) {
+    const listed = await listItems(stripe, customer).catch(noneIfDeleted);
+    for (const request of requests) {
+      const read = await findOrSendItem(stripe, request, listed);
+      await ctx.runMutation(internal.model.invoices.items.save, {
+        ticket,
+        id: request.id,
+        isLive: request.isLive,
+        read,
+      });
+    }
   }
   let pendingItems: ReadLine[] | undefined;
   for (const cycle of cycles) {

@@ -26,7 +26,11 @@ export const WITHDRAWALS = {
 export async function reviewLateUsage(
   reader: AccountReader<MutationCtx>,
   meter: Doc<"meters">,
-  { sentUnits, maybeSentUnits }: Pick<LateUsage, "sentUnits" | "maybeSentUnits">,
+  {
+    sentUnits,
+    maybeSentUnits,
+    refundKeys,
+  }: Pick<LateUsage, "sentUnits" | "maybeSentUnits"> & { refundKeys?: string[] },
   ifMatching: Withdrawal = WITHDRAWALS.totalsMatch,
 ): Promise<void> {
   const { ctx, nowMs } = reader;
@@ -46,11 +50,13 @@ export async function reviewLateUsage(
     maybeSentUnits,
     ...(acceptedUnits !== 0 && { acceptedUnits }),
   };
+  const overbilledUnits = 0 - sumUnits(differences.filter(({ units }) => units < 0));
   const facts = {
     meter: await describeMeter(ctx, meter),
     hasAgreement: meter.agreementId !== null,
     late,
-    overbilledUnits: 0 - sumUnits(differences.filter(({ units }) => units < 0)),
+    overbilledUnits,
+    refundKeys: overbilledUnits > 0 ? refundKeys : undefined,
   };
   await setFinding(ctx, "late_usage", aboutMeter(meter), facts, nowMs);
 }

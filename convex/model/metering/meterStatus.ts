@@ -12,7 +12,7 @@ import { pricedLinesOf } from "../ledger/lines";
 import { lastEvidence } from "./evidence";
 import { RECONCILED_FOR_MS } from "./reconcileScope";
 import { AccountReader } from "../terms/reader";
-import { isMeterAtProvider, PROVIDER_REVIEW_KINDS } from "../providers/meters";
+import { isMeterAtProvider, isShortfallWaived, PROVIDER_REVIEW_KINDS } from "../providers/meters";
 import { newestReview } from "../reviews/reads";
 
 /** A meter with its three numbers and what can be said of it now (lib/ledger/standing.ts), for operators. */
@@ -166,11 +166,11 @@ function shownReading({ verdict, error }: Doc<"evidence">, reading: LastReading)
 }
 
 /** Whether a person has decided on what differs, and nothing new has been put before one. */
-async function isDecided(ctx: Reader, subject: string): Promise<boolean> {
+async function isDecided(ctx: Reader, subject: Id<"meters">): Promise<boolean> {
   let isSigned = false;
   for (const kind of ["late_usage", "closed_cycle_drift", ...PROVIDER_REVIEW_KINDS] as const) {
     if ((await newestReview(ctx, kind, subject, "open")) !== null) return false;
     isSigned ||= (await newestReview(ctx, kind, subject, "decided")) !== null;
   }
-  return isSigned;
+  return isSigned || (await isShortfallWaived(ctx, subject));
 }

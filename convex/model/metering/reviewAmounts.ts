@@ -1,12 +1,12 @@
 import { type Infer, v } from "convex/values";
-import { times } from "../../../lib/billing/money";
-import { type Amounts, amountsValidator, sumByKey } from "../../../lib/business/totals";
+import { amountsValidator } from "../../../lib/business/totals";
 import { netByPrice } from "../../../lib/ledger/unreported";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
-import { chargeOfGroup, groupsOf, type PricedLine, pricedLinesOf } from "../ledger/lines";
+import { pricedLinesOf } from "../ledger/lines";
 import { meterAndAccount } from "../ledger/meterState";
 import { undecidedLinesOf } from "../ledger/unreported";
+import { type LinePart, worthOf } from "../ledger/worth";
 import { isMeterAtProvider, providerGapOf } from "../providers/meters";
 import { AccountReader } from "../terms/reader";
 
@@ -39,7 +39,7 @@ export async function differenceOf(
   const isAtProvider = await isMeterAtProvider(ctx, meter, account);
   if (late !== null) {
     const lines = await undecidedLinesOf(reader, meter, late.sentUnits);
-    const amounts = worthOf(new Map(lines.map(({ of, units }) => [of, units])), isAtProvider);
+    const amounts = worthOf(lines, isAtProvider);
     const isMixed = new Set(netByPrice(lines).map(({ units }) => units > 0)).size > 1;
     return { feature, cycle, units: late.lateUnits, amounts, ...(isMixed && { isMixed }) };
   }
@@ -47,35 +47,13 @@ export async function differenceOf(
   if (gap === null) return null;
   const { missingUnits: units, ...provider } = gap;
   // A summary does not say which events it lacks, so the newest lines take the difference.
-  const missing = new Map<PricedLine, number>();
+  const missing: LinePart[] = [];
   let leftUnits = units;
   for (const line of (await pricedLinesOf(reader, meter)).toReversed()) {
     const lineUnits = Math.min(leftUnits, line.parts.units);
-    missing.set(line, lineUnits);
+    missing.unshift({ of: line, units: lineUnits });
     leftUnits -= lineUnits;
   }
-  const amounts = worthOf(new Map([...missing].toReversed()), isAtProvider);
+  const amounts = worthOf(missing, isAtProvider);
   return { feature, cycle, units, amounts, provider };
-}
-
-/** What the statement would lose without these units of each of a meter's lines. */
-function worthOf(unitsByLine: ReadonlyMap<PricedLine, number>, isAtProvider: boolean): Amounts | null {
-  const groups = groupsOf([...unitsByLine.keys()]);
-  const allOf = (lines: readonly PricedLine[]): number =>
-    lines.reduce((sum, line) => sum + line.parts.units, 0);
-  const partOf = (lines: readonly PricedLine[]): number =>
-    lines.reduce((sum, line) => sum + (unitsByLine.get(line) ?? 0), 0);
-  // A provider bills at its own price even if the local plan has none.
-  const isUnknown = ({ price, isFree, plan }: PricedLine): boolean =>
-    price === null && (isAtProvider || !isFree || plan === null);
-  if (groups.some((group) => isUnknown(group[0]) && partOf(group) !== 0)) return null;
-  return sumByKey(
-    groups.flatMap((group) => {
-      const whole = chargeOfGroup(groups, group, allOf);
-      const rest = chargeOfGroup(groups, group, (each) => allOf(each) - partOf(each));
-      const currency = group[0].price?.currency;
-      if (whole === null || rest === null || currency === undefined) return [];
-      return [[currency, whole.amount] as const, [currency, times(rest.amount, -1)] as const];
-    }),
-  );
 }

@@ -5,8 +5,8 @@ import type { Reading } from "../../../lib/ledger/report-outcome";
 import type { Doc } from "../../_generated/dataModel";
 import type { ActionCtx, MutationCtx, QueryCtx } from "../../_generated/server";
 import { applyStripeDecision, STRIPE_REVIEW_KINDS, stripeGapOf } from "./stripe/decisions";
-import { destinationOf } from "./stripe/destination";
-import { claimDelta, deltaClaimValidator, findStripeMeter } from "./stripe/outbox";
+import { destinationOf, findOutbox, findStripeMeter } from "./stripe/destination";
+import { claimDelta, deltaClaimValidator } from "./stripe/outbox";
 import { stripeFinding } from "./stripe/reconcile";
 import { type EventSender, sendMeterEvent } from "./stripe/adapter";
 
@@ -75,6 +75,11 @@ export const sendDelta: (ctx: ActionCtx, claim: DeltaClaim, sender?: DeltaSender
 
 /** The lasting difference between what a provider accepted for a meter and what it shows. */
 export const providerGapOf: typeof stripeGapOf = stripeGapOf;
+
+/** Whether a closed meter needs no review, because it is short by less than its provider can collect. */
+export async function isShortfallWaived(ctx: Reader, meterId: Doc<"meters">["_id"]): Promise<boolean> {
+  return (await findOutbox(ctx, meterId))?.isWaived ?? false;
+}
 
 /** Applies the acceptance of a provider's own review. Null for any other review. */
 export async function decideProviderReview(

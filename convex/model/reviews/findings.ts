@@ -93,7 +93,12 @@ export async function saveDecision(
   ctx: MutationCtx,
   review: Review,
   { decision, note, actor }: { decision: Decision; note: string | null; actor: string },
-  effect: { readonly units: number; readonly entries: number },
+  effect: {
+    readonly units: number;
+    readonly entries: number;
+    readonly amount?: string;
+    readonly currency?: string;
+  },
   nowMs: number,
 ): Promise<void> {
   const { _id: reviewId, kind, accountId } = review;

@@ -12,12 +12,16 @@ import { isAtProvider } from "../../../lib/billing/provider";
 import { isEmptyStatement } from "../../../lib/billing/statement";
 import { KEY_LENGTH_MAX } from "../../../lib/gate/request";
 import { DAY_MS } from "../../../lib/shared/durations";
+import { isWholeMinor } from "../../../lib/stripe/amounts";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import { freezeAnchor } from "../ledger/cycleAnchor";
+import { itemsOfCycle, requestInvoiceItem } from "../providers/stripe/invoiceItems";
 import { recordAct } from "../records/auditLog";
 import { markChanged } from "../records/customerIndex";
+import { withdrawReview } from "../reviews/findings";
+import { currentSubscriberPrices } from "../terms/history";
 import { AccountReader } from "../terms/reader";
 import { viewAdjustment } from "./adjustments";
 import { announceStatement } from "./closing";
@@ -68,9 +72,17 @@ export async function saveAdjustment(
   }
 
   const statement = await readStatement(ctx, account, request.cycle, nowMs);
-  await checkStatement(new AccountReader(ctx, account, nowMs), statement, request);
+  const isAtStripe = await checkStatement(new AccountReader(ctx, account, nowMs), statement, request);
   const cycle = statement.cycle.name;
-  const details = { key, cycle, amount, currency, reason };
+  const details = {
+    key,
+    cycle,
+    amount,
+    currency,
+    reason,
+    ...(isAtStripe && { collector: "stripe" as const }),
+  };
+  if (isAtStripe) await sendToStripe(ctx, account, details, nowMs);
   const adjustment = { ...details, createdAtMs: nowMs };
   await ctx.db.insert("adjustments", { accountId, ...adjustment });
   if (!account.hadFee) await ctx.db.patch(accountId, { hadFee: true });
@@ -87,13 +99,16 @@ export async function saveAdjustment(
 async function warningsOf(
   ctx: MutationCtx,
   account: Doc<"accounts">,
-  { cycle, amount, currency }: Adjustment,
+  { cycle, amount, currency, collector }: Adjustment,
   nowMs: number,
 ): Promise<SavedAdjustment["warnings"]> {
   if (Number(amount) > 0) return [];
   const { total, currency: totalCurrency } = await readStatement(ctx, account, cycle, nowMs);
   if (total === null || Number(total) >= 0) return [];
-  const message = `After this credit of ${formatMoney(times(amount, -1), currency)}, the statement's total is ${formatMoney(total, totalCurrency ?? currency)}. A negative total is not carried into the next cycle. If the amount was a mistake, reverse the adjustment`;
+  const rest = collector
+    ? "Stripe keeps what exceeds the next invoice as a credit balance for later ones"
+    : "A negative total is not carried into the next cycle";
+  const message = `After this credit of ${formatMoney(times(amount, -1), currency)}, the statement's total is ${formatMoney(total, totalCurrency ?? currency)}. ${rest}. If the amount was a mistake, reverse the adjustment`;
   return [{ code: "total_negative", message }];
 }
 
@@ -106,11 +121,40 @@ function checkRepeat(existing: Doc<"adjustments">, request: AdjustmentRequest): 
     refuse("key_conflict", `This key was used for a different adjustment: ${differences.join(", ")}`);
 }
 
+/** The reversal of an adjustment that never reached an invoice is not sent either. */
+async function sendToStripe(
+  ctx: MutationCtx,
+  account: Doc<"accounts">,
+  { key, cycle, amount, currency, reason }: Omit<Adjustment, "createdAtMs">,
+  nowMs: number,
+): Promise<void> {
+  if (!isWholeMinor(amount, currency))
+    refuse("invalid", `amount has more decimal places than Stripe allows for ${currency}`);
+  const failed = (await itemsOfCycle(ctx, account._id, cycle)).find(
+    (item) =>
+      item.source === "adjustment" &&
+      item.status === "failed" &&
+      !item.isReversed &&
+      Number(item.amount) === -Number(amount),
+  );
+  if (failed === undefined)
+    return await requestInvoiceItem(
+      ctx,
+      account,
+      { key, source: "adjustment", cycle, amount, currency, description: reason },
+      nowMs,
+    );
+  await ctx.db.patch(failed._id, { isReversed: true });
+  const withdrawal = { actor: "Holdfast", note: "the adjustment was reversed" } as const;
+  await withdrawReview(ctx, "stripe_adjustment_failed", failed._id, withdrawal, nowMs);
+}
+
+/** Returns whether Stripe collects the adjustment. */
 async function checkStatement(
   reader: AccountReader,
   statement: Statement,
   request: AdjustmentRequest,
-): Promise<void> {
+): Promise<boolean> {
   const { account, nowMs } = reader;
   const { cycle, adjustments } = statement;
   if (account.source === "lab") refuse("customer_conflict", "A lab account has no statements to adjust");
@@ -121,16 +165,29 @@ async function checkStatement(
     refuse("invalid", `cycle ${cycle.name} ended before this customer was created`);
   if (adjustments.length >= ADJUSTMENTS_PER_CYCLE_MAX)
     refuse("customer_conflict", `A cycle can have at most ${ADJUSTMENTS_PER_CYCLE_MAX} adjustments`);
-  // A mistake can still be undone after the customer has subscribed or changed its currency.
-  if (isReversal(adjustments, request)) return;
-  if (await isBilledByStripe(reader, statement))
-    refuse(
-      "customer_conflict",
-      `Stripe bills the cycle ${cycle.name}, so an adjustment would not reach its invoice. Credit or charge the customer in Stripe`,
-    );
+  // A reversal goes where its adjustment went, even if the customer has since subscribed or changed its currency.
+  if (
+    isReversal(
+      adjustments.filter(({ collector }) => collector),
+      request,
+    )
+  )
+    return true;
+  if (
+    isReversal(
+      adjustments.filter(({ collector }) => !collector),
+      request,
+    )
+  )
+    return false;
+  const isAtStripe = await isBilledByStripe(reader, statement);
+  const subscriber = isAtStripe ? await currentSubscriberPrices(reader) : undefined;
+  if (subscriber !== undefined && subscriber.currency !== request.currency)
+    refuse("invalid", `currency must be the subscription's: ${subscriber.currency}`);
   const currencies = await currenciesOf(reader, statement);
   if (currencies.length > 0 && !currencies.includes(request.currency))
     refuse("invalid", `currency must be the statement's: ${currencies.join(" or ")}`);
+  return isAtStripe;
 }
 
 /** An open statement without charges will get the currency of the plan. */

@@ -22,7 +22,8 @@ export function viewAdjustment({
   amount,
   currency,
   reason,
+  collector,
   createdAtMs,
 }: Doc<"adjustments">): Adjustment {
-  return { key, cycle, amount, currency, reason, createdAtMs };
+  return { key, cycle, amount, currency, reason, createdAtMs, ...(collector && { collector }) };
 }

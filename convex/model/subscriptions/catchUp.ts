@@ -13,11 +13,10 @@ import { listPlans } from "../catalog/plans";
 import { saveCustomer } from "../customers/customers";
 import { findEventByKey } from "../inbox/storedEvents";
 import { queueStripeCheck, readStripeEvent, storeStripeEvent } from "../inbox/stripeIntake";
-import { hasReview } from "../reviews/reads";
 import { listSentFeatures } from "../stripe/eventNames";
 import { ACTOR } from "./customer";
 import { findReads, saveReads } from "./readState";
-import { reviewDiscardedUsage, unbilledFeatures } from "./reviews";
+import { reviewDiscardedUsage, reviewSubscriptions, unbilledFeatures } from "./reviews";
 
 export const experimental_reuseContext = true;
 
@@ -71,17 +70,17 @@ export const compareSubscriptions = internalMutation({
         (await findStripeAccount(ctx, customer)) ?? (await relink(ctx, customer, accountId, nowMs));
       if (account === null) continue;
       const known = (await findReads(ctx, customer))?.subscriptions ?? [];
-      const [deciding] = subscribedPlans(known, plans, nowMs);
+      const [deciding, ...others] = subscribedPlans(known, plans, nowMs);
       const plan = plans.find(({ key }) => key === deciding?.planKey);
-      const lacksItem =
-        deciding !== undefined && unbilledFeatures(deciding.subscription, plan, sent).length > 0;
       const isApplied =
         !account.stripeSubscription?.isBeforeSwap &&
         (deciding === undefined || account.subscribedSinceMs !== undefined) &&
-        deciding?.planKey === (account.stripeSubscription?.planKey ?? undefined) &&
-        (!lacksItem || (await hasReview(ctx, "stripe_item_missing", deciding.subscription.id)));
+        deciding?.planKey === (account.stripeSubscription?.planKey ?? undefined);
       if (!isApplied || !known.some((each) => isSameValue(each, subscription)))
         await queueStripeCheck(ctx, customer, nowMs);
+      // Whether a missing item needs a review depends on the usage so far.
+      if (deciding !== undefined && unbilledFeatures(deciding.subscription, plan, sent).length > 0)
+        await reviewSubscriptions(ctx, account._id, { deciding, others, plan, isDailySearch: true }, nowMs);
     }
     return null;
   },

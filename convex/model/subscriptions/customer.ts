@@ -24,6 +24,7 @@ import { endSubscriberPrices, recordSubscriberPrices } from "../customers/subscr
 import { NEXT_PLAN_DAYS_MAX, type SubscriptionChange } from "../customers/subscription";
 import { updateOverdue } from "../providers/stripe/debts";
 import { reviewMissingCustomer, setIdle } from "../providers/stripe/links";
+import { releaseWaitingUsage } from "../providers/stripe/unsentUsage";
 import { markChanged } from "../records/customerIndex";
 import { setFinding } from "../reviews/findings";
 import { reviewDiscardedUsage, reviewSubscriptions } from "./reviews";
@@ -145,6 +146,8 @@ async function noteSubscription(
     overdueSinceMs: account.overdueSinceMs ?? (isNewlyPastDue ? nowMs : null),
   });
   await updateOverdue(ctx, account._id);
+  if (before !== undefined && !isSameValue(before.eventNames, stripeSubscription?.eventNames))
+    await releaseWaitingUsage(ctx, account._id, cycleAt(account, nowMs).name, nowMs);
   if (subscription === undefined)
     await ctx.db.patch(account._id, { endedSubscription: endOf(account, nowMs) });
   if (stripeSubscription?.isBeforeSwap && !before?.isBeforeSwap)

@@ -4,6 +4,7 @@ import type { Stripe } from "stripe";
 import { must } from "../../../lib/shared/assert";
 import type { ContractError } from "../../../lib/shared/errors";
 import {
+  addMeteredItems,
   type Change,
   changeAtPeriodEnd,
   isSetToEnd,
@@ -13,7 +14,7 @@ import {
   swapItems,
   updatesOf,
 } from "../../../lib/stripe/changes";
-import { checked } from "../../../lib/stripe/client";
+import { checked, listActiveMeters } from "../../../lib/stripe/client";
 import { monthsOf } from "../../../lib/stripe/price-reads";
 import { expanded, idOf } from "../../../lib/stripe/reads";
 import { withSeats } from "../../../lib/stripe/schedules";
@@ -32,6 +33,7 @@ export const movedPageValidator = v.object({
       externalId: v.string(),
       status: literals("scheduled", "current", "skipped"),
       reason: v.optional(v.string()),
+      addedPriceIds: v.optional(v.array(v.string())),
     }),
   ),
   cursor: v.union(v.string(), v.null()),
@@ -56,7 +58,8 @@ export async function moveSubscriber(
     const current = await readCurrent(stripe, buyer);
     checkChangeable(current);
     await swapItems(stripe, changeToPlan(current, plan, items));
-  } else await move(ctx, stripe, buyer, items, false);
+  } else
+    await move(ctx, stripe, (await addMissingItems(ctx, stripe, buyer, items, false)).current, items, false);
   return {
     customer: (await refreshed(ctx, stripe, buyer, request)).customer,
     paymentUrl: null,
@@ -76,26 +79,75 @@ export async function moveSubscribers(
     const buyer = await refreshed(ctx, stripe, await loadBuyer(ctx, { externalId }), { externalId });
     if (buyer.currentPlan?.key !== page.key) continue;
     items ??= await itemsFor(stripe, buyer, buyer.currentPlan, 1, dryRun);
+    let addedPriceIds: string[] | undefined;
     try {
-      subscribers.push({ externalId, status: await move(ctx, stripe, buyer, items, dryRun) });
+      const { current, added } = await addMissingItems(ctx, stripe, buyer, items, dryRun);
+      addedPriceIds = added.length > 0 ? added.map(({ price }) => price) : undefined;
+      // A dry run has not added them, and the real run would have nothing left to schedule for them.
+      const rest = dryRun ? items.filter((item) => !added.includes(item)) : items;
+      subscribers.push({ externalId, status: await move(ctx, stripe, current, rest, dryRun), addedPriceIds });
     } catch (thrown) {
       if (!(thrown instanceof ConvexError)) throw thrown;
-      subscribers.push({ externalId, status: "skipped", reason: (thrown.data as ContractError).message });
+      subscribers.push({
+        externalId,
+        status: "skipped",
+        reason: (thrown.data as ContractError).message,
+        addedPriceIds,
+      });
     }
   }
   return { subscribers, cursor };
+}
+
+/** Adds the item of each feature that the customer is already charged for. Otherwise its usage would reach no invoice. */
+async function addMissingItems(
+  ctx: Ctx,
+  stripe: Stripe,
+  buyer: Buyer,
+  items: readonly Item[],
+  isDryRun: boolean,
+): Promise<{ current: Current; added: Item[] }> {
+  const current = await readCurrent(stripe, buyer);
+  const { subscription } = current;
+  const missing = items.filter(
+    ({ meterId }) =>
+      meterId !== undefined &&
+      !subscription.items.data.some(({ price }) => price.recurring?.meter === meterId),
+  );
+  const isChanging = subscription.pending_update !== null || buyer.subscriber?.isBeforeSwap;
+  const isOtherCurrency = current.plan.currency?.toLowerCase() !== subscription.currency;
+  if (
+    missing.length === 0 ||
+    isChanging ||
+    isOtherCurrency ||
+    subscription.items.data.some(({ price }) => price.recurring?.meter && monthsOf(price) !== 1)
+  )
+    return { current, added: [] };
+  const { accountId, customer } = buyer;
+  const eventNames: string[] = await ctx.runQuery(internal.model.subscriptions.unfinished.chargedEventNames, {
+    accountId,
+    nowMs: Date.now(),
+  });
+  const meterIds = (await listActiveMeters(stripe)).flatMap(({ id, event_name: name }) =>
+    eventNames.includes(name) ? id : [],
+  );
+  const added = missing.filter(({ meterId = "" }) => meterIds.includes(meterId));
+  if (added.length === 0 || isDryRun) return { current, added };
+  await addMeteredItems(stripe, subscription.id, added);
+  const after = await refreshed(ctx, stripe, buyer, { externalId: customer.externalId });
+  return { current: await readCurrent(stripe, after), added };
 }
 
 /** Replaces an earlier move, so correcting the plan and moving again undoes a mistake. */
 async function move(
   ctx: Ctx,
   stripe: Stripe,
-  buyer: Buyer,
+  current: Current,
   items: Item[],
   isDryRun: boolean,
 ): Promise<"scheduled" | "current"> {
-  const current = await readCurrent(stripe, buyer);
-  const [{ subscription, plan }, { seats, nextPlan }] = [current, buyer.customer];
+  const { buyer, subscription, plan } = current;
+  const { seats, nextPlan } = buyer.customer;
   const checkedChange = (): Change => {
     checkSeats(plan, seats);
     return changeToPlan(current, plan, withSeats(items, seats));

@@ -1,6 +1,8 @@
 import { cycleAt } from "../../../lib/billing/cycle";
 import { formatMoney, sum } from "../../../lib/billing/money";
 import { isZeroPrice } from "../../../lib/billing/prices";
+import { invoiceTotal } from "../../../lib/billing/statement";
+import { must } from "../../../lib/shared/assert";
 import { DAY_MS } from "../../../lib/shared/durations";
 import { invoicesOfCycle, isCharged } from "../../../lib/stripe/invoice-comparison";
 import type { Chargeback } from "../../../lib/stripe/invoices";
@@ -11,11 +13,12 @@ import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { agreementsOf } from "../../lib/lookups";
 import { formatAmount } from "../../../lib/shared/unit-text";
+import { isBelowMinimum } from "../../../lib/stripe/limits";
 import { listPlans, type LocalPlan } from "../catalog/plans";
 import { invoicesSince } from "../invoices/queue";
 import { setFinding } from "../reviews/findings";
 import { newestReview } from "../reviews/reads";
-import { readStatement } from "../statements/statement";
+import { readStatement, type Statement } from "../statements/statement";
 import { listSentFeatures } from "../stripe/eventNames";
 
 /** What an operator must settle about a customer's subscriptions. */
@@ -38,12 +41,13 @@ interface Standing {
   readonly others: readonly Subscribed[];
   /** The subscription that set the plan, if its price is now in no plan. */
   readonly unknown?: Subscription;
+  readonly isDailySearch?: boolean;
 }
 
 export async function reviewSubscriptions(
   ctx: MutationCtx,
   accountId: Id<"accounts">,
-  { deciding, plan, others, unknown }: Standing,
+  { deciding, plan, others, unknown, isDailySearch }: Standing,
   nowMs: number,
 ): Promise<void> {
   const subscription = deciding?.subscription ?? unknown;
@@ -52,7 +56,7 @@ export async function reviewSubscriptions(
   // Between the two steps of an upgrade, the items belong to two plans.
   if (plan !== undefined && upgradeKey === plan.key) return;
   const sent = await listSentFeatures(ctx);
-  const unbilled = unbilledFeatures(subscription, plan, sent);
+  const unbilled = await withBillableUsage(ctx, accountId, unbilledFeatures(subscription, plan, sent), nowMs);
   const billedCount = sent.filter(({ stripeEventName }) =>
     subscription.eventNames.includes(stripeEventName),
   ).length;
@@ -64,10 +68,31 @@ export async function reviewSubscriptions(
   await setFinding(ctx, "stripe_price_unknown", about, plan ? null : { subscriptionId, priceIds }, nowMs);
   const lacksItem = plan !== undefined && (unbilled.length > 0 || hasIdleItem);
   const missing = lacksItem ? { subscriptionId, planKey: plan.key, features: unbilled } : null;
-  await setFinding(ctx, "stripe_item_missing", about, missing, nowMs);
+  // A move reads the subscription just before it adds the item. The usage waits, so its review can wait for the daily search.
+  if (unbilled.length === 0 || isDailySearch)
+    await setFinding(ctx, "stripe_item_missing", about, missing, nowMs);
   const paid = others.map((other) => ({ id: other.subscription.id, planKey: other.planKey }));
   const second = paid.length > 0 ? { subscriptionId, planKey: plan?.key ?? null, others: paid } : null;
   await setFinding(ctx, "stripe_second_subscription", about, second, nowMs);
+}
+
+/** Those of the features that have usage in the open cycle, unless all of it is worth less than Stripe's minimum payment. */
+async function withBillableUsage(
+  ctx: MutationCtx,
+  accountId: Id<"accounts">,
+  features: readonly string[],
+  nowMs: number,
+): Promise<string[]> {
+  if (features.length === 0) return [];
+  const account = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
+  const { lines } = await readStatement(ctx, account, undefined, nowMs);
+  const used = lines.filter(({ feature, units }) => units > 0 && features.includes(feature));
+  return isNegligible(used) ? [] : features.filter((key) => used.some(({ feature }) => feature === key));
+}
+
+function isNegligible(lines: Statement["lines"]): boolean {
+  const { total, currency } = invoiceTotal(lines);
+  return lines.length === 0 || (total !== null && currency !== null && isBelowMinimum(total, currency));
 }
 
 /** A Checkout Session can be paid, or a subscription revived, after its customer was deleted. */
@@ -103,14 +128,15 @@ export async function reviewDiscardedUsage(
     cycleAt(account, endedAtMs).name,
     nowMs,
   );
-  const amounts = lines
-    .filter((line) => line.units > 0 && links.some(({ agreementId }) => agreementId === line.agreementId))
-    .map(({ feature, units, total, currency }) => {
-      const amount =
-        total === null || currency === null ? "no price in Holdfast" : formatMoney(total, currency);
-      return `${formatAmount(units, feature)} (${amount})`;
-    });
-  if (amounts.length === 0 || invoicing?.status === "matches") return;
+  const used = lines.filter(
+    (line) => line.units > 0 && links.some(({ agreementId }) => agreementId === line.agreementId),
+  );
+  const amounts = used.map(({ feature, units, total, currency }) => {
+    const amount =
+      total === null || currency === null ? "no price in Holdfast" : formatMoney(total, currency);
+    return `${formatAmount(units, feature)} (${amount})`;
+  });
+  if (isNegligible(used) || invoicing?.status === "matches") return;
   // An upgrade can have invoiced some of it.
   const invoices = invoicesOfCycle({
     cycle,

@@ -1,5 +1,7 @@
 import { type Infer, v } from "convex/values";
 import { MINUTE_MS } from "../../../lib/shared/durations";
+import { ownValue } from "../../../lib/shared/own-value";
+import { isSameValue } from "../../../lib/shared/same-value";
 import { timestampIn } from "../../../lib/stripe/span";
 import {
   displacedMoveValidator,
@@ -12,8 +14,10 @@ import type { Doc } from "../../_generated/dataModel";
 import { internalMutation, internalQuery, type MutationCtx } from "../../_generated/server";
 import { listPlans } from "../catalog/plans";
 import { metersOfAccount } from "../ledger/meterState";
-import { findStripeMeter } from "../providers/stripe/outbox";
+import { findStripeMeter } from "../providers/stripe/destination";
 import { setFinding } from "../reviews/findings";
+import { listSentFeatures } from "../stripe/eventNames";
+import { readAccount } from "../terms/reader";
 import { saveReads } from "./readState";
 
 export const experimental_reuseContext = true;
@@ -108,5 +112,20 @@ export const reviewUpgrade = internalMutation({
       Date.now(),
     );
     return null;
+  },
+});
+
+/** The event names of the features whose listed price applies to the customer now. A deferred price does not apply yet. */
+export const chargedEventNames = internalQuery({
+  args: { accountId: v.id("accounts"), nowMs: v.number() },
+  returns: v.array(v.string()),
+  handler: async (ctx, { accountId, nowMs }): Promise<string[]> => {
+    const reader = await readAccount(ctx, accountId, nowMs);
+    const own = await reader.plan();
+    const listed = (await listPlans(ctx)).find(({ key }) => key === own?.key);
+    return (await listSentFeatures(ctx)).flatMap(({ key, stripeEventName }) => {
+      const price = ownValue(own?.prices, key);
+      return price !== undefined && isSameValue(price, ownValue(listed?.prices, key)) ? stripeEventName : [];
+    });
   },
 });

@@ -3,13 +3,14 @@ import { type Infer, type ObjectType, v } from "convex/values";
 import { correctionKeyPrefix } from "../../../lib/ledger/corrections";
 import { negateParts, type Parts, sumParts, usageOf } from "../../../lib/ledger/parts";
 import { must } from "../../../lib/shared/assert";
-import { eventEntryKey, lateEventKey } from "../../../lib/usage/event";
+import { eventEntryKey, eventKeyOf, lateEventKey } from "../../../lib/usage/event";
 import type { Doc } from "../../_generated/dataModel";
 import { type Principal, refuse } from "../../lib/functions";
 import { findOwnJob } from "../../lib/lookups";
 import type { UnitOfWork } from "../gate/unitOfWork";
 import { recordRefund } from "../ledger/reversals";
 import { findEntryByKey } from "../ledger/entries";
+import { noteStripeRefund, refundWarningValidator } from "../providers/stripe/refunds";
 import { recordAct } from "../records/auditLog";
 import { mayHaveArchivedEvent, withRefundWindow } from "../records/archiveCut";
 
@@ -31,6 +32,7 @@ export const refundResultValidator = v.object({
     prepaidUnits: v.number(),
   }),
   replayed: v.boolean(),
+  warnings: v.optional(v.array(refundWarningValidator)),
 });
 type RefundResult = Infer<typeof refundResultValidator>;
 
@@ -62,6 +64,7 @@ export async function refundUsage(
   return {
     refund: viewRefund(job.feature, job.cycle, sumParts(results.map(({ refund }) => refund))),
     replayed: results.length > 0 && results.every(({ replayed }) => replayed),
+    warnings: results.findLast(({ warnings }) => warnings)?.warnings,
   };
 }
 
@@ -75,7 +78,7 @@ export async function reverseEntry(
   const budgetCycle = must(entry.budgetCycle, `entry ${correctsEntryId} has no budget`);
   const { key, parts, line, isReplayed } = await recordRefund(unit, entry);
   const refund = viewRefund(feature, budgetCycle, parts);
-  if (isReplayed) return { refund, replayed: true };
+  if (isReplayed) return { refund, replayed: true, warnings: await warningsOf(unit, entry) };
 
   const draws = await ctx.db
     .query("draws")
@@ -87,7 +90,17 @@ export async function reverseEntry(
   await unit.tallyAcrossCycles(budget, entry.cycle, -refund.refundedUnits);
   const details = { entryId: correctsEntryId, ...refund };
   await recordAct(ctx, { actor, action: "usage_refunded", accountId, details, nowMs });
-  return { refund, replayed: false };
+  return { refund, replayed: false, warnings: await warningsOf(unit, entry) };
+}
+
+async function warningsOf(unit: UnitOfWork, entry: Doc<"entries">): Promise<RefundResult["warnings"]> {
+  const { ctx } = unit;
+  const { origin, meterId } = entry;
+  const meter = must(await ctx.db.get(meterId), `meter ${meterId} is missing`);
+  if (!meter.agreementId?.startsWith("stripe:")) return undefined;
+  const job = origin.kind === "job" ? await ctx.db.get(origin.jobId) : null;
+  const warnings = await noteStripeRefund(unit, meter, job?.key ?? eventKeyOf(entry.key));
+  return warnings.length > 0 ? warnings : undefined;
 }
 
 /** By default, the service's event with this key, or else the one that the customer recorded. */

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { ITEM_FAILURES, ITEM_STATUSES } from "../../stripe/invoice-items.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import { jsonResponse } from "./answers.ts";
 import { customerParams } from "./customer-routes.ts";
@@ -23,6 +24,26 @@ export const invoiceList = z.object({
         .describe("Stripe's page for viewing and paying it, which shows the customer's address"),
     }),
   ),
+  items: z
+    .array(
+      z.object({
+        key: z.string().describe("The adjustment's key, or the id of the corrected review"),
+        source: z.enum(["adjustment", "correction"]),
+        cycle: z.string(),
+        amount: z.string().describe("A credit is negative"),
+        currency: z.string(),
+        description: z.string(),
+        status: z
+          .enum(ITEM_STATUSES)
+          .describe(
+            "unsent: Stripe has not confirmed it yet. pending: it waits for the next invoice. failed: it gets a review",
+          ),
+        failure: z.enum(ITEM_FAILURES).optional(),
+        invoiceId: z.string().optional(),
+        createdAtMs: z.number(),
+      }),
+    )
+    .describe("The newest 100 amounts that you asked Holdfast to put on an invoice"),
 });
 
 export const invoiceRoutes: readonly Route[] = [

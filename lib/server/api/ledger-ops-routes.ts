@@ -32,13 +32,22 @@ export const ledgerOpsRoutes: readonly Route[] = [
     body: schemas.decideBody,
     answers: {
       200: {
-        description: "The resolved review: accepted, or its late usage carried over or written off",
+        description: "The resolved review",
         schema: schemas.decidedAnswer,
       },
     },
     problems: ["out_of_range", "not_found", "review_conflict"],
-    async handle({ params, body, backend }) {
-      const answer = await backend.mutation(reviews.decide, { reviewId: params.reviewId ?? "", ...body });
+    async handle({ params: { reviewId = "" }, body: { decision, amount, note, ...totals }, backend }) {
+      if ((decision === "correct") !== (amount !== undefined))
+        return problemResponse("invalid", "Send amount with the decision correct, and only with it");
+      const answer =
+        decision === "correct"
+          ? await backend.action(convexApi.billing.invoiceReader.correct, {
+              reviewId,
+              amount: amount ?? "",
+              note,
+            })
+          : await backend.mutation(reviews.decide, { reviewId, decision, note, ...totals });
       if (answer.kind === "not_found") return problemResponse("not_found", NO_REVIEW);
       if (answer.kind === "refused") {
         return problemResponse("review_conflict", answer.message, { extra: { reason: answer.code } });

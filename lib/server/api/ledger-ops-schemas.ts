@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { DECISIONS } from "../../reviews/kind.ts";
 import { UNITS_MAX } from "../../shared/units.ts";
 import { accountExternalId, evidenceStatus } from "./answer-schemas.ts";
 import { pageQuery } from "./request-schemas.ts";
@@ -19,8 +20,17 @@ const reviewStatus = z
 export const reviewsQuery = pageQuery.extend({ status: reviewStatus.default("open") });
 export const decideBody = z.strictObject({
   decision: z
-    .enum(["carry_over", "write_off", "accept", "remove_overrides"])
-    .describe("remove_overrides resolves an own_limits review by removing the settings that it lists"),
+    .enum([...DECISIONS, "correct"])
+    .describe(
+      "correct puts a subscriber's difference on its next Stripe invoice. remove_overrides resolves an own_limits review by removing the settings that it lists",
+    ),
+  amount: z
+    .string()
+    .max(30)
+    .optional()
+    .describe(
+      "Required for correct: the review's `correction.amount`. The request fails if that has changed",
+    ),
   billedUnits: z
     .number()
     .int()
@@ -117,6 +127,17 @@ export const review = z
     externalId: accountExternalId,
     detail: z.string(),
     late: lateUsage.nullable(),
+    correction: z
+      .object({
+        amount: z
+          .string()
+          .optional()
+          .describe("What the decision correct would put on the next invoice. A credit is negative"),
+        currency: z.string().optional(),
+        obstacle: z.string().optional().describe("Set instead of amount: why correct would be refused"),
+      })
+      .optional()
+      .describe("Set on an open review about a Stripe subscriber's invoice, as of the last read of Stripe"),
     status: reviewStatus,
     openedAtMs: z.number(),
     decision: z.string().nullable(),

@@ -9,7 +9,7 @@ import { type Route, route, type RouteContext } from "./route.ts";
 const { billing } = convexApi.hosted;
 const common = { tag: "Hosted usage page", auth: "portal" } as const;
 
-const portalInvoices = invoiceList.extend({
+const portalInvoices = invoiceList.omit({ items: true }).extend({
   overdueUrl: z.string().nullable().describe("The page of the oldest overdue invoice"),
   canManage: z.boolean().describe("Whether the customer is linked to Stripe, and so has a billing portal"),
 });

@@ -75,6 +75,10 @@ const adjustment = z.object({
   amount: z.string().describe('A decimal in the main unit of the currency. A credit is negative: "-17.40"'),
   currency: z.string(),
   reason: z.string(),
+  collector: z
+    .literal("stripe")
+    .optional()
+    .describe("Set if it goes on the subscriber's next Stripe invoice. Otherwise you collect it"),
   createdAtMs: z.number(),
 });
 
@@ -105,6 +109,10 @@ const statement = z.object({
         "The usage on final invoices, before discounts and taxes, less creditedAmount",
       ),
       creditedAmount: money.describe("The credit notes on that usage"),
+      waivedAmount: z
+        .string()
+        .optional()
+        .describe("A shortfall below Stripe's minimum payment, which was accepted without a review"),
       checkedAtMs: z.number().nullable(),
     })
     .optional()

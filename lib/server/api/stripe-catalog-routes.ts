@@ -43,6 +43,10 @@ const movedPage = z.object({
         .enum(["scheduled", "current", "skipped"])
         .describe("current: it already has the plan's prices"),
       reason: z.string().optional().describe("Why it was skipped"),
+      addedPriceIds: z
+        .array(z.string())
+        .optional()
+        .describe("Usage prices that the subscription lacked and gets at once, even if it was skipped"),
     }),
   ),
   cursor: z.string().nullable().describe("Send it to continue. null after the last page"),

@@ -110,7 +110,18 @@ export const usageRoutes: readonly Route[] = [
     answers: {
       200: {
         description: "The units were returned to whatever paid for them. Needs a service key",
-        schema: z.object({ refund, replayed: z.boolean().describe("It had already been refunded") }),
+        schema: z.object({
+          refund,
+          replayed: z.boolean().describe("It had already been refunded"),
+          warnings: z
+            .array(
+              z.object({ code: z.string(), message: z.string(), amount: z.string(), currency: z.string() }),
+            )
+            .optional()
+            .describe(
+              "`billed_by_stripe`: Stripe has already received refunded usage of this cycle that is worth `amount`",
+            ),
+        }),
       },
     },
     problems: ["not_found", "job_running"],

@@ -135,6 +135,7 @@ test("every table that points at an account, or at what belongs to one, is known
     "invoiceReads",
     "stripeInvoices",
     "invoiceChecks",
+    "invoiceItems",
     "hostedPurchases",
     "capWindows",
     "quantities",

@@ -34,7 +34,7 @@ export function AdjustStatement(props: Props): ReactNode {
     if ("error" in read) return read.error;
     const isCredit = formText(form, "type") === "credit";
     const amount = times(read.price, isCredit ? -1 : 1);
-    const { warnings } = await adjust({
+    const { adjustment, warnings } = await adjust({
       accountId: props.account.id,
       key,
       cycle: formText(form, "cycle"),
@@ -43,7 +43,10 @@ export function AdjustStatement(props: Props): ReactNode {
       reason: formText(form, "reason"),
     });
     setKey(newKey());
-    toast.done(`${isCredit ? "Credited" : "Charged"} ${formatMoney(read.price, currency)}`);
+    toast.done(
+      `${isCredit ? "Credited" : "Charged"} ${formatMoney(read.price, currency)}`,
+      adjustment.collector && "Stripe puts it on the next invoice.",
+    );
     for (const { message } of warnings) toast.kept("Check this credit", message);
     return null;
   }
@@ -105,7 +108,11 @@ function Fields({ account, planCurrency }: Props): ReactNode {
         name="reason"
         required
         maxLength={REASON_LENGTH_MAX}
-        hint="The customer sees this on its statement. Holdfast moves no money."
+        hint={
+          statement?.invoicing === undefined
+            ? "The customer sees this on its statement. You collect or pay the amount yourself."
+            : "The customer sees this on its statement and invoice. Stripe puts the amount on the next invoice."
+        }
       />
     </>
   );
@@ -150,6 +157,7 @@ export function ReverseAdjustment({
           <p className="text-sm text-muted">
             This adds {formatMoney(amount, currency)} to the statement of {cycleMonth(cycle)}. Both
             adjustments stay on it.
+            {adjustment.collector && " If Stripe has the first, this one goes on the next invoice too."}
           </p>
         </FormDialog>
       )}

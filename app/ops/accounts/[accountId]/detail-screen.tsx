@@ -88,7 +88,7 @@ export function DetailScreen({ accountId }: { accountId: string }): ReactNode {
         isPaused={isPaused}
       />
       {details.canSell && details.customer?.stripeCustomerId !== undefined && (
-        <InvoicesPanel accountId={accountId} />
+        <InvoicesPanel accountId={accountId} externalId={details.customer?.externalId} />
       )}
     </>
   );
@@ -103,7 +103,7 @@ export function DetailScreen({ accountId }: { accountId: string }): ReactNode {
       )}
     </>
   );
-  const adjust = !isAtProvider(account) && details.customer?.subscription === undefined && (
+  const adjust = !isAtProvider(account) && (
     <AdjustStatement account={account} planCurrency={details.plan?.currency} />
   );
   const keys = <KeysPanel accountId={accountId} />;
@@ -123,7 +123,11 @@ export function DetailScreen({ accountId }: { accountId: string }): ReactNode {
                   canBuy={details.canSell && details.customer !== null && !isAtProvider(account)}
                 />
                 <CreateKey accountId={accountId} />
-                <Refund accountId={accountId} cycle={cycle} />
+                <Refund
+                  accountId={accountId}
+                  cycle={cycle}
+                  isSubscriber={details.customer?.subscription !== undefined}
+                />
                 {adjust}
                 <GrantCredits accountId={accountId} feature={feature} rows={rows} />
               </div>

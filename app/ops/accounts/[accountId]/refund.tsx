@@ -16,6 +16,7 @@ import { useUnitName } from "../customer-cells.tsx";
 interface Props {
   readonly accountId: string;
   readonly cycle: string;
+  readonly isSubscriber: boolean;
 }
 
 export function Refund(props: Props): ReactNode {
@@ -28,6 +29,7 @@ export function Refund(props: Props): ReactNode {
     const result = await refund({ accountId: props.accountId, entryId: formText(form, "entryId") });
     const amount = formatAmount(result.refund.refundedUnits, unitName(result.refund.feature));
     toast.done(`${result.replayed ? "Already refunded" : "Refunded"} ${amount}`);
+    for (const { message } of result.warnings ?? []) toast.kept("Stripe still bills this usage", message);
     return null;
   }
 
@@ -47,14 +49,17 @@ export function Refund(props: Props): ReactNode {
   );
 }
 
-function Choices({ accountId, cycle }: Props): ReactNode {
+function Choices({ accountId, cycle, isSubscriber }: Props): ReactNode {
   const [key, setKey] = useState("");
   const rows = useQuery(api.screensCustomers.refundable, { accountId, cycle, key });
   const unitName = useUnitName();
   return (
     <>
       <p className="text-sm text-muted">
-        Returns the units of one job or event and removes their charge. This cannot be undone.
+        Returns the units of one job or event and removes their charge from the statement. This cannot be
+        undone.
+        {isSubscriber &&
+          " Stripe still bills usage that it has received, unless later usage in the cycle offsets it. What remains gets a review, where you can credit it."}
       </p>
       <div>
         <SearchField

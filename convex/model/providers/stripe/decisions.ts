@@ -9,7 +9,8 @@ import type { Doc } from "../../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../../_generated/server";
 import { refuse } from "../../../lib/functions";
 import { markMeter } from "../../ledger/meterState";
-import { findStripeMeter, loadStripeMeter, saveOutbox, type StripeMeter } from "./outbox";
+import { findStripeMeter, loadStripeMeter, type StripeMeter } from "./destination";
+import { saveOutbox } from "./outbox";
 
 export const STRIPE_REVIEW_KINDS = ["stripe_paused", "stripe_mismatch"] as const;
 

@@ -1,5 +1,7 @@
-import type { Destination } from "../../../../lib/stripe/outbox";
+import { must } from "../../../../lib/shared/assert";
+import { type Destination, newOutbox } from "../../../../lib/stripe/outbox";
 import { restoredAtMs } from "../../../../lib/stripe/settings";
+import type { Outbox } from "../../../../lib/stripe/validators";
 import type { Doc, Id } from "../../../_generated/dataModel";
 import type { QueryCtx } from "../../../_generated/server";
 import { findFeature } from "../../catalog/features";
@@ -36,4 +38,23 @@ export function findOutbox(ctx: Reader, meterId: Id<"meters">): Promise<Doc<"str
     .query("stripeOutboxes")
     .withIndex("by_meter", (q) => q.eq("meterId", meterId))
     .unique();
+}
+
+export interface StripeMeter {
+  readonly meter: Doc<"meters">;
+  readonly to: Destination;
+  readonly outbox: Outbox;
+}
+
+/** Null for a meter that is not sent to Stripe. */
+export async function findStripeMeter(ctx: Reader, meter: Doc<"meters">): Promise<StripeMeter | null> {
+  const to = await destinationOf(ctx, meter);
+  return to === null
+    ? null
+    : { meter, to, outbox: (await findOutbox(ctx, meter._id))?.state ?? newOutbox(to) };
+}
+
+export async function loadStripeMeter(ctx: Reader, meterId: Id<"meters">): Promise<StripeMeter> {
+  const meter = must(await ctx.db.get(meterId), `meter ${meterId} is missing`);
+  return must(await findStripeMeter(ctx, meter), `meter ${meterId} is not sent to Stripe`);
 }

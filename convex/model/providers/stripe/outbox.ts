@@ -2,48 +2,23 @@ import { type Infer, v } from "convex/values";
 import { NEVER_REPORTED, REVIEW_AFTER_ATTEMPTS, type ReportState } from "../../../../lib/ledger/report-state";
 import { netByPrice } from "../../../../lib/ledger/unreported";
 import type { FactsOf } from "../../../../lib/reviews/kinds";
-import { must } from "../../../../lib/shared/assert";
 import { WAIT_MS_MAX } from "../../../../lib/shared/due";
-import { afterDelivery, type Destination, newOutbox, nextDelta } from "../../../../lib/stripe/outbox";
+import { afterDelivery, nextDelta } from "../../../../lib/stripe/outbox";
 import { lastDeltaMs } from "../../../../lib/stripe/span";
 import { deliveryValidator, meterEventValidator, type Outbox } from "../../../../lib/stripe/validators";
-import type { Doc, Id } from "../../../_generated/dataModel";
-import { internalMutation, type MutationCtx, type QueryCtx } from "../../../_generated/server";
-import { nameOfMeter, reviewLateUsage, WITHDRAWALS } from "../../ledger/meterReviews";
-import { meterAndAccount, saveReportState, setMark } from "../../ledger/meterState";
+import type { Doc } from "../../../_generated/dataModel";
+import { internalMutation, type MutationCtx } from "../../../_generated/server";
+import { nameOfMeter, WITHDRAWALS } from "../../ledger/meterReviews";
+import { saveReportState, setMark } from "../../ledger/meterState";
 import { saveSnapshot, unreportedLinesOf } from "../../ledger/unreported";
 import { aboutMeter, setFinding, withdrawReview } from "../../reviews/findings";
-import { AccountReader } from "../../terms/reader";
-import { destinationOf, findOutbox } from "./destination";
+import { type AccountReader, readAccount } from "../../terms/reader";
+import { findOutbox, loadStripeMeter, type StripeMeter } from "./destination";
+import { isWaitingForItem, reviewUnsentUsage } from "./unsentUsage";
 
 export const experimental_reuseContext = true;
 
 /* The reporter's transactions for a Stripe meter. The rules are in lib/stripe/outbox.ts. */
-
-export interface StripeMeter {
-  readonly meter: Doc<"meters">;
-  readonly to: Destination;
-  readonly outbox: Outbox;
-}
-
-/** Null for a meter that is not sent to Stripe. */
-export async function findStripeMeter(
-  ctx: Pick<QueryCtx, "db">,
-  meter: Doc<"meters">,
-): Promise<StripeMeter | null> {
-  const to = await destinationOf(ctx, meter);
-  return to === null
-    ? null
-    : { meter, to, outbox: (await findOutbox(ctx, meter._id))?.state ?? newOutbox(to) };
-}
-
-export async function loadStripeMeter(
-  ctx: Pick<QueryCtx, "db">,
-  meterId: Id<"meters">,
-): Promise<StripeMeter> {
-  const meter = must(await ctx.db.get(meterId), `meter ${meterId} is missing`);
-  return must(await findStripeMeter(ctx, meter), `meter ${meterId} is not sent to Stripe`);
-}
 
 export const deltaClaimValidator = v.object({
   kind: v.literal("send_delta"),
@@ -61,7 +36,13 @@ export async function claimDelta(
 ): Promise<Infer<typeof deltaClaimValidator> | { kind: "wait" | "done" | "review" }> {
   const { meter, to } = stripe;
   const meterId = meter._id;
-  const { targetUnits, unitsByLine, isBalanced } = await unitsToReport(ctx, stripe, nowMs);
+  const reader = await readAccount(ctx, meter.accountId, nowMs);
+  const isIdle = stripe.outbox.pending === null && stripe.outbox.pause === null;
+  const { targetUnits, unitsByLine, isBalanced } = await unitsToReport(reader, stripe);
+  if (isIdle && targetUnits > stripe.outbox.acceptedUnits && (await isWaitingForItem(reader, stripe))) {
+    await setMark(ctx, meterId, Math.min(to.span.endMs, nowMs + WAIT_MS_MAX));
+    return { kind: "wait" };
+  }
   const step = nextDelta(stripe.outbox, to, targetUnits, nowMs);
   await saveOutbox(ctx, stripe, step.outbox, nowMs);
   const { acceptedUnits, number, pending } = step.outbox;
@@ -79,8 +60,7 @@ export async function claimDelta(
   }
   await setMark(ctx, meterId, null);
   if (step.kind === "paused") return { kind: "review" };
-  const reader = new AccountReader(ctx, (await meterAndAccount(ctx, meterId)).account, nowMs);
-  await reviewLateUsage(reader, meter, { sentUnits: acceptedUnits, maybeSentUnits: null });
+  await reviewUnsentUsage(reader, { ...stripe, outbox: step.outbox });
   if (step.kind === "done" && isBalanced) return { kind: "done" };
   await withdrawReview(ctx, "repeated_failure", meter._id, WITHDRAWALS.replaced, nowMs);
   return { kind: "review" };
@@ -97,18 +77,16 @@ interface UnitsToReport {
 
 /** Only usage at the same price can absorb a refund. Other usage is sent in full, and the refund waits for a review. */
 async function unitsToReport(
-  ctx: MutationCtx,
+  reader: AccountReader,
   { meter, outbox, to }: StripeMeter,
-  nowMs: number,
 ): Promise<UnitsToReport> {
-  const { account } = await meterAndAccount(ctx, meter._id);
-  const lines = await unreportedLinesOf(new AccountReader(ctx, account, nowMs), meter, outbox.acceptedUnits);
+  const lines = await unreportedLinesOf(reader, meter, outbox.acceptedUnits);
   const net = netByPrice(lines);
   const ledgerUnits = sumOf(lines.map(({ of }) => of.parts.units));
   const unitsByLine = lines.map(
     ({ line, of }) => of.parts.units - Math.min(0, net.find((each) => each.line === line)?.units ?? 0),
   );
-  const canSend = nowMs < lastDeltaMs(to.span) && net.some(({ units }) => units > 0);
+  const canSend = reader.nowMs < lastDeltaMs(to.span) && net.some(({ units }) => units > 0);
   return {
     targetUnits: canSend ? sumOf(unitsByLine) : ledgerUnits,
     unitsByLine,
@@ -128,7 +106,9 @@ export const settle = internalMutation({
     if (outbox === stripe.outbox) return null;
     await saveOutbox(ctx, stripe, outbox, nowMs);
     const isDone =
-      outbox.pending === null && (await unitsToReport(ctx, { ...stripe, outbox }, nowMs)).isBalanced;
+      outbox.pending === null &&
+      (await unitsToReport(await readAccount(ctx, stripe.meter.accountId, nowMs), { ...stripe, outbox }))
+        .isBalanced;
     await setMark(ctx, meterId, isDone ? null : Math.max(nowMs, outbox.notBeforeMs));
     if (outbox.failures >= REVIEW_AFTER_ATTEMPTS) {
       const { meter } = stripe;

@@ -9,9 +9,9 @@ import { internalMutation, type MutationCtx } from "../../../_generated/server";
 import { nameOfMeter } from "../../ledger/meterReviews";
 import { ledgerUnitsOf, markMeter } from "../../ledger/meterState";
 import { aboutMeter, setFinding } from "../../reviews/findings";
-import { findOutbox } from "./destination";
+import { findOutbox, loadStripeMeter, type StripeMeter } from "./destination";
 import { reviewMissingCustomer } from "./links";
-import { loadStripeMeter, saveOutbox, type StripeMeter } from "./outbox";
+import { saveOutbox } from "./outbox";
 
 export const experimental_reuseContext = true;
 

@@ -1,0 +1,99 @@
+import { type Infer, v } from "convex/values";
+import { formatMoney, rounded, sum } from "../../../lib/billing/money";
+import { must } from "../../../lib/shared/assert";
+import { OBSTACLE_TEXTS } from "../../../lib/stripe/invoice-comparison";
+import type { Doc } from "../../_generated/dataModel";
+import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import { saveAcceptance } from "../ledger/unreported";
+import { findStripeMeter, type StripeMeter } from "../providers/stripe/destination";
+import { requestInvoiceItem } from "../providers/stripe/invoiceItems";
+import { findInvoiceCheck } from "../providers/stripe/invoiceQueue";
+import { undecidedWorth } from "../providers/stripe/unsentUsage";
+import type { Review } from "../reviews/reads";
+import { AccountReader } from "../terms/reader";
+
+/* The decision `correct` puts a review's difference on the subscriber's next invoice. The statement does not change. */
+
+type Reader = Pick<QueryCtx, "db">;
+type Check = Doc<"invoiceChecks">;
+
+/** What `correct` would put on the next invoice, or why it would be refused. */
+export const correctionValidator = v.union(
+  v.object({ amount: v.string(), currency: v.string() }),
+  v.object({ obstacle: v.string() }),
+);
+export type Correction = Infer<typeof correctionValidator>;
+
+async function stripeMeterOf(ctx: Reader, { kind, subject }: Review): Promise<StripeMeter | null> {
+  const meterId = kind === "late_usage" ? ctx.db.normalizeId("meters", subject) : null;
+  const meter = meterId && (await ctx.db.get(meterId));
+  return meter && (await findStripeMeter(ctx, meter));
+}
+
+/** The last comparison of the cycle that a review is about. */
+export async function checkOf(ctx: Reader, review: Review): Promise<Check | null> {
+  const checkId = ctx.db.normalizeId("invoiceChecks", review.subject);
+  if (checkId !== null) return await ctx.db.get(checkId);
+  const { meter } = (await stripeMeterOf(ctx, review)) ?? {};
+  return meter === undefined ? null : await findInvoiceCheck(ctx, meter.accountId, meter.cycle);
+}
+
+/** As of the last read of Stripe. Null unless the review is open and about a subscriber's invoice. */
+export async function correctionOf(ctx: Reader, review: Review, nowMs: number): Promise<Correction | null> {
+  if (review.status !== "open" || review.accountId === null) return null;
+  const stripe = await stripeMeterOf(ctx, review);
+  if (stripe === null && review.kind !== "stripe_invoice_differs") return null;
+  const account = must(await ctx.db.get(review.accountId), `account ${review.accountId} is missing`);
+  if (account.subscribedSinceMs === undefined) return null;
+  if (account.stripeSubscription === undefined)
+    return {
+      obstacle: "The subscription has ended, so there is no next invoice. Settle the difference in Stripe",
+    };
+  const { invoicing, open } = (await checkOf(ctx, review)) ?? {};
+  if (invoicing?.status === "not_checked")
+    return {
+      obstacle: `The cycle cannot be compared with its invoices (${invoicing.reason}). Settle the difference in Stripe`,
+    };
+  if (invoicing?.status !== "differs" || open === undefined)
+    return { obstacle: "The cycle has not been compared with its final invoice yet" };
+  const { amount, currency, obstacle } = open;
+  if (obstacle !== undefined) return { obstacle: OBSTACLE_TEXTS[obstacle] };
+  if (stripe === null) return { amount, currency };
+
+  // The cycle can differ by less than this meter, if some of it was invoiced by hand, or by more, for another cause.
+  const worth = await undecidedWorth(new AccountReader(ctx, account, nowMs), stripe);
+  const own = rounded(worth?.[currency] ?? "0", currency);
+  if (Math.sign(Number(own)) !== Math.sign(Number(amount)))
+    return {
+      obstacle: `The cycle's invoices differ by ${formatMoney(amount, currency)} in all. Resolve its other reviews first, or accept this one`,
+    };
+  return { amount: Math.abs(Number(own)) < Math.abs(Number(amount)) ? own : amount, currency };
+}
+
+/** Closes the difference of a `late_usage` review, and leaves it to the comparison to check that an invoice has it. */
+export async function settleLateUsage(reader: AccountReader<MutationCtx>, review: Review): Promise<void> {
+  const { ctx } = reader;
+  const stripe = must(await stripeMeterOf(ctx, review), `${review.subject} is not a Stripe meter`);
+  const check = must(await checkOf(ctx, review), `the cycle of ${review.subject} was not compared`);
+  const worth = Object.values((await undecidedWorth(reader, stripe)) ?? {});
+  await saveAcceptance(reader, stripe.meter, stripe.outbox.acceptedUnits);
+  await ctx.db.patch(check._id, { settledAmount: sum([check.settledAmount ?? "0", ...worth]) });
+}
+
+export async function applyCorrection(
+  reader: AccountReader<MutationCtx>,
+  review: Review,
+  money: { readonly amount: string; readonly currency: string },
+): Promise<void> {
+  const { ctx, stored: account, nowMs } = reader;
+  const { _id, cycle, invoicing } = must(await checkOf(ctx, review), `${review.subject} was not compared`);
+  if (review.kind === "late_usage") await settleLateUsage(reader, review);
+  await ctx.db.patch(_id, { invoicing: { ...invoicing, status: "pending" }, open: undefined });
+  const description = `${Number(money.amount) < 0 ? "Credit for usage" : "Additional usage"} in the billing cycle ${cycle}`;
+  await requestInvoiceItem(
+    ctx,
+    account,
+    { key: review._id, source: "correction", cycle, description, ...money },
+    nowMs,
+  );
+}

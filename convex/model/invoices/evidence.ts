@@ -1,0 +1,113 @@
+import { sum, times } from "../../../lib/billing/money";
+import { must } from "../../../lib/shared/assert";
+import { factOf } from "../../../lib/reviews/stored";
+import type { Evidence } from "../../../lib/stripe/invoice-comparison";
+import type { UsageLine } from "../../../lib/stripe/invoices";
+import { findMark } from "../ledger/meterState";
+import { unreportedLinesOf } from "../ledger/unreported";
+import { worthOf } from "../ledger/worth";
+import type { StripeMeter } from "../providers/stripe/destination";
+import { type InvoiceItem, isAwaited, itemsOfCycle } from "../providers/stripe/invoiceItems";
+import { EXPLAINING_KINDS } from "../providers/stripe/invoiceQueue";
+import { stripeMetersOf, undecidedWorth } from "../providers/stripe/unsentUsage";
+import { type Review, reviewsOfAccount } from "../reviews/reads";
+import { isLinked } from "../statements/invoicing";
+import { readBilledStatement } from "../statements/statement";
+import { listSentFeatures } from "../stripe/eventNames";
+import { subscriberChanges } from "../terms/history";
+import type { AccountReader } from "../terms/reader";
+import { invoicesSince } from "./queue";
+
+/* Reads what the comparison of one ended cycle needs. */
+
+export interface Gathered {
+  readonly evidence: Omit<Evidence, "accepted">;
+  readonly meters: readonly StripeMeter[];
+  /** The other reviews of the cycle's usage that are open or resolved. */
+  readonly reviews: readonly Review[];
+  /** What the difference between the ledger and Stripe's meters is worth, as far as reviews have accepted it. */
+  readonly acceptedAtMeters: string;
+  /** The reporter has yet to send some usage, or to open its review. */
+  readonly isReporting: boolean;
+  /** Oldest first. */
+  readonly corrections: readonly InvoiceItem[];
+}
+
+/** Null if no subscription bills the cycle. */
+export async function gather(
+  reader: AccountReader,
+  name: string,
+  pendingItems: readonly UsageLine[],
+): Promise<Gathered | null> {
+  const { ctx, stored: account, nowMs } = reader;
+  const {
+    statement: { cycle, invoicing },
+    billed,
+  } = await readBilledStatement(ctx, account, name, nowMs);
+  if (invoicing === undefined || invoicing.reason === "before_first_read") return null;
+  const changes = await subscriberChanges(reader, cycle);
+  const prices = changes.flatMap(({ subscriber }) => subscriber ?? []);
+  const { currency } = must(prices.at(-1), `no subscription bills ${name}`);
+  const meters = await stripeMetersOf(ctx, account._id, name);
+  // The seller can bill other products through other meters.
+  const eventNames = new Set([
+    null,
+    ...meters.map(({ outbox }) => outbox.eventName),
+    ...(await listSentFeatures(ctx)).map((each) => each.stripeEventName),
+  ]);
+  const isOurs = ({ eventName }: UsageLine): boolean => eventNames.has(eventName);
+  const links = (await reader.agreements()).filter(isLinked);
+  // A Stripe customer that was linked only before or after the cycle can have someone else's usage.
+  const payers = new Set(
+    links
+      .filter(({ fromMs, untilMs }) => fromMs < cycle.endMs && (untilMs ?? Infinity) > cycle.startMs)
+      .map(({ stripeCustomerId }) => stripeCustomerId),
+  );
+  const reviews = (await reviewsOfAccount(ctx, account._id, cycle.startMs).collect())
+    .filter((review) => EXPLAINING_KINDS.has(review.kind) && review.status !== "withdrawn")
+    .filter(
+      (review) =>
+        meters.some(({ meter }) => meter._id === review.subject) || factOf(review, "cycle") === name,
+    );
+  const marks = await Promise.all(meters.map(({ meter }) => findMark(ctx, meter._id)));
+  const corrections = (await itemsOfCycle(ctx, account._id, name)).filter(
+    ({ source }) => source === "correction",
+  );
+  const awaited = corrections.filter(isAwaited);
+  return {
+    meters,
+    reviews,
+    corrections,
+    acceptedAtMeters: sum(await Promise.all(meters.map((meter) => acceptedAmount(reader, meter, currency)))),
+    isReporting: marks.some((mark) => mark !== null),
+    evidence: {
+      cycle,
+      currency,
+      expected: invoicing.expectedAmount,
+      expectedLines: billed.filter(isLinked).length,
+      isOffCycle: prices.some(({ isOffCycle }) => isOffCycle),
+      links,
+      invoices: (await invoicesSince(ctx, account._id, cycle.startMs)).map((each) => ({
+        ...each,
+        lines: each.lines.filter(
+          (line) => line.cycle !== undefined || (isOurs(line) && payers.has(each.stripeCustomerId)),
+        ),
+      })),
+      isInReview: reviews.some(({ status }) => status === "open"),
+      awaited: awaited.map(({ amount }) => amount),
+      pendingItems: pendingItems.filter(
+        (item) => isOurs(item) && !awaited.some(({ itemId }) => itemId === item.id),
+      ),
+    },
+  };
+}
+
+async function acceptedAmount(reader: AccountReader, stripe: StripeMeter, currency: string): Promise<string> {
+  const { meter, outbox } = stripe;
+  const all = worthOf(
+    await unreportedLinesOf(reader, meter, outbox.acceptedUnits + outbox.toleratedUnits),
+    true,
+  );
+  const undecided = await undecidedWorth(reader, stripe);
+  return sum([all?.[currency] ?? "0", times(undecided?.[currency] ?? "0", -1)]);
+}

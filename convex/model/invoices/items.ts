@@ -1,0 +1,45 @@
+import { v } from "convex/values";
+import { formatMoney } from "../../../lib/billing/money";
+import { must } from "../../../lib/shared/assert";
+import { FAILURE_TEXTS, itemReadValidator, stateOf } from "../../../lib/stripe/invoice-items";
+import { internalMutation } from "../../_generated/server";
+import { findInvoice } from "../providers/stripe/debts";
+import type { InvoiceItem } from "../providers/stripe/invoiceItems";
+import { setFinding } from "../reviews/findings";
+import { rowOfTicket, ticketValidator } from "./queue";
+
+export const experimental_reuseContext = true;
+
+export function describeFailure({ failure, error }: Pick<InvoiceItem, "failure" | "error">): string | null {
+  return failure === undefined ? null : FAILURE_TEXTS[failure] + (error === undefined ? "" : ` (${error})`);
+}
+
+/** Records what became of one requested item. The invoices have been stored first. */
+export const save = internalMutation({
+  args: { ticket: ticketValidator, id: v.id("invoiceItems"), isLive: v.boolean(), read: itemReadValidator },
+  returns: v.null(),
+  handler: async (ctx, { ticket, id, isLive, read }): Promise<null> => {
+    if ((await rowOfTicket(ctx, ticket)) === null) return null;
+    const item = must(await ctx.db.get(id), `the invoice item ${id} is missing`);
+    const { accountId, key, amount, currency } = item;
+    const { itemId = item.itemId, invoiceId } = read.kind === "found" ? read : {};
+    const invoice = invoiceId === undefined ? null : await findInvoice(ctx, accountId, invoiceId);
+    const error = read.kind === "rejected" ? read.error : read.kind === "absent" ? item.error : undefined;
+    const state = { ...stateOf(item, read, isLive, invoice?.status), itemId, invoiceId, error };
+    await ctx.db.patch(id, state);
+    // A failed correction leaves its cycle different, so the comparison opens that review.
+    if (item.source === "correction" || item.isReversed) return null;
+    const cause = describeFailure(state);
+    const facts =
+      cause === null
+        ? null
+        : {
+            key,
+            amount: formatMoney(amount, currency),
+            cause,
+            isAtStripe: read.kind === "found" && invoiceId === undefined,
+          };
+    await setFinding(ctx, "stripe_adjustment_failed", { subject: id, accountId }, facts, Date.now());
+    return null;
+  },
+});

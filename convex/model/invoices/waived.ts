@@ -1,0 +1,44 @@
+import { type Infer, v } from "convex/values";
+import { sum, times } from "../../../lib/billing/money";
+import type { MutationCtx, QueryCtx } from "../../_generated/server";
+
+/* The monthly sums of shortfalls that were accepted without a review, because Stripe could not have collected them. */
+
+export const waivedValidator = v.object({
+  month: v.string(),
+  currency: v.string(),
+  amount: v.string(),
+  cycleCount: v.number(),
+});
+
+/** A few months in a few currencies. */
+const SHOWN_MAX = 6;
+
+/** Replaces a cycle's earlier amount in the sum of the month in which the cycle began. */
+export async function countWaived(
+  ctx: MutationCtx,
+  cycle: string,
+  currency: string,
+  before: string | undefined,
+  after: string | undefined,
+): Promise<void> {
+  if (before === after) return;
+  const month = cycle.slice(0, "YYYY-MM".length);
+  const row = await ctx.db
+    .query("waivedTotals")
+    .withIndex("by_month", (q) => q.eq("month", month).eq("currency", currency))
+    .unique();
+  const totals = {
+    amount: sum([row?.amount ?? "0", after ?? "0", times(before ?? "0", -1)]),
+    cycleCount: (row?.cycleCount ?? 0) + Number(after !== undefined) - Number(before !== undefined),
+  };
+  if (row === null) await ctx.db.insert("waivedTotals", { month, currency, ...totals });
+  else if (totals.cycleCount === 0) await ctx.db.delete(row._id);
+  else await ctx.db.patch(row._id, totals);
+}
+
+/** Newest month first. */
+export async function listWaived(ctx: Pick<QueryCtx, "db">): Promise<Infer<typeof waivedValidator>[]> {
+  const rows = await ctx.db.query("waivedTotals").withIndex("by_month").order("desc").take(SHOWN_MAX);
+  return rows.map(({ month, currency, amount, cycleCount }) => ({ month, currency, amount, cycleCount }));
+}

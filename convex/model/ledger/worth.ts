@@ -1,0 +1,32 @@
+import { times } from "../../../lib/billing/money";
+import { type Amounts, sumByKey } from "../../../lib/business/totals";
+import { chargeOfGroup, groupsOf, type PricedLine } from "./lines";
+
+/** Some of the units of one of a meter's lines. Negative for units that the line no longer has. */
+export interface LinePart {
+  readonly of: PricedLine;
+  readonly units: number;
+}
+
+/** What the statement would lose without these units, by currency. Pass all of a meter's lines. Null if a price is unknown. */
+export function worthOf(parts: readonly LinePart[], isAtProvider: boolean): Amounts | null {
+  const unitsByLine = new Map(parts.map(({ of, units }) => [of, units]));
+  const groups = groupsOf([...unitsByLine.keys()]);
+  const allOf = (lines: readonly PricedLine[]): number =>
+    lines.reduce((sum, line) => sum + line.parts.units, 0);
+  const partOf = (lines: readonly PricedLine[]): number =>
+    lines.reduce((sum, line) => sum + (unitsByLine.get(line) ?? 0), 0);
+  // A provider bills at its own price even if the local plan has none.
+  const isUnknown = ({ price, isFree, plan }: PricedLine): boolean =>
+    price === null && (isAtProvider || !isFree || plan === null);
+  if (groups.some((group) => isUnknown(group[0]) && partOf(group) !== 0)) return null;
+  return sumByKey(
+    groups.flatMap((group) => {
+      const whole = chargeOfGroup(groups, group, allOf);
+      const rest = chargeOfGroup(groups, group, (each) => allOf(each) - partOf(each));
+      const currency = group[0].price?.currency;
+      if (whole === null || rest === null || currency === undefined) return [];
+      return [[currency, whole.amount] as const, [currency, times(rest.amount, -1)] as const];
+    }),
+  );
+}

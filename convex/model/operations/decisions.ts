@@ -1,0 +1,148 @@
+import { type Infer, type ObjectType, v } from "convex/values";
+import { formatMoney, toScaled } from "../../../lib/billing/money";
+import { decisionsOf } from "../../../lib/reviews/kinds";
+import { must } from "../../../lib/shared/assert";
+import { OBSTACLE_TEXTS } from "../../../lib/stripe/invoice-comparison";
+import { internalMutation, internalQuery, type MutationCtx, type QueryCtx } from "../../_generated/server";
+import { refuse } from "../../lib/functions";
+import { notFoundValidator } from "../../tables/validators";
+import { externalIdOf } from "../accounts/accounts";
+import { removeReviewedOverrides } from "../customers/overrides";
+import { applyCorrection, checkOf, correctionOf, correctionValidator } from "../invoices/corrections";
+import { applyDecision, type decisionArgs } from "../metering/reviewDecisions";
+import { recentItems } from "../providers/stripe/invoiceItems";
+import { applyInvoiceDecision } from "../providers/stripe/invoiceQueue";
+import { saveDecision } from "../reviews/findings";
+import { findReview, type Review } from "../reviews/reads";
+import { reviewValidator, viewReview } from "../reviews/views";
+import { readAccount } from "../terms/reader";
+
+export const experimental_reuseContext = true;
+
+/* Resolves a review. The decision and its effects are stored in one transaction. */
+
+const NOTE_LENGTH_MAX = 2_000;
+
+export const apiReviewValidator = reviewValidator.extend({
+  externalId: v.union(v.string(), v.null()),
+  correction: v.optional(correctionValidator),
+});
+
+export async function viewForApi(
+  ctx: Pick<QueryCtx, "db">,
+  review: Review,
+  nowMs: number,
+): Promise<Infer<typeof apiReviewValidator>> {
+  return {
+    ...viewReview(review),
+    externalId: await externalIdOf(ctx, review.accountId),
+    correction: (await correctionOf(ctx, review, nowMs)) ?? undefined,
+  };
+}
+
+export const outcomeValidator = v.union(
+  v.object({ kind: v.literal("decided"), review: apiReviewValidator, entries: v.number() }),
+  v.object({ kind: v.literal("refused"), code: v.string(), message: v.string() }),
+  notFoundValidator,
+);
+export type Outcome = Infer<typeof outcomeValidator>;
+type Refusal = Extract<Outcome, { kind: "refused" }>;
+
+const refused = (code: string, message: string): Refusal => ({ kind: "refused", code, message });
+
+/** `apply` returns how many ledger entries it created. */
+async function withReview(
+  ctx: MutationCtx,
+  { reviewId, note }: { readonly reviewId: string; readonly note?: string },
+  nowMs: number,
+  apply: (review: Review) => Promise<number | Refusal>,
+): Promise<Outcome> {
+  const review = await findReview(ctx, reviewId);
+  if (review === null) return { kind: "not_found" };
+  if (review.status === "withdrawn") return refused("withdrawn", `The review was withdrawn: ${review.note}`);
+  if ((note?.length ?? 0) > NOTE_LENGTH_MAX)
+    refuse("invalid", `note must have at most ${NOTE_LENGTH_MAX} characters`);
+  const entries = await apply(review);
+  if (typeof entries !== "number") return entries;
+  const after = must(await findReview(ctx, reviewId), `review ${reviewId} is missing`);
+  return { kind: "decided", review: await viewForApi(ctx, after, nowMs), entries };
+}
+
+export function decideReview(
+  ctx: MutationCtx,
+  args: ObjectType<typeof decisionArgs> & { readonly reviewId: string },
+  actor: string,
+  nowMs: number,
+): Promise<Outcome> {
+  const { decision, note = null } = args;
+  return withReview(ctx, args, nowMs, async (review) => {
+    if (review.decision === "correct")
+      return refused("decided_otherwise", "The review was already resolved with correct");
+    const isOpen = review.status === "open";
+    if (
+      isOpen &&
+      decision === "carry_over" &&
+      (await checkOf(ctx, review))?.open?.obstacle === "pending_item"
+    )
+      return refused("not_correctable", OBSTACLE_TEXTS.pending_item);
+    const decided = await applyDecision(ctx, review, args, nowMs);
+    if (decided.kind !== "decided") return decided.kind === "refused" ? decided : 0;
+    const entries = decided.removed.length + Number(decision === "carry_over");
+    await saveDecision(ctx, review, { decision, note, actor }, { units: decided.lateUnits, entries }, nowMs);
+    await applyInvoiceDecision(ctx, review, nowMs);
+    if (decision === "remove_overrides" && review.accountId !== null)
+      await removeReviewedOverrides(ctx, { ...review, accountId: review.accountId }, actor, nowMs);
+    return entries;
+  });
+}
+
+export const correctArgs = { reviewId: v.string(), amount: v.string(), note: v.optional(v.string()) };
+
+/** The account whose invoices must be read before the review is corrected. Null if `correct` needs no read to respond. */
+export const accountToRead = internalQuery({
+  args: { reviewId: v.string(), nowMs: v.number() },
+  returns: v.union(v.id("accounts"), v.null()),
+  handler: async (ctx, { reviewId, nowMs }) => {
+    const review = await findReview(ctx, reviewId);
+    return review === null || (await correctionOf(ctx, review, nowMs)) === null ? null : review.accountId;
+  },
+});
+
+/** `readSinceMs` is when this request began to read Stripe. An older comparison does not count. */
+export const correct = internalMutation({
+  args: { ...correctArgs, actor: v.string(), readSinceMs: v.number() },
+  returns: outcomeValidator,
+  handler: (ctx, { amount, actor, readSinceMs, ...args }): Promise<Outcome> => {
+    if (!/^-?\d{1,12}(?:\.\d{1,14})?$/.test(amount))
+      refuse("invalid", 'amount must be a decimal such as "-10.00"');
+    const nowMs = Date.now();
+    return withReview(ctx, args, nowMs, async (review) => {
+      const { _id, kind, accountId, decision, note } = review;
+      if (accountId === null || !decisionsOf(kind).includes("correct"))
+        refuse("invalid", `A ${kind} review cannot be resolved with correct`);
+      if (review.status === "decided") {
+        const sent = (await recentItems(ctx, accountId)).find(
+          ({ key, source }) => key === _id && source === "correction",
+        );
+        if (sent !== undefined && toScaled(sent.amount) === toScaled(amount)) return 0;
+        const how = sent ? ` and the amount ${sent.amount}` : note === null ? "" : `: ${note}`;
+        return refused("decided_otherwise", `The review was already resolved with ${decision}${how}`);
+      }
+      const correction = (await correctionOf(ctx, review, nowMs)) ?? {
+        obstacle: "No Stripe subscription bills this usage, so there is no invoice to correct",
+      };
+      if ("obstacle" in correction) return refused("not_correctable", correction.obstacle);
+      if (((await checkOf(ctx, review))?.invoicing.checkedAtMs ?? 0) < readSinceMs)
+        refuse("unavailable", "Another read of this customer's invoices is running. Try again");
+      if (toScaled(correction.amount) !== toScaled(amount))
+        return refused(
+          "numbers_changed",
+          `The difference is ${formatMoney(correction.amount, correction.currency)}, so amount must be "${correction.amount}"`,
+        );
+      await applyCorrection(await readAccount(ctx, accountId, nowMs), review, correction);
+      const effect = { units: review.late?.lateUnits ?? 0, entries: 0, ...correction };
+      await saveDecision(ctx, review, { decision: "correct", note: args.note ?? null, actor }, effect, nowMs);
+      return 0;
+    });
+  },
+});

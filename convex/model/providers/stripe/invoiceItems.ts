@@ -1,0 +1,55 @@
+import type { ItemView } from "../../../../lib/stripe/invoice-items";
+import type { Doc, Id } from "../../../_generated/dataModel";
+import type { MutationCtx, QueryCtx } from "../../../_generated/server";
+import { refuse } from "../../../lib/functions";
+import { requestInvoiceRead } from "./invoiceQueue";
+
+/* Stores requests to put an amount on a subscriber's next invoice. The next read of its invoices sends them (model/invoices/items.ts). */
+
+export type InvoiceItem = Doc<"invoiceItems">;
+type Reader = Pick<QueryCtx, "db">;
+
+/** A read follows all of a customer's open items in one transaction. */
+export const OPEN_ITEMS_MAX = 50;
+const LISTED_MAX = 100;
+
+export const isAwaited = ({ status }: InvoiceItem): boolean => status === "unsent" || status === "pending";
+
+export function itemsOfCycle(ctx: Reader, accountId: Id<"accounts">, cycle: string): Promise<InvoiceItem[]> {
+  return ctx.db
+    .query("invoiceItems")
+    .withIndex("by_cycle", (q) => q.eq("accountId", accountId).eq("cycle", cycle))
+    .collect();
+}
+
+/** Newest first. */
+export function recentItems(ctx: Reader, accountId: Id<"accounts">): Promise<InvoiceItem[]> {
+  return ctx.db
+    .query("invoiceItems")
+    .withIndex("by_account", (q) => q.eq("accountId", accountId))
+    .order("desc")
+    .take(LISTED_MAX);
+}
+
+export function viewItem(item: InvoiceItem): ItemView {
+  const { key, source, cycle, amount, currency, description, status, failure, invoiceId, createdAtMs } = item;
+  return { key, source, cycle, amount, currency, description, status, failure, invoiceId, createdAtMs };
+}
+
+export async function requestInvoiceItem(
+  ctx: MutationCtx,
+  { _id: accountId, stripeCustomerId, stripeSubscription }: Doc<"accounts">,
+  request: Pick<ItemView, "key" | "source" | "cycle" | "amount" | "currency" | "description">,
+  nowMs: number,
+): Promise<void> {
+  if (stripeCustomerId === undefined || stripeSubscription === undefined)
+    refuse(
+      "customer_conflict",
+      `Stripe bills the cycle ${request.cycle}, but the customer has no subscription whose next invoice could take this amount. Credit or charge the customer in Stripe`,
+    );
+  if ((await recentItems(ctx, accountId)).filter(isAwaited).length >= OPEN_ITEMS_MAX)
+    refuse("customer_conflict", `At most ${OPEN_ITEMS_MAX} amounts can wait for a customer's next invoice`);
+  const target = { accountId, stripeCustomerId, subscriptionId: stripeSubscription.id };
+  await ctx.db.insert("invoiceItems", { ...target, ...request, status: "unsent", createdAtMs: nowMs });
+  await requestInvoiceRead(ctx, accountId, nowMs);
+}

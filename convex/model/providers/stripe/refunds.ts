@@ -1,0 +1,48 @@
+import { type Infer, v } from "convex/values";
+import { formatMoney, rounded, times } from "../../../../lib/billing/money";
+import { lastDeltaMs } from "../../../../lib/stripe/span";
+import type { Doc } from "../../../_generated/dataModel";
+import type { MutationCtx } from "../../../_generated/server";
+import type { AccountReader } from "../../terms/reader";
+import { findOutbox, findStripeMeter } from "./destination";
+import { undecidedWorth } from "./unsentUsage";
+
+/* A meter event cannot be taken back, so Stripe still bills refunded usage that it has received. */
+
+/** A review names the newest refunds of its meter. */
+const REFUND_KEYS_MAX = 5;
+
+export const refundWarningValidator = v.object({
+  code: v.literal("billed_by_stripe"),
+  message: v.string(),
+  amount: v.string(),
+  currency: v.string(),
+});
+export type RefundWarning = Infer<typeof refundWarningValidator>;
+
+/** Call it after a refund from this meter. `key` is the job's or event's. Returns how much Stripe now has in excess. */
+export async function noteStripeRefund(
+  reader: AccountReader<MutationCtx>,
+  meter: Doc<"meters">,
+  key: string,
+): Promise<RefundWarning[]> {
+  const { ctx, nowMs } = reader;
+  const stripe = await findStripeMeter(ctx, meter);
+  const row = stripe && (await findOutbox(ctx, meter._id));
+  if (stripe === null || row === null) return [];
+  // Stripe probably has a delta that it has not confirmed yet.
+  const acceptedUnits = stripe.outbox.acceptedUnits + (stripe.outbox.pending?.event.units ?? 0);
+  const worth = await undecidedWorth(reader, { ...stripe, outbox: { ...stripe.outbox, acceptedUnits } });
+  const excess = Object.entries(worth ?? {}).filter(([, amount]) => Number(amount) < 0);
+  if (excess.length > 0 && !row.refundKeys?.includes(key))
+    await ctx.db.patch(row._id, { refundKeys: [...(row.refundKeys ?? []), key].slice(-REFUND_KEYS_MAX) });
+  return excess.map(([currency, negative]) => {
+    const amount = rounded(times(negative, -1), currency);
+    const money = formatMoney(amount, currency);
+    const message =
+      nowMs < lastDeltaMs(stripe.to.span)
+        ? `Stripe has already received ${money} of refunded usage, and will bill it unless later usage in this cycle offsets it. Whatever remains gets a review when the cycle ends, where you can credit it on the next invoice`
+        : `Stripe has already billed ${money} of refunded usage. It gets a review, where you can credit it on the next invoice`;
+    return { code: "billed_by_stripe", message, amount, currency };
+  });
+}

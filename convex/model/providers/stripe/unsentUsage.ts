@@ -1,0 +1,106 @@
+import { type Amounts, sumByKey } from "../../../../lib/business/totals";
+import { netByPrice } from "../../../../lib/ledger/unreported";
+import { isBelowMinimum } from "../../../../lib/stripe/limits";
+import type { Id } from "../../../_generated/dataModel";
+import type { MutationCtx, QueryCtx } from "../../../_generated/server";
+import { meteredFeatures } from "../../catalog/features";
+import { reviewLateUsage } from "../../ledger/meterReviews";
+import { findMark, markMeter, metersOfCycle } from "../../ledger/meterState";
+import { undecidedLinesOf } from "../../ledger/unreported";
+import { worthOf } from "../../ledger/worth";
+import { withdrawReview } from "../../reviews/findings";
+import { subscriberChanges } from "../../terms/history";
+import type { AccountReader } from "../../terms/reader";
+import { findOutbox, findStripeMeter, type StripeMeter } from "./destination";
+
+/* Usage that Stripe's meter does not have: it waits for a subscription item, or it arrived after the cycle had closed. */
+
+const WAIVED = {
+  actor: "reporter",
+  note: "the cycle is short by less than Stripe's minimum payment",
+} as const;
+
+export async function stripeMetersOf(
+  ctx: Pick<QueryCtx, "db">,
+  accountId: Id<"accounts">,
+  cycle: string,
+): Promise<StripeMeter[]> {
+  const meters: (StripeMeter | null)[] = [];
+  for (const feature of await meteredFeatures(ctx))
+    for (const meter of await metersOfCycle(ctx, accountId, feature, cycle))
+      meters.push(await findStripeMeter(ctx, meter));
+  return meters.filter((meter) => meter !== null);
+}
+
+/** Stripe bills no usage that is dated before its item was added. So usage waits for the item, or for the end of the cycle. */
+export async function isWaitingForItem(
+  { ctx, stored: account, nowMs }: AccountReader,
+  { to }: StripeMeter,
+): Promise<boolean> {
+  if (nowMs >= to.span.endMs || (account.stripeSubscription?.eventNames.includes(to.eventName) ?? true))
+    return false;
+  // A second subscription can bill the meter.
+  const reads = await ctx.db
+    .query("stripeReads")
+    .withIndex("by_subject", (q) => q.eq("subject", to.customerId))
+    .unique();
+  return !reads?.subscriptions?.some(({ eventNames }) => eventNames.includes(to.eventName));
+}
+
+/** Call it when the meters that a customer's subscription bills have changed. */
+export async function releaseWaitingUsage(
+  ctx: MutationCtx,
+  accountId: Id<"accounts">,
+  cycle: string,
+  nowMs: number,
+): Promise<void> {
+  for (const { meter } of await stripeMetersOf(ctx, accountId, cycle))
+    if ((await findMark(ctx, meter._id)) !== null) await markMeter(ctx, meter._id, nowMs);
+}
+
+/** What the difference from Stripe's total is worth, without the part that a review has accepted. Null if a price is unknown. */
+export async function undecidedWorth(
+  reader: AccountReader,
+  { meter, outbox }: StripeMeter,
+): Promise<Amounts | null> {
+  return worthOf(await undecidedLinesOf(reader, meter, outbox.acceptedUnits), true);
+}
+
+/** Opens, updates or withdraws the review of a meter that has nothing more to send. */
+export async function reviewUnsentUsage(reader: AccountReader<MutationCtx>, own: StripeMeter): Promise<void> {
+  const { ctx, nowMs } = reader;
+  const { accountId, cycle, _id: meterId } = own.meter;
+  const differs = async ({ meter, outbox }: StripeMeter): Promise<boolean> =>
+    netByPrice(await undecidedLinesOf(reader, meter, outbox.acceptedUnits)).length > 0;
+  // The cycle's other late usage counts toward the minimum, so its reviews open and close together with this one.
+  const meters = [own];
+  if (await differs(own))
+    for (const other of await stripeMetersOf(ctx, accountId, cycle)) {
+      const isSettled = other.outbox.pause === null && (await findMark(ctx, other.meter._id)) === null;
+      if (other.meter._id !== meterId && isSettled && (await differs(other))) meters.push(other);
+    }
+  const isWaived = (await differs(own)) && (await isSmallShortfall(reader, meters));
+  for (const { meter, outbox } of meters) {
+    const row = await findOutbox(ctx, meter._id);
+    if (row !== null && isWaived !== (row.isWaived ?? false))
+      await ctx.db.patch(row._id, { isWaived: isWaived || undefined });
+    const totals = { sentUnits: outbox.acceptedUnits, maybeSentUnits: null, refundKeys: row?.refundKeys };
+    if (isWaived) await withdrawReview(ctx, "late_usage", meter._id, WAIVED, nowMs);
+    else await reviewLateUsage(reader, meter, totals);
+  }
+}
+
+/** Stripe cannot collect less than its minimum payment. An overcharge of any size is not small. */
+async function isSmallShortfall(reader: AccountReader, meters: readonly StripeMeter[]): Promise<boolean> {
+  const amounts: (readonly [string, string])[] = [];
+  for (const each of meters) {
+    const changes = await subscriberChanges(reader, reader.cycleAt(each.meter.cycleStartMs));
+    const worth = changes.some(({ subscriber }) => subscriber) ? await undecidedWorth(reader, each) : null;
+    if (worth === null) return false;
+    amounts.push(...Object.entries(worth));
+  }
+  return (
+    amounts.every(([, amount]) => Number(amount) >= 0) &&
+    Object.entries(sumByKey(amounts)).every(([currency, amount]) => isBelowMinimum(amount, currency))
+  );
+}

@@ -1,0 +1,51 @@
+import type { Stripe } from "stripe";
+import { fromMinor, toMinor } from "./amounts.ts";
+import { checked, failureOf } from "./client.ts";
+import { ITEM_MARK, type ItemRead, type ItemRequest } from "./invoice-items.ts";
+import { CYCLE_MARK } from "./invoices.ts";
+import { idOf } from "./reads.ts";
+
+/** Stripe refuses these requests every time. */
+const FINAL_STATUSES: ReadonlySet<unknown> = new Set([400, 403, 404]);
+
+/** `listed` are all of the customer's items, read just now. Creates the item only if it is not among them. Throws if the outcome is unknown. */
+export async function findOrSendItem(
+  stripe: Stripe,
+  request: ItemRequest,
+  listed: readonly Stripe.InvoiceItem[],
+): Promise<ItemRead> {
+  const known = listed.find(
+    ({ id, metadata }) => id === request.itemId || metadata?.[ITEM_MARK] === request.mark,
+  );
+  if (known !== undefined) return readOf(known);
+  if (!request.maySend) return { kind: "absent" };
+  try {
+    return readOf(await createItem(stripe, request));
+  } catch (thrown) {
+    if (!FINAL_STATUSES.has((thrown as { statusCode?: unknown }).statusCode)) throw thrown;
+    return { kind: "rejected", error: failureOf(thrown).error };
+  }
+}
+
+export function createItem(
+  stripe: Stripe,
+  { id, mark, source, cycle, customer, subscription, amount, currency, description }: ItemRequest,
+): Promise<Stripe.InvoiceItem> {
+  const params = {
+    customer,
+    subscription,
+    amount: Number(toMinor(amount, currency)),
+    currency: currency.toLowerCase(),
+    description,
+    discountable: false,
+    // A correction counts as usage of its cycle. An adjustment is not usage.
+    metadata: { [ITEM_MARK]: mark, ...(source === "correction" && { [CYCLE_MARK]: cycle }) },
+  };
+  // Two reads of one customer can overlap, and both find the item missing.
+  return checked(stripe.invoiceItems.create(params, { idempotencyKey: `holdfast-item-${id}` }));
+}
+
+function readOf({ id, amount, currency, invoice }: Stripe.InvoiceItem): ItemRead {
+  const invoiceId = invoice === null ? undefined : idOf(invoice);
+  return { kind: "found", itemId: id, amount: fromMinor(amount, currency), invoiceId };
+}
