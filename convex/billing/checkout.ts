@@ -4,10 +4,11 @@ import { checked } from "../../lib/stripe/client";
 import { refuse, serviceAction } from "../lib/functions";
 import { customerValidator } from "../model/customers/customers";
 import { attachChoice, type Attached, attachedValidator, saleArgs } from "../model/subscriptions/attach";
-import { cancel, changePlan } from "../model/subscriptions/changes";
+import { cancel } from "../model/subscriptions/changes";
+import { changePlan } from "../model/subscriptions/planChange";
 import { moveSubscriber } from "../model/subscriptions/priceMoves";
 import { withStripe } from "../model/subscriptions/refresh";
-import { type Buyer, changedValidator } from "../model/subscriptions/requests";
+import { type Buyer, changedValidator, changeOptionArgs } from "../model/subscriptions/requests";
 import { checkOut, loadBuyer } from "../model/subscriptions/selling";
 
 /** Sells plans and packs through Stripe. Only our server calls these, after it has validated the fields. */
@@ -25,7 +26,13 @@ export const createSession = serviceAction({
 });
 
 export const changeSubscription = serviceAction({
-  args: { externalId, plan: v.string(), seats, prices: v.optional(v.literal("current")) },
+  args: {
+    externalId,
+    plan: v.string(),
+    seats,
+    prices: v.optional(v.literal("current")),
+    ...changeOptionArgs,
+  },
   returns: changedValidator,
   handler: async (ctx, request): ReturnType<typeof changePlan> => {
     const buyer = await loadBuyer(ctx, request);

@@ -1,5 +1,6 @@
 import { type Infer, v } from "convex/values";
 import { cycleAt } from "../../lib/billing/cycle";
+import { PRICE_PATTERN, PRICE_RULE } from "../../lib/billing/money";
 import { owesHigherFee } from "../../lib/pricing/corrections";
 import { SEATS_MAX } from "../../lib/pricing/seats";
 import { subscriberPricesValidator } from "../../lib/pricing/subscriber";
@@ -22,7 +23,7 @@ import { setPaused } from "../model/customers/pause";
 import { isCycleOfStripe } from "../model/customers/stripeRules";
 import { listInvoices } from "../model/invoices/store";
 import { recordAct } from "../model/records/auditLog";
-import { changedValidator } from "../model/subscriptions/requests";
+import { changedValidator, changeOptionArgs } from "../model/subscriptions/requests";
 import { mayOweFees } from "../model/terms/fees";
 import { currentSubscriberPrices, priceTimeline } from "../model/terms/history";
 import { AccountReader } from "../model/terms/reader";
@@ -158,11 +159,12 @@ export const recordUsageLink = operatorMutation({
 });
 
 export const changeSubscription = operatorAction({
-  args: { externalId: v.string(), plan: v.string(), seats: v.number() },
+  args: { externalId: v.string(), plan: v.string(), seats: v.number(), ...changeOptionArgs },
   returns: changedValidator,
   handler: async (ctx, request): Promise<Infer<typeof changedValidator>> => {
     const error = checkUnits("seats", request.seats, { minimum: 1, maximum: SEATS_MAX });
     if (error !== null) refuse("invalid", error.message);
+    if (!PRICE_PATTERN.test(request.maxCharge ?? "0")) refuse("invalid", `maxCharge ${PRICE_RULE}`);
     return await ctx.runAction(internal.model.subscriptions.operatorActions.changeSubscription, {
       ...request,
       actor: ctx.actor,

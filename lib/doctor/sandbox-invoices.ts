@@ -1,6 +1,13 @@
 import { Stripe } from "stripe";
 import { DAY_MS, HOUR_MS, SECOND_MS } from "../shared/durations.ts";
-import { type Change, changeAtPeriodEnd, paidUntil, raiseFee } from "../stripe/changes.ts";
+import {
+  type Change,
+  changeAtPeriodEnd,
+  findFeeCharge,
+  lowerFee,
+  paidUntil,
+  raiseFee,
+} from "../stripe/changes.ts";
 import { failureOf, readSummary } from "../stripe/client.ts";
 import { readInvoices } from "../stripe/invoice-reads.ts";
 import type { ReadLine } from "../stripe/invoices.ts";
@@ -49,6 +56,7 @@ export async function checkInvoicing(run: SandboxRun, meterId: string): Promise<
       ]),
     "taxed downgrade": checkTaxedDowngrade,
     "credit note": checkCreditNote,
+    "corrected fee": checkCorrectedFee,
   };
   for (const [name, check] of Object.entries(checks))
     await withTestClock(run, async (clock) =>
@@ -137,5 +145,26 @@ async function checkCreditNote(scene: Scene): Promise<Finding> {
   return assumption(
     amount === "5.00" && credited === "2.00",
     `Holdfast reads $${credited} of the usage line's $${amount} as credited (expected $2.00 of $5.00)`,
+  );
+}
+
+async function checkCorrectedFee(scene: Scene): Promise<Finding> {
+  const { stripe, clock, prices } = scene;
+  const { id } = (await subscribe(scene, clock, [prices.low])).subscription;
+  const changeOn = async (day: number, quantity: number): Promise<Change> => {
+    await clock.advanceTo(clock.startMs + day * DAY_MS);
+    const subscription = await stripe.subscriptions.retrieve(id);
+    return { subscription, own: subscription.items.data, items: [{ price: prices.low, quantity }] };
+  };
+  await raiseFee(stripe, await changeOn(1, 9), "check");
+  const correction = await changeOn(2, 1);
+  const charge = await findFeeCharge(stripe, correction);
+  if (charge === null) return assumption(false, "no invoice has a line for the added seats");
+  await lowerFee(stripe, correction, "check", charge.since);
+  await raiseFee(stripe, await changeOn(3, 2), "check");
+  const [later, credit] = (await stripe.invoices.list({ subscription: id })).data.map(({ total }) => total);
+  return assumption(
+    credit === -charge.invoice.total && later !== undefined && later > 0,
+    `correcting a charge of ${charge.invoice.total} cents invoiced ${credit}, and a later seat ${later} (expected the opposite, and a charge)`,
   );
 }

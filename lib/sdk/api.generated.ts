@@ -2480,6 +2480,10 @@ export interface Operations {
          * For a subscription change: the prorated difference from the subscription's fee, without taxes or discounts
          */
         estimatedCharge: string | null;
+        /**
+         * The period's usage charges so far, which Stripe may collect together with an upgrade
+         */
+        unbilledUsage?: string | null;
       }[];
       packs: {
         /**
@@ -4655,9 +4659,55 @@ export interface Operations {
        * Moves the subscriber to the prices that its plan has today, at the end of its period
        */
       prices?: "current";
+      /**
+       * Returns the quote and the unchanged customer. Nothing is saved or charged
+       */
+      dryRun?: boolean;
+      /**
+       * Refuses the change if its estimatedCharge is higher, such as one that a dry run returned
+       */
+      maxCharge?: string | number;
+      /**
+       * The last increase was a mistake. The lower fee applies from the time of that increase, and Stripe credits the difference
+       */
+      correctFee?: boolean;
     };
     output: {
       customer: Customer;
+      /**
+       * The amounts of the change, without taxes or discounts. One that only Stripe knows is null. Absent with prices
+       */
+      quote?: {
+        collector: "stripe";
+        plan: string;
+        seats: number;
+        currency: string;
+        previousMonthlyAmount: string | null;
+        /**
+         * The new fee for all seats. A yearly fee is shown as a twelfth
+         */
+        monthlyAmount: string | null;
+        /**
+         * What the saved payment method is charged at once
+         */
+        estimatedCharge: string | null;
+        /**
+         * What correctFee adds to the customer's balance in Stripe
+         */
+        estimatedCredit: string | null;
+        /**
+         * The period's usage charges so far, which Stripe may collect together with an upgrade
+         */
+        unbilledUsage: string | null;
+        /**
+         * An ISO 8601 time, or null if the change applies at once
+         */
+        startsAt: string | null;
+        /**
+         * The change replaces a scheduled change or cancellation
+         */
+        removesNextPlan: boolean;
+      };
       /**
        * If the payment failed: the invoice that the customer must pay
        */
@@ -4758,6 +4808,10 @@ export interface Operations {
          * What a subscriber's upgrade charges at once, without taxes or discounts
          */
         estimatedCharge: string | null;
+        /**
+         * The period's usage charges so far, which Stripe may collect together with an upgrade
+         */
+        unbilledUsage: string | null;
       }[];
       packs: {
         key: string;

@@ -69,7 +69,7 @@ export class Holdfast<List extends PriceList = PriceList> {
     /** Returns the `url` of Stripe Checkout for a `plan` or a `pack`. */
     checkout: (externalId: string, params: Keyed<Params<"createCheckoutSession">, List>) =>
       this.call("createCheckoutSession", { ...params, externalId }),
-    /** A higher fee applies once it is paid, and a lower one at the end of the period. */
+    /** A higher fee applies once it is paid, and a lower one at the end of the period. `dryRun` returns only the `quote`. */
     changePlan: (externalId: string, params: Keyed<Params<"updateSubscription">, List>) =>
       this.call("updateSubscription", { ...params, externalId }),
     /** Takes effect at the end of the period. */

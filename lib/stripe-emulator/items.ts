@@ -83,9 +83,10 @@ export function exchangeLines(
   subscription: Subscription,
   removed: readonly Item[],
   added: readonly Item[],
+  prorationDate: number = account.now(),
 ): Line[] {
   const lines = removed.flatMap((item) => {
-    if (!isMetered(item.price)) return prorationLine(account, subscription, item, "Unused");
+    if (!isMetered(item.price)) return prorationLine(account, subscription, item, "Unused", prorationDate);
     const usage = cutUsage(account, subscription, item);
     return subscription.billing_mode.type === "classic" ? [] : usage;
   });
@@ -99,7 +100,7 @@ export function exchangeLines(
         billed: before?.billed ?? new Set(),
         isRepriced: before !== undefined,
       };
-    else lines.push(prorationLine(account, subscription, item, "Remaining"));
+    else lines.push(prorationLine(account, subscription, item, "Remaining", prorationDate));
   }
   return subscription.status === "trialing" ? [] : lines;
 }

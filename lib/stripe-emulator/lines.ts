@@ -4,7 +4,7 @@ import { aggregated, unitsOf } from "./meters.ts";
 import type { DraftPart, InvoiceItem, Item, Line, Period, RecordedEvent, Subscription } from "./objects.ts";
 import { periodAt } from "./periods.ts";
 import { createOneTimePrice, isMetered, nameOf, packagesOf, percentOf, rate, sumOf } from "./prices.ts";
-import { found } from "./wire.ts";
+import { found, Refusal } from "./wire.ts";
 
 /* The lines that a subscription's items put on invoices. */
 
@@ -69,9 +69,11 @@ export function prorationLine(
   subscription: Subscription,
   item: Item,
   time: "Remaining" | "Unused",
+  start: number,
 ): Line {
   const { price, quantity: units = 1, current_period_end: end } = item;
-  const start = account.now();
+  if (start < item.current_period_start || start > end)
+    throw new Refusal("proration_date must be within the current period");
   const whole = periodAt(subscription.billing_cycle_anchor, price.recurring, start);
   const amount = sumOf(rate(price, units, end - start, whole.end - whole.start));
   const line = lineOf(account, subscription, item, { start, end }, { units, amount }, true);

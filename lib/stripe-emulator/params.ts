@@ -70,6 +70,7 @@ export const updateParams = optional({
   metadata,
   payment_behavior: z.enum(["allow_incomplete", "pending_if_incomplete"]),
   proration_behavior: z.enum([...deferredProration.options, "always_invoice"]),
+  proration_date: integer,
 });
 export type UpdateParams = z.output<typeof updateParams>;
 

@@ -114,7 +114,7 @@ export function updateSubscription(
   const [before, after] = [subscription.items.data, itemsAfter(account, subscription, params.items ?? [])];
   if (params.items !== undefined) discardPendingUpdate(account, subscription);
   const added = without(after, before);
-  const lines = exchangeLines(account, subscription, without(before, after), added);
+  const lines = exchangeLines(account, subscription, without(before, after), added, params.proration_date);
   const isInvoiced = proration === "always_invoice" && lines.length > 0;
   if (isInvoiced && account.readings.feeUpdateBillsUsage)
     for (const item of billedByUsage(subscription, without(after, added)))

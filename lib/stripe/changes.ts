@@ -1,12 +1,15 @@
 import type { Infer } from "convex/values";
 import type { Stripe } from "stripe";
 import { must } from "../shared/assert.ts";
-import { checked } from "./client.ts";
+import { checked, dataOf } from "./client.ts";
 import { monthsOf } from "./price-reads.ts";
 import { idOf } from "./reads.ts";
 import { type itemValidator, UPGRADE_MARK } from "./subscriptions.ts";
 
 /* Changes a subscription at Stripe. Holdfast's own state follows from reading it afterwards. */
+
+/** The most that Stripe lists at once. */
+const PAGE = 100;
 
 export type Item = Infer<typeof itemValidator>;
 
@@ -90,6 +93,14 @@ export function paidUntil({ own }: Pick<Change, "own">): number {
   return Math.max(...own.map((item) => item.current_period_end));
 }
 
+function feeUpdate(change: Change, planKey: string): Stripe.SubscriptionUpdateParams {
+  return {
+    items: updatesOf(partOf(change, "fee")),
+    ...(updatesOf(partOf(change, "usage")).length > 0 && { metadata: { [UPGRADE_MARK]: planKey } }),
+    proration_behavior: "always_invoice",
+  };
+}
+
 /**
  * The first step of an upgrade: invoices the fee's difference, and applies it once that is paid. Returns the page of an unpaid
  * invoice. The metered items wait for `swapItems`, because Stripe discards the usage on an update's invoice if that stays unpaid.
@@ -97,14 +108,49 @@ export function paidUntil({ own }: Pick<Change, "own">): number {
 export async function raiseFee(stripe: Stripe, change: Change, planKey: string): Promise<string | null> {
   const { pending_update: pending, latest_invoice: invoice } = await checked(
     stripe.subscriptions.update(change.subscription.id, {
-      items: updatesOf(partOf(change, "fee")),
-      ...(updatesOf(partOf(change, "usage")).length > 0 && { metadata: { [UPGRADE_MARK]: planKey } }),
-      proration_behavior: "always_invoice",
+      ...feeUpdate(change, planKey),
       payment_behavior: "pending_if_incomplete",
       expand: ["latest_invoice"],
     }),
   );
   return pending !== null && typeof invoice === "object" ? (invoice?.hosted_invoice_url ?? null) : null;
+}
+
+/** The invoice that charged the present fee, and the second from which it did. Null if no invoice has. */
+export async function findFeeCharge(
+  stripe: Stripe,
+  change: Change,
+): Promise<{ invoice: Stripe.Invoice; since: number } | null> {
+  const [fee] = partOf(change, "fee").own;
+  if (fee === undefined) return null;
+  const created = { gte: fee.current_period_start };
+  const query = { subscription: change.subscription.id, created, limit: PAGE };
+  for (const invoice of dataOf(await stripe.invoices.list(query))) {
+    if (invoice.status === "void") continue;
+    const lines = invoice.lines.has_more
+      ? dataOf(await stripe.invoices.listLineItems(invoice.id, { limit: PAGE }))
+      : invoice.lines.data;
+    const line = lines.findLast(
+      ({ amount, pricing }) => amount > 0 && idOf(pricing?.price_details?.price ?? "") === fee.price.id,
+    );
+    if (line !== undefined)
+      return line.quantity === fee.quantity ? { invoice, since: line.period.start } : null;
+  }
+  return null;
+}
+
+/**
+ * Lowers the fee from an earlier second of the period. The difference, with its tax and discounts, goes to the customer's balance.
+ * A credit note would not do: in flexible mode, the next change would credit the higher fee's unused time again.
+ */
+export async function lowerFee(
+  stripe: Stripe,
+  change: Change,
+  planKey: string,
+  since: number,
+): Promise<void> {
+  const update = { ...feeUpdate(change, planKey), proration_date: since };
+  await checked(stripe.subscriptions.update(change.subscription.id, update));
 }
 
 /** Replaces items without a payment. The usage so far keeps its price and waits for the renewal, but only with prorations. */

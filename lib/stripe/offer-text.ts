@@ -35,6 +35,13 @@ export function planText(offer: QuotedPlan, unitOf: UnitName): OfferText {
   return { price: planPrice(offer), terms: previewOf(offer.plan, unitOf) + note };
 }
 
+/** The sentence that follows an upgrade's charge. Null means an unknown amount. */
+export function unbilledText(amount: string | null | undefined, currency: string): string {
+  if (amount === undefined || (amount !== null && Number(amount) === 0)) return "";
+  const usage = amount === null ? "the usage" : `${formatMoney(amount, currency)} of usage`;
+  return `Stripe may also charge ${usage} from this period now, instead of at the renewal.`;
+}
+
 /** `usage` is the buyer's usage of the pack's feature. */
 export function packText(pack: Pack, unitOf: UnitName, usage: FeatureState | undefined): OfferText {
   const { amount, currency, units, feature, expiresAfterDays: days } = pack;

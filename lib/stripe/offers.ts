@@ -1,4 +1,5 @@
 import { type Infer, v } from "convex/values";
+import { type Cycle, cycleAt } from "../billing/cycle.ts";
 import { FEATURE_CLICKS } from "../billing/features.ts";
 import { fromScaled, rounded, times, toScaled } from "../billing/money.ts";
 import { isFreePlan, isZeroPrice, type PriceRule, priceRuleValidator } from "../billing/prices.ts";
@@ -194,15 +195,28 @@ export function offerPack(shopper: Shopper, pack: Pack): Offer | null {
   return hasCurrency(shopper, pack.currency) && !isUseless && packError(pack) === null ? { pack } : null;
 }
 
-/** What Stripe will about charge for an upgrade now, without taxes or discounts. */
-export function estimateUpgrade(
+type Span = Omit<Cycle, "name">;
+
+/** The period of a fee that is charged every `months` from the anchor. */
+export function feePeriodAt(anchorMs: number, months: number, atMs: number): Span {
+  const monthOf = (ms: number): number => new Date(ms).getUTCFullYear() * 12 + new Date(ms).getUTCMonth();
+  const startIn = (month: number): number =>
+    cycleAt(anchorMs, Date.UTC(Math.floor(month / 12), (month % 12) + 1) - 1).startMs;
+  const current = monthOf(cycleAt(anchorMs, atMs).startMs);
+  const first = monthOf(anchorMs) + Math.floor((current - monthOf(anchorMs)) / months) * months;
+  return { startMs: startIn(first), endMs: startIn(first + months) };
+}
+
+/** What another fee adds from `fromMs` to the end of the fee's period, without taxes or discounts. */
+export function estimateProration(
   shopper: Shopper,
   { currency, monthlyAmount }: { readonly currency: string; readonly monthlyAmount: string },
-  { startMs, endMs }: { readonly startMs: number; readonly endMs: number },
-  nowMs: number,
+  { startMs, endMs }: Span,
+  fromMs: number,
 ): string {
   const difference = fromScaled(toScaled(monthlyAmount) - paidFee(shopper));
-  return rounded(difference, currency, endMs - nowMs, endMs - startMs);
+  const months = shopper.subscriber?.feeMonths ?? 1;
+  return rounded(times(difference, months), currency, endMs - Math.max(startMs, fromMs), endMs - startMs);
 }
 
 /** A digest of the terms, so that a purchase names exactly what its buyer saw. */

@@ -30,6 +30,7 @@ test.each<[string, Quirk, Record<string, string>]>([
     ({ creditNotes }) => creditNotes[0]?.lines.data.pop(),
     { "credit note": "failed" },
   ],
+  ["ignores proration_date", (_, form) => form.delete("proration_date"), { "corrected fee": "failed" }],
 ])("the invoice checks of a sandbox that %s", async (_title, quirk, expected) => {
   const todayMs = Date.UTC(2026, 9, 10, 12, 0, 30);
   let nowMs = todayMs;
@@ -59,6 +60,7 @@ test.each<[string, Quirk, Record<string, string>]>([
   expect(Object.fromEntries(steps.map(({ name, kind }) => [name, kind]))).toEqual({
     "declined upgrade": "ok",
     "declined seat": "ok",
+    "corrected fee": "ok",
     "taxed downgrade": "ok",
     "credit note": "ok",
     ...expected,

@@ -148,7 +148,8 @@ test("an operator manages a customer, which upgrades on the hosted page", async 
     await press("Change plan");
     await dialog.getByLabel("Plan").selectOption("Team");
     await dialog.getByLabel("Seats").fill("2");
-    await submit("Change subscription");
+    await press("Preview");
+    await submit("Confirm");
     await press("End subscription");
     await submit("End subscription");
     expect(await customer()).toMatchObject({ plan: "team", seats: 2, nextPlan: { plan: "free" } });

@@ -7,7 +7,7 @@ import { formatMoney } from "../../../lib/billing/money.ts";
 import { type FeatureState } from "../../../lib/business/blocks.ts";
 import { ownValue } from "../../../lib/shared/own-value.ts";
 import { unitName } from "../../../lib/shared/unit-text.ts";
-import { packText, planText } from "../../../lib/stripe/offer-text.ts";
+import { packText, planText, unbilledText } from "../../../lib/stripe/offer-text.ts";
 import { Button } from "../../components/button.tsx";
 import { Panel } from "../../components/panel.tsx";
 import { NotRead } from "./not-read.tsx";
@@ -33,7 +33,7 @@ function choicesOf({ plans, packs, featureNames }: Offers, features: readonly Fe
         payment:
           estimatedCharge === null
             ? AT_CHECKOUT
-            : `Your saved payment method is charged now: about ${formatMoney(estimatedCharge, plan.currency)} for the rest of this period. Taxes and discounts can change that amount. Usage is billed separately.`,
+            : `Your saved payment method is charged now: about ${formatMoney(estimatedCharge, plan.currency)} for the rest of this period. Taxes and discounts can change that amount. ${unbilledText(offer.unbilledUsage, plan.currency) || "Usage is billed separately."}`,
         confirm: estimatedCharge === null ? "Continue to payment" : "Pay and upgrade",
       };
     }),

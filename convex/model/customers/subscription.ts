@@ -177,10 +177,10 @@ async function checkChange(ctx: MutationCtx, account: Account, change: Subscript
       "invalid",
       "correctFee changes the open cycle, so it cannot be combined with restartCycle. Send the correction first",
     );
-  if (change.correctFee && decidingSubscription(account) !== undefined)
+  if (change.correctFee && change.fromStripe === undefined && decidingSubscription(account) !== undefined)
     refuse(
       "customer_conflict",
-      "A Stripe subscription bills this customer, so correctFee would not reach its invoice. Credit it in Stripe",
+      "A Stripe subscription bills this customer, so correctFee would not reach its invoice. Send it to PUT /customers/{externalId}/subscription",
     );
   for (const key of [plan, nextPlan?.plan]) if (typeof key === "string") await requirePlan(ctx, key);
   const error = checkUnits("seats", seats ?? 1, { minimum: 1, maximum: SEATS_MAX });

@@ -1,42 +1,17 @@
-import { type Infer } from "convex/values";
+import type { Infer } from "convex/values";
 import type { Stripe } from "stripe";
-import { toScaled } from "../../../lib/billing/money";
-import { monthlyFee } from "../../../lib/pricing/fees";
 import { must } from "../../../lib/shared/assert";
-import {
-  cancelAtPeriodEnd,
-  type Change,
-  changeAtPeriodEnd,
-  changeTo,
-  isSetToEnd,
-  type Item,
-  itemOf,
-  paidUntil,
-  partOf,
-  raiseFee,
-  resume,
-  swapItems,
-  updatesOf,
-} from "../../../lib/stripe/changes";
+import { cancelAtPeriodEnd, type Change, changeTo, type Item } from "../../../lib/stripe/changes";
 import { checked } from "../../../lib/stripe/client";
-import { paidFee } from "../../../lib/stripe/offers";
 import { monthsOf } from "../../../lib/stripe/price-reads";
-import { readScheduled, withSeats } from "../../../lib/stripe/schedules";
+import { readScheduled } from "../../../lib/stripe/schedules";
 import { internal } from "../../_generated/api";
 import { refuse } from "../../lib/functions";
 import type { LocalPlan } from "../catalog/plans";
-import { flushUsage } from "./finish";
-import { checkSeats, itemsFor } from "./items";
-import { type Buyer, type changedValidator } from "./requests";
+import type { Buyer, changedValidator } from "./requests";
 import { type Ctx, refreshed, type Wanted } from "./selling";
 
-/** Changes of a subscription's plan and seats, and its cancellation. Every refusal comes before the first write to Stripe. */
-
-const TRIAL_ENLARGED = {
-  code: "trial_enlarged",
-  message:
-    "The customer is on a trial, so the larger plan or added seats are free until it ends, with all of their included units",
-} as const;
+/** What every change of a subscription reads and checks first, and its cancellation. */
 
 export type Changed = Infer<typeof changedValidator>;
 
@@ -96,95 +71,6 @@ export function changeToPlan({ subscription, plan }: Current, to: LocalPlan, ite
   return change;
 }
 
-export async function changePlan(
-  ctx: Ctx,
-  stripe: Stripe,
-  known: Buyer,
-  request: Wanted & { seats?: number },
-): Promise<Changed> {
-  const buyer = await refreshed(ctx, stripe, known, request);
-  await request.verify?.(buyer);
-  const current = await readCurrent(stripe, buyer);
-  checkChangeable(current);
-  const to = must(buyer.plan, "the plan is missing");
-  const isSamePlan = to.key === current.plan.key;
-  const { seats = isSamePlan || to.fee?.perSeat ? buyer.customer.seats : 1 } = request;
-  const rise = isSamePlan
-    ? seats - buyer.customer.seats
-    : Number(toScaled(monthlyFee({ terms: to, seats })) - paidFee(buyer));
-  const paymentUrl = isSamePlan
-    ? await changeSeats(ctx, stripe, current, seats)
-    : await switchPlan(ctx, stripe, current, { to, seats, rise });
-  const isEnlarged = rise > 0 || seats > buyer.customer.seats;
-  return {
-    customer: (await refreshed(ctx, stripe, buyer, request)).customer,
-    paymentUrl,
-    warnings: isEnlarged && current.subscription.status === "trialing" ? [TRIAL_ENLARGED] : [],
-  };
-}
-
-/** The subscriber keeps its prices. Removing seats keeps a scheduled cancellation. */
-async function changeSeats(
-  ctx: Ctx,
-  stripe: Stripe,
-  current: Current,
-  seats: number,
-): Promise<string | null> {
-  const { buyer, plan, subscription, move } = current;
-  const added = seats - buyer.customer.seats;
-  if (added !== 0) checkSeats(plan, seats);
-  const { own } = changeTo(subscription, [], plan.stripePriceIds);
-  const change = { subscription, own, items: withSeats(own.map(itemOf), seats) };
-  const isTrial = subscription.status === "trialing";
-  if (added < 0 && isSetToEnd(subscription)) {
-    if (isTrial) await swapItems(stripe, change);
-    else if ((subscription.cancel_at ?? 0) > paidUntil(change))
-      refuse(
-        "customer_conflict",
-        `${subscription.id} is set to end after this period, which a scheduled change would undo. Remove the seats in Stripe`,
-      );
-    return null;
-  }
-  return await keepingMove(ctx, current, async () => {
-    await resume(stripe, subscription);
-    if (added === 0) return null;
-    if (isTrial) await swapItems(stripe, change);
-    else if (added > 0) return await raiseFee(stripe, change, plan.key);
-    else
-      await changeAtPeriodEnd(
-        stripe,
-        move ? changeTo(subscription, withSeats(move, seats), plan.stripePriceIds) : change,
-      );
-    return null;
-  });
-}
-
-async function switchPlan(
-  ctx: Ctx,
-  stripe: Stripe,
-  current: Current,
-  { to, seats, rise }: { to: LocalPlan; seats: number; rise: number },
-): Promise<string | null> {
-  const { buyer, subscription } = current;
-  const change = changeToPlan(current, to, await itemsFor(stripe, buyer, to, seats));
-  const isPaying = subscription.status !== "trialing";
-  const replacesUsage = updatesOf(partOf(change, "usage")).some(({ id }) => id !== undefined);
-  if (isPaying && rise >= 0 && replacesUsage && subscription.billing_mode.type === "classic")
-    refuse(
-      "customer_conflict",
-      `${subscription.id} is in Stripe's classic billing mode, where this change would drop its usage so far from the invoice. First move it to flexible mode with subscriptions.migrate, which cannot be undone`,
-    );
-  if (isPaying && rise === 0 && replacesUsage) await flushUsage(ctx, buyer.accountId);
-  return await keepingMove(ctx, current, async () => {
-    // Before the change, because a payment that needs authentication applies it later.
-    await resume(stripe, subscription);
-    if (isPaying && rise > 0) return await raiseFee(stripe, change, to.key);
-    if (isPaying && rise < 0) await changeAtPeriodEnd(stripe, change);
-    else await swapItems(stripe, change);
-    return null;
-  });
-}
-
 /** These give no plan, so there is no period to wait for. Without a last invoice, Stripe would discard their usage. */
 export async function cancelDormant(stripe: Stripe, ids: readonly string[]): Promise<void> {
   for (const id of ids) await checked(stripe.subscriptions.cancel(id, { invoice_now: true }));
@@ -206,7 +92,7 @@ export async function cancel(
 }
 
 /** Stores a scheduled move before `change` releases it. Otherwise cancelling and resuming would avoid a price rise. */
-async function keepingMove<Result>(
+export async function keepingMove<Result>(
   ctx: Ctx,
   current: Current,
   change: () => Promise<Result>,

@@ -1,9 +1,7 @@
 import { type Infer, v } from "convex/values";
-import { cycleAt, periodOf } from "../../../lib/billing/cycle";
 import { rounded } from "../../../lib/billing/money";
 import { isProrated } from "../../../lib/pricing/allowance";
 import {
-  estimateUpgrade,
   inOfferOrder,
   offerId,
   offerPack,
@@ -25,6 +23,7 @@ import { GateState } from "../gate/state";
 import { listSentFeatures } from "../stripe/eventNames";
 import { needsSync } from "../stripe/prices";
 import { allowanceAfterMove } from "../terms/allowance";
+import { estimateChange, unbilledUsageOf } from "./quotes";
 import { readShopper } from "./requests";
 
 /** What the hosted page offers a customer. It calls nothing at Stripe. */
@@ -34,6 +33,7 @@ export const offersValidator = v.object({
     planOfferValidator.extend({
       id: v.string(),
       estimatedCharge: v.union(v.string(), v.null()),
+      unbilledUsage: v.optional(v.union(v.string(), v.null())),
       proratedIncluded: v.optional(v.record(v.string(), v.number())),
     }),
   ),
@@ -87,20 +87,14 @@ export async function quoteUpgrade(
   shopper: Shopper,
   plan: LocalPlan,
   monthlyAmount: string,
-): Promise<Pick<Offers["plans"][number], "estimatedCharge" | "proratedIncluded">> {
-  const { account, cycle, nowMs } = state;
+): Promise<Pick<Offers["plans"][number], "estimatedCharge" | "unbilledUsage" | "proratedIncluded">> {
   const { currency } = plan;
-  const endMs = shopper.customer.subscription?.periodEndMs;
-  if (currency === undefined || endMs === undefined) return { estimatedCharge: null };
-  if (shopper.customer.subscription?.status === "trialing")
-    return { estimatedCharge: rounded("0", currency) };
-  // Stripe prorates by the subscription's period, even if the customer's cycle differs.
-  const { startMs } = cycleAt(account.stripeSubscription?.anchorMs ?? endMs, endMs - 1);
-  const period = isCycleOfStripe(account)
-    ? periodOf(account, cycle)
-    : { startMs: Math.min(nowMs, startMs), endMs: Math.max(nowMs, endMs) };
+  const { subscription } = shopper.customer;
+  if (currency === undefined || subscription === undefined) return { estimatedCharge: null };
+  if (subscription.status === "trialing") return { estimatedCharge: rounded("0", currency) };
   return {
-    estimatedCharge: estimateUpgrade(shopper, { currency, monthlyAmount }, period, nowMs),
+    estimatedCharge: estimateChange(state, shopper, { currency, monthlyAmount }, state.nowMs),
+    unbilledUsage: await unbilledUsageOf(state, currency),
     proratedIncluded: isProrated(plan) ? await includedAfterMove(state, plan) : undefined,
   };
 }

@@ -3,9 +3,10 @@ import { Stripe } from "stripe";
 import { readCustomerState } from "../../../lib/stripe/reads";
 import { internalAction } from "../../lib/conflictRetry";
 import { refuse } from "../../lib/functions";
-import { cancel, changePlan } from "./changes";
+import { cancel } from "./changes";
+import { changePlan } from "./planChange";
 import { withStripe } from "./refresh";
-import { changedValidator } from "./requests";
+import { changedValidator, changeOptionArgs } from "./requests";
 import { loadBuyer } from "./selling";
 
 /** The customer page's calls to Stripe. They have their own module, so that the page's queries do not load Stripe's library. */
@@ -32,7 +33,13 @@ export const checkCustomer = internalAction({
 });
 
 export const changeSubscription = internalAction({
-  args: { externalId: v.string(), plan: v.string(), seats: v.number(), actor: v.string() },
+  args: {
+    externalId: v.string(),
+    plan: v.string(),
+    seats: v.number(),
+    ...changeOptionArgs,
+    actor: v.string(),
+  },
   returns: changedValidator,
   handler: async (ctx, { actor, ...request }): ReturnType<typeof changePlan> => {
     const buyer = await loadBuyer({ ...ctx, actor }, request);

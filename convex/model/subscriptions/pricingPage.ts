@@ -56,6 +56,7 @@ export const pricingPageValidator = v.object({
       currency: nullableString,
       monthlyAmount: v.string(),
       estimatedCharge: nullableString,
+      unbilledUsage: nullableString,
     }),
   ),
   packs: v.array(packValidator.extend(offerFields)),
@@ -154,6 +155,7 @@ export async function readPricingPage(
       currency: currency ?? null,
       monthlyAmount,
       estimatedCharge: quote?.estimatedCharge ?? null,
+      unbilledUsage: quote?.unbilledUsage ?? null,
     });
   }
   for (const key of new Set(wanted.packs ?? forSale.packs)) {

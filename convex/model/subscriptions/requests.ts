@@ -21,7 +21,7 @@ import {
   requirePlan,
   savePlan,
 } from "../catalog/plans";
-import { customerValidator, viewCustomer } from "../customers/customers";
+import { customerValidator, saveCustomer, viewCustomer } from "../customers/customers";
 import { decidingSubscription } from "../customers/stripeRules";
 import { requireRoomForGrant } from "../gate/grants";
 import { GateState } from "../gate/state";
@@ -204,7 +204,45 @@ export const saveSynced = internalMutation({
   },
 });
 
+/** Restates the open cycle's fee and included units, once Stripe has lowered the fee and that has been read. */
+export const correctFee = internalMutation({
+  args: { externalId: v.string(), plan: v.string(), seats: v.number(), actor: v.string() },
+  returns: v.null(),
+  handler: async (ctx, { externalId, plan, seats, actor }) => {
+    const account = await requireCustomer(ctx, externalId);
+    if (account.localPlanKey !== plan || (account.seats ?? 1) !== seats)
+      refuse("unavailable", "Stripe does not show the corrected subscription yet. Repeat the correction");
+    await saveCustomer(ctx, { externalId, correctFee: true, fromStripe: {} }, null, actor, Date.now());
+    return null;
+  },
+});
+
+export const changeOptionArgs = {
+  dryRun: v.optional(v.boolean()),
+  correctFee: v.optional(v.boolean()),
+  maxCharge: v.optional(v.string()),
+};
+
+/** Null if only Stripe knows the amount. */
+const amount = v.union(v.string(), v.null());
+
+const quoteValidator = v.object({
+  collector: v.literal("stripe"),
+  plan: v.string(),
+  seats: v.number(),
+  currency: v.string(),
+  previousMonthlyAmount: amount,
+  monthlyAmount: amount,
+  estimatedCharge: amount,
+  estimatedCredit: amount,
+  unbilledUsage: amount,
+  /** Null if the change applies at once. */
+  startsAt: v.union(v.string(), v.null()),
+  removesNextPlan: v.boolean(),
+});
+
 export const changedValidator = v.object({
+  quote: v.optional(quoteValidator),
   customer: customerValidator,
   /** Set if an increase waits for its payment. */
   paymentUrl: v.union(v.string(), v.null()),

@@ -1,9 +1,11 @@
 import { z } from "zod";
+import { PRICE_RULE } from "../../billing/money.ts";
 import { SEATS_MAX } from "../../pricing/seats.ts";
 import { isWebUrl } from "../../business/hosted-page.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import { jsonResponse } from "./answers.ts";
 import { customerParams, customerSchema } from "./customer-routes.ts";
+import { decimal } from "./model-use-schemas.ts";
 import { withCapOverrides } from "./pricing-schemas.ts";
 import { catalogKey } from "./request-schemas.ts";
 import { type Route, route } from "./route.ts";
@@ -23,6 +25,30 @@ export const TRIAL_DAYS_MAX = 730;
 /** It is passed on as written, because Stripe fills in placeholders such as {CHECKOUT_SESSION_ID}. */
 const returnUrl = z.string().max(URL_LENGTH_MAX).refine(isWebUrl, "Must be an http:// or https:// URL");
 const seats = z.number().int().min(1).max(SEATS_MAX).optional();
+
+export const unbilledUsage = z
+  .string()
+  .nullable()
+  .describe("The period's usage charges so far, which Stripe may collect together with an upgrade");
+
+const amount = z.string().nullable();
+const quote = z
+  .object({
+    collector: z.literal("stripe"),
+    plan: z.string(),
+    seats: z.number().int(),
+    currency: z.string(),
+    previousMonthlyAmount: amount,
+    monthlyAmount: amount.describe("The new fee for all seats. A yearly fee is shown as a twelfth"),
+    estimatedCharge: amount.describe("What the saved payment method is charged at once"),
+    estimatedCredit: amount.describe("What correctFee adds to the customer's balance in Stripe"),
+    unbilledUsage,
+    startsAt: z.string().nullable().describe("An ISO 8601 time, or null if the change applies at once"),
+    removesNextPlan: z.boolean().describe("The change replaces a scheduled change or cancellation"),
+  })
+  .describe(
+    "The amounts of the change, without taxes or discounts. One that only Stripe knows is null. Absent with prices",
+  );
 
 export const saleBody = (defaultSeats: string, isFirstTrialOnly: boolean) =>
   z
@@ -82,19 +108,40 @@ export const checkoutRoutes: readonly Route[] = [
     path: "/customers/{externalId}/subscription",
     operationId: "updateSubscription",
     summary: "Change a subscription's plan or seats",
-    body: z.strictObject({
-      plan: catalogKey.describe("The current plan and seats undo a scheduled change or cancellation"),
-      seats: seats.describe("Defaults to the current seats on a plan with a fee per seat"),
-      prices: z
-        .literal("current")
-        .optional()
-        .describe("Moves the subscriber to the prices that its plan has today, at the end of its period"),
-    }),
+    body: z
+      .strictObject({
+        plan: catalogKey.describe("The current plan and seats undo a scheduled change or cancellation"),
+        seats: seats.describe("Defaults to the current seats on a plan with a fee per seat"),
+        prices: z
+          .literal("current")
+          .optional()
+          .describe("Moves the subscriber to the prices that its plan has today, at the end of its period"),
+        dryRun: z
+          .boolean()
+          .optional()
+          .describe("Returns the quote and the unchanged customer. Nothing is saved or charged"),
+        maxCharge: decimal(`maxCharge ${PRICE_RULE}`)
+          .optional()
+          .describe(
+            "Refuses the change if its estimatedCharge is higher, such as one that a dry run returned",
+          ),
+        correctFee: z
+          .boolean()
+          .optional()
+          .describe(
+            "The last increase was a mistake. The lower fee applies from the time of that increase, and Stripe credits the difference",
+          ),
+      })
+      .refine(({ prices, dryRun, correctFee }) => prices === undefined || !(dryRun || correctFee), {
+        path: ["prices"],
+        message: "prices charges nothing now, and cannot be combined with dryRun or correctFee",
+      }),
     answers: {
       200: {
         description: "A higher fee applies once it is paid. A lower one is the customer's nextPlan",
         schema: z.object({
           customer: customerSchema,
+          quote: quote.optional(),
           paymentUrl: z
             .string()
             .nullable()

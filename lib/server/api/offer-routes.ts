@@ -4,7 +4,7 @@ import { OBSTACLES } from "../../stripe/attach.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import { jsonResponse } from "./answers.ts";
 import { CUSTOMER_HEADER, readCustomer } from "./caller.ts";
-import { saleBody, TRIAL_DAYS_MAX } from "./checkout-routes.ts";
+import { saleBody, TRIAL_DAYS_MAX, unbilledUsage } from "./checkout-routes.ts";
 import { customerParams, customerSchema } from "./customer-routes.ts";
 import { withCapOverrides } from "./pricing-schemas.ts";
 import { type Route, route } from "./route.ts";
@@ -51,6 +51,7 @@ const offers = z.object({
         .string()
         .nullable()
         .describe("What a subscriber's upgrade charges at once, without taxes or discounts"),
+      unbilledUsage,
     }),
   ),
   packs: z.array(

@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { portalPageUrl } from "../auth/portal-link.ts";
 import { convexApi } from "../backend/convex-functions.ts";
+import { unbilledUsage } from "./checkout-routes.ts";
 import { ApiProblem, jsonResponse } from "./answers.ts";
 import { readPortalSession } from "./caller.ts";
 import { planSchema } from "./catalog-routes.ts";
@@ -46,6 +47,7 @@ const offers = z.object({
         .describe(
           "For a subscription change: the prorated difference from the subscription's fee, without taxes or discounts",
         ),
+      unbilledUsage: unbilledUsage.optional(),
     }),
   ),
   packs: z.array(

@@ -1,0 +1,183 @@
+"use client";
+
+import { useAction, useQuery } from "convex/react";
+import { type ReactNode, useState } from "react";
+import { api } from "../../../../convex/_generated/api";
+import type { LocalPlan } from "../../../../convex/model/catalog/plans.ts";
+import type { Changed } from "../../../../convex/model/subscriptions/changes.ts";
+import { formatMoney, formatTotal, toScaled } from "../../../../lib/billing/money.ts";
+import { unbilledText } from "../../../../lib/stripe/offer-text.ts";
+import { CheckField, SelectField } from "../../../components/field.tsx";
+import { FormDialog, formText, refusalMessage } from "../../../components/form-dialog.tsx";
+import { countOf, formatInstant } from "../../../components/format.ts";
+import { toast } from "../../../components/toast.tsx";
+import { useKept } from "../../../components/use-kept.ts";
+import { priceTexts } from "../../product/plan-terms.tsx";
+import { usePlanName, useUnitName } from "../customer-cells.tsx";
+import type { Customer } from "./detail-screen.tsx";
+import { DialogButton } from "./detail.tsx";
+import { SEATS_RULE, SeatsField, seatsIn } from "./plan-details.tsx";
+
+type Quote = NonNullable<Changed["quote"]>;
+
+interface Previewed {
+  readonly request: { externalId: string; plan: string; seats: number };
+  readonly result: Changed;
+  /** The result with `correctFee`, or why that would be refused. Null if there is nothing to correct. */
+  readonly corrected: Changed | string | null;
+}
+
+export const hasSeatFee = (plan: LocalPlan | null | undefined): boolean =>
+  plan?.fee?.perSeat === true && toScaled(plan.fee.amount) > 0n;
+
+/** Changes a subscriber's plan or seats, after the operator has confirmed the quote. */
+export function ChangeSubscription(props: {
+  label: string;
+  customer: Customer;
+  plan: LocalPlan;
+  ownPrices: readonly string[];
+  owesHigherFee: boolean;
+}): ReactNode {
+  const { customer, plan, ownPrices } = props;
+  const change = useAction(api.dashboard.customer.changeSubscription);
+  const planName = usePlanName();
+  const [pending, setPending] = useState<Previewed>();
+  const shown = useKept(pending);
+
+  async function preview(form: FormData): Promise<string | null> {
+    const seats = form.has("seats") ? seatsIn(form) : 1;
+    if (seats === null) return SEATS_RULE;
+    const request = { externalId: customer.externalId, plan: formText(form, "plan"), seats };
+    const result = await change({ ...request, dryRun: true });
+    const isSame = request.plan === plan.key && seats === customer.seats;
+    const mayCorrect = isSame ? props.owesHigherFee : typeof result.quote?.startsAt === "string";
+    const corrected = mayCorrect
+      ? await change({ ...request, correctFee: true, dryRun: true }).catch(refusalMessage)
+      : null;
+    setPending({ request, result, corrected });
+    return null;
+  }
+
+  async function confirm({ request, result }: Previewed, correctFee: boolean): Promise<string | null> {
+    const maxCharge = result.quote?.estimatedCharge ?? undefined;
+    const changed = await change({ ...request, correctFee, maxCharge });
+    if (changed.paymentUrl !== null)
+      return `The payment did not succeed. The change applies once the customer pays ${changed.paymentUrl}`;
+    toast.done(changed.quote?.startsAt ? "Change scheduled" : "Subscription changed");
+    return null;
+  }
+
+  return (
+    <>
+      <DialogButton label={props.label}>
+        {(dialog) => (
+          <FormDialog {...dialog} title="Change the subscription" submitLabel="Preview" submit={preview}>
+            <ChangeFields current={plan} ownPrices={ownPrices} seats={customer.seats} />
+          </FormDialog>
+        )}
+      </DialogButton>
+      {shown !== undefined && (
+        <FormDialog
+          title={`Change to ${planName(shown.request.plan)} with ${countOf(shown.request.seats, "seat")}?`}
+          submitLabel="Confirm"
+          isOpen={pending !== undefined}
+          onClose={() => setPending(undefined)}
+          submit={(form) => confirm(shown, form.has("correctFee"))}
+        >
+          <Effects {...shown} />
+        </FormDialog>
+      )}
+    </>
+  );
+}
+
+function Effects({ result, corrected }: Previewed): ReactNode {
+  const [isMistake, setIsMistake] = useState(false);
+  const shown = (isMistake && corrected) || result;
+  const [money, ...notes] = typeof shown === "string" || !shown.quote ? [] : quoteTexts(shown.quote);
+  const warnings = typeof shown === "string" ? [shown] : shown.warnings.map(({ message }) => `${message}.`);
+  return (
+    <>
+      {corrected !== null && (
+        <CheckField
+          name="correctFee"
+          label="The last increase was a mistake: take it back now"
+          checked={isMistake}
+          onChange={({ target }) => setIsMistake(target.checked)}
+        />
+      )}
+      <div role="status" className="flex flex-col gap-2 text-sm">
+        {money !== undefined && <p className="font-medium">{money}</p>}
+        {notes.map((text) => (
+          <p key={text}>{text}</p>
+        ))}
+        {warnings.map((text) => (
+          <p key={text} className="wrap-anywhere text-warn">
+            {text}
+          </p>
+        ))}
+      </div>
+    </>
+  );
+}
+
+/** The first sentence says what moves now. */
+function quoteTexts(quote: Quote): string[] {
+  const { currency, estimatedCharge, estimatedCredit, startsAt } = quote;
+  const [isCharge, isCredit] = [estimatedCharge, estimatedCredit].map(
+    (each) => each === null || Number(each) > 0,
+  );
+  const about = (amount: string | null): string =>
+    amount === null ? "the prorated difference" : `about ${formatMoney(amount, currency)}`;
+  const [before, after] = [quote.previousMonthlyAmount, quote.monthlyAmount].map((amount) =>
+    amount === null ? "an amount that only Stripe knows" : `${formatTotal(amount, currency)} a month`,
+  );
+  return [
+    isCharge && `Stripe charges the customer ${about(estimatedCharge)} now, before taxes and discounts.`,
+    isCredit && `Stripe credits the customer ${about(estimatedCredit)} now, before taxes and discounts.`,
+    !isCharge && !isCredit && "Stripe charges nothing now.",
+    `The fee is ${after}, starting ${startsAt === null ? "now" : `on ${formatInstant(Date.parse(startsAt))}`}.${before === after ? "" : ` It was ${before}.`}`,
+    unbilledText(quote.unbilledUsage, currency),
+    isCredit &&
+      "The credit pays the customer's next invoices. To return it to the card instead, refund the payment in Stripe, and reduce the customer's balance there by the same amount.",
+    quote.removesNextPlan && "This replaces the scheduled change or cancellation.",
+  ].flatMap((text) => text || []);
+}
+
+function ChangeFields({
+  current,
+  ownPrices,
+  seats,
+}: {
+  current: LocalPlan;
+  ownPrices: readonly string[];
+  seats: number;
+}): ReactNode {
+  const unitName = useUnitName();
+  const [key, setKey] = useState(current.key);
+  const plans = (useQuery(api.catalog.plans, {})?.plans ?? [current]).filter(
+    (plan) =>
+      plan.key === current.key ||
+      (plan.currency === current.currency && (plan.stripePriceIds ?? []).length > 0),
+  );
+  const chosen = plans.find((plan) => plan.key === key);
+  return (
+    <>
+      <SelectField
+        label="Plan"
+        name="plan"
+        value={key}
+        onChange={({ target }) => setKey(target.value)}
+        hint={chosen && (key === current.key ? ownPrices : priceTexts(chosen, unitName)).join(" · ")}
+      >
+        {plans.map((plan) => (
+          <option key={plan.key} value={plan.key}>
+            {plan.name}
+          </option>
+        ))}
+      </SelectField>
+      {hasSeatFee(chosen) && <SeatsField seats={seats} />}
+      <p className="text-sm text-muted">Nothing changes until you confirm the amounts in the next step.</p>
+    </>
+  );
+}

@@ -1,0 +1,167 @@
+import type { Stripe } from "stripe";
+import { SECOND_MS } from "../../../lib/shared/durations";
+import {
+  type Change,
+  changeAtPeriodEnd,
+  changeTo,
+  findFeeCharge,
+  isSetToEnd,
+  itemOf,
+  lowerFee,
+  paidUntil,
+  partOf,
+  raiseFee,
+  resume,
+  swapItems,
+  updatesOf,
+} from "../../../lib/stripe/changes";
+import { feeOf, paidFee } from "../../../lib/stripe/offers";
+import { withSeats } from "../../../lib/stripe/schedules";
+import { internal } from "../../_generated/api";
+import { refuse } from "../../lib/functions";
+import type { LocalPlan } from "../catalog/plans";
+import { changeToPlan, type Current, keepingMove } from "./changes";
+import { flushUsage } from "./finish";
+import { checkSeats, itemsFor } from "./items";
+import type { Ctx } from "./selling";
+
+/** Decides how a subscription gets another plan or other seats. Every refusal comes before `apply`, which alone writes. */
+
+export interface Target {
+  readonly to: LocalPlan;
+  readonly seats: number;
+}
+
+export interface Step {
+  /** Set if Stripe invoices the fee's difference at once, for the time from this instant. */
+  readonly proratesFromMs?: number;
+  /** Set if the change waits for the end of the paid period. */
+  readonly startsAtMs?: number;
+  /** A scheduled change or cancellation stays. */
+  readonly keepsNextPlan?: true;
+  /** Returns the page of an unpaid invoice, if the change waits for one. */
+  readonly apply: () => Promise<string | null | void>;
+}
+
+/** Its sign says whether the fee rises. On its own plan, a subscriber keeps its prices. */
+export function riseOf({ buyer, plan }: Current, { to, seats }: Target): number {
+  return to.key === plan.key ? seats - buyer.customer.seats : Number(feeOf(to, seats) - paidFee(buyer));
+}
+
+async function changeOf(stripe: Stripe, current: Current, { to, seats }: Target): Promise<Change> {
+  const { buyer, plan, subscription } = current;
+  if (to.key !== plan.key) return changeToPlan(current, to, await itemsFor(stripe, buyer, to, seats));
+  if (seats !== buyer.customer.seats) checkSeats(plan, seats);
+  const { own } = changeTo(subscription, [], plan.stripePriceIds);
+  return { subscription, own, items: withSeats(own.map(itemOf), seats) };
+}
+
+const replacesUsage = (change: Change): boolean =>
+  updatesOf(partOf(change, "usage")).some(({ id }) => id !== undefined);
+
+function checkKeepsUsage(change: Change): void {
+  const { id, billing_mode: mode } = change.subscription;
+  if (replacesUsage(change) && mode.type === "classic")
+    refuse(
+      "customer_conflict",
+      `${id} is in Stripe's classic billing mode, where this change would drop its usage so far from the invoice. First move it to flexible mode with subscriptions.migrate, which cannot be undone`,
+    );
+}
+
+export async function stepTo(ctx: Ctx, stripe: Stripe, current: Current, target: Target): Promise<Step> {
+  const { buyer, plan, subscription, move } = current;
+  const [change, rise] = [await changeOf(stripe, current, target), riseOf(current, target)];
+  const [isSamePlan, isTrial] = [target.to.key === plan.key, subscription.status === "trialing"];
+  // Resuming comes first, because a payment that needs authentication applies the change later.
+  const afterResuming = (apply: Step["apply"]): ReturnType<Step["apply"]> =>
+    keepingMove(ctx, current, async () => {
+      await resume(stripe, subscription);
+      return await apply();
+    });
+
+  if (isSamePlan && rise === 0) return { apply: () => afterResuming(async () => null) };
+  if (isSamePlan && rise < 0 && isSetToEnd(subscription)) return removeSeatsBeforeEnd(stripe, change);
+  if (isTrial) return { apply: () => afterResuming(() => swapItems(stripe, change)) };
+  if (rise < 0) {
+    const next =
+      isSamePlan && move
+        ? changeTo(subscription, withSeats(move, target.seats), plan.stripePriceIds)
+        : change;
+    return {
+      startsAtMs: paidUntil(next) * SECOND_MS,
+      apply: () => afterResuming(() => changeAtPeriodEnd(stripe, next)),
+    };
+  }
+  checkKeepsUsage(change);
+  if (rise > 0)
+    return {
+      proratesFromMs: Date.now(),
+      apply: () => afterResuming(() => raiseFee(stripe, change, target.to.key)),
+    };
+  return {
+    async apply() {
+      if (replacesUsage(change)) await flushUsage(ctx, buyer.accountId);
+      await afterResuming(() => swapItems(stripe, change));
+    },
+  };
+}
+
+/** The cancellation stays. A paying subscriber keeps its seats until then. */
+function removeSeatsBeforeEnd(stripe: Stripe, change: Change): Step {
+  const { id, status, cancel_at: cancelAt } = change.subscription;
+  if (status === "trialing") return { keepsNextPlan: true, apply: () => swapItems(stripe, change) };
+  if ((cancelAt ?? 0) > paidUntil(change))
+    refuse(
+      "customer_conflict",
+      `${id} is set to end after this period, which a scheduled change would undo. Remove the seats in Stripe`,
+    );
+  return { keepsNextPlan: true, startsAtMs: paidUntil(change) * SECOND_MS, apply: async () => null };
+}
+
+/** Lowers the fee as of the invoice that charged it. A repeat finds nothing to lower, so it credits nothing twice. */
+export async function correctionTo(
+  ctx: Ctx,
+  stripe: Stripe,
+  current: Current,
+  target: Target,
+): Promise<Step> {
+  const [{ buyer, plan, subscription }, { to, seats }] = [current, target];
+  const [change, rise] = [await changeOf(stripe, current, target), riseOf(current, target)];
+  const isRepeat = rise === 0 && to.key === plan.key;
+  if (!isRepeat && (rise >= 0 || feeOf(to, seats) === 0n))
+    refuse("invalid", "Only a lower fee above 0 can correct a fee. Make this change without the correction");
+  const request = { externalId: buyer.customer.externalId, plan: to.key, seats, nowMs: Date.now() };
+  if (await ctx.runQuery(internal.model.subscriptions.quotes.keepsHigherFee, request))
+    refuse(
+      "customer_conflict",
+      "A correction takes back only the last increase, and the fee before it was higher than this one. Correct it to that fee, and then change it for the next period",
+    );
+  if (isRepeat) return { keepsNextPlan: true, apply: async () => null };
+
+  checkKeepsUsage(change);
+  const since = await creditableSince(stripe, change);
+  const proratesFromMs = since * SECOND_MS;
+  if (isSetToEnd(subscription))
+    return { proratesFromMs, keepsNextPlan: true, apply: () => lowerFee(stripe, change, to.key, since) };
+  return {
+    proratesFromMs,
+    apply: () =>
+      keepingMove(ctx, current, async () => {
+        await resume(stripe, subscription);
+        await lowerFee(stripe, change, to.key, since);
+      }),
+  };
+}
+
+/** Stripe would also credit time that was never paid, or whose payment has been returned. */
+async function creditableSince(stripe: Stripe, change: Change): Promise<number> {
+  const byHand = "Change the subscription in Stripe, and then repeat this correction for the statement";
+  const { invoice, since } =
+    (await findFeeCharge(stripe, change)) ??
+    refuse("customer_conflict", `No invoice of this period has charged the present fee. ${byHand}`);
+  const name = `The invoice ${invoice.number ?? invoice.id}, which charged the present fee,`;
+  if (invoice.status !== "paid") refuse("customer_conflict", `${name} is not paid. ${byHand}`);
+  if (invoice.pre_payment_credit_notes_amount + invoice.post_payment_credit_notes_amount > 0)
+    refuse("customer_conflict", `${name} already has a credit note. ${byHand}`);
+  return since;
+}

@@ -1,0 +1,99 @@
+import type { ObjectType } from "convex/values";
+import type { Stripe } from "stripe";
+import { formatMoney, fromScaled, rounded, times, toScaled } from "../../../lib/billing/money";
+import { must } from "../../../lib/shared/assert";
+import { feeOf, paidFee } from "../../../lib/stripe/offers";
+import { internal } from "../../_generated/api";
+import { refuse } from "../../lib/functions";
+import { type Changed, checkChangeable, type Current, readCurrent } from "./changes";
+import { correctionTo, riseOf, type Step, stepTo, type Target } from "./changeSteps";
+import type { Amounts } from "./quotes";
+import type { Buyer, changeOptionArgs } from "./requests";
+import { type Ctx, refreshed, type Wanted } from "./selling";
+
+/** Quotes a change of a subscription's plan or seats, and makes it. */
+
+type Quote = NonNullable<Changed["quote"]>;
+
+const TRIAL_ENLARGED = {
+  code: "trial_enlarged",
+  message:
+    "The customer is on a trial, so the larger plan or added seats are free until it ends, with all of their included units",
+} as const;
+
+export async function changePlan(
+  ctx: Ctx,
+  stripe: Stripe,
+  known: Buyer,
+  request: Wanted & ObjectType<typeof changeOptionArgs> & { seats?: number },
+): Promise<Changed> {
+  // A fresh read stores what it finds, and can finish an earlier change at Stripe.
+  const buyer = request.dryRun ? known : await refreshed(ctx, stripe, known, request);
+  await request.verify?.(buyer);
+  const current = await readCurrent(stripe, buyer);
+  checkChangeable(current);
+  const to = must(buyer.plan, "the plan is missing");
+  const { seats = to.key === current.plan.key || to.fee?.perSeat ? buyer.customer.seats : 1 } = request;
+  const target = { to, seats };
+  const isTrial = current.subscription.status === "trialing";
+  const isCorrection = request.correctFee === true && !isTrial;
+  const step = await (isCorrection ? correctionTo : stepTo)(ctx, stripe, current, target);
+  const quote = await quoteOf(ctx, current, target, step);
+  checkCharge(quote, request.maxCharge);
+  const isEnlarged = riseOf(current, target) > 0 || seats > buyer.customer.seats;
+  const result = { quote, warnings: isEnlarged && isTrial ? [TRIAL_ENLARGED] : [] };
+  if (request.dryRun) return { ...result, customer: buyer.customer, paymentUrl: null };
+
+  const paymentUrl = (await step.apply()) ?? null;
+  const { customer } = await refreshed(ctx, stripe, buyer, request);
+  if (isCorrection) {
+    const correction = { externalId: customer.externalId, plan: to.key, seats, actor: ctx.actor };
+    await ctx.runMutation(internal.model.subscriptions.requests.correctFee, correction);
+  }
+  return { ...result, customer, paymentUrl };
+}
+
+async function quoteOf(ctx: Ctx, current: Current, target: Target, step: Step): Promise<Quote> {
+  const [{ buyer, plan, subscription, move }, { to, seats }] = [current, target];
+  const { customer, subscriber } = buyer;
+  const currency = subscription.currency.toUpperCase();
+  const isFeeKnown = subscriber?.fee !== null;
+  // A move to the plan's present prices is due at the same time as the fewer seats.
+  const keepsPrices = to.key === plan.key && (move === undefined || step.startsAtMs === undefined);
+  const monthlyAmount = fromScaled(feeOf({ fee: (keepsPrices && subscriber?.fee) || to.fee }, seats));
+  const zero = rounded("0", currency);
+  const { proration, unbilledUsage }: Amounts =
+    step.proratesFromMs === undefined
+      ? { proration: zero, unbilledUsage: zero }
+      : await ctx.runQuery(internal.model.subscriptions.quotes.amounts, {
+          externalId: customer.externalId,
+          currency,
+          monthlyAmount,
+          fromMs: step.proratesFromMs,
+          nowMs: Date.now(),
+        });
+  const isCredit = riseOf(current, target) < 0;
+  return {
+    collector: "stripe",
+    plan: to.key,
+    seats,
+    currency,
+    previousMonthlyAmount: isFeeKnown ? fromScaled(paidFee(buyer)) : null,
+    monthlyAmount: isFeeKnown || !keepsPrices ? monthlyAmount : null,
+    estimatedCharge: isCredit ? zero : proration,
+    estimatedCredit: isCredit ? proration && rounded(times(proration, -1), currency) : zero,
+    unbilledUsage,
+    startsAt: step.startsAtMs === undefined ? null : new Date(step.startsAtMs).toISOString(),
+    removesNextPlan: customer.nextPlan !== null && !step.keepsNextPlan,
+  };
+}
+
+function checkCharge({ estimatedCharge, currency }: Quote, maxCharge: string | undefined): void {
+  if (maxCharge === undefined) return;
+  if (estimatedCharge !== null && toScaled(estimatedCharge) <= toScaled(maxCharge)) return;
+  const charge = estimatedCharge === null ? "an unknown amount" : formatMoney(estimatedCharge, currency);
+  refuse(
+    "customer_conflict",
+    `This change would charge ${charge}, and only ${formatMoney(maxCharge, currency)} was confirmed. Nothing was changed`,
+  );
+}

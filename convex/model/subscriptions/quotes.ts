@@ -1,0 +1,89 @@
+import { type Infer, v } from "convex/values";
+import { cycleAt, periodOf } from "../../../lib/billing/cycle";
+import { fromScaled, rounded, sum, toScaled } from "../../../lib/billing/money";
+import { correctCustomerFee } from "../../../lib/pricing/corrections";
+import { hasHigherFee } from "../../../lib/pricing/fees";
+import { must } from "../../../lib/shared/assert";
+import { invoicesOfCycle, isCharged } from "../../../lib/stripe/invoice-comparison";
+import { estimateProration, feePeriodAt, type Shopper } from "../../../lib/stripe/offers";
+import { internalQuery } from "../../_generated/server";
+import { requireCustomer } from "../../lib/functions";
+import { findLocalPlan, listPlans } from "../catalog/plans";
+import { isCycleOfStripe } from "../customers/stripeRules";
+import { GateState } from "../gate/state";
+import { invoicesSince } from "../invoices/queue";
+import { readStatement } from "../statements/statement";
+import { priceTimeline } from "../terms/history";
+import { readShopper } from "./requests";
+
+export const experimental_reuseContext = true;
+
+/** The amounts of a subscriber's change, for offers and for the change itself. They are estimated without calling Stripe. */
+
+/** What another fee costs from `fromMs` to the end of the paid period. Negative for a lower fee, and null if the present one is unknown. */
+export function estimateChange(
+  { account, cycle, nowMs }: GateState,
+  shopper: Shopper,
+  fee: { readonly currency: string; readonly monthlyAmount: string },
+  fromMs: number,
+): string | null {
+  if (shopper.subscriber?.fee === null) return null;
+  const { anchorMs, periodEndMs } = must(account.stripeSubscription, "the subscription is missing");
+  const months = shopper.subscriber?.feeMonths ?? 1;
+  // Stripe prorates by the subscription's period, even if the customer's cycle differs.
+  const { startMs } = cycleAt(anchorMs, periodEndMs - 1);
+  const month = isCycleOfStripe(account)
+    ? periodOf(account, cycle)
+    : { startMs: Math.min(nowMs, startMs), endMs: Math.max(nowMs, periodEndMs) };
+  return estimateProration(shopper, fee, months === 1 ? month : feePeriodAt(anchorMs, months, nowMs), fromMs);
+}
+
+/** The open cycle's usage charges that are on no invoice yet. Null if a price is unknown. */
+export function unbilledUsageOf(state: GateState, currency: string): Promise<string | null> {
+  const { ctx, stored, cycle, nowMs } = state;
+  return state.once(`unbilled usage ${currency}`, async () => {
+    const expected = (await readStatement(ctx, stored, undefined, nowMs)).invoicing?.expectedAmount ?? null;
+    if (expected === null) return null;
+    const invoices = await invoicesSince(ctx, stored._id, cycle.startMs);
+    const lines = invoicesOfCycle({ cycle, invoices })
+      .filter(isCharged)
+      .flatMap((invoice) => invoice.lines);
+    const unbilled = toScaled(expected) - toScaled(sum(lines.map(({ amount }) => amount)));
+    return rounded(fromScaled(unbilled > 0n ? unbilled : 0n), currency);
+  });
+}
+
+const nullableString = v.union(v.string(), v.null());
+const amountsValidator = v.object({ proration: nullableString, unbilledUsage: nullableString });
+export type Amounts = Infer<typeof amountsValidator>;
+
+export const amounts = internalQuery({
+  args: {
+    externalId: v.string(),
+    currency: v.string(),
+    monthlyAmount: v.string(),
+    fromMs: v.number(),
+    nowMs: v.number(),
+  },
+  returns: amountsValidator,
+  handler: async (ctx, { externalId, fromMs, nowMs, ...fee }): Promise<Amounts> => {
+    const state = new GateState(ctx, await requireCustomer(ctx, externalId), nowMs);
+    const shopper = await readShopper(ctx, state, await listPlans(ctx));
+    return {
+      proration: estimateChange(state, shopper, fee, fromMs),
+      unbilledUsage: await unbilledUsageOf(state, fee.currency),
+    };
+  },
+});
+
+/** Whether `correctFee` would leave a higher fee from before the customer's last increase on the open statement. */
+export const keepsHigherFee = internalQuery({
+  args: { externalId: v.string(), plan: v.string(), seats: v.number(), nowMs: v.number() },
+  returns: v.boolean(),
+  handler: async (ctx, { externalId, plan: planKey, seats, nowMs }): Promise<boolean> => {
+    const state = new GateState(ctx, await requireCustomer(ctx, externalId), nowMs);
+    const intended = { planKey, seats, terms: await findLocalPlan(ctx, planKey) };
+    const periods = correctCustomerFee(await priceTimeline(state, state.cycle), intended);
+    return periods.some(({ billed }) => hasHigherFee(billed, intended));
+  },
+});
