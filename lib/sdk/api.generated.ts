@@ -4879,7 +4879,7 @@ export interface Operations {
     };
     output: {
       /**
-       * The first two have a url. scheduled: see nextPlan. pending: Stripe applies the change later
+       * The first two have a url. payment_required: a payment failed, or an overdue invoice must be paid before you repeat the request. scheduled: see nextPlan. pending: Stripe applies the change later
        */
       outcome: "checkout" | "payment_required" | "changed" | "scheduled" | "pending" | "unchanged";
       /**

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { DAY_MS } from "../../lib/shared/durations.ts";
 import { openSubscriber } from "./subscriber.ts";
 
 /** Owes a renewal of $520. */
@@ -109,4 +110,43 @@ test("a debt that was settled before its invoice could be read stays settled, an
   expect(await shop.isBlocked()).toBe(false);
   await shop.renew();
   expect(await shop.isBlocked()).toBe(true);
+});
+
+test.for<[string, Act, object]>([
+  ["is past due", () => {}, { plan: "max" }],
+  ["is past due", () => {}, { pack: "small" }],
+  [
+    "is unpaid",
+    ({ stripe, subscription }) => stripe.update(subscription, { status: "unpaid" }),
+    { plan: "pro" },
+  ],
+  ["has ended", end, { plan: "pro" }],
+])(
+  "attach sends a debtor whose subscription %s to its invoice, and sells once that is paid",
+  async ([, act, choice]) => {
+    const shop = await openDebtor();
+    const { acme, stripe, debt } = shop;
+    await act(shop);
+    await shop.days(1);
+    const [{ plan }, sessionCount] = [await acme.get(), stripe.sessions.length];
+    expect(await acme.attach(choice)).toMatchObject({
+      outcome: "payment_required",
+      url: debt.hosted_invoice_url,
+      customer: { plan },
+    });
+    expect(stripe.sessions).toHaveLength(sessionCount);
+    await pay(shop);
+    await shop.deliver();
+    expect((await acme.attach(choice)).outcome).toBeOneOf(["checkout", "changed"]);
+  },
+);
+
+test("attach finds a failed renewal before Stripe's events arrive", async () => {
+  const { acme, decline, tick, subscription } = await openSubscriber();
+  decline();
+  await tick(31 * DAY_MS);
+  expect(await acme.attach({ plan: "max" })).toMatchObject({
+    outcome: "payment_required",
+    url: subscription.latest_invoice!.hosted_invoice_url,
+  });
 });

@@ -3,6 +3,8 @@ import type { Stripe } from "stripe";
 import { must, unreachable } from "../../../lib/shared/assert";
 import { SECOND_MS } from "../../../lib/shared/durations";
 import { OBSTACLES, seatsOn, type Step, stepToPack, stepToPlan } from "../../../lib/stripe/attach";
+import { dataOf } from "../../../lib/stripe/client";
+import { idOf } from "../../../lib/stripe/reads";
 import { internal } from "../../_generated/api";
 import { internalMutation } from "../../_generated/server";
 import { refuse, requireCustomer } from "../../lib/functions";
@@ -23,6 +25,8 @@ export const experimental_reuseContext = true;
 
 /** A new payment page for a plan ends the previous one, which the browser may be opening after a double click. */
 const SAME_PAGE_MS = 10 * SECOND_MS;
+/** The most that Stripe lists at once. */
+const INVOICES_MAX = 100;
 
 export const saleArgs = {
   externalId: v.string(),
@@ -135,6 +139,8 @@ async function take(ctx: Ctx, stripe: Stripe, buyer: Buyer, step: Step, sale: Sa
     case "none":
       return null;
     case "refuse": {
+      const invoiceUrl = step.obstacle === "payment_overdue" ? await findDebtUrl(stripe, buyer) : null;
+      if (invoiceUrl !== null) return invoiceUrl;
       const rule =
         plan === undefined
           ? "A pack must be in the customer's currency, for a feature that is limited or priced."
@@ -145,6 +151,20 @@ async function take(ctx: Ctx, stripe: Stripe, buyer: Buyer, step: Step, sale: Sa
     default:
       return unreachable(step);
   }
+}
+
+/** The page of the oldest debt that is still open. A failed renewal counts before its invoice has been read. */
+async function findDebtUrl(stripe: Stripe, { customer, debtIds, dormantIds }: Buyer): Promise<string | null> {
+  if (customer.stripeCustomerId === undefined) return null;
+  const query = { customer: customer.stripeCustomerId, status: "open", limit: INVOICES_MAX } as const;
+  const open = dataOf(await stripe.invoices.list(query));
+  const pastDueId = customer.subscription?.status === "past_due" ? customer.subscription.id : undefined;
+  const debt =
+    open.findLast(({ id }) => debtIds.includes(id)) ??
+    open.findLast(({ parent }) =>
+      [...dormantIds, pastDueId].includes(idOf(parent?.subscription_details?.subscription ?? "")),
+    );
+  return debt?.hosted_invoice_url ?? null;
 }
 
 function outcomeOf(

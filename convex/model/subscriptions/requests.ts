@@ -25,6 +25,7 @@ import { customerValidator, saveCustomer, viewCustomer } from "../customers/cust
 import { decidingSubscription } from "../customers/stripeRules";
 import { requireRoomForGrant } from "../gate/grants";
 import { GateState } from "../gate/state";
+import { debtsOf } from "../providers/stripe/debts";
 import { linkStripeCustomer } from "../providers/stripe/links";
 import { recordAct } from "../records/auditLog";
 import { readSettings } from "../records/settings";
@@ -56,6 +57,8 @@ const buyerValidator = v.object({
   pausedIds: v.array(v.string()),
   subscriber: v.optional(subscriberPricesValidator),
   displacedMove: v.optional(displacedMoveValidator),
+  /** The unpaid invoices that make it overdue. */
+  debtIds: v.array(v.string()),
   features: featuresValidator,
   currentPlan: v.union(planValidator, v.null()),
   plan: v.union(planValidator, v.null()),
@@ -132,6 +135,7 @@ export const buyer = internalQuery({
       hadTrial: account.hadTrial ?? false,
       settings: (await readSettings(ctx)).checkout,
       displacedMove: (await findReads(ctx, account.stripeCustomerId ?? ""))?.displacedMove,
+      debtIds: (await debtsOf(ctx, account)).map(({ id }) => id),
       features: await configuredFeatures(ctx),
       plan: plans.find(({ key }) => key === plan) ?? null,
       pack: sold,

@@ -129,7 +129,7 @@ export const offerRoutes: readonly Route[] = [
           outcome: z
             .enum(["checkout", "payment_required", "changed", "scheduled", "pending", "unchanged"])
             .describe(
-              "The first two have a url. scheduled: see nextPlan. pending: Stripe applies the change later",
+              "The first two have a url. payment_required: a payment failed, or an overdue invoice must be paid before you repeat the request. scheduled: see nextPlan. pending: Stripe applies the change later",
             ),
           url: z.string().nullable().describe("Redirect the customer here to pay"),
           customer: customerSchema,

@@ -34,6 +34,11 @@ export default async function PricingPage(): Promise<ReactNode> {
                 </p>
               )}
               {unavailable && <p>{unavailable.message}</p>}
+              {unavailable?.code === "payment_overdue" && (
+                <button name="plan" value={key}>
+                  Pay the invoice
+                </button>
+              )}
               {!unavailable && !startsAt && (relation !== "current" || isLeaving) && (
                 <button name="plan" value={key}>
                   {relation === "current" ? "Keep" : "Choose"} {name}
