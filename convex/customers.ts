@@ -7,6 +7,7 @@ import {
   type ChangedCustomer,
   changedCustomerValidator,
 } from "./model/customers/changeEffects";
+import { accountsWithoutSubscription } from "./model/customers/collector";
 import {
   customerArgs,
   customerValidator,
@@ -58,14 +59,18 @@ export const list = serviceQuery({
     cursor: v.union(v.string(), v.null()),
     limit: v.number(),
     query: v.optional(v.string()),
+    only: v.optional(v.literal("no_subscription")),
     ...afterArgs,
   },
   returns: v.object({ customers: v.array(customerValidator), cursor: v.union(v.string(), v.null()) }),
-  handler: async (ctx, { cursor, limit, query = "" }) => {
+  handler: async (ctx, { cursor, limit, query = "", only }) => {
     const linked = query.trim().startsWith("cus_") ? await findStripeAccount(ctx, query.trim()) : null;
     if (linked !== null) return { customers: [await viewCustomer(ctx, linked, Date.now())], cursor: null };
-    if (query.trim() !== "") {
-      const matches = matchingAccounts(ctx, query).map(async (account) =>
+    if (query.trim() !== "" || only !== undefined) {
+      const accounts =
+        only === undefined ? matchingAccounts(ctx, query) : await accountsWithoutSubscription(ctx);
+      if (accounts === null) return { customers: [], cursor: null };
+      const matches = accounts.map(async (account) =>
         account.externalId === undefined ? null : await viewCustomer(ctx, account, Date.now()),
       );
       const found = await livePage(matches, { cursor, numItems: limit, maximumRowsRead: TERMS_READ_MAX });

@@ -1,6 +1,7 @@
 import { type Infer, v } from "convex/values";
 import { cycleAt } from "../../lib/billing/cycle";
 import { PRICE_PATTERN, PRICE_RULE } from "../../lib/billing/money";
+import { isWebUrl } from "../../lib/business/hosted-page";
 import { owesHigherFee } from "../../lib/pricing/corrections";
 import { SEATS_MAX } from "../../lib/pricing/seats";
 import { subscriberPricesValidator } from "../../lib/pricing/subscriber";
@@ -16,7 +17,7 @@ import {
   type ChangedCustomer,
   changedCustomerValidator,
 } from "../model/customers/changeEffects";
-import { collectorOf, collectorValidator } from "../model/customers/collector";
+import { collectorOf, collectorValidator, lacksSubscription } from "../model/customers/collector";
 import { customerArgs, customerValidator, saveCustomer, viewCustomer } from "../model/customers/customers";
 import { requireAccount, requireExternalId, requireOpenAccount } from "../model/customers/openAccount";
 import { setPaused } from "../model/customers/pause";
@@ -46,6 +47,7 @@ export const details = operatorQuery({
     plan: v.union(planValidator, v.null()),
     subscriber: v.optional(subscriberPricesValidator),
     collector: v.union(collectorValidator, v.null()),
+    lacksSubscription: v.boolean(),
     /** The root of Stripe's Dashboard, in the mode of the key. */
     stripeUrl: v.string(),
     canLinkStripe: v.boolean(),
@@ -65,6 +67,7 @@ export const details = operatorQuery({
       plan: plan && viewPlan(plan),
       subscriber: reader === null ? undefined : await currentSubscriberPrices(reader),
       collector: account && collectorOf(account),
+      lacksSubscription: account !== null && lacksSubscription(account, plan),
       stripeUrl: dashboardUrl(process.env, ""),
       canLinkStripe: stripeSettings(process.env) !== null,
       canSell: followsStripe(process.env),
@@ -158,12 +161,29 @@ export const recordUsageLink = operatorMutation({
   },
 });
 
+function requireSeats(count: number): void {
+  const error = checkUnits("seats", count, { minimum: 1, maximum: SEATS_MAX });
+  if (error !== null) refuse("invalid", error.message);
+}
+
+export const createCheckoutLink = operatorAction({
+  args: { externalId: v.string(), plan: v.string(), seats: v.number(), successUrl: v.string() },
+  returns: v.string(),
+  handler: async (ctx, request): Promise<string> => {
+    requireSeats(request.seats);
+    if (!isWebUrl(request.successUrl)) refuse("invalid", "successUrl must be an http:// or https:// URL");
+    return await ctx.runAction(internal.model.subscriptions.operatorActions.createCheckoutLink, {
+      ...request,
+      actor: ctx.actor,
+    });
+  },
+});
+
 export const changeSubscription = operatorAction({
   args: { externalId: v.string(), plan: v.string(), seats: v.number(), ...changeOptionArgs },
   returns: changedValidator,
   handler: async (ctx, request): Promise<Infer<typeof changedValidator>> => {
-    const error = checkUnits("seats", request.seats, { minimum: 1, maximum: SEATS_MAX });
-    if (error !== null) refuse("invalid", error.message);
+    requireSeats(request.seats);
     if (!PRICE_PATTERN.test(request.maxCharge ?? "0")) refuse("invalid", `maxCharge ${PRICE_RULE}`);
     return await ctx.runAction(internal.model.subscriptions.operatorActions.changeSubscription, {
       ...request,

@@ -169,6 +169,7 @@ export const operationTables = {
     .index("by_external_id", ["externalId"])
     .index("by_stripe_customer", ["stripeCustomerId"])
     .index("by_local_plan", ["localPlanKey", "deletedAtMs"])
+    .index("by_subscription_plan", ["stripeSubscription", "localPlanKey", "deletedAtMs"])
     .index("by_next_plan", ["nextPlanKey"])
     .index("by_email", ["email"])
     .index("by_throw_away", ["isThrowAway"])

@@ -1344,7 +1344,7 @@ export interface Operations {
         correctedFromMs?: number;
       };
       /**
-       * Effects that may be unintended. `fee_still_owed`: the open cycle still owes a higher fee. `next_plan_removed`: a scheduled change was removed. `total_unknown`: the open cycle has adjustments in a currency other than the new plan's. `own_settings_kept`: the customer changed plans and keeps its own settings. `max_overage_ignored`: the feature has no price. `rolled_units_dropped`: the new plan has no rollover. `earlier_fee_lowered`: correctFee reaches further back than the latest change. `change_reverted`: correct undoes what the request omits
+       * Effects that may be unintended. `fee_still_owed`: the open cycle still owes a higher fee. `next_plan_removed`: a scheduled change was removed. `total_unknown`: the open cycle has adjustments in a currency other than the new plan's. `own_settings_kept`: the customer changed plans and keeps its own settings. `max_overage_ignored`: the feature has no price. `rolled_units_dropped`: the new plan has no rollover. `earlier_fee_lowered`: correctFee reaches further back than the latest change. `change_reverted`: correct undoes what the request omits. `no_subscription`: you sell through Stripe, but it will not invoice this paid plan
        */
       warnings: {
         code: string;
@@ -1597,6 +1597,10 @@ export interface Operations {
        * Lists customers whose name, email or external id starts with this text, ignoring case. A whole Stripe id finds its customer
        */
       query?: string;
+      /**
+       * Lists the customers on a paid plan whose collector is the seller, newest first
+       */
+      only?: "no_subscription";
     };
     output: {
       customers: Customer[];

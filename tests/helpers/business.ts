@@ -10,6 +10,7 @@ export function screensOf(backend: LocalBackend) {
   const query = (path: string, args: object = {}) => backend.query<any>(path, { ...keys, ...args });
   const refresh = () => backend.action("rollups:refresh", keys);
   return {
+    keys,
     query,
     refresh,
     change: (name: string, args: object) =>

@@ -25,6 +25,7 @@ const FILTERS = {
   near: "Near limit",
   overdue: "Overdue",
   no_plan: "No allowance",
+  no_subscription: "Paid plan, no subscription",
   deleted: "Deleted",
 } as const;
 
@@ -120,8 +121,8 @@ export function AccountsScreen(): ReactNode {
           filters={[
             filterBy("Status", optionsOf(FILTERS), only, setOnly),
             ...(plans.length > 0 ? [filterBy("Plan filter", planOptions, plan, setPlan)] : []),
-            // Search results are in the order of the text that matched.
-            ...(text === ""
+            // Search results are in the order of the text that matched. Customers without a subscription are newest first.
+            ...(text === "" && only !== "no_subscription"
               ? [{ ...filterBy("Sort by", optionsOf(SORTS), sort, setSort), isActive: false }]
               : []),
           ]}

@@ -11,6 +11,7 @@ import { formatInstant } from "../../components/format.ts";
 import { toast } from "../../components/toast.tsx";
 import { useKept } from "../../components/use-kept.ts";
 import { CorrectionNotes, withoutRequestAdvice } from "../correction-notes.tsx";
+import { CheckoutLink } from "./checkout-link.tsx";
 
 interface ChangeRequest {
   readonly change: {
@@ -97,7 +98,8 @@ function Effects({ result, corrected }: Previewed): ReactNode {
   );
 }
 
-function Result({ preview, correction, warnings }: ChangedCustomer): ReactNode {
+function Result({ customer, preview, correction, warnings }: ChangedCustomer): ReactNode {
+  const { externalId, plan, seats } = customer;
   return (
     <>
       {preview !== undefined && <p className="font-medium">{totalsText(preview)}</p>}
@@ -113,6 +115,9 @@ function Result({ preview, correction, warnings }: ChangedCustomer): ReactNode {
           {withoutRequestAdvice(message)}
         </p>
       ))}
+      {plan !== null && warnings.some(({ code }) => code === "no_subscription") && (
+        <CheckoutLink externalId={externalId} plan={plan} seats={seats} />
+      )}
     </>
   );
 }

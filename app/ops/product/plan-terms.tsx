@@ -92,3 +92,6 @@ export function termColumns(unitName: UnitName): Column<LocalPlan>[] {
     },
   ];
 }
+
+export const hasSeatFee = ({ fee }: Pick<LocalPlan, "fee">): boolean =>
+  fee?.perSeat === true && Number(fee.amount) > 0;

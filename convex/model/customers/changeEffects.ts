@@ -9,7 +9,13 @@ import { correctionValidator, describeCorrection } from "../statements/misstated
 import { readStatement } from "../statements/statement";
 import { priceTimeline } from "../terms/history";
 import { readAccount } from "../terms/reader";
-import { ignoredMaxOverage, snapshotOf, warningsOf, warningValidator } from "./changeWarnings";
+import {
+  ignoredMaxOverage,
+  missingSubscription,
+  snapshotOf,
+  warningsOf,
+  warningValidator,
+} from "./changeWarnings";
 import { customerArgs, type CustomerChange, saveCustomer, savedCustomerValidator } from "./customers";
 import { viewLatestChange } from "./latestChange";
 import { applyDuePlan } from "./planChanges";
@@ -47,7 +53,13 @@ export async function changeCustomer(
   const before = known && (await snapshotOf(ctx, await applyDuePlan(ctx, known, nowMs), change, nowMs));
   const saved = await saveCustomer(ctx, { ...change, isWarned: true }, null, actor, nowMs);
   const reader = await readAccount(ctx, saved.customer.accountId as Id<"accounts">, nowMs);
-  if (before === null) return { ...saved, warnings: await ignoredMaxOverage(reader, change) };
+  if (before === null) {
+    const warnings = [
+      ...(await missingSubscription(reader, null)),
+      ...(await ignoredMaxOverage(reader, change)),
+    ];
+    return { ...saved, warnings };
+  }
   const warnings = await warningsOf(before, reader, saved.customer, change);
   if (before.latest === undefined) return { ...saved, warnings };
   const replaces = viewLatestChange(before.latest, before.account, before.settings);

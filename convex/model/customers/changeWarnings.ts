@@ -9,12 +9,14 @@ import type { CustomerSettings } from "../../../lib/pricing/requests";
 import { periodAt, type Timeline } from "../../../lib/pricing/timeline";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
+import { findLocalPlan } from "../catalog/plans";
 import { rolledUnitsOf } from "../gate/rollover";
 import { GateState } from "../gate/state";
 import { adjustmentsOf } from "../statements/adjustments";
 import { priceTimeline } from "../terms/history";
 import type { AccountReader } from "../terms/reader";
 import { ownMaxOverageApplies, termsAt } from "../terms/terms";
+import { lacksSubscription } from "./collector";
 import { type CustomerChange, type SavedCustomer, viewCustomer } from "./customers";
 import { describeChanges, isPlainUndo, type LatestChange, latestChangeOf, settingsOf } from "./latestChange";
 
@@ -30,6 +32,7 @@ export const warningValidator = v.object({
     "rolled_units_dropped",
     "earlier_fee_lowered",
     "change_reverted",
+    "no_subscription",
   ),
   message: v.string(),
 });
@@ -76,12 +79,28 @@ export async function warningsOf(
     ...(before.latest
       ? revertedParts(before, customer, change)
       : removedNextPlan(before.account, reader.account, change)),
+    ...(await missingSubscription(reader, before.account)),
     ...(isMoved ? await currencyWarnings(reader) : []),
     ...(isMoved ? keptSettings(customer, change) : []),
     ...(await ignoredMaxOverage(reader, isMoved ? customer : change)),
     ...(isMoved ? await droppedRolledUnits(before, reader) : []),
     ...(await feeWarnings(before, reader, change)),
   ];
+}
+
+/** For a paid plan that the change sets or schedules. `before` is null for a new customer. */
+export async function missingSubscription(
+  { ctx, account }: AccountReader,
+  before: Doc<"accounts"> | null,
+): Promise<Warning[]> {
+  for (const field of ["localPlanKey", "nextPlanKey"] as const) {
+    const key = account[field];
+    if (key === undefined || key === before?.[field]) continue;
+    const plan = await findLocalPlan(ctx, key);
+    const message = `This customer has no Stripe subscription, so nobody invoices it for ${plan?.name}. Invoice it yourself, or have it subscribe in Checkout`;
+    if (lacksSubscription(account, plan)) return [{ code: "no_subscription", message }];
+  }
+  return [];
 }
 
 function removedNextPlan(

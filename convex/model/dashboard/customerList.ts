@@ -14,6 +14,7 @@ import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { livePage } from "../../lib/pagination";
 import schema from "../../schema";
+import { accountsWithoutSubscription } from "../customers/collector";
 import { accountName } from "../records/displayNames";
 import { accountsNamed } from "../records/idSearch";
 import { findRollup } from "../records/customerIndex";
@@ -62,6 +63,7 @@ export const listArgs = {
       v.literal("near"),
       v.literal("overdue"),
       v.literal("no_plan"),
+      v.literal("no_subscription"),
       v.literal("deleted"),
     ),
   ),
@@ -127,11 +129,31 @@ export function matchingAccounts(ctx: Reader, text: string): QueryStream<Doc<"ac
     });
 }
 
+/** It reads accounts and not rollups, so it has only one order. */
+async function listWithoutSubscription(
+  ctx: Reader,
+  text: string,
+  plan: string | undefined,
+  size: { cursor: string | null; numItems: number },
+): Promise<{ customers: CustomerRow[]; cursor: string | null }> {
+  const accounts = await accountsWithoutSubscription(ctx, plan);
+  if (accounts === null) return { customers: [], cursor: null };
+  const start = foldText(text);
+  const rows = accounts.map(async (account) =>
+    searchTermsOf(account).some((term) => term.startsWith(start))
+      ? viewRow(account, await findRollup(ctx, account._id))
+      : null,
+  );
+  const page = await livePage(rows, { ...size, maximumRowsRead: TERMS_READ_MAX });
+  return { customers: page.rows, cursor: page.cursor };
+}
+
 export async function listCustomers(
   ctx: Reader,
   { text = "", only, plan, sort = "newest", cursor }: ObjectType<typeof listArgs>,
   numItems: number,
 ): Promise<{ customers: CustomerRow[]; cursor: string | null }> {
+  if (only === "no_subscription") return await listWithoutSubscription(ctx, text, plan, { cursor, numItems });
   const statuses: readonly CustomerStatus[] = STATUS_GROUPS[only ?? "all"];
   if (text.trim() === "") {
     const page = await livePage(sortedRollups(ctx, statuses, sort, plan), { cursor, numItems });

@@ -7,7 +7,7 @@ import { cancel } from "./changes";
 import { changePlan } from "./planChange";
 import { withStripe } from "./refresh";
 import { changedValidator, changeOptionArgs } from "./requests";
-import { loadBuyer } from "./selling";
+import { checkOut, loadBuyer } from "./selling";
 
 /** The customer page's calls to Stripe. They have their own module, so that the page's queries do not load Stripe's library. */
 
@@ -44,6 +44,21 @@ export const changeSubscription = internalAction({
   handler: async (ctx, { actor, ...request }): ReturnType<typeof changePlan> => {
     const buyer = await loadBuyer({ ...ctx, actor }, request);
     return await withStripe((stripe) => changePlan({ ...ctx, actor }, stripe, buyer, request));
+  },
+});
+
+export const createCheckoutLink = internalAction({
+  args: {
+    externalId: v.string(),
+    plan: v.string(),
+    seats: v.number(),
+    successUrl: v.string(),
+    actor: v.string(),
+  },
+  returns: v.string(),
+  handler: async (ctx, { actor, ...request }): Promise<string> => {
+    const buyer = await loadBuyer({ ...ctx, actor }, request);
+    return (await withStripe((stripe) => checkOut({ ...ctx, actor }, stripe, buyer, request))).url;
   },
 });
 

@@ -139,7 +139,7 @@ const changedCustomer = savedCustomer.extend({
   warnings: z
     .array(z.object({ code: z.string(), message: z.string() }))
     .describe(
-      "Effects that may be unintended. `fee_still_owed`: the open cycle still owes a higher fee. `next_plan_removed`: a scheduled change was removed. `total_unknown`: the open cycle has adjustments in a currency other than the new plan's. `own_settings_kept`: the customer changed plans and keeps its own settings. `max_overage_ignored`: the feature has no price. `rolled_units_dropped`: the new plan has no rollover. `earlier_fee_lowered`: correctFee reaches further back than the latest change. `change_reverted`: correct undoes what the request omits",
+      "Effects that may be unintended. `fee_still_owed`: the open cycle still owes a higher fee. `next_plan_removed`: a scheduled change was removed. `total_unknown`: the open cycle has adjustments in a currency other than the new plan's. `own_settings_kept`: the customer changed plans and keeps its own settings. `max_overage_ignored`: the feature has no price. `rolled_units_dropped`: the new plan has no rollover. `earlier_fee_lowered`: correctFee reaches further back than the latest change. `change_reverted`: correct undoes what the request omits. `no_subscription`: you sell through Stripe, but it will not invoice this paid plan",
     ),
 });
 export const customerParams = z.object({ externalId: externalIdSchema });
@@ -220,15 +220,24 @@ export const customerRoutes: readonly Route[] = [
     summary: "List customers",
     tag: TAG,
     auth: "service",
-    query: pageQuery.extend({
-      query: z
-        .string()
-        .max(256)
-        .optional()
-        .describe(
-          "Lists customers whose name, email or external id starts with this text, ignoring case. A whole Stripe id finds its customer",
-        ),
-    }),
+    query: pageQuery
+      .extend({
+        query: z
+          .string()
+          .max(256)
+          .optional()
+          .describe(
+            "Lists customers whose name, email or external id starts with this text, ignoring case. A whole Stripe id finds its customer",
+          ),
+        only: z
+          .literal("no_subscription")
+          .optional()
+          .describe("Lists the customers on a paid plan whose collector is the seller, newest first"),
+      })
+      .refine(({ query, only }) => query === undefined || only === undefined, {
+        path: ["only"],
+        message: "Send query or only, not both",
+      }),
     answers: {
       200: {
         description: "A page of customers, ordered by external id, or with query by the matching text",

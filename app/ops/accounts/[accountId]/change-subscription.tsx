@@ -5,14 +5,14 @@ import { type ReactNode, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
 import type { LocalPlan } from "../../../../convex/model/catalog/plans.ts";
 import type { Changed } from "../../../../convex/model/subscriptions/changes.ts";
-import { formatMoney, formatTotal, toScaled } from "../../../../lib/billing/money.ts";
+import { formatMoney, formatTotal } from "../../../../lib/billing/money.ts";
 import { unbilledText } from "../../../../lib/stripe/offer-text.ts";
 import { CheckField, SelectField } from "../../../components/field.tsx";
 import { FormDialog, formText, refusalMessage } from "../../../components/form-dialog.tsx";
 import { countOf, formatInstant } from "../../../components/format.ts";
 import { toast } from "../../../components/toast.tsx";
 import { useKept } from "../../../components/use-kept.ts";
-import { priceTexts } from "../../product/plan-terms.tsx";
+import { hasSeatFee, priceTexts } from "../../product/plan-terms.tsx";
 import { usePlanName, useUnitName } from "../customer-cells.tsx";
 import type { Customer } from "./detail-screen.tsx";
 import { DialogButton } from "./detail.tsx";
@@ -26,9 +26,6 @@ interface Previewed {
   /** The result with `correctFee`, or why that would be refused. Null if there is nothing to correct. */
   readonly corrected: Changed | string | null;
 }
-
-export const hasSeatFee = (plan: LocalPlan | null | undefined): boolean =>
-  plan?.fee?.perSeat === true && toScaled(plan.fee.amount) > 0n;
 
 /** Changes a subscriber's plan or seats, after the operator has confirmed the quote. */
 export function ChangeSubscription(props: {
@@ -176,7 +173,7 @@ function ChangeFields({
           </option>
         ))}
       </SelectField>
-      {hasSeatFee(chosen) && <SeatsField seats={seats} />}
+      {chosen && hasSeatFee(chosen) && <SeatsField seats={seats} />}
       <p className="text-sm text-muted">Nothing changes until you confirm the amounts in the next step.</p>
     </>
   );

@@ -10,6 +10,7 @@ import { FormDialog, formText } from "../../../components/form-dialog.tsx";
 import { countOf } from "../../../components/format.ts";
 import { Panel } from "../../../components/panel.tsx";
 import { toast } from "../../../components/toast.tsx";
+import { CheckoutLink } from "../checkout-link.tsx";
 import { CapsDetail } from "./caps-detail.tsx";
 import type { AccountView, Customer, Details, Standing } from "./detail-screen.tsx";
 import { Detail, DialogButton, Id } from "./detail.tsx";
@@ -62,10 +63,29 @@ export function DetailsColumn(props: {
         </dl>
       )}
       <dl className={LIST}>
-        {details.collector !== null && <Detail name="Collected by">{COLLECTORS[details.collector]}</Detail>}
+        <CollectorDetail details={details} isOpen={isOpen} />
         <Facts account={account} isCycleOfStripe={details.isCycleOfStripe} />
       </dl>
     </Panel>
+  );
+}
+
+function CollectorDetail({ details, isOpen }: { details: Details; isOpen: boolean }): ReactNode {
+  const { collector, customer, plan } = details;
+  if (collector === null) return null;
+  if (!isOpen || !details.lacksSubscription || customer === null || plan === null)
+    return <Detail name="Collected by">{COLLECTORS[collector]}</Detail>;
+  const { externalId, seats } = customer;
+  const link = (
+    <CheckoutLink key={`${plan.key} ${seats}`} externalId={externalId} plan={plan.key} seats={seats} />
+  );
+  return (
+    <Detail name="Collected by" actions={link}>
+      {COLLECTORS[collector]}
+      <span className="block text-warn">
+        This customer has no subscription, so Stripe does not invoice it for {plan.name}.
+      </span>
+    </Detail>
   );
 }
 

@@ -1,0 +1,55 @@
+"use client";
+
+import { useAction, useQuery } from "convex/react";
+import { ConvexError } from "convex/values";
+import { type ReactNode, useState } from "react";
+import { api } from "../../../convex/_generated/api";
+import { Button } from "../../components/button.tsx";
+import { CopyButton } from "../../components/copy-button.tsx";
+import { FormError } from "../../components/field.tsx";
+import { refusalMessage } from "../../components/form-dialog.tsx";
+import { hasSeatFee } from "../product/plan-terms.tsx";
+
+/** Creates the page on which a customer subscribes to a plan, for the operator to send to it. */
+export function CheckoutLink(props: { externalId: string; plan: string; seats: number }): ReactNode {
+  const create = useAction(api.dashboard.customer.createCheckoutLink);
+  const hostedPage = useQuery(api.hosted.settings.get, {});
+  const plan = useQuery(api.catalog.plans, {})?.plans.find(({ key }) => key === props.plan);
+  const [url, setUrl] = useState<string>();
+  const [fault, setFault] = useState<string | null>(null);
+  const [isBusy, setIsBusy] = useState(false);
+  if (hostedPage === undefined || plan === undefined) return null;
+  const successUrl = hostedPage.returnUrl ?? window.location.origin;
+  const request = { ...props, seats: hasSeatFee(plan) ? props.seats : 1, successUrl };
+
+  async function onClick(): Promise<void> {
+    setIsBusy(true);
+    try {
+      setUrl(await create(request));
+    } catch (error) {
+      setFault(error instanceof ConvexError ? refusalMessage(error) : "The request failed. Try again.");
+    } finally {
+      setIsBusy(false);
+    }
+  }
+
+  return (
+    <div className="flex min-w-0 flex-col items-start gap-2 text-sm">
+      {url === undefined ? (
+        <Button size="sm" isBusy={isBusy} onClick={() => void onClick()}>
+          Create Checkout link
+        </Button>
+      ) : (
+        <>
+          <code className="line-clamp-2 font-mono text-xs break-all select-all">{url}</code>
+          <CopyButton text={url} label="Copy link" />
+          <p className="wrap-anywhere text-muted">
+            Send this to the customer. It lasts 24 hours. After paying, the customer subscribes to {plan.name}{" "}
+            and goes to {successUrl}.
+          </p>
+        </>
+      )}
+      <FormError error={url === undefined ? fault : null} />
+    </div>
+  );
+}
