@@ -14,6 +14,7 @@ import type {
   FunctionReference,
 } from "convex/server";
 import type * as access_balances from "../access/balances.js";
+import type * as access_customerState from "../access/customerState.js";
 import type * as access_entitlements from "../access/entitlements.js";
 import type * as access_keys from "../access/keys.js";
 import type * as access_operatorKeys from "../access/operatorKeys.js";
@@ -122,6 +123,7 @@ import type * as model_customers_overrideReviews from "../model/customers/overri
 import type * as model_customers_overrides from "../model/customers/overrides.js";
 import type * as model_customers_pause from "../model/customers/pause.js";
 import type * as model_customers_planChanges from "../model/customers/planChanges.js";
+import type * as model_customers_state from "../model/customers/state.js";
 import type * as model_customers_stripeRules from "../model/customers/stripeRules.js";
 import type * as model_customers_subscriberPrices from "../model/customers/subscriberPrices.js";
 import type * as model_customers_subscription from "../model/customers/subscription.js";
@@ -277,6 +279,7 @@ import type * as model_records_webhooks_attempts from "../model/records/webhooks
 import type * as model_records_webhooks_endpoints from "../model/records/webhooks/endpoints.js";
 import type * as model_records_webhooks_queue from "../model/records/webhooks/queue.js";
 import type * as model_records_webhooks_sender from "../model/records/webhooks/sender.js";
+import type * as model_records_webhooks_stateChecks from "../model/records/webhooks/stateChecks.js";
 import type * as model_reviews_findings from "../model/reviews/findings.js";
 import type * as model_reviews_reads from "../model/reviews/reads.js";
 import type * as model_reviews_views from "../model/reviews/views.js";
@@ -402,6 +405,7 @@ import type * as webhooks from "../webhooks.js";
  */
 declare const fullApi: ApiFromModules<{
   "access/balances": typeof access_balances;
+  "access/customerState": typeof access_customerState;
   "access/entitlements": typeof access_entitlements;
   "access/keys": typeof access_keys;
   "access/operatorKeys": typeof access_operatorKeys;
@@ -510,6 +514,7 @@ declare const fullApi: ApiFromModules<{
   "model/customers/overrides": typeof model_customers_overrides;
   "model/customers/pause": typeof model_customers_pause;
   "model/customers/planChanges": typeof model_customers_planChanges;
+  "model/customers/state": typeof model_customers_state;
   "model/customers/stripeRules": typeof model_customers_stripeRules;
   "model/customers/subscriberPrices": typeof model_customers_subscriberPrices;
   "model/customers/subscription": typeof model_customers_subscription;
@@ -665,6 +670,7 @@ declare const fullApi: ApiFromModules<{
   "model/records/webhooks/endpoints": typeof model_records_webhooks_endpoints;
   "model/records/webhooks/queue": typeof model_records_webhooks_queue;
   "model/records/webhooks/sender": typeof model_records_webhooks_sender;
+  "model/records/webhooks/stateChecks": typeof model_records_webhooks_stateChecks;
   "model/reviews/findings": typeof model_reviews_findings;
   "model/reviews/reads": typeof model_reviews_reads;
   "model/reviews/views": typeof model_reviews_views;

@@ -4,7 +4,7 @@ import { notifyExpiry } from "../model/gate/lowBalance";
 
 export const experimental_reuseContext = true;
 
-/** Scheduled for the expiry of a grant whose customer has a `lowBalance`. */
+/** Scheduled for the expiry of a grant, for `balance.low` and `customer.updated`. */
 export const checkExpiry = internalMutation({
   args: { grantId: v.id("grants") },
   returns: v.null(),

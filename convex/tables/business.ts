@@ -106,6 +106,13 @@ export const businessTables = {
     .index("by_account", ["accountId"])
     .index("by_term", ["term"]),
 
+  /** The last state of a customer that was sent or read. Written by model/customers/state.ts. */
+  customerStates: defineTable({
+    accountId: v.id("accounts"),
+    revision: v.number(),
+    digest: v.string(),
+  }).index("by_account", ["accountId"]),
+
   /** All customers' usage in the entries up to the cursor. */
   usageDays: defineTable(usageDayValidator).index("by_day", ["dayMs"]),
 

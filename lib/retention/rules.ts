@@ -130,6 +130,7 @@ export const RETENTION = {
   // The overview and the customer list
   customerRollups: bounded("one per account"),
   customerTerms: bounded("six per account; erased with the customer"),
+  customerStates: bounded("one per account"),
   statementRollups: forEver("one per statement with usage or fees, for the list of its month"),
   monthRollups: forEver("one per month with statements"),
   usageDays: forEver("one per day with usage"),

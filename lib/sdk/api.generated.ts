@@ -1676,6 +1676,87 @@ export interface Operations {
       kindeUserId: string | null;
     };
   };
+  getCustomerState: {
+    input: {
+      externalId: string;
+    };
+    output: {
+      /**
+       * Your own id. Null only in an event for an account without one
+       */
+      customer: string | null;
+      /**
+       * The id that operator routes use
+       */
+      accountId: string;
+      /**
+       * Rises with every change, in steps of any size. Keep the state with the highest
+       */
+      revision: number;
+      /**
+       * The key of the local plan, or of the plan in Kinde
+       */
+      plan: string | null;
+      seats: number;
+      /**
+       * A scheduled plan change
+       */
+      nextPlan: {
+        /**
+         * null removes the plan
+         */
+        plan: string | null;
+        /**
+         * An ISO 8601 time. A request can also send "cycle_end", and a past time means now
+         */
+        at: string;
+        /**
+         * Present if a Stripe subscription changes its seats then
+         */
+        seats?: number;
+      } | null;
+      /**
+       * Who collects the fees and usage charges. `seller`: you invoice them from the statements
+       */
+      collector: "seller" | "stripe" | "kinde";
+      /**
+       * Null unless a Stripe subscription sets the plan
+       */
+      subscription: {
+        /**
+         * active, trialing or past_due
+         */
+        status: string;
+        cancelAtMs: number | null;
+      } | null;
+      /**
+       * Null unless a payment is overdue
+       */
+      debt: {
+        sinceMs: number;
+        /**
+         * The unpaid Stripe invoices that have been read
+         */
+        invoices: {
+          id: string;
+          amountRemaining: string;
+          currency: string;
+        }[];
+      } | null;
+      /**
+       * Those that have neither expired nor been revoked, oldest first. A spent one is listed only among the customer's newest 100
+       */
+      grants: {
+        key: string;
+        feature: string;
+        /**
+         * Its size, including the units that are spent
+         */
+        units: number;
+        expiresAtMs: number | null;
+      }[];
+    };
+  };
   putGrant: {
     input: {
       externalId: string;
@@ -5264,7 +5345,7 @@ export interface Operations {
        */
       url: string;
       /**
-       * Defaults to all events
+       * Defaults to all events except customer.updated
        *
        * @minItems 1
        */
@@ -5280,6 +5361,7 @@ export interface Operations {
         | "plan.changed"
         | "reminder.due"
         | "review.opened"
+        | "customer.updated"
       )[];
       /**
        * Percentages for usage.threshold_reached. Defaults to 80 and 100
@@ -5308,6 +5390,7 @@ export interface Operations {
           | "plan.changed"
           | "reminder.due"
           | "review.opened"
+          | "customer.updated"
         )[];
         /**
          * @minItems 1
@@ -5350,6 +5433,7 @@ export interface Operations {
           | "plan.changed"
           | "reminder.due"
           | "review.opened"
+          | "customer.updated"
         )[];
         /**
          * @minItems 1
@@ -5392,6 +5476,7 @@ export interface Operations {
         | "plan.changed"
         | "reminder.due"
         | "review.opened"
+        | "customer.updated"
       )[];
       /**
        * @minItems 1
@@ -5422,6 +5507,7 @@ export interface Operations {
           | "plan.changed"
           | "reminder.due"
           | "review.opened"
+          | "customer.updated"
         )[];
         /**
          * @minItems 1
@@ -8563,6 +8649,7 @@ export const ROUTES = {
   revokeCustomerKey: ["DELETE", "/customers/{externalId}/keys/{keyId}"],
   rotateCustomerKey: ["POST", "/customers/{externalId}/keys/{keyId}/rotate"],
   createEmulatorUser: ["POST", "/ops/emulator/users"],
+  getCustomerState: ["GET", "/customers/{externalId}/state"],
   putGrant: ["PUT", "/customers/{externalId}/grants/{key}"],
   getGrant: ["GET", "/customers/{externalId}/grants/{key}"],
   revokeGrant: ["DELETE", "/customers/{externalId}/grants/{key}"],

@@ -51,6 +51,9 @@ export class Holdfast<List extends PriceList = PriceList> {
       this.call("putCustomer", { ...params, externalId }),
     get: (externalId: string, params?: Params<"getCustomer">) =>
       this.call("getCustomer", { ...params, externalId }),
+    /** The plan, seats, scheduled change, debt and grants, as `customer.updated` sends them. */
+    state: (externalId: string, params?: RequestOptions) =>
+      this.call("getCustomerState", { ...params, externalId }),
     list: (params: Params<"listCustomers"> = {}) => this.call("listCustomers", params),
     delete: (externalId: string, params?: RequestOptions) =>
       this.call("deleteCustomer", { ...params, externalId }),

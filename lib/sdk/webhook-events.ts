@@ -1,4 +1,4 @@
-import type { CapWindow, Job, Reminder } from "./api.generated.ts";
+import type { CapWindow, Job, Operations, Reminder } from "./api.generated.ts";
 
 /** Any event, including types that a newer server adds. */
 export interface WebhookEvent {
@@ -110,6 +110,8 @@ export interface WebhookEventData {
   "statement.corrected": AnnouncedStatement & { difference: Bill };
   "job.expired": { job: Job };
   "plan.changed": { plan: string | null; previousPlan: string | null };
+  /** The same as `customers.state` returns. */
+  "customer.updated": Operations["getCustomerState"]["output"];
   "reminder.due": { reminder: Reminder };
   "webhook.test": Record<string, unknown>;
   "review.opened": { reviewId: string; kind: string; subject: string; detail: string };

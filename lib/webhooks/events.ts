@@ -11,8 +11,14 @@ export const WEBHOOK_EVENTS = [
   "plan.changed",
   "reminder.due",
   "review.opened",
+  "customer.updated",
 ] as const;
 export type WebhookEvent = (typeof WEBHOOK_EVENTS)[number];
+
+/** What an endpoint gets unless it names its events. `customer.updated` adds work to every change of a customer. */
+export const EVENTS_DEFAULT: readonly WebhookEvent[] = WEBHOOK_EVENTS.filter(
+  (type) => type !== "customer.updated",
+);
 
 /** Sent only on request, whatever the endpoint subscribes to. */
 export const TEST_EVENT = "webhook.test";

@@ -55,6 +55,7 @@ const BOUNDS: Readonly<Record<string, { readonly by: string; readonly each: numb
   hostedPurchases: { by: "accounts", each: 1 },
   rollupState: 1,
   customerRollups: { by: "accounts", each: 1 },
+  customerStates: { by: "accounts", each: 1 },
   feeStatements: { by: "accounts", each: 1 },
   customerTerms: { by: "accounts", each: 6 },
   usageSummaries: { by: "budgets", each: 32 },

@@ -69,6 +69,16 @@ test.each(["dd609f6e", "99a81782", "5cf0195e", "6b028155"])(
       data: { customer, threshold: 80, usedUnits: 900 },
     });
 
+    // This SDK does not know the type.
+    const newer = await server.operator.call("createWebhookEndpoint", {
+      url: receiver.url,
+      events: ["customer.updated"],
+    });
+    await client.customers.upsert(customer, { name: "The team" });
+    await expect.poll(() => receiver.requests).toHaveLength(2);
+    const unknown = { ...receiver.requests[1]!, secret: newer.secret, nowMs: server.nowMs() };
+    expect(await sdk.verifyWebhook(unknown)).toMatchObject({ type: "customer.updated", data: { customer } });
+
     const { link } = await client.links.create({ customer, target: "https://example.com/" });
     await client.links.update(link.id, { customer, title: "Home" });
     expect(await client.links.list({ customer })).toMatchObject({ links: [{ id: link.id, title: "Home" }] });

@@ -10,7 +10,7 @@ export interface Guide {
 /** Reading order. */
 const SECTIONS = {
   Start: ["demo", "quickstart", "concepts", "first-invoice"],
-  Meter: ["usage-and-customers", "gateway", "model-costs", "sdk", "testing-your-app"],
+  Meter: ["usage-and-customers", "gateway", "model-costs", "sdk", "convex-app", "testing-your-app"],
   Price: ["price-lists", "pricing", "entitlements", "plans-as-code"],
   Bill: ["statements", "stripe", "invoices", "stripe-meters", "kinde", "webhooks", "migrating"],
   Operate: ["deployment", "convex", "dashboard", "operations", "backups", "archive", "security"],

@@ -1,5 +1,10 @@
 import type { ReactNode } from "react";
-import { THRESHOLDS_DEFAULT, WEBHOOK_EVENTS, type WebhookEvent } from "../../../lib/webhooks/events.ts";
+import {
+  EVENTS_DEFAULT,
+  THRESHOLDS_DEFAULT,
+  WEBHOOK_EVENTS,
+  type WebhookEvent,
+} from "../../../lib/webhooks/events.ts";
 import { CheckField, TextField } from "../../components/field.tsx";
 import { formText } from "../../components/form-dialog.tsx";
 import { useIsOffered } from "../../components/standalone.tsx";
@@ -22,6 +27,7 @@ const EVENT_LABELS: Readonly<Record<WebhookEvent, string>> = {
   "plan.changed": "A customer's plan changed",
   "reminder.due": "A reminder is due",
   "review.opened": "A review was opened",
+  "customer.updated": "A customer's plan, seats, debt or grants changed",
 };
 
 /** The form fields of a new or existing endpoint. */
@@ -48,7 +54,7 @@ export function EndpointFields({ endpoint }: { endpoint?: EndpointSettings }): R
                 {EVENT_LABELS[type]} <span className="block font-mono text-xs text-muted">{type}</span>
               </span>
             }
-            defaultChecked={endpoint?.events.includes(type) ?? true}
+            defaultChecked={(endpoint?.events ?? EVENTS_DEFAULT).includes(type)}
           />
         ))}
       </fieldset>

@@ -47,7 +47,11 @@ const columnsOf = (
   {
     name: "Events",
     isWide: true,
-    cell: ({ events }) => (events.length === WEBHOOK_EVENTS.length ? "All events" : events.join(", ")),
+    cell: ({ events }) => {
+      const [first, ...others] = WEBHOOK_EVENTS.filter((type) => !events.includes(type));
+      if (first === undefined) return "All events";
+      return others.length === 0 ? `All events except ${first}` : events.join(", ");
+    },
   },
   { name: "Thresholds", cell: ({ thresholds }) => thresholds.map((percent) => `${percent}%`).join(", ") },
   {

@@ -6,8 +6,10 @@ import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { callTallyValidator, figureFields } from "../../tables/business";
 import { planOf } from "../customers/customers";
+import { hasUnsentState } from "../customers/state";
 import { listFeatures } from "../catalog/features";
 import { GateState } from "../gate/state";
+import { isStateWanted, requestStateCheck } from "../records/webhooks/stateChecks";
 import { readBilledStatement } from "../statements/statement";
 import { accountAt } from "../terms/nextPlan";
 import { readFigures } from "./figures";
@@ -28,6 +30,7 @@ export const computedValidator = v.object({
   id: v.id("customerRollups"),
   version: v.number(),
   statements: v.optional(summariesValidator),
+  hasUnsentState: v.optional(v.boolean()),
   /** Null if they could not be computed. */
   figures: v.union(
     v.object({
@@ -51,6 +54,7 @@ export function dueRollups(ctx: Reader, nowMs: number, count: number): Promise<D
 export async function computeDue(ctx: Reader, nowMs: number): Promise<Computed[]> {
   const count = Math.min(BATCH_MAX, Math.floor(FEATURES_PER_BATCH_MAX / (await listFeatures(ctx)).length));
   const computed: Computed[] = [];
+  const comparesStates = await isStateWanted(ctx);
   let left = count;
   for (const row of await dueRollups(ctx, nowMs, count)) {
     const { _id: id, accountId, version, progress, callTally } = row;
@@ -74,6 +78,7 @@ export async function computeDue(ctx: Reader, nowMs: number): Promise<Computed[]
         id,
         version,
         statements,
+        hasUnsentState: comparesStates && (await hasUnsentState(ctx, account, nowMs)),
         figures: {
           ...figures,
           totals,
@@ -101,8 +106,9 @@ export async function storeComputed(
   nowMs: number,
 ): Promise<void> {
   let { totals } = state;
-  for (const { id, version, statements, figures } of computed) {
+  for (const { id, version, statements, figures, ...found } of computed) {
     const row = await ctx.db.get(id);
+    if (row !== null && found.hasUnsentState) await requestStateCheck(ctx, row.accountId);
     if (row?.version !== version) continue;
     const change = figures ?? {
       totals: { ...row.totals, counts: { ...row.totals.counts, failed: "1" } },

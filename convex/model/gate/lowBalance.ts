@@ -6,6 +6,7 @@ import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { queueWebhook } from "../records/webhooks/queue";
+import { isStateWanted, requestStateCheck } from "../records/webhooks/stateChecks";
 import { subscribers } from "./notifications";
 import { GateState, grantCountOf } from "./state";
 
@@ -43,19 +44,20 @@ export async function notifyLowBalances(
   }
 }
 
-/** Checks the balance when a new grant expires. Without a threshold now, a later request finds the low balance. */
+/** Checks the balance and the customer's state when a new grant expires. If neither is wanted now, a later request or the rollup does. */
 export async function watchExpiry(
   state: GateState<MutationCtx>,
   { _id: grantId, feature, expiresAtMs }: Pick<Doc<"grants">, "_id" | "feature" | "expiresAtMs">,
 ): Promise<void> {
   if (expiresAtMs === null || expiresAtMs - state.nowMs > SCHEDULE_AHEAD_MS_MAX) return;
-  if ((await thresholdOf(state, feature)) > 0)
+  if ((await thresholdOf(state, feature)) > 0 || (await isStateWanted(state.ctx)))
     await state.ctx.scheduler.runAt(expiresAtMs, internal.access.balances.checkExpiry, { grantId });
 }
 
 /** The grant names the account, because a merge can move it. */
 export async function notifyExpiry(ctx: MutationCtx, grantId: Id<"grants">, nowMs: number): Promise<void> {
   const grant = await ctx.db.get(grantId);
+  if (grant !== null) await requestStateCheck(ctx, grant.accountId);
   if (grant === null || grant.isUsedUp || grant.revokedAtMs !== null) return;
   const account = await ctx.db.get(grant.accountId);
   if (account?.deletedAtMs === null)

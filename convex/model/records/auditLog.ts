@@ -4,6 +4,7 @@ import type { AuditAction } from "../../../lib/shared/audit-actions";
 import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import { type ActionCtx, internalMutation, type MutationCtx } from "../../_generated/server";
+import { requestStateCheck } from "./webhooks/stateChecks";
 
 export const experimental_reuseContext = true;
 
@@ -26,6 +27,7 @@ export async function recordAct(ctx: MutationCtx, act: Act): Promise<void> {
   );
   const old = Object.fromEntries(changed.map((name) => [`${name}Before`, before?.[name] ?? null]));
   await ctx.db.insert("audit", { actor, action, accountId, details: { ...details, ...old }, atMs: nowMs });
+  if (accountId !== null) await requestStateCheck(ctx, accountId);
 }
 
 const runValidator = v.union(

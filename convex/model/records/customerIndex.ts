@@ -4,8 +4,12 @@ import { NO_TOTALS } from "../../../lib/business/totals";
 import { must } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import { requestStateCheck } from "./webhooks/stateChecks";
 
-/** How other transactions keep the search index current and ask the rollup to compute customers again. */
+/**
+ * How other transactions keep the search index current and ask the rollup to compute customers again. Only the rollup
+ * passes `changedAtMs`, for a change that it has found itself.
+ */
 
 type Reader = Pick<QueryCtx, "db">;
 
@@ -39,6 +43,7 @@ export async function indexCustomer(
 ): Promise<void> {
   const account = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
   if (!isCustomer(account)) return;
+  if (changedAtMs === undefined) await requestStateCheck(ctx, accountId);
   const closed = closedStatusOf(account);
   await replaceTerms(ctx, accountId, closed === null ? searchTermsOf(account) : []);
   const row = await findRollup(ctx, accountId);
@@ -82,6 +87,7 @@ export async function markChanged(
   cycles: readonly string[] = [],
   changedAtMs?: number,
 ): Promise<void> {
+  if (changedAtMs === undefined) await requestStateCheck(ctx, accountId);
   const row = await findRollup(ctx, accountId);
   if (row === null) return;
   const progress = row.progress && {

@@ -12,6 +12,7 @@ import { explainToSession, readCaller } from "./caller.ts";
 import { catalogRoutes } from "./catalog-routes.ts";
 import { checkoutRoutes } from "./checkout-routes.ts";
 import { customerRoutes } from "./customer-routes.ts";
+import { customerStateRoute } from "./customer-state-route.ts";
 import { errorResponse } from "./error-response.ts";
 import { grantRoutes } from "./grant-routes.ts";
 import { invoiceRoutes } from "./invoice-routes.ts";
@@ -67,6 +68,7 @@ export const routes: readonly Route[] = [
   ...jobRoutes,
   ...usageRoutes,
   ...customerRoutes,
+  customerStateRoute,
   signUpRoute,
   ...grantRoutes,
   ...entitlementRoutes,

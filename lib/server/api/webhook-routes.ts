@@ -53,7 +53,7 @@ export const webhookRoutes: readonly Route[] = [
     auth: "operator",
     body: z.strictObject({
       url,
-      events: events.optional().describe("Defaults to all events"),
+      events: events.optional().describe("Defaults to all events except customer.updated"),
       thresholds: thresholds
         .optional()
         .describe("Percentages for usage.threshold_reached. Defaults to 80 and 100"),

@@ -124,6 +124,7 @@ test("every table that points at an account, or at what belongs to one, is known
     "customerRollups",
     "statementRollups",
     "customerTerms",
+    "customerStates",
     "grants",
     "planPeriods",
     "closedStatements",

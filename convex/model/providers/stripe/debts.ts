@@ -2,6 +2,7 @@ import { must } from "../../../../lib/shared/assert";
 import type { Doc, Id } from "../../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../../_generated/server";
 import { markChanged } from "../../records/customerIndex";
+import { requestStateCheck } from "../../records/webhooks/stateChecks";
 import { findInvoiceReads } from "./invoiceQueue";
 
 /* A customer is overdue while its subscription is past due, or an invoice of any of its subscriptions is unpaid. */
@@ -37,6 +38,8 @@ export async function debtsOf(ctx: Reader, { _id, stripeCustomerId }: Doc<"accou
 export async function updateOverdue(ctx: MutationCtx, accountId: Id<"accounts">): Promise<void> {
   const account = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
   const { stripeCustomerId, stripeSubscription, overdueSinceMs: before } = account;
+  // A further unpaid invoice changes the debt, but not since when the customer is overdue.
+  await requestStateCheck(ctx, accountId);
   // If an operator has settled a subscription that is still past due, only a further invoice makes it overdue again.
   if (stripeCustomerId === undefined || (stripeSubscription?.status === "past_due" && before !== null))
     return;

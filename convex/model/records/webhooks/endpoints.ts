@@ -3,11 +3,11 @@ import { must } from "../../../../lib/shared/assert";
 import { checkUnits } from "../../../../lib/shared/units";
 import { newDelivery } from "../../../../lib/webhooks/delivery";
 import {
+  EVENTS_DEFAULT,
   TEST_EVENT,
   THRESHOLD_PERCENT_MAX,
   THRESHOLDS_DEFAULT,
   THRESHOLDS_MAX,
-  WEBHOOK_EVENTS,
 } from "../../../../lib/webhooks/events";
 import { parseWebhookSecret, webhookUrlError } from "../../../../lib/webhooks/request";
 import type { Doc } from "../../../_generated/dataModel";
@@ -79,7 +79,7 @@ export async function addEndpoint(
   actor: string,
   nowMs: number,
 ): Promise<Infer<typeof endpointValidator>> {
-  const { url, secret, events = [...WEBHOOK_EVENTS], thresholds = [...THRESHOLDS_DEFAULT] } = args;
+  const { url, secret, events = [...EVENTS_DEFAULT], thresholds = [...THRESHOLDS_DEFAULT] } = args;
   const shown = { ...checkedSettings({ url, events, thresholds }), createdAtMs: nowMs };
   if (parseWebhookSecret(secret) === null)
     refuse("invalid", "secret must be whsec_ followed by 24 to 64 bytes in base64");

@@ -1,0 +1,145 @@
+import { type Infer, v } from "convex/values";
+import { grantEndMs } from "../../../lib/gate/grants";
+import { DAY_MS } from "../../../lib/shared/durations";
+import type { Doc } from "../../_generated/dataModel";
+import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import { GateState } from "../gate/state";
+import { debtsOf } from "../providers/stripe/debts";
+import { queueWebhook } from "../records/webhooks/queue";
+import { accountAt } from "../terms/nextPlan";
+import { collectorOf, collectorValidator } from "./collector";
+import { planOf } from "./customers";
+import { decidingSubscription } from "./stripeRules";
+import { nextPlanViewValidator, viewNextPlan } from "./subscription";
+
+/**
+ * What an app keeps of a customer, for `customer.updated` and for reading it. No writer describes its change: the state is
+ * compared with the digest of the last one, and a difference gets a new revision and an event.
+ */
+
+type Reader = Pick<QueryCtx, "db">;
+type Account = Doc<"accounts">;
+
+/** Spent grants stay listed, so that usage changes nothing. They can add up without limit, so only the newest do. */
+const NEWEST_GRANTS = 100;
+/** Far longer than the rollup takes to reach a grant that has expired. */
+const RECENT_EXPIRY_MS = DAY_MS;
+
+const nullableNumber = v.union(v.number(), v.null());
+const nullableString = v.union(v.string(), v.null());
+
+export const customerStateValidator = v.object({
+  customer: nullableString,
+  accountId: v.string(),
+  revision: v.number(),
+  plan: nullableString,
+  seats: v.number(),
+  nextPlan: v.union(nextPlanViewValidator, v.null()),
+  collector: collectorValidator,
+  subscription: v.union(v.object({ status: v.string(), cancelAtMs: nullableNumber }), v.null()),
+  debt: v.union(
+    v.object({
+      sinceMs: v.number(),
+      invoices: v.array(v.object({ id: v.string(), amountRemaining: v.string(), currency: v.string() })),
+    }),
+    v.null(),
+  ),
+  grants: v.array(
+    v.object({ key: v.string(), feature: v.string(), units: v.number(), expiresAtMs: nullableNumber }),
+  ),
+});
+export type CustomerState = Infer<typeof customerStateValidator>;
+
+interface Comparison {
+  readonly state: CustomerState;
+  readonly digest: string;
+  readonly last: Doc<"customerStates"> | null;
+}
+
+async function newestGrants(ctx: Reader, { _id, grantCounts }: Account): Promise<Doc<"grants">[]> {
+  if (grantCounts === undefined) return [];
+  const rows = ctx.db.query("grants").withIndex("by_account", (q) => q.eq("accountId", _id));
+  return await rows.order("desc").take(NEWEST_GRANTS);
+}
+
+/** Those that have neither expired nor been revoked, oldest first. */
+async function grantsOf(ctx: Reader, account: Account, nowMs: number): Promise<CustomerState["grants"]> {
+  const grants = await newestGrants(ctx, account);
+  if (grants.length === NEWEST_GRANTS) {
+    const gate = new GateState(ctx, account, nowMs);
+    for (const feature of Object.keys(account.grantCounts ?? {}))
+      grants.push(...(await gate.grants(feature)));
+  }
+  return [...new Map(grants.map((grant) => [grant._id, grant])).values()]
+    .filter((grant) => grantEndMs(grant) > nowMs)
+    .toSorted((a, b) => a._creationTime - b._creationTime)
+    .map(({ key, feature, units, expiresAtMs }) => ({ key, feature, units, expiresAtMs }));
+}
+
+async function debtOf(ctx: Reader, account: Account): Promise<CustomerState["debt"]> {
+  if (account.overdueSinceMs === null) return null;
+  const invoices = await debtsOf(ctx, account);
+  return {
+    sinceMs: account.overdueSinceMs,
+    invoices: invoices.map(({ id, amountRemaining, currency }) => ({ id, amountRemaining, currency })),
+  };
+}
+
+function findLast(ctx: Reader, { _id }: Account): Promise<Doc<"customerStates"> | null> {
+  return ctx.db
+    .query("customerStates")
+    .withIndex("by_account", (q) => q.eq("accountId", _id))
+    .unique();
+}
+
+async function compare(ctx: Reader, stored: Account, nowMs: number): Promise<Comparison> {
+  const account = accountAt(stored, nowMs);
+  const subscription = decidingSubscription(account);
+  const fields = {
+    customer: account.externalId ?? null,
+    accountId: account._id,
+    plan: await planOf(ctx, account),
+    seats: account.seats ?? 1,
+    nextPlan: viewNextPlan(account),
+    collector: collectorOf(account),
+    subscription: subscription ? { status: subscription.status, cancelAtMs: subscription.cancelAtMs } : null,
+    debt: await debtOf(ctx, account),
+    grants: await grantsOf(ctx, stored, nowMs),
+  };
+  const hash = await crypto.subtle.digest("SHA-256", new TextEncoder().encode(JSON.stringify(fields)));
+  const [digest, last] = [btoa(String.fromCharCode(...new Uint8Array(hash))), await findLast(ctx, account)];
+  // Starting from the clock keeps it rising after a restore, and for a new customer with a deleted one's id.
+  const revision = last?.digest === digest ? last.revision : Math.max(nowMs, (last?.revision ?? 0) + 1);
+  return { state: { ...fields, revision }, digest, last };
+}
+
+/** Null if the state has no revision yet, which only `publishState` can give it. */
+export async function readState(ctx: Reader, account: Account, nowMs: number): Promise<CustomerState | null> {
+  const { state, digest, last } = await compare(ctx, account, nowMs);
+  return last?.digest === digest ? state : null;
+}
+
+export async function publishState(
+  ctx: MutationCtx,
+  account: Account,
+  nowMs: number,
+): Promise<CustomerState> {
+  const { state, digest, last } = await compare(ctx, account, nowMs);
+  if (last?.digest === digest) return state;
+  const row = { accountId: account._id, revision: state.revision, digest };
+  if (last === null) await ctx.db.insert("customerStates", row);
+  else await ctx.db.patch(last._id, row);
+  await queueWebhook(ctx, { type: "customer.updated", account, data: state, nowMs });
+  return state;
+}
+
+/**
+ * For the rollup, which finds changes that asked for no check, such as a plan that was read from Kinde. It also visits
+ * customers for their usage, so a state that was never published counts only just after a grant's expiry.
+ */
+export async function hasUnsentState(ctx: Reader, account: Account, nowMs: number): Promise<boolean> {
+  if (account.deletedAtMs !== null) return false;
+  if ((await findLast(ctx, account)) !== null) return (await readState(ctx, account, nowMs)) === null;
+  const endsMs = (await newestGrants(ctx, account)).map(grantEndMs);
+  return endsMs.some((endMs) => endMs <= nowMs && endMs > nowMs - RECENT_EXPIRY_MS);
+}

@@ -1,0 +1,22 @@
+import { internal } from "../../../_generated/api";
+import type { Id } from "../../../_generated/dataModel";
+import type { MutationCtx, QueryCtx } from "../../../_generated/server";
+import { allEndpoints } from "./queue";
+
+/** Asks for the comparison behind `customer.updated`, which is in customers/state.ts. */
+
+/** One change can reach several of the callers. */
+const REQUESTED = new WeakMap<MutationCtx, Set<Id<"accounts">>>();
+
+export async function isStateWanted(ctx: Pick<QueryCtx, "db">): Promise<boolean> {
+  return (await allEndpoints(ctx)).some(({ events }) => events.includes("customer.updated"));
+}
+
+/** The check runs after this transaction, so it sees all of its writes. If nothing changed, it sends nothing. */
+export async function requestStateCheck(ctx: MutationCtx, accountId: Id<"accounts">): Promise<void> {
+  const requested = REQUESTED.get(ctx) ?? new Set();
+  if (requested.has(accountId)) return;
+  REQUESTED.set(ctx, requested.add(accountId));
+  if (await isStateWanted(ctx))
+    await ctx.scheduler.runAfter(0, internal.access.customerState.check, { accountId });
+}
