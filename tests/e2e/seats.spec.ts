@@ -1,0 +1,88 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, test } from "@playwright/test";
+import { serveStripe } from "../../lib/stripe-emulator/server.ts";
+import { startTempStack } from "../../scripts/support/temp/stack.ts";
+import { bearer } from "../kinde-emulator/calls.ts";
+import { expectAccessible, scrollWidth } from "./screen-checks.ts";
+import { rowsOf } from "./stack.ts";
+
+test("support sends a Checkout link, previews a seat change and takes back a slip", async ({ page }) => {
+  test.slow();
+  const { stripe, env, deliver, close } = await serveStripe();
+  const folder = mkdtempSync(join(tmpdir(), "seats-"));
+  const stack = await startTempStack(join(folder, "data"), { env, more: ["--standalone"] });
+  try {
+    const operator = bearer(`${stack.url}/api/v1`, stack.operatorKey);
+    const service = bearer(`${stack.url}/api/v1`, (await operator("/service-keys", {})).json.secret);
+    const team = { name: "Team", limits: {}, currency: "USD", fee: { amount: "30", perSeat: true } };
+    await operator("/plans/team", team, "PUT");
+    await operator("/plans/team/stripe-sync", {});
+    await service("/customers/birch", { name: "Birch Books", plan: "team" }, "PUT");
+    const { accountId } = (await service("/customers/globex", { name: "Globex", seats: 8 }, "PUT")).json
+      .customer;
+    const dialog = page.getByRole("dialog");
+    const details = page.getByRole("region", { name: "Details" });
+    const press = (name: string) => page.getByRole("button", { name, exact: true }).click();
+    const leave = async (name: string) => {
+      await press(name);
+      await expect(dialog).toHaveCount(0);
+    };
+    const preview = async (seats: string) => {
+      await press("Edit seats");
+      await dialog.getByLabel("Seats").fill(seats);
+      await press("Preview");
+      await expect(dialog).toHaveCount(1);
+      await expect(dialog.getByRole("status")).toContainText("The fee is");
+    };
+    const totals = () => stripe.invoices.map(({ total }) => total);
+
+    await page.goto(`${stack.siteUrl}/ops/accounts/${accountId}`);
+    await page.getByLabel("Operator key").fill(stack.operatorKey);
+    await press("Sign in");
+    await expect(details).toContainText(/Collected by\s*You/);
+    await press("Change plan");
+    await press("Switch to Team");
+    await expect(dialog.getByRole("status")).toContainText("nobody invoices it for Team");
+    await press("Create Checkout link");
+    const url = await dialog.locator("code").innerText();
+    await leave("Cancel");
+    stripe.complete(url.split("/").at(-1)!);
+    await deliver(stack.url);
+    await expect(details).toContainText(/Collected by\s*Stripe/, { timeout: 20_000 });
+
+    await preview("900");
+    await expect(dialog).toContainText(/charges the customer about \$26,7\d\d\.\d\d now/);
+    await expect(dialog).toContainText("$27,000.00 a month, starting now. It was $240.00 a month");
+    await expectAccessible(page, "the preview");
+    await leave("Cancel");
+    expect(totals()).toEqual([24_000]);
+
+    await preview("900");
+    await leave("Confirm");
+    await expect(details).toContainText(/Seats\s*900/);
+    await page.setViewportSize({ width: 390, height: 844 });
+    await preview("8");
+    await expect(dialog).toContainText(/charges nothing now.*\$240\.00 a month, starting on/);
+    await dialog.getByLabel("The last increase was a mistake").check();
+    await expect(dialog).toContainText(/credits the customer about \$26,7\d\d\.\d\d now/);
+    expect(await scrollWidth(page)).toBeLessThanOrEqual(390);
+    await leave("Confirm");
+    await expect(details).toContainText(/Seats\s*8/);
+    const [, charge] = totals();
+    expect(totals()).toEqual([24_000, charge, -charge!]);
+
+    await page.goto(`${stack.siteUrl}/ops/accounts?only=no_subscription`);
+    await expect(rowsOf(page, "Customers")).toHaveText([/Birch Books/]);
+    await page.getByRole("link", { name: "Birch Books" }).click();
+    await expect(details).toContainText("Stripe does not invoice it for Team");
+    await press("Create Checkout link");
+    await expect(details.getByRole("button", { name: "Copy link" })).toBeVisible();
+    expect(await scrollWidth(page)).toBeLessThanOrEqual(390);
+  } finally {
+    await stack.stop();
+    await close();
+    rmSync(folder, { recursive: true, force: true });
+  }
+});
