@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { DAY_MS, HOUR_MS, SECOND_MS } from "../../lib/shared/durations.ts";
 import { screensOf } from "../helpers/business.ts";
+import { customerEvent, deliver, PRO } from "../helpers/inbox.ts";
 import { openSubscriber, type Subscriber } from "./subscriber.ts";
 
 /** Nothing listens there. The tests read the queued deliveries. */
@@ -160,4 +161,21 @@ test("an old grant with units left stays in the state behind 100 newer ones", as
     await shop.service(`DELETE /customers/acme/grants/g${index}`);
   }
   expect((await stateOf(shop)).grants).toMatchObject([{ key: "gift" }]);
+});
+
+test("Kinde's events send a customer's plan and debt", async () => {
+  const shop = await openSubscriber();
+  const sent = await listen(shop, ["customer.updated"]);
+  const events = { plan_assigned: { plan: { key: PRO } }, invoice_overdue: {} };
+  for (const [type, data] of Object.entries(events)) {
+    await deliver(
+      shop.backend,
+      customerEvent(type, `event_${type}`, new Date(shop.backend.nowMs()).toISOString(), data),
+    );
+    await shop.tick(2 * SECOND_MS);
+  }
+  expect(await sent()).toMatchObject([
+    { customer: null, collector: "kinde", plan: PRO, debt: null },
+    { plan: PRO, debt: { invoices: [] } },
+  ]);
 });

@@ -228,3 +228,22 @@ test.for<[string, (shop: Subscriber) => Promise<unknown>, number, RegExp]>([
   expect((await shop.acme.change({ plan: "team", seats, correctFee: true })).detail).toMatch(reason);
   expect([(await shop.acme.get()).seats, shop.stripe.invoices.length]).toEqual([900, invoiceCount]);
 });
+
+test("a slip with usage on both sides of it, and a refund to the card, leaves matching invoices and no review", async () => {
+  const shop = await openTeam();
+  const { acme, stripe, subscription, use, days } = shop;
+  await use(900);
+  await days(0.1);
+  await slip(shop);
+  const { amount, latest_charge: charge, id } = stripe.invoicePayments.at(-1)!.payment.payment_intent;
+  await use(300);
+  await days(1);
+  await acme.change({ plan: "team", seats: 8, correctFee: true });
+  stripe.emit("charge.refunded", { ...charge, amount_refunded: amount, payment_intent: id });
+  stripe.addToBalance(subscription.customer, amount);
+  await use(200);
+  await days(1);
+  // The 300 tokens in between were included at the time.
+  expect(await shop.renew()).toMatchObject({ total: "83.00", ...matching("3.00") });
+  expect([stripe.balances.get(subscription.customer), await shop.kinds()]).toEqual([0, []]);
+});

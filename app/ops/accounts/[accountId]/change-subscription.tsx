@@ -136,7 +136,7 @@ function quoteTexts(quote: Quote): string[] {
     `The fee is ${after}, starting ${startsAt === null ? "now" : `on ${formatInstant(Date.parse(startsAt))}`}.${before === after ? "" : ` It was ${before}.`}`,
     unbilledText(quote.unbilledUsage, currency),
     isCredit &&
-      "The credit pays the customer's next invoices. To return it to the card instead, refund the payment in Stripe, and reduce the customer's balance there by the same amount.",
+      "The credit pays the customer's next invoices. To return it to the card instead, refund the payment in Stripe, and remove the same amount from the customer's credit balance there.",
     quote.removesNextPlan && "This replaces the scheduled change or cancellation.",
   ].flatMap((text) => text || []);
 }
