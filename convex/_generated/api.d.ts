@@ -300,6 +300,7 @@ import type * as model_statements_statement from "../model/statements/statement.
 import type * as model_stripe_eventNames from "../model/stripe/eventNames.js";
 import type * as model_stripe_features from "../model/stripe/features.js";
 import type * as model_stripe_prices from "../model/stripe/prices.js";
+import type * as model_stripe_refusals from "../model/stripe/refusals.js";
 import type * as model_subscriptions_attach from "../model/subscriptions/attach.js";
 import type * as model_subscriptions_catchUp from "../model/subscriptions/catchUp.js";
 import type * as model_subscriptions_changeSteps from "../model/subscriptions/changeSteps.js";
@@ -691,6 +692,7 @@ declare const fullApi: ApiFromModules<{
   "model/stripe/eventNames": typeof model_stripe_eventNames;
   "model/stripe/features": typeof model_stripe_features;
   "model/stripe/prices": typeof model_stripe_prices;
+  "model/stripe/refusals": typeof model_stripe_refusals;
   "model/subscriptions/attach": typeof model_subscriptions_attach;
   "model/subscriptions/catchUp": typeof model_subscriptions_catchUp;
   "model/subscriptions/changeSteps": typeof model_subscriptions_changeSteps;

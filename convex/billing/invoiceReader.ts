@@ -2,10 +2,11 @@ import { v } from "convex/values";
 import { followsStripe } from "../../lib/stripe/settings";
 import { internal } from "../_generated/api";
 import { scheduledAction } from "../lib/background";
-import { operatorAction, refuse } from "../lib/functions";
+import { operatorAction } from "../lib/functions";
 import { finishRun } from "../lib/runs";
 import { checkInvoices } from "../model/invoices/read";
 import { correctArgs, type Outcome, outcomeValidator } from "../model/operations/decisions";
+import { refuseForStripe } from "../model/stripe/refusals";
 
 /** Reads the invoices of one customer. The queue schedules the next read, and any retry. */
 export const run = scheduledAction({
@@ -19,7 +20,7 @@ export const checkNow = operatorAction({
   returns: v.null(),
   handler: async (ctx, { accountId }): Promise<null> => {
     const error = await checkInvoices(ctx, accountId);
-    return error === undefined ? null : refuse("unavailable", error);
+    return error === undefined ? null : refuseForStripe(error);
   },
 });
 
@@ -31,7 +32,7 @@ export const correct = operatorAction({
     const [{ decisions }, nowMs] = [internal.model.operations, Date.now()];
     const accountId = await ctx.runQuery(decisions.accountToRead, { reviewId: args.reviewId, nowMs });
     const error = accountId === null ? undefined : await checkInvoices(ctx, accountId);
-    if (error !== undefined) refuse("unavailable", error);
+    if (error !== undefined) refuseForStripe(error);
     return await ctx.runMutation(decisions.correct, { ...args, actor: ctx.actor, readSinceMs: nowMs });
   },
 });

@@ -15,9 +15,15 @@ export type StripeFault =
   | "bare_503"
   | "429"
   | "403"
+  | "401"
   | "400";
 
 const toResponse = ({ status, json }: Answer): Response => Response.json(json, { status });
+
+function permissionFor(method: string, path: string): string {
+  const [, resource = ""] = /^\/v1\/((?:checkout\/|billing\/|billing_portal\/)?\w+)/.exec(path) ?? [];
+  return `${resource.replace("/", "_")}_${method === "GET" ? "read" : "write"}`;
+}
 
 /** An account behind a `fetch` handler, so that the real SDK builds every request and parses every response. */
 export class StripeApi extends Account {
@@ -25,6 +31,8 @@ export class StripeApi extends Account {
   fault: (customer: string, method: string, path: string) => StripeFault | null = () => null;
   /** Holds back a response that has already been computed. */
   delay: (method: string, path: string, form: URLSearchParams) => Promise<void> | undefined = () => undefined;
+  /** What a restricted key lacks, such as `checkout_sessions_write`. The names follow the paths, and are not Stripe's. */
+  readonly deniedPermissions = new Set<string>();
   private readonly firstResponses = new Map<string, { response: Answer; at: number }>();
 
   /** Renews, finalizes, expires and cancels, up to now. Every request does this first. */
@@ -39,6 +47,15 @@ export class StripeApi extends Account {
     this.counts[request.method === "GET" ? "reads" : "writes"] += 1;
     const key = request.headers.get("authorization")?.slice("Bearer ".length);
     if (key !== STRIPE_KEY) return toResponse(failure(401, `Invalid API Key provided: ${key}`));
+
+    const permission = permissionFor(request.method, pathname);
+    if (this.deniedPermissions.has(permission))
+      return toResponse(
+        failure(
+          403,
+          `The provided key '${key}' does not have the required permissions for this endpoint on account 'acct_emulator'. Having the '${permission}' permission would allow this request to continue.`,
+        ),
+      );
 
     const idempotencyKey = request.headers.get("idempotency-key");
     const replay = this.firstResponses.get(idempotencyKey ?? "");

@@ -8,7 +8,8 @@ import type { Delivery, MeterEvent } from "./validators.ts";
 const TIMEOUT_MS = 10 * SECOND_MS;
 /** Ten pages of Stripe's meter list. */
 const METERS_MAX = 1_000;
-const ERROR_LENGTH_MAX = 300;
+/** Stripe names a missing permission at the end of about 300 characters. */
+const ERROR_LENGTH_MAX = 500;
 /** With these statuses, Stripe has not recorded the request. */
 const REJECTED_STATUSES: ReadonlySet<number> = new Set([400, 401, 403, 404, 429]);
 
@@ -83,6 +84,9 @@ export function failureOf(thrown: unknown): Exclude<Delivery, { kind: "accepted"
     ? { kind: "rejected", ...failure, isInvalid: statusCode === 400 }
     : { kind: "unknown", ...failure };
 }
+
+/** Whether an `error` of `failureOf` is about an invalid key, or a permission that it lacks. No retry can help with those. */
+export const isKeyRefused = (error: string): boolean => /^Stripe responded with status 40[13]\b/.test(error);
 
 export async function listActiveMeters(stripe: Stripe): Promise<Stripe.Billing.Meter[]> {
   const meters: Stripe.Billing.Meter[] = [];

@@ -170,7 +170,7 @@ test.each(["403", "bare_503"] as const)(
       (await invoicing(shop)).status,
       await shop.kinds(),
       (await shop.checkAgain()).status,
-    ]).toEqual(["max", "pending", ["stripe_invoices_unreadable"], 503]);
+    ]).toEqual(["max", "pending", ["stripe_invoices_unreadable"], fault === "403" ? 400 : 503]);
     shop.stripe.fault = () => null;
     await shop.days(1);
     expect([(await invoicing(shop)).status, await shop.kinds()]).toEqual(["matches", []]);

@@ -15,8 +15,8 @@ import { withSeats } from "../../../lib/stripe/schedules";
 import { UPGRADE_MARK } from "../../../lib/stripe/subscriptions";
 import { internal } from "../../_generated/api";
 import type { ActionCtx } from "../../_generated/server";
-import { refuse } from "../../lib/functions";
 import { reportOne } from "../metering/reportRun";
+import { refuseForStripe } from "../stripe/refusals";
 import type { Unfinished } from "./unfinished";
 
 /** Does what a read found unfinished. It retrieves the subscription first, because a concurrent read can have done it. */
@@ -66,6 +66,5 @@ export async function flushUsage(ctx: ActionCtx, accountId: Unfinished["accountI
     accountId,
     nowMs: Date.now(),
   });
-  if (error !== null)
-    refuse("unavailable", `The prices cannot change until the usage so far is reported: ${error}`);
+  if (error !== null) refuseForStripe(error, "The prices cannot change until the usage so far is reported: ");
 }

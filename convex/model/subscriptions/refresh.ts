@@ -10,6 +10,7 @@ import type { ActionCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import type { Claimed } from "../inbox/worker";
 import { storeNewPrices } from "../stripe/prices";
+import { refuseForStripe } from "../stripe/refusals";
 import { finishChange } from "./finish";
 import type { Unfinished } from "./unfinished";
 
@@ -66,7 +67,7 @@ async function refreshCustomer(
   }
 }
 
-/** For API requests: turns Stripe's errors into ours. Only a request that Stripe finds invalid is not worth a retry. */
+/** For API requests: turns Stripe's errors into ours. An invalid request or a refused key is not worth a retry. */
 export async function withStripe<Result>(work: (stripe: Stripe) => Promise<Result>): Promise<Result> {
   try {
     return await work(connectStripe(process.env));
@@ -76,6 +77,6 @@ export async function withStripe<Result>(work: (stripe: Stripe) => Promise<Resul
     const failure = failureOf(thrown);
     const isInvalid =
       thrown instanceof StripeSetupError || (failure.kind === "rejected" && failure.isInvalid);
-    return refuse(isInvalid ? "invalid" : "unavailable", failure.error);
+    return isInvalid ? refuse("invalid", failure.error) : refuseForStripe(failure.error);
   }
 }

@@ -1,0 +1,9 @@
+import { isKeyRefused } from "../../../lib/stripe/client";
+import { refuse } from "../../lib/functions";
+
+/** Fails an API request with an `error` of `failureOf`. The SDK retries `unavailable`, but not `invalid`. */
+export function refuseForStripe(error: string, context: string = ""): never {
+  return isKeyRefused(error)
+    ? refuse("invalid", `${context}Check HOLDFAST_STRIPE_KEY and its permissions. ${error}`)
+    : refuse("unavailable", context + error);
+}
