@@ -72,7 +72,10 @@ export const check = operatorAction({
   handler: async (ctx): Promise<Record<string, string>[]> => {
     const { features, plans } = await ctx.runQuery(internal.model.subscriptions.requests.catalog, {});
     if (!features.some((each) => each.stripeEventName) && stripeSettings(process.env) === null) return [];
-    const steps: Step[] = await checkStripe(process.env, { features, plans });
+    const hasTestDeliveries = await ctx.runQuery(internal.model.subscriptions.catchUp.hasTestDeliveries, {
+      nowMs: Date.now(),
+    });
+    const steps: Step[] = await checkStripe(process.env, { features, plans }, hasTestDeliveries);
     return steps.map((step) => ({ ...step }));
   },
 });

@@ -47,6 +47,7 @@ export type FaultCode =
   | "prices_unknown"
   | "stripe_key_refused"
   | "stripe_default_plan_paid"
+  | "stripe_portal_missing"
   | "stripe_price_differs"
   | "stripe_meter_missing"
   | "stripe_meter_unsuitable";

@@ -2,14 +2,19 @@ import type { Stripe } from "stripe";
 import { isFreePlan } from "../billing/prices.ts";
 import type { MeteredFeature, PlanPrice, PricedPlan } from "../stripe/plan-prices.ts";
 import { failed, type Finding, ok, skipped, type Step } from "./report.ts";
+import { checkDashboard } from "./stripe-dashboard.ts";
 import { checked, connectStripe, failureOf, listActiveMeters } from "../stripe/client.ts";
 import { matchPrices, unmatchedIn } from "../stripe/prices.ts";
 import { followsStripe } from "../stripe/settings.ts";
 
-/** Checks the key, each feature's meter and each plan's prices. It only reads. `catalog` is null if it could not be loaded. */
+/**
+ * Checks the key, each feature's meter, each plan's prices, the webhook endpoint and the portal. It only reads.
+ * `catalog` is null if it could not be loaded. `hasTestDeliveries` is true if test events have arrived lately.
+ */
 export async function checkStripe(
   env: Readonly<Record<string, string | undefined>>,
   catalog: { readonly features: readonly MeteredFeature[]; readonly plans: readonly PricedPlan[] } | null,
+  hasTestDeliveries: boolean = false,
 ): Promise<Step[]> {
   let meters: Stripe.Billing.Meter[];
   try {
@@ -50,6 +55,7 @@ export async function checkStripe(
   if (followsStripe(env))
     steps.push(
       { name: "Stripe invoices", ...(await judgeInvoices(connectStripe(env))) },
+      ...(await checkDashboard(connectStripe(env), hasTestDeliveries)),
       { name: "default plan", ...judgeDefault(plans.find(({ isDefault }) => isDefault)) },
     );
   return [key, ...steps];

@@ -176,6 +176,15 @@ export const STRIPE_KINDS = {
     describe: ({ error }) => `Reading invoices has failed for over a day: ${error}`,
     withdrawal: { actor: "Stripe", note: "invoices can be read again" },
   }),
+  stripe_events_undelivered: kind<{ count: number }>({
+    name: "Stripe events not delivered",
+    about:
+      "Only the daily search finds Stripe's events, so a paid plan or pack can start a day late. Run holdfast doctor, and check the endpoint's URL and secret in Stripe.",
+    describe: ({ count }) =>
+      `The daily search found ${count === 1 ? "1 event" : `${count} events`} at Stripe, and the webhook endpoint received none.`,
+    identity: ONCE,
+    withdrawal: { actor: "Stripe", note: "an event was delivered" },
+  }),
   stripe_payment_disputed: kind<{ invoiceId: string; amount: string; url: string }>({
     name: "Payment disputed",
     about:

@@ -34,6 +34,12 @@ export class Account {
   readonly sessions: Session[] = [];
   readonly sessionParams = new Map<string, SessionParams>();
   readonly portalSessions: { id: string; customer: string; return_url?: string }[] = [];
+  /** Only listed. Whoever runs the emulator delivers the events. */
+  webhookEndpoints: Pick<Stripe.WebhookEndpoint, "id" | "url" | "status" | "enabled_events">[] = [
+    { id: "we_0", url: "http://localhost/api/webhooks/stripe", status: "enabled", enabled_events: ["*"] },
+  ];
+  /** Empty until the portal's settings are saved. */
+  portalConfigurations: { id: string }[] = [{ id: "bpc_0" }];
   /** The events for webhooks. */
   readonly emitted: Event[] = [];
   /** What each customer's next invoice adds. A credit is negative. */

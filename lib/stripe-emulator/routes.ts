@@ -131,10 +131,19 @@ const ROUTES: Readonly<Record<string, Handler<unknown>>> = {
   "POST billing_portal/sessions": route(
     optional({ return_url: z.url() }).extend({ customer: text }),
     (account, params) => {
+      if (account.portalConfigurations.length === 0)
+        throw new Refusal("No configuration provided and your default configuration has not been created");
       const id = account.id("bps");
       account.portalSessions.push({ id, ...params });
       return { id, object: "billing_portal.session", ...params, url: account.pageUrl("billing", id) };
     },
+  ),
+  "GET billing_portal/configurations": route(
+    z.strictObject({ is_default: z.literal("true"), active: z.literal("true") }),
+    ({ portalConfigurations }) => page(portalConfigurations),
+  ),
+  "GET webhook_endpoints": route(optional(paging), ({ webhookEndpoints }, params) =>
+    page(webhookEndpoints, params),
   ),
   "GET events": route(
     optional({

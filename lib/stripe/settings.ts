@@ -31,9 +31,15 @@ export function followsStripe(env: Environment): boolean {
 
 export const isSandboxKey = (key: string): boolean => /^[sr]k_test_/.test(key);
 
+export type StripeMode = "test" | "live";
+
+export function stripeMode(env: Environment): StripeMode {
+  return isSandboxKey(stripeSettings(env)?.key ?? "") ? "test" : "live";
+}
+
 /** The page of an object in Stripe's Dashboard, such as `invoices/in_123`. */
 export function dashboardUrl(env: Environment, path: string): string {
-  return `https://dashboard.stripe.com/${isSandboxKey(stripeSettings(env)?.key ?? "") ? "test/" : ""}${path}`;
+  return `https://dashboard.stripe.com/${stripeMode(env) === "test" ? "test/" : ""}${path}`;
 }
 
 /** When the database was last restored, or 0 if it never was. Throws for an invalid value, so that nothing is sent. */

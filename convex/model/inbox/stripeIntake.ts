@@ -1,15 +1,20 @@
 import { checkEvent, GATHER_MS, parseStripeEvent, type StripeEvent } from "../../../lib/stripe/events";
-import { isSandboxKey, stripeSettings } from "../../../lib/stripe/settings";
+import { stripeMode } from "../../../lib/stripe/settings";
 import { internal } from "../../_generated/api";
+import type { Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { findStripeAccount } from "../../lib/lookups";
+import { setFinding } from "../reviews/findings";
 import { store, type StoredDelivery } from "./intake";
 
 /** Stores Stripe's events. One change sends several, so they wait a moment and then share a read. */
 
 const RECEIPTS_READ_MAX = 500;
 
-const isLiveMode = (): boolean => !isSandboxKey(stripeSettings(process.env)?.key ?? "");
+/** One review covers the whole installation. */
+export const ALL_EVENTS = { subject: "events", accountId: null };
+
+const isLiveMode = (): boolean => stripeMode(process.env) === "live";
 
 export function readStripeEvent(payload: string): StripeEvent {
   return parseStripeEvent(payload, isLiveMode());
@@ -37,7 +42,19 @@ export async function storeStripeEvent(
     dueAtMs,
   });
   if (stored.isDue && sharedAtMs === null) await ctx.scheduler.runAt(dueAtMs, internal.inboxWorker.kick, {});
+  // An event that is ignored, such as one from the other mode, does not show that the endpoint works.
+  if (source === "webhook" && subject.id !== undefined)
+    await setFinding(ctx, "stripe_events_undelivered", ALL_EVENTS, null, nowMs);
   return stored;
+}
+
+/** Whether a stored event has also, or only, arrived at the webhook endpoint. */
+export async function wasDelivered(ctx: Pick<QueryCtx, "db">, id: Id<"inboxEvents">): Promise<boolean> {
+  const receipts = await ctx.db
+    .query("receipts")
+    .withIndex("by_event", (q) => q.eq("inboxEventId", id))
+    .take(2);
+  return receipts.some(({ kid }) => kid === "Stripe webhook");
 }
 
 /** When a webhook last arrived. Null if none is among the newest receipts. */

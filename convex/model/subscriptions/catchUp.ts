@@ -1,8 +1,9 @@
-import { v } from "convex/values";
+import { type Infer, v } from "convex/values";
 import { isAtProvider } from "../../../lib/billing/provider";
 import { eventKeyOf } from "../../../lib/inbox/intake";
-import { DAY_MS, HOUR_MS } from "../../../lib/shared/durations";
+import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from "../../../lib/shared/durations";
 import { isSameValue } from "../../../lib/shared/same-value";
+import { stripeMode } from "../../../lib/stripe/settings";
 import { isLive, subscribedPlans, subscriptionValidator } from "../../../lib/stripe/subscriptions";
 import { BACKDATE_DAYS_MAX } from "../../../lib/usage/event";
 import { internal } from "../../_generated/api";
@@ -12,7 +13,15 @@ import { findStripeAccount, nextCursor } from "../../lib/lookups";
 import { listPlans } from "../catalog/plans";
 import { saveCustomer } from "../customers/customers";
 import { findEventByKey } from "../inbox/storedEvents";
-import { queueStripeCheck, readStripeEvent, storeStripeEvent } from "../inbox/stripeIntake";
+import {
+  ALL_EVENTS,
+  lastStripeDeliveryMs,
+  queueStripeCheck,
+  readStripeEvent,
+  storeStripeEvent,
+  wasDelivered,
+} from "../inbox/stripeIntake";
+import { setFinding } from "../reviews/findings";
 import { listSentFeatures } from "../stripe/eventNames";
 import { ACTOR } from "./customer";
 import { findReads, saveReads } from "./readState";
@@ -25,6 +34,8 @@ export const experimental_reuseContext = true;
 const EVENT_LIST = "event list";
 /** Stripe lists the events of 30 days. */
 const LISTED_MS = 30 * DAY_MS;
+/** A newer event can still be on its way. */
+const DELIVERY_MS = 5 * MINUTE_MS;
 const LINKS_PER_PAGE = 100;
 
 /** The overlap covers events that became visible late. */
@@ -35,20 +46,47 @@ export const eventsFromMs = internalQuery({
     Math.max(nowMs - LISTED_MS, ((await findReads(ctx, EVENT_LIST))?.listedUntilMs ?? 0) - HOUR_MS),
 });
 
+/** What a search has found so far. */
+export const tallyValidator = v.object({ missed: v.number(), delivered: v.number() });
+export type Tally = Infer<typeof tallyValidator>;
+
+/** `listedUntilMs` is set on the last page. */
 export const storeEvents = internalMutation({
-  args: { payloads: v.array(v.string()), listedUntilMs: v.optional(v.number()) },
-  returns: v.null(),
-  handler: async (ctx, { payloads, listedUntilMs }) => {
+  args: {
+    payloads: v.array(v.string()),
+    listedUntilMs: v.optional(v.number()),
+    tally: v.optional(tallyValidator),
+  },
+  returns: tallyValidator,
+  handler: async (ctx, { payloads, listedUntilMs, tally }): Promise<Tally> => {
+    let { missed = 0, delivered = 0 } = tally ?? {};
+    const nowMs = Date.now();
     for (const payload of payloads) {
       // Stripe renders a listed event differently from a delivered one, so their hashes could not be compared.
       const delivery = { payload, payloadHash: "listed" };
       const { body, subject } = readStripeEvent(payload);
-      const isKnown = (await findEventByKey(ctx, eventKeyOf({ ...delivery, body }))) !== null;
-      if (!isKnown && subject.id !== undefined) await storeStripeEvent(ctx, delivery, EVENT_LIST, Date.now());
+      if (subject.id === undefined) continue;
+      const known = await findEventByKey(ctx, eventKeyOf({ ...delivery, body }));
+      if (known === null) await storeStripeEvent(ctx, delivery, EVENT_LIST, nowMs);
+      const { created }: { created: number } = JSON.parse(payload);
+      if (known !== null && (await wasDelivered(ctx, known._id))) delivered += 1;
+      else if (created * SECOND_MS < nowMs - DELIVERY_MS) missed += 1;
     }
-    if (listedUntilMs !== undefined) await saveReads(ctx, EVENT_LIST, { listedUntilMs });
-    return null;
+    if (listedUntilMs !== undefined) {
+      await saveReads(ctx, EVENT_LIST, { listedUntilMs });
+      if (missed > 0 && delivered === 0)
+        await setFinding(ctx, "stripe_events_undelivered", ALL_EVENTS, { count: missed }, nowMs);
+    }
+    return { missed, delivered };
   },
+});
+
+/** For the doctor. */
+export const hasTestDeliveries = internalQuery({
+  args: { nowMs: v.number() },
+  returns: v.boolean(),
+  handler: async (ctx, { nowMs }): Promise<boolean> =>
+    stripeMode(process.env) === "test" && ((await lastStripeDeliveryMs(ctx)) ?? 0) > nowMs - DAY_MS,
 });
 
 /** Checks each customer whose subscription differs from its last read, or whose plan or its prices have changed since. */

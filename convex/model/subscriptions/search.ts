@@ -7,6 +7,7 @@ import { followsStripe } from "../../../lib/stripe/settings";
 import { internal } from "../../_generated/api";
 import type { ActionCtx } from "../../_generated/server";
 import { beginRun, finishRun } from "../../lib/runs";
+import { type Tally, tallyValidator } from "./catchUp";
 
 /* The daily search for lost deliveries. It reads Stripe's events, then its subscriptions, then Holdfast's links. */
 
@@ -17,6 +18,7 @@ export const eventPageValidator = v.object({
   fromMs: v.number(),
   startedAtMs: v.number(),
   after: v.string(),
+  tally: v.optional(tallyValidator),
 });
 type EventPage = Infer<typeof eventPageValidator>;
 
@@ -47,11 +49,12 @@ export async function searchEvents(ctx: ActionCtx, page?: EventPage): Promise<{ 
   const startedAtMs = page?.startedAtMs ?? Date.now();
   const fromMs: number = page?.fromMs ?? (await ctx.runQuery(eventsFromMs, { nowMs: startedAtMs }));
   const { payloads, after } = await listEvents(connectStripe(process.env), fromMs, page?.after);
-  await ctx.runMutation(storeEvents, {
+  const tally: Tally = await ctx.runMutation(storeEvents, {
     payloads,
+    tally: page?.tally,
     listedUntilMs: after === undefined ? startedAtMs : undefined,
   });
-  if (after !== undefined) return { page: { fromMs, startedAtMs, after } };
+  if (after !== undefined) return { page: { fromMs, startedAtMs, after, tally } };
   await ctx.scheduler.runAfter(0, internal.billing.stripeEvents.compareSubscriptions, {});
   return null;
 }

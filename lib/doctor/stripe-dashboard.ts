@@ -1,0 +1,73 @@
+import { Stripe } from "stripe";
+import { dataOf, failureOf } from "../stripe/client.ts";
+import { EVENT_TYPES } from "../stripe/events.ts";
+import { failed, type Finding, ok, skipped, type Step } from "./report.ts";
+
+/* Checks what a seller sets up by hand in Stripe's Dashboard, once in each mode. */
+
+const WEBHOOK_PATH = "/api/webhooks/stripe";
+/** Stripe allows an account 16 endpoints. */
+const ENDPOINTS_MAX = 100;
+
+/** `isForwarded`: test events have arrived lately. `stripe listen` forwards them without an endpoint. */
+export async function checkDashboard(stripe: Stripe, isForwarded: boolean): Promise<Step[]> {
+  return [
+    {
+      name: "Stripe webhook",
+      ...(await unlessUnlisted("webhook endpoints", judgeEndpoints(stripe, isForwarded))),
+    },
+    { name: "Stripe portal", ...(await unlessUnlisted("the portal's configurations", judgePortal(stripe))) },
+  ];
+}
+
+/** Holdfast works without these two permissions. */
+async function unlessUnlisted(what: string, judging: Promise<Finding>): Promise<Finding> {
+  try {
+    return await judging;
+  } catch (thrown) {
+    return thrown instanceof Stripe.errors.StripePermissionError
+      ? skipped(`the key cannot list ${what}`, "check this in Stripe, or give the key read access")
+      : failed("unexpected_answer", failureOf(thrown).error, "try again");
+  }
+}
+
+const missingTypes = ({ enabled_events: types }: Stripe.WebhookEndpoint): string[] =>
+  types.includes("*") ? [] : EVENT_TYPES.filter((type) => !types.includes(type));
+
+async function judgeEndpoints(stripe: Stripe, isForwarded: boolean): Promise<Finding> {
+  const own = dataOf(await stripe.webhookEndpoints.list({ limit: ENDPOINTS_MAX })).filter(
+    ({ url }) => URL.canParse(url) && new URL(url).pathname.endsWith(WEBHOOK_PATH),
+  );
+  const enabled = own.filter(({ status }) => status === "enabled");
+  const best = enabled.toSorted((a, b) => missingTypes(a).length - missingTypes(b).length)[0] ?? own[0];
+  if (enabled.length === 0 && isForwarded)
+    return skipped("test events arrive without an endpoint", "add one in Stripe before you go live");
+  if (best === undefined)
+    return failed(
+      "webhook_missing",
+      `no endpoint's URL ends in ${WEBHOOK_PATH}, so a paid plan can start a day late`,
+      "add the endpoint in Stripe, and set its secret as HOLDFAST_STRIPE_WEBHOOK_SECRET",
+    );
+  // The rest of the URL can contain a password.
+  const { host } = new URL(best.url);
+  if (enabled.length === 0)
+    return failed("webhook_disabled", `the endpoint at ${host} is disabled`, "enable it in Stripe");
+  const missing = missingTypes(best);
+  return missing.length === 0
+    ? ok(`the endpoint at ${host} receives every event that Holdfast uses`)
+    : failed(
+        "webhook_types_missing",
+        `the endpoint at ${host} does not receive ${missing.join(", ")}`,
+        "add these events to it in Stripe",
+      );
+}
+
+async function judgePortal({ billingPortal }: Stripe): Promise<Finding> {
+  return dataOf(await billingPortal.configurations.list({ is_default: true, active: true })).length > 0
+    ? ok("its settings are saved")
+    : failed(
+        "stripe_portal_missing",
+        "the customer portal has no default configuration, so customers may be unable to open it",
+        "save the customer portal's settings in Stripe",
+      );
+}
