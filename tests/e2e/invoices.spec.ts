@@ -46,6 +46,7 @@ test("a customer goes from Checkout to a paid renewal, and its statement matches
       await page.goto(`${stack.siteUrl}/ops`);
       await page.getByLabel("Operator key").fill(stack.operatorKey);
       await press("Sign in");
+      await expect(page.getByRole("link", { name: "Customers" }).first()).toBeVisible();
     };
     const check = async (what: string) => {
       await expectAccessible(page, what);
@@ -149,7 +150,7 @@ test("a customer goes from Checkout to a paid renewal, and its statement matches
       .filter({ hasText: "Refund not credited yet" })
       .getByRole("button", { name: /^Resolve/ })
       .click();
-    await expect(page.getByRole("dialog")).toContainText(
+    await expect(page.getByRole("dialog", { name: "Refund not credited yet" })).toContainText(
       "Stripe credits $50.00 on the customer's next invoice",
     );
     await page.getByRole("radio", { name: "Put on the next invoice" }).check();

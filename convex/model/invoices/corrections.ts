@@ -1,4 +1,5 @@
 import { type Infer, v } from "convex/values";
+import { cycleByName } from "../../../lib/billing/cycle";
 import { formatMoney, rounded, sum } from "../../../lib/billing/money";
 import { must } from "../../../lib/shared/assert";
 import { OBSTACLE_TEXTS } from "../../../lib/stripe/invoice-comparison";
@@ -89,7 +90,9 @@ export async function applyCorrection(
   const { _id, cycle, invoicing } = must(await checkOf(ctx, review), `${review.subject} was not compared`);
   if (review.kind === "late_usage") await settleLateUsage(reader, review);
   await ctx.db.patch(_id, { invoicing: { ...invoicing, status: "pending" }, open: undefined });
-  const description = `${Number(money.amount) < 0 ? "Credit for usage" : "Additional usage"} in the billing cycle ${cycle}`;
+  const { startMs, endMs } = must(cycleByName(account, cycle), `the cycle ${cycle} is missing`);
+  const [from, to] = [startMs, endMs].map((ms) => new Date(ms).toISOString().slice(0, "YYYY-MM-DD".length));
+  const description = `${Number(money.amount) < 0 ? "Credit for usage" : "Additional usage"} from ${from} to ${to}`;
   await requestInvoiceItem(
     ctx,
     account,
