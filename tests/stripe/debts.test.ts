@@ -121,6 +121,15 @@ test.for<[string, Act, object]>([
     { plan: "pro" },
   ],
   ["has ended", end, { plan: "pro" }],
+  [
+    "is unpaid, although an operator settled the debt,",
+    async (shop) => {
+      shop.stripe.update(shop.subscription, { status: "unpaid" });
+      await shop.deliver();
+      await settle(shop);
+    },
+    { plan: "pro" },
+  ],
 ])(
   "attach sends a debtor whose subscription %s to its invoice, and sells once that is paid",
   async ([, act, choice]) => {
