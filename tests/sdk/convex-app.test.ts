@@ -26,11 +26,11 @@ const IMPORTS: Record<string, object> = {
 function filesOfGuide() {
   const guide = readFileSync(join(import.meta.dirname, "../../docs/convex-app.md"), "utf8");
   const files = [...guide.matchAll(/```ts\n\/\/ (\S+)\n(.*?)```/gs)].map(([, path, source]) => {
-    const module = { exports: {} };
+    const loaded = { exports: {} };
     const { code } = transformSync(source!, { loader: "ts", format: "cjs" });
     // oxlint-disable-next-line no-new-func, typescript/no-implied-eval -- the guide's code is the subject of the test
-    new Function("module", "require", code)(module, (name: string) => IMPORTS[name]);
-    return [path, async () => module.exports];
+    new Function("module", "require", code)(loaded, (name: string) => IMPORTS[name]);
+    return [path, async () => loaded.exports];
   });
   return Object.fromEntries([...files, ["convex/_generated/api.ts", async () => ({})]]);
 }
@@ -54,10 +54,10 @@ test("the guide's Convex app follows a customer through events that repeat and a
   const files = filesOfGuide();
   const app = convexTest((await files["convex/schema.ts"]()).default, files);
   const ann = app.withIdentity({ subject: "ann" });
-  const { billing, holdfast: actions } = server.anyApi as any;
+  const mine = server.makeFunctionReference<"query">("billing:mine");
 
-  await ann.action(actions.signIn, {});
-  expect(await ann.query(billing.mine, {})).toMatchObject({ plan: "free", grants: [] });
+  await ann.action(server.makeFunctionReference<"action">("holdfast:signIn"), {});
+  expect(await ann.query(mine, {})).toMatchObject({ plan: "free", grants: [] });
   await client.customers.upsert("ann", { plan: "pro" });
   await expect.poll(() => receiver.requests).toHaveLength(2);
   await client.grants.create("ann", { key: "welcome", units: 500 });
@@ -69,8 +69,8 @@ test("the guide's Convex app follows a customer through events that repeat and a
   );
   for (const request of [third, first, third, second])
     expect((await app.fetch("/holdfast", { ...request, method: "POST" })).status).toBe(200);
-  const shown = await ann.query(billing.mine, {});
+  const shown = await ann.query(mine, {});
   expect(shown).toMatchObject({ plan: "pro", grants: [{ key: "welcome", units: 500 }] });
   expect(shown).toEqual(await client.customers.state("ann"));
-  expect(await app.withIdentity({ subject: "bob" }).query(billing.mine, {})).toBeNull();
+  expect(await app.withIdentity({ subject: "bob" }).query(mine, {})).toBeNull();
 });

@@ -33,7 +33,7 @@ const grant = ({ service, backend }: Subscriber, fields = {}) =>
 const fail = (shop: Subscriber) => Promise.resolve(shop.decline()).then(shop.renew);
 const fewerSeats = ({ acme }: Subscriber) => acme.change({ plan: "team", seats: 1 });
 const nothing = async () => {};
-type Act = (shop: Subscriber, arranged: any) => unknown;
+type Act = (shop: Subscriber, arranged: unknown) => unknown;
 
 test.for<[string, Act, Act, object]>([
   ["an upgrade", nothing, ({ acme }) => acme.change({ plan: "max" }), { plan: "max", seats: 1 }],
@@ -70,7 +70,7 @@ test.for<[string, Act, Act, object]>([
   [
     "a refunded pack",
     ({ acme }) => acme.buy(),
-    ({ stripe }, id) => stripe.refund(id, 400),
+    ({ stripe }, id) => stripe.refund(id as string, 400),
     { grants: [{ units: 300 }] },
   ],
   ["a grant", nothing, (shop) => grant(shop), { grants: [{ key: "gift" }] }],
