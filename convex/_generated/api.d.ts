@@ -326,6 +326,7 @@ import type * as model_subscriptions_reviews from "../model/subscriptions/review
 import type * as model_subscriptions_search from "../model/subscriptions/search.js";
 import type * as model_subscriptions_selling from "../model/subscriptions/selling.js";
 import type * as model_subscriptions_sync from "../model/subscriptions/sync.js";
+import type * as model_subscriptions_testLinks from "../model/subscriptions/testLinks.js";
 import type * as model_subscriptions_unfinished from "../model/subscriptions/unfinished.js";
 import type * as model_terms_allowance from "../model/terms/allowance.js";
 import type * as model_terms_fees from "../model/terms/fees.js";
@@ -718,6 +719,7 @@ declare const fullApi: ApiFromModules<{
   "model/subscriptions/search": typeof model_subscriptions_search;
   "model/subscriptions/selling": typeof model_subscriptions_selling;
   "model/subscriptions/sync": typeof model_subscriptions_sync;
+  "model/subscriptions/testLinks": typeof model_subscriptions_testLinks;
   "model/subscriptions/unfinished": typeof model_subscriptions_unfinished;
   "model/terms/allowance": typeof model_terms_allowance;
   "model/terms/fees": typeof model_terms_fees;

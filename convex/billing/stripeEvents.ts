@@ -1,7 +1,7 @@
 import { v } from "convex/values";
 import { connectStripe, failureOf } from "../../lib/stripe/client";
 import { followsStripe } from "../../lib/stripe/settings";
-import { pagedAction, scheduledMutation } from "../lib/background";
+import { forEachRow, pagedAction, scheduledMutation } from "../lib/background";
 import { internalAction } from "../lib/conflictRetry";
 import { queueStripeCheck } from "../model/inbox/stripeIntake";
 import { claimedValidator } from "../model/inbox/worker";
@@ -13,6 +13,7 @@ import {
   searchStep,
   searchSubscriptions,
 } from "../model/subscriptions/search";
+import { needsModeCheck } from "../model/subscriptions/testLinks";
 
 export const experimental_reuseContext = true;
 
@@ -34,6 +35,17 @@ export const check = scheduledMutation({
   args: { stripeCustomerId: v.string() },
   async handler(ctx, { stripeCustomerId }) {
     if (followsStripe(process.env)) await queueStripeCheck(ctx, stripeCustomerId, Date.now());
+  },
+});
+
+/** A sync that adds live prices starts this, so that test links need not wait for the daily search. */
+export const checkLinkModes = forEachRow("billing/stripeEvents:checkLinkModes", {
+  args: {},
+  pageSize: 100,
+  rows: (ctx) =>
+    ctx.db.query("accounts").withIndex("by_stripe_customer", (q) => q.gt("stripeCustomerId", "")),
+  async each(ctx, account) {
+    if (needsModeCheck(account)) await queueStripeCheck(ctx, account.stripeCustomerId ?? "", Date.now());
   },
 });
 

@@ -32,6 +32,7 @@ export const ledgerTables = {
     isStartRead: v.optional(v.literal(true)),
     /** Omitted where it is the account's provider. Written by model/providers/stripe/links.ts. */
     provider: v.optional(v.literal("stripe")),
+    /** Removed from a test link once the key is live, so that its usage is no longer sent. */
     stripeCustomerId: v.optional(v.string()),
   })
     .index("by_account", ["accountId", "fromMs"])

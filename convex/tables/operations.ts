@@ -48,6 +48,10 @@ export const operationTables = {
     externalId: v.optional(v.string()),
     /** The linked Stripe customer. Unique. */
     stripeCustomerId: v.optional(v.string()),
+    /** The mode of the key that made the link, or last found its customer. Version 0.3 and earlier did not set it. */
+    stripeMode: v.optional(v.union(v.literal("test"), v.literal("live"))),
+    /** When a live key ended its link from test mode. No invoice exists for its subscriptions until then. */
+    stripeTestUntilMs: v.optional(v.number()),
     /** The link sends no usage, because that customer has no subscription that bills it. */
     isStripeIdle: v.optional(v.literal(true)),
     /** The subscription that last set the plan, until it ends. `planKey` is null while its price is in no plan. */

@@ -13,7 +13,7 @@ import type {
 } from "./objects.ts";
 import type { SessionParams } from "./params.ts";
 import { DEFAULT_READINGS, type Readings } from "./readings.ts";
-import { found, toWire } from "./wire.ts";
+import { found, Refusal, toWire } from "./wire.ts";
 
 /** The data of one Stripe account, in memory. Lists are oldest first, except `subscriptions`. */
 export class Account {
@@ -50,6 +50,9 @@ export class Account {
   readonly debiting = new Set<string>();
   readonly counts = { writes: 0, reads: 0, duplicates: 0 };
   readonly readings: Readings;
+  isLive = false;
+  /** The ids of the other mode's customers, which an error then mentions. */
+  otherCustomerIds: string[] = [];
   /** How long a meter event stays out of summaries and invoices. */
   lagMs = 0;
   /** What automatic tax adds. */
@@ -82,7 +85,7 @@ export class Account {
       object: "event",
       type,
       created,
-      livemode: false,
+      livemode: this.isLive,
       data: { object: toWire(object) },
     };
     this.emitted.push(event);
@@ -95,7 +98,18 @@ export class Account {
     return id;
   }
 
+  findCustomer(id: string): Account["customers"][number] {
+    const [own, other] = this.isLive ? ["live", "test"] : ["test", "live"];
+    if (this.otherCustomerIds.includes(id))
+      throw new Refusal(
+        `No such customer: '${id}'; a similar object exists in ${other} mode, but a ${own} mode key was used to make this request.`,
+        "resource_missing",
+      );
+    return found(this.customers, "customer", id);
+  }
+
   requireCustomer(id: string): void {
+    this.findCustomer(id);
     found(
       this.customers.filter(({ deleted }) => !deleted),
       "customer",

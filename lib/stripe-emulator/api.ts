@@ -5,6 +5,7 @@ import { catchUp } from "./time.ts";
 import { type Answer, failure } from "./wire.ts";
 
 export const STRIPE_KEY = "sk_test_emulator";
+export const STRIPE_LIVE_KEY = "sk_live_emulator";
 
 /** `lost` and `recorded_503` carry out the request first. The others do not. */
 export type StripeFault =
@@ -46,7 +47,8 @@ export class StripeApi extends Account {
     const form = request.method === "POST" ? new URLSearchParams(await request.text()) : searchParams;
     this.counts[request.method === "GET" ? "reads" : "writes"] += 1;
     const key = request.headers.get("authorization")?.slice("Bearer ".length);
-    if (key !== STRIPE_KEY) return toResponse(failure(401, `Invalid API Key provided: ${key}`));
+    if (key !== (this.isLive ? STRIPE_LIVE_KEY : STRIPE_KEY))
+      return toResponse(failure(401, `Invalid API Key provided: ${key}`));
 
     const permission = permissionFor(request.method, pathname);
     if (this.deniedPermissions.has(permission))

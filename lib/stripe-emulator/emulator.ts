@@ -1,5 +1,6 @@
 import type { Stripe } from "stripe";
 import { must } from "../shared/assert.ts";
+import { Account } from "./account.ts";
 import { StripeApi } from "./api.ts";
 import { completeSession, settleSession } from "./checkout.ts";
 import { createCreditNote, type Credit, disputePayment } from "./corrections.ts";
@@ -34,6 +35,17 @@ import { found } from "./wire.ts";
  * or the Dashboard. Amounts are in minor units. After moving the clock, call `catchUp` before any of them.
  */
 export class StripeEmulator extends StripeApi {
+  /** Becomes the empty account of the other mode. A separate sandbox and the live account know nothing of each other. */
+  switchMode({ isSeparateSandbox = false } = {}): void {
+    const otherCustomerIds = isSeparateSandbox ? [] : this.customers.map(({ id }) => id);
+    const lists = Object.entries(new Account(this.nowMs)).filter(([, value]) => Array.isArray(value));
+    Object.assign(this, Object.fromEntries(lists), {
+      emitted: this.emitted,
+      isLive: !this.isLive,
+      otherCustomerIds,
+    });
+  }
+
   addMeter(eventName: string, fields?: Partial<Stripe.Billing.Meter>): Stripe.Billing.Meter {
     return createMeter(this, eventName, fields);
   }

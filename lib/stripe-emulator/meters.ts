@@ -13,7 +13,7 @@ export function createMeter(
   fields: Partial<Stripe.Billing.Meter> = {},
 ): Stripe.Billing.Meter {
   const meter: Stripe.Billing.Meter = {
-    id: `mtr_${account.meters.length}`,
+    id: `mtr_${account.isLive ? "live_" : ""}${account.meters.length}`,
     object: "billing.meter",
     created: 0,
     updated: 0,
@@ -22,7 +22,7 @@ export function createMeter(
     display_name: eventName,
     event_name: eventName,
     event_time_window: null,
-    livemode: false,
+    livemode: account.isLive,
     status: "active",
     status_transitions: { deactivated_at: null },
     value_settings: { event_payload_key: "value" },

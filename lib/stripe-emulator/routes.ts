@@ -123,8 +123,8 @@ const ROUTES: Readonly<Record<string, Handler<unknown>>> = {
     object: "payment_method",
     customer,
   })),
-  "GET customers/:id": route(none, ({ customers }, _, id) => ({
-    ...found(customers, "customer", id),
+  "GET customers/:id": route(none, (account, _, id) => ({
+    ...account.findCustomer(id),
     object: "customer",
   })),
   "DELETE customers/:id": route(none, (account, _, id) => deleteCustomer(account, id)),
@@ -151,9 +151,10 @@ const ROUTES: Readonly<Record<string, Handler<unknown>>> = {
       created,
       types: arrayOf(text).refine(({ length }) => length <= 20, "at most 20 types"),
     }),
-    ({ emitted }, params) =>
+    ({ emitted, isLive }, params) =>
       page(
         emitted
+          .filter(({ livemode }) => livemode === isLive)
           .filter(
             (event) =>
               (params.types?.includes(event.type) ?? true) && event.created >= (params.created?.gte ?? 0),
@@ -264,7 +265,7 @@ export function answer(account: Account, method: string, path: string, form: URL
   } catch (error) {
     if (!(error instanceof Refusal)) throw error;
     return failure(
-      error.code === "resource_missing" && error.message.endsWith(`'${id}'`) ? 404 : 400,
+      error.code === "resource_missing" && error.message.includes(`'${id}'`) ? 404 : 400,
       error.message,
       error.code,
     );

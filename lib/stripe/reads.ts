@@ -99,15 +99,21 @@ export async function readCustomer(stripe: Stripe, customer: string): Promise<Cu
     if (!isMissing(thrown, "customer")) throw thrown;
   }
   if (!subscriptions.every(hasEnded)) return { customer: "exists", subscriptions };
-  return { customer: await readCustomerState(stripe, customer), subscriptions };
+  return { ...(await readCustomerState(stripe, customer)), subscriptions };
 }
 
-export async function readCustomerState(stripe: Stripe, id: string): Promise<CustomerRead["customer"]> {
+export async function readCustomerState(
+  stripe: Stripe,
+  id: string,
+): Promise<Omit<CustomerRead, "subscriptions">> {
   try {
-    return (await checked(stripe.customers.retrieve(id))).deleted ? "deleted" : "exists";
+    return { customer: (await checked(stripe.customers.retrieve(id))).deleted ? "deleted" : "exists" };
   } catch (thrown) {
     if (!isMissing(thrown, "customer")) throw thrown;
-    return "missing";
+    return {
+      customer: "missing",
+      isInTestMode: String(thrown).includes("a similar object exists in test mode"),
+    };
   }
 }
 

@@ -57,6 +57,8 @@ export const displacedMoveValidator = v.object({
 
 export const customerReadValidator = v.object({
   customer: v.union(v.literal("exists"), v.literal("deleted"), v.literal("missing")),
+  /** Stripe says that the missing customer exists in test mode. It cannot tell that of a separate sandbox. */
+  isInTestMode: v.optional(v.boolean()),
   subscriptions: v.array(subscriptionValidator),
 });
 export type CustomerRead = Infer<typeof customerReadValidator>;

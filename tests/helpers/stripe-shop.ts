@@ -5,6 +5,7 @@ import { toResponse } from "../../lib/server/http/messages.ts";
 import { handleStripeWebhook } from "../../lib/server/webhooks/stripe.ts";
 import { DAY_MS, SECOND_MS } from "../../lib/shared/durations.ts";
 import { openProduct } from "./product.ts";
+import { STRIPE_KEY, STRIPE_LIVE_KEY } from "../../lib/stripe-emulator/api.ts";
 import type { Event } from "../../lib/stripe-emulator/objects.ts";
 import { StripeEmulator } from "../../lib/stripe-emulator/emulator.ts";
 import { STRIPE_ENV } from "./stripe.ts";
@@ -88,6 +89,12 @@ export async function openStripeShop(moreEnv: Record<string, string> = {}) {
     tick,
     take,
     deliver,
+    /** Changes the key from test to live, or back. */
+    switchMode(this: void, options?: { isSeparateSandbox: boolean }) {
+      stripe.switchMode(options);
+      const key = { HOLDFAST_STRIPE_KEY: stripe.isLive ? STRIPE_LIVE_KEY : STRIPE_KEY };
+      for (const each of [env, backend.engine.runtime.env]) Object.assign(each, key);
+    },
     report: () => backend.action("reporter:flush"),
     /** Moves the clock, and delivers what Stripe has sent. */
     async days(this: void, days: number) {

@@ -19,11 +19,18 @@ export async function invoicingOf(
   lines: readonly Line[],
 ): Promise<Invoicing | undefined> {
   const { ctx, account, nowMs } = reader;
-  const { subscribedSinceMs } = account;
+  const { subscribedSinceMs, stripeTestUntilMs = 0 } = account;
   if (subscribedSinceMs === undefined || cycle.startMs > Math.min(nowMs, account.deletedAtMs ?? Infinity))
     return undefined;
-  const linked = lines.filter(isLinked);
-  const { subscriber } = (await subscriberChanges(reader, cycle)).findLast((each) => each.subscriber) ?? {};
+  const { subscriber, fromMs = 0 } =
+    (await subscriberChanges(reader, cycle)).findLast((each) => each.subscriber) ?? {};
+  // No live invoice bills a subscription from test mode, or its usage.
+  const hasTestPart = cycle.startMs < stripeTestUntilMs;
+  if (hasTestPart && fromMs < stripeTestUntilMs) return undefined;
+  const unsent = hasTestPart ? (await reader.agreements()).filter((each) => !each.stripeCustomerId) : [];
+  const linked = lines.filter(
+    (line) => isLinked(line) && !unsent.some((each) => each.agreementId === line.agreementId),
+  );
   const { total: expectedAmount } = invoiceTotal(
     subscriber ? [...linked, { currency: subscriber.currency, amount: "0" }] : linked,
   );

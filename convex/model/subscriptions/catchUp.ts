@@ -26,6 +26,7 @@ import { listSentFeatures } from "../stripe/eventNames";
 import { ACTOR } from "./customer";
 import { findReads, saveReads } from "./readState";
 import { reviewDiscardedUsage, reviewSubscriptions, unbilledFeatures } from "./reviews";
+import { confirmMode, needsModeCheck } from "./testLinks";
 
 export const experimental_reuseContext = true;
 
@@ -107,6 +108,7 @@ export const compareSubscriptions = internalMutation({
       const account =
         (await findStripeAccount(ctx, customer)) ?? (await relink(ctx, customer, accountId, nowMs));
       if (account === null) continue;
+      await confirmMode(ctx, account);
       const known = (await findReads(ctx, customer))?.subscriptions ?? [];
       const [deciding, ...others] = subscribedPlans(known, plans, nowMs);
       const plan = plans.find(({ key }) => key === deciding?.planKey);
@@ -139,7 +141,7 @@ async function relink(
   return account;
 }
 
-/** The list omits ended subscriptions. So this checks links that were never read, or whose renewal was never seen. */
+/** The list omits ended subscriptions. So this checks links that were never read, whose renewal was never seen, or whose mode is in doubt. */
 export const compareLinks = internalMutation({
   args: { cursor: v.union(v.string(), v.null()) },
   returns: v.union(v.string(), v.null()),
@@ -154,8 +156,8 @@ export const compareLinks = internalMutation({
       if (cutShort !== undefined)
         await ctx.scheduler.runAfter(0, internal.model.subscriptions.catchUp.recount, { accountId });
       const known = (await findReads(ctx, stripeCustomerId))?.subscriptions;
-      if (known?.some((each) => isLive(each, 0) && each.periodEndMs < nowMs - HOUR_MS) ?? true)
-        await queueStripeCheck(ctx, stripeCustomerId, nowMs);
+      const isStale = known?.some((each) => isLive(each, 0) && each.periodEndMs < nowMs - HOUR_MS) ?? true;
+      if (isStale || needsModeCheck(account)) await queueStripeCheck(ctx, stripeCustomerId, nowMs);
     }
     return nextCursor(page);
   },

@@ -15,10 +15,10 @@ export const checkCustomer = internalAction({
   args: { id: v.string() },
   returns: v.null(),
   handler: async (_ctx, { id }): Promise<null> => {
-    const state = await withStripe((stripe) =>
+    const { customer: state } = await withStripe((stripe) =>
       readCustomerState(stripe, id).catch((thrown: unknown) => {
         // A key that is restricted to meters cannot read customers.
-        if (thrown instanceof Stripe.errors.StripePermissionError) return "unknown";
+        if (thrown instanceof Stripe.errors.StripePermissionError) return { customer: "unknown" };
         throw thrown;
       }),
     );

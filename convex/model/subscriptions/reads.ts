@@ -19,6 +19,7 @@ import { applyCustomerRead } from "./customer";
 import { applyPurchase } from "./purchase";
 import { findReads, saveReads } from "./readState";
 import { reviewChargeback, reviewOrphans } from "./reviews";
+import { confirmMode, endTestLink, isTestLink } from "./testLinks";
 import { findUnfinished, type Unfinished, unfinishedValidator } from "./unfinished";
 
 export const experimental_reuseContext = true;
@@ -84,6 +85,8 @@ export const finishCustomer = internalMutation({
         await reviewOrphans(ctx, account._id, read.subscriptions, Date.now());
         return "the customer is deleted";
       }
+      if (isTestLink(account, read)) return await endTestLink(ctx, account, Date.now());
+      if (read.customer === "exists") await confirmMode(ctx, account);
       if (read.customer !== "missing")
         await ctx.db.patch(_id, {
           accountId: account._id,

@@ -3,6 +3,7 @@ import type { Stripe } from "stripe";
 import { checked, listActiveMeters } from "../../../lib/stripe/client";
 import { readPrice } from "../../../lib/stripe/price-reads";
 import { matchPrices, syncPrice } from "../../../lib/stripe/prices";
+import { followsStripe, stripeMode } from "../../../lib/stripe/settings";
 import { internal } from "../../_generated/api";
 import type { ActionCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
@@ -66,5 +67,8 @@ export async function syncPlan(
     features: sent.map((each) => ({ key: each.key, stripeEventName: each.stripeEventName })),
     actor: ctx.actor,
   });
+  const hasNewPrices = synced.prices.some(({ action }) => action !== "none");
+  if (hasNewPrices && followsStripe(process.env) && stripeMode(process.env) === "live")
+    await ctx.scheduler.runAfter(0, internal.billing.stripeEvents.checkLinkModes, {});
   return synced;
 }

@@ -1,4 +1,4 @@
-import { followsStripe, stripeSettings } from "../../../../lib/stripe/settings";
+import { followsStripe, stripeMode, stripeSettings } from "../../../../lib/stripe/settings";
 import type { Doc, Id } from "../../../_generated/dataModel";
 import type { MutationCtx } from "../../../_generated/server";
 import { refuse } from "../../../lib/functions";
@@ -34,6 +34,7 @@ export async function linkStripeCustomer(
   if (stripeCustomerId !== undefined) await checkLink(ctx, account, stripeCustomerId);
   await ctx.db.patch(account._id, {
     stripeCustomerId,
+    stripeMode: stripeCustomerId === undefined ? undefined : stripeMode(process.env),
     isStripeIdle: isIdle,
     stripeSubscription: undefined,
     overdueSinceMs: null,
