@@ -77,7 +77,7 @@ test.runIf(IS_LONG_RUN)(
 test.runIf(IS_LONG_RUN)(
   "a ledger that asks nobody again about a closed meter that was decided on",
   async () => {
-    const isDecided = 'await newestReview(ctx, meter, "late_usage", "decided") !== null';
+    const isDecided = 'await newestReview(ctx, "late_usage", meter._id, "decided") !== null';
     const reporter = sabotaged(
       functions,
       "differences.length === 0 && maybeSentUnits === null",
