@@ -147,6 +147,8 @@ test("every table that points at an account, or at what belongs to one, is known
     "linkBreakdowns",
     "labRuns",
     "engineRoomRuns",
+    // The removal reads these through their own module.
+    "reviews",
   ]);
   const pointing = Object.entries(schema.tables)
     .filter(([, table]) => /"(accountId|meterId|linkId|inboxEventId|labRunId)"/.test(JSON.stringify(table)))
