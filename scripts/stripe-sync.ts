@@ -69,13 +69,14 @@ await runCommand("stripe-sync", USAGE, OPTIONS, async (options) => {
 });
 
 function reportOf(key: string, { meters, prices }: SyncResult): string {
-  const lines = prices.map(({ feature, priceId, action, replaces }) => {
+  const lines = prices.map(({ feature, priceId, action, replaces, renamedTo }) => {
     const mark = { none: "=", link: "~", create: "+" }[action];
     const count =
       replaces &&
       `${replaces.subscribers}${replaces.subscribers < SUBSCRIBERS_COUNTED_MAX ? "" : " or more"}`;
     const left = replaces === undefined ? "" : ` (subscribers that remain on ${replaces.priceId}: ${count})`;
-    return `${mark} ${feature === null ? "fee" : `price of ${feature}`}: ${priceId ?? "new"}${left}`;
+    const renamed = renamedTo === undefined ? "" : ` (product renamed to ${JSON.stringify(renamedTo)})`;
+    return `${mark} ${feature === null ? "fee" : `price of ${feature}`}: ${priceId ?? "new"}${renamed}${left}`;
   });
   const all = [...meters.map((name) => `+ meter ${name}`), ...lines];
   return [`plan ${key}`, ...(all.length > 0 ? all : ["nothing to charge"])].join("\n  ");

@@ -306,6 +306,7 @@ import type * as model_subscriptions_catchUp from "../model/subscriptions/catchU
 import type * as model_subscriptions_changeSteps from "../model/subscriptions/changeSteps.js";
 import type * as model_subscriptions_changes from "../model/subscriptions/changes.js";
 import type * as model_subscriptions_customer from "../model/subscriptions/customer.js";
+import type * as model_subscriptions_emails from "../model/subscriptions/emails.js";
 import type * as model_subscriptions_finish from "../model/subscriptions/finish.js";
 import type * as model_subscriptions_hostedBilling from "../model/subscriptions/hostedBilling.js";
 import type * as model_subscriptions_hostedPurchase from "../model/subscriptions/hostedPurchase.js";
@@ -699,6 +700,7 @@ declare const fullApi: ApiFromModules<{
   "model/subscriptions/changeSteps": typeof model_subscriptions_changeSteps;
   "model/subscriptions/changes": typeof model_subscriptions_changes;
   "model/subscriptions/customer": typeof model_subscriptions_customer;
+  "model/subscriptions/emails": typeof model_subscriptions_emails;
   "model/subscriptions/finish": typeof model_subscriptions_finish;
   "model/subscriptions/hostedBilling": typeof model_subscriptions_hostedBilling;
   "model/subscriptions/hostedPurchase": typeof model_subscriptions_hostedPurchase;

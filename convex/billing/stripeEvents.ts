@@ -1,10 +1,11 @@
 import { v } from "convex/values";
 import { connectStripe, failureOf } from "../../lib/stripe/client";
 import { followsStripe } from "../../lib/stripe/settings";
-import { forEachRow, pagedAction, scheduledMutation } from "../lib/background";
+import { forEachRow, pagedAction, scheduledAction, scheduledMutation } from "../lib/background";
 import { internalAction } from "../lib/conflictRetry";
 import { queueStripeCheck } from "../model/inbox/stripeIntake";
 import { claimedValidator } from "../model/inbox/worker";
+import { copyEmailOf } from "../model/subscriptions/emails";
 import { refresh } from "../model/subscriptions/refresh";
 import {
   eventPageValidator,
@@ -36,6 +37,11 @@ export const check = scheduledMutation({
   async handler(ctx, { stripeCustomerId }) {
     if (followsStripe(process.env)) await queueStripeCheck(ctx, stripeCustomerId, Date.now());
   },
+});
+
+export const copyEmail = scheduledAction({
+  args: { accountId: v.id("accounts"), attempt: v.number() },
+  handler: (ctx, { accountId, attempt }) => copyEmailOf(ctx, accountId, attempt),
 });
 
 /** A sync that adds live prices starts this, so that test links need not wait for the daily search. */

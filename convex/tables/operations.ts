@@ -52,6 +52,8 @@ export const operationTables = {
     stripeMode: v.optional(v.union(v.literal("test"), v.literal("live"))),
     /** When a live key ended its link from test mode. No invoice exists for its subscriptions until then. */
     stripeTestUntilMs: v.optional(v.number()),
+    /** Set until a changed email has been copied to Stripe: the earlier ones, any of which Stripe may have. */
+    stripeStaleEmails: v.optional(v.array(v.union(v.string(), v.null()))),
     /** The link sends no usage, because that customer has no subscription that bills it. */
     isStripeIdle: v.optional(v.literal(true)),
     /** The subscription that last set the plan, until it ends. `planKey` is null while its price is in no plan. */

@@ -185,6 +185,14 @@ export const STRIPE_KINDS = {
     identity: ONCE,
     withdrawal: { actor: "Stripe", note: "an event was delivered" },
   }),
+  stripe_email_failed: kind<{ error: string }>({
+    name: "Email not updated in Stripe",
+    about:
+      "Stripe still sends this customer's invoices to its earlier address. Correct the address or the key's permissions. Holdfast tries again each day.",
+    describe: ({ error }) => `The customer's new email could not be copied to Stripe: ${error}`,
+    identity: ONCE,
+    withdrawal: REPAIRED,
+  }),
   stripe_payment_disputed: kind<{ invoiceId: string; amount: string; url: string }>({
     name: "Payment disputed",
     about:

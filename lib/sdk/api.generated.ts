@@ -5059,6 +5059,10 @@ export interface Operations {
          */
         action: "none" | "link" | "create";
         /**
+         * The new name of its product, if that had another
+         */
+        renamedTo?: string;
+        /**
          * The previous price, which its subscribers keep
          */
         replaces?: {

@@ -20,7 +20,7 @@ export class Account {
   /** Meter events. */
   events: RecordedEvent[] = [];
   readonly meters: Stripe.Billing.Meter[] = [];
-  readonly customers: { id: string; deleted?: true }[] = [];
+  readonly customers: { id: string; email?: string; deleted?: true }[] = [];
   readonly prices: Price[] = [];
   /** Stripe creates one for each invoice item that has only an amount. */
   readonly oneTimePrices: (Omit<Price, "recurring"> & { recurring: null })[] = [];

@@ -53,6 +53,14 @@ export function createPrice(account: Account, params: PriceParams): Price {
   return price;
 }
 
+/** A product exists only as the name that its prices share. */
+export function saveProduct({ prices }: Account, { name }: { name?: string }, id: string): object {
+  const own = prices.filter(({ product }) => product === id);
+  if (own[0] === undefined) throw new Refusal(`No such product: '${id}'`, "resource_missing");
+  if (name !== undefined) for (const price of own) price.internal = { name };
+  return { id, object: "product", name: nameOf(own[0]) };
+}
+
 export function createOneTimePrice(
   account: Account,
   amount: number,

@@ -14,7 +14,7 @@ import {
   testCard,
   updateParams,
 } from "./params.ts";
-import { createPrice } from "./prices.ts";
+import { createPrice, saveProduct } from "./prices.ts";
 import { createSchedule, releaseSchedule, updateSchedule } from "./schedules.ts";
 import {
   createSubscription,
@@ -51,12 +51,14 @@ const scheduleOf = ({ subscriptions }: Account, id: string): Schedule =>
     id,
   );
 
-/** Of a customer's details, the emulator keeps only whether its card is declined. */
+/** Of a customer's details, the emulator keeps only its email and whether its card is declined. */
 function saveCustomer(account: Account, params: z.output<typeof customerParams>, id: string): object {
   account.requireCustomer(id);
   const card = params.invoice_settings?.default_payment_method;
   if (card !== undefined) account.declining[card === "pm_card_visa" ? "delete" : "add"](id);
-  return { id, object: "customer" };
+  const customer = account.findCustomer(id);
+  if (params.email !== undefined) customer.email = params.email || undefined;
+  return { ...customer, email: customer.email ?? null, object: "customer" };
 }
 
 const SUMMARIES = "GET billing/meters/:id/event_summaries";
@@ -125,6 +127,7 @@ const ROUTES: Readonly<Record<string, Handler<unknown>>> = {
   })),
   "GET customers/:id": route(none, (account, _, id) => ({
     ...account.findCustomer(id),
+    email: account.findCustomer(id).email ?? null,
     object: "customer",
   })),
   "DELETE customers/:id": route(none, (account, _, id) => deleteCustomer(account, id)),
@@ -174,6 +177,9 @@ const ROUTES: Readonly<Record<string, Handler<unknown>>> = {
   "GET prices/:id": route(none, ({ prices, oneTimePrices }, _, id) =>
     found([...prices, ...oneTimePrices], "price", id),
   ),
+
+  "GET products/:id": route(none, (account, _, id) => saveProduct(account, {}, id)),
+  "POST products/:id": route(z.strictObject({ name: text }), saveProduct),
 
   "POST checkout/sessions": route(sessionParams, createSession),
   "GET checkout/sessions": route(

@@ -104,6 +104,27 @@ export interface SyncedPrice {
   readonly replaces?: { readonly priceId: string; readonly subscribers: number };
 }
 
+function namesOf(plan: PricedPlan, feature: MeteredFeature | null): { lookupKey: string; name: string } {
+  return feature === null
+    ? { lookupKey: `holdfast:${plan.key}:fee`, name: plan.name }
+    : { lookupKey: `holdfast:${plan.key}:usage:${feature.key}`, name: `${plan.name}: ${feature.name}` };
+}
+
+/** Returns the product's new name, if it had another. Only a product that a sync created is renamed. */
+export async function syncProductName(
+  stripe: Stripe,
+  plan: PricedPlan,
+  feature: MeteredFeature | null,
+  isDryRun: boolean,
+): Promise<string | undefined> {
+  const { lookupKey, name } = namesOf(plan, feature);
+  const [price] = dataOf(await stripe.prices.list({ lookup_keys: [lookupKey] }));
+  const product = price && (await checked(stripe.products.retrieve(idOf(price.product))));
+  if (product === undefined || product.name === name) return undefined;
+  if (!isDryRun) await checked(stripe.products.update(product.id, { name }));
+  return name;
+}
+
 /** Finds a missing price by its lookup key, or creates it. Stripe's prices cannot change, so a changed one is new. */
 export async function syncPrice(
   stripe: Stripe,
@@ -113,14 +134,13 @@ export async function syncPrice(
 ): Promise<SyncedPrice> {
   if (wanted.priceId !== undefined) return { priceId: wanted.priceId, action: "none" };
   const { feature, meterId } = wanted;
-  const lookupKey = `holdfast:${plan.key}:${feature === null ? "fee" : `usage:${feature.key}`}`;
+  const { lookupKey, name } = namesOf(plan, feature);
   const charging = chargingOf(plan, wanted);
   const [last] = dataOf(await stripe.prices.list({ lookup_keys: [lookupKey], expand: ["data.tiers"] }));
   if (last !== undefined && charges(last, charging)) return { priceId: last.id, action: "link" };
   const replaces = last && { priceId: last.id, subscribers: await countSubscribers(stripe, last.id) };
   if (isDryRun) return { priceId: null, action: "create", replaces };
 
-  const name = feature === null ? plan.name : `${plan.name}: ${feature.name}`;
   const { id: priceId } = await checked(
     stripe.prices.create({
       ...amountParams(charging),

@@ -98,3 +98,19 @@ test("a price has one plan, and there is one default plan", async () => {
   const { plans } = await operator("GET /plans");
   expect(plans.filter(({ isDefault }: { isDefault?: true }) => isDefault)).toMatchObject([{ key: "pro" }]);
 });
+
+test("a sync copies a plan's new name to the products that it created", async () => {
+  const { operator, stripe, priceIds } = await openStripeShop();
+  const own = stripe.addPrice({ currency: "usd", unit_amount: 2000, product_data: { name: "Legacy" } });
+  const ids = [...(await priceIds("pro")), own.id];
+  await operator("PATCH /plans/pro", { name: "Plus", stripePriceIds: ids });
+  const names = () => ids.map((id) => stripe.prices.find((price) => price.id === id)!.internal?.name);
+  const sync = async (dryRun: boolean) =>
+    (await operator("POST /plans/pro/stripe-sync", { dryRun })).prices.map(
+      ({ renamedTo }: { renamedTo?: string }) => renamedTo,
+    );
+  const renamed = ["Plus", "Plus: Tokens"];
+  expect([await sync(true), names()]).toEqual([renamed, ["Pro", "Pro: Tokens", "Legacy"]]);
+  expect([await sync(false), names()]).toEqual([renamed, [...renamed, "Legacy"]]);
+  expect(await sync(false)).toEqual([undefined, undefined]);
+});

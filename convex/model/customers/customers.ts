@@ -43,7 +43,7 @@ import { reviewOverrides } from "./overrideReviews";
 import { hasUsage, mergeAccounts } from "../accounts/merge";
 import { buryAccount } from "../accounts/softDelete";
 import { accountSubject, recordOwnEdit } from "../catalog/history";
-import { linkStripeCustomer } from "../providers/stripe/links";
+import { linkStripeCustomer, requestEmailCopy } from "../providers/stripe/links";
 import { indexCustomer } from "../records/customerIndex";
 import { accountAt } from "../terms/nextPlan";
 import { queueStripeCheck } from "../inbox/stripeIntake";
@@ -221,6 +221,7 @@ export async function saveCustomer(
   if (change.jobsPerMinute !== undefined) await setOwnRate(ctx, accountId, change.jobsPerMinute);
   if (limits !== undefined) await replaceLimits(ctx, accountId, limits, nowMs);
 
+  if (email !== stored.email) await requestEmailCopy(ctx, stored, stored.email);
   const stripeCustomerId = await linkStripeCustomer(ctx, stored, change.stripeCustomerId, nowMs);
   if (
     stripeCustomerId !== undefined &&

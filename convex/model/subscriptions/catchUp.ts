@@ -155,6 +155,8 @@ export const compareLinks = internalMutation({
       const { _id: accountId, stripeCustomerId = "", cutShort } = account;
       if (cutShort !== undefined)
         await ctx.scheduler.runAfter(0, internal.model.subscriptions.catchUp.recount, { accountId });
+      if (account.stripeStaleEmails !== undefined)
+        await ctx.scheduler.runAfter(0, internal.billing.stripeEvents.copyEmail, { accountId, attempt: 0 });
       const known = (await findReads(ctx, stripeCustomerId))?.subscriptions;
       const isStale = known?.some((each) => isLive(each, 0) && each.periodEndMs < nowMs - HOUR_MS) ?? true;
       if (isStale || needsModeCheck(account)) await queueStripeCheck(ctx, stripeCustomerId, nowMs);

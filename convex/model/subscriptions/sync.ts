@@ -2,7 +2,7 @@ import { type Infer, v } from "convex/values";
 import type { Stripe } from "stripe";
 import { checked, listActiveMeters } from "../../../lib/stripe/client";
 import { readPrice } from "../../../lib/stripe/price-reads";
-import { matchPrices, syncPrice } from "../../../lib/stripe/prices";
+import { matchPrices, syncPrice, syncProductName } from "../../../lib/stripe/prices";
 import { followsStripe, stripeMode } from "../../../lib/stripe/settings";
 import { internal } from "../../_generated/api";
 import type { ActionCtx } from "../../_generated/server";
@@ -17,6 +17,7 @@ export const syncedValidator = v.object({
       feature: v.union(v.string(), v.null()),
       priceId: v.union(v.string(), v.null()),
       action: v.union(v.literal("none"), v.literal("link"), v.literal("create")),
+      renamedTo: v.optional(v.string()),
       replaces: v.optional(v.object({ priceId: v.string(), subscribers: v.number() })),
     }),
   ),
@@ -54,6 +55,7 @@ export async function syncPlan(
     }
     synced.prices.push({
       feature: feature?.key ?? null,
+      renamedTo: await syncProductName(stripe, plan, wanted.feature, isDryRun),
       ...(await syncPrice(stripe, plan, { ...wanted, meterId }, isDryRun)),
     });
   }

@@ -26,6 +26,7 @@ const syncResult = z.object({
       action: z
         .enum(["none", "link", "create"])
         .describe("link: the price existed, but the plan did not list it"),
+      renamedTo: z.string().optional().describe("The new name of its product, if that had another"),
       replaces: z
         .object({ priceId: z.string(), subscribers: z.number().describe("Counted up to 1,000") })
         .optional()

@@ -1,4 +1,5 @@
 import { followsStripe, stripeMode, stripeSettings } from "../../../../lib/stripe/settings";
+import { internal } from "../../../_generated/api";
 import type { Doc, Id } from "../../../_generated/dataModel";
 import type { MutationCtx } from "../../../_generated/server";
 import { refuse } from "../../../lib/functions";
@@ -10,6 +11,8 @@ import { setFinding } from "../../reviews/findings";
  * A link that sends usage to a Stripe customer is an agreement. It overlays the account's local agreement, which has no
  * end, so usage before and after it goes to local meters and is never sent.
  */
+
+const STALE_EMAILS_MAX = 10;
 
 export function requireStripe(field: string): void {
   if (stripeSettings(process.env) === null)
@@ -35,11 +38,20 @@ export async function linkStripeCustomer(
   await ctx.db.patch(account._id, {
     stripeCustomerId,
     stripeMode: stripeCustomerId === undefined ? undefined : stripeMode(process.env),
+    stripeStaleEmails: undefined,
     isStripeIdle: isIdle,
     stripeSubscription: undefined,
     overdueSinceMs: null,
   });
   await sendUsageTo(ctx, account._id, isIdle ? undefined : stripeCustomerId, nowMs);
+  if (account.stripeStaleEmails !== undefined)
+    await setFinding(
+      ctx,
+      "stripe_email_failed",
+      { subject: account._id, accountId: account._id },
+      null,
+      nowMs,
+    );
   if (account.stripeCustomerId !== undefined)
     await setFinding(
       ctx,
@@ -49,6 +61,21 @@ export async function linkStripeCustomer(
       nowMs,
     );
   return stripeCustomerId;
+}
+
+/** Has the account's email copied to Stripe, which may still have `stale`. */
+export async function requestEmailCopy(
+  ctx: MutationCtx,
+  { _id: accountId, stripeCustomerId, stripeStaleEmails = [] }: Doc<"accounts">,
+  stale: string | null,
+): Promise<void> {
+  if (stripeCustomerId === undefined || !followsStripe(process.env)) return;
+  const emails = [...new Set([...stripeStaleEmails, stale])];
+  // Stripe has the first one unless a copy has succeeded.
+  await ctx.db.patch(accountId, {
+    stripeStaleEmails: emails.length > STALE_EMAILS_MAX ? emails.toSpliced(1, 1) : emails,
+  });
+  await ctx.scheduler.runAfter(0, internal.billing.stripeEvents.copyEmail, { accountId, attempt: 0 });
 }
 
 /** Stops or resumes sending a linked customer's usage. */

@@ -1,0 +1,99 @@
+import { type Infer, v } from "convex/values";
+import type { Stripe } from "stripe";
+import { HOUR_MS, MINUTE_MS } from "../../../lib/shared/durations";
+import { checked, connectStripe, failureOf, isKeyRefused, isMissing } from "../../../lib/stripe/client";
+import { followsStripe } from "../../../lib/stripe/settings";
+import { internal } from "../../_generated/api";
+import type { Id } from "../../_generated/dataModel";
+import { type ActionCtx, internalMutation, internalQuery } from "../../_generated/server";
+import { requestEmailCopy } from "../providers/stripe/links";
+import { setFinding } from "../reviews/findings";
+
+export const experimental_reuseContext = true;
+
+/** Copies a customer's changed email to Stripe, which sends invoices there. After these retries, the daily search tries again. */
+
+const RETRY_WAITS_MS = [MINUTE_MS, 10 * MINUTE_MS, HOUR_MS];
+
+const emailValidator = v.union(v.string(), v.null());
+const copyValidator = v.object({
+  customer: v.string(),
+  email: emailValidator,
+  stale: v.array(emailValidator),
+});
+type Copy = Infer<typeof copyValidator>;
+
+export const pending = internalQuery({
+  args: { accountId: v.id("accounts") },
+  returns: v.union(copyValidator, v.null()),
+  handler: async (ctx, { accountId }): Promise<Copy | null> => {
+    const {
+      stripeCustomerId: customer,
+      email = null,
+      stripeStaleEmails: stale,
+    } = (await ctx.db.get(accountId)) ?? {};
+    return customer === undefined || stale === undefined ? null : { customer, email, stale };
+  },
+});
+
+export async function copyEmailOf(ctx: ActionCtx, accountId: Id<"accounts">, attempt: number): Promise<void> {
+  const { emails } = internal.model.subscriptions;
+  const copy: Copy | null = await ctx.runQuery(emails.pending, { accountId });
+  if (copy === null || !followsStripe(process.env)) return;
+  let error: string | undefined;
+  try {
+    await updateUnlessEdited(connectStripe(process.env), copy);
+  } catch (thrown) {
+    const failure = failureOf(thrown);
+    const isLasting = isKeyRefused(failure.error) || (failure.kind === "rejected" && failure.isInvalid);
+    const waitMs = isLasting ? undefined : RETRY_WAITS_MS[attempt];
+    if (waitMs !== undefined) {
+      await ctx.scheduler.runAfter(waitMs, internal.billing.stripeEvents.copyEmail, {
+        accountId,
+        attempt: attempt + 1,
+      });
+      return;
+    }
+    // A review outlives the customer's deletion.
+    error = failure.error.replaceAll(/\S*@\S*/g, "(email)");
+  }
+  await ctx.runMutation(emails.finish, { accountId, customer: copy.customer, email: copy.email, error });
+}
+
+async function updateUnlessEdited(stripe: Stripe, { customer: id, email, stale }: Copy): Promise<void> {
+  try {
+    const customer = await checked(stripe.customers.retrieve(id));
+    if (customer.deleted || customer.email === email) return;
+    if (stale.some((each) => each?.toLowerCase() === customer.email?.toLowerCase()))
+      await checked(stripe.customers.update(id, { email: email ?? "" }));
+  } catch (thrown) {
+    // A wrong link has its own review.
+    if (!isMissing(thrown, "customer")) throw thrown;
+  }
+}
+
+export const finish = internalMutation({
+  args: {
+    accountId: v.id("accounts"),
+    customer: v.string(),
+    email: emailValidator,
+    error: v.optional(v.string()),
+  },
+  returns: v.null(),
+  handler: async (ctx, { accountId, customer, email, error }): Promise<null> => {
+    const account = await ctx.db.get(accountId);
+    if (account?.stripeCustomerId !== customer) return null;
+    // The email has changed again, and this write can have reached Stripe after the newer one.
+    if (account.email !== email) await requestEmailCopy(ctx, account, email);
+    else if (error === undefined) await ctx.db.patch(accountId, { stripeStaleEmails: undefined });
+    const isFailing = error !== undefined && account.stripeStaleEmails !== undefined;
+    await setFinding(
+      ctx,
+      "stripe_email_failed",
+      { subject: accountId, accountId },
+      isFailing ? { error } : null,
+      Date.now(),
+    );
+    return null;
+  },
+});
