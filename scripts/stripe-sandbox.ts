@@ -6,6 +6,7 @@ import { connectStripe, failureOf } from "../lib/stripe/client.ts";
 import { checkSandbox } from "../lib/doctor/sandbox.ts";
 import { checkCheckout } from "../lib/doctor/sandbox-checkout.ts";
 import { checkInvoicing } from "../lib/doctor/sandbox-invoices.ts";
+import { checkItems } from "../lib/doctor/sandbox-items.ts";
 import { checkSubscriptions } from "../lib/doctor/sandbox-subscriptions.ts";
 import { isSandboxKey, stripeSettings } from "../lib/stripe/settings.ts";
 import { readEnvFile } from "./stack/env-file.ts";
@@ -17,7 +18,7 @@ const OPTIONS = {
 } as const;
 
 const USAGE = `npm run stripe-sandbox -- [options]: tests Holdfast's assumptions about Stripe in your sandbox.
-HOLDFAST_STRIPE_KEY must be a test key. The command creates a meter, customers, prices and test clocks named
+HOLDFAST_STRIPE_KEY must be a test key. The command creates a meter, customers, prices, a coupon and test clocks named
 holdfast_check_…, and leaves only the deactivated meter and the prices with their products. Exits with 1 if a check fails.`;
 
 await runCommand("stripe-sandbox", USAGE, OPTIONS, async (options) => {
@@ -44,6 +45,7 @@ await runCommand("stripe-sandbox", USAGE, OPTIONS, async (options) => {
       checkCheckout,
       checkSubscriptions,
       checkInvoicing,
+      checkItems,
     );
   } catch (error) {
     throw new CliError(failureOf(error).error);

@@ -2,10 +2,10 @@ import { Stripe } from "stripe";
 import { type Session, sellPack, sellPlan } from "../stripe/checkout.ts";
 import { CHECKOUT_DEFAULTS } from "../stripe/checkout-settings.ts";
 import { failureOf } from "../stripe/client.ts";
-import { type Finding, ok } from "./report.ts";
+import { failed, type Finding, ok } from "./report.ts";
 import { assumption, createPrice, type SandboxRun } from "./sandbox-run.ts";
 
-/** Opens both kinds of Checkout. Stripe does not document whether every account lets a session turn Managed Payments off. */
+/** Opens both kinds of Checkout, and the portal. Stripe does not document whether every account lets a session turn Managed Payments off. */
 export async function checkCheckout(run: SandboxRun, meterId: string): Promise<void> {
   const { stripe, name, onStep } = run;
   const items = [
@@ -23,6 +23,7 @@ export async function checkCheckout(run: SandboxRun, meterId: string): Promise<v
   try {
     onStep({ name: "Checkout for a plan", ...(await opens(run, sellPlan(stripe, checkout, items))) });
     onStep({ name: "Checkout for a pack", ...(await opens(run, sellPack(stripe, checkout, pack))) });
+    onStep({ name: "portal", ...(await opensPortal(run, customer, checkout.successUrl)) });
   } finally {
     await stripe.customers.del(customer);
   }
@@ -38,4 +39,18 @@ async function opens({ stripe }: SandboxRun, opening: Promise<Session>): Promise
   }
   await stripe.checkout.sessions.expire(session.id);
   return ok("Stripe opened a session without Managed Payments");
+}
+
+async function opensPortal({ stripe }: SandboxRun, customer: string, returnUrl: string): Promise<Finding> {
+  try {
+    await stripe.billingPortal.sessions.create({ customer, return_url: returnUrl });
+    return ok("Stripe opened a session");
+  } catch (thrown) {
+    if (!(thrown instanceof Stripe.errors.StripeInvalidRequestError)) throw thrown;
+    return failed(
+      "stripe_portal_missing",
+      failureOf(thrown).error,
+      "save the customer portal's settings in Stripe",
+    );
+  }
 }

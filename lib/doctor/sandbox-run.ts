@@ -103,7 +103,7 @@ export async function subscribe(
   { stripe, name }: SandboxRun,
   clock: TestClock,
   prices: readonly string[],
-  more: Pick<Stripe.SubscriptionCreateParams, "automatic_tax"> = {},
+  more: Pick<Stripe.SubscriptionCreateParams, "automatic_tax" | "discounts"> = {},
 ): Promise<{ customer: string; subscription: Stripe.Subscription }> {
   const card = "pm_card_visa";
   const { id: customer } = await stripe.customers.create({

@@ -5,7 +5,7 @@ import { subscriptionOf } from "./invoices.ts";
 import { addPendingItem, oneOffLine } from "./lines.ts";
 import { creditNoteParams, invoiceItemParams } from "./params.ts";
 import { hasEnded } from "./subscriptions.ts";
-import { flag, found, optional, page, paging, Refusal, text } from "./wire.ts";
+import { flag, found, integer, optional, page, paging, Refusal, text } from "./wire.ts";
 
 export const INVOICE_ROUTES: Readonly<Record<string, Handler<unknown>>> = {
   "GET invoices": route(
@@ -51,6 +51,16 @@ export const INVOICE_ROUTES: Readonly<Record<string, Handler<unknown>>> = {
     item.internal.subscription = id ?? null;
     return item;
   }),
+  // A coupon has the id of its discount, which subscriptions keep after the coupon is deleted.
+  "POST coupons": route(
+    z.strictObject({ name: text, percent_off: integer, duration: z.literal("forever") }),
+    (account, params) => ({ id: account.addDiscount(params.percent_off), object: "coupon", ...params }),
+  ),
+  "DELETE coupons/:id": route(none, ({ discounts }, _, id) => ({
+    id: found(discounts, "coupon", id).id,
+    object: "coupon",
+    deleted: true,
+  })),
   "GET invoice_payments": route(
     optional({
       ...paging,

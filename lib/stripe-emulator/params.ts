@@ -61,6 +61,7 @@ export const subscribeParams = optional({
   billing_mode: billingMode,
   collection_method: z.literal("send_invoice"),
   days_until_due: integer,
+  discounts: arrayOf(z.strictObject({ coupon: text })),
 }).extend({ customer: text, items: arrayOf(item) });
 
 export const updateParams = optional({

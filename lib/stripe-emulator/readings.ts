@@ -2,6 +2,10 @@
 export const DEFAULT_READINGS = {
   /** An update that is invoiced at once bills the outstanding usage, even if it changes only the fee or the seats. */
   feeUpdateBillsUsage: false,
+  /** The invoice of a pending update takes the items that were already pending. */
+  pendingUpdateTakesItems: false,
+  /** A cancellation without a last invoice leaves the subscription's pending items, instead of deleting them. */
+  cancellationKeepsItems: false,
   /** An update counts the meter events of the last minute. Otherwise no invoice bills them. */
   updateSeesRecentUsage: true,
   /** The line of a replaced metered price ends with the period, instead of at the change. */

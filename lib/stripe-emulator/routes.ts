@@ -209,6 +209,7 @@ const ROUTES: Readonly<Record<string, Handler<unknown>>> = {
       automaticTax: params.automatic_tax?.enabled,
       billingMode: params.billing_mode?.type,
       daysUntilDue: params.days_until_due,
+      discounts: params.discounts?.map(({ coupon }) => found(account.discounts, "coupon", coupon).id),
     }),
   ),
   "GET subscriptions": route(

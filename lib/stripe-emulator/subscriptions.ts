@@ -128,7 +128,7 @@ export function updateSubscription(
         subscription,
         "subscription_update",
         lines,
-        isPending ? [] : pendingItemsOf(account, subscription),
+        isPending && !account.readings.pendingUpdateTakesItems ? [] : pendingItemsOf(account, subscription),
       )
     : null;
   if (invoice && isPending) {
@@ -172,7 +172,10 @@ export function endSubscription(account: Account, subscription: Subscription, is
   );
   if (!isInvoiced)
     account.invoiceItems = account.invoiceItems.filter(
-      (item) => item.invoice !== null || item.internal.subscription !== subscription.id,
+      (item) =>
+        account.readings.cancellationKeepsItems ||
+        item.invoice !== null ||
+        item.internal.subscription !== subscription.id,
     );
   else if (pending.length + linesOf(account, usage).length > 0)
     draftInvoice(account, subscription, "subscription_cycle", usage, pending);

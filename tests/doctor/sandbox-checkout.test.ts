@@ -9,10 +9,16 @@ const PARAMETER = "managed_payments[enabled]";
 
 test.each<[string, (form: URLSearchParams) => void, Step["kind"], string[]]>([
   ["turns Managed Payments off", () => undefined, "ok", ["expired", "expired"]],
-  ["ignores the parameter", (form) => form.delete(PARAMETER), "failed", []],
-  ["refuses the parameter", (form) => form.has(PARAMETER) && form.set("unknown", "1"), "failed", []],
+  ["ignores the parameter, and has no portal", (form) => form.delete(PARAMETER), "failed", []],
+  [
+    "refuses the parameter, and has no portal",
+    (form) => form.has(PARAMETER) && form.set("unknown", "1"),
+    "failed",
+    [],
+  ],
 ])("the Checkout checks of a sandbox that %s", async (_title, quirk, kind, sessions) => {
   const stripe = new StripeEmulator(Date.now);
+  if (kind === "failed") stripe.portalConfigurations = [];
   const fetching = vi.spyOn(globalThis, "fetch").mockImplementation((input, init) => {
     const form = new URLSearchParams(typeof init?.body === "string" ? init.body : "");
     quirk(form);
@@ -31,7 +37,7 @@ test.each<[string, (form: URLSearchParams) => void, Step["kind"], string[]]>([
     },
     stripe.addMeter("check").id,
   );
-  expect(steps).toMatchObject([{ kind }, { kind }]);
+  expect(steps).toMatchObject([{ kind }, { kind }, { name: "portal", kind }]);
   expect(stripe.sessions.map(({ status }) => status)).toEqual(sessions);
   expect(stripe.customers).toMatchObject([{ deleted: true }]);
 });
