@@ -14,7 +14,7 @@ const weightsValidator = v.object({
 });
 export type Weights = Infer<typeof weightsValidator>;
 
-/** After a client disconnects, `finish` reads the whole answer and `cancel` ends the call. `auto` is a released name for `finish`. */
+/** After a client disconnects, `auto` and `finish` read the whole answer, and `cancel` ends the call. */
 const onDisconnectValidator = v.union(v.literal("auto"), v.literal("finish"), v.literal("cancel"));
 
 /** A model that an operator offers through the gateway. */
@@ -45,8 +45,8 @@ export const modelValidator = storedModelValidator.extend({
 export type Model = Infer<typeof modelValidator>;
 
 export function withDefaults(model: StoredModel): Model {
-  const { maxInputTokens = MAX_INPUT_TOKENS_DEFAULT, onDisconnect } = model;
-  return { ...model, maxInputTokens, onDisconnect: onDisconnect === "cancel" ? "cancel" : "finish" };
+  const { maxInputTokens = MAX_INPUT_TOKENS_DEFAULT, onDisconnect = "auto" } = model;
+  return { ...model, maxInputTokens, onDisconnect };
 }
 
 export const MODELS_MAX = 500;

@@ -3797,7 +3797,7 @@ export interface Operations {
        */
       maxInputTokens?: number;
       /**
-       * After a client disconnects, finish (the default) reads the whole answer and bills its reported usage, and cancel ends the call at once and bills an estimate. auto is saved as finish
+       * After a client disconnects, auto (the default) and finish read the whole answer and bill its reported usage, and cancel ends the call at once and bills an estimate
        */
       onDisconnect?: "auto" | "finish" | "cancel";
       /**
@@ -4384,7 +4384,7 @@ export interface Operations {
            */
           maxInputTokens?: number;
           /**
-           * After a client disconnects, finish (the default) reads the whole answer and bills its reported usage, and cancel ends the call at once and bills an estimate. auto is saved as finish
+           * After a client disconnects, auto (the default) and finish read the whole answer and bill its reported usage, and cancel ends the call at once and bills an estimate
            */
           onDisconnect?: "auto" | "finish" | "cancel";
           /**

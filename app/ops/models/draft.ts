@@ -60,7 +60,7 @@ export function draftOf(model: Model | null): Draft {
     upstreamModel: model === null || model.upstreamModel === model.name ? "" : model.upstreamModel,
     maxOutputTokens: String(model?.maxOutputTokens ?? MAX_OUTPUT_TOKENS_DEFAULT),
     maxInputTokens: String(model?.maxInputTokens ?? MAX_INPUT_TOKENS_DEFAULT),
-    onDisconnect: model?.onDisconnect ?? "finish",
+    onDisconnect: model?.onDisconnect ?? "auto",
     capField: model === null || model.capField === defaultCapField(model.baseUrl) ? "" : model.capField,
     feature: model?.feature ?? FEATURE_TOKENS,
     cost: model === null ? "own" : model.cost === undefined ? "none" : model.costSource ? "copied" : "own",

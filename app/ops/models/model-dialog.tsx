@@ -260,7 +260,9 @@ function AdvancedFields({ form: { draft, errors, bind } }: { form: Form }): Reac
           <option>max_completion_tokens</option>
         </SelectField>
         <SelectField label="After a caller disconnects" className="col-span-2" {...bind("onDisconnect")}>
-          <option value="finish">Finish and bill exact usage</option>
+          <option value={draft.onDisconnect === "finish" ? "finish" : "auto"}>
+            Finish and bill exact usage
+          </option>
           <option value="cancel">Cancel and bill an estimate</option>
         </SelectField>
       </div>

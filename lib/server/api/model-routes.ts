@@ -55,7 +55,7 @@ export const modelBody = z.strictObject({
   onDisconnect: onDisconnect
     .optional()
     .describe(
-      "After a client disconnects, finish (the default) reads the whole answer and bills its reported usage, and cancel ends the call at once and bills an estimate. auto is saved as finish",
+      "After a client disconnects, auto (the default) and finish read the whole answer and bill its reported usage, and cancel ends the call at once and bills an estimate",
     ),
   upstreamModel: text(1_000).optional().describe("The model's name at the server. Defaults to its name here"),
   capField: capField

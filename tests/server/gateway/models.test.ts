@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import { defaultCapField, type StoredModel, withDefaults } from "../../../lib/gateway/model.ts";
+import { defaultCapField } from "../../../lib/gateway/model.ts";
 import { openGateway } from "./harness.ts";
 
 test.each([
-  [{}, { maxInputTokens: 200_000, onDisconnect: "finish" }],
-  [{ onDisconnect: "auto" }, { onDisconnect: "finish" }],
+  [{}, { maxInputTokens: 200_000, onDisconnect: "auto" }],
+  [{ onDisconnect: "auto" }, { onDisconnect: "auto" }],
   [{ onDisconnect: "cancel" }, { onDisconnect: "cancel" }],
   [
     { maxInputTokens: 8_000, onDisconnect: "finish" },
@@ -14,10 +14,6 @@ test.each([
   const { putModel, operator } = await openGateway();
   expect((await putModel("gpt", fields)).model).toMatchObject(expected);
   expect((await operator("GET /models")).models[1]).toMatchObject(expected);
-});
-
-test('a model that a release stored with onDisconnect: "auto" finishes its calls', () => {
-  expect(withDefaults({ onDisconnect: "auto" } as StoredModel).onDisconnect).toBe("finish");
 });
 
 test.each([
