@@ -67,10 +67,10 @@ export function billed(
   // Registered now, while a serverless host still accepts it.
   waitUntil(settled);
   let ended: Promise<void> | undefined;
-  const endWith = (outcome: Outcome, settle: () => Promise<void>): Promise<void> => {
+  const end: BilledCall["end"] = (outcome, reported) => {
     if (ended !== undefined) return ended;
     // It computes the bill before its first wait.
-    const ordinary = settle();
+    const ordinary = call.settle(outcome, reported);
     const usage = { accountId, jobId: job.id ?? "", outcome, ...call.bill() };
     const settlement = settlements.follow(usage, ordinary, deps);
     void settlement.ended.then(markSettled);
@@ -83,8 +83,8 @@ export function billed(
     allowedSearches: call.allowedSearches,
     output,
     chargeEvery,
-    end: (outcome, usage) => endWith(outcome, () => call.settle(outcome, usage)),
-    endRejected: () => endWith("failed", () => job.settle("failed")),
+    end,
+    endRejected: () => end("failed", { isProviderFault: true }),
     onStopped(stop) {
       job.signal.addEventListener("abort", () => {
         const reason: unknown = job.signal.reason;

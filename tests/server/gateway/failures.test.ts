@@ -77,10 +77,11 @@ test.each<[keyof typeof REQUESTS, string, Script, number]>([
   expect(await billed()).toMatchObject({ status: "failed", usedUnits });
 });
 
-test.each([
-  ["the gateway times out", 1_500, false],
-  ["the provider gives up", 20_000, true],
-])("a client that stops reading until %s gets no cache discount", async (_name, silenceMs, givesUp) => {
+test.each<[string, number, Script]>([
+  ["the gateway times out", 1_500, () => undefined],
+  ["the provider gives up", 20_000, (response) => response.destroy()],
+  ["the provider reports an error", 20_000, (response) => response.end(sse({ error: { message: "slow" } }))],
+])("a client that stops reading until %s gets no cache discount", async (_name, silenceMs, giveUp) => {
   const { post, upstream, billed } = await open({ silenceMs });
   let stalls = 0;
   upstream.script = async (response) => {
@@ -89,11 +90,12 @@ test.each([
       if (response.write(`: ${"x".repeat(65_536)}\n\n`)) continue;
       stalls += await Promise.race([once(response, "drain").then(() => 0), sleep(1_500, 1)]);
     }
-    if (givesUp) response.destroy();
+    giveUp(response);
   };
   const response = await post("/chat/completions", REQUESTS["/chat/completions"]);
+  const sent = upstream.requests[0]!.response;
   await expect
-    .poll(() => stalls > 0 && upstream.requests[0]!.response.destroyed, { timeout: 20_000 })
+    .poll(() => stalls > 0 && (sent.destroyed || sent.writableEnded), { timeout: 20_000 })
     .toBe(true);
   await response.text();
   expect(await billed()).toMatchObject({ status: "failed", usedUnits: FULL + 10 });
