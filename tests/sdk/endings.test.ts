@@ -5,6 +5,7 @@ import { afterAll, afterEach, describe, expect, onTestFinished, test, vi } from 
 import { z } from "zod";
 import type { MiddlewareOptions, ModelUsage } from "../../lib/sdk/ai/index.ts";
 import type { Job } from "../../lib/sdk/index.ts";
+import { HOUR_MS } from "../../lib/shared/durations.ts";
 import { AI_VERSIONS, gatedModel } from "./gated-model.ts";
 import { startProxiedHoldfast } from "./holdfast-server.ts";
 import { INPUT_TOKENS, type Reply, startModel, WORD } from "./model-server.ts";
@@ -109,6 +110,23 @@ const ENDINGS: Ending[] = [
       call.server.release();
     },
     jobs: [["failed", 0]],
+  },
+  {
+    name: "abort, and then a model that hangs for an hour",
+    replies: [{ pause: true }],
+    async act(call) {
+      const consumed = call.stream().consumeStream();
+      await call.progressCharged();
+      const timers = vi.spyOn(globalThis, "setTimeout");
+      onTestFinished(() => timers.mockRestore());
+      call.abort.abort();
+      await consumed;
+      const deadlines = timers.mock.calls.filter(([, delayMs]) => delayMs === HOUR_MS);
+      for (const [expire] of deadlines) expire();
+      return deadlines.length;
+    },
+    result: 1,
+    jobs: [["cancelled", ESTIMATED, "estimated"]],
   },
   ...[1_500, { stepMs: 1_500 }, { chunkMs: 500 }].map((timeout): Ending => ({
     name: `a timeout of ${JSON.stringify(timeout)}`,

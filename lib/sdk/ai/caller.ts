@@ -1,3 +1,5 @@
+import { limitReadOn } from "../metering/model-call.ts";
+
 /** Separates the caller of a stream from its model call, which can outlive it. */
 
 export interface Caller {
@@ -6,19 +8,22 @@ export interface Caller {
   /** Rejects with the reason of an abort that did not end the model call. */
   readonly left: Promise<never>;
   readonly readOn: () => void;
+  /** Call it when the model call has ended. */
   readonly release: () => void;
 }
 
 export function watchCaller(signal: AbortSignal | undefined): Caller {
   const stop = new AbortController();
   let readsOn = false;
+  let clearLimit: (() => void) | undefined;
   let leave: (reason: unknown) => void;
   const left = new Promise<never>((_, reject) => (leave = reject));
   const onAbort = (): void => {
     const reason: unknown = signal?.reason;
-    // A timeout exists to end a model that hangs, whose hold would otherwise be renewed without end.
-    if (readsOn && (reason as Error | undefined)?.name !== "TimeoutError") leave(reason);
-    else stop.abort(reason);
+    // A timeout exists to end a model that hangs.
+    if (!readsOn || (reason as Error | undefined)?.name === "TimeoutError") return stop.abort(reason);
+    clearLimit = limitReadOn((timeout) => stop.abort(timeout));
+    leave(reason);
   };
   if (signal?.aborted) onAbort();
   signal?.addEventListener("abort", onAbort);
@@ -26,7 +31,10 @@ export function watchCaller(signal: AbortSignal | undefined): Caller {
     stopSignal: stop.signal,
     left,
     readOn: () => void (readsOn = true),
-    release: () => signal?.removeEventListener("abort", onAbort),
+    release() {
+      signal?.removeEventListener("abort", onAbort);
+      clearLimit?.();
+    },
   };
 }
 

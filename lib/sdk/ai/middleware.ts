@@ -49,22 +49,23 @@ export function holdfastMiddleware(options: MiddlewareOptions): LanguageModelMid
     },
     async wrapStream({ model, params }) {
       const caller = watchCaller(params.abortSignal);
-      try {
-        const call = await begin(options, model, { ...params, abortSignal: caller.stopSignal });
-        // No estimate knows the input that a provider's tools add.
-        if (options.onDisconnect !== "cancel" || params.tools?.some(({ type }) => type === "provider"))
-          caller.readOn();
-        const started = request(call, () => model.doStream(call.params)).then((result) => ({
-          ...result,
-          stream: eagerStream<StreamPart>(caller.left, (emit) =>
+      const start = async (): Promise<Awaited<ReturnType<typeof model.doStream>>> => {
+        try {
+          const call = await begin(options, model, { ...params, abortSignal: caller.stopSignal });
+          // No estimate knows the input that a provider's tools add.
+          if (options.onDisconnect !== "cancel" || params.tools?.some(({ type }) => type === "provider"))
+            caller.readOn();
+          const result = await request(call, () => model.doStream(call.params));
+          const stream = eagerStream<StreamPart>(caller.left, (emit) =>
             drain(options, call, result.stream, emit).finally(caller.release),
-          ),
-        }));
-        return await Promise.race([started, caller.left]);
-      } catch (error) {
-        caller.release();
-        throw error;
-      }
+          );
+          return { ...result, stream };
+        } catch (error) {
+          caller.release();
+          throw error;
+        }
+      };
+      return await Promise.race([start(), caller.left]);
     },
   };
 }

@@ -14,6 +14,18 @@ import { anthropicUsage, openAiUsage, valueAt } from "./usage-formats.ts";
  */
 export const SETTLE_WAIT_MS = 5_000;
 
+/** The longest answers take less. Without this limit, a model that hangs would keep its hold after its caller has left. */
+const READ_ON_MS_MAX = 3_600_000;
+
+/** Calls `stop` if a call is still running long after its caller has left, unless the returned function was called. */
+export function limitReadOn(stop: (reason: Error) => void): () => void {
+  const timer = setTimeout(
+    () => stop(new DOMException("The model did not finish after its caller left.", "TimeoutError")),
+    READ_ON_MS_MAX,
+  );
+  return () => clearTimeout(timer);
+}
+
 export interface MeteringOptions extends Pick<
   JobOptions,
   "customer" | "feature" | "kind" | "metadata" | "leaseMs" | "failOpen" | "waitUntil"

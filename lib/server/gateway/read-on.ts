@@ -1,3 +1,5 @@
+import { limitReadOn } from "../../sdk/metering/model-call.ts";
+
 export class ClientLeft extends Error {
   override readonly name = "ClientLeft";
 }
@@ -32,7 +34,9 @@ export class ReadOn {
     // Some servers keep the connection open after the last event. Cancelling a finished answer would only lose its usage.
     if (this.#isEnded || (cancels && !this.#answer.isFinished)) return this.#cancel(new ClientLeft());
     onAbandoned();
-    const cut = outlive(new Promise<void>((resolve) => (this.#onEnd = resolve)));
+    const cut = outlive(
+      new Promise<void>((resolve) => (this.#onEnd = resolve)).then(limitReadOn(this.#cancel)),
+    );
     cut.addEventListener("abort", () => this.#cancel(cut.reason as Error));
   }
 

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { HOUR_MS } from "../../../lib/shared/durations.ts";
 import { type Gateway, HI, json, openGateway, type Script, sse, stream } from "./harness.ts";
 
 /** Estimated as 100,005 tokens. */
@@ -141,6 +142,16 @@ test.each<[string, stream: boolean, before: Script, after: Script, cut: number, 
   after(response);
   expect(await drained).toBe(cut);
   expect(await gateway.billed()).toMatchObject(bill);
+});
+
+test("a call that has not ended an hour after its client left is cut, and releases its hold", async () => {
+  const gateway = await openGateway({ silenceMs: 2 * HOUR_MS });
+  const timers = vi.spyOn(globalThis, "setTimeout");
+  onTestFinished(() => timers.mockRestore());
+  const response = await leave(gateway, { content: "Hi" }, stream([text(5)], "hang"));
+  for (const [expire, delayMs] of timers.mock.calls) if (delayMs === HOUR_MS) expire();
+  await expect.poll(() => response.destroyed).toBe(true);
+  expect(await gateway.billed()).toMatchObject({ status: "failed", usedUnits: 10, estimated: true });
 });
 
 test("ending the job stops a call whose client has left", async () => {
