@@ -2,7 +2,7 @@ import { v } from "convex/values";
 import { marginOf, marginValidator } from "../../lib/business/margin";
 import { operatorQuery } from "../lib/functions";
 import { findAccount } from "../lib/lookups";
-import { readFigures } from "../model/dashboard/figures";
+import { readRevenue } from "../model/dashboard/figures";
 import { countCalls, totalsWithCalls } from "../model/dashboard/modelCosts";
 import { GateState } from "../model/gate/state";
 import { findRollup, findRollupState } from "../model/records/customerIndex";
@@ -39,7 +39,7 @@ export const ofCustomer = operatorQuery({
     if (counted.isCounting && row?.callTally?.cycle === state.cycle.name)
       return { ...marginOf(row.totals), cycleEndMs };
     const current = await readBilledStatement(ctx, account, undefined, state.nowMs);
-    const { totals } = await readFigures(state, current);
+    const totals = await readRevenue(state, current);
     return { ...marginOf(totalsWithCalls(current.statement, totals, counted)), cycleEndMs };
   },
 });

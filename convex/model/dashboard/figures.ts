@@ -9,7 +9,13 @@ import {
   nearestGauge,
   shareOf,
 } from "../../../lib/business/limit-status";
-import { largestFirst, sumByCurrency, sumByKey, withoutEmpty } from "../../../lib/business/totals";
+import {
+  largestFirst,
+  sumByCurrency,
+  sumByKey,
+  type Totals,
+  withoutEmpty,
+} from "../../../lib/business/totals";
 import { sumUnits } from "../../../lib/gate/audit";
 import type { LimitRow } from "../../../lib/gate/limit-cache";
 import { usageOf } from "../../../lib/ledger/parts";
@@ -30,7 +36,7 @@ interface Standing {
   readonly status: CustomerStatus;
   readonly gauge: Gauge | null;
   readonly balances: readonly FeatureBalance[];
-  /** When a used cap window ends or a grant expires. */
+  /** When a used or exhausted cap window ends or a grant expires. */
   readonly endsMs: readonly number[];
 }
 
@@ -57,7 +63,7 @@ export async function readStanding(state: GateState): Promise<Standing> {
     });
     endsMs.push(
       ...grants.map((grant) => grant.expiresAtMs),
-      ...caps.filter((cap) => cap.usedUnits > 0).map((cap) => cap.resetsAtMs),
+      ...caps.filter((cap) => cap.usedUnits > 0 || cap.isExhausted).map((cap) => cap.resetsAtMs),
     );
   }
   const gauge = nearestGauge(balances);
@@ -73,27 +79,37 @@ function lastKnownLimit(row: LimitRow | null): FeatureBalance["limitUnits"] {
   return row.readAtMs < (row.refreshRequiredAtMs ?? 0) ? "unknown" : row.limitUnits;
 }
 
-/** `dueAtMs` is when time alone changes the figures. A customer without usage or expiring grants has none. */
+/** The totals that a margin needs. It reads no refusals, so a live query of it does not run again for each one. */
+export async function readRevenue(state: GateState, { statement, billed }: BilledStatement): Promise<Totals> {
+  return {
+    charges: sumByCurrency([...billed, ...statement.fees, ...statement.adjustments]),
+    prepaid: {},
+    counts: billed.some(({ amount }) => amount === null) ? { unpriced: "1" } : {},
+    ...(await revenuePartsOf(state, statement)),
+  };
+}
+
+/** `dueAtMs` is when time alone changes the figures. A customer without usage, a block or expiring grants has none. */
 export async function readFigures(
   state: GateState,
-  { statement, billed }: BilledStatement,
+  current: BilledStatement,
 ): Promise<Figures & { dueAtMs: number | null }> {
+  const { statement } = current;
   const { status, gauge, balances, endsMs } = await readStanding(state);
-  const charges = sumByCurrency([...billed, ...statement.fees, ...statement.adjustments]);
-  const parts = await revenuePartsOf(state, statement);
+  const revenue = await readRevenue(state, current);
   const prepaid = sumByKey(balances.map((each) => [each.feature, String(each.prepaidLeftUnits)]));
-  const counts = { [status]: "1", ...(billed.some(({ amount }) => amount === null) && { unpriced: "1" }) };
-  const [largest] = largestFirst(charges);
-  const hasUsage = balances.some((each) => each.usedUnits + each.prepaidUsedUnits > 0);
+  const counts = { [status]: "1", ...revenue.counts };
+  const [largest] = largestFirst(revenue.charges);
+  const hasActivity = balances.some((each) => each.usedUnits + each.prepaidUsedUnits > 0 || each.isExhausted);
   const isEditPending = ((await state.plan())?.deferredAtMs ?? -Infinity) >= state.cycle.startMs;
   const changesMs =
-    hasUsage || !isEmptyStatement(statement) || isEditPending || parts.packs
+    hasActivity || !isEmptyStatement(statement) || isEditPending || revenue.packs
       ? [...endsMs, state.cycle.endMs]
       : endsMs;
   return {
     status,
     gauge,
-    totals: { charges, prepaid, counts, ...parts, ...withoutEmpty({ plans: await planPartOf(state) }) },
+    totals: { ...revenue, prepaid, counts, ...withoutEmpty({ plans: await planPartOf(state) }) },
     currency: largest?.[0] ?? null,
     amount: Number(largest?.[1] ?? 0),
     usedUnits: statement.lines.reduce((total, line) => total + usageOf(line) - line.correctionUnits, 0),

@@ -8,7 +8,7 @@ import { featureUsageValidator } from "./featureUsage";
 
 const isExhausted = v.optional(v.literal(true));
 
-export const markedUsageValidator = featureUsageValidator.extend({
+export const markedUsageValidator = featureUsageValidator.omit("caps").extend({
   isExhausted,
   caps: v.array(featureUsageValidator.fields.caps.element.extend({ isExhausted })),
 });

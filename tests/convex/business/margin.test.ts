@@ -1,4 +1,4 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { DAY_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
 import { screensOf } from "../../helpers/business.ts";
 import { openProduct } from "../../helpers/product.ts";
@@ -62,6 +62,19 @@ test("the margin leaves out customers with an unknown cost or another currency",
     margin: { charges: "42", amount: "41.5" },
     excluded: cases.map(([reason]) => ({ reason, count: 1 })),
   });
+});
+
+test("the gate's admissions and a customer's margin do not read refusals", async () => {
+  const { customer, query, backend } = await openBusiness();
+  const acme = await customer("acme", { limits: { tokens: 100 } });
+  expect((await acme("POST /jobs", { key: "large", units: 200 })).code).toBe("limit_reached");
+  const { storage, catalog } = backend.engine.runtime;
+  const indexes = catalog.find("refusals")!.indexes.map(({ id }) => id);
+  const scan = vi.spyOn(storage, "scanIndex");
+  const scans = () => scan.mock.calls.filter(([index]) => indexes.includes(index)).length;
+  expect((await acme("POST /jobs", { key: "small", units: 1 })).job.status).toBe("running");
+  await query("calls/costs:ofCustomer", { accountId: acme.accountId });
+  expect(scans()).toBe(0);
 });
 
 test("the margin leaves out a customer with a price that only Stripe knows", async () => {

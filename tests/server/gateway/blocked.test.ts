@@ -7,6 +7,7 @@ const LIMIT = { limits: { tokens: 50_000 } };
 const CAP = { limits: { tokens: null }, caps: [{ key: "day", units: 50_000, per: "day" }] };
 
 const FIVE: number[] = Array(5).fill(40_000);
+const OVERSIZED: number[] = Array(3).fill(60_000);
 
 /** A number is a call with that many words. */
 test.each<
@@ -14,7 +15,7 @@ test.each<
     string,
     terms: object,
     left: number,
-    steps: (number | "pack" | "day" | "hold")[],
+    steps: (number | "pack" | "day" | "month" | "hold")[],
     reason: string | undefined,
   ]
 >([
@@ -32,6 +33,9 @@ test.each<
   ["two refusals with half of the limit left", LIMIT, 25_000, [40_000, 40_000], undefined],
   ["five refusals with half of the limit left", LIMIT, 25_000, FIVE, "limit"],
   ["five refusals with half of a cap left", CAP, 25_000, FIVE, "cap"],
+  ["three refusals without any usage", LIMIT, 50_000, OVERSIZED, "limit"],
+  ["three refusals without any usage, and a new cycle", LIMIT, 50_000, [...OVERSIZED, "month"], undefined],
+  ["three refusals under an unused cap, and a new day", CAP, 50_000, [...OVERSIZED, "day"], undefined],
   ["five refusals and a call that fits", LIMIT, 25_000, [...FIVE, 1], undefined],
   [
     "five refusals and a call that fits both",
@@ -64,10 +68,11 @@ test.each<
       await backend.action("rollups:run");
     };
     await service("PUT /customers/acme", terms);
-    await acme("POST /usage/events", { events: [{ key: "e", units: 50_000 - left }] });
+    if (left < 50_000) await acme("POST /usage/events", { events: [{ key: "e", units: 50_000 - left }] });
     upstream.script = json({ usage: { prompt_tokens: 10, completion_tokens: 5 } });
     for (const step of steps) {
       if (step === "day") await pass(DAY_MS);
+      else if (step === "month") await pass(32 * DAY_MS);
       else if (step === "hold") assert((await acme("POST /jobs", { key: "hold", units: 1_000 })).job);
       else if (step === "pack") await service("PUT /customers/acme/grants/p", { units: 10_000 });
       else
