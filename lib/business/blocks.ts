@@ -19,7 +19,7 @@ export interface FeatureState {
 /** `untilMs` is null if time alone does not end it. */
 export type FeatureBlock = { readonly untilMs: number | null } & (
   | { readonly reason: "limit" | "no_allowance" }
-  | { readonly reason: "cap"; readonly cap: CapView }
+  | { readonly reason: "cap"; readonly cap: FeatureState["caps"][number] }
 );
 
 export const prepaidLeftOf = ({ grants }: FeatureState): number =>

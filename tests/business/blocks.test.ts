@@ -59,6 +59,32 @@ test.each([
   ).toBe(tone);
 });
 
+test.each<[string, object, RegExp]>([
+  ["a spent limit", { usedUnits: 100 }, /limit is reached New requests/],
+  [
+    "half of a limit",
+    { usedUnits: 50, isExhausted: true },
+    /too little of this cycle's limit.* Requests of that size/,
+  ],
+  [
+    "a small prepaid balance",
+    { limit: null, grants, isExhausted: true },
+    /too little of your prepaid balance/,
+  ],
+  ["half of a cap", { caps: [cap(1, { usedUnits: 1, isExhausted: true })] }, /too little of the cap/],
+  ["a spent cap", { isExhausted: true, caps: [cap(33)] }, /the cap of .* is reached/],
+])("the hosted page says whether anything is left of %s", (_name, state, expected) => {
+  const usage = {
+    plan: "pro",
+    isPaused: false,
+    overdue: null,
+    seller: {},
+    features: [{ ...STATE, ...state }],
+  };
+  const [notice] = statusOf(usage as never, String).notices;
+  expect(`${notice?.title} ${notice?.text}`).toMatch(expected);
+});
+
 test.each([
   ["a renewal", null, null, /^null$/],
   ["a trial", 7, null, /trial ends on 7.*\$200\.00 a year/],

@@ -65,11 +65,13 @@ export function statusOf(
     const block = blockOf(feature);
     if (block === null) continue;
     const until = block.untilMs === null ? "your plan or balance changes" : formatTime(block.untilMs);
+    const hasRemainder = (block.reason === "cap" ? block.cap : feature).isExhausted === true;
+    const requests = hasRemainder ? "Requests of that size" : "New requests";
     found.push({
-      name: block.reason === "cap" ? "Cap reached" : "Limit reached",
+      name: hasRemainder ? "Too little left" : block.reason === "cap" ? "Cap reached" : "Limit reached",
       tone: isOfMember(block) ? "warn" : "bad",
-      title: `${feature.name}: ${reasonOf(block)}`,
-      text: `${isOfMember(block) ? "Requests under this cap" : "New requests"} are refused until ${until}.`,
+      title: `${feature.name}: ${hasRemainder ? `too little of ${allowanceOf(block)} is left for your recent requests` : reasonOf(block)}`,
+      text: `${requests}${isOfMember(block) ? " under this cap" : ""} are refused until ${until}.`,
     });
   }
   const notices = found.toSorted((a, b) => Number(a.tone === "warn") - Number(b.tone === "warn"));
@@ -101,11 +103,15 @@ export function subscriptionNotice(
   return { title: ending, text };
 }
 
+function allowanceOf(block: FeatureBlock): string {
+  if (block.reason === "cap") return `the cap of ${describeCap(block.cap)}`;
+  return block.reason === "limit" ? "this cycle's limit" : "your prepaid balance";
+}
+
 function reasonOf(block: FeatureBlock): string {
-  if (block.reason === "cap") return `the cap of ${describeCap(block.cap)} is reached`;
-  return block.reason === "limit"
-    ? "this cycle's limit is reached"
-    : "no allowance or prepaid balance is left";
+  return block.reason === "no_allowance"
+    ? "no allowance or prepaid balance is left"
+    : `${allowanceOf(block)} is reached`;
 }
 
 /** "9.3M". It rounds down, so that usage never appears to have reached a limit that it has not. */
