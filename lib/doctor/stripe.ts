@@ -16,7 +16,7 @@ export async function checkStripe(
   catalog: { readonly features: readonly MeteredFeature[]; readonly plans: readonly PricedPlan[] } | null,
   hasTestDeliveries: boolean = false,
 ): Promise<Step[]> {
-  let meters: Stripe.Billing.Meter[];
+  let meters: readonly Stripe.Billing.Meter[];
   try {
     meters = await listActiveMeters(connectStripe(env));
   } catch (thrown) {

@@ -88,7 +88,25 @@ export function failureOf(thrown: unknown): Exclude<Delivery, { kind: "accepted"
 /** Whether an `error` of `failureOf` is about an invalid key, or a permission that it lacks. No retry can help with those. */
 export const isKeyRefused = (error: string): boolean => /^Stripe responded with status 40[13]\b/.test(error);
 
-export async function listActiveMeters(stripe: Stripe): Promise<Stripe.Billing.Meter[]> {
+/** Makes `read` run once for each client and id, unless it fails. A client lasts for one request or one attempt of a worker. */
+export function oncePerClient<Value>(
+  read: (stripe: Stripe, id: string) => Promise<Value>,
+): (stripe: Stripe, id?: string) => Promise<Value> {
+  const clients = new WeakMap<Stripe, Map<string, Value>>();
+  return async (stripe, id = "") => {
+    const values = clients.get(stripe) ?? new Map<string, Value>();
+    clients.set(stripe, values);
+    const value = values.get(id) ?? (await read(stripe, id));
+    values.set(id, value);
+    return value;
+  };
+}
+
+/** It does not show a meter that the same client has created since its first call. */
+export const listActiveMeters: (stripe: Stripe) => Promise<readonly Stripe.Billing.Meter[]> =
+  oncePerClient(readActiveMeters);
+
+async function readActiveMeters(stripe: Stripe): Promise<Stripe.Billing.Meter[]> {
   const meters: Stripe.Billing.Meter[] = [];
   for (let hasMore = true; hasMore && meters.length < METERS_MAX;) {
     const after = meters.length === 0 ? {} : { starting_after: meters.at(-1)?.id };

@@ -1,7 +1,7 @@
 import { Stripe } from "stripe";
 import { isZeroPrice } from "../billing/prices.ts";
 import { ownValue } from "../shared/own-value.ts";
-import { checked, dataOf, isMissing, StripeSetupError } from "./client.ts";
+import { checked, dataOf, isMissing, oncePerClient, StripeSetupError } from "./client.ts";
 import { priceErrors } from "./limits.ts";
 import {
   type Charging,
@@ -66,14 +66,14 @@ export async function matchPrices(
 }
 
 /** Null for a price of another account or mode. */
-async function findPrice(stripe: Stripe, id: string): Promise<Stripe.Price | null> {
+const findPrice = oncePerClient(async (stripe, id): Promise<Stripe.Price | null> => {
   try {
     return await checked(stripe.prices.retrieve(id, { expand: ["tiers"] }));
   } catch (thrown) {
     if (isMissing(thrown, "price")) return null;
     throw thrown;
   }
-}
+});
 
 /** Such as "the fee, tokens". Empty if every price is matched. */
 export function unmatchedIn(prices: readonly PlanPrice[]): string {

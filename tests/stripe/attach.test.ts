@@ -239,3 +239,15 @@ test.for([
     expect((await acme.attach({ plan: "free" })).outcome).toBe("unchanged");
   },
 );
+
+test("an upgrade makes at most 12 requests to Stripe, including its usage report and the read of its invoice", async () => {
+  const { acme, stripe, tick } = await open("pro");
+  await tick(60 * 60_000);
+  await acme.use(1500);
+  const requests: string[] = [];
+  stripe.fault = (_, method, path) => (requests.push(`${method} ${path}`), null);
+  expect(await acme.attach({ plan: "max" })).toMatchObject({ outcome: "changed" });
+  await tick(0);
+  expect(requests).toContain("POST /v1/billing/meter_events");
+  expect(requests.length).toBeLessThanOrEqual(12);
+});

@@ -122,7 +122,7 @@ async function take(ctx: Ctx, stripe: Stripe, buyer: Buyer, step: Step, sale: Sa
     case "checkout":
       return (await checkOut(ctx, stripe, buyer, sale)).url;
     case "change":
-      return (await changePlan(ctx, stripe, buyer, sale)).paymentUrl;
+      return (await changePlan(ctx, stripe, buyer, sale, { isFresh: true })).paymentUrl;
     case "cancel":
       await cancel(ctx, stripe, buyer, sale);
       return null;

@@ -26,9 +26,10 @@ export async function changePlan(
   stripe: Stripe,
   known: Buyer,
   request: Wanted & ObjectType<typeof changeOptionArgs> & { seats?: number },
+  { isFresh = false }: { readonly isFresh?: boolean } = {},
 ): Promise<Changed> {
   // A fresh read stores what it finds, and can finish an earlier change at Stripe.
-  const buyer = request.dryRun ? known : await refreshed(ctx, stripe, known, request);
+  const buyer = request.dryRun || isFresh ? known : await refreshed(ctx, stripe, known, request);
   await request.verify?.(buyer);
   const current = await readCurrent(stripe, buyer);
   checkChangeable(current);

@@ -79,8 +79,10 @@ export const finishCustomer = internalMutation({
     if (account === null) return await ignore(ctx, args.claimed, UNLINKED);
     const outcome = await applyIfNewest(ctx, args, async ({ _id, subscriptions: known }) => {
       const subscriptions = read.subscriptions.filter((each) => !hasEnded(each));
-      if (args.claimed.length > 0 || !isSameValue(subscriptions, known ?? []))
-        await requestInvoiceRead(ctx, account._id, Date.now());
+      // Between the two steps of an upgrade, another read follows: after the second step, or from the inbox if that fails.
+      const isChanged =
+        !isSameValue(subscriptions, known ?? []) && !subscriptions.some((each) => each.upgradeKey);
+      if (args.claimed.length > 0 || isChanged) await requestInvoiceRead(ctx, account._id, Date.now());
       if (account.deletedAtMs !== null) {
         await reviewOrphans(ctx, account._id, read.subscriptions, Date.now());
         return "the customer is deleted";
