@@ -432,6 +432,7 @@ describe("a feature that is priced after a customer has subscribed", () => {
     expect(await s.move()).toEqual(predicted);
     expect(predicted).toMatchObject([{ addedPriceIds: [expect.any(String)] }]);
     await s.use(15, { feature: "images" });
+    await s.deliver();
     await s.days(2);
     expect(await s.renew()).toMatchObject(matching("40.00"));
     expect([lastInvoice(s).total, await s.backend.readAll("reviews")]).toEqual([total, []]);
