@@ -104,6 +104,17 @@ async function isBeingPaid(stripe: Stripe, { id }: Stripe.Invoice): Promise<bool
   return payments.some(({ payment }) => expanded(payment.payment_intent)?.status === "processing");
 }
 
+/** Whether any of an invoice's payment has been refunded, or withdrawn by a dispute. Neither changes the invoice. */
+export async function isPaymentReturned(stripe: Stripe, invoice: string): Promise<boolean> {
+  const expand = ["data.payment.payment_intent.latest_charge"];
+  for (const { payment } of dataOf(await stripe.invoicePayments.list({ invoice, expand }))) {
+    const charge = expanded(expanded(payment.payment_intent)?.latest_charge);
+    const disputes = charge?.disputed ? dataOf(await stripe.disputes.list({ charge: charge.id })) : [];
+    if ((charge?.amount_refunded ?? 0) + withdrawnBy(disputes) > 0) return true;
+  }
+  return false;
+}
+
 async function readDetails(
   stripe: Stripe,
   invoice: Stripe.Invoice,

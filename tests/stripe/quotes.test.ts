@@ -210,6 +210,21 @@ test.for<[string, (shop: Subscriber) => Promise<unknown>, number, RegExp]>([
     8,
     /already has a credit note/,
   ],
+  [
+    "an increase that was refunded",
+    async (shop) => {
+      await slip(shop);
+      shop.stripe.invoicePayments.at(-1)!.payment.payment_intent.latest_charge.amount_refunded = 100;
+    },
+    8,
+    /refunded or disputed/,
+  ],
+  [
+    "an increase that is disputed",
+    (shop) => slip(shop).then(() => shop.stripe.disputeInvoice(shop.stripe.invoices.at(-1)!)),
+    8,
+    /refunded or disputed/,
+  ],
   ["an unpaid renewal", (shop) => slip(shop).then(shop.decline).then(shop.renew), 8, /is not paid/],
   [
     "an increase that was never invoiced",

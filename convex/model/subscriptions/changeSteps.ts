@@ -15,6 +15,7 @@ import {
   swapItems,
   updatesOf,
 } from "../../../lib/stripe/changes";
+import { isPaymentReturned } from "../../../lib/stripe/invoice-reads";
 import { feeOf, paidFee } from "../../../lib/stripe/offers";
 import { withSeats } from "../../../lib/stripe/schedules";
 import { internal } from "../../_generated/api";
@@ -163,5 +164,7 @@ async function creditableSince(stripe: Stripe, change: Change): Promise<number> 
   if (invoice.status !== "paid") refuse("customer_conflict", `${name} is not paid. ${byHand}`);
   if (invoice.pre_payment_credit_notes_amount + invoice.post_payment_credit_notes_amount > 0)
     refuse("customer_conflict", `${name} already has a credit note. ${byHand}`);
+  if (await isPaymentReturned(stripe, invoice.id))
+    refuse("customer_conflict", `${name} has a payment that was refunded or disputed. ${byHand}`);
   return since;
 }
