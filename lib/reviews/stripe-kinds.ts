@@ -62,6 +62,22 @@ function describeUnsettled(facts: UnsettledFacts): string {
   return `The payment in ${facts.sessionId} was refunded or disputed, but ${facts.usage} of it (${facts.amount}) were already spent${facts.isHeld ? ", or held by running jobs" : ""}.`;
 }
 
+type AdjustmentFacts = { key: string; amount: string } & (
+  | { cause: string; isAtStripe: boolean }
+  /** It had failed, and was reversed or settled in another way. Now it is on this invoice, or waits for the next. */
+  | { invoiceId: string | null }
+);
+
+function describeAdjustment(facts: AdjustmentFacts): string {
+  const adjustment = `The adjustment ${JSON.stringify(facts.key)} of ${facts.amount}`;
+  if ("invoiceId" in facts)
+    return `${adjustment} was reversed or settled after it had failed, but it ${facts.invoiceId === null ? "now waits for the next invoice" : `is now on the invoice ${facts.invoiceId}`}.`;
+  const advice = facts.isAtStripe
+    ? " Delete its pending item in Stripe before you settle it in another way."
+    : "";
+  return `${adjustment} was not invoiced, because ${facts.cause}.${advice}`;
+}
+
 export const STRIPE_KINDS = {
   stripe_paused: kind<PauseFacts>({
     name: "Stripe reporting paused",
@@ -151,15 +167,21 @@ export const STRIPE_KINDS = {
     describe: ({ explanation }) => explanation,
     decisions: ["correct", "accept"],
   }),
-  stripe_adjustment_failed: kind<{ key: string; amount: string; cause: string; isAtStripe: boolean }>({
+  stripe_adjustment_failed: kind<AdjustmentFacts>({
     name: "Adjustment not invoiced",
     about:
       "This adjustment is on the statement, but on no invoice. To try again, reverse it and add a new one. Or settle it in Stripe, and accept this review.",
-    describe: ({ key, amount, cause, isAtStripe }) =>
-      `The adjustment ${JSON.stringify(key)} of ${amount} was not invoiced, because ${cause}.` +
-      (isAtStripe ? " Delete its pending item in Stripe before you settle it in another way." : ""),
-    identity: ONCE,
-    withdrawal: { actor: "Stripe", note: "the adjustment has reached Stripe" },
+    variant: (facts) =>
+      "invoiceId" in facts
+        ? {
+            name: "Settled adjustment reached an invoice",
+            about:
+              "Stripe still had this adjustment's item, so the amount may count twice. Delete the item in Stripe if it is pending. Otherwise offset it there, and accept this review.",
+          }
+        : undefined,
+    describe: describeAdjustment,
+    identity: (facts) => "invoiceId" in facts,
+    withdrawal: { actor: "Stripe", note: "the state of its item in Stripe has changed" },
   }),
   stripe_invoice_uncollected: kind<{ invoice: string; amount: string; status: string; url: string }>({
     name: "Invoice not collected",

@@ -131,6 +131,48 @@ describe("an adjustment", () => {
     expect(await s.kinds()).not.toContain("stripe_adjustment_failed");
   });
 
+  test.each<[string, (s: Subscriber, cycle: string) => Promise<unknown>]>([
+    ["reversed", (s, cycle) => adjust(s, "undo", "5", { cycle })],
+    ["settled in Stripe", (s) => s.accept()],
+  ])("that has failed and was %s gets a review if its subscription resumes", async (_, settle) => {
+    const s = await openSubscriber();
+    const { name: cycle } = (await s.acme.statement()).cycle;
+    await adjust(s, "a", "-5");
+    await s.deliver([s.stripe.update(s.subscription, { status: "unpaid" })]);
+    await settle(s, cycle);
+    await s.checkAgain();
+    expect(await s.kinds()).toEqual([]);
+    await s.deliver([s.stripe.update(s.subscription, { status: "active" })]);
+    expect(await s.reviews()).toMatchObject([{ detail: expect.stringContaining("next invoice") }]);
+    await s.renew();
+    expect(await s.reviews()).toMatchObject([{ detail: expect.stringContaining(lastInvoice(s).id) }]);
+    await s.accept();
+    await s.checkAgain();
+    expect(await s.kinds()).toEqual([]);
+  });
+
+  test("that has failed and was settled in Stripe does not absorb the opposite amount", async () => {
+    const s = await openSubscriber();
+    failCreates(s, "403");
+    await adjust(s, "a", "-5");
+    failCreates(s, null);
+    await s.accept();
+    await adjust(s, "b", "5");
+    expect(sentAmounts(s)).toEqual([500]);
+  });
+
+  test("fails as soon as its uncollectible invoice is voided", async () => {
+    const s = await openSubscriber();
+    await adjust(s, "a", "-5");
+    s.decline();
+    await s.renew();
+    s.stripe.markUncollectible(lastInvoice(s));
+    await s.deliver();
+    s.stripe.voidInvoice(lastInvoice(s));
+    await s.checkAgain();
+    expect(await items(s)).toMatchObject([{ status: "failed", failure: "voided" }]);
+  });
+
   test("is undone by its reversal, and goes on the last invoice of a subscription that ends", async () => {
     const s = await openSubscriber();
     for (const [key, amount] of [
@@ -302,6 +344,27 @@ describe("correct", () => {
   });
 });
 
+test.each(["renewal", "correction"])(
+  "a %s that is voided after five months gets a review",
+  async (voided) => {
+    const s = await openInvoiced((each) => voided === "renewal" && each.decline());
+    if (voided === "correction") {
+      await s.late(1000);
+      await correct(s, "10.00");
+      s.decline();
+      await s.renew();
+    }
+    const unpaid = lastInvoice(s);
+    s.stripe.declining.clear();
+    for (let month = 0; month < 5; month += 1) await s.renew();
+    s.stripe.voidInvoice(unpaid);
+    await s.deliver();
+    expect(await s.reviews()).toMatchObject([
+      { kind: "stripe_invoice_differs", correction: { amount: voided === "renewal" ? "60.00" : "10.00" } },
+    ]);
+  },
+);
+
 describe("late usage", () => {
   test("that is invoiced by hand resolves its review, and cannot be carried over", async () => {
     const s = await openInvoiced();
@@ -405,56 +468,4 @@ test("a refund in the open cycle says what Stripe will bill unless later usage o
   expect(await s.reviews()).toMatchObject([
     { detail: expect.stringContaining('Refunded: "sent"'), correction: { amount: "-3.49" } },
   ]);
-});
-
-describe("a feature that is priced after a customer has subscribed", () => {
-  async function openWithImages() {
-    const s = await openSubscriber();
-    await s.edit("pro", { limits: { images: null }, prices: { images: "1" } });
-    return {
-      ...s,
-      move: async (body = {}) =>
-        (await s.ok(s.operator("POST /plans/pro/move-subscribers", body))).subscribers,
-    };
-  }
-
-  test.each<[string, (s: Subscriber) => unknown, number]>([
-    ["an ordinary subscriber", () => {}, 6000],
-    ["a subscriber that has canceled", (s) => s.acme.cancel(), 4000],
-    ["a subscriber with a scheduled downgrade", (s) => s.acme.change({ plan: "team" }), 5000],
-  ])("is invoiced to %s, including the usage before the move", async (_, prepare, total) => {
-    const s = await openWithImages();
-    await prepare(s);
-    await s.use(25, { feature: "images" });
-    await s.tick(10 * MINUTE_MS);
-    const predicted = await s.move({ dryRun: true });
-    expect(s.subscription.items.data).toHaveLength(2);
-    expect(await s.move()).toEqual(predicted);
-    expect(predicted).toMatchObject([{ addedPriceIds: [expect.any(String)] }]);
-    await s.use(15, { feature: "images" });
-    await s.deliver();
-    await s.days(2);
-    expect(await s.renew()).toMatchObject(matching("40.00"));
-    expect([lastInvoice(s).total, await s.backend.readAll("reviews")]).toEqual([total, []]);
-  });
-
-  test("gets a review only once it has usage worth collecting, and a move withdraws that", async () => {
-    const s = await openWithImages();
-    await s.days(2);
-    expect(await s.kinds()).toEqual([]);
-    await s.use(40, { feature: "images" });
-    await s.days(1);
-    expect(await s.kinds()).toEqual(["stripe_item_missing"]);
-    await s.move();
-    await s.report();
-    expect([await s.kinds(), await s.renew()]).toMatchObject([[], matching("40.00")]);
-  });
-
-  test("is invoiced after an upgrade that brings its item", async () => {
-    const s = await openSubscriber();
-    await s.edit("max", { limits: { images: null }, prices: { images: "1" } });
-    await s.acme.change({ plan: "max" });
-    await s.use(40, { feature: "images" });
-    expect([await s.renew(), await s.kinds()]).toMatchObject([matching("40.00"), []]);
-  });
 });

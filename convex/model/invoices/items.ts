@@ -4,7 +4,7 @@ import { must } from "../../../lib/shared/assert";
 import { FAILURE_TEXTS, itemReadValidator, stateOf } from "../../../lib/stripe/invoice-items";
 import { internalMutation } from "../../_generated/server";
 import { findInvoice } from "../providers/stripe/debts";
-import type { InvoiceItem } from "../providers/stripe/invoiceItems";
+import { type InvoiceItem, isSettledByHand } from "../providers/stripe/invoiceItems";
 import { setFinding } from "../reviews/findings";
 import { rowOfTicket, ticketValidator } from "./queue";
 
@@ -28,17 +28,14 @@ export const save = internalMutation({
     const state = { ...stateOf(item, read, isLive, invoice?.status), itemId, invoiceId, error };
     await ctx.db.patch(id, state);
     // A failed correction leaves its cycle different, so the comparison opens that review.
-    if (item.source === "correction" || item.isReversed) return null;
-    const cause = describeFailure(state);
-    const facts =
-      cause === null
-        ? null
-        : {
-            key,
-            amount: formatMoney(amount, currency),
-            cause,
-            isAtStripe: read.kind === "found" && invoiceId === undefined,
-          };
+    if (item.source === "correction") return null;
+    const [cause, adjustment] = [describeFailure(state), { key, amount: formatMoney(amount, currency) }];
+    const isAtStripe = read.kind === "found" && invoiceId === undefined;
+    // Stripe keeps the pending item of a subscription that is unpaid or paused, and invoices it if that resumes.
+    const isSettled = item.isReversed || (await isSettledByHand(ctx, item));
+    const ifFailed = cause === null ? null : { ...adjustment, cause, isAtStripe };
+    const ifRevived = cause === null ? { ...adjustment, invoiceId: invoiceId ?? null } : null;
+    const facts = isSettled ? ifRevived : ifFailed;
     await setFinding(ctx, "stripe_adjustment_failed", { subject: id, accountId }, facts, Date.now());
     return null;
   },

@@ -5,6 +5,7 @@ import { must } from "../../../lib/shared/assert";
 import { backoffMs } from "../../../lib/shared/backoff";
 import { isDue } from "../../../lib/shared/due";
 import { DAY_MS, HOUR_MS, MINUTE_MS } from "../../../lib/shared/durations";
+import { invoicesOfCycle } from "../../../lib/stripe/invoice-comparison";
 import { itemRequestValidator } from "../../../lib/stripe/invoice-items";
 import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
@@ -113,9 +114,7 @@ async function itemsToFollow(
     const { _id: id, key, source, cycle, amount, currency, description, status, itemId, invoiceId } = item;
     const invoice = invoiceId === undefined ? null : await findInvoice(ctx, account._id, invoiceId);
     const isFinal =
-      status === "invoiced"
-        ? invoice?.status !== "open" && invoice?.status !== "void"
-        : status === "failed" && item.createdAtMs < fromMs;
+      status === "invoiced" ? invoice?.status === "paid" : status === "failed" && item.createdAtMs < fromMs;
     if (isFinal) continue;
     const isLive = account.stripeSubscription?.id === item.subscriptionId;
     const target = { customer: item.stripeCustomerId, subscription: item.subscriptionId, isLive };
@@ -185,7 +184,12 @@ async function unsettledOf(
       .filter((each) => each.stripeCustomerId === account.stripeCustomerId)
       .map(({ createdAtMs }) => createdAtMs),
   ];
-  return { cycles, times };
+  // An invoice can be voided for as long as it is unpaid.
+  const unpaid = checks.flatMap(({ cycle: name }) => {
+    const cycle = cycleByName(account, name);
+    return cycle !== null && invoicesOfCycle({ cycle, invoices }).length > 0 ? name : [];
+  });
+  return { cycles: [...cycles, ...unpaid], times };
 }
 
 export const finish = internalMutation({

@@ -17,7 +17,7 @@ import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import { freezeAnchor } from "../ledger/cycleAnchor";
-import { itemsOfCycle, requestInvoiceItem } from "../providers/stripe/invoiceItems";
+import { isSettledByHand, itemsOfCycle, requestInvoiceItem } from "../providers/stripe/invoiceItems";
 import { recordAct } from "../records/auditLog";
 import { markChanged } from "../records/customerIndex";
 import { withdrawReview } from "../reviews/findings";
@@ -121,7 +121,7 @@ function checkRepeat(existing: Doc<"adjustments">, request: AdjustmentRequest): 
     refuse("key_conflict", `This key was used for a different adjustment: ${differences.join(", ")}`);
 }
 
-/** The reversal of an adjustment that never reached an invoice is not sent either. */
+/** The reversal of an adjustment that never reached an invoice, and was not settled by hand, is not sent either. */
 async function sendToStripe(
   ctx: MutationCtx,
   account: Doc<"accounts">,
@@ -130,23 +130,15 @@ async function sendToStripe(
 ): Promise<void> {
   if (!isWholeMinor(amount, currency))
     refuse("invalid", `amount has more decimal places than Stripe allows for ${currency}`);
-  const failed = (await itemsOfCycle(ctx, account._id, cycle)).find(
-    (item) =>
-      item.source === "adjustment" &&
-      item.status === "failed" &&
-      !item.isReversed &&
-      Number(item.amount) === -Number(amount),
-  );
-  if (failed === undefined)
-    return await requestInvoiceItem(
-      ctx,
-      account,
-      { key, source: "adjustment", cycle, amount, currency, description: reason },
-      nowMs,
-    );
-  await ctx.db.patch(failed._id, { isReversed: true });
-  const withdrawal = { actor: "Holdfast", note: "the adjustment was reversed" } as const;
-  await withdrawReview(ctx, "stripe_adjustment_failed", failed._id, withdrawal, nowMs);
+  for (const item of await itemsOfCycle(ctx, account._id, cycle)) {
+    const isFailed = item.source === "adjustment" && item.status === "failed" && !item.isReversed;
+    if (!isFailed || Number(item.amount) !== -Number(amount) || (await isSettledByHand(ctx, item))) continue;
+    await ctx.db.patch(item._id, { isReversed: true });
+    const withdrawal = { actor: "Holdfast", note: "the adjustment was reversed" } as const;
+    return await withdrawReview(ctx, "stripe_adjustment_failed", item._id, withdrawal, nowMs);
+  }
+  const request = { key, source: "adjustment", cycle, amount, currency, description: reason } as const;
+  await requestInvoiceItem(ctx, account, request, nowMs);
 }
 
 /** Returns whether Stripe collects the adjustment. */

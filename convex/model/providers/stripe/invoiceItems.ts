@@ -2,6 +2,7 @@ import type { ItemView } from "../../../../lib/stripe/invoice-items";
 import type { Doc, Id } from "../../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../../_generated/server";
 import { refuse } from "../../../lib/functions";
+import { newestReview } from "../../reviews/reads";
 import { requestInvoiceRead } from "./invoiceQueue";
 
 /* Stores requests to put an amount on a subscriber's next invoice. The next read of its invoices sends them (model/invoices/items.ts). */
@@ -14,6 +15,11 @@ export const OPEN_ITEMS_MAX = 50;
 const LISTED_MAX = 100;
 
 export const isAwaited = ({ status }: InvoiceItem): boolean => status === "unsent" || status === "pending";
+
+/** Whether an operator has accepted the review of a failed adjustment. */
+export async function isSettledByHand(ctx: Reader, { _id }: InvoiceItem): Promise<boolean> {
+  return (await newestReview(ctx, "stripe_adjustment_failed", _id, "decided")) !== null;
+}
 
 export function itemsOfCycle(ctx: Reader, accountId: Id<"accounts">, cycle: string): Promise<InvoiceItem[]> {
   return ctx.db
