@@ -146,11 +146,15 @@ async function noteSubscription(
     overdueSinceMs: account.overdueSinceMs ?? (isNewlyPastDue ? nowMs : null),
   });
   await updateOverdue(ctx, account._id);
-  if (before !== undefined && !isSameValue(before.eventNames, stripeSubscription?.eventNames))
+  const isUpgrading = stripeSubscription?.isBeforeSwap && !before?.isBeforeSwap;
+  if (
+    before !== undefined &&
+    (isUpgrading || !isSameValue(before.eventNames, stripeSubscription?.eventNames))
+  )
     await releaseWaitingUsage(ctx, account._id, cycleAt(account, nowMs).name, nowMs);
   if (subscription === undefined)
     await ctx.db.patch(account._id, { endedSubscription: endOf(account, nowMs) });
-  if (stripeSubscription?.isBeforeSwap && !before?.isBeforeSwap)
+  if (isUpgrading)
     await ctx.scheduler.runAfter(UPGRADE_MS, internal.model.subscriptions.unfinished.reviewUpgrade, {
       accountId: account._id,
     });

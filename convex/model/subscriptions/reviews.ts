@@ -1,16 +1,17 @@
+import { v } from "convex/values";
 import { cycleAt } from "../../../lib/billing/cycle";
 import { formatMoney, sum } from "../../../lib/billing/money";
 import { isZeroPrice } from "../../../lib/billing/prices";
 import { invoiceTotal } from "../../../lib/billing/statement";
-import { must } from "../../../lib/shared/assert";
 import { DAY_MS } from "../../../lib/shared/durations";
 import { invoicesOfCycle, isCharged } from "../../../lib/stripe/invoice-comparison";
 import type { Chargeback } from "../../../lib/stripe/invoices";
 import { dashboardUrl } from "../../../lib/stripe/settings";
 import { type Subscribed, subscribedPlans, type Subscription } from "../../../lib/stripe/subscriptions";
 import { BACKDATE_DAYS_MAX } from "../../../lib/usage/event";
+import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
-import type { MutationCtx } from "../../_generated/server";
+import { internalMutation, type MutationCtx } from "../../_generated/server";
 import { agreementsOf } from "../../lib/lookups";
 import { formatAmount } from "../../../lib/shared/unit-text";
 import { isBelowMinimum } from "../../../lib/stripe/limits";
@@ -21,11 +22,13 @@ import { newestReview } from "../reviews/reads";
 import { readStatement, type Statement } from "../statements/statement";
 import { listSentFeatures } from "../stripe/eventNames";
 
+export const experimental_reuseContext = true;
+
 /** What an operator must settle about a customer's subscriptions. */
 
 /** The features that cost money on the plan, but that no item of the subscription bills. */
 export function unbilledFeatures(
-  { eventNames }: Subscription,
+  { eventNames }: Pick<Subscription, "eventNames">,
   plan: LocalPlan | undefined,
   sent: readonly { key: string; stripeEventName: string }[],
 ): string[] {
@@ -56,7 +59,7 @@ export async function reviewSubscriptions(
   // Between the two steps of an upgrade, the items belong to two plans.
   if (plan !== undefined && upgradeKey === plan.key) return;
   const sent = await listSentFeatures(ctx);
-  const unbilled = await withBillableUsage(ctx, accountId, unbilledFeatures(subscription, plan, sent), nowMs);
+  const unbilled = unbilledFeatures(subscription, plan, sent);
   const billedCount = sent.filter(({ stripeEventName }) =>
     subscription.eventNames.includes(stripeEventName),
   ).length;
@@ -66,29 +69,36 @@ export async function reviewSubscriptions(
   await setFinding(ctx, "stripe_upgrade_unfinished", about, null, nowMs);
   const priceIds = items.map(({ priceId }) => priceId);
   await setFinding(ctx, "stripe_price_unknown", about, plan ? null : { subscriptionId, priceIds }, nowMs);
-  const lacksItem = plan !== undefined && (unbilled.length > 0 || hasIdleItem);
-  const missing = lacksItem ? { subscriptionId, planKey: plan.key, features: unbilled } : null;
+  const missing = hasIdleItem ? { subscriptionId, planKey: plan.key, features: unbilled } : null;
   // A move reads the subscription just before it adds the item. The usage waits, so its review can wait for the daily search.
-  if (unbilled.length === 0 || isDailySearch)
+  if (hasIdleItem || unbilled.length === 0)
     await setFinding(ctx, "stripe_item_missing", about, missing, nowMs);
+  else if (isDailySearch)
+    await ctx.scheduler.runAfter(0, internal.model.subscriptions.reviews.reviewWaitingUsage, { accountId });
   const paid = others.map((other) => ({ id: other.subscription.id, planKey: other.planKey }));
   const second = paid.length > 0 ? { subscriptionId, planKey: plan?.key ?? null, others: paid } : null;
   await setFinding(ctx, "stripe_second_subscription", about, second, nowMs);
 }
 
-/** Those of the features that have usage in the open cycle, unless all of it is worth less than Stripe's minimum payment. */
-async function withBillableUsage(
-  ctx: MutationCtx,
-  accountId: Id<"accounts">,
-  features: readonly string[],
-  nowMs: number,
-): Promise<string[]> {
-  if (features.length === 0) return [];
-  const account = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
-  const { lines } = await readStatement(ctx, account, undefined, nowMs);
-  const used = lines.filter(({ feature, units }) => units > 0 && features.includes(feature));
-  return isNegligible(used) ? [] : features.filter((key) => used.some(({ feature }) => feature === key));
-}
+/** Opens the review of missing items once their usage is worth collecting. A cycle without usage does not withdraw it. */
+export const reviewWaitingUsage = internalMutation({
+  args: { accountId: v.id("accounts") },
+  returns: v.null(),
+  handler: async (ctx, { accountId }): Promise<null> => {
+    const [account, nowMs] = [await ctx.db.get(accountId), Date.now()];
+    const subscription = account?.stripeSubscription;
+    const plan = (await listPlans(ctx)).find(({ key }) => key === subscription?.planKey);
+    if (account === null || subscription === undefined || subscription.isBeforeSwap || plan === undefined)
+      return null;
+    const features = unbilledFeatures(subscription, plan, await listSentFeatures(ctx));
+    const { lines } = await readStatement(ctx, account, undefined, nowMs);
+    if (isNegligible(lines.filter(({ feature, units }) => units > 0 && features.includes(feature))))
+      return null;
+    const facts = { subscriptionId: subscription.id, planKey: plan.key, features };
+    await setFinding(ctx, "stripe_item_missing", { subject: subscription.id, accountId }, facts, nowMs);
+    return null;
+  },
+});
 
 function isNegligible(lines: Statement["lines"]): boolean {
   const { total, currency } = invoiceTotal(lines);

@@ -14,7 +14,7 @@ import { saveSnapshot, unreportedLinesOf } from "../../ledger/unreported";
 import { aboutMeter, setFinding, withdrawReview } from "../../reviews/findings";
 import { type AccountReader, readAccount } from "../../terms/reader";
 import { findOutbox, loadStripeMeter, type StripeMeter } from "./destination";
-import { isWaitingForItem, reviewUnsentUsage } from "./unsentUsage";
+import { isWaitingForItem, reviewUnsentUsage, wouldBeRepriced } from "./unsentUsage";
 
 export const experimental_reuseContext = true;
 
@@ -39,11 +39,15 @@ export async function claimDelta(
   const reader = await readAccount(ctx, meter.accountId, nowMs);
   const isIdle = stripe.outbox.pending === null && stripe.outbox.pause === null;
   const { targetUnits, unitsByLine, isBalanced } = await unitsToReport(reader, stripe);
-  if (isIdle && targetUnits > stripe.outbox.acceptedUnits && (await isWaitingForItem(reader, stripe))) {
+  const lacksItem =
+    isIdle && targetUnits > stripe.outbox.acceptedUnits && (await isWaitingForItem(reader, stripe));
+  if (lacksItem && !(await wouldBeRepriced(reader, stripe))) {
     await setMark(ctx, meterId, Math.min(to.span.endMs, nowMs + WAIT_MS_MAX));
     return { kind: "wait" };
   }
-  const step = nextDelta(stripe.outbox, to, targetUnits, nowMs);
+  // Dated before the upgrade's item, that usage reaches no invoice. The comparison then offers its own amount.
+  const span = lacksItem ? { ...to.span, endMs: nowMs } : to.span;
+  const step = nextDelta(stripe.outbox, { ...to, span }, targetUnits, nowMs);
   await saveOutbox(ctx, stripe, step.outbox, nowMs);
   const { acceptedUnits, number, pending } = step.outbox;
   // Usage that absorbs a refund counts as reported, although nothing is sent for it.

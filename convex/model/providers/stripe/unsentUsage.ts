@@ -1,12 +1,14 @@
+import { priceKey } from "../../../../lib/billing/prices";
 import { type Amounts, sumByKey } from "../../../../lib/business/totals";
 import { netByPrice } from "../../../../lib/ledger/unreported";
+import { ownValue } from "../../../../lib/shared/own-value";
 import { isBelowMinimum } from "../../../../lib/stripe/limits";
 import type { Id } from "../../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../../_generated/server";
 import { meteredFeatures } from "../../catalog/features";
 import { reviewLateUsage } from "../../ledger/meterReviews";
 import { findMark, markMeter, metersOfCycle } from "../../ledger/meterState";
-import { undecidedLinesOf } from "../../ledger/unreported";
+import { undecidedLinesOf, unreportedLinesOf } from "../../ledger/unreported";
 import { worthOf } from "../../ledger/worth";
 import { withdrawReview } from "../../reviews/findings";
 import { subscriberChanges } from "../../terms/history";
@@ -47,7 +49,20 @@ export async function isWaitingForItem(
   return !reads?.subscriptions?.some(({ eventNames }) => eventNames.includes(to.eventName));
 }
 
-/** Call it when the meters that a customer's subscription bills have changed. */
+/** Whether the item that an upgrade is about to add would bill unsent usage at another price than it was recorded at. */
+export async function wouldBeRepriced(
+  reader: AccountReader,
+  { meter, outbox }: StripeMeter,
+): Promise<boolean> {
+  if (!reader.stored.stripeSubscription?.isBeforeSwap) return false;
+  const { prices, currency } = (await reader.plan()) ?? {};
+  const rule = ownValue(prices, meter.feature);
+  if (rule === undefined || currency === undefined) return false;
+  const lines = await unreportedLinesOf(reader, meter, outbox.acceptedUnits);
+  return lines.some(({ units, price }) => units > 0 && priceKey(price) !== priceKey({ rule, currency }));
+}
+
+/** Call it when the meters that a customer's subscription bills have changed, or an upgrade is about to change them. */
 export async function releaseWaitingUsage(
   ctx: MutationCtx,
   accountId: Id<"accounts">,
@@ -73,13 +88,13 @@ export async function reviewUnsentUsage(reader: AccountReader<MutationCtx>, own:
   const differs = async ({ meter, outbox }: StripeMeter): Promise<boolean> =>
     netByPrice(await undecidedLinesOf(reader, meter, outbox.acceptedUnits)).length > 0;
   // The cycle's other late usage counts toward the minimum, so its reviews open and close together with this one.
-  const meters = [own];
-  if (await differs(own))
+  const [meters, isDifferent] = [[own], await differs(own)];
+  if (isDifferent)
     for (const other of await stripeMetersOf(ctx, accountId, cycle)) {
       const isSettled = other.outbox.pause === null && (await findMark(ctx, other.meter._id)) === null;
       if (other.meter._id !== meterId && isSettled && (await differs(other))) meters.push(other);
     }
-  const isWaived = (await differs(own)) && (await isSmallShortfall(reader, meters));
+  const isWaived = isDifferent && (await isSmallShortfall(reader, meters));
   for (const { meter, outbox } of meters) {
     const row = await findOutbox(ctx, meter._id);
     if (row !== null && isWaived !== (row.isWaived ?? false))
