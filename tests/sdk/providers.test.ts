@@ -62,10 +62,33 @@ const REPLIES = {
   },
 };
 
+/** The first events of a stream in each protocol, with `text` as its output. */
+const OPENINGS = {
+  "/messages": (text: string) => [
+    { type: "message_start", message: { usage: { input_tokens: 20 } } },
+    { type: "content_block_start", index: 0, content_block: { type: "text", text: "" } },
+    { type: "content_block_delta", index: 0, delta: { type: "text_delta", text } },
+  ],
+  "/chat/completions": (content: string) => [{ choices: [{ index: 0, delta: { content } }] }],
+  "/responses": (delta: string) => [
+    { type: "response.output_item.added", output_index: 0, item: { type: "message", id: "m" } },
+    { type: "response.output_text.delta", item_id: "m", delta },
+  ],
+  "?alt=sse": (text: string) => [{ candidates: [{ content: { role: "model", parts: [{ text }] } }] }],
+};
+
+/** A stream has this text and these further events, and then ends without an error. */
+let streamed = { text: "", more: [] as object[] };
 const bodies: unknown[] = [];
 const server = createServer((request, response) => {
   void json(request).then((body) => {
     bodies.push(body);
+    const opening = Object.entries(OPENINGS).find(([path]) => request.url?.endsWith(path))?.[1];
+    if (opening && ((body as { stream?: true }).stream || request.url?.endsWith("sse"))) {
+      const events = [...opening(streamed.text), ...streamed.more];
+      response.setHeader("content-type", "text/event-stream");
+      return response.end(events.map((event) => `data: ${JSON.stringify(event)}\n\n`).join(""));
+    }
     const reply = Object.entries(REPLIES).find(([path]) => request.url?.endsWith(path))?.[1];
     return response.setHeader("content-type", "application/json").end(JSON.stringify(reply));
   });
@@ -352,8 +375,40 @@ describe.each(AI_VERSIONS)("AI SDK %i", (version) => {
       providerOptions: options as never,
       ...settings,
     };
-    return { ...account, generate: () => ai.generateText(request) };
+    return {
+      ...account,
+      generate: () => ai.generateText(request),
+      stream: () => ai.streamText({ ...request, onError: () => {} }).consumeStream(),
+    };
   }
+
+  test.each(["anthropic", "google", "openai chat", "openai responses", "compatible"] as const)(
+    "a stream of %s that ends early is billed as the provider's failure",
+    async (provider) => {
+      const bills = [];
+      for (const text of ["", "Hi"]) {
+        streamed = { text, more: [] };
+        const call = await setUp({ model: [provider, "tiny"] });
+        await call.stream();
+        const [job] = await call.jobs();
+        bills.push([job?.status, job?.usedUnits, job?.model?.tokens.cacheRead]);
+      }
+      expect(bills).toEqual([
+        ["failed", 0, undefined],
+        ["failed", INPUT + 1, INPUT],
+      ]);
+    },
+  );
+
+  test.each([
+    ["usage", { choices: [], usage: REPLIES["/chat/completions"].usage }, 60],
+    ["an unknown finish reason", { choices: [{ index: 0, delta: {}, finish_reason: "eos" }] }, INPUT + 1],
+  ])("a stream that ends with only %s is complete", async (_name, last, usedUnits) => {
+    streamed = { text: "Hi", more: [last] };
+    const call = await setUp({ model: ["openai chat", "tiny"] });
+    await call.stream();
+    expect(await call.jobs()).toMatchObject([{ status: "completed", usedUnits }]);
+  });
 
   test.each(cases(BOUNDED))("the hold covers the request: %s", async (_name, row) => {
     const call = await setUp(row);

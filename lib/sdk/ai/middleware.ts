@@ -140,6 +140,14 @@ function isFailure({ unified, raw }: FinishPart["finishReason"]): boolean {
   return unified === "error" || raw?.endsWith("error") === true;
 }
 
+/** Most provider packages report no error for a stream that ends early. It has neither a finish reason nor usage. */
+function endedEarly(finish: FinishPart | undefined): boolean {
+  if (!finish) return true;
+  const { unified, raw } = finish.finishReason;
+  // Packages for AI SDK 7 report "interrupted".
+  return ["other", "interrupted"].includes(unified) && !raw && !reported(finish.usage).outputTokens;
+}
+
 function isFile({ type }: { readonly type: string }): boolean {
   return type.endsWith("file");
 }
@@ -176,6 +184,7 @@ async function drain(
   };
   try {
     await source.pipeTo(new WritableStream({ write }), { signal: call.job.signal });
+    if (endedEarly(finish)) failure = { error: null };
   } catch (error) {
     failure = { error };
     throw error;
