@@ -5,12 +5,12 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { compileFunction } from "node:vm";
 import { createOpenAICompatible } from "@ai-sdk/openai-compatible";
-import { generateText, wrapLanguageModel } from "ai";
-import { afterAll, expect, onTestFinished, test } from "vitest";
+import { generateText, streamText, wrapLanguageModel } from "ai";
+import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 import { holdfastMiddleware } from "../../lib/sdk/ai/index.ts";
 import { Holdfast } from "../../lib/sdk/index.ts";
 import { startHoldfast } from "../../lib/testing/start-holdfast.ts";
-import { startModel } from "./model-server.ts";
+import { type Reply, startModel } from "./model-server.ts";
 
 const holdfast = await startHoldfast();
 const folder = mkdtempSync(join(tmpdir(), "recipes-"));
@@ -91,4 +91,47 @@ test("selling per message counts a retried message once, refunds a failed one an
   const { jobs } = await client.jobs.list({ customer });
   expect(jobs.flatMap(({ model }) => model?.cost ?? [])).toEqual(["0.002", "0.002"]);
   expect(await client.usage.statement({ customer })).toMatchObject({ total: "10.00" });
+});
+
+test.each<[string, Reply, refunds: boolean]>([
+  ["an answer", {}, false],
+  ["Stop", { pause: true }, false],
+  ["a rejected request", { status: 400 }, true],
+  ["an error event", { ending: "error" }, true],
+  ["a dropped connection", { pause: true, ending: "cut" }, true],
+])("selling a streamed message refunds only a failure: %s", async (name, reply, refunds) => {
+  const { script, section } = recipes.find(({ title }) => title === "Sell per message")!;
+  await run(script);
+  const server = await startModel(reply);
+  onTestFinished(() => server.close());
+  const client = new Holdfast(holdfast);
+  const [customer, key] = [name, "message"];
+  await client.customers.upsert(customer, { plan: "chat" });
+  await client.events.enforce({ customer, key, feature: "messages", units: 1 });
+  const refund = vi.spyOn(client.usage, "refund");
+  const stop = new AbortController();
+  const scope = {
+    client,
+    customer,
+    key,
+    streamText,
+    wrapLanguageModel,
+    middleware: holdfastMiddleware({ client, customer }),
+    prompt: "Hi",
+    model: createOpenAICompatible({ name: "test", baseURL: server.url })("tiny"),
+    abortSignal: stop.signal,
+    console: { error: () => {} },
+  };
+  const code = [...section.matchAll(/```js\n(.*?)\n```/gs)][1]![1]!;
+  const response: Response = compileFunction(code, Object.keys(scope))(...Object.values(scope));
+  const write = (chunk: string) => {
+    if (!chunk.includes("text-delta")) return;
+    if (name === "Stop") stop.abort();
+    server.release();
+  };
+  const read = response.body!.pipeThrough(new TextDecoderStream()).pipeTo(new WritableStream({ write }));
+  await Promise.allSettled([read]);
+  await client.flush();
+  await Promise.all(refund.mock.results.map(({ value }) => value));
+  expect((await client.usage.get({ customer, feature: "messages" })).usedUnits).toBe(refunds ? 0 : 1);
 });
