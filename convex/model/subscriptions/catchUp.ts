@@ -25,7 +25,7 @@ import { setFinding } from "../reviews/findings";
 import { listSentFeatures } from "../stripe/eventNames";
 import { ACTOR } from "./customer";
 import { findReads, saveReads } from "./readState";
-import { reviewDiscardedUsage, reviewSubscriptions, unbilledFeatures } from "./reviews";
+import { reviewDiscardedUsage, unbilledFeatures } from "./reviews";
 import { confirmMode, needsModeCheck } from "./testLinks";
 
 export const experimental_reuseContext = true;
@@ -110,7 +110,7 @@ export const compareSubscriptions = internalMutation({
       if (account === null) continue;
       await confirmMode(ctx, account);
       const known = (await findReads(ctx, customer))?.subscriptions ?? [];
-      const [deciding, ...others] = subscribedPlans(known, plans, nowMs);
+      const [deciding] = subscribedPlans(known, plans, nowMs);
       const plan = plans.find(({ key }) => key === deciding?.planKey);
       const isApplied =
         !account.stripeSubscription?.isBeforeSwap &&
@@ -118,9 +118,11 @@ export const compareSubscriptions = internalMutation({
         deciding?.planKey === (account.stripeSubscription?.planKey ?? undefined);
       if (!isApplied || !known.some((each) => isSameValue(each, subscription)))
         await queueStripeCheck(ctx, customer, nowMs);
-      // Whether a missing item needs a review depends on the usage so far.
+      // Whether a missing item needs a review depends on the usage so far. A page of statements would exceed the read limit.
       if (deciding !== undefined && unbilledFeatures(deciding.subscription, plan, sent).length > 0)
-        await reviewSubscriptions(ctx, account._id, { deciding, others, plan, isDailySearch: true }, nowMs);
+        await ctx.scheduler.runAfter(0, internal.model.subscriptions.reviews.reviewWaitingUsage, {
+          accountId: account._id,
+        });
     }
     return null;
   },

@@ -9,7 +9,6 @@ import type { Chargeback } from "../../../lib/stripe/invoices";
 import { dashboardUrl } from "../../../lib/stripe/settings";
 import { type Subscribed, subscribedPlans, type Subscription } from "../../../lib/stripe/subscriptions";
 import { BACKDATE_DAYS_MAX } from "../../../lib/usage/event";
-import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import { internalMutation, type MutationCtx } from "../../_generated/server";
 import { agreementsOf } from "../../lib/lookups";
@@ -44,13 +43,12 @@ interface Standing {
   readonly others: readonly Subscribed[];
   /** The subscription that set the plan, if its price is now in no plan. */
   readonly unknown?: Subscription;
-  readonly isDailySearch?: boolean;
 }
 
 export async function reviewSubscriptions(
   ctx: MutationCtx,
   accountId: Id<"accounts">,
-  { deciding, plan, others, unknown, isDailySearch }: Standing,
+  { deciding, plan, others, unknown }: Standing,
   nowMs: number,
 ): Promise<void> {
   const subscription = deciding?.subscription ?? unknown;
@@ -73,8 +71,6 @@ export async function reviewSubscriptions(
   // A move reads the subscription just before it adds the item. The usage waits, so its review can wait for the daily search.
   if (hasIdleItem || unbilled.length === 0)
     await setFinding(ctx, "stripe_item_missing", about, missing, nowMs);
-  else if (isDailySearch)
-    await ctx.scheduler.runAfter(0, internal.model.subscriptions.reviews.reviewWaitingUsage, { accountId });
   const paid = others.map((other) => ({ id: other.subscription.id, planKey: other.planKey }));
   const second = paid.length > 0 ? { subscriptionId, planKey: plan?.key ?? null, others: paid } : null;
   await setFinding(ctx, "stripe_second_subscription", about, second, nowMs);
