@@ -52,8 +52,13 @@ export function withSubscriberFees(timeline: Timeline, changes: readonly Subscri
     .toSorted((one, other) => one.fromMs - other.fromMs)
     .map((period) => {
       const { billed, fromMs } = period;
+      const isBilled = ({ planKey }: SubscriberChange): boolean => planKey === billed?.planKey;
+      // The time on a mistaken plan is billed at the fee that the correction gave the subscription.
+      const isCorrected = timeline.some((each) => each.isCorrected && each.fromMs <= fromMs);
       const { subscriber } =
-        inForce(changes, fromMs, fromMs + 1).findLast(({ planKey }) => planKey === billed?.planKey) ?? {};
+        inForce(changes, fromMs, fromMs + 1).findLast(isBilled) ??
+        changes.find((each) => isCorrected && each.fromMs > fromMs && isBilled(each)) ??
+        {};
       if (billed === null || subscriber === undefined) return period;
       const terms = { limits: {}, currency: subscriber.currency, fee: subscriber.fee ?? undefined };
       return {

@@ -4785,6 +4785,10 @@ export interface Operations {
          */
         unbilledUsage: string | null;
         /**
+         * The sum of waiting adjustments and corrections, which Stripe may put on the same invoice
+         */
+        pendingItems: string;
+        /**
          * An ISO 8601 time, or null if the change applies at once
          */
         startsAt: string | null;

@@ -262,3 +262,32 @@ test("a slip with usage on both sides of it, and a refund to the card, leaves ma
   expect(await shop.renew()).toMatchObject({ total: "83.00", ...matching("3.00") });
   expect([stripe.balances.get(subscription.customer), await shop.kinds()]).toEqual([0, []]);
 });
+
+test("correctFee returns a subscriber to the prices that it had before its plan became dearer", async () => {
+  const shop = await openSubscriber();
+  const { acme, stripe, subscription, days, use } = shop;
+  await shop.edit("pro", { fee: { amount: "30" }, prices: { tokens: "0.02" } });
+  await days(1);
+  await acme.change({ plan: "max" });
+  const charged = stripe.invoices.at(-1)!.total;
+  await days(2);
+  expect(await acme.change({ plan: "pro", correctFee: true })).toMatchObject({
+    quote: { monthlyAmount: "20" },
+  });
+  await days(1);
+  expect([shop.prices(), stripe.balances.get(subscription.customer)]).toEqual([["1", "2000"], -charged]);
+  await use(1_500);
+  expect(await shop.renew()).toMatchObject({ total: "25.00", ...matching("5.00") });
+});
+
+test("a quote names the adjustments that wait for the next invoice", async () => {
+  const { acme, service } = await openSubscriber();
+  await service(`PUT /accounts/${acme.accountId}/adjustments/setup`, {
+    amount: "99",
+    currency: "USD",
+    reason: "Setup",
+  });
+  expect(await acme.change({ plan: "max", dryRun: true })).toMatchObject({
+    quote: { pendingItems: "99.00" },
+  });
+});

@@ -15,8 +15,10 @@ import { withSeats } from "../../../lib/stripe/schedules";
 import { UPGRADE_MARK } from "../../../lib/stripe/subscriptions";
 import { internal } from "../../_generated/api";
 import type { ActionCtx } from "../../_generated/server";
+import type { LocalPlan } from "../catalog/plans";
 import { reportOne } from "../metering/reportRun";
 import { refuseForStripe } from "../stripe/refusals";
+import type { EarlierPrices } from "./quotes";
 import type { Unfinished } from "./unfinished";
 
 /** Does what a read found unfinished. It retrieves the subscription first, because a concurrent read can have done it. */
@@ -47,7 +49,7 @@ export async function finishChange(
 
   const prices = await matchPrices(
     stripe,
-    { ...plan, fee: undefined },
+    { ...(await withEarlierPrices(ctx, accountId, plan)), fee: undefined },
     features,
     await listActiveMeters(stripe),
   );
@@ -57,6 +59,20 @@ export async function finishChange(
   await flushUsage(ctx, accountId);
   const listedIds = plans.flatMap(({ stripePriceIds = [] }) => stripePriceIds);
   await swapItems(stripe, partOf(changeTo(subscription, items, listedIds), "usage"));
+}
+
+/** A subscriber that returns to a plan within a cycle keeps the prices that it had there. */
+export async function withEarlierPrices(
+  ctx: ActionCtx,
+  accountId: Unfinished["accountId"],
+  plan: LocalPlan,
+): Promise<LocalPlan> {
+  const request = { accountId, plan: plan.key, nowMs: Date.now() };
+  const earlier: EarlierPrices | null = await ctx.runQuery(
+    internal.model.subscriptions.quotes.earlierPrices,
+    request,
+  );
+  return earlier === null ? plan : { ...plan, ...earlier };
 }
 
 /** Stripe prices an event by the time that it is sent, so the usage at the old prices must arrive before they are replaced. */

@@ -7,6 +7,7 @@ import { internal } from "../../_generated/api";
 import { refuse } from "../../lib/functions";
 import { type Changed, checkChangeable, type Current, readCurrent } from "./changes";
 import { correctionTo, riseOf, type Step, stepTo, type Target } from "./changeSteps";
+import { withEarlierPrices } from "./finish";
 import type { Amounts } from "./quotes";
 import type { Buyer, changeOptionArgs } from "./requests";
 import { type Ctx, refreshed, type Wanted } from "./selling";
@@ -33,11 +34,12 @@ export async function changePlan(
   await request.verify?.(buyer);
   const current = await readCurrent(stripe, buyer);
   checkChangeable(current);
-  const to = must(buyer.plan, "the plan is missing");
-  const { seats = to.key === current.plan.key || to.fee?.perSeat ? buyer.customer.seats : 1 } = request;
-  const target = { to, seats };
   const isTrial = current.subscription.status === "trialing";
   const isCorrection = request.correctFee === true && !isTrial;
+  const listed = must(buyer.plan, "the plan is missing");
+  const to = isCorrection ? await withEarlierPrices(ctx, buyer.accountId, listed) : listed;
+  const { seats = to.key === current.plan.key || to.fee?.perSeat ? buyer.customer.seats : 1 } = request;
+  const target = { to, seats };
   const step = await (isCorrection ? correctionTo : stepTo)(ctx, stripe, current, target);
   const quote = await quoteOf(ctx, current, target, step);
   checkCharge(quote, request.maxCharge);
@@ -63,9 +65,9 @@ async function quoteOf(ctx: Ctx, current: Current, target: Target, step: Step): 
   const keepsPrices = to.key === plan.key && (move === undefined || step.startsAtMs === undefined);
   const monthlyAmount = fromScaled(feeOf({ fee: (keepsPrices && subscriber?.fee) || to.fee }, seats));
   const zero = rounded("0", currency);
-  const { proration, unbilledUsage }: Amounts =
+  const { proration, ...collected }: Amounts =
     step.proratesFromMs === undefined
-      ? { proration: zero, unbilledUsage: zero }
+      ? { proration: zero, unbilledUsage: zero, pendingItems: zero }
       : await ctx.runQuery(internal.model.subscriptions.quotes.amounts, {
           externalId: customer.externalId,
           currency,
@@ -83,7 +85,7 @@ async function quoteOf(ctx: Ctx, current: Current, target: Target, step: Step): 
     monthlyAmount: isFeeKnown || !keepsPrices ? monthlyAmount : null,
     estimatedCharge: isCredit ? zero : proration,
     estimatedCredit: isCredit ? proration && rounded(times(proration, -1), currency) : zero,
-    unbilledUsage,
+    ...collected,
     startsAt: step.startsAtMs === undefined ? null : new Date(step.startsAtMs).toISOString(),
     removesNextPlan: customer.nextPlan !== null && !step.keepsNextPlan,
   };

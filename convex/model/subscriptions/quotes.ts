@@ -1,8 +1,11 @@
 import { type Infer, v } from "convex/values";
 import { cycleAt, periodOf } from "../../../lib/billing/cycle";
 import { fromScaled, rounded, sum, toScaled } from "../../../lib/billing/money";
+import { priceRuleValidator } from "../../../lib/billing/prices";
 import { correctCustomerFee } from "../../../lib/pricing/corrections";
 import { hasHigherFee } from "../../../lib/pricing/fees";
+import { feeValidator } from "../../../lib/pricing/fields";
+import { inForce } from "../../../lib/pricing/subscriber";
 import { must } from "../../../lib/shared/assert";
 import { invoicesOfCycle, isCharged } from "../../../lib/stripe/invoice-comparison";
 import { estimateProration, feePeriodAt, type Shopper } from "../../../lib/stripe/offers";
@@ -12,8 +15,10 @@ import { findLocalPlan, listPlans } from "../catalog/plans";
 import { isCycleOfStripe } from "../customers/stripeRules";
 import { GateState } from "../gate/state";
 import { invoicesSince } from "../invoices/queue";
+import { isAwaited, recentItems } from "../providers/stripe/invoiceItems";
 import { readStatement } from "../statements/statement";
-import { priceTimeline } from "../terms/history";
+import { priceTimeline, subscriberChanges } from "../terms/history";
+import { readAccount } from "../terms/reader";
 import { readShopper } from "./requests";
 
 export const experimental_reuseContext = true;
@@ -54,7 +59,11 @@ export function unbilledUsageOf(state: GateState, currency: string): Promise<str
 }
 
 const nullableString = v.union(v.string(), v.null());
-const amountsValidator = v.object({ proration: nullableString, unbilledUsage: nullableString });
+const amountsValidator = v.object({
+  proration: nullableString,
+  unbilledUsage: nullableString,
+  pendingItems: v.string(),
+});
 export type Amounts = Infer<typeof amountsValidator>;
 
 export const amounts = internalQuery({
@@ -72,6 +81,10 @@ export const amounts = internalQuery({
     return {
       proration: estimateChange(state, shopper, fee, fromMs),
       unbilledUsage: await unbilledUsageOf(state, fee.currency),
+      pendingItems: rounded(
+        sum((await recentItems(ctx, state.account._id)).filter(isAwaited).map(({ amount }) => amount)),
+        fee.currency,
+      ),
     };
   },
 });
@@ -85,5 +98,28 @@ export const keepsHigherFee = internalQuery({
     const intended = { planKey, seats, terms: await findLocalPlan(ctx, planKey) };
     const periods = correctCustomerFee(await priceTimeline(state, state.cycle), intended);
     return periods.some(({ billed }) => hasHigherFee(billed, intended));
+  },
+});
+
+const pricesValidator = v.object({ fee: feeValidator, prices: v.record(v.string(), priceRuleValidator) });
+export type EarlierPrices = Infer<typeof pricesValidator>;
+
+/** What the subscriber paid on this plan earlier in the open cycle. A correction that returns to the plan restores that. */
+export const earlierPrices = internalQuery({
+  args: { accountId: v.id("accounts"), plan: v.string(), nowMs: v.number() },
+  returns: v.union(pricesValidator, v.null()),
+  handler: async (ctx, { accountId, plan, nowMs }): Promise<EarlierPrices | null> => {
+    const reader = await readAccount(ctx, accountId, nowMs);
+    const changes = inForce(await subscriberChanges(reader, reader.cycle), reader.cycle.startMs, Infinity);
+    const sinceEnd = changes.slice(changes.findLastIndex(({ subscriber }) => subscriber === undefined) + 1);
+    const { subscriber } =
+      sinceEnd.findLast((each) => each.planKey === plan && !each.subscriber?.isBeforeSwap) ?? {};
+    if (!subscriber?.fee || subscriber.feeMonths !== 1) return null;
+    const prices: EarlierPrices["prices"] = {};
+    for (const [feature, rule] of Object.entries(subscriber.prices)) {
+      if (rule === null) return null;
+      prices[feature] = rule;
+    }
+    return { fee: subscriber.fee, prices };
   },
 });

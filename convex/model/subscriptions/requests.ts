@@ -240,6 +240,7 @@ const quoteValidator = v.object({
   estimatedCharge: amount,
   estimatedCredit: amount,
   unbilledUsage: amount,
+  pendingItems: v.string(),
   /** Null if the change applies at once. */
   startsAt: v.union(v.string(), v.null()),
   removesNextPlan: v.boolean(),

@@ -43,6 +43,9 @@ const quote = z
     estimatedCharge: amount.describe("What the saved payment method is charged at once"),
     estimatedCredit: amount.describe("What correctFee adds to the customer's balance in Stripe"),
     unbilledUsage,
+    pendingItems: z
+      .string()
+      .describe("The sum of waiting adjustments and corrections, which Stripe may put on the same invoice"),
     startsAt: z.string().nullable().describe("An ISO 8601 time, or null if the change applies at once"),
     removesNextPlan: z.boolean().describe("The change replaces a scheduled change or cancellation"),
   })

@@ -135,6 +135,8 @@ function quoteTexts(quote: Quote): string[] {
     !isCharge && !isCredit && "Stripe charges nothing now.",
     `The fee is ${after}, starting ${startsAt === null ? "now" : `on ${formatInstant(Date.parse(startsAt))}`}.${before === after ? "" : ` It was ${before}.`}`,
     unbilledText(quote.unbilledUsage, currency),
+    Number(quote.pendingItems) !== 0 &&
+      `Stripe may add waiting adjustments and corrections of ${formatMoney(quote.pendingItems, currency)} to the same invoice.`,
     isCredit &&
       "The credit pays the customer's next invoices. To return it to the card instead, refund the payment in Stripe, and remove the same amount from the customer's credit balance there.",
     quote.removesNextPlan && "This replaces the scheduled change or cancellation.",
