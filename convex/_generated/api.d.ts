@@ -312,6 +312,7 @@ import type * as model_subscriptions_hostedBilling from "../model/subscriptions/
 import type * as model_subscriptions_hostedPurchase from "../model/subscriptions/hostedPurchase.js";
 import type * as model_subscriptions_hostedViews from "../model/subscriptions/hostedViews.js";
 import type * as model_subscriptions_items from "../model/subscriptions/items.js";
+import type * as model_subscriptions_moveRepairs from "../model/subscriptions/moveRepairs.js";
 import type * as model_subscriptions_offers from "../model/subscriptions/offers.js";
 import type * as model_subscriptions_operatorActions from "../model/subscriptions/operatorActions.js";
 import type * as model_subscriptions_planChange from "../model/subscriptions/planChange.js";
@@ -706,6 +707,7 @@ declare const fullApi: ApiFromModules<{
   "model/subscriptions/hostedPurchase": typeof model_subscriptions_hostedPurchase;
   "model/subscriptions/hostedViews": typeof model_subscriptions_hostedViews;
   "model/subscriptions/items": typeof model_subscriptions_items;
+  "model/subscriptions/moveRepairs": typeof model_subscriptions_moveRepairs;
   "model/subscriptions/offers": typeof model_subscriptions_offers;
   "model/subscriptions/operatorActions": typeof model_subscriptions_operatorActions;
   "model/subscriptions/planChange": typeof model_subscriptions_planChange;

@@ -106,3 +106,42 @@ describe("a feature that is priced after a customer has subscribed", () => {
     expect([await s.renew(), await s.kinds()]).toMatchObject([matching("40.00"), []]);
   });
 });
+
+test.each<[string, string, object, object | null, object]>([
+  ["a scheduled downgrade", "max", {}, { plan: "pro" }, {}],
+  ["a scheduled downgrade and a deferred price", "max", {}, { plan: "pro" }, { effective: "next_cycle" }],
+  ["fewer seats scheduled", "team", { seats: 8 }, { plan: "team", seats: 4 }, {}],
+  [
+    "fewer seats scheduled and a deferred price",
+    "team",
+    { seats: 8 },
+    { plan: "team", seats: 4 },
+    { effective: "next_cycle" },
+  ],
+  ["a trial and a deferred price", "pro", { trialDays: 14 }, null, { effective: "next_cycle" }],
+])(
+  "a move gives the next period a new feature's item, for a subscriber with %s",
+  async (_, plan, fields, change, timing) => {
+    const s = await openSubscriber(plan, fields);
+    if (change !== null) await s.ok(s.acme.change(change));
+    for (const key of ["pro", "max", "team"])
+      await s.edit(key, { limits: { images: null }, prices: { images: "0.04" }, ...timing });
+    await s.ok(s.operator(`POST /plans/${plan}/move-subscribers`));
+    await s.deliver();
+    await s.renew();
+    expect(await s.acme.get()).toMatchObject({ ...change, nextPlan: null });
+    await s.use(500, { feature: "images" });
+    expect([await s.renew(), await s.kinds()]).toMatchObject([matching("20.00"), []]);
+  },
+);
+
+test("the review of a missing item ends with its subscription", async () => {
+  const s = await openSubscriber();
+  await s.edit("pro", { limits: { images: null }, prices: { images: "1" } });
+  await s.use(40, { feature: "images" });
+  await s.days(1);
+  expect(await s.kinds()).toEqual(["stripe_item_missing"]);
+  s.stripe.cancel(s.subscription);
+  await s.deliver();
+  expect(await s.kinds()).toEqual(["stripe_usage_discarded"]);
+});

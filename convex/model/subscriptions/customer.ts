@@ -60,6 +60,9 @@ export async function applyCustomerRead(
     ...subscriptions.filter((each) => hasEnded(each) && (known?.some(({ id }) => id === each.id) ?? true)),
     ...unlisted.map((each) => ({ ...each, status: "canceled", endedAtMs: nowMs })),
   ];
+  // The comparison of its last cycle reports whatever was not invoiced.
+  for (const { id } of ended)
+    await setFinding(ctx, "stripe_item_missing", { subject: id, accountId: account._id }, null, nowMs);
   const live = subscriptions.filter((each) => isLive(each, nowMs));
   for (const { id, endedAtMs } of ended.filter(discardsUsage).toReversed()) {
     const cutShort = { id, endedAtMs: endedAtMs ?? nowMs };

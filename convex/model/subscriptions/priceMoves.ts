@@ -1,27 +1,22 @@
 import { literals } from "convex-helpers/validators";
 import { ConvexError, type Infer, v } from "convex/values";
 import type { Stripe } from "stripe";
-import { must } from "../../../lib/shared/assert";
 import type { ContractError } from "../../../lib/shared/errors";
 import {
-  addMeteredItems,
   type Change,
   changeAtPeriodEnd,
   isSetToEnd,
   type Item,
-  paidUntil,
   resume,
   swapItems,
   updatesOf,
 } from "../../../lib/stripe/changes";
-import { checked, listActiveMeters } from "../../../lib/stripe/client";
-import { monthsOf } from "../../../lib/stripe/price-reads";
-import { expanded, idOf } from "../../../lib/stripe/reads";
 import { withSeats } from "../../../lib/stripe/schedules";
 import { internal } from "../../_generated/api";
 import { refuse } from "../../lib/functions";
 import { type Changed, changeToPlan, checkChangeable, type Current, readCurrent, storeMove } from "./changes";
 import { checkSeats, itemsFor } from "./items";
+import { addMissingItems, correctNextPlan } from "./moveRepairs";
 import type { Buyer } from "./requests";
 import { type Ctx, loadBuyer, refreshed, type Wanted } from "./selling";
 
@@ -99,45 +94,6 @@ export async function moveSubscribers(
   return { subscribers, cursor };
 }
 
-/** Adds the item of each feature that the customer is already charged for. Otherwise its usage would reach no invoice. */
-async function addMissingItems(
-  ctx: Ctx,
-  stripe: Stripe,
-  buyer: Buyer,
-  items: readonly Item[],
-  isDryRun: boolean,
-): Promise<{ current: Current; added: Item[] }> {
-  const current = await readCurrent(stripe, buyer);
-  const { subscription } = current;
-  const missing = items.filter(
-    ({ meterId }) =>
-      meterId !== undefined &&
-      !subscription.items.data.some(({ price }) => price.recurring?.meter === meterId),
-  );
-  const isChanging = subscription.pending_update !== null || buyer.subscriber?.isBeforeSwap;
-  const isOtherCurrency = current.plan.currency?.toLowerCase() !== subscription.currency;
-  if (
-    missing.length === 0 ||
-    isChanging ||
-    isOtherCurrency ||
-    subscription.items.data.some(({ price }) => price.recurring?.meter && monthsOf(price) !== 1)
-  )
-    return { current, added: [] };
-  const { accountId, customer } = buyer;
-  const eventNames: string[] = await ctx.runQuery(internal.model.subscriptions.unfinished.chargedEventNames, {
-    accountId,
-    nowMs: Date.now(),
-  });
-  const meterIds = (await listActiveMeters(stripe)).flatMap(({ id, event_name: name }) =>
-    eventNames.includes(name) ? id : [],
-  );
-  const added = missing.filter(({ meterId = "" }) => meterIds.includes(meterId));
-  if (added.length === 0 || isDryRun) return { current, added };
-  await addMeteredItems(stripe, subscription.id, added);
-  const after = await refreshed(ctx, stripe, buyer, { externalId: customer.externalId });
-  return { current: await readCurrent(stripe, after), added };
-}
-
 /** Replaces an earlier move, so correcting the plan and moving again undoes a mistake. */
 async function move(
   ctx: Ctx,
@@ -157,7 +113,10 @@ async function move(
     checkedChange();
     if (!isDryRun) await storeMove(ctx, current, items, false);
   }
-  if (await correctNextPlan(ctx, stripe, current, isDryRun)) return "scheduled";
+  const next = await correctNextPlan(ctx, stripe, current, isDryRun);
+  if (next === "repriced") return "scheduled";
+  if (next === "completed" && !isDryRun)
+    return await move(ctx, stripe, await readCurrent(stripe, buyer), items, false);
   const change = checkedChange();
   const status = updatesOf(change).length === 0 ? "current" : "scheduled";
   const idsOf = (list: readonly Item[]): string =>
@@ -184,46 +143,4 @@ async function move(
   await resume(stripe, subscription);
   if (status === "scheduled") await changeAtPeriodEnd(stripe, change);
   return status;
-}
-
-/** A downgrade or a removed seat keeps the prices that it was scheduled with. Returns whether those were new and are outdated. */
-async function correctNextPlan(
-  ctx: Ctx,
-  stripe: Stripe,
-  current: Current,
-  isDryRun: boolean,
-): Promise<boolean> {
-  const { subscription, buyer } = current;
-  const { externalId, nextPlan, seats } = buyer.customer;
-  const schedule = expanded(subscription.schedule);
-  const [first, next, ...later] = schedule?.phases ?? [];
-  if (
-    !nextPlan?.plan ||
-    next?.start_date !== paidUntil({ own: subscription.items.data }) ||
-    subscription.pending_update !== null
-  )
-    return false;
-  const to = must(
-    (await loadBuyer(ctx, { externalId, plan: nextPlan.plan })).plan,
-    "the next plan is missing",
-  );
-  const newIds = next.items
-    .map(({ price }) => idOf(price))
-    .filter((id) => !subscription.items.data.some(({ price }) => price.id === id));
-  // Anything else was scheduled by hand, such as a coupon, an add-on or a yearly price.
-  const isPlain =
-    later.length === 0 &&
-    schedule?.end_behavior === "release" &&
-    JSON.stringify(first?.discounts) === JSON.stringify(next.discounts);
-  if (!isPlain || newIds.length === 0) return false;
-  for (const id of newIds)
-    if (!to.stripePriceIds?.includes(id) || monthsOf(await checked(stripe.prices.retrieve(id))) !== 1)
-      return false;
-
-  const items = await itemsFor(stripe, buyer, to, nextPlan.seats ?? seats, isDryRun);
-  if (newIds.every((id) => items.some(({ price }) => price === id))) return false;
-  checkChangeable(current);
-  const change = changeToPlan(current, to, items);
-  if (!isDryRun) await changeAtPeriodEnd(stripe, change, schedule);
-  return true;
 }
