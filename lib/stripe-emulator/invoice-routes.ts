@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { createCreditNote } from "./corrections.ts";
 import { created, type Handler, matches, none, route } from "./handler.ts";
-import { subscriptionOf } from "./invoices.ts";
+import { close, subscriptionOf } from "./invoices.ts";
 import { addPendingItem, oneOffLine } from "./lines.ts";
 import { creditNoteParams, invoiceItemParams } from "./params.ts";
 import { hasEnded } from "./subscriptions.ts";
@@ -25,6 +25,11 @@ export const INVOICE_ROUTES: Readonly<Record<string, Handler<unknown>>> = {
       ),
   ),
   "GET invoices/:id": route(none, ({ invoices }, _, id) => found(invoices, "invoice", id)),
+  "POST invoices/:id/void": route(none, (account, _, id) => {
+    const invoice = found(account.invoices, "invoice", id);
+    close(account, invoice, "void");
+    return invoice;
+  }),
   "GET invoices/:id/lines": route(optional(paging), ({ invoices }, params, id) =>
     page(found(invoices, "invoice", id).lines.data, params),
   ),

@@ -221,3 +221,11 @@ export async function addMeteredItems(stripe: Stripe, id: string, items: readonl
     stripe.subscriptions.update(id, { items: items.map(withoutMeter), proration_behavior: "none" }),
   );
 }
+
+/** An increase whose payment failed still applies if its invoice is paid. Voiding that invoice withdraws it. */
+export async function withdrawUnpaidChange(
+  stripe: Stripe,
+  { pending_update: pending, latest_invoice: invoice }: Stripe.Subscription,
+): Promise<void> {
+  if (pending !== null && invoice !== null) await checked(stripe.invoices.voidInvoice(idOf(invoice)));
+}

@@ -291,3 +291,19 @@ test("a quote names the adjustments that wait for the next invoice", async () =>
     quote: { pendingItems: "99.00" },
   });
 });
+
+test.each([{ seats: 8 }, { seats: 8, correctFee: true }, { seats: 4 }])(
+  "%j withdraws an increase whose payment failed",
+  async (undo) => {
+    const shop = await openTeam();
+    shop.decline();
+    await shop.acme.change({ plan: "team", seats: 80 });
+    const invoice = shop.stripe.invoices.at(-1)!;
+    await shop.ok(shop.acme.change({ plan: "team", ...undo }));
+    expect([invoice.status, shop.subscription.pending_update, (await shop.acme.get()).seats]).toEqual([
+      "void",
+      null,
+      8,
+    ]);
+  },
+);

@@ -14,6 +14,7 @@ import {
   resume,
   swapItems,
   updatesOf,
+  withdrawUnpaidChange,
 } from "../../../lib/stripe/changes";
 import { isPaymentReturned } from "../../../lib/stripe/invoice-reads";
 import { feeOf, paidFee } from "../../../lib/stripe/offers";
@@ -76,6 +77,8 @@ export async function stepTo(ctx: Ctx, stripe: Stripe, current: Current, target:
   // Resuming comes first, because a payment that needs authentication applies the change later.
   const afterResuming = (apply: Step["apply"]): ReturnType<Step["apply"]> =>
     keepingMove(ctx, current, async () => {
+      // Another increase replaces an unpaid one by itself.
+      if (rise <= 0) await withdrawUnpaidChange(stripe, subscription);
       await resume(stripe, subscription);
       return await apply();
     });
@@ -137,7 +140,7 @@ export async function correctionTo(
       "customer_conflict",
       "A correction takes back only the last increase, and the fee before it was higher than this one. Correct it to that fee, and then change it for the next period",
     );
-  if (isRepeat) return { keepsNextPlan: true, apply: async () => null };
+  if (isRepeat) return { keepsNextPlan: true, apply: () => withdrawUnpaidChange(stripe, subscription) };
 
   checkKeepsUsage(change);
   const since = await creditableSince(stripe, change);
