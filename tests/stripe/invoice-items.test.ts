@@ -469,3 +469,15 @@ test("a refund in the open cycle says what Stripe will bill unless later usage o
     { detail: expect.stringContaining('Refunded: "sent"'), correction: { amount: "-3.49" } },
   ]);
 });
+
+test("unsent usage at another price does not lower a refund's warning", async () => {
+  const s = await openSubscriber();
+  await s.edit("max", { included: { tokens: 1000 } });
+  await s.use(1000);
+  await s.use(1000, { key: "old" });
+  await s.acme.change({ plan: "max" });
+  await s.acme.use(1000);
+  expect(await s.acme.own("POST /usage/refunds", { eventKey: "old" })).toMatchObject({
+    warnings: [{ amount: "10.00" }],
+  });
+});

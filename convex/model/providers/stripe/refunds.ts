@@ -1,11 +1,13 @@
 import { type Infer, v } from "convex/values";
 import { formatMoney, rounded, times } from "../../../../lib/billing/money";
+import { netByPrice } from "../../../../lib/ledger/unreported";
 import { lastDeltaMs } from "../../../../lib/stripe/span";
 import type { Doc } from "../../../_generated/dataModel";
 import type { MutationCtx } from "../../../_generated/server";
+import { undecidedLinesOf } from "../../ledger/unreported";
+import { worthOf } from "../../ledger/worth";
 import type { AccountReader } from "../../terms/reader";
 import { findOutbox, findStripeMeter } from "./destination";
-import { undecidedWorth } from "./unsentUsage";
 
 /* A meter event cannot be taken back, so Stripe still bills refunded usage that it has received. */
 
@@ -32,7 +34,14 @@ export async function noteStripeRefund(
   if (stripe === null || row === null) return [];
   // Stripe probably has a delta that it has not confirmed yet.
   const acceptedUnits = stripe.outbox.acceptedUnits + (stripe.outbox.pending?.event.units ?? 0);
-  const worth = await undecidedWorth(reader, { ...stripe, outbox: { ...stripe.outbox, acceptedUnits } });
+  const lines = await undecidedLinesOf(reader, meter, acceptedUnits);
+  // Usage at another price does not offset a refund, even if it has not been sent yet.
+  const net = netByPrice(lines);
+  const unitsOf = (line: number): number => Math.min(0, net.find((each) => each.line === line)?.units ?? 0);
+  const worth = worthOf(
+    lines.map(({ of, line }) => ({ of, units: unitsOf(line) })),
+    true,
+  );
   const excess = Object.entries(worth ?? {}).filter(([, amount]) => Number(amount) < 0);
   if (excess.length > 0 && !row.refundKeys?.includes(key))
     await ctx.db.patch(row._id, { refundKeys: [...(row.refundKeys ?? []), key].slice(-REFUND_KEYS_MAX) });
