@@ -109,7 +109,7 @@ async function judgePrices(matching: Promise<PlanPrice[]>): Promise<Finding> {
 
 function judgeMeter(eventName: string, meter: Stripe.Billing.Meter | undefined): Finding {
   const next =
-    "in Stripe, create a meter that sums raw events with the default payload keys, and use its event name";
+    "run holdfast stripe-sync, or create a meter in Stripe that sums raw events with the default payload keys, and use its event name";
   if (meter === undefined)
     return failed("stripe_meter_missing", `no active meter has the event name ${eventName}`, next);
   const { formula } = meter.default_aggregation;

@@ -53,7 +53,7 @@ export const METER_KINDS = {
   late_usage: kind<LateFacts>({
     name: "Unbilled usage",
     about:
-      "This usage was recorded after its meter closed, or under no known agreement. Carry it over, write it off or accept the difference.",
+      "This usage was recorded after its meter closed, or under no known agreement. Carry it over, write it off or accept the difference. For a Stripe subscriber, you can also put it on the next invoice.",
     variant: ({ refundKeys, late }) =>
       refundKeys && late.lateUnits < 0
         ? {

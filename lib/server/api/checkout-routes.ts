@@ -123,7 +123,7 @@ export const checkoutRoutes: readonly Route[] = [
           .boolean()
           .optional()
           .describe("Returns the quote and the unchanged customer. Nothing is saved or charged"),
-        maxCharge: decimal(`maxCharge ${PRICE_RULE}`)
+        maxCharge: decimal(PRICE_RULE)
           .optional()
           .describe(
             "Refuses the change if its estimatedCharge is higher, such as one that a dry run returned",
