@@ -2,7 +2,7 @@ import { v } from "convex/values";
 
 import { sharedSettings } from "../lib/doctor/shared-settings";
 import { inboxFaults } from "../lib/inbox/environment";
-import { serverQuery } from "./lib/functions";
+import { refuse, serverQuery } from "./lib/functions";
 import { meteredFeatures } from "./model/catalog/features";
 
 export const experimental_reuseContext = true;
@@ -30,6 +30,8 @@ export const settings = serverQuery({
     features: v.array(v.string()),
   }),
   handler: async (ctx) => {
+    // Links and Stripe need this function. It is also how a backend's age shows, because functions cannot read its version.
+    if (typeof URL.canParse !== "function") refuse("unavailable", "This Convex backend is too old");
     const env = process.env;
     const shared = await sharedSettings(env);
     const missing: string[] = NEEDED.filter((name) => (env[name] ?? "") === "");

@@ -18,6 +18,8 @@ import type { SharedSettings } from "./shared-settings.ts";
  * deployment tells nobody why a function failed, apart from the data of a ConvexError: nothing here needs more.
  */
 
+/** Convex names its backend releases by date. */
+const BACKEND_MIN = "2026-07-29";
 const SEE_LOG = "check the deployment logs: npx convex logs --prod";
 
 export async function checkDeployment(probe: Probe, convexUrl: string): Promise<Finding> {
@@ -65,6 +67,12 @@ function judgeServerSecret(answer: Answered, places: SecretPlaces): SettingsAnsw
     const detail = "the deployment rejected this server's secret";
     return refuse(failed("server_secret_refused", detail, acceptServerSecret(places)));
   }
+  if (outcome.kind === "refused" && outcome.code === "unavailable") {
+    const detail = "the Convex backend lacks URL.canParse, so links fail and Stripe gets no usage";
+    return refuse(
+      failed("backend_outdated", detail, `update the backend to a release from ${BACKEND_MIN} or later`),
+    );
+  }
   if (outcome.kind !== "failed" && outcome.kind !== "value") {
     const detail = `the deployment returned ${answer.status} without a result`;
     return refuse(failed("unexpected_answer", detail, SEE_LOG));
@@ -84,7 +92,10 @@ function judgeServerSecret(answer: Answered, places: SecretPlaces): SettingsAnsw
 export function judgeSettings(settings: DeploymentSettings, here: SharedSettings): Finding {
   const { faults } = settings;
   const hasTenant = here.issuerUrl !== "";
-  const missing = settings.missing.filter((name) => hasTenant || !name.startsWith("KINDE_"));
+  // Despite its name, links need the site's address without Kinde too.
+  const missing = settings.missing.filter(
+    (name) => hasTenant || !name.startsWith("KINDE_") || name === "KINDE_SITE_URL",
+  );
   if (missing.length > 0) {
     const next = missing.map((name) => setVariable(name, "…")).join("; ");
     return failed("variable_missing", `the deployment is missing ${missing.join(", ")}`, next);

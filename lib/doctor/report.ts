@@ -27,6 +27,7 @@ export type FaultCode =
   | "plan_unknown"
   | "feature_missing"
   | "functions_missing"
+  | "backend_outdated"
   | "server_secret_refused"
   | "operator_key_refused"
   | "operator_sessions_refused"

@@ -109,7 +109,8 @@ test.each([
 });
 
 test.each([
-  [{ KINDE_SITE_URL: "" }, "ok"],
+  [{}, "ok"],
+  [{ KINDE_SITE_URL: "" }, "variable_missing"],
   [{ HOLDFAST_OPERATOR_KEY_HASH: "" }, "variable_missing"],
   [{ HOLDFAST_ALLOWANCES: "own_plan" }, "variable_malformed"],
 ])("--api-only without Kinde checks a deployment with %j: %s", async (change, expected) => {

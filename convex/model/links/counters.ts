@@ -1,6 +1,7 @@
 import { shortLinksFrom, type ShortLinks } from "../../../lib/links/short-links";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import { refuse } from "../../lib/functions";
 
 /** Look-ups and counters of links, for links.ts and clicks.ts. */
 
@@ -12,9 +13,14 @@ type Reader = Pick<QueryCtx, "db">;
  */
 export const LINK_SHARDS = 16;
 
-/** Throws an Error when this deployment does not know where its short links live. */
 export function shortLinks(): ShortLinks {
-  return shortLinksFrom(process.env.HOLDFAST_SHORT_URL, process.env.KINDE_SITE_URL);
+  const { HOLDFAST_SHORT_URL: shortUrl, KINDE_SITE_URL: siteUrl } = process.env;
+  if (!shortUrl && !siteUrl)
+    refuse(
+      "unavailable",
+      "Short links need an address. Set KINDE_SITE_URL or HOLDFAST_SHORT_URL on the Convex deployment",
+    );
+  return shortLinksFrom(shortUrl, siteUrl);
 }
 
 /** A deleted link too: its code stays taken. */
