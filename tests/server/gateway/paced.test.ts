@@ -34,7 +34,7 @@ test.each<[string, others: number, then: (body: PassThrough) => unknown, rest: s
   for (const chunk of "12345678ab") await turn(body.write(chunk));
   then(body);
   await turn();
-  expect(received).toEqual([..."12345678", ...rest]);
+  expect(received).toEqual([..."12345678".split(""), ...rest]);
 });
 
 test("usage that arrives just before a broken connection is billed while streams are paced", async () => {
