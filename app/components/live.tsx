@@ -1,7 +1,8 @@
 "use client";
 
-import { ConvexProviderWithAuth, ConvexReactClient } from "convex/react";
+import { ConvexProviderWithAuth } from "convex/react";
 import { type ReactNode, useCallback, useEffect, useMemo, useState } from "react";
+import { RetryingClient } from "./retrying-client.ts";
 import { fetchToken, onSignOut } from "./session-token.ts";
 
 const OPTIONS = {
@@ -13,7 +14,7 @@ const OPTIONS = {
 
 /** The live connection of the screens: Convex's own client, signed in with the token of the session. */
 export function Live({ convexUrl, children }: { convexUrl: string; children: ReactNode }) {
-  const [client] = useState(() => new ConvexReactClient(convexUrl, OPTIONS));
+  const [client] = useState(() => new RetryingClient(convexUrl, OPTIONS));
   return (
     // oxlint-disable-next-line react/hooks -- the provider calls it as a hook
     <ConvexProviderWithAuth client={client} useAuth={useSessionToken}>

@@ -33,3 +33,49 @@ test("a confirmation can be left while offline, and what was confirmed is done w
   // The client waits longer after each try that failed.
   await expect(page.getByText("disabled", { exact: true })).toBeVisible({ timeout: 30_000 });
 });
+
+test("a live query that times out is tried again, and the page stays", async ({ page, stack }) => {
+  let failuresLeft = 0;
+  const ends: WebSocketRoute[] = [];
+  await page.routeWebSocket(/\/api\/.*sync$/, (socket: WebSocketRoute) => {
+    const server = socket.connectToServer();
+    const paths = new Map<number, string>();
+    ends.push(socket, server);
+    socket.onMessage((message) => {
+      for (const { queryId, udfPath } of JSON.parse(String(message)).modifications ?? [])
+        paths.set(queryId, udfPath);
+      server.send(message);
+    });
+    server.onMessage((message) => {
+      const parsed = JSON.parse(String(message));
+      for (const change of parsed.modifications ?? [])
+        if (change.type === "QueryUpdated" && paths.get(change.queryId) === "signIn:me" && failuresLeft > 0) {
+          failuresLeft -= 1;
+          Object.assign(change, { type: "QueryFailed", errorMessage: "Server Error", value: undefined });
+        }
+      socket.send(JSON.stringify(parsed));
+    });
+  });
+  // A new connection runs every query again.
+  const fail = async (count: number) => {
+    failuresLeft = count;
+    for (const end of ends.splice(0)) await end.close();
+  };
+  await signUp(page, stack);
+  await open(page, "Links");
+  await page.getByRole("button", { name: "New link" }).first().click();
+  const target = page.getByLabel("Target", { exact: true });
+  await target.fill("https://example.com/typed");
+
+  await fail(3);
+  await expect.poll(() => failuresLeft).toBe(0);
+  await expect(target).toHaveValue("https://example.com/typed");
+  await page.getByRole("button", { name: "Create link" }).click();
+  await expect(page.getByRole("link", { name: /^Details of/ })).toBeVisible();
+
+  await fail(Infinity);
+  await expect(page.getByText("This page failed to load")).toBeVisible({ timeout: 45_000 });
+  failuresLeft = 0;
+  await page.getByRole("button", { name: "Try again" }).click();
+  await expect(page.getByRole("link", { name: /^Details of/ })).toBeVisible();
+});
