@@ -70,9 +70,7 @@ export class RetryingClient extends ConvexReactClient {
       ...watch,
       localQueryResult: () => {
         const live = this.liveQueries.get(key);
-        return live === undefined
-          ? watch.localQueryResult()
-          : (live.result() as ReturnType<typeof watch.localQueryResult>);
+        return live === undefined ? watch.localQueryResult() : live.result();
       },
       onUpdate: (callback) => {
         const live = this.liveQueries.get(key) ?? new LiveQuery(watch);
