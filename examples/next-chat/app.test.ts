@@ -33,7 +33,7 @@ await new Holdfast({ baseUrl: holdfast.baseUrl, apiKey: holdfast.operatorKey }).
 
 vi.setConfig({ testTimeout: 60_000 });
 vi.stubEnv("HOLDFAST_URL", holdfast.baseUrl);
-vi.stubEnv("HOLDFAST_SERVICE_KEY", holdfast.apiKey);
+vi.stubEnv("HOLDFAST_API_KEY", holdfast.apiKey);
 const { choosePlan, offersFor, signUp, usageOf } = await import("./lib/billing");
 const { answer } = await import("./lib/chat");
 

@@ -16,8 +16,6 @@ function readKey(name: string): string {
 if (existsSync(".env") && !readFileSync(".env", "utf8").startsWith(HEADER))
   throw new Error("This would replace your .env. Move its settings to .env.local first.");
 await pushPlans(HOLDFAST_URL, readKey("operator-key"));
-writeFileSync(
-  ".env",
-  `${HEADER}HOLDFAST_URL=${HOLDFAST_URL}\nHOLDFAST_SERVICE_KEY=${readKey("service-key")}\n`,
-  { mode: 0o600 },
-);
+writeFileSync(".env", `${HEADER}HOLDFAST_URL=${HOLDFAST_URL}\nHOLDFAST_API_KEY=${readKey("service-key")}\n`, {
+  mode: 0o600,
+});

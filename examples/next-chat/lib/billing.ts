@@ -1,7 +1,12 @@
 import { Holdfast, type Offers, type Output } from "@holdfast/sdk";
 import type pricing from "../pricing";
 
-const { HOLDFAST_URL: baseUrl, HOLDFAST_SERVICE_KEY: apiKey } = process.env;
+// HOLDFAST_SERVICE_KEY is the name that earlier copies of this app used.
+const {
+  HOLDFAST_URL: baseUrl,
+  HOLDFAST_API_KEY,
+  HOLDFAST_SERVICE_KEY: apiKey = HOLDFAST_API_KEY,
+} = process.env;
 const holdfast = new Holdfast<typeof pricing>({ baseUrl, apiKey });
 const plans = ["chat_free", "chat_plus", "chat_max"] as const;
 
