@@ -62,7 +62,7 @@ export class StripeApi extends Account {
     const idempotencyKey = request.headers.get("idempotency-key");
     const replay = this.firstResponses.get(idempotencyKey ?? "");
     if (replay !== undefined && replay.at > this.now() - DAY) return toResponse(replay.response);
-    const response = this.respond(request.method, pathname, form);
+    const response = this.respond(request.method, pathname, form, idempotencyKey);
     // Stripe keeps the response for a day, even a server error. It keeps none for a request that it did not start.
     if (idempotencyKey !== null && response.status !== 429 && response.status !== 403)
       this.firstResponses.set(idempotencyKey, { response, at: this.now() });
@@ -70,7 +70,12 @@ export class StripeApi extends Account {
     return toResponse(response);
   };
 
-  private respond(method: string, path: string, form: URLSearchParams): Answer {
+  private respond(
+    method: string,
+    path: string,
+    form: URLSearchParams,
+    idempotencyKey: string | null,
+  ): Answer {
     this.catchUp();
     const fault = this.fault(
       form.get("payload[stripe_customer_id]") ?? form.get("customer") ?? "",
@@ -78,7 +83,11 @@ export class StripeApi extends Account {
       path,
     );
     if (fault === null) return answer(this, method, path, form);
-    if (fault === "lost" || fault === "recorded_503") answer(this, method, path, form);
+    if (fault === "lost" || fault === "recorded_503") {
+      const response = answer(this, method, path, form);
+      // Stripe has kept this response, although it never arrives.
+      if (idempotencyKey !== null) this.firstResponses.set(idempotencyKey, { response, at: this.now() });
+    }
     if (fault === "lost" || fault === "unreachable") throw new TypeError("fetch failed");
     if (fault === "bare_503") return { status: 503, json: { message: "Service unavailable" } };
     return failure(fault === "recorded_503" ? 503 : Number(fault), "Injected failure");

@@ -85,28 +85,33 @@ describe("an adjustment", () => {
     expect([sentAmounts(s), await items(s)]).toMatchObject([[-500], [{ status: "invoiced" }]]);
   });
 
-  test("is sent once by two reads that overlap", async () => {
-    const s = await openSubscriber();
-    failCreates(s, "unreachable");
-    await adjust(s, "a", "-5");
-    failCreates(s, null);
-    let release = () => {};
-    const held = new Promise<void>((resolve) => (release = resolve));
-    const listed = new Promise<void>((resolve) => {
-      s.stripe.delay = (method, path) => {
-        if (method !== "GET" || !path.endsWith("invoiceitems")) return undefined;
-        s.stripe.delay = () => undefined;
-        resolve();
-        return held;
-      };
-    });
-    const first = s.checkAgain();
-    await listed;
-    await s.checkAgain();
-    release();
-    await first;
-    expect(sentAmounts(s)).toEqual([-500]);
-  });
+  test.each([null, "lost"] as const)(
+    "is sent once by two reads that overlap, with the fault %s",
+    async (fault) => {
+      const s = await openSubscriber();
+      failCreates(s, "unreachable");
+      await adjust(s, "a", "-5");
+      failCreates(s, null);
+      let release = () => {};
+      const held = new Promise<void>((resolve) => (release = resolve));
+      const listed = new Promise<void>((resolve) => {
+        s.stripe.delay = (method, path) => {
+          if (method !== "GET" || !path.endsWith("invoiceitems")) return undefined;
+          s.stripe.delay = () => undefined;
+          resolve();
+          return held;
+        };
+      });
+      const first = s.checkAgain();
+      await listed;
+      failCreates(s, fault);
+      await s.checkAgain();
+      failCreates(s, null);
+      release();
+      await first;
+      expect(sentAmounts(s)).toEqual([-500]);
+    },
+  );
 
   test.each<[string, (s: Subscriber) => Promise<unknown>, (s: Subscriber) => Promise<unknown>]>([
     ["rejected", async (s) => failCreates(s, "403"), async (s) => failCreates(s, null)],
