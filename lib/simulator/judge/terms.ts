@@ -319,6 +319,8 @@ export class Timeline {
       if (version === unlinked || fromMs > (unlinked?.datedMs ?? Infinity) || this.cycleAt(fromMs) > cycle)
         break;
       if (typeof cause !== "object" || cause.after.key !== terms.plan?.key || !changesPrices(cause)) continue;
+      // Late usage that is dated after a corrected mistake already has the terms that the correction left.
+      if (this.closed.has(cycle) && version.step < line.step && fromMs <= line.atMs) continue;
       ({ hasPrices } = cause.after);
       const newPrice = priceIn(cause.after, feature);
       if (newPrice === undefined || newPrice === priceIn(cause.before, feature)) continue;
