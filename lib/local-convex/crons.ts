@@ -2,10 +2,11 @@
  * Runs cron jobs. A job keeps its next due time over restarts and pushes while its spec is unchanged; one run
  * at a time; a run that was due while another ran, or while the engine was down, happens once, not many times.
  */
-import type { CronSpec } from "./modules.ts";
+import { displayPath, type CronSpec } from "./modules.ts";
 import { isTooFar, nextRunMs, type CronSchedule } from "./cron-schedule.ts";
 import { SYSTEM_CALLER } from "./invocation.ts";
 import type { Runtime } from "./runtime.ts";
+import { TIMED_OUT } from "./scheduler.ts";
 import { indexSource, type Transaction } from "./transaction.ts";
 import type { StoredDocument } from "./stored-document.ts";
 import type { JsonObject } from "./values/json.ts";
@@ -83,6 +84,7 @@ export class Crons {
   /** The due time moves on with a mutation's own commit, and before an action starts: a crash repeats neither. */
   private async run(spec: CronSpec): Promise<void> {
     const { runtime } = this;
+    if (runtime.scheduler.faults.timesOut?.(displayPath(spec.functionPath))) throw new Error(TIMED_OUT);
     if (runtime.modules.functions.get(spec.functionPath)?.kind === "action") {
       await runtime.executor.mutation(async (tx) => this.moveOn(tx, spec));
       await runtime.runAction(spec.functionPath, spec.args, SYSTEM_CALLER);

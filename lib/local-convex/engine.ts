@@ -21,7 +21,7 @@ import { type Release, Rollback } from "./rollback.ts";
 import { Runtime, type CallResult, type ReportSink } from "./runtime.ts";
 import { sandboxGlobals } from "./sandbox.ts";
 import { JOBS_TABLE } from "./scheduled-jobs.ts";
-import { Scheduler } from "./scheduler.ts";
+import { Scheduler, type SchedulerFaults } from "./scheduler.ts";
 import { Storage } from "./storage.ts";
 import { StuckGuard } from "./stuck-guard.ts";
 import { SYSCALLS } from "./syscalls.ts";
@@ -71,7 +71,7 @@ export interface EngineOptions {
     overheadMs?: () => number;
     conflict?: () => boolean;
     beforeWrite?: (table: string) => void;
-  };
+  } & SchedulerFaults;
 }
 
 export class Engine {
@@ -117,7 +117,7 @@ export class Engine {
         runtime.queryCache = new QueryCache();
         runtime.listeners.add(runtime.queryCache);
       }
-      runtime.scheduler = new Scheduler(runtime, options.schedulerSlots);
+      runtime.scheduler = new Scheduler(runtime, options.schedulerSlots, options.inject);
       runtime.crons = new Crons(runtime);
       runtime.executor = makeExecutor(
         runtime,

@@ -5,7 +5,7 @@
 import { FunctionError } from "./errors.ts";
 import { toFunctionError } from "./function-call.ts";
 import { SYSTEM_CALLER, type Invocation } from "./invocation.ts";
-import { canonicalPath } from "./modules.ts";
+import { canonicalPath, displayPath } from "./modules.ts";
 import { functionName } from "./nested-call.ts";
 import type { Runtime } from "./runtime.ts";
 import {
@@ -28,6 +28,16 @@ const CLEAN_EVERY_MS = 3_600_000;
 const CLEAN_BATCH = 500;
 const FIVE_YEARS_MS = 5 * 366 * 24 * 3_600_000;
 
+/** What Convex does by chance, for tests and simulations. */
+export interface SchedulerFaults {
+  /** Whether this scheduled function or cron times out before it has any effect. */
+  timesOut?: (path: string) => boolean;
+  /** The order in which jobs that are due together start. */
+  shuffle?: <Item>(due: Item[]) => Item[];
+}
+
+export const TIMED_OUT = "Function execution timed out (maximum duration: 1s)";
+
 export class Scheduler {
   private readonly running = new Set<string>();
   private looking = false;
@@ -39,6 +49,7 @@ export class Scheduler {
   constructor(
     private readonly runtime: Runtime,
     private readonly slots: number = SLOTS_DEFAULT,
+    readonly faults: SchedulerFaults = {},
   ) {}
 
   /** Serves 1.0/schedule inside a mutation; returns the job id. */
@@ -125,8 +136,8 @@ export class Scheduler {
         const nowMs = clock.nowMs();
         const found = await executor.query(async (tx) => pendingJobs(tx, catalog, nowMs, this.slots * 2));
         if (this.stopped) return;
-        for (const job of found.value.filter((due) => !this.running.has(due.id)).slice(0, free))
-          this.launch(job);
+        const due = found.value.filter(({ id }) => !this.running.has(id));
+        for (const job of (this.faults.shuffle?.(due) ?? due).slice(0, free)) this.launch(job);
       }
       const nextMs = await this.nextDueMs();
       if (nextMs !== null && this.running.size < this.slots)
@@ -153,6 +164,8 @@ export class Scheduler {
     const record = this.runtime.modules.functions.get(job.name);
     if (record === undefined)
       return this.finish(job, { kind: "failed", error: `${job.name} no longer exists` });
+    if (this.faults.timesOut?.(displayPath(job.name)))
+      return this.finish(job, { kind: "failed", error: TIMED_OUT });
     if (record.kind === "action") return this.runAction(job);
     try {
       await this.runtime.runMutation(job.name, job.args, SYSTEM_CALLER, {

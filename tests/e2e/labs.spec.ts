@@ -56,7 +56,7 @@ test("S1, S2: the lab runs both sides, and its figures say what the plain check 
   await expect(lanes.getByText("awaiting admission")).toHaveCount(5);
   await page.keyboard.press("ArrowRight");
   await page.keyboard.press("ArrowRight");
-  await expect(page.getByText("Hold, job 1: sees 100,000 available, reserves 40,000").first()).toBeVisible();
+  await expect(page.getByText(/Hold, job \d: sees 100,000 available, reserves 40,000/).first()).toBeVisible();
   await expect(figureOf(page, "Hold", "Held, unspent")).toHaveText("40,000");
   await expect(
     page.getByRole("region", { name: "Hold", exact: true }).getByText("Held: 0 spent, 40,000 unspent"),
@@ -162,7 +162,7 @@ test("axe finds nothing serious in both labs, in both themes, with motion off", 
   await page.getByRole("button", { name: "Run comparison" }).click();
   // Without motion a run is at its end as soon as it is there, with its steps in words.
   await expect(page.getByRole("region", { name: "Result" })).toBeVisible();
-  await expect(page.getByRole("button", { name: /^1\s*Plain check, job 1: sees/ })).toBeVisible();
+  await expect(page.getByRole("button", { name: /^1\s*(Plain check|Hold), job \d: sees/ })).toBeVisible();
   await expect(page.getByRole("button", { name: "Play", exact: true })).toHaveCount(0);
   await expectAccessible(page, "Concurrency Lab");
   await open(page, "Engine Room");
