@@ -88,11 +88,9 @@ export const move = pagedMutation("agreements:move", {
     cursor: v.union(v.string(), v.null()),
   },
   async page(ctx, { accountId, ...place }) {
-    const next = await moveBatch(
-      ctx,
-      must(await ctx.db.get(accountId), `account ${accountId} is gone`),
-      place,
-    );
+    // A lab's account is removed with its run.
+    const account = await ctx.db.get(accountId);
+    const next = account && (await moveBatch(ctx, account, place));
     return next && { accountId, ...next };
   },
 });

@@ -19,8 +19,8 @@ export const experimental_reuseContext = true;
 
 /**
  * The step runner: one scheduled mutation a step, each of which charges and schedules the next. It is a worker like
- * any other: it holds no right that a worker over HTTP does not have, and a step that is lost leaves the job to its
- * lease. It never retries a step; Convex runs a scheduled mutation exactly once.
+ * any other: it holds no right that a worker over HTTP does not have. A step that fails is retried like any scheduled
+ * function, and the job expires if its lease ends first.
  */
 
 export const step = internalMutation({
@@ -28,7 +28,8 @@ export const step = internalMutation({
   returns: v.null(),
   handler: async (ctx, { jobId, step, fence }): Promise<null> => {
     const job = await ctx.db.get(jobId);
-    if (job === null || job.runner === null) return null;
+    // `kill` cannot cancel the retry of a step that had failed.
+    if (job === null || job.runner === null || job.runnerStepId === null) return null;
     const { steps, stepUnits, stepMs, endAs } = job.runner;
     const nowMs = Date.now();
     const account = must(await ctx.db.get(job.accountId), `account ${job.accountId} is gone`);

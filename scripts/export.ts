@@ -20,7 +20,8 @@ const OPTIONS = {
 const USAGE = `npm run export -- --to snapshot.zip [options]: exports the database for npx convex import.
 Stop Holdfast first. Document ids are kept. The file contains customer data and webhook secrets.`;
 
-const FINISH_FIRST = "run Holdfast without traffic for a minute, stop it and export again";
+const FINISH_FIRST =
+  "run Holdfast without traffic for three minutes, resolve any review of background work, stop it and export again";
 
 await runCommand("export", USAGE, OPTIONS, async (options) => {
   if (!options.to?.endsWith(".zip")) throw usageError("--to must name a file that ends in .zip");

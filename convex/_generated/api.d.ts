@@ -242,7 +242,10 @@ import type * as model_operations_operationRuns from "../model/operations/operat
 import type * as model_operations_operationSteps from "../model/operations/operationSteps.js";
 import type * as model_operations_planChange from "../model/operations/planChange.js";
 import type * as model_operations_priceList from "../model/operations/priceList.js";
+import type * as model_operations_recovery from "../model/operations/recovery.js";
 import type * as model_operations_retention from "../model/operations/retention.js";
+import type * as model_operations_retryRules from "../model/operations/retryRules.js";
+import type * as model_operations_scheduleScan from "../model/operations/scheduleScan.js";
 import type * as model_operations_wakeUps from "../model/operations/wakeUps.js";
 import type * as model_providers_directory from "../model/providers/directory.js";
 import type * as model_providers_events from "../model/providers/events.js";
@@ -359,6 +362,7 @@ import type * as overdue from "../overdue.js";
 import type * as ownMeters from "../ownMeters.js";
 import type * as portal from "../portal.js";
 import type * as reconciler from "../reconciler.js";
+import type * as recovery from "../recovery.js";
 import type * as reminders from "../reminders.js";
 import type * as reporter from "../reporter.js";
 import type * as retention from "../retention.js";
@@ -637,7 +641,10 @@ declare const fullApi: ApiFromModules<{
   "model/operations/operationSteps": typeof model_operations_operationSteps;
   "model/operations/planChange": typeof model_operations_planChange;
   "model/operations/priceList": typeof model_operations_priceList;
+  "model/operations/recovery": typeof model_operations_recovery;
   "model/operations/retention": typeof model_operations_retention;
+  "model/operations/retryRules": typeof model_operations_retryRules;
+  "model/operations/scheduleScan": typeof model_operations_scheduleScan;
   "model/operations/wakeUps": typeof model_operations_wakeUps;
   "model/providers/directory": typeof model_providers_directory;
   "model/providers/events": typeof model_providers_events;
@@ -754,6 +761,7 @@ declare const fullApi: ApiFromModules<{
   ownMeters: typeof ownMeters;
   portal: typeof portal;
   reconciler: typeof reconciler;
+  recovery: typeof recovery;
   reminders: typeof reminders;
   reporter: typeof reporter;
   retention: typeof retention;

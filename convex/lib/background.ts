@@ -12,6 +12,10 @@ import { internalAction } from "./conflictRetry";
 /*
  * Builders for functions that the scheduler starts. No caller waits for their result.
  *
+ * A scheduled function that fails is scheduled again with the same arguments, minutes later (model/operations/recovery.ts).
+ * It must therefore check that its work is still due. A failed mutation has had no effect, but a failed action can have,
+ * so an action must be safe to repeat or be listed in model/operations/retryRules.ts.
+ *
  * A paged function handles one page and schedules itself for the next. Its arguments are its whole checkpoint, so a page
  * that failed can be scheduled again unchanged. Pending calls survive an upgrade, so released arguments must stay valid.
  */
@@ -62,7 +66,7 @@ export function pagedMutation<Args extends PropertyValidators>(
   return Object.assign(scheduledMutation(withNextPage(path, definition)), { pagedPath: path });
 }
 
-/** For pages that call a provider. A failed action can have had effects, so a page must be safe to repeat. */
+/** For pages that call a provider. */
 export function pagedAction<Args extends PropertyValidators>(
   path: string,
   definition: Paged<ActionCtx, Args>,

@@ -343,6 +343,23 @@ export const operationTables = {
     "dueAtMs",
   ]),
 
+  /** How far `_scheduled_functions` has been read. One row, written by model/operations/scheduleScan.ts. */
+  scheduleScan: defineTable({ untilCreationTime: v.number() }),
+
+  /** Scheduled calls that have not succeeded yet. Written by model/operations/recovery.ts. */
+  watchedCalls: defineTable({
+    /** The call, or its latest retry. */
+    jobId: v.id("_scheduled_functions"),
+    checkAtMs: v.number(),
+    failures: v.optional(v.number()),
+    /** The failed call, while it waits to be scheduled again at `checkAtMs`. */
+    retry: v.optional(v.object({ path: v.string(), args: v.any() })),
+    reviewSubject: v.optional(v.string()),
+  })
+    .index("by_job", ["jobId"])
+    .index("by_check", ["checkAtMs"])
+    .index("by_review", ["reviewSubject"]),
+
   /** An operation requested over HTTP, kept for polling. Written by model/operations/operationRuns.ts. */
   operationRuns: defineTable({
     operation: operationValidator,

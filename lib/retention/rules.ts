@@ -124,6 +124,8 @@ export const RETENTION = {
   runs: bounded("one per worker"),
   operationRuns: bounded("those of the last two days; each run schedules its own removal"),
   importedSchedule: bounded("emptied just after an import"),
+  scheduleScan: bounded("one row"),
+  watchedCalls: bounded("one per scheduled function that is not due yet, or that awaits its retry"),
   idleChecks: bounded("one per cron that wakes workers, and one per release that adds a worker"),
   runHistory: bounded("50 per worker"),
 

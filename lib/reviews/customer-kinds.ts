@@ -78,11 +78,4 @@ export const CUSTOMER_KINDS = {
     describe: ({ code }) =>
       `This account belongs to Kinde's default organization, ${code}, so unrelated users may have shared it.`,
   }),
-  import_not_scheduled: kind<{ error: string }>({
-    name: "Imported work cannot be scheduled",
-    about:
-      "Deploy the version that made the snapshot, or delete this function's rows from the importedSchedule table.",
-    describe: ({ error }) => error,
-    identity: ONCE,
-  }),
 };

@@ -2,10 +2,11 @@ import { CUSTOMER_KINDS } from "./customer-kinds.ts";
 import type { Decision, ReviewKind } from "./kind.ts";
 import { METER_KINDS } from "./meter-kinds.ts";
 import { STRIPE_KINDS } from "./stripe-kinds.ts";
+import { WORK_KINDS } from "./work-kinds.ts";
 
 /* Every kind of review. The table's schema, the filter on the screen and each review's text follow from this. */
 
-const DECLARED = { ...METER_KINDS, ...STRIPE_KINDS, ...CUSTOMER_KINDS };
+const DECLARED = { ...METER_KINDS, ...STRIPE_KINDS, ...CUSTOMER_KINDS, ...WORK_KINDS };
 
 export type KindName = keyof typeof DECLARED;
 export type FactsOf<Name extends KindName> = Parameters<(typeof DECLARED)[Name]["describe"]>[0];

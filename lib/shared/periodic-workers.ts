@@ -93,6 +93,16 @@ const TABLE = [
     impact: "statement webhooks may be delayed",
   },
   {
+    name: "recovery",
+    path: "recovery:run",
+    everyMs: MINUTE_MS,
+    isWoken: true,
+    lateAfterMs: 15 * MINUTE_MS,
+    title: "Recovery",
+    purpose: "Retries background work that failed",
+    impact: "failed background work, such as a customer's deletion, stays unfinished",
+  },
+  {
     name: "rollup",
     path: "rollups:wake",
     everyMs: 2 * MINUTE_MS,

@@ -13,8 +13,13 @@ import { DROPPABLE } from "../stack/release.ts";
 /** Small, because a document can have 1 MiB. */
 const PAGE_ROWS = 50;
 
-/** A cached credential, and runs whose scheduled steps stay behind. */
-const EXPORTED_EMPTY: ReadonlySet<string> = new Set(["providerTokens", "operationRuns"]);
+/** A cached credential, and rows about scheduled functions that stay behind. */
+const EXPORTED_EMPTY: ReadonlySet<string> = new Set([
+  "providerTokens",
+  "operationRuns",
+  "scheduleScan",
+  "watchedCalls",
+]);
 
 /** Their rows refer to the scheduled function, or are not exported. */
 const NOT_CARRIED = /^(?:engineRoomSteps|labSteps|ops|runner):/;
@@ -56,7 +61,29 @@ export function unfinishedWork(storage: Storage): string[] {
   const names = new Set<string>();
   for (const job of unfinishedFunctions(storage))
     if (!isCarried(job) && !DROPPABLE.test(job.name)) names.add(job.name);
+  for (const name of awaitedRetries(storage)) if (!DROPPABLE.test(name)) names.add(name);
   return [...names];
+}
+
+/** The functions that failed, and that recovery has yet to find or to retry. */
+function* awaitedRetries(storage: Storage): Generator<string> {
+  const catalog = new Catalog(storage);
+  const rowsOf = (name: string): JsonObject[] => {
+    const table = catalog.find(name);
+    return table === null ? [] : [...pagesOf(storage, table)].flat();
+  };
+  // The data of an earlier release lacks these tables, and that release retries nothing.
+  if (catalog.find("scheduleScan") === null) return;
+  const scannedUntil = (rowsOf("scheduleScan")[0]?.["untilCreationTime"] ?? 0) as number;
+  const watches = rowsOf("watchedCalls") as { jobId: string; retry?: { path: string } }[];
+  const watchedIds = new Set(watches.map(({ jobId }) => jobId));
+  for (const { retry } of watches) if (retry !== undefined) yield retry.path;
+  for (const page of pagesOf(storage, jobsTable(catalog))) {
+    for (const { _id, _creationTime, name, state } of page as Scheduled[]) {
+      if (state.kind === "failed" && (_creationTime > scannedUntil || watchedIds.has(_id)))
+        yield name.replace(".js:", ":");
+    }
+  }
 }
 
 function* schedulePages(storage: Storage, tableNumber: number): Generator<JsonObject[]> {

@@ -70,6 +70,8 @@ const BOUNDS: Readonly<Record<string, { readonly by: string; readonly each: numb
   // Kept for two days; this allows one a minute.
   operationRuns: 2 * 24 * 60,
   importedSchedule: 0,
+  scheduleScan: 1,
+  watchedCalls: { by: "accounts", each: 10 },
   idleChecks: 20,
   runs: 20,
   runHistory: 200,

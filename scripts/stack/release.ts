@@ -45,12 +45,14 @@ export const DROPPABLE: RegExp = new RegExp(`^(?:${DROPPABLE_PATHS.join("|")})$`
 
 /**
  * A cached credential and the workers' status. `idleChecks` stands in for writes to `runs`, so they are emptied together.
+ * Recovery rebuilds its two tables by reading the scheduled functions again.
  * Checkpoints of the ledger are not derived, because their entries can be archived.
  */
 const CACHES: readonly (readonly TableNames[])[] = [
   ["providerTokens"],
   ["runs", "idleChecks"],
   ["runHistory"],
+  ["scheduleScan", "watchedCalls"],
 ];
 
 export function thisRelease(): Release {

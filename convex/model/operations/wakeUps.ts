@@ -14,11 +14,12 @@ import { waitingAlerts } from "../records/webhooks/queue";
 import { metersToAnnounce } from "../statements/closing";
 import { feesToAnnounce } from "../statements/feeStatements";
 import { hasUnfinishedRun, timesAfterIdleCheck } from "./idleChecks";
+import { hasCallsToRecover } from "./recovery";
 
 /* Decides which of the frequent workers to start. */
 
 interface WakeUp {
-  hasWork(ctx: QueryCtx, nowMs: number): Promise<boolean>;
+  hasWork(ctx: MutationCtx, nowMs: number): Promise<boolean>;
   /** Does the run's first step in the waking transaction, which saves a call. Returns the run's arguments. */
   prepare?(ctx: MutationCtx, nowMs: number): Promise<Record<string, unknown>>;
 }
@@ -35,6 +36,7 @@ const WAKE_UPS: Readonly<Record<WokenWorkerName, WakeUp>> = {
   // An alert that waits for its retry counts too, so that the run reports its failure.
   alerts: { hasWork: (ctx) => hasRow(waitingAlerts(ctx)) },
   statements: { hasWork: (ctx, nowMs) => hasRow(metersToAnnounce(ctx, nowMs), feesToAnnounce(ctx, nowMs)) },
+  recovery: { hasWork: hasCallsToRecover },
 };
 
 async function hasRow(...queries: { first(): Promise<unknown> }[]): Promise<boolean> {
@@ -82,7 +84,7 @@ async function wakeWorker(
     await markGoodRun(ctx, name, nowMs);
     return "idle";
   }
-  const run = makeFunctionReference<"action">(WORKER_BY_NAME[name].path);
+  const run = makeFunctionReference<"mutation" | "action">(WORKER_BY_NAME[name].path);
   const jobId = await ctx.scheduler.runAfter(0, run, (await wakeUp.prepare?.(ctx, nowMs)) ?? {});
   await updateRun(ctx, name, { jobId });
   return "running";

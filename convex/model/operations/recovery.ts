@@ -1,0 +1,135 @@
+import { makeFunctionReference } from "convex/server";
+import { MINUTE_MS, SECOND_MS } from "../../../lib/shared/durations";
+import type { Doc, Id } from "../../_generated/dataModel";
+import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import { setFinding } from "../reviews/findings";
+import { newestReview } from "../reviews/reads";
+import { needsRetry, NEVER_RETRIED } from "./retryRules";
+import { hasEndedWell, scanCalls, scannedUntil, type ScheduledCall } from "./scheduleScan";
+
+/*
+ * Retries scheduled functions that failed, which Convex never does. The scan gives each call that has not ended well a
+ * row in `watchedCalls`, and that row follows the call and its retries until one succeeds. Scheduling itself costs nothing
+ * extra. Each step here is one transaction, so if it times out, the next wake-up repeats it.
+ */
+
+type Watch = Doc<"watchedCalls">;
+type Retry = NonNullable<Watch["retry"]>;
+
+/** These keep a transaction far below one second and 4,096 reads. */
+const SKIPPED_MAX = 100;
+const SCANNED_MAX = 200;
+const CHECKED_MAX = 50;
+
+/** The wait after each failure. The next failure opens a review. */
+const RETRY_WAITS_MS = [0, MINUTE_MS, 5 * MINUTE_MS];
+const REVIEWED_WAIT_MS = 15 * MINUTE_MS;
+/** The time that a call gets to end before it is checked. */
+const CHECK_AFTER_MS = 10 * SECOND_MS;
+const ERROR_LENGTH_MAX = 300;
+const KIND = "scheduled_function_failed";
+
+/** Skips calls that ended well in the waking transaction, so that they cost no run. */
+export async function hasCallsToRecover(ctx: MutationCtx, nowMs: number): Promise<boolean> {
+  const { hasMore } = await scanCalls(ctx, nowMs, SKIPPED_MAX, (call) => !needsWatch(call));
+  return hasMore || (await dueWatches(ctx, nowMs, 1)).length > 0;
+}
+
+/** Handles one batch. Returns whether more are waiting. */
+export async function recoverCalls(ctx: MutationCtx, nowMs: number): Promise<boolean> {
+  const { calls, hasMore } = await scanCalls(ctx, nowMs, SCANNED_MAX);
+  for (const { _id: jobId, scheduledTime, state } of calls.filter(needsWatch)) {
+    const known = ctx.db.query("watchedCalls").withIndex("by_job", (q) => q.eq("jobId", jobId));
+    if ((await known.first()) === null)
+      await ctx.db.insert("watchedCalls", {
+        jobId,
+        checkAtMs: state.kind === "pending" ? scheduledTime : nowMs,
+      });
+  }
+  const due = await dueWatches(ctx, nowMs, CHECKED_MAX);
+  for (const watch of due) await check(ctx, watch, nowMs);
+  return hasMore || due.length === CHECKED_MAX;
+}
+
+const pathOf = ({ name }: ScheduledCall): string => name.replace(".js:", ":");
+const needsWatch = (call: ScheduledCall): boolean => !hasEndedWell(call) && !NEVER_RETRIED.has(pathOf(call));
+
+function dueWatches({ db }: QueryCtx, nowMs: number, count: number): Promise<Watch[]> {
+  return db
+    .query("watchedCalls")
+    .withIndex("by_check", (q) => q.lte("checkAtMs", nowMs))
+    .take(count);
+}
+
+async function check(ctx: MutationCtx, watch: Watch, nowMs: number): Promise<void> {
+  const { _id, jobId, retry, reviewSubject } = watch;
+  const call = retry === undefined ? await ctx.db.system.get(jobId) : null;
+  // A row must keep its call until the scan has passed it. Otherwise the scan would take it for a new failure.
+  if (call !== null && call._creationTime > (await scannedUntil(ctx)))
+    return await ctx.db.patch(_id, { checkAtMs: nowMs + CHECK_AFTER_MS });
+  // An operator has accepted the review, which abandons the work.
+  if (reviewSubject !== undefined && (await newestReview(ctx, KIND, reviewSubject, "open")) === null)
+    return await ctx.db.delete(_id);
+  if (retry !== undefined) return await startRetry(ctx, watch, retry, nowMs);
+  if (call === null || hasEndedWell(call)) return await endWatch(ctx, watch, nowMs);
+  if (call.state.kind !== "failed") return await ctx.db.patch(_id, { checkAtMs: nowMs + CHECK_AFTER_MS });
+  if (!(await needsRetry(ctx, pathOf(call), call.scheduledTime))) return await endWatch(ctx, watch, nowMs);
+  await recordFailure(ctx, watch, { path: pathOf(call), args: call.args[0] }, call.state.error, nowMs);
+}
+
+async function startRetry(ctx: MutationCtx, watch: Watch, retry: Retry, nowMs: number): Promise<void> {
+  let jobId: Id<"_scheduled_functions">;
+  try {
+    const target = makeFunctionReference<"mutation" | "action">(retry.path);
+    jobId = await ctx.scheduler.runAfter(0, target, retry.args);
+  } catch (error) {
+    // The deployed version lacks this function.
+    return await recordFailure(ctx, watch, retry, String(error), nowMs);
+  }
+  await ctx.db.patch(watch._id, { jobId, retry: undefined, checkAtMs: nowMs + CHECK_AFTER_MS });
+}
+
+/** The row keeps the arguments while it waits, because Convex deletes a failed call after seven days. */
+async function recordFailure(
+  ctx: MutationCtx,
+  watch: Watch,
+  retry: Retry,
+  error: string,
+  nowMs: number,
+): Promise<void> {
+  const failures = (watch.failures ?? 0) + 1;
+  const waitMs = RETRY_WAITS_MS[failures - 1];
+  const reviewSubject = waitMs === undefined ? await openReview(ctx, retry, error, nowMs) : undefined;
+  const checkAtMs = nowMs + (waitMs ?? REVIEWED_WAIT_MS);
+  await ctx.db.patch(watch._id, { failures, retry, reviewSubject, checkAtMs });
+  if (waitMs === 0) await startRetry(ctx, { ...watch, failures }, retry, nowMs);
+}
+
+/** The calls of one function for one customer share a review. Returns its subject. */
+async function openReview(ctx: MutationCtx, retry: Retry, error: string, nowMs: number): Promise<string> {
+  const { path } = retry;
+  const named = (retry.args as { accountId?: unknown } | undefined)?.accountId;
+  const id = typeof named === "string" ? ctx.db.normalizeId("accounts", named) : null;
+  const accountId = id !== null && (await ctx.db.get(id)) !== null ? id : null;
+  const subject = id === null ? path : `${path} ${id}`;
+  const [firstLine = ""] = error.trim().split("\n");
+  await setFinding(
+    ctx,
+    KIND,
+    { subject, accountId },
+    { path, error: firstLine.slice(0, ERROR_LENGTH_MAX) },
+    nowMs,
+  );
+  return subject;
+}
+
+async function endWatch(
+  ctx: MutationCtx,
+  { _id, reviewSubject: subject }: Watch,
+  nowMs: number,
+): Promise<void> {
+  await ctx.db.delete(_id);
+  if (subject === undefined) return;
+  const others = ctx.db.query("watchedCalls").withIndex("by_review", (q) => q.eq("reviewSubject", subject));
+  if ((await others.first()) === null) await setFinding(ctx, KIND, { subject, accountId: null }, null, nowMs);
+}

@@ -1,0 +1,40 @@
+import { WOKEN_WORKERS, type WorkerName } from "../../../lib/shared/periodic-workers";
+import type { QueryCtx } from "../../_generated/server";
+import { findRun } from "../../lib/runs";
+
+/* A failed scheduled function is retried unless this file says otherwise. */
+
+export const NEVER_RETRIED: ReadonlySet<string> = new Set([
+  // The next wake-up finds their work in the tables, sooner than a retry would.
+  ...WOKEN_WORKERS.map(({ path }) => path),
+  "alerts:send",
+  "alerts:sendAll",
+  "inboxWorker:kick",
+  "reporter:flush",
+  "rollups:run",
+  // These actions are not safe to repeat. The operator who started one sees that it failed.
+  "engineRoomSteps:drive",
+  "ops:runStep",
+]);
+
+/** Steps of workers that retry a failed run themselves, provided that the step lived to record the failure. */
+export const WORKER_OF_STEP: Readonly<Record<string, WorkerName>> = {
+  "billing/stripeEvents:catchUp": "stripeSearch",
+  "billing/stripeEvents:compareLinks": "stripeSearch",
+  "billing/stripeEvents:compareSubscriptions": "stripeSearch",
+  "drift:goOn": "drift",
+  "drift:retry": "drift",
+  "reconciler:goOn": "reconciler",
+  "reconciler:retry": "reconciler",
+  "retention:run": "retention",
+};
+
+/** Whether a failed call of `path`, which was due at `dueAtMs`, leaves work that nothing else resumes. */
+export async function needsRetry(ctx: QueryCtx, path: string, dueAtMs: number): Promise<boolean> {
+  if (NEVER_RETRIED.has(path)) return false;
+  const worker = WORKER_OF_STEP[path];
+  const run = worker === undefined ? null : await findRun(ctx, worker);
+  if (run === null) return true;
+  // While a run is in progress, its failure is not recorded. A run that started later has replaced this one.
+  return run.status === "running" ? run.lastStartedAtMs <= dueAtMs : (run.lastFinishedAtMs ?? 0) < dueAtMs;
+}

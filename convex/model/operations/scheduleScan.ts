@@ -1,0 +1,53 @@
+import { MINUTE_MS } from "../../../lib/shared/durations";
+import type { SystemDataModel } from "convex/server";
+import type { MutationCtx, QueryCtx } from "../../_generated/server";
+
+/*
+ * Reads every row of `_scheduled_functions` once, oldest first. Convex indexes that table only by creation time, so
+ * failed calls cannot be looked up.
+ */
+
+export type ScheduledCall = SystemDataModel["_scheduled_functions"]["document"];
+
+/** A row's creation time precedes its commit. After this long, no row with an earlier time can still appear. */
+const SETTLED_MS = MINUTE_MS;
+
+export const hasEndedWell = ({ state }: ScheduledCall): boolean =>
+  state.kind === "success" || state.kind === "canceled";
+
+/** The creation time of the last call that was read. */
+export async function scannedUntil({ db }: Pick<QueryCtx, "db">): Promise<number> {
+  return (await db.query("scheduleScan").first())?.untilCreationTime ?? 0;
+}
+
+/** Returns the next calls and moves past them. It stops at `callsMax`, or before a call that `accepts` rejects. */
+export async function scanCalls(
+  ctx: MutationCtx,
+  nowMs: number,
+  callsMax: number,
+  accepts: (call: ScheduledCall) => boolean = () => true,
+): Promise<{ calls: ScheduledCall[]; hasMore: boolean }> {
+  const position = await ctx.db.query("scheduleScan").first();
+  const unread = ctx.db.system
+    .query("_scheduled_functions")
+    .withIndex("by_creation_time", (q) => q.gt("_creationTime", position?.untilCreationTime ?? 0));
+  const calls: ScheduledCall[] = [];
+  let hasMore = false;
+  for await (const call of unread) {
+    // After the clock is set back, the embedded engine's creation times stay in the future.
+    if (Math.abs(nowMs - call._creationTime) < SETTLED_MS) break;
+    hasMore = calls.length >= callsMax || !accepts(call);
+    if (hasMore) {
+      // On Convex, two transactions can use the same creation time. The position must not separate their calls.
+      while (calls.at(-1)?._creationTime === call._creationTime) calls.pop();
+      break;
+    }
+    calls.push(call);
+  }
+  const untilCreationTime = calls.at(-1)?._creationTime;
+  if (untilCreationTime !== undefined) {
+    if (position === null) await ctx.db.insert("scheduleScan", { untilCreationTime });
+    else await ctx.db.patch(position._id, { untilCreationTime });
+  }
+  return { calls, hasMore };
+}

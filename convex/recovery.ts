@@ -1,0 +1,20 @@
+import { internal } from "./_generated/api";
+import { scheduledMutation } from "./lib/background";
+import { markGoodRun, updateRun } from "./lib/runs";
+import { recoverCalls } from "./model/operations/recovery";
+
+export const experimental_reuseContext = true;
+
+/** Retries scheduled functions that failed, one batch at a time. */
+export const run = scheduledMutation({
+  args: {},
+  async handler(ctx): Promise<void> {
+    const nowMs = Date.now();
+    const hasMore = await recoverCalls(ctx, nowMs);
+    await markGoodRun(ctx, "recovery", nowMs);
+    if (!hasMore) return;
+    // With the next batch's id, the wake-up does not start a second run.
+    const jobId = await ctx.scheduler.runAfter(0, internal.recovery.run, {});
+    await updateRun(ctx, "recovery", { jobId });
+  },
+});
