@@ -29,7 +29,7 @@ export interface DeploymentOptions {
   readonly concurrency: number;
   readonly fetch: typeof fetch;
   /** The chances of trouble inside the engine; read at each use. */
-  readonly faults: { readonly conflict: number; readonly syscallMsMax: number };
+  readonly faults: { readonly conflict: number; readonly syscallMsMax: number; readonly timeout: number };
   /** Told when the engine was opened, before anybody calls it, and of every commit. */
   readonly onOpen: (engine: Engine) => void;
   readonly onCommit: (engine: Engine, written: Parameters<Listener>[0]) => void;
@@ -46,7 +46,12 @@ export class Deployment {
   crashes = 0;
   private conflictsBefore = 0;
 
-  constructor(private readonly options: DeploymentOptions) {}
+  /** A stream of its own, so that the scheduler's faults change no other choice. */
+  private readonly scheduling: Chance;
+
+  constructor(private readonly options: DeploymentOptions) {
+    this.scheduling = options.chance.fork("scheduler");
+  }
 
   get isUp(): boolean {
     return this.engine !== null;
@@ -76,6 +81,12 @@ export class Deployment {
       inject: {
         syscallLatencyMs: () => (faults.syscallMsMax === 0 ? 0 : chance.share() * faults.syscallMsMax),
         conflict: () => chance.strikes(faults.conflict),
+        shuffle: (due) => this.scheduling.shuffled(due),
+        timesOut: (path) => {
+          const isTimedOut = this.scheduling.strikes(faults.timeout);
+          if (isTimedOut) options.trace.note(`timeout ${path}`);
+          return isTimedOut;
+        },
       },
       onLoaded(engine) {
         options.onOpen(engine);

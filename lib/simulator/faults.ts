@@ -4,6 +4,8 @@ export interface Faults {
   conflict: number;
   /** A syscall of a transaction takes up to this long, so that transactions overlap. */
   syscallMsMax: number;
+  /** A scheduled function or cron times out without effect. */
+  timeout: number;
   /** A call of our server never arrives, or its answer never comes back. */
   lostRequest: number;
   lostReply: number;
@@ -25,6 +27,7 @@ export const isDeaf = (seed: number): boolean => seed % 5 === 0;
 export const TROUBLE: Readonly<Faults> = {
   conflict: 0.03,
   syscallMsMax: 3,
+  timeout: 0.1,
   lostRequest: 0.02,
   lostReply: 0.03,
   provider: 0.15,
@@ -45,6 +48,7 @@ export const DEAF_TROUBLE: Readonly<Faults> = {
 export const CALM: Readonly<Faults> = {
   conflict: 0,
   syscallMsMax: 1,
+  timeout: 0,
   lostRequest: 0,
   lostReply: 0,
   provider: 0,

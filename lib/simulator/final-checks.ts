@@ -67,6 +67,10 @@ export function checkRest(scene: Scene): void {
     rows("runs").filter(({ status }) => status !== "good"),
     "every worker's final run succeeds",
   );
+  none(
+    rows("watchedCalls").filter(({ failures }) => failures !== undefined),
+    "every failed scheduled function eventually succeeds",
+  );
   for (const meter of rows("meters") as MeterRow[]) checkMeter(scene, meter, sums);
   for (const actor of scene.actors) checkActor(world, actor);
 }

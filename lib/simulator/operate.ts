@@ -40,7 +40,10 @@ interface ReviewRow extends Row {
 }
 
 export async function decideReview({ world, actors }: Scene, chance: Chance): Promise<void> {
-  const open = [...world.checks.mirror.rows("reviews").values()].filter(({ status }) => status === "open");
+  // Accepting a review of failed background work would abandon that work.
+  const open = [...world.checks.mirror.rows("reviews").values()].filter(
+    ({ status, kind }) => status === "open" && kind !== "scheduled_function_failed",
+  );
   if (open.length === 0) return;
   const { _id: reviewId, late, kind, subject, accountId } = chance.pick(open) as ReviewRow;
   const judged = actors.find((actor) => actor.accountId === accountId && isJudged(actor));
