@@ -355,7 +355,7 @@ export class Bill {
     // A refund returns the included units that its charge has by then.
     this.spent.add(`included ${budget}`, includedUnits);
     const givenUnits = this.givenWithRollover.get(budget);
-    if (usage.rolledUnits > 0 && this.spent.of(`included ${budget}`) > 0)
+    if (recorded !== null && usage.rolledUnits > 0 && this.spent.of(`included ${budget}`) > 0)
       this.givenWithRollover.set(
         budget,
         givenUnits === undefined ? this.spent.of(`included ${budget}`) : givenUnits + includedUnits,
