@@ -44,12 +44,15 @@ export interface CheckResult {
 
 const pageValidator = v.object({
   budgets: v.number(),
+  /** The last feature that the page reached. `suspects` and `nextCycle` refer to it. */
+  feature: v.string(),
   /** Cycles whose budget differs from its rows, or has too many to compare here. */
   suspects: v.array(v.string()),
   toCheckpoint: v.array(sumTargetValidator),
   nextCycle: v.union(v.string(), v.null()),
-  /** Listed only with the default feature, which saves a call per account. */
+  /** The features after `feature`. */
   features: v.array(v.string()),
+  /** Listed only with the default feature, which saves a call per account. */
   groups: v.array(balanceGroupValidator),
 });
 type Page = Infer<typeof pageValidator>;
@@ -62,41 +65,52 @@ export async function checkBudgets(
 ): Promise<CheckResult> {
   const { compare, repair } = internal.model.gate.budgetCheck;
   const counts = { budgets: 0, repaired: 0 };
-  const features = new Set([FEATURE_TOKENS]);
+  const firstCycle = firstCycleOf(scope);
+  let from: { feature: string | undefined; fromCycle: string | null } = {
+    feature: FEATURE_TOKENS,
+    fromCycle: firstCycle,
+  };
   let groups: BalanceGroup[] | undefined;
-  for (const feature of features) {
-    let fromCycle = scope === "open" ? null : "";
-    do {
-      const page: Page = await ctx.runQuery(compare, { nowMs: Date.now(), accountId, feature, fromCycle });
-      await saveCheckpoints(ctx, page.toCheckpoint);
-      groups ??= page.groups;
-      for (const other of page.features) features.add(other);
-      for (const cycle of page.suspects) {
-        const budget = { accountId, feature, cycle };
-        if (!(await catchUpSum(ctx, { kind: "budget", ...budget }, { isTimeUp })))
-          return { ...counts, isComplete: false };
-        if (await ctx.runMutation(repair, budget)) counts.repaired += 1;
-      }
-      counts.budgets += page.budgets;
-      fromCycle = page.nextCycle;
-    } while (fromCycle !== null);
+  while (from.feature !== undefined) {
+    const request = { ...from, feature: from.feature, nowMs: Date.now(), accountId, scope };
+    const page: Page = await ctx.runQuery(compare, request);
+    const { feature, nextCycle } = page;
+    await saveCheckpoints(ctx, page.toCheckpoint);
+    groups ??= page.groups;
+    for (const cycle of page.suspects) {
+      const budget = { accountId, feature, cycle };
+      if (!(await catchUpSum(ctx, { kind: "budget", ...budget }, { isTimeUp })))
+        return { ...counts, isComplete: false };
+      if (await ctx.runMutation(repair, budget)) counts.repaired += 1;
+    }
+    counts.budgets += page.budgets;
+    from =
+      nextCycle === null
+        ? { feature: page.features[0], fromCycle: firstCycle }
+        : { feature, fromCycle: nextCycle };
   }
   const { repaired, isComplete } = await checkBalances(ctx, accountId, groups ?? [], isTimeUp);
   return { budgets: counts.budgets, repaired: counts.repaired + repaired, isComplete };
 }
 
-/** Compares one page of a feature's budgets. A `fromCycle` of null starts at the first open cycle. */
+/** Null stands for the first open cycle. */
+const firstCycleOf = (scope: AuditScope): string | null => (scope === "open" ? null : "");
+
+/** Compares one page of an account's budgets. It continues with the next feature until it is full or has a suspect. */
 export const compare = internalQuery({
   args: {
     nowMs: v.number(),
     accountId: v.id("accounts"),
     feature: v.string(),
     fromCycle: v.union(v.string(), v.null()),
+    /** Absent only from an audit of the previous release that is running during a deploy. It expects one feature per page. */
+    scope: v.optional(v.union(v.literal("open"), v.literal("all"))),
   },
   returns: pageValidator,
-  handler: async (ctx, { nowMs, accountId, feature, fromCycle }): Promise<Page> => {
+  handler: async (ctx, { nowMs, accountId, scope, ...from }): Promise<Page> => {
     const page: Page = {
       budgets: 0,
+      feature: from.feature,
       suspects: [],
       toCheckpoint: [],
       nextCycle: null,
@@ -105,30 +119,36 @@ export const compare = internalQuery({
     };
     const account = await ctx.db.get(accountId);
     if (account === null) return page;
-    if (feature === FEATURE_TOKENS) {
-      page.features = await gatedFeatures(ctx);
-      page.groups = await balanceGroupsOf(ctx, account);
-    }
+    if (from.feature === FEATURE_TOKENS) page.groups = await balanceGroupsOf(ctx, account);
+    const others = (await gatedFeatures(ctx)).filter((key) => key !== FEATURE_TOKENS).toSorted();
+    page.features = others.filter((key) => from.feature === FEATURE_TOKENS || key > from.feature);
     const running = await findRunningJobs(ctx, accountId, TAIL_MAX);
-    const jobs = running.filter((job) => job.feature === feature);
     const [firstOpen = ""] = [cycleAt(account, nowMs).name, ...running.map(({ cycle }) => cycle)].toSorted();
     let entries = 0;
-    for (const cycle of await cyclesFrom(ctx, accountId, feature, jobs, fromCycle ?? firstOpen)) {
-      if (page.budgets === CYCLES_MAX || entries >= ENTRIES_PER_QUERY) return { ...page, nextCycle: cycle };
-      const stored = await findBudget(ctx, accountId, feature, cycle);
-      const target = { kind: "budget" as const, accountId, feature, cycle };
-      const summed = await sumEntries(ctx, target);
-      if (
-        summed === null ||
-        running.length === TAIL_MAX ||
-        budgetDiffers(stored, recomputeBudget(summed, jobs, cycle))
-      )
-        page.suspects.push(cycle);
-      else if (isWorthCheckpoint(summed.rows, cycle < firstOpen, nowMs)) page.toCheckpoint.push(target);
-      page.budgets += 1;
-      entries += summed?.rows.length ?? ENTRIES_MAX;
+    for (let { fromCycle } = from; ;) {
+      const { feature } = page;
+      const jobs = running.filter((job) => job.feature === feature);
+      for (const cycle of await cyclesFrom(ctx, accountId, feature, jobs, fromCycle ?? firstOpen)) {
+        if (page.budgets === CYCLES_MAX || entries >= ENTRIES_PER_QUERY) return { ...page, nextCycle: cycle };
+        const stored = await findBudget(ctx, accountId, feature, cycle);
+        const target = { kind: "budget" as const, accountId, feature, cycle };
+        const summed = await sumEntries(ctx, target);
+        if (
+          summed === null ||
+          running.length === TAIL_MAX ||
+          budgetDiffers(stored, recomputeBudget(summed, jobs, cycle))
+        )
+          page.suspects.push(cycle);
+        else if (isWorthCheckpoint(summed.rows, cycle < firstOpen, nowMs)) page.toCheckpoint.push(target);
+        page.budgets += 1;
+        entries += summed?.rows.length ?? ENTRIES_MAX;
+      }
+      const [next, ...later] = page.features;
+      if (next === undefined || scope === undefined || page.suspects.length > 0) return page;
+      page.feature = next;
+      page.features = later;
+      fromCycle = firstCycleOf(scope);
     }
-    return page;
   },
 });
 
