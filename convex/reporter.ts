@@ -2,8 +2,9 @@ import { v } from "convex/values";
 import { internal } from "./_generated/api";
 import { scheduledAction } from "./lib/background";
 import { accountAction } from "./lib/functions";
+import { withRun } from "./lib/runs";
 import { startedValidator } from "./model/metering/reportRounds";
-import { report, reportOne } from "./model/metering/reportRun";
+import { closeOwnCopies, reportDue, reportOne } from "./model/metering/reportRun";
 import { sendInThisAction } from "./model/providers/stripe/send";
 
 /*
@@ -16,8 +17,14 @@ export const run = scheduledAction({
   args: { started: v.optional(startedValidator) },
   async handler(ctx, { started }) {
     const { start } = internal.model.metering.reportRounds;
-    await report(ctx, started ?? (await ctx.runMutation(start, { isPeriodic: true })), sendInThisAction);
+    await reportDue(ctx, started ?? (await ctx.runMutation(start, { isPeriodic: true })), sendInThisAction);
   },
+});
+
+/** A worker of its own, so that the thousands of meters that close together delay no report to a provider. */
+export const closeLocalTotals = scheduledAction({
+  args: {},
+  handler: (ctx) => withRun(ctx, "localTotals", () => closeOwnCopies(ctx, sendInThisAction)),
 });
 
 /** Reports between two runs, when meters are about to close. It is not recorded as a run. */

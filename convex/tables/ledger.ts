@@ -135,10 +135,16 @@ export const ledgerTables = {
     marksAccounts: v.optional(v.literal(true)),
   }).index("by_day", ["dayMs"]),
 
-  /** "This meter may be behind": at most one a meter. Written by ledger.ts, taken by the reporter when it is due. */
-  marks: defineTable({ meterId: v.id("meters"), dueAtMs: v.number() })
+  /** Flags a meter that may be behind its ledger. At most one per meter. Written by ledger.ts, and deleted by a claim. */
+  marks: defineTable({
+    meterId: v.id("meters"),
+    dueAtMs: v.number(),
+    /** Only Holdfast's own copy is behind. The mark is outside the reporter's queue, and due when its meter closes. */
+    isOwnCopy: v.optional(v.literal(true)),
+  })
     .index("by_meter", ["meterId"])
-    .index("by_due", ["dueAtMs"]),
+    .index("by_queue", ["isOwnCopy"])
+    .index("by_queue_due", ["isOwnCopy", "dueAtMs"]),
 
   /** How far a meter at the provider follows the ledger (lib/ledger/report-state.ts). Written by the reporter. */
   reports: defineTable({

@@ -143,5 +143,9 @@ export function fixedAgreement(accountId: string): AgreementsRead["listed"][numb
   return { agreementId: `fixed:${accountId}`, planKey: null, untilMs: null };
 }
 
+export function isFixedAgreement(agreementId: string | null): boolean {
+  return agreementId?.startsWith("fixed:") ?? false;
+}
+
 /** The `reason` of a failed limit read when the customer has no plan. Stored, and compared by the gate. */
 export const NO_PLAN = "the customer has no plan";

@@ -62,6 +62,17 @@ const TABLE = [
     href: "/ops/reconciliation",
   },
   {
+    name: "localTotals",
+    path: "reporter:closeLocalTotals",
+    everyMs: MINUTE_MS,
+    isWoken: true,
+    lateAfterMs: 15 * MINUTE_MS,
+    title: "Local totals",
+    purpose: "Closes the meters that have no provider",
+    impact: "reviews of their late usage may be delayed",
+    href: "/ops/reconciliation",
+  },
+  {
     name: "reminders",
     path: "reminders:run",
     everyMs: MINUTE_MS,

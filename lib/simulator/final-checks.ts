@@ -52,7 +52,9 @@ export function checkRest(scene: Scene): void {
   const isHandedOver = ({ meterId, _creationTime }: Row): boolean =>
     outboxOf(world, meterId) !== null && world.clock.nowMs() - (_creationTime as number) < 70_000;
   none(
-    rows("marks").filter((mark) => !isAhead(mark["meterId"] as string) && !isHandedOver(mark)),
+    rows("marks").filter(
+      (mark) => !isAhead(mark["meterId"] as string) && !isHandedOver(mark) && !awaitsClosing(world, mark),
+    ),
     "all meters are eventually reported",
   );
   none(
@@ -95,11 +97,26 @@ export function checkUnbilled(world: World): void {
 export function checkReporter(scene: Scene): void {
   const { checks, provider } = scene.world;
   const sums = ledgerSums(scene.world);
+  const marks = [...checks.mirror.rows("marks").values()];
+  const behind = new Set(
+    marks.filter((mark) => awaitsClosing(scene.world, mark)).map(({ meterId }) => meterId),
+  );
   for (const meter of checks.mirror.rows("meters").values() as IterableIterator<MeterRow>) {
     const { agreementId, feature } = meter;
-    if (agreementId !== null && isClosed(scene.world, meter)) continue;
+    if (behind.has(meter._id) || (agreementId !== null && isClosed(scene.world, meter))) continue;
     if (!provider.isWrittenByOthers(agreementId ?? "", feature)) checkMeter(scene, meter, sums);
   }
+}
+
+/** Holdfast's own copy may be behind until its cycle ends. A meter that a provider counts may not. */
+function awaitsClosing(world: World, mark: Row): boolean {
+  const meter = world.checks.mirror.rows("meters").get(mark["meterId"] as string) as MeterRow;
+  const dueAtMs = mark["dueAtMs"] as number;
+  const isCounted =
+    stripeUnitsOf(world, meter) !== null || world.provider.find(meter.agreementId ?? "") !== null;
+  return (
+    mark["isOwnCopy"] === true && !isCounted && world.clock.nowMs() < dueAtMs && dueAtMs <= meter.cycleEndMs
+  );
 }
 
 function ledgerSums({ checks }: World): { readonly entries: Sums; readonly counters: Sums } {

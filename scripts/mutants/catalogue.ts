@@ -100,8 +100,8 @@ export const MUTANTS: readonly Mutant[] = [
   {
     id: "ledger/later-mark-wins",
     rule: "a meter is reported at the earlier of two due times",
-    original: "else if (dueAtMs < mark.dueAtMs)",
-    replacement: "else",
+    original: "mark.isOwnCopy || dueAtMs < mark.dueAtMs",
+    replacement: "true",
     tests: ["convex/ledger/reporter.test.ts"],
   },
   {
@@ -128,7 +128,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     id: "ledger/repair-without-claim",
     rule: "a meter read during a report is read again",
-    original: "if (state.version !== version || state.pending !== null || isClosed !== wasClosed)",
+    original: "if (inspected.version !== version || inspected.pending !== null || isClosed !== wasClosed)",
     replacement: "if (isClosed !== wasClosed)",
     tests: ["convex/ledger/reconciler.test.ts"],
   },

@@ -53,7 +53,7 @@ describe("a transaction of an action that lost every conflict", () => {
   test("is tried again, and the report gets through", async () => {
     const ledger = ledgerOf(backend);
     await ledger.clicks(tenant.accountId, 5);
-    losing = { table: "reports", times: ENGINE_TRIES };
+    losing = { table: "marks", times: ENGINE_TRIES };
     expect(await ledger.report()).toMatchObject({ keptHere: 1, failed: 0, unknown: 0 });
     expect(losing.times).toBe(0);
     expect(await ledger.fixedTotals()).toEqual([5]);
@@ -64,7 +64,7 @@ describe("a transaction of an action that lost every conflict", () => {
     const ledger = ledgerOf(backend);
     await ledger.clicks(tenant.accountId, 5);
     await backend.patchRow(tenant.accountId, { kindeUserId: "kp_owner" });
-    losing = { table: "reports", times: ENGINE_TRIES };
+    losing = { table: "marks", times: ENGINE_TRIES };
     await backend.as({ subject: "kp_owner" }).action("reporter:sendOwn", {});
     expect(losing.times).toBe(0);
     expect(await ledger.fixedTotals()).toEqual([5]);

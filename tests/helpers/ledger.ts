@@ -1,4 +1,4 @@
-import type { ReportState } from "../../lib/ledger/report-state.ts";
+import { NEVER_REPORTED, type ReportState, SEND_LEASE_MS } from "../../lib/ledger/report-state.ts";
 import type { Backend, StoredRow } from "./backend.ts";
 import { operatorOf } from "./tenant.ts";
 
@@ -68,6 +68,22 @@ export function ledgerOf(backend: Backend) {
     reconcile(accountId?: string): Promise<Reconciled> {
       const args = accountId === undefined ? {} : { accountId };
       return operator.action<Reconciled>("ops:reconcile", args);
+    },
+    /** Leaves the only marked meter as a claim of version 0.3 did, which leased own copies too. Returns its id. */
+    async leaseAsReleased(
+      totalUnits: number,
+      leaseExpiresAtMs = backend.nowMs() + SEND_LEASE_MS,
+    ): Promise<string> {
+      const [{ _id: id, meterId }] = (await backend.readAll("marks")) as [StoredRow & { meterId: string }];
+      await backend.mutation("testLedger:deleteRow", { id });
+      const pending = { totalUnits, version: 1, leaseExpiresAtMs };
+      const state = { ...NEVER_REPORTED, version: 1, pending, lastTotalUnits: totalUnits };
+      await backend.mutation("testRows:insert", {
+        table: "reports",
+        row: { meterId, state, leaseExpiresAtMs },
+        times: 1,
+      });
+      return meterId;
     },
     async fixedTotals(): Promise<number[]> {
       const rows = await backend.readAll<StoredRow & { totalUnits: number }>("fixedTotals");

@@ -14,7 +14,8 @@ import {
   recordRevision,
 } from "../catalog/history";
 import { findLocalPlan, findPlanOf } from "../catalog/plans";
-import { markMeter, metersOfCycle } from "../ledger/meterState";
+import { markMeter } from "../ledger/marks";
+import { metersOfCycle } from "../ledger/meterState";
 import { recordAct } from "../records/auditLog";
 import { indexCustomer } from "../records/customerIndex";
 import { queueWebhook } from "../records/webhooks/queue";

@@ -3,7 +3,7 @@ import { must } from "../../../lib/shared/assert";
 import { factOf } from "../../../lib/reviews/stored";
 import type { Evidence } from "../../../lib/stripe/invoice-comparison";
 import type { UsageLine } from "../../../lib/stripe/invoices";
-import { findMark } from "../ledger/meterState";
+import { findMark } from "../ledger/marks";
 import { unreportedLinesOf } from "../ledger/unreported";
 import { worthOf } from "../ledger/worth";
 import type { StripeMeter } from "../providers/stripe/destination";

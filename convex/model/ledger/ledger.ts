@@ -19,7 +19,8 @@ import { type Terms, termsAt } from "../terms/terms";
 import { findEntryByKey } from "./entries";
 import { linesOf } from "./lines";
 import { meterFinderOf, openMeter } from "./meters";
-import { closingOf, ledgerPartsOf, markMeter } from "./meterState";
+import { markChangedMeter } from "./marks";
+import { closingOf, ledgerPartsOf } from "./meterState";
 
 /** The only writer of the ledger. Entries, their meter's counter and lines, and its mark are written in one transaction. */
 
@@ -70,8 +71,8 @@ export async function recordUsage(
     const row = await openMeter(ctx, account, meter);
     const agreements = row.agreementId === null ? [] : await reader.agreements();
     const untilMs = agreements.find(({ agreementId }) => agreementId === row.agreementId)?.untilMs ?? null;
-    const isLate = nowMs >= closesAtMs(row.cycleEndMs, untilMs);
-    await post(ctx, row, postings, { shard, isLate, sinceMs: account.planChangedAtMs ?? 0, nowMs });
+    const endMs = closesAtMs(row.cycleEndMs, untilMs);
+    await post(ctx, row, postings, { shard, endMs, sinceMs: account.planChangedAtMs ?? 0, nowMs });
   }
 }
 
@@ -84,8 +85,8 @@ export async function recordInMeter(
 ): Promise<boolean> {
   if ((await findEntryByKey(ctx, posting.entry.key)) !== null) return false;
   const meter = must(await ctx.db.get(meterId), `meter ${meterId} is missing`);
-  const isLate = nowMs >= (await closingOf(ctx, meter));
-  await post(ctx, meter, [posting], { shard: chooseShard(Math.random()), isLate, sinceMs: 0, nowMs });
+  const endMs = await closingOf(ctx, meter);
+  await post(ctx, meter, [posting], { shard: chooseShard(Math.random()), endMs, sinceMs: 0, nowMs });
   return true;
 }
 
@@ -94,8 +95,9 @@ async function post(
   ctx: MutationCtx,
   meter: Doc<"meters">,
   postings: readonly Posting[],
-  { shard, isLate, sinceMs, nowMs }: { shard: number; isLate: boolean; sinceMs: number; nowMs: number },
+  { shard, endMs, sinceMs, nowMs }: { shard: number; endMs: number; sinceMs: number; nowMs: number },
 ): Promise<void> {
+  const isLate = nowMs >= endMs;
   let lines: readonly MeterLine[] = await linesOf(ctx, meter, nowMs);
   for (const { line } of postings) {
     if (indexOfLine(lines, line) < 0) lines = [...lines, newLine(line, sinceMs, lines.length === 0)];
@@ -110,7 +112,7 @@ async function post(
     await insertEntry(ctx, meter, shard, index, entry);
   }
   await addToCounter(ctx, meter._id, shard, sumParts(postings.map(({ entry }) => entry)));
-  await markMeter(ctx, meter._id, nowMs);
+  await markChangedMeter(ctx, meter, endMs, nowMs);
   // A change after the cycle's statement was announced needs a corrected one.
   if (lines !== meter.lines || meter.isAnnounced)
     await ctx.db.patch(meter._id, { lines: [...lines], isAnnounced: undefined });

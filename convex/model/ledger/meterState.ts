@@ -92,41 +92,11 @@ export async function saveReportState(
   return row?.state ?? NEVER_REPORTED;
 }
 
-export function findMark(ctx: Reader, meterId: Id<"meters">): Promise<Doc<"marks"> | null> {
-  return ctx.db
-    .query("marks")
-    .withIndex("by_meter", (q) => q.eq("meterId", meterId))
-    .unique();
-}
-
-/** Replaces the mark of a meter: taken away for null, else due at that instant, whatever it was before. */
-export async function setMark(
-  ctx: MutationCtx,
-  meterId: Id<"meters">,
-  dueAtMs: number | null,
-): Promise<void> {
-  const mark = await findMark(ctx, meterId);
-  if (mark === null) {
-    if (dueAtMs !== null) await ctx.db.insert("marks", { meterId, dueAtMs });
-  } else if (dueAtMs === null) {
-    await ctx.db.delete(mark._id);
-  } else {
-    await ctx.db.patch(mark._id, { dueAtMs });
-  }
-}
-
 export function findReport(ctx: Reader, meterId: Id<"meters">): Promise<Doc<"reports"> | null> {
   return ctx.db
     .query("reports")
     .withIndex("by_meter", (q) => q.eq("meterId", meterId))
     .unique();
-}
-
-/** Flags a meter for the reporter. A meter has one mark, and the earlier due time wins. */
-export async function markMeter(ctx: MutationCtx, meterId: Id<"meters">, dueAtMs: number): Promise<void> {
-  const mark = await findMark(ctx, meterId);
-  if (mark === null) await ctx.db.insert("marks", { meterId, dueAtMs });
-  else if (dueAtMs < mark.dueAtMs) await ctx.db.patch(mark._id, { dueAtMs });
 }
 
 export async function meterAndAccount(

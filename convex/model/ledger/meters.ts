@@ -7,7 +7,8 @@ import { agreementsOf } from "../../lib/lookups";
 import type { AccountReader } from "../terms/reader";
 import type { Terms } from "../terms/terms";
 import { freezeAnchor, isAnchorOpen } from "./cycleAnchor";
-import { markMeter, metersOfAccount } from "./meterState";
+import { markMeter } from "./marks";
+import { metersOfAccount } from "./meterState";
 
 /** Finds and opens the meter that usage belongs to. */
 

@@ -3,7 +3,8 @@ import { MARKS_PER_ROUND } from "../../../lib/ledger/report-state";
 import { isDue, lastDueMs } from "../../../lib/shared/due";
 import type { Id } from "../../_generated/dataModel";
 import { internalQuery, type QueryCtx } from "../../_generated/server";
-import { findMark, metersOfAccount, reportStateOf } from "../ledger/meterState";
+import { findMark, ownCopyMarks, reporterMarks } from "../ledger/marks";
+import { metersOfAccount, reportStateOf } from "../ledger/meterState";
 
 export const experimental_reuseContext = true;
 
@@ -18,32 +19,42 @@ export const list = internalQuery({
     accountId === null ? dueMeters(ctx, nowMs, MARKS_PER_ROUND) : dueMetersOfAccount(ctx, accountId, nowMs),
 });
 
+/** The meters whose own copy is behind. With `closedAtMs`, only those that have closed by then. */
+export const listOwnCopies = internalQuery({
+  args: { closedAtMs: v.optional(v.number()) },
+  returns: v.array(v.id("meters")),
+  handler: async (ctx, { closedAtMs }) =>
+    (await ownCopyMarks(ctx, closedAtMs).take(MARKS_PER_ROUND)).map(({ meterId }) => meterId),
+});
+
 /** Expired leases, then the oldest marks, then whatever was postponed by a clock that has since been set back. */
 export async function dueMeters(ctx: Reader, nowMs: number, countMax: number): Promise<Id<"meters">[]> {
   const reports = () => ctx.db.query("reports");
-  const marks = () => ctx.db.query("marks");
   const latestMs = lastDueMs(nowMs);
   const ranges = [
     reports().withIndex("by_lease", (q) => q.gt("leaseExpiresAtMs", 0).lte("leaseExpiresAtMs", nowMs)),
-    marks().withIndex("by_due", (q) => q.lte("dueAtMs", nowMs)),
+    reporterMarks(ctx, -Infinity, nowMs),
     reports().withIndex("by_lease", (q) => q.gt("leaseExpiresAtMs", latestMs)),
-    marks().withIndex("by_due", (q) => q.gt("dueAtMs", latestMs)),
+    reporterMarks(ctx, latestMs),
   ];
   const due = new Set<Id<"meters">>();
   for (const range of ranges) for (const { meterId } of await range.take(countMax)) due.add(meterId);
   return [...due].slice(0, countMax);
 }
 
+/** Own copies come last, whether or not they have closed. */
 async function dueMetersOfAccount(
   ctx: Reader,
   accountId: Id<"accounts">,
   nowMs: number,
 ): Promise<Id<"meters">[]> {
   const due: Id<"meters">[] = [];
+  const ownCopies: Id<"meters">[] = [];
   for (const { _id } of await metersOfAccount(ctx, accountId)) {
-    const dueAtMs =
-      (await findMark(ctx, _id))?.dueAtMs ?? (await reportStateOf(ctx, _id)).pending?.leaseExpiresAtMs;
-    if (dueAtMs !== undefined && isDue(dueAtMs, nowMs)) due.push(_id);
+    const mark = await findMark(ctx, _id);
+    const dueAtMs = mark?.dueAtMs ?? (await reportStateOf(ctx, _id)).pending?.leaseExpiresAtMs;
+    if (mark?.isOwnCopy) ownCopies.push(_id);
+    else if (dueAtMs !== undefined && isDue(dueAtMs, nowMs)) due.push(_id);
   }
-  return due.slice(0, MARKS_PER_ROUND);
+  return [...due, ...ownCopies].slice(0, MARKS_PER_ROUND);
 }

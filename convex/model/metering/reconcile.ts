@@ -15,6 +15,7 @@ import {
   afterSend,
   closedAs,
   confirmedBy,
+  type Reading,
   type SendOutcome,
 } from "../../../lib/ledger/report-outcome";
 import { lapsed, withResend } from "../../../lib/ledger/report-state";
@@ -35,11 +36,11 @@ import { meterTarget, meterTargetValidator, placeOf } from "../providers/meterTa
 import { withdrawReview } from "../reviews/findings";
 import { hasReview } from "../reviews/reads";
 import { type Comparison, comparisonValidator, lastEvidence, resultValidator, saveFinding } from "./evidence";
+import { updateOwnCopy } from "./ownCopy";
 import {
   applyOutcome,
   applyStep,
   applyWriteOutcome,
-  finishOwnCopy,
   outcomeValidator,
   readingValidator,
 } from "./reportSteps";
@@ -116,21 +117,26 @@ export const compare = internalMutation({
     reading: readingValidator,
   },
   returns: comparedValidator,
-  handler: async (ctx, { meterId, version, wasClosed, rebuiltUnits, reading }): Promise<Compared> => {
+  handler: async (ctx, { meterId, version, wasClosed, rebuiltUnits, ...args }): Promise<Compared> => {
     const nowMs = Date.now();
     const { meter, account } = await meterAndAccount(ctx, meterId);
     const deltaMeter = await findDeltaMeter(ctx, meter);
     if (deltaMeter !== null) {
-      const finding = await deltaMeter.compare(reading, rebuiltUnits, nowMs);
+      const finding = await deltaMeter.compare(args.reading, rebuiltUnits, nowMs);
       return { kind: "recorded", result: await saveFinding(ctx, meter, account, finding) };
     }
-    if (await finishOwnCopy(ctx, meter, account, nowMs)) return { kind: "changed" };
-    const stored = await reportStateOf(ctx, meterId);
-    const state = confirmedBy(lapsed(stored, nowMs), reading, nowMs);
+    const inspected = lapsed(await reportStateOf(ctx, meterId), nowMs);
     const place = await placeOf(ctx, meter, account);
     const isClosed = nowMs >= place.closesAtMs;
-    if (state.version !== version || state.pending !== null || isClosed !== wasClosed)
+    if (inspected.version !== version || inspected.pending !== null || isClosed !== wasClosed)
       return { kind: "changed" };
+    // An own copy is expected to be behind. It is updated in this transaction, because a busy meter would be behind again.
+    // A copy of wrong counters is a finding, so it gets a repair instead.
+    const copiedUnits =
+      isClosed || rebuiltUnits === 0 ? await updateOwnCopy(ctx, meter, account, nowMs) : null;
+    const reading: Reading = copiedUnits === null ? args.reading : { kind: "read", totalUnits: copiedUnits };
+    const stored = await reportStateOf(ctx, meterId);
+    const state = confirmedBy(lapsed(stored, nowMs), reading, nowMs);
     if (!isClosed)
       await withdrawReview(
         ctx,

@@ -3,6 +3,7 @@ import { MARKS_PER_ROUND } from "../../../lib/ledger/report-state";
 import type { Id } from "../../_generated/dataModel";
 import { internalMutation, type MutationCtx } from "../../_generated/server";
 import { findRun, markFinished, markRunning, type RunCounts, updateRun } from "../../lib/runs";
+import { reporterMarks } from "../ledger/marks";
 import { findReport } from "../ledger/meterState";
 import { planFlushes } from "./flushes";
 import { dueMeters } from "./dueMeters";
@@ -64,7 +65,7 @@ async function statusOf(
 
 /** A mark alone is no failure: a refund keeps one until later usage absorbs it, which can take the whole cycle. */
 async function mayHaveFailingMeter(ctx: MutationCtx): Promise<boolean> {
-  const marks = await ctx.db.query("marks").take(MARKS_PER_ROUND);
+  const marks = await reporterMarks(ctx).take(MARKS_PER_ROUND);
   for (const { meterId } of marks) if ((await findReport(ctx, meterId))?.state.attempts !== 0) return true;
   return marks.length === MARKS_PER_ROUND;
 }

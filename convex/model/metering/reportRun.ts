@@ -40,18 +40,46 @@ interface Round {
   readonly dueAtMs: number | null;
 }
 
-/** One run over all accounts. */
-export async function report(ctx: ActionCtx, started?: Started, sender?: DeltaSender): Promise<ReportCounts> {
-  const { start, next } = internal.model.metering.reportRounds;
-  const { due, hadFailed }: Started = started ?? (await ctx.runMutation(start, { isPeriodic: false }));
+/** Closing own copies is not urgent, so it leaves the backend room for other calls. */
+const CLOSINGS_AT_ONCE = 2;
+
+/** A periodic run over the reporter's queue. */
+export function reportDue(ctx: ActionCtx, started: Started, sender: DeltaSender): Promise<ReportCounts> {
+  return recordRun(ctx, new Reporter(ctx, sender), started, false);
+}
+
+/** A run on request. After the reporter's queue, it updates every own copy that is behind. */
+export async function report(ctx: ActionCtx): Promise<ReportCounts> {
+  const { start } = internal.model.metering.reportRounds;
+  return await recordRun(ctx, new Reporter(ctx), await ctx.runMutation(start, { isPeriodic: false }), true);
+}
+
+async function recordRun(
+  ctx: ActionCtx,
+  reporter: Reporter,
+  { due, hadFailed }: Started,
+  updatesOwnCopies: boolean,
+): Promise<ReportCounts> {
+  const { next } = internal.model.metering.reportRounds;
   try {
-    return await new Reporter(ctx, sender).run(due, (round) =>
-      ctx.runMutation(next, { ...round, hadFailed }),
-    );
+    await reporter.drain(due, (round) => ctx.runMutation(next, { ...round, hadFailed }));
+    if (updatesOwnCopies) await reporter.drainList(() => listOwnCopies(ctx));
+    return reporter.result();
   } catch (error) {
     await finishRun(ctx, "reporter", "failed", {});
     throw error;
   }
+}
+
+/** Gives each closed meter's own copy its final total, and opens the reviews of late usage. */
+export async function closeOwnCopies(ctx: ActionCtx, sender: DeltaSender): Promise<ReportCounts> {
+  const reporter = new Reporter(ctx, sender, CLOSINGS_AT_ONCE);
+  await reporter.drainList((nowMs) => listOwnCopies(ctx, nowMs));
+  return reporter.result();
+}
+
+function listOwnCopies(ctx: ActionCtx, closedAtMs?: number): Promise<Id<"meters">[]> {
+  return ctx.runQuery(internal.model.metering.dueMeters.listOwnCopies, { closedAtMs });
 }
 
 /** Reports one account, or all of them between two runs. It does not record a run, so a backlog stays visible. */
@@ -60,9 +88,11 @@ export async function reportOne(
   accountId: Id<"accounts"> | null,
   sender?: DeltaSender,
 ): Promise<ReportCounts> {
-  const list = async (nowMs: number | null): Promise<Id<"meters">[]> =>
-    nowMs === null ? [] : await ctx.runQuery(internal.model.metering.dueMeters.list, { nowMs, accountId });
-  return await new Reporter(ctx, sender).run(await list(Date.now()), ({ dueAtMs }) => list(dueAtMs));
+  const reporter = new Reporter(ctx, sender);
+  await reporter.drainList((nowMs) =>
+    ctx.runQuery(internal.model.metering.dueMeters.list, { nowMs, accountId }),
+  );
+  return reporter.result();
 }
 
 /** Writes a total once, unless it is too late to start. The reconciler repairs through it too. */
@@ -98,24 +128,33 @@ class Reporter {
   private readonly agreementReads = new Map<Id<"accounts">, Promise<Learnt>>();
   /** New usage marks a busy meter again at once. Its mark goes to the end of the queue, and waits for the next run. */
   private readonly reported = new Set<Id<"meters">>();
+  private readonly errors = new Map<Id<"meters">, unknown>();
+  private readonly startMs = performance.now();
 
   constructor(
     private readonly ctx: ActionCtx,
     private readonly sender?: DeltaSender,
+    private readonly concurrency: number = SENDS_AT_ONCE,
   ) {}
 
-  /** A meter that throws keeps its mark for the next run and delays no other. The run then fails with the first error. */
-  async run(
-    first: Id<"meters">[],
-    nextRound: (round: Round) => Promise<Id<"meters">[]>,
-  ): Promise<ReportCounts> {
-    const { ctx, counts } = this;
-    const startMs = performance.now();
-    const hasTime = (): boolean => performance.now() - startMs < RUN_MS;
-    const errors = new Map<Id<"meters">, unknown>();
+  /** A meter that threw keeps its mark for the next run and has delayed no other. The run fails with the first error. */
+  result(): ReportCounts {
+    for (const error of this.errors.values()) throw error;
+    return this.counts;
+  }
+
+  async drainList(list: (nowMs: number) => Promise<Id<"meters">[]>): Promise<void> {
+    await this.drain(await list(Date.now()), async ({ dueAtMs }) =>
+      dueAtMs === null ? [] : await list(dueAtMs),
+    );
+  }
+
+  async drain(first: Id<"meters">[], nextRound: (round: Round) => Promise<Id<"meters">[]>): Promise<void> {
+    const { ctx, counts, errors } = this;
+    const hasTime = (): boolean => performance.now() - this.startMs < RUN_MS;
     let meterIds = first;
     do {
-      await atOnce(meterIds, SENDS_AT_ONCE, async (meterId) => {
+      await atOnce(meterIds, this.concurrency, async (meterId) => {
         try {
           if (hasTime()) await this.reportMeter(meterId);
         } catch (error) {
@@ -132,19 +171,16 @@ class Reporter {
       meterIds = due.filter((meterId) => !errors.has(meterId) && !this.reported.has(meterId));
       if (due.length > 0 && meterIds.length === 0) await nextRound({ ...round, dueAtMs: null });
     } while (meterIds.length > 0);
-    for (const error of errors.values()) throw error;
-    return counts;
   }
 
   private async reportMeter(meterId: Id<"meters">): Promise<void> {
     const { ctx, counts } = this;
     const { claim, settleReadBack } = internal.model.metering.reports;
     counts.meters += 1;
-    const request = { meterId, writesOwnCopy: true };
-    let claimed: Claim = await ctx.runMutation(claim, request);
+    let claimed: Claim = await ctx.runMutation(claim, { meterId });
     if (claimed.kind === "read_agreements") {
       const areAgreementsRead = await this.readAgreements(claimed.accountId);
-      claimed = await ctx.runMutation(claim, { ...request, areAgreementsRead });
+      claimed = await ctx.runMutation(claim, { meterId, areAgreementsRead });
     }
     if (
       claimed.kind === "send" ||

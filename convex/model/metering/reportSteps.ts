@@ -2,7 +2,7 @@ import { v } from "convex/values";
 import { cycleByName, nextCycle } from "../../../lib/billing/cycle";
 import { isAtProvider } from "../../../lib/billing/provider";
 import type { Step } from "../../../lib/ledger/report";
-import { closedAs, type Settled } from "../../../lib/ledger/report-outcome";
+import type { Settled } from "../../../lib/ledger/report-outcome";
 import {
   lapsed,
   type ReportState,
@@ -15,19 +15,12 @@ import { must } from "../../../lib/shared/assert";
 import { WAIT_MS_MAX } from "../../../lib/shared/due";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
-import { countedLinesOf, pricedLinesOf } from "../ledger/lines";
+import { countedLinesOf } from "../ledger/lines";
 import { nameOfMeter, reviewLateUsage, WITHDRAWALS } from "../ledger/meterReviews";
 import { openMeter } from "../ledger/meters";
-import {
-  closingOf,
-  findMark,
-  markMeter,
-  reportStateOf,
-  saveReportState,
-  setMark,
-} from "../ledger/meterState";
-import { saveSnapshot, unitsWithoutReview } from "../ledger/unreported";
-import { findOwnCopy, saveOwnCopy } from "../providers/fixed";
+import { findMark, markMeter, setMark } from "../ledger/marks";
+import { closingOf, reportStateOf, saveReportState } from "../ledger/meterState";
+import { saveSnapshot } from "../ledger/unreported";
 import { aboutMeter, setFinding, withdrawReview } from "../reviews/findings";
 import { AccountReader } from "../terms/reader";
 import { refreshUnbilledReview } from "./unbilledUsage";
@@ -49,32 +42,6 @@ export const readingValidator = v.union(
   v.object({ kind: v.literal("read"), totalUnits: v.number() }),
   v.object({ kind: v.literal("unreadable"), error: v.string() }),
 );
-
-/**
- * Holdfast's own copy of a meter can be written after it closes. So it gets all usage that was recorded in time, and late
- * usage that costs nothing. Returns whether the copy changed.
- */
-export async function finishOwnCopy(
-  ctx: MutationCtx,
-  meter: Doc<"meters">,
-  account: Doc<"accounts">,
-  nowMs: number,
-): Promise<boolean> {
-  if (isAtProvider(account) || meter.agreementId === null || nowMs < (await closingOf(ctx, meter)))
-    return false;
-  const state = lapsed(await reportStateOf(ctx, meter._id), nowMs);
-  if (state.pending !== null) return false;
-  const lines = await pricedLinesOf(new AccountReader(ctx, account, nowMs), meter);
-  const totalUnits = lines.reduce((sum, line) => sum + unitsWithoutReview(line), 0);
-  const confirmedUnits = state.confirmed?.totalUnits ?? 0;
-  if (totalUnits === confirmedUnits) return false;
-  // A copy that shows a total that was never written is left for reconciliation to report.
-  const copiedUnits = (await findOwnCopy(ctx, meter._id))?.totalUnits ?? 0;
-  if (copiedUnits !== confirmedUnits && copiedUnits !== state.lastTotalUnits) return false;
-  await saveOwnCopy(ctx, meter._id, totalUnits, nowMs);
-  await saveReportState(ctx, meter._id, closedAs(state, totalUnits, nowMs));
-  return true;
-}
 
 /** `stored` is the report state that the step was decided from. */
 export async function applyStep(

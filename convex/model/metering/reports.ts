@@ -8,16 +8,16 @@ import type { Doc } from "../../_generated/dataModel";
 import { internalMutation, type MutationCtx } from "../../_generated/server";
 import { agreementsOf } from "../../lib/lookups";
 import { isAnchorOpen } from "../ledger/cycleAnchor";
-import { closingOf, ledgerUnitsOf, meterAndAccount, reportStateOf, setMark } from "../ledger/meterState";
-import { saveOwnCopy } from "../providers/fixed";
+import { setMark } from "../ledger/marks";
+import { closingOf, ledgerUnitsOf, meterAndAccount, reportStateOf } from "../ledger/meterState";
 import { deltaClaimValidator, findDeltaMeter } from "../providers/meters";
 import { meterTarget, meterTargetValidator, placeOf } from "../providers/meterTarget";
 import { storedToken, storedTokenValidator } from "../providers/prefetch";
+import { updateOwnCopy } from "./ownCopy";
 import {
   applyOutcome,
   applyStep,
   applyWriteOutcome,
-  finishOwnCopy,
   outcomeValidator,
   readingValidator,
 } from "./reportSteps";
@@ -55,19 +55,14 @@ export const claim = internalMutation({
     meterId: v.id("meters"),
     /** Whether reading the account's agreements succeeded. Absent until this run has tried. */
     areAgreementsRead: v.optional(v.boolean()),
-    /**
-     * Writes Holdfast's own copy in this transaction, instead of returning its total for two more calls. Always true, except
-     * from an action of the previous release that is still running during a deploy.
-     */
-    writesOwnCopy: v.optional(v.boolean()),
   },
   returns: claimValidator,
-  handler: async (ctx, { meterId, areAgreementsRead, writesOwnCopy }): Promise<Claim> => {
+  handler: async (ctx, { meterId, areAgreementsRead }): Promise<Claim> => {
     const nowMs = Date.now();
     const { meter, account } = await meterAndAccount(ctx, meterId);
     const deltaMeter = await findDeltaMeter(ctx, meter);
     if (deltaMeter !== null) return await deltaMeter.claim(nowMs);
-    await finishOwnCopy(ctx, meter, account, nowMs);
+    const isCopyUpdated = (await updateOwnCopy(ctx, meter, account, nowMs)) !== null;
     const stored = await reportStateOf(ctx, meterId);
     const place = await placeOf(ctx, meter, account);
     const ledgerUnits = await ledgerUnitsOf(ctx, meterId);
@@ -89,13 +84,8 @@ export const claim = internalMutation({
     }
 
     await applyStep(ctx, meter, account, step, stored, nowMs);
+    if (step.kind === "done" && isCopyUpdated) return { kind: "kept_here" };
     if (step.kind !== "send" && step.kind !== "read_back") return { kind: step.kind };
-    if (step.kind === "send" && writesOwnCopy && !isAtProvider(account)) {
-      await saveOwnCopy(ctx, meterId, step.totalUnits, nowMs);
-      const settled = afterSend(step.state, step.version, { kind: "confirmed" }, place, nowMs);
-      await applyOutcome(ctx, meter, settled, nowMs);
-      return { kind: "kept_here" };
-    }
     const target = await meterTarget(ctx, meter, account);
     if (step.kind === "read_back") return { kind: step.kind, target, version: step.version };
     const { kind, version, startBeforeMs } = step;

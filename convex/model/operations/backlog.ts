@@ -4,6 +4,7 @@ import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { archiveProgressValidator, readArchiveProgress } from "../archive/progress";
 import { allEndpoints } from "../records/webhooks/queue";
+import { reporterMarks } from "../ledger/marks";
 import { reportStateOf } from "../ledger/meterState";
 import { reviewsWithStatus } from "../reviews/reads";
 
@@ -72,8 +73,8 @@ async function readDeliveries(
 /** The lag has two sources: a queue that the reporter does not keep up with, and meters that the provider rejects. */
 async function readReporting(ctx: Reader, nowMs: number): Promise<Backlog["reporting"]> {
   // Overdue meters are at one end of the queue, and failing ones wait for their retry at the other.
-  const first = await ctx.db.query("marks").withIndex("by_due").take(COUNTED_MAX);
-  const last = await ctx.db.query("marks").withIndex("by_due").order("desc").take(COUNTED_MAX);
+  const first = await reporterMarks(ctx).take(COUNTED_MAX);
+  const last = await reporterMarks(ctx).order("desc").take(COUNTED_MAX);
   const marks = new Map([...first, ...last].map((mark) => [mark._id, mark]));
   const read = await Promise.all([...marks.values()].map((mark) => readWait(ctx, mark)));
   const waits = read.filter((wait) => wait !== null);

@@ -10,6 +10,7 @@ import { type Checkpoint, runAll, runOne, type RunResult, type Worker } from "..
 import { noteProgress } from "../../lib/runs";
 import { audit } from "../gate/budgetAudit";
 import { checkpointValidator as driftCheckpoint, driftCheck } from "../inbox/driftRun";
+import { ownCopyMarks, reporterMarks } from "../ledger/marks";
 import { checkpointValidator as reconcileCheckpoint, reconciler } from "../metering/reconcileRun";
 import { report, reportOne } from "../metering/reportRun";
 
@@ -87,8 +88,9 @@ export const hasMarksDue = internalQuery({
   args: { atMs: v.number() },
   returns: v.boolean(),
   handler: async (ctx, { atMs }) => {
-    const due = ctx.db.query("marks").withIndex("by_due", (q) => q.lte("dueAtMs", atMs));
-    return (await due.first()) !== null;
+    if ((await reporterMarks(ctx, -Infinity, atMs).first()) !== null) return true;
+    const oldestCopy = await ownCopyMarks(ctx).first();
+    return oldestCopy !== null && Math.floor(oldestCopy._creationTime) <= atMs;
   },
 });
 

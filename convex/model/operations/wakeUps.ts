@@ -7,6 +7,7 @@ import { findRun, markGoodRun, updateRun } from "../../lib/runs";
 import { remindersDue } from "../accounts/reminders";
 import { jobsDue, jobsLeasedTooLong } from "../gate/sweep";
 import { eventsDue } from "../inbox/worker";
+import { ownCopyMarks } from "../ledger/marks";
 import { dueMeters } from "../metering/dueMeters";
 import { isClosingSoon } from "../metering/flushes";
 import { startReport } from "../metering/reportRounds";
@@ -32,6 +33,7 @@ const WAKE_UPS: Readonly<Record<WokenWorkerName, WakeUp>> = {
       (await dueMeters(ctx, nowMs, 1)).length > 0 || (await isClosingSoon(ctx, nowMs)),
     prepare: async (ctx, nowMs) => ({ started: await startReport(ctx, true, nowMs) }),
   },
+  localTotals: { hasWork: (ctx, nowMs) => hasRow(ownCopyMarks(ctx, nowMs)) },
   reminders: { hasWork: (ctx, nowMs) => hasRow(remindersDue(ctx, nowMs)) },
   // An alert that waits for its retry counts too, so that the run reports its failure.
   alerts: { hasWork: (ctx) => hasRow(waitingAlerts(ctx)) },

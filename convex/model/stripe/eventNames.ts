@@ -6,7 +6,7 @@ import { type MutationCtx, type QueryCtx } from "../../_generated/server";
 import { forEachRow } from "../../lib/background";
 import { refuse } from "../../lib/functions";
 import { findFeature } from "../catalog/features";
-import { markMeter } from "../ledger/meterState";
+import { markMeter } from "../ledger/marks";
 import { recordAct } from "../records/auditLog";
 import { destinationOf } from "../providers/stripe/destination";
 import { requireStripe } from "../providers/stripe/links";

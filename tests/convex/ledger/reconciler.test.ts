@@ -44,7 +44,7 @@ describe("a meter that somebody sends to while it is read", () => {
         rebuiltUnits: 0,
         reading,
       });
-    await backend.mutation("model/metering/reports:claim", { meterId });
+    await ledger.leaseAsReleased(5);
     const claimed = await backend.query<{ version: number }>("model/metering/reconcile:inspect", {
       nowMs: backend.nowMs(),
       meterId,
@@ -87,16 +87,16 @@ describe("a meter that follows the ledger", () => {
 });
 
 describe("an account without a customer at the provider", () => {
-  test("is never called billed, repaired or proven: its copy is written anew and said to be kept here", async () => {
+  test("is never called billed, repaired or proven: its copy is updated first and said to be kept here", async () => {
     await ledger.clicks(tenant.accountId, 1, { units: 8_031 });
     await ledger.report();
     await ledger.clicks(tenant.accountId, 426);
     const written = {
       ledgerUnits: 8_457,
-      sentUnits: 8_031,
-      meterUnits: 8_031,
-      readBackUnits: 8_457,
-      verdict: "copy_differed",
+      sentUnits: 8_457,
+      meterUnits: 8_457,
+      readBackUnits: null,
+      verdict: "match",
       status: "kept_here",
       isAtProvider: false,
     };
@@ -104,7 +104,7 @@ describe("an account without a customer at the provider", () => {
     expect(await ledger.fixedTotals()).toEqual([8_457]);
     expect(await only()).toMatchObject({ verdict: "match", status: "kept_here", sentUnits: 8_457 });
     expect(await ledger.evidence()).toHaveLength(1);
-    expect(await ledger.report()).toMatchObject({ meters: 0, keptHere: 0 });
+    expect(await ledger.report()).toMatchObject({ keptHere: 0 });
   });
 
   test("has a copy that somebody changed written anew, with evidence each time", async () => {
@@ -203,5 +203,5 @@ test("60 accounts are gone through in pages, and the run's row shows the numbers
 test("the nightly run does the same", async () => {
   await ledger.clicks(tenant.accountId, 5);
   await backend.action("reconciler:run", {});
-  expect(await ledger.evidence()).toMatchObject([{ verdict: "copy_differed", ledgerUnits: 5 }]);
+  expect(await ledger.evidence()).toMatchObject([{ verdict: "match", ledgerUnits: 5, providerUnits: 5 }]);
 });

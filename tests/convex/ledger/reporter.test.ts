@@ -60,9 +60,8 @@ describe("a marked meter", () => {
   test("is due when its sender is done, also where another one came meanwhile", async () => {
     const ledger = ledgerOf(backend);
     await ledger.clicks(tenant.accountId, 5);
-    const meterId = (await ledger.meters())[0]!._id;
+    const meterId = await ledger.leaseAsReleased(5);
     const claim = () => backend.mutation("model/metering/reports:claim", { meterId });
-    expect(await claim()).toMatchObject({ kind: "send", version: 1 });
     await ledger.clicks(tenant.accountId, 3);
     expect(await claim()).toEqual({ kind: "wait" });
     const sent = { meterId, version: 1, outcome: { kind: "confirmed" } };
@@ -94,28 +93,15 @@ describe("a marked meter", () => {
     expect(await plan()).toBe(flushes);
   });
 
-  test("is reported every minute by itself", async () => {
-    const ledger = ledgerOf(backend);
-    await ledger.clicks(tenant.accountId, 5);
-    await backend.advanceMs(60_000);
-    expect(await ledger.fixedTotals()).toEqual([5]);
-  });
-
   test("does not wait for the time of a clock that was set back, nor does one whose sender died by it", async () => {
     const ledger = ledgerOf(backend);
     const aheadMs = 6 * HOUR_MS;
     const other = await createTenant(backend);
     await ledger.clicks(other.accountId, 7);
-    const [meter] = await ledger.meters();
-    await backend.mutation("model/metering/reports:claim", { meterId: meter!._id });
-    const [report] = await backend.readAll<StoredRow & { state: ReportState }>("reports");
-    const { state } = report!;
-    const leaseExpiresAtMs = state.pending!.leaseExpiresAtMs + aheadMs;
-    const pending = { ...state.pending, leaseExpiresAtMs };
-    await backend.patchRow(report!._id, { state: { ...state, pending }, leaseExpiresAtMs });
+    await ledger.leaseAsReleased(7, backend.nowMs() + aheadMs);
     await ledger.clicks(tenant.accountId, 5);
     const [mark] = await ledger.marks();
-    await backend.patchRow(mark!._id, { dueAtMs: mark!.dueAtMs + aheadMs });
+    await backend.patchRow(mark!._id, { dueAtMs: backend.nowMs() + aheadMs, isOwnCopy: undefined });
     await backend.advanceMs(3 * 60_000);
     expect((await ledger.fixedTotals()).toSorted((one, other) => one - other)).toEqual([5, 7]);
     expect(await ledger.marks()).toEqual([]);
@@ -134,7 +120,7 @@ describe("a marked meter", () => {
     expect(await backend.readAll("runs")).toEqual(runs);
   });
 
-  test("is sent ten times a minute at its owner's word, and then by itself", async () => {
+  test("is sent ten times a minute at most at its owner's request", async () => {
     const ledger = ledgerOf(backend);
     await backend.patchRow(tenant.accountId, { kindeUserId: "kp_owner" });
     const owner = backend.as({ subject: "kp_owner" });
@@ -144,6 +130,7 @@ describe("a marked meter", () => {
     }
     expect(await ledger.fixedTotals()).toEqual([10]);
     await backend.advanceMs(60_000);
+    await owner.action("reporter:sendOwn", {});
     expect(await ledger.fixedTotals()).toEqual([12]);
   });
 

@@ -154,7 +154,9 @@ describe("late usage", () => {
       accountId: tenant.accountId,
     });
     expect(shown.meters).toContainEqual(expect.objectContaining({ ledgerUnits: -4 }));
-    for (const { id, late } of reviews.filter((one) => one.late !== null)) {
+    // The usage is carried over first, so that there is something to credit.
+    const lateReviews = reviews.filter((one) => one.late !== null);
+    for (const { id, late } of lateReviews.toSorted((a, b) => b.late!.lateUnits - a.late!.lateUnits)) {
       expect(await decide(id, { decision: "carry_over" })).toMatchObject({ kind: "decided" });
       expect(late).not.toBeNull();
     }

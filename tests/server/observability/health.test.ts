@@ -113,6 +113,7 @@ describe("the health check", () => {
   test.each<[name: string, lateAfterMs: number]>([
     ["inbox", 180_000],
     ["reporter", 300_000],
+    ["localTotals", 900_000],
     ["reminders", 300_000],
     ["alerts", 300_000],
     ["rollup", 600_000],

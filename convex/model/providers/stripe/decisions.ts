@@ -8,7 +8,7 @@ import type { Outbox } from "../../../../lib/stripe/validators";
 import type { Doc } from "../../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../../_generated/server";
 import { refuse } from "../../../lib/functions";
-import { markMeter } from "../../ledger/meterState";
+import { markMeter } from "../../ledger/marks";
 import { findStripeMeter, loadStripeMeter, type StripeMeter } from "./destination";
 import { saveOutbox } from "./outbox";
 

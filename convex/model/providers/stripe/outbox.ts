@@ -9,7 +9,8 @@ import { deliveryValidator, meterEventValidator, type Outbox } from "../../../..
 import type { Doc } from "../../../_generated/dataModel";
 import { internalMutation, type MutationCtx } from "../../../_generated/server";
 import { nameOfMeter, WITHDRAWALS } from "../../ledger/meterReviews";
-import { saveReportState, setMark } from "../../ledger/meterState";
+import { setMark } from "../../ledger/marks";
+import { saveReportState } from "../../ledger/meterState";
 import { saveSnapshot, unreportedLinesOf } from "../../ledger/unreported";
 import { aboutMeter, setFinding, withdrawReview } from "../../reviews/findings";
 import { type AccountReader, readAccount } from "../../terms/reader";
