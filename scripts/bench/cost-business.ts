@@ -1,4 +1,4 @@
-// The real gateway and functions in this process, on a manual clock, with customers linked to the Stripe emulator.
+// The real gateway and functions in this process, on a manual clock, with the Stripe emulator.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
@@ -11,6 +11,7 @@ import { SHARDS } from "../../lib/ledger/shard.ts";
 import { ManualClock } from "../../lib/local-convex/clock.ts";
 import type { Engine } from "../../lib/local-convex/engine.ts";
 import { createCall } from "../../lib/sdk/api.ts";
+import { atOnce } from "../../lib/shared/at-once.ts";
 import { MINUTE_MS } from "../../lib/shared/durations.ts";
 import { serveStripe } from "../../lib/stripe-emulator/server.ts";
 import { connectStripe } from "../../lib/stripe/client.ts";
@@ -25,6 +26,8 @@ export interface Business {
   readonly clock: ManualClock;
   /** One gateway call of the customer with this index. */
   readonly call: (customer: number) => Promise<void>;
+  /** Every customer makes a gateway call, and records an event of each further feature. */
+  readonly useAll: () => Promise<void>;
   /** Lets the reporter finish, and throws unless Stripe has every call exactly once. */
   readonly checkBilled: () => Promise<void>;
   readonly archive: (keepDays: number) => Promise<void>;
@@ -35,21 +38,37 @@ const ANSWER = JSON.stringify({
   choices: [{ index: 0, message: { role: "assistant", content: "A tower." }, finish_reason: "stop" }],
   usage: USAGE,
 });
+const CUSTOMERS_AT_ONCE = 20;
 /** Just after the nightly reconciliation, so that the next one covers a whole day. */
 const START_MS = Date.UTC(2026, 9, 10, 4);
 
-export function withBusiness<T>(customers: number, work: (business: Business) => Promise<T>): Promise<T> {
+interface Options {
+  readonly isLinked: boolean;
+  /** Including tokens. */
+  readonly features: number;
+}
+
+export function withBusiness<T>(
+  customers: number,
+  work: (business: Business) => Promise<T>,
+  options: Options = { isLinked: true, features: 1 },
+): Promise<T> {
   return withTempFolder(async (folder) => {
     const cleanups: (() => unknown)[] = [];
     try {
-      return await work(await open(folder, customers, cleanups));
+      return await work(await open(folder, customers, options, cleanups));
     } finally {
       for (const cleanup of cleanups.toReversed()) await cleanup();
     }
   });
 }
 
-async function open(folder: string, customers: number, cleanups: (() => unknown)[]): Promise<Business> {
+async function open(
+  folder: string,
+  customers: number,
+  { isLinked, features }: Options,
+  cleanups: (() => unknown)[],
+): Promise<Business> {
   const clock = new ManualClock(START_MS);
   const nowMs = (): number => clock.nowMs();
   const payments = await serveStripe(nowMs);
@@ -66,19 +85,25 @@ async function open(folder: string, customers: number, cleanups: (() => unknown)
   const service = createCall({ baseUrl, apiKey: serviceKey });
   payments.stripe.addMeter("api_tokens");
   await operator("putModel", modelAt((model.address() as AddressInfo).port));
+  const others = Array.from({ length: features - 1 }, (_, index) => `feature_${index}`);
+  const forEach = <Value>(value: Value): Record<string, Value> =>
+    Object.fromEntries(["tokens", ...others].map((key) => [key, value]));
   await operator("pushPriceList", {
-    features: { tokens: { stripeEventName: "api_tokens" } },
-    plans: { pro: { name: "Pro", limits: { tokens: null }, currency: "USD", prices: { tokens: "0.00001" } } },
+    features: {
+      ...Object.fromEntries(others.map((key) => [key, { name: key }])),
+      tokens: { stripeEventName: "api_tokens" },
+    },
+    plans: { pro: { name: "Pro", limits: forEach(null), currency: "USD", prices: forEach("0.00001") } },
   });
 
-  const linked: { stripeCustomerId: string; calls: number }[] = [];
+  const linked: { stripeCustomerId: string | undefined; calls: number }[] = [];
   const call = async (customer: number): Promise<void> => {
     const response = await chat({ baseUrl, serviceKey }, `c${customer}`, "Describe a lighthouse.", false);
     assert.equal(response.status, 200, await response.text());
     linked[customer]!.calls += 1;
   };
   for (let index = 0; index < customers; index++) {
-    const { id: stripeCustomerId } = await connectStripe(payments.env).customers.create();
+    const stripeCustomerId = isLinked ? (await connectStripe(payments.env).customers.create()).id : undefined;
     const fields = { externalId: `c${index}`, plan: "pro", stripeCustomerId, jobsPerMinute: 1_000 };
     const { customer } = await service("putCustomer", fields);
     linked.push({ stripeCustomerId, calls: 0 });
@@ -89,10 +114,23 @@ async function open(folder: string, customers: number, cleanups: (() => unknown)
     engine,
     clock,
     call,
+    useAll: () =>
+      atOnce([...linked.keys()], CUSTOMERS_AT_ONCE, async (customer) => {
+        await call(customer);
+        if (others.length === 0) return;
+        const events = others.map((feature) => ({ key: `${feature}-${nowMs()}`, feature, units: 1 }));
+
+        const { results } = await service("recordUsageEvents", { customer: `c${customer}`, events });
+        assert(
+          results.every(({ status }) => status === "recorded"),
+          JSON.stringify(results),
+        );
+      }),
     async checkBilled() {
       await engine.advance(clock, MINUTE_MS);
       for (const { stripeCustomerId, calls } of linked)
-        assert.equal(payments.stripe.total(stripeCustomerId), calls * USAGE.total_tokens);
+        if (stripeCustomerId !== undefined)
+          assert.equal(payments.stripe.total(stripeCustomerId), calls * USAGE.total_tokens);
     },
     async archive(keepDays) {
       const server = apiServer((method, path, body) => sender(baseUrl, operatorKey)(path, body, method));

@@ -12,6 +12,7 @@ export interface Cost {
 
 const CAUSES = [
   ["gateway", /^(gate|gateBatch|gateway|limits)\.js/],
+  ["events", /^usage\.js:record$/],
   ["reporter", /^reporter\.js/],
   ["overview", /^rollups\.js/],
   ["audit", /^audit\.js/],

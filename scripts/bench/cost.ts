@@ -16,12 +16,14 @@ import { runCommand } from "../support/cli.mjs";
 import { columns } from "../support/progress.mjs";
 import { engineEnvironment, type LocalEngine, openEngine, withTempFolder } from "../support/temp/engine.ts";
 import { gatewayCost } from "./cost-gateway.ts";
+import { workerCalls } from "./cost-workers.ts";
 import { engineAccount, type EngineAuth, makeEngineAccount } from "./gate-calls.ts";
 import { scattered } from "./measure.ts";
 import { flatten } from "./results.ts";
 
 const OPTIONS = {
   "only-gateway": { type: "boolean", help: "count only a million gateway calls a day" },
+  "only-workers": { type: "boolean", help: "count only the workers' calls per active customer" },
   json: { type: "boolean", help: "print the result as JSON on the last line" },
 } as const;
 
@@ -40,17 +42,23 @@ const CLICKS = 20_000;
 const USAGE = "npm run bench:cost -- [options]: counts calls, reads and storage";
 
 await runCommand("bench:cost", USAGE, OPTIONS, async (options) => {
-  const small = options["only-gateway"]
-    ? {}
-    : await withTempFolder(async (folder) => ({
-        ...(await countCalls(folder)),
-        "bytes on disk per click": {
-          "one link, batches of 100": await bytesPerClick(join(folder, "hundreds.sqlite"), 1, 100),
-          "one link, full batches": await bytesPerClick(join(folder, "flood.sqlite"), 1, CLICK_BATCH_MAX),
-          "50 accounts, one click at a time": await bytesPerClick(join(folder, "mixed.sqlite"), 50, 1),
-        },
-      }));
-  const figures = { ...small, ...(await gatewayCost()) };
+  const { "only-gateway": onlyGateway, "only-workers": onlyWorkers } = options;
+  const small =
+    onlyGateway || onlyWorkers
+      ? {}
+      : await withTempFolder(async (folder) => ({
+          ...(await countCalls(folder)),
+          "bytes on disk per click": {
+            "one link, batches of 100": await bytesPerClick(join(folder, "hundreds.sqlite"), 1, 100),
+            "one link, full batches": await bytesPerClick(join(folder, "flood.sqlite"), 1, CLICK_BATCH_MAX),
+            "50 accounts, one click at a time": await bytesPerClick(join(folder, "mixed.sqlite"), 50, 1),
+          },
+        }));
+  const figures = {
+    ...small,
+    ...((onlyWorkers || !onlyGateway) && (await workerCalls())),
+    ...((onlyGateway || !onlyWorkers) && (await gatewayCost())),
+  };
   console.log(options.json ? JSON.stringify(figures) : columns(flatten(figures)));
   return 0;
 });
