@@ -12,6 +12,7 @@ const COMMON_TROUBLE = {
   "a call of ours was repeated": /unanswered|again with/,
   "the engine died and came back": /engine restarted/,
   "a job was refused": /job-\d+ refused/,
+  "a scheduled function timed out": /timeout (?!wake:)/,
 } as const;
 /** Only the long run has enough seeds to meet all of these. */
 const TROUBLE = {
