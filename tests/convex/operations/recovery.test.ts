@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { NEVER_RETRIED, WORKER_OF_STEP } from "../../../convex/model/operations/retryRules.ts";
+import { scanCalls } from "../../../convex/model/operations/scheduleScan.ts";
 import { displayPath } from "../../../lib/local-convex/modules.ts";
 import { insertJob, readJob, setJobState } from "../../../lib/local-convex/scheduled-jobs.ts";
 import type { JsonObject } from "../../../lib/local-convex/values/json.ts";
@@ -226,6 +227,32 @@ test("a function that no longer exists opens a review, and accepting it stops th
   await backend.advanceMs(HOUR_MS);
   expect(await reviews()).toMatchObject([{ status: "decided" }]);
   expect([await backend.readAll("watchedCalls"), unfinished()]).toEqual([[], []]);
+});
+
+test("a retry that fails just before its review is accepted is the last one", async () => {
+  const { backend, operator, changePlanIn, reviews, statesOf } = await open({ [PLAN_CHANGE]: Infinity });
+  await changePlanIn(1_000);
+  for (let minute = 0; minute < 60 && (await statesOf(PLAN_CHANGE)).length < 5; minute++)
+    await backend.advanceMs(MINUTE_MS);
+  const [review] = await reviews();
+  await operator(`POST /ops/reviews/${review!._id}/decide`, { decision: "accept", note: "obsolete" });
+  await backend.advanceMs(30 * MINUTE_MS);
+  expect(await statesOf(PLAN_CHANGE)).toHaveLength(5);
+});
+
+// The embedded engine's creation times are unique, so this one needs a stand-in for Convex's table.
+test("the scan does not stop between calls that have the same creation time", async () => {
+  const positions: unknown[] = [];
+  const db = {
+    query: () => ({ first: async () => null }),
+    insert: async (_: string, row: unknown) => positions.push(row),
+    system: { query: () => ({ withIndex: () => [1, 2, 2].map((_creationTime) => ({ _creationTime })) }) },
+  };
+  expect(await scanCalls({ db } as never, HOUR_MS, 2)).toEqual({
+    calls: [{ _creationTime: 1 }],
+    hasMore: true,
+  });
+  expect(positions).toEqual([{ untilCreationTime: 1 }]);
 });
 
 test("failures among more calls than one transaction reads are each retried once", async () => {
