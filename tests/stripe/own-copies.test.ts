@@ -151,6 +151,32 @@ describe("an own copy that is behind", () => {
     expect(stripe.total("cus_acme")).toBe(7);
   });
 
+  test("gets the review of late usage within a minute if the link to Stripe has closed its meter early", async () => {
+    const { link, use, backend, copies, reviews } = await openBehind();
+    await link("acme");
+    await use("acme", 3, { feature: "images" });
+    const atMs = backend.nowMs() + SECOND_MS;
+    await backend.advanceMs(2 * MINUTE_MS);
+    await link("acme", { stripeCustomerId: null });
+    await use("acme", 4, { feature: "images", atMs });
+    await backend.advanceMs(MINUTE_MS);
+    expect(await copies()).toEqual([3]);
+    expect(await reviews()).toMatchObject([{ kind: "late_usage", late: { sentUnits: 3, lateUnits: 4 } }]);
+  });
+
+  test("no longer counts as failing once it is written", async () => {
+    const { operator, use, backend, copies } = await openBehind();
+    await operator("POST /ops/report", {});
+    const [{ _id, state }] = (await backend.readAll<Doc<"reports">>("reports")) as [Doc<"reports">];
+    await backend.patchRow(_id, {
+      state: { ...state, attempts: 2, lastOutcome: "failed", error: "timed out" },
+    });
+    await use("local", 2);
+    await operator("POST /ops/report", {});
+    expect(await copies()).toEqual([7]);
+    expect(await backend.readAll("reports")).toMatchObject([{ state: { attempts: 0, error: null } }]);
+  });
+
   test("of a deleted customer is closed without a review", async () => {
     const { service, pass, copies, marks, reviews, backend } = await openBehind();
     expect((await service("DELETE /customers/local")).status).toBe(200);

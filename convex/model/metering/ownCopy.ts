@@ -32,8 +32,7 @@ export async function updateOwnCopy(
     ? await finalUnitsOf(new AccountReader(ctx, account, nowMs), meter)
     : reportableUnits(meter.lines, await ledgerUnitsOf(ctx, meter._id));
   const confirmedUnits = state.confirmed?.totalUnits ?? 0;
-  // An open meter is negative only if its counters are wrong, which the caller reports.
-  if (totalUnits === confirmedUnits || (totalUnits < 0 && !isClosed)) return null;
+  if (totalUnits === confirmedUnits) return null;
   // A copy that shows a total that was never written is left for reconciliation to report.
   const copiedUnits = (await findOwnCopy(ctx, meter._id))?.totalUnits ?? 0;
   if (copiedUnits !== confirmedUnits && copiedUnits !== state.lastTotalUnits) return null;
