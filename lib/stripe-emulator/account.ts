@@ -6,6 +6,7 @@ import type {
   Invoice,
   InvoiceItem,
   InvoicePayment,
+  Metadata,
   Price,
   RecordedEvent,
   Session,
@@ -20,7 +21,7 @@ export class Account {
   /** Meter events. */
   events: RecordedEvent[] = [];
   readonly meters: Stripe.Billing.Meter[] = [];
-  readonly customers: { id: string; email?: string; deleted?: true }[] = [];
+  readonly customers: { id: string; email?: string; metadata?: Metadata; deleted?: true }[] = [];
   readonly prices: Price[] = [];
   /** Stripe creates one for each invoice item that has only an amount. */
   readonly oneTimePrices: (Omit<Price, "recurring"> & { recurring: null })[] = [];
@@ -46,6 +47,10 @@ export class Account {
   readonly balances = new Map<string, number>();
   /** Customers whose payments fail. */
   readonly declining = new Set<string>();
+  /** Customers whose bank asks for 3-D Secure, so that an off-session payment with a saved card fails. */
+  readonly authenticating = new Set<string>();
+  /** The customer of each saved card. */
+  readonly cards = new Map<string, string>();
   /** Customers whose payments are bank debits, which stay in progress. */
   readonly debiting = new Set<string>();
   readonly counts = { writes: 0, reads: 0, duplicates: 0 };

@@ -114,6 +114,7 @@ export function completeSession(
   account.requireCustomer(customer);
   if (percentOff > 0 && !params.allow_promotion_codes)
     throw new Refusal(`${id} does not allow promotion codes`);
+  if (method !== "card" && params.allowed_payment_method_types) throw new Refusal(`${id} accepts only cards`);
   const discounts = percentOff > 0 ? [account.addDiscount(percentOff)] : [];
   const total = withTax(account, params, subtotal - percentOf(subtotal, percentOff));
   const outcome = method === "card" ? "paid" : "processing";
@@ -132,6 +133,8 @@ export function completeSession(
       ...createPaymentIntent(account, session, total),
       status: INTENT_STATUSES[outcome],
     };
+  if (params.payment_intent_data && session.payment_intent)
+    account.cards.set((session.payment_intent.payment_method = account.id("pm")), customer);
   if (params.invoice_creation?.enabled) {
     const lines = goodsOf(account, params).map((each) => oneOffLine(account, each));
     session.invoice = draftInvoice(

@@ -187,9 +187,11 @@ export class StripeEmulator extends StripeApi {
     settleSession(this, found(this.sessions, "checkout.session", sessionId), isPaid);
   }
 
-  /** A negative amount is a refund that has failed. */
-  refund(sessionId: string, amount: number): void {
-    const { id, latest_charge: charge } = this.paymentIn(sessionId);
+  /** Refunds the payment of a Checkout Session or an invoice. A negative amount is a refund that has failed. */
+  refund(paidId: string, amount: number): void {
+    const { id, latest_charge: charge } =
+      this.invoicePayments.find(({ invoice }) => invoice.id === paidId)?.payment.payment_intent ??
+      this.paymentIn(paidId);
     charge.amount_refunded += amount;
     if (amount > 0) this.emit("charge.refunded", { ...charge, payment_intent: id });
     else this.emit("refund.failed", { object: "refund", amount: -amount, payment_intent: id });

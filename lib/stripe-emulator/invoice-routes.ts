@@ -3,6 +3,8 @@ import { createCreditNote } from "./corrections.ts";
 import { created, type Handler, matches, none, route } from "./handler.ts";
 import { close, subscriptionOf } from "./invoices.ts";
 import { addPendingItem, oneOffLine } from "./lines.ts";
+import { addToDraft } from "./manual-invoices.ts";
+import type { InvoiceItem } from "./objects.ts";
 import { creditNoteParams, invoiceItemParams } from "./params.ts";
 import { hasEnded } from "./subscriptions.ts";
 import { flag, found, integer, optional, page, paging, Refusal, text } from "./wire.ts";
@@ -46,16 +48,20 @@ export const INVOICE_ROUTES: Readonly<Record<string, Handler<unknown>>> = {
         params,
       ),
   ),
-  "POST invoiceitems": route(invoiceItemParams, (account, { customer, subscription: id, ...fields }) => {
-    const subscription = id === undefined ? undefined : found(account.subscriptions, "subscription", id);
-    if (subscription && (hasEnded(subscription) || subscription.customer !== customer))
-      throw new Refusal(`The customer has no running subscription ${id}`);
-    if (subscription && subscription.currency !== fields.currency)
-      throw new Refusal("You cannot combine currencies on a single customer");
-    const item = addPendingItem(account, customer, oneOffLine(account, fields));
-    item.internal.subscription = id ?? null;
-    return item;
-  }),
+  "POST invoiceitems": route(
+    invoiceItemParams,
+    (account, { customer, subscription: id, invoice, ...fields }) => {
+      const subscription = id === undefined ? undefined : found(account.subscriptions, "subscription", id);
+      if (subscription && (hasEnded(subscription) || subscription.customer !== customer))
+        throw new Refusal(`The customer has no running subscription ${id}`);
+      if (subscription && subscription.currency !== fields.currency)
+        throw new Refusal("You cannot combine currencies on a single customer");
+      const add = (): InvoiceItem => addPendingItem(account, customer, oneOffLine(account, fields));
+      const item = invoice === undefined ? add() : addToDraft(account, invoice, add);
+      item.internal.subscription = id ?? null;
+      return item;
+    },
+  ),
   // A coupon has the id of its discount, which subscriptions keep after the coupon is deleted.
   "POST coupons": route(
     z.strictObject({ name: text, percent_off: integer, duration: z.literal("forever") }),

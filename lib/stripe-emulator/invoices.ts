@@ -58,6 +58,7 @@ export function draftInvoice(
     due_date: null,
     hosted_invoice_url: null,
     lines: { data: [] },
+    metadata: {},
     number: null,
     parent: subscription
       ? {
@@ -72,6 +73,7 @@ export function draftInvoice(
     status_transitions: { finalized_at: null, marked_uncollectible_at: null, paid_at: null, voided_at: null },
     subtotal: 0,
     total: 0,
+    total_excluding_tax: 0,
     internal: { parts: [...items.map(({ internal }) => internal.line), ...parts] },
   };
   for (const item of items) item.invoice = invoice;
@@ -81,23 +83,27 @@ export function draftInvoice(
   return invoice;
 }
 
-function addUp(account: Account, invoice: Invoice): void {
+export function addUp(account: Account, invoice: Invoice): void {
   const lines = (invoice.lines.data = linesOf(account, invoice.internal.parts));
   for (const line of lines)
     line.discount_amounts = discountsOn(account, invoice.discounts, line.discountable ? line.amount : 0);
   invoice.subtotal = sumOf(lines);
-  invoice.total = withTax(
-    account,
-    invoice,
-    invoice.subtotal - sumOf(lines.flatMap((line) => line.discount_amounts)),
-  );
+  invoice.total_excluding_tax = invoice.subtotal - sumOf(lines.flatMap((line) => line.discount_amounts));
+  invoice.total = withTax(account, invoice, invoice.total_excluding_tax);
   invoice.starting_balance = account.balances.get(invoice.customer) ?? 0;
   const owed = invoice.total + invoice.starting_balance;
   invoice.amount_remaining = invoice.amount_due = owed < PAYMENT_MIN ? 0 : owed;
 }
 
-/** Finalizes a draft and collects it. A credit, or an amount below the minimum, moves to the customer's balance. */
+/** Finalizes a draft and collects it. */
 export function finalize(account: Account, invoice: Invoice, outcome?: Outcome): void {
+  openInvoice(account, invoice);
+  if (invoice.status === "open" && invoice.due_date === null)
+    collect(account, invoice, outcome ?? outcomeFor(account, invoice.customer));
+}
+
+/** Finalizes a draft. A credit, or an amount below the minimum, moves to the customer's balance. */
+export function openInvoice(account: Account, invoice: Invoice): void {
   if (invoice.status !== "draft") throw new Refusal(`The invoice ${invoice.id} is not a draft`);
   const { days_until_due: days = null, pause_collection: pause } = subscriptionOf(invoice) ?? {};
   addUp(account, invoice);
@@ -111,7 +117,6 @@ export function finalize(account: Account, invoice: Invoice, outcome?: Outcome):
   if (pause?.behavior === "void") close(account, invoice, "void");
   else if (pause?.behavior === "mark_uncollectible") close(account, invoice, "uncollectible");
   else if (invoice.amount_due === 0) close(account, invoice, "paid");
-  else if (days === null) collect(account, invoice, outcome ?? outcomeFor(account, invoice.customer));
 }
 
 function outcomeFor({ declining, debiting }: Account, customer: string): Outcome {
@@ -135,6 +140,7 @@ export function createPaymentIntent(
       object: "charge",
       amount,
       amount_refunded: 0,
+      created: account.now(),
       currency,
       disputed: false,
     },

@@ -161,11 +161,13 @@ export interface Invoice extends Pick<
   | "status_transitions"
   | "subtotal"
   | "total"
+  | "total_excluding_tax"
 > {
   customer: string;
   automatic_tax: { enabled: boolean };
   discounts: string[];
   lines: { data: Line[] };
+  metadata: Metadata;
   status: Stripe.Invoice.Status;
   parent: {
     type: "subscription_details";
@@ -177,12 +179,14 @@ export interface Invoice extends Pick<
 
 export type Charge = Pick<
   Stripe.Charge,
-  "id" | "object" | "amount" | "amount_refunded" | "currency" | "disputed"
+  "id" | "object" | "amount" | "amount_refunded" | "created" | "currency" | "disputed"
 >;
 
 export interface PaymentIntent extends Pick<Stripe.PaymentIntent, "id" | "object" | "amount" | "status"> {
   customer: string;
   latest_charge: Charge;
+  /** Only a saved card is named. */
+  payment_method?: string;
 }
 
 export interface InvoicePayment extends Pick<

@@ -35,12 +35,15 @@ export type PriceParams = z.output<typeof priceParams>;
 
 export const sessionParams = optional({
   allow_promotion_codes: flag,
+  allowed_payment_method_types: arrayOf(z.literal("card")),
   automatic_tax: toggle,
   cancel_url: z.url(),
+  custom_text: z.strictObject({ submit: z.strictObject({ message: z.string().min(1).max(1200) }) }),
   customer_update: optional({ address: z.enum(["auto", "never"]), name: z.enum(["auto", "never"]) }),
   invoice_creation: toggle,
   managed_payments: toggle,
   metadata,
+  payment_intent_data: z.strictObject({ setup_future_usage: z.literal("off_session") }),
   subscription_data: optional({ billing_mode: billingMode, trial_period_days: positive, metadata }),
   tax_id_collection: toggle,
 }).extend({
@@ -93,7 +96,11 @@ export const scheduleParams = optional({
 });
 export type ScheduleParams = z.output<typeof scheduleParams>;
 
-export const testCard = z.enum(["pm_card_visa", "pm_card_chargeCustomerFail"]);
+export const testCard = z.enum([
+  "pm_card_visa",
+  "pm_card_chargeCustomerFail",
+  "pm_card_authenticationRequired",
+]);
 
 export const customerParams = optional({
   address: optional({ country: text, postal_code: text }),
@@ -108,6 +115,7 @@ export const customerParams = optional({
 export const invoiceItemParams = optional({
   description: text,
   discountable: flag,
+  invoice: text,
   metadata,
   subscription: text,
 }).extend({

@@ -3,6 +3,7 @@ import type { Account } from "./account.ts";
 import { createSession, requireOpen } from "./checkout.ts";
 import { created, type Handler, matches, none, route } from "./handler.ts";
 import { INVOICE_ROUTES } from "./invoice-routes.ts";
+import { MANUAL_INVOICE_ROUTES } from "./manual-invoices.ts";
 import { aggregated, createMeter, recordEvent, unitsOf } from "./meters.ts";
 import type { Schedule } from "./objects.ts";
 import {
@@ -51,14 +52,20 @@ const scheduleOf = ({ subscriptions }: Account, id: string): Schedule =>
     id,
   );
 
-/** Of a customer's details, the emulator keeps only its email and whether its card is declined. */
+/** Of a customer's details, the emulator keeps only its email, its metadata and whether its card is declined. */
 function saveCustomer(account: Account, params: z.output<typeof customerParams>, id: string): object {
   account.requireCustomer(id);
   const card = params.invoice_settings?.default_payment_method;
   if (card !== undefined) account.declining[card === "pm_card_visa" ? "delete" : "add"](id);
   const customer = account.findCustomer(id);
   if (params.email !== undefined) customer.email = params.email || undefined;
-  return { ...customer, email: customer.email ?? null, object: "customer" };
+  customer.metadata = { ...customer.metadata, ...params.metadata };
+  return viewCustomer(account, id);
+}
+
+function viewCustomer(account: Account, id: string): object {
+  const customer = account.findCustomer(id);
+  return { metadata: {}, ...customer, email: customer.email ?? null, object: "customer" };
 }
 
 const SUMMARIES = "GET billing/meters/:id/event_summaries";
@@ -120,16 +127,14 @@ const ROUTES: Readonly<Record<string, Handler<unknown>>> = {
     saveCustomer(account, params, account.addCustomer()),
   ),
   "POST customers/:id": route(customerParams, saveCustomer),
-  "POST payment_methods/:id/attach": route(z.strictObject({ customer: text }), (_, { customer }, id) => ({
-    id: parse(testCard, id),
-    object: "payment_method",
-    customer,
-  })),
-  "GET customers/:id": route(none, (account, _, id) => ({
-    ...account.findCustomer(id),
-    email: account.findCustomer(id).email ?? null,
-    object: "customer",
-  })),
+  "POST payment_methods/:id/attach": route(
+    z.strictObject({ customer: text }),
+    (account, { customer }, id) => {
+      account.cards.set(parse(testCard, id), customer);
+      return { id, object: "payment_method", customer };
+    },
+  ),
+  "GET customers/:id": route(none, (account, _, id) => viewCustomer(account, id)),
   "DELETE customers/:id": route(none, (account, _, id) => deleteCustomer(account, id)),
   "POST billing_portal/sessions": route(
     optional({ return_url: z.url() }).extend({ customer: text }),
@@ -251,6 +256,7 @@ const ROUTES: Readonly<Record<string, Handler<unknown>>> = {
   ),
 
   ...INVOICE_ROUTES,
+  ...MANUAL_INVOICE_ROUTES,
 };
 
 export function answer(account: Account, method: string, path: string, form: URLSearchParams): Answer {
@@ -272,7 +278,7 @@ export function answer(account: Account, method: string, path: string, form: URL
   } catch (error) {
     if (!(error instanceof Refusal)) throw error;
     return failure(
-      error.code === "resource_missing" && error.message.includes(`'${id}'`) ? 404 : 400,
+      error.code === "resource_missing" && error.message.includes(`'${id}'`) ? 404 : error.status,
       error.message,
       error.code,
     );

@@ -7,6 +7,7 @@ export class Refusal extends Error {
   constructor(
     message: string,
     readonly code?: string,
+    readonly status: 400 | 402 = 400,
   ) {
     super(message);
   }
@@ -17,10 +18,10 @@ export interface Answer {
   readonly json: object;
 }
 
-export const failure = (status: number, message: string, code?: string): Answer => ({
-  status,
-  json: { error: { type: status < 500 ? "invalid_request_error" : "api_error", message, code } },
-});
+export function failure(status: number, message: string, code?: string): Answer {
+  const type = status < 500 ? "invalid_request_error" : "api_error";
+  return { status, json: { error: { type: status === 402 ? "card_error" : type, message, code } } };
+}
 
 export function found<Row extends { id: string }>(
   rows: readonly Row[],

@@ -111,7 +111,7 @@ test("concurrent and later sessions share one Stripe customer, until it is unlin
     await service("POST /customers/acme/billing-portal-sessions", { returnUrl: successUrl }),
   );
   expect(sessions.map(({ status }) => status)).toEqual(Array.from({ length: 10 }, () => 201));
-  expect(stripe.customers).toEqual([{ id: (await acme.get()).stripeCustomerId }]);
+  expect(stripe.customers).toMatchObject([{ id: (await acme.get()).stripeCustomerId }]);
   await acme.put({ stripeCustomerId: null });
   await acme.checkout({ pack: "small" });
   expect(stripe.customers).toHaveLength(2);

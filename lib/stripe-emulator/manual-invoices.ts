@@ -1,0 +1,91 @@
+import { z } from "zod";
+import type { Account } from "./account.ts";
+import { type Handler, none, route } from "./handler.ts";
+import { addUp, collect, draftInvoice, openInvoice, paymentOf, subscriptionOf } from "./invoices.ts";
+import type { Invoice, InvoiceItem } from "./objects.ts";
+import { testCard } from "./params.ts";
+import { found, metadata, optional, Refusal, text, toggle } from "./wire.ts";
+
+/* Invoices without a subscription, which only requests finalize and collect. */
+
+const never = z.literal("false");
+
+function draftOf(account: Account, id: string): Invoice {
+  const invoice = found(account.invoices, "invoice", id);
+  if (invoice.status !== "draft")
+    throw new Refusal(`The invoice ${id} is not a draft`, "invoice_not_editable");
+  return invoice;
+}
+
+export function addToDraft(account: Account, id: string, item: () => InvoiceItem): InvoiceItem {
+  const [invoice, added] = [draftOf(account, id), item()];
+  added.invoice = invoice;
+  invoice.internal.parts = [...invoice.internal.parts, added.internal.line];
+  addUp(account, invoice);
+  return added;
+}
+
+/** One off-session attempt with a saved card. */
+function pay(account: Account, invoice: Invoice, card: string): Invoice {
+  const { customer } = invoice;
+  if (account.cards.get(card) !== customer)
+    throw new Refusal(`The customer does not have the payment method ${card}`);
+  const testName = testCard.safeParse(card).data;
+  const needsBuyer = account.authenticating.has(customer) || testName === "pm_card_authenticationRequired";
+  const isDeclined = testName === undefined ? account.declining.has(customer) : testName !== "pm_card_visa";
+  collect(account, invoice, needsBuyer || isDeclined ? "declined" : "paid");
+  Object.assign(paymentOf(account, invoice)?.payment.payment_intent ?? {}, { payment_method: card });
+  if (needsBuyer)
+    throw new Refusal(
+      "This payment needs the customer's confirmation",
+      "invoice_payment_intent_requires_action",
+      402,
+    );
+  if (isDeclined) throw new Refusal("The card was declined", "card_declined", 402);
+  return invoice;
+}
+
+export const MANUAL_INVOICE_ROUTES: Readonly<Record<string, Handler<unknown>>> = {
+  "POST invoices": route(
+    optional({ automatic_tax: toggle, metadata }).extend({
+      customer: text,
+      currency: text,
+      auto_advance: never,
+      collection_method: z.literal("charge_automatically"),
+      discounts: z.literal(""),
+      pending_invoice_items_behavior: z.literal("exclude"),
+    }),
+    (account, { customer, currency, automatic_tax: tax, metadata: own = {} }) =>
+      Object.assign(draftInvoice(account, { customer, currency, automatic_tax: tax }, "manual", []), {
+        automatically_finalizes_at: null,
+        metadata: own,
+      }),
+  ),
+  "POST invoices/:id/finalize": route(z.strictObject({ auto_advance: never }), (account, _, id) => {
+    const invoice = draftOf(account, id);
+    openInvoice(account, invoice);
+    return invoice;
+  }),
+  "POST invoices/:id/pay": route(
+    z.strictObject({ payment_method: text, off_session: z.literal("true") }),
+    (account, params, id) => pay(account, found(account.invoices, "invoice", id), params.payment_method),
+  ),
+  // Stripe does not document what becomes of a deleted draft's items. Here they wait for the next invoice.
+  "DELETE invoices/:id": route(none, (account, _, id) => {
+    const invoice = draftOf(account, id);
+    if (subscriptionOf(invoice)) throw new Refusal("A subscription's invoice cannot be deleted");
+    for (const item of account.invoiceItems) if (item.invoice === invoice) item.invoice = null;
+    account.invoices.splice(account.invoices.indexOf(invoice), 1);
+    return { id, object: "invoice", deleted: true };
+  }),
+  "DELETE invoiceitems/:id": route(none, (account, _, id) => {
+    const item = found(account.invoiceItems, "invoice item", id);
+    if (item.invoice !== null) {
+      const invoice = draftOf(account, item.invoice.id);
+      invoice.internal.parts = invoice.internal.parts.filter((part) => part !== item.internal.line);
+      addUp(account, invoice);
+    }
+    account.invoiceItems = account.invoiceItems.filter((each) => each !== item);
+    return { id, object: "invoiceitem", deleted: true };
+  }),
+};
