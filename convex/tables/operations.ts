@@ -85,6 +85,8 @@ export const operationTables = {
     ),
     /** The last subscription that was canceled within its period. Usage can still be backdated into that. */
     cutShort: v.optional(v.object({ id: v.string(), endedAtMs: v.number() })),
+    /** Its newest row in `autoTopUps`. `feature` is set until that stops, and only then does the gate read it. */
+    autoTopUp: v.optional(v.object({ ruleId: v.id("autoTopUps"), feature: v.optional(v.string()) })),
     /** Stays when its Stripe customer is replaced. */
     hadTrial: v.optional(v.literal(true)),
     /** How many Stripe customers Checkout has created for it. */

@@ -1,6 +1,7 @@
 import { literals } from "convex-helpers/validators";
 import { defineTable } from "convex/server";
 import { v } from "convex/values";
+import { consentValidator, STOP_REASONS, UNPAID_REASONS } from "../../lib/stripe/auto-top-up";
 import { itemViewValidator } from "../../lib/stripe/invoice-items";
 import { invoiceValidator, invoicingValidator, OBSTACLES } from "../../lib/stripe/invoices";
 import { priceFactsValidator } from "../../lib/stripe/price-facts";
@@ -75,6 +76,47 @@ export const stripeTables = {
   })
     .index("by_account", ["accountId"])
     .index("by_cycle", ["accountId", "cycle"]),
+
+  /**
+   * Automatic top-up: one row for an account and a Stripe customer. Written by model/gate/topUpTrigger.ts,
+   * model/providers/stripe/topUpRules.ts and model/subscriptions/topUps.
+   */
+  autoTopUps: defineTable({
+    accountId: v.id("accounts"),
+    stripeCustomerId: v.string(),
+    /** Absent if only a stop is known. */
+    consent: v.optional(consentValidator),
+    stopReason: v.optional(literals(...STOP_REASONS)),
+    /** The time of the last consent or stop. Only a later consent counts. */
+    decidedAtMs: v.number(),
+    /** One pack is to be bought if the balance is still below this. */
+    need: v.optional(v.object({ belowUnits: v.number(), untilMs: v.number() })),
+    /** The gate stores no need before this. */
+    quietUntilMs: v.optional(v.number()),
+    unpaid: v.optional(
+      v.object({
+        invoiceId: v.string(),
+        url: v.union(v.string(), v.null()),
+        reason: literals(...UNPAID_REASONS),
+      }),
+    ),
+    /** The start of the month in which a need met the maximum. */
+    fullMonthMs: v.optional(v.number()),
+    packChangedAtMs: v.optional(v.number()),
+    /** As last counted at Stripe. */
+    bought: v.optional(v.object({ monthMs: v.number(), count: v.number() })),
+    /** Every top-up invoice that was created earlier is settled. */
+    listFromMs: v.number(),
+    dueAtMs: v.optional(v.number()),
+    /** The number of the newest run. An older one takes no further step. */
+    number: v.number(),
+    leasedUntilMs: v.optional(v.number()),
+    failures: v.number(),
+  })
+    .index("by_account", ["accountId", "stripeCustomerId"])
+    .index("by_pack", ["consent.pack.key"])
+    .index("by_due", ["dueAtMs"])
+    .index("by_lease", ["leasedUntilMs"]),
 
   /** Written by model/invoices/waived.ts. */
   waivedTotals: defineTable({

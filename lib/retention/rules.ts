@@ -58,6 +58,7 @@ export const RETENTION = {
   stripeInvoices: forEver("the evidence of what Stripe charged"),
   invoiceReads: bounded("one per subscriber"),
   invoiceChecks: forEver("one per subscriber and cycle, shown on its statement"),
+  autoTopUps: forEver("a customer's consent to charges, and its stop, which an old event must not undo"),
   invoiceItems: forEver("the evidence of what a seller asked to have invoiced"),
   waivedTotals: forEver("one per month and currency"),
   packs: bounded("200"),

@@ -152,6 +152,13 @@ export const STRIPE_KINDS = {
     identity: ({ cause }) => (cause === "spent" ? undefined : null),
     withdrawal: { actor: "Stripe", note: "the spent units are paid for again" },
   }),
+  stripe_top_up_failed: kind<{ error: string }>({
+    name: "Automatic top-up failed",
+    about:
+      "Holdfast could not invoice a customer's top-up, or record its stop in Stripe. The customer may run out of units. Correct the cause, and Holdfast tries again by itself.",
+    describe: ({ error }) => `The last attempt failed. ${error}`,
+    withdrawal: REPAIRED,
+  }),
   stripe_upgrade_unfinished: kind<{ subscriptionId: string; planKey: string | null }>({
     name: "Upgrade not finished",
     about:

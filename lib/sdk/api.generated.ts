@@ -4713,6 +4713,19 @@ export interface Operations {
        */
       pack?: string;
       /**
+       * For a pack: Checkout also asks the customer to agree to automatic top-up. Paying turns it on, and replaces earlier terms
+       */
+      autoTopUp?: {
+        /**
+         * Buys the pack when usage leaves the prepaid balance below this. At most the pack's units
+         */
+        belowUnits: number;
+        /**
+         * The most automatic packs in a UTC month
+         */
+        maxPerMonth: number;
+      };
+      /**
        * Where the customer goes after paying
        */
       successUrl: string;
@@ -4811,6 +4824,14 @@ export interface Operations {
     };
   };
   cancelSubscription: {
+    input: {
+      externalId: string;
+    };
+    output: {
+      customer: Customer;
+    };
+  };
+  stopAutoTopUp: {
     input: {
       externalId: string;
     };
@@ -4957,6 +4978,19 @@ export interface Operations {
        * The pack to buy
        */
       pack?: string;
+      /**
+       * For a pack: Checkout also asks the customer to agree to automatic top-up. Paying turns it on, and replaces earlier terms
+       */
+      autoTopUp?: {
+        /**
+         * Buys the pack when usage leaves the prepaid balance below this. At most the pack's units
+         */
+        belowUnits: number;
+        /**
+         * The most automatic packs in a UTC month
+         */
+        maxPerMonth: number;
+      };
       /**
        * Where the customer goes after paying
        */
@@ -5363,6 +5397,7 @@ export interface Operations {
         | "grant.threshold_reached"
         | "included.threshold_reached"
         | "balance.low"
+        | "auto_top_up.paused"
         | "statement.closed"
         | "statement.corrected"
         | "job.expired"
@@ -5392,6 +5427,7 @@ export interface Operations {
           | "grant.threshold_reached"
           | "included.threshold_reached"
           | "balance.low"
+          | "auto_top_up.paused"
           | "statement.closed"
           | "statement.corrected"
           | "job.expired"
@@ -5435,6 +5471,7 @@ export interface Operations {
           | "grant.threshold_reached"
           | "included.threshold_reached"
           | "balance.low"
+          | "auto_top_up.paused"
           | "statement.closed"
           | "statement.corrected"
           | "job.expired"
@@ -5478,6 +5515,7 @@ export interface Operations {
         | "grant.threshold_reached"
         | "included.threshold_reached"
         | "balance.low"
+        | "auto_top_up.paused"
         | "statement.closed"
         | "statement.corrected"
         | "job.expired"
@@ -5509,6 +5547,7 @@ export interface Operations {
           | "grant.threshold_reached"
           | "included.threshold_reached"
           | "balance.low"
+          | "auto_top_up.paused"
           | "statement.closed"
           | "statement.corrected"
           | "job.expired"
@@ -8045,6 +8084,49 @@ export interface Customer {
     periodEndMs: number;
     cancelAtMs: number | null;
   };
+  /**
+   * Present once the customer has agreed to automatic top-up
+   */
+  autoTopUp?: {
+    /**
+     * A paused rule can resume. A stopped one needs a new consent in Checkout
+     */
+    status: "active" | "paused" | "stopped";
+    /**
+     * Why it is paused or stopped
+     */
+    reason:
+      | (
+          | "payment_failed"
+          | "amount_differs"
+          | "maximum_reached"
+          | "requested"
+          | "payment_returned"
+          | "invoice_voided"
+          | "pack_changed"
+          | "unlinked"
+        )
+      | null;
+    /**
+     * The unpaid invoice. Paying it grants the pack and resumes
+     */
+    paymentUrl: string | null;
+    pack: string;
+    feature: string;
+    units: number;
+    /**
+     * The agreed price of one pack, before any tax
+     */
+    amount: string;
+    currency: string;
+    belowUnits: number;
+    maxPerMonth: number;
+    /**
+     * Automatic packs in this UTC month
+     */
+    boughtThisMonth: number;
+    agreedAtMs: number;
+  };
   provider: "fixed" | "kinde";
   /**
    * Who collects the fees and usage charges. `seller`: you invoice them from the statements
@@ -8692,6 +8774,7 @@ export const ROUTES = {
   createCheckoutSession: ["POST", "/customers/{externalId}/checkout-sessions"],
   updateSubscription: ["PUT", "/customers/{externalId}/subscription"],
   cancelSubscription: ["DELETE", "/customers/{externalId}/subscription"],
+  stopAutoTopUp: ["DELETE", "/customers/{externalId}/auto-top-up"],
   createBillingPortalSession: ["POST", "/customers/{externalId}/billing-portal-sessions"],
   listOffers: ["GET", "/offers"],
   attach: ["POST", "/customers/{externalId}/attach"],

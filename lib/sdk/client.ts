@@ -78,6 +78,9 @@ export class Holdfast<List extends PriceList = PriceList> {
     /** Takes effect at the end of the period. */
     cancel: (externalId: string, params?: RequestOptions) =>
       this.call("cancelSubscription", { ...params, externalId }),
+    /** Stops automatic top-up at once. Only the customer can turn it on again, in the Checkout of `attach`. */
+    stopAutoTopUp: (externalId: string, params?: RequestOptions) =>
+      this.call("stopAutoTopUp", { ...params, externalId }),
     /** The customer's newest invoices, as last read from Stripe. */
     invoices: (externalId: string, params?: RequestOptions) =>
       this.call("listInvoices", { ...params, externalId }),

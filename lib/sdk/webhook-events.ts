@@ -105,6 +105,8 @@ export interface WebhookEventData {
     /** The `lowBalance` of the customer or its plan. */
     thresholdUnits: number;
   };
+  /** The customer's `autoTopUp`, whose `status` is `paused` or `stopped`. */
+  "auto_top_up.paused": NonNullable<Operations["stopAutoTopUp"]["output"]["customer"]["autoTopUp"]>;
   "statement.closed": AnnouncedStatement;
   /** The whole statement as it is now, and what changed since the previous revision. */
   "statement.corrected": AnnouncedStatement & { difference: Bill };

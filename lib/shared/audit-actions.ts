@@ -41,6 +41,8 @@ export const AUDIT_ACTIONS = [
   "pack_deleted",
   "hosted_page_saved",
   "purchase_started",
+  "auto_top_up_agreed",
+  "auto_top_up_stopped",
   "billing_portal_requested",
   "usage_link_created",
   "usage_refunded",

@@ -1,6 +1,7 @@
 import { Stripe } from "stripe";
 import { must } from "../shared/assert.ts";
 import { toMinor } from "./amounts.ts";
+import { consentMetadata, type ConsentRequest, consentText } from "./auto-top-up.ts";
 import { type Item, withoutMeter } from "./changes.ts";
 import type { CheckoutSettings } from "./checkout-settings.ts";
 import { checked, dataOf } from "./client.ts";
@@ -73,19 +74,36 @@ export async function sellPlan(
   return session;
 }
 
-export function sellPack(stripe: Stripe, checkout: Checkout, pack: Pack): Promise<Session> {
+/** With `consent`, the session also saves the card for automatic top-ups. */
+export function sellPack(
+  stripe: Stripe,
+  checkout: Checkout,
+  pack: Pack,
+  consent?: ConsentRequest,
+): Promise<Session> {
   const { name, amount, currency } = pack;
   const price = {
     currency: currency.toLowerCase(),
     unit_amount: Number(toMinor(amount, currency)),
     product_data: { name },
   };
-  return createSession(stripe, checkout, {
-    mode: "payment",
-    line_items: [{ price_data: price, quantity: 1 }],
-    metadata: metadataOf(checkout.accountId, pack),
-    ...(checkout.settings.invoicePacks && { invoice_creation: { enabled: true } }),
-  });
+  // A promotion code could make it free, which saves no card, and later packs would cost more than the first.
+  const settings = { ...checkout.settings, ...(consent && { allowPromotionCodes: false }) };
+  return createSession(
+    stripe,
+    { ...checkout, settings },
+    {
+      mode: "payment",
+      line_items: [{ price_data: price, quantity: 1 }],
+      metadata: { ...metadataOf(checkout.accountId, pack), ...(consent && consentMetadata(pack, consent)) },
+      ...(consent && {
+        allowed_payment_method_types: ["card"],
+        payment_intent_data: { setup_future_usage: "off_session" },
+        custom_text: { submit: { message: consentText(pack, consent) } },
+      }),
+      ...(checkout.settings.invoicePacks && { invoice_creation: { enabled: true } }),
+    },
+  );
 }
 
 async function createSession(

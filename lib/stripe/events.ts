@@ -2,16 +2,22 @@ import type { Stripe } from "stripe";
 import { isRecord, type ParsedBody, parseBody } from "../inbox/event.ts";
 import { SECOND_MS } from "../shared/durations.ts";
 import { parseJson } from "../shared/json.ts";
+import { CONSENT_MARK } from "./auto-top-up.ts";
 
 /*
  * Stripe's events repeat, arrive in any order and change shape between API versions. So an event only names an object,
  * which is then read from Stripe.
  */
 
-/** A customer, a Checkout Session of a pack, or a payment that may belong to one. */
-export type SubjectKind = "customer" | "session" | "payment";
+/** A customer, a Checkout Session of a pack, the invoice of an automatic top-up, or a payment that may belong to either. */
+export type SubjectKind = "customer" | "session" | "invoice" | "payment";
 
-const PREFIXES: Readonly<Record<SubjectKind, string>> = { customer: "cus_", session: "cs_", payment: "pi_" };
+const PREFIXES: Readonly<Record<SubjectKind, string>> = {
+  customer: "cus_",
+  session: "cs_",
+  invoice: "in_",
+  payment: "pi_",
+};
 
 /** By event type, the field of its object that has the subject's id. Stripe lists at most 20 types at once. */
 const SUBJECT_FIELDS = {
@@ -78,7 +84,9 @@ export function parseStripeEvent(payload: string, isLive: boolean): StripeEvent 
   const { object } = data;
   const fields: Record<string, string> = { ...SUBJECT_FIELDS, [CHECK_TYPE]: "customer" };
   if (!Object.hasOwn(fields, body.type)) return ignored("Holdfast does not use this type of event");
-  const isPurchase = body.type.startsWith("checkout.") && object["mode"] === "payment";
+  const { mode, metadata } = object;
+  const isTopUp = body.type.startsWith("invoice.") && isRecord(metadata) && CONSENT_MARK in metadata;
+  const isPurchase = isTopUp || (body.type.startsWith("checkout.") && mode === "payment");
   const field = isPurchase ? "id" : (fields[body.type] ?? "");
   const subject = object[field];
   return typeof subject === "string" && kindOfSubject(subject) !== undefined

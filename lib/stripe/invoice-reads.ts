@@ -4,7 +4,7 @@ import { SECOND_MS } from "../shared/durations.ts";
 import { fromMinor } from "./amounts.ts";
 import { dataOf } from "./client.ts";
 import { type Chargeback, CYCLE_MARK, type ReadInvoice, type ReadLine } from "./invoices.ts";
-import { expanded, idOf, withdrawnBy } from "./reads.ts";
+import { expanded, idOf, returnedOf, withdrawnBy } from "./reads.ts";
 
 /* Reads a customer's invoices. Each function throws if Stripe cannot be read. */
 
@@ -13,7 +13,7 @@ const PAGE = 100;
 const amountOf = (minor: number, currency: string): string => rounded(fromMinor(minor, currency), currency);
 
 /** The rest of a list whose first page can be embedded in another object. */
-async function readAll<Item extends { id: string }>(
+export async function readAll<Item extends { id: string }>(
   list: (params: Stripe.PaginationParams) => Promise<Stripe.Response<Stripe.ApiList<Item>>>,
   first?: Stripe.ApiList<Item>,
 ): Promise<Item[]> {
@@ -109,8 +109,7 @@ export async function isPaymentReturned(stripe: Stripe, invoice: string): Promis
   const expand = ["data.payment.payment_intent.latest_charge"];
   for (const { payment } of dataOf(await stripe.invoicePayments.list({ invoice, expand }))) {
     const charge = expanded(expanded(payment.payment_intent)?.latest_charge);
-    const disputes = charge?.disputed ? dataOf(await stripe.disputes.list({ charge: charge.id })) : [];
-    if ((charge?.amount_refunded ?? 0) + withdrawnBy(disputes) > 0) return true;
+    if ((await returnedOf(stripe, charge)) > 0) return true;
   }
   return false;
 }

@@ -1,8 +1,9 @@
 import type { Stripe } from "stripe";
 import { SECOND_MS } from "../shared/durations.ts";
+import { consentIn, type PurchaseRead } from "./auto-top-up.ts";
 import { checked, dataOf, isMissing, listActiveMeters } from "./client.ts";
 import { EVENT_TYPES } from "./events.ts";
-import { type Purchase, termsIn } from "./purchases.ts";
+import { termsIn } from "./purchases.ts";
 import { type CustomerRead, hasEnded, type Subscription, UPGRADE_MARK } from "./subscriptions.ts";
 
 /* Reads the current state of a customer or a purchase. Each function throws if Stripe cannot be read. */
@@ -138,21 +139,32 @@ export async function findSessionId(stripe: Stripe, paymentIntent: string): Prom
 }
 
 /** Null for a session that does not sell a pack. */
-export async function readPurchase(stripe: Stripe, sessionId: string): Promise<Purchase | null> {
+export async function readPurchase(stripe: Stripe, sessionId: string): Promise<PurchaseRead | null> {
   const expand = ["payment_intent.latest_charge"];
   const session = await checked(stripe.checkout.sessions.retrieve(sessionId, { expand }));
   const terms = termsIn(session.metadata);
   if (terms === null) return null;
-  const charge = expanded(expanded(session.payment_intent)?.latest_charge);
-  const disputes = charge?.disputed ? dataOf(await stripe.disputes.list({ charge: charge.id })) : [];
+  const intent = expanded(session.payment_intent);
+  const [charge, card] = [expanded(intent?.latest_charge), intent?.payment_method];
+  const returnedMinor = await returnedOf(stripe, charge);
+  const payment = charge && card && { sessionId, paymentMethod: idOf(card), paidAtMs: msOf(charge.created) };
+  const consent = payment ? consentIn(session.metadata, terms, payment) : undefined;
+  const isContested = returnedMinor > 0 || charge?.disputed === true;
   return {
     ...terms,
     isPaid: session.status === "complete" && session.payment_status !== "unpaid",
     currency: (charge?.currency ?? session.currency ?? "").toUpperCase(),
     paidMinor: charge?.amount ?? 0,
     taxMinor: session.total_details?.amount_tax,
-    returnedMinor: (charge?.amount_refunded ?? 0) + withdrawnBy(disputes),
+    returnedMinor,
+    topUp: consent && { customer: idOf(session.customer ?? ""), consentId: sessionId, isContested, consent },
   };
+}
+
+/** What refunds and disputes have taken from a charge, in minor units. */
+export async function returnedOf(stripe: Stripe, charge: Stripe.Charge | undefined): Promise<number> {
+  const disputes = charge?.disputed ? dataOf(await stripe.disputes.list({ charge: charge.id })) : [];
+  return (charge?.amount_refunded ?? 0) + withdrawnBy(disputes);
 }
 
 /** In minor units. */

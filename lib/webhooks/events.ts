@@ -5,6 +5,7 @@ export const WEBHOOK_EVENTS = [
   "grant.threshold_reached",
   "included.threshold_reached",
   "balance.low",
+  "auto_top_up.paused",
   "statement.closed",
   "statement.corrected",
   "job.expired",

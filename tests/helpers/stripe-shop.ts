@@ -1,5 +1,7 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { dirname, join } from "node:path";
 import { Stripe } from "stripe";
-import { expect } from "vitest";
+import { expect, inject, onTestFinished } from "vitest";
 import { systemHost } from "../../lib/local-convex/host.ts";
 import { toResponse } from "../../lib/server/http/messages.ts";
 import { handleStripeWebhook } from "../../lib/server/webhooks/stripe.ts";
@@ -32,21 +34,30 @@ export const PLANS = {
   },
 };
 
+type Restored = { stripe: StripeEmulator; dataFile: string; startMs: number; taken: number; count: number };
+
 /** The product, selling `PLANS` and the pack `small` through the emulator. The clock starts on 2026-10-10 at noon UTC. */
-export async function openStripeShop(moreEnv: Record<string, string> = {}) {
-  const stripe = new StripeEmulator(() => product.backend.nowMs());
+export async function openStripeShop(moreEnv: Record<string, string> = {}, restored?: Restored) {
+  const stripe = restored?.stripe ?? new StripeEmulator(() => product.backend.nowMs());
   const env = { ...STRIPE_ENV, HOLDFAST_STRIPE_WEBHOOK_SECRET: `whsec_old, ${WEBHOOK_SECRET}`, ...moreEnv };
   const logged: string[] = [];
   const onReport = (_source: string, text: string) => void logged.push(text);
-  const product = await openProduct({ env, host: { ...systemHost, fetch: stripe.fetch }, onReport });
+  let isCutOff = false;
+  const fetch: typeof stripe.fetch = (...args) =>
+    isCutOff ? Promise.reject(new TypeError("fetch failed")) : stripe.fetch(...args);
+  const { dataFile, startMs } = restored ?? {};
+  const product = await openProduct({ env, host: { ...systemHost, fetch }, onReport, dataFile, startMs });
+  Object.assign(stripe, { nowMs: () => product.backend.nowMs() });
   const { operator, service, backend } = product;
   const ok = async <Response extends { status: number }>(response: Promise<Response>) => {
     expect(await response).toMatchObject({ status: expect.toBeOneOf([200, 201]) });
     return await response;
   };
-  await ok(operator("PUT /price-list", { plans: PLANS }));
-  for (const key of Object.keys(PLANS)) await ok(operator(`POST /plans/${key}/stripe-sync`));
-  await ok(operator("PUT /packs/small", { units: 500, amount: "10", currency: "USD" }));
+  if (restored === undefined) {
+    await ok(operator("PUT /price-list", { plans: PLANS }));
+    for (const key of Object.keys(PLANS)) await ok(operator(`POST /plans/${key}/stripe-sync`));
+    await ok(operator("PUT /packs/small", { units: 500, amount: "10", currency: "USD" }));
+  }
 
   const post = async (payload: string, header: string, deps = product.deps) =>
     toResponse(
@@ -69,14 +80,14 @@ export async function openStripeShop(moreEnv: Record<string, string> = {}) {
     stripe.catchUp();
     await backend.engine.settled();
   };
-  let taken = 0;
+  let taken = restored?.taken ?? 0;
   /** The events that have not been taken yet. */
   const take = () => stripe.emitted.slice(taken, (taken = stripe.emitted.length));
   const deliver = async (events: Event[] = take()) => {
     for (const event of events) expect((await send(event)).status).toBe(200);
     await tick(2 * SECOND_MS);
   };
-  let count = 0;
+  let count = restored?.count ?? 0;
 
   return {
     ...product,
@@ -94,6 +105,21 @@ export async function openStripeShop(moreEnv: Record<string, string> = {}) {
       stripe.switchMode(options);
       const key = { HOLDFAST_STRIPE_KEY: stripe.isLive ? STRIPE_LIVE_KEY : STRIPE_KEY };
       for (const each of [env, backend.engine.runtime.env]) Object.assign(each, key);
+    },
+    /** Copies the database. With `isCrash`, this product never reaches Stripe again. */
+    async backUp(this: void, { isCrash = false } = {}) {
+      isCutOff ||= isCrash;
+      const file = join(mkdtempSync(join(inject("runFolder"), "backup-")), "data.sqlite");
+      onTestFinished(() => rmSync(dirname(file), { recursive: true, force: true }));
+      await backend.engine.backUp(file);
+      return file;
+    },
+    /** Stops the product. Pass the result to `openStripeShop` to go on from a backup, with the same Stripe account. */
+    async stopFor(this: void, backup: string): Promise<Restored> {
+      isCutOff = true;
+      const stoppedAtMs = backend.nowMs();
+      await backend.close();
+      return { stripe, dataFile: backup, startMs: stoppedAtMs, taken, count };
     },
     report: () => backend.action("reporter:flush"),
     /** Moves the clock, and delivers what Stripe has sent. */
@@ -129,6 +155,15 @@ export async function openStripeShop(moreEnv: Record<string, string> = {}) {
           stripe.complete(session, method);
           return session;
         },
+        /** Buys the pack, and agrees to buy it again automatically. Nothing is delivered yet. */
+        async agree(this: void, belowUnits = 100, maxPerMonth = 2): Promise<string> {
+          const autoTopUp = { belowUnits, maxPerMonth };
+          await ok(service(`POST ${path}/attach`, { successUrl, pack: "small", autoTopUp }));
+          const { id: session } = stripe.sessions.at(-1)!;
+          stripe.complete(session);
+          return session;
+        },
+        stopTopUp: () => service(`DELETE ${path}/auto-top-up`),
         use: async (units: number, fields: object = {}) =>
           (await own("POST /usage/events", { events: [{ key: `e${count++}`, units, ...fields }] })).results[0]
             .status,

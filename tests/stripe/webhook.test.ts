@@ -67,7 +67,7 @@ test("events that change nothing are stored with the reason", async () => {
   expect((await events()).toReversed()).toMatchObject(
     cases.map(([, reason]) => ({ status: "ignored", result: expect.stringMatching(reason) })),
   );
-  expect(stripe.counts.reads - reads).toBe(2);
+  expect(stripe.counts.reads - reads).toBe(3);
 });
 
 test("a burst of events shares one read", async () => {

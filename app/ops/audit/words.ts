@@ -42,6 +42,8 @@ export const ACTIONS: Readonly<Record<AuditAction, string>> = {
   pack_deleted: "Pack deleted",
   hosted_page_saved: "Hosted page saved",
   purchase_started: "Purchase started",
+  auto_top_up_agreed: "Automatic top-up turned on",
+  auto_top_up_stopped: "Automatic top-up stopped",
   billing_portal_requested: "Billing portal requested",
   usage_link_created: "Usage link created",
   statement_adjusted: "Statement adjusted",

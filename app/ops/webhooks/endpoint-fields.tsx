@@ -21,6 +21,7 @@ const EVENT_LABELS: Readonly<Record<WebhookEvent, string>> = {
   "grant.threshold_reached": "A prepaid grant is running low",
   "included.threshold_reached": "Usage reached a threshold of the included units",
   "balance.low": "The total prepaid balance is low",
+  "auto_top_up.paused": "A customer's automatic top-up was paused or stopped",
   "statement.closed": "A cycle ended and its statement is ready",
   "statement.corrected": "A closed statement changed",
   "job.expired": "A job's lease expired",

@@ -4,6 +4,7 @@ import { isSameValue } from "../../../lib/shared/same-value";
 import { checkUnits } from "../../../lib/shared/units";
 import { isWholeMinor } from "../../../lib/stripe/amounts";
 import { type Pack, packValidator } from "../../../lib/stripe/purchases";
+import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
@@ -38,6 +39,18 @@ function findPack(ctx: Reader, key: string): Promise<Doc<"packs"> | null> {
     .unique();
 }
 
+export async function readPack(ctx: Reader, key: string): Promise<Pack | null> {
+  const row = await findPack(ctx, key);
+  return row && viewPack(row);
+}
+
+/** Automatic top-ups pause while their pack has other terms than were agreed. */
+async function checkTopUps(ctx: MutationCtx, key: string): Promise<void> {
+  const rules = ctx.db.query("autoTopUps").withIndex("by_pack", (q) => q.eq("consent.pack.key", key));
+  if ((await rules.first()) !== null)
+    await ctx.scheduler.runAfter(0, internal.billing.autoTopUps.checkPack, { key });
+}
+
 /** Throws `invalid` with the known keys. */
 export async function requirePack(ctx: Reader, key: string): Promise<Pack> {
   const row = await findPack(ctx, key);
@@ -70,6 +83,7 @@ export async function savePack(
   if (row !== null) await ctx.db.replace(row._id, pack);
   else if ((await listPacks(ctx)).length < PACKS_MAX) await ctx.db.insert("packs", pack);
   else refuse("invalid", `An installation can have at most ${PACKS_MAX} packs`);
+  await checkTopUps(ctx, key);
   await recordAct(ctx, { actor, action: "pack_saved", accountId: null, details: pack, before, nowMs });
   return pack;
 }
@@ -78,6 +92,7 @@ export async function deletePack(ctx: MutationCtx, key: string, actor: string, n
   const row = (await findPack(ctx, key)) ?? refuse("not_found", `No such pack: ${JSON.stringify(key)}`);
   await ctx.db.delete(row._id);
   await withdrawFromSale(ctx, "packs", key);
+  await checkTopUps(ctx, key);
   await recordAct(ctx, {
     actor,
     action: "pack_deleted",

@@ -13,6 +13,7 @@ import {
 import { changeArgs, changedFields, describeFields } from "../../../lib/pricing/requests";
 import { must } from "../../../lib/shared/assert";
 import { isSameValue } from "../../../lib/shared/same-value";
+import { autoTopUpValidator } from "../../../lib/stripe/auto-top-up";
 import { followsStripe } from "../../../lib/stripe/settings";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
@@ -44,6 +45,7 @@ import { hasUsage, mergeAccounts } from "../accounts/merge";
 import { buryAccount } from "../accounts/softDelete";
 import { accountSubject, recordOwnEdit } from "../catalog/history";
 import { linkStripeCustomer, requestEmailCopy } from "../providers/stripe/links";
+import { viewAutoTopUp } from "../providers/stripe/topUpRules";
 import { indexCustomer } from "../records/customerIndex";
 import { accountAt } from "../terms/nextPlan";
 import { queueStripeCheck } from "../inbox/stripeIntake";
@@ -83,6 +85,7 @@ export const customerValidator = v.object({
       cancelAtMs: v.union(v.number(), v.null()),
     }),
   ),
+  autoTopUp: v.optional(autoTopUpValidator),
   provider: providerValidator,
   collector: collectorValidator,
   cycleAnchorMs: v.number(),
@@ -129,6 +132,7 @@ export async function viewCustomer(
     ...viewOwner(account.kindeUserId),
     stripeCustomerId: account.stripeCustomerId,
     subscription: viewSubscription(account),
+    autoTopUp: await viewAutoTopUp(ctx, account, nowMs),
     provider,
     collector: collectorOf(account),
     cycleAnchorMs: account.cycleAnchorMs,

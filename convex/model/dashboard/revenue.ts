@@ -17,7 +17,7 @@ export async function revenuePartsOf(
   reader: AccountReader,
   { cycle, fees, adjustments }: Statement,
 ): Promise<Partial<Totals>> {
-  const sales = (await checkoutGrants(reader)).flatMap(({ sale, createdAtMs }) =>
+  const sales = (await soldGrants(reader)).flatMap(({ sale, createdAtMs }) =>
     sale && createdAtMs >= cycle.startMs && createdAtMs < cycle.endMs
       ? { ...sale, amount: sale.netAmount }
       : [],
@@ -29,16 +29,24 @@ export async function revenuePartsOf(
   });
 }
 
-/** Their keys are ids of Checkout Sessions. An index by date would be rewritten by every job that spends a grant. */
-async function checkoutGrants(reader: AccountReader): Promise<Doc<"grants">[]> {
+/**
+ * Their keys are ids of Checkout Sessions, or of the invoices of automatic top-ups. An index by date would be rewritten by
+ * every job that spends a grant.
+ */
+async function soldGrants(reader: AccountReader): Promise<Doc<"grants">[]> {
   const { ctx, account } = reader;
   if (account.grantCounts === undefined) return [];
-  return await reader.once("checkout grants", () =>
+  const withPrefix = (prefix: string): Promise<Doc<"grants">[]> =>
     ctx.db
       .query("grants")
-      .withIndex("by_account_key", (q) => q.eq("accountId", account._id).gt("key", "cs_").lt("key", "cs_~"))
-      .collect(),
-  );
+      .withIndex("by_account_key", (q) =>
+        q.eq("accountId", account._id).gt("key", prefix).lt("key", `${prefix}~`),
+      )
+      .collect();
+  return await reader.once("sold grants", async () => [
+    ...(await withPrefix("cs_")),
+    ...(await withPrefix("in_")),
+  ]);
 }
 
 export async function planPartOf(reader: AccountReader): Promise<Amounts> {

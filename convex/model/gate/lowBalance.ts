@@ -32,9 +32,7 @@ export async function notifyLowBalances(
     const sent = ownValue(lowBalanceSent, feature);
     if (thresholdUnits === 0 || (sent?.grantCount === grantCount && sent.thresholdUnits <= thresholdUnits))
       continue;
-    const balanceUnits = (await state.grants(feature))
-      .filter((grant) => grantEndMs(grant) > nowMs)
-      .reduce((sum, grant) => sum + unspentUnits(grant.units, grant), 0);
+    const balanceUnits = await prepaidBalance(state, feature);
     const endpoints = balanceUnits < thresholdUnits ? await subscribers(state, type) : [];
     if (endpoints.length === 0) continue;
     lowBalanceSent = { ...lowBalanceSent, [feature]: { grantCount, thresholdUnits } };
@@ -42,6 +40,13 @@ export async function notifyLowBalances(
     const data = { feature, balanceUnits, thresholdUnits };
     await queueWebhook(ctx, { type, account, data, nowMs }, endpoints);
   }
+}
+
+/** The unspent units of all active grants. */
+export async function prepaidBalance(state: GateState, feature: string): Promise<number> {
+  return (await state.grants(feature))
+    .filter((grant) => grantEndMs(grant) > state.nowMs)
+    .reduce((sum, grant) => sum + unspentUnits(grant.units, grant), 0);
 }
 
 /** Checks the balance and the customer's state when a new grant expires. If neither is wanted now, a later request or the rollup does. */

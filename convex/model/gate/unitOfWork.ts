@@ -26,6 +26,7 @@ import { type RefusedRequest, storeRefusals } from "./refusals";
 import { applyCharge, type Charge, type Draw } from "./payment";
 import { countReturned, rollForward } from "./rollover";
 import { type BudgetRow, GateState, isGrant, type NewWindow } from "./state";
+import { triggerTopUp } from "./topUpTrigger";
 import { addUnpriced } from "./unpricedUsage";
 import { cachedLimitName } from "../terms/limits";
 import { termsAt } from "../terms/terms";
@@ -185,6 +186,8 @@ export class UnitOfWork extends GateState<MutationCtx> {
         this,
         new Set([...this.entries.keys(), ...short].map(({ feature }) => feature)),
       );
+    const topUpFeature = this.account.autoTopUp?.feature;
+    if (topUpFeature !== undefined) await triggerTopUp(this, topUpFeature, this.entries, this.refusals);
     for (const row of this.changedBudgets) {
       const { _id } = row;
       if (_id === null) await ctx.db.insert("budgets", omit(row, ["_id"]));

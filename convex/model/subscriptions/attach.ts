@@ -3,6 +3,7 @@ import type { Stripe } from "stripe";
 import { must, unreachable } from "../../../lib/shared/assert";
 import { SECOND_MS } from "../../../lib/shared/durations";
 import { OBSTACLES, seatsOn, type Step, stepToPack, stepToPlan } from "../../../lib/stripe/attach";
+import { triggerValidator } from "../../../lib/stripe/auto-top-up";
 import { dataOf } from "../../../lib/stripe/client";
 import { idOf } from "../../../lib/stripe/reads";
 import { internal } from "../../_generated/api";
@@ -35,6 +36,7 @@ export const saleArgs = {
   seats: v.optional(v.number()),
   trialDays: v.optional(v.number()),
   firstTrialOnly: v.optional(v.boolean()),
+  autoTopUp: v.optional(triggerValidator),
   successUrl: v.string(),
   cancelUrl: v.optional(v.string()),
 };

@@ -14,7 +14,7 @@ import { ACTOR } from "./customer";
 
 const kind = "stripe_purchase_unsettled";
 
-/** Brings the grant of a pack to what is still paid for. Its key is the Checkout Session's id. Returns a note for the event. */
+/** Brings the grant of a pack to what is still paid for. Its key is the id of the Checkout Session, or of a top-up's invoice. Returns a note for the event. */
 export async function applyPurchase(
   ctx: MutationCtx,
   account: Doc<"accounts">,

@@ -3,9 +3,9 @@ import type { Outcome } from "../../../lib/inbox/handlers";
 import { finish } from "../../../lib/inbox/worker";
 import { must } from "../../../lib/shared/assert";
 import { isSameValue } from "../../../lib/shared/same-value";
+import { purchaseReadValidator } from "../../../lib/stripe/auto-top-up";
 import { kindOfSubject } from "../../../lib/stripe/events";
 import { chargebackValidator } from "../../../lib/stripe/invoices";
-import { purchaseValidator } from "../../../lib/stripe/purchases";
 import { customerReadValidator, hasEnded } from "../../../lib/stripe/subscriptions";
 import type { Doc, Id } from "../../_generated/dataModel";
 import { internalMutation, type MutationCtx } from "../../_generated/server";
@@ -16,10 +16,10 @@ import { type Claimed, claimedValidator } from "../inbox/worker";
 import { findInvoice, settleInvoices, updateOverdue } from "../providers/stripe/debts";
 import { requestInvoiceRead } from "../providers/stripe/invoiceQueue";
 import { applyCustomerRead } from "./customer";
-import { applyPurchase } from "./purchase";
 import { findReads, saveReads } from "./readState";
 import { reviewChargeback, reviewOrphans } from "./reviews";
 import { confirmMode, endTestLink, isTestLink } from "./testLinks";
+import { applyPurchaseRead } from "./topUps/consent";
 import { findUnfinished, type Unfinished, unfinishedValidator } from "./unfinished";
 
 export const experimental_reuseContext = true;
@@ -104,7 +104,7 @@ export const finishCustomer = internalMutation({
 });
 
 export const finishPurchase = internalMutation({
-  args: { ...readArgs, purchase: v.union(purchaseValidator, v.null()) },
+  args: { ...readArgs, purchase: v.union(purchaseReadValidator, v.null()) },
   returns: v.null(),
   handler: async (ctx, { purchase, ...args }) => {
     const accountId = purchase && ctx.db.normalizeId("accounts", purchase.accountId);
@@ -113,10 +113,11 @@ export const finishPurchase = internalMutation({
       return await ignore(
         ctx,
         args.claimed,
-        "the Checkout Session does not sell a pack of this installation",
+        "the Checkout Session or invoice does not sell a pack of this installation",
       );
+    const source = { id: args.subject, isFromEvent: args.claimed.length > 0 };
     const outcome = await applyIfNewest(ctx, args, () =>
-      applyPurchase(ctx, account, args.subject, purchase, Date.now()),
+      applyPurchaseRead(ctx, account, source, purchase, Date.now()),
     );
     return await finishEvents(ctx, args.claimed, outcome, account._id);
   },

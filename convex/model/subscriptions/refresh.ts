@@ -5,6 +5,7 @@ import { readChargeback } from "../../../lib/stripe/invoice-reads";
 import { readPrice } from "../../../lib/stripe/price-reads";
 import { findSessionId, readCustomer, readPurchase } from "../../../lib/stripe/reads";
 import { hasEnded } from "../../../lib/stripe/subscriptions";
+import { findTopUpId, readTopUp } from "../../../lib/stripe/top-up-calls";
 import { internal } from "../../_generated/api";
 import type { ActionCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
@@ -23,13 +24,17 @@ export async function refresh(
 ): Promise<void> {
   if (kindOfSubject(id) === "customer") return await refreshCustomer(ctx, stripe, id, claimed);
   const { start, finishPayment, finishPurchase } = internal.model.subscriptions.reads;
-  const subject = kindOfSubject(id) === "payment" ? ((await findSessionId(stripe, id)) ?? id) : id;
+  const subject =
+    kindOfSubject(id) === "payment"
+      ? ((await findSessionId(stripe, id)) ?? (await findTopUpId(stripe, id)) ?? id)
+      : id;
   const number: number | null = await ctx.runMutation(start, { subject, claimed });
   if (number === null) return;
   const args = { subject, number, claimed };
+  const read = kindOfSubject(subject) === "invoice" ? readTopUp : readPurchase;
   if (kindOfSubject(subject) === "payment")
     await ctx.runMutation(finishPayment, { ...args, chargeback: await readChargeback(stripe, subject) });
-  else await ctx.runMutation(finishPurchase, { ...args, purchase: await readPurchase(stripe, subject) });
+  else await ctx.runMutation(finishPurchase, { ...args, purchase: await read(stripe, subject) });
 }
 
 /** The plan follows the subscription even if its prices cannot be read, or a change cannot be finished. */

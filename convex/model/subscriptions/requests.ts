@@ -2,6 +2,7 @@ import { type Infer, v } from "convex/values";
 import { isAtProvider } from "../../../lib/billing/provider";
 import { subscriberPricesValidator } from "../../../lib/pricing/subscriber";
 import { must } from "../../../lib/shared/assert";
+import { consentRequestValidator, triggerValidator } from "../../../lib/stripe/auto-top-up";
 import { checkoutSettingsValidator } from "../../../lib/stripe/checkout-settings";
 import { packError } from "../../../lib/stripe/limits";
 import { packValidator } from "../../../lib/stripe/purchases";
@@ -32,6 +33,7 @@ import { readSettings } from "../records/settings";
 import { configuredFeatures, configuredValidator, configureFeature } from "../stripe/features";
 import { currentSubscriberPrices } from "../terms/history";
 import { findReads, saveReads } from "./readState";
+import { requestConsent } from "./topUps/consent";
 
 export const experimental_reuseContext = true;
 
@@ -63,6 +65,7 @@ const buyerValidator = v.object({
   currentPlan: v.union(planValidator, v.null()),
   plan: v.union(planValidator, v.null()),
   pack: v.union(packValidator, v.null()),
+  consent: v.optional(consentRequestValidator),
 });
 export type Buyer = Infer<typeof buyerValidator>;
 
@@ -110,10 +113,11 @@ export const buyer = internalQuery({
     externalId: v.string(),
     plan: v.optional(v.string()),
     pack: v.optional(v.string()),
+    autoTopUp: v.optional(triggerValidator),
     nowMs: v.number(),
   },
   returns: buyerValidator,
-  handler: async (ctx, { externalId, plan, pack, nowMs }): Promise<Buyer> => {
+  handler: async (ctx, { externalId, plan, pack, autoTopUp, nowMs }): Promise<Buyer> => {
     if (!followsStripe(process.env))
       refuse(
         "invalid",
@@ -139,6 +143,7 @@ export const buyer = internalQuery({
       features: await configuredFeatures(ctx),
       plan: plans.find(({ key }) => key === plan) ?? null,
       pack: sold,
+      consent: autoTopUp && (await requestConsent(ctx, account, autoTopUp, sold, nowMs)),
     };
   },
 });

@@ -1,6 +1,7 @@
 import type { Stripe } from "stripe";
 import { must } from "../../../lib/shared/assert";
 import { MINUTE_MS } from "../../../lib/shared/durations";
+import type { Trigger } from "../../../lib/stripe/auto-top-up";
 import { createCustomer, sellPack, sellPlan, type Session } from "../../../lib/stripe/checkout";
 import { checked } from "../../../lib/stripe/client";
 import { internal } from "../../_generated/api";
@@ -17,6 +18,7 @@ export type Wanted = {
   readonly externalId: string;
   readonly plan?: string;
   readonly pack?: string;
+  readonly autoTopUp?: Trigger;
   /** Can refuse a sale after the fresh read, before anything changes at Stripe. */
   readonly verify?: (buyer: Buyer) => Promise<void>;
 };
@@ -24,11 +26,12 @@ export type Wanted = {
 /** Stripe replays an error for as long as it remembers an idempotency key, so the key changes. */
 const CUSTOMER_KEY_MS = 10 * MINUTE_MS;
 
-export function loadBuyer(ctx: Ctx, { externalId, plan, pack }: Wanted): Promise<Buyer> {
+export function loadBuyer(ctx: Ctx, { externalId, plan, pack, autoTopUp }: Wanted): Promise<Buyer> {
   return ctx.runQuery(internal.model.subscriptions.requests.buyer, {
     externalId,
     plan,
     pack,
+    autoTopUp,
     nowMs: Date.now(),
   });
 }
@@ -73,7 +76,12 @@ export async function checkOut(
     customer: customer.stripeCustomerId ?? (await newCustomer(ctx, stripe, buyer)),
   };
   if (items === null)
-    return await sellPack(stripe, checkout, must(pack, "a Checkout Session needs a plan or a pack"));
+    return await sellPack(
+      stripe,
+      checkout,
+      must(pack, "a Checkout Session needs a plan or a pack"),
+      buyer.consent,
+    );
   const trialDays = request.firstTrialOnly && buyer.hadTrial ? undefined : request.trialDays;
   const session = await sellPlan(stripe, checkout, items, trialDays);
   // An earlier session could still be paid between the first read and its expiry.

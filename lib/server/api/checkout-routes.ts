@@ -4,6 +4,7 @@ import { SEATS_MAX } from "../../pricing/seats.ts";
 import { isWebUrl } from "../../business/hosted-page.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import { jsonResponse } from "./answers.ts";
+import { autoTopUpRequest } from "./auto-top-up-schemas.ts";
 import { customerParams, customerSchema } from "./customer-routes.ts";
 import { decimal } from "./model-use-schemas.ts";
 import { withCapOverrides } from "./pricing-schemas.ts";
@@ -11,7 +12,7 @@ import { catalogKey } from "./request-schemas.ts";
 import { type Route, route } from "./route.ts";
 import { validate } from "./validate.ts";
 
-const { checkout } = convexApi.billing;
+const { autoTopUps, checkout } = convexApi.billing;
 const common = {
   tag: "Stripe",
   auth: "service",
@@ -70,6 +71,7 @@ export const saleBody = (defaultSeats: string, isFirstTrialOnly: boolean) =>
         .optional()
         .describe(`Ignore trialDays if the customer has had a trial. Defaults to ${isFirstTrialOnly}`),
       pack: catalogKey.optional().describe("The pack to buy"),
+      autoTopUp: autoTopUpRequest,
       successUrl: returnUrl.describe("Where the customer goes after paying"),
       cancelUrl: returnUrl.optional().describe("Where Checkout's back button leads"),
     })
@@ -180,6 +182,25 @@ export const checkoutRoutes: readonly Route[] = [
         checkout.cancelSubscription,
         validate(customerParams, params),
       );
+      return jsonResponse({ customer: withCapOverrides(customer) });
+    },
+  }),
+  route({
+    ...common,
+    method: "DELETE",
+    path: "/customers/{externalId}/auto-top-up",
+    operationId: "stopAutoTopUp",
+    summary: "Stop a customer's automatic top-up",
+    problems: ["not_found"],
+    answers: {
+      200: {
+        description:
+          "The customer, also if nothing was on. An unpaid top-up invoice is voided within seconds",
+        schema: z.object({ customer: customerSchema }),
+      },
+    },
+    async handle({ params, backend }) {
+      const { customer } = await backend.mutation(autoTopUps.stop, validate(customerParams, params));
       return jsonResponse({ customer: withCapOverrides(customer) });
     },
   }),

@@ -7,6 +7,7 @@ import { askWithLimit } from "../backend/admission.ts";
 import { type Answered, convexApi } from "../backend/convex-functions.ts";
 import { account, usage } from "./answer-schemas.ts";
 import { jsonResponse, problemResponse } from "./answers.ts";
+import { autoTopUpSchema } from "./auto-top-up-schemas.ts";
 import {
   accountBody,
   catalogKey,
@@ -60,6 +61,9 @@ export const customerSchema = z
       })
       .optional()
       .describe("Present while a Stripe subscription sets the plan"),
+    autoTopUp: autoTopUpSchema
+      .optional()
+      .describe("Present once the customer has agreed to automatic top-up"),
     provider: account.shape.provider,
     collector,
     cycleAnchorMs: account.shape.cycleAnchorMs,

@@ -137,6 +137,7 @@ test("every table that points at an account, or at what belongs to one, is known
     "stripeInvoices",
     "invoiceChecks",
     "invoiceItems",
+    "autoTopUps",
     "hostedPurchases",
     "capWindows",
     "quantities",

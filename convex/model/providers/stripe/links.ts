@@ -6,6 +6,7 @@ import { refuse } from "../../../lib/functions";
 import { agreementsOf, findStripeAccount } from "../../../lib/lookups";
 import { isAtProvider } from "../../../../lib/billing/provider";
 import { setFinding } from "../../reviews/findings";
+import { stopForUnlink } from "./topUpRules";
 
 /*
  * A link that sends usage to a Stripe customer is an agreement. It overlays the account's local agreement, which has no
@@ -35,6 +36,7 @@ export async function linkStripeCustomer(
     return stripeCustomerId;
   }
   if (stripeCustomerId !== undefined) await checkLink(ctx, account, stripeCustomerId);
+  await stopForUnlink(ctx, account, nowMs);
   await ctx.db.patch(account._id, {
     stripeCustomerId,
     stripeMode: stripeCustomerId === undefined ? undefined : stripeMode(process.env),

@@ -1,0 +1,5 @@
+import { scheduledAction } from "../lib/background";
+import { runTopUp } from "../model/subscriptions/topUps/run";
+
+/** Buys one customer's automatic top-up, or records its stop at Stripe. The queue schedules the next run, and any retry. */
+export const run = scheduledAction({ args: {}, handler: (ctx) => runTopUp(ctx) });

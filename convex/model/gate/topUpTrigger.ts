@@ -1,0 +1,101 @@
+import { remainingUnits } from "../../../lib/gate/quota";
+import { must } from "../../../lib/shared/assert";
+import { MINUTE_MS } from "../../../lib/shared/durations";
+import { monthStartMs } from "../../../lib/stripe/top-up-invoices";
+import { internal } from "../../_generated/api";
+import type { Doc } from "../../_generated/dataModel";
+import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import type { UsageEntry } from "../ledger/ledger";
+import { lastKnownUnits } from "../terms/limits";
+import { termsAt } from "../terms/terms";
+import { prepaidBalance } from "./lowBalance";
+import type { RefusedRequest } from "./refusals";
+import type { BudgetRow, GateState } from "./state";
+
+/** Stores the need for an automatic top-up. A scheduled run buys it (model/subscriptions/topUps), so the gate never waits. */
+
+export type TopUpRule = Doc<"autoTopUps">;
+
+/** A need that an outage has delayed for longer is dropped. Further usage or another refusal stores a new one. */
+const NEED_MS = 15 * MINUTE_MS;
+
+export async function findRule(
+  ctx: Pick<QueryCtx, "db">,
+  { autoTopUp }: Doc<"accounts">,
+): Promise<TopUpRule | null> {
+  return autoTopUp === undefined ? null : await ctx.db.get(autoTopUp.ruleId);
+}
+
+/** Writes `fields`, and has the rule compared with Stripe. */
+export async function requestRun(
+  ctx: MutationCtx,
+  { _id }: Pick<TopUpRule, "_id">,
+  fields: Partial<TopUpRule>,
+  nowMs: number,
+): Promise<void> {
+  await ctx.db.patch(_id, { ...fields, dueAtMs: nowMs });
+  await ctx.scheduler.runAfter(0, internal.billing.autoTopUpRuns.run, {});
+}
+
+/** Call it after a transaction's usage and refusals, if the account has an `autoTopUp` with a feature. */
+export async function triggerTopUp(
+  state: GateState<MutationCtx>,
+  feature: string,
+  entries: ReadonlyMap<BudgetRow, readonly UsageEntry[]>,
+  refusals: readonly RefusedRequest[],
+): Promise<void> {
+  const { ctx, account, nowMs } = state;
+  const used = [...entries].filter(([budget]) => budget.feature === feature);
+  const refused = refusals.filter((each) => each.feature === feature);
+  if (used.length + refused.length === 0 || account.overdueSinceMs !== null) return;
+  const rule = must(await findRule(ctx, account), `account ${account._id} has no top-up rule`);
+  const { consent } = rule;
+  if (consent === undefined || !isWaitingForNeed(rule, nowMs)) return;
+
+  const balanceUnits = await prepaidBalance(state, feature);
+  let belowUnits: number | undefined;
+  for (const [budget, own] of balanceUnits < consent.belowUnits ? used : [])
+    if (await drawsOnBalance(state, budget, own)) belowUnits = consent.belowUnits;
+  for (const request of belowUnits === undefined ? refused : [])
+    if (await wouldAdmit(state, request, consent.pack.units))
+      belowUnits = Math.max(consent.belowUnits, balanceUnits + 1);
+  if (belowUnits === undefined || (await state.rate()).limitPerMinute === 0) return;
+  await requestRun(ctx, rule, { need: { belowUnits, untilMs: nowMs + NEED_MS } }, nowMs);
+}
+
+function isWaitingForNeed(rule: TopUpRule, nowMs: number): boolean {
+  const isPaused =
+    (rule.stopReason ?? rule.unpaid ?? rule.packChangedAtMs) !== undefined ||
+    rule.fullMonthMs === monthStartMs(nowMs);
+  return !isPaused && nowMs >= Math.max(rule.need?.untilMs ?? 0, rule.quietUntilMs ?? 0);
+}
+
+/** Whether a grant paid for the usage, or would have if one had been left. Included units do not count. */
+async function drawsOnBalance(
+  state: GateState,
+  budget: BudgetRow,
+  entries: readonly UsageEntry[],
+): Promise<boolean> {
+  if (entries.some(({ prepaidUnits = 0 }) => prepaidUnits > 0)) return true;
+  if (!entries.some(({ units }) => units > 0) || budget.cycle !== state.cycle.name) return false;
+  const terms = await termsAt(state, budget.feature);
+  return (
+    (await terms.isPriced()) || budget.usedUnits > (lastKnownUnits(await state.limitUnder(terms)) ?? Infinity)
+  );
+}
+
+/** Whether one more pack would have admitted a refused request. Prepaid units lift only a cap that counts the plan's units. */
+async function wouldAdmit(
+  state: GateState,
+  { feature, requestedUnits, refusal }: RefusedRequest,
+  packUnits: number,
+): Promise<boolean> {
+  // Without a plan, a customer whose grants have all expired has no limit at all.
+  if (refusal.code === "no_plan") return requestedUnits <= packUnits;
+  if (refusal.code !== "limit_reached" || (refusal.cap && refusal.cap.counts !== "plan")) return false;
+  const { windows } = await state.sources(feature);
+  const isCapped = windows.some(
+    (window) => window.cap.counts !== "plan" && remainingUnits(window.units, window) < refusal.requestedUnits,
+  );
+  return !isCapped && refusal.requestedUnits <= refusal.freeUnits + packUnits;
+}

@@ -1,0 +1,132 @@
+import type { AutoTopUp, StopReason } from "../../../../lib/stripe/auto-top-up";
+import { monthStartMs } from "../../../../lib/stripe/top-up-invoices";
+import type { Doc } from "../../../_generated/dataModel";
+import type { MutationCtx, QueryCtx } from "../../../_generated/server";
+import { findRule, requestRun, type TopUpRule } from "../../gate/topUpTrigger";
+import { recordAct } from "../../records/auditLog";
+import { queueWebhook } from "../../records/webhooks/queue";
+
+/* Shows, pauses and stops a customer's automatic top-up. Only a consent turns it on (model/subscriptions/topUps/consent.ts). */
+
+type Account = Doc<"accounts">;
+
+/** What belongs to one consent, and ends with it. */
+export const NOT_PAUSED = {
+  need: undefined,
+  quietUntilMs: undefined,
+  unpaid: undefined,
+  fullMonthMs: undefined,
+  packChangedAtMs: undefined,
+};
+
+function viewRule(rule: TopUpRule, nowMs: number): AutoTopUp | undefined {
+  const { consent, stopReason, unpaid, bought } = rule;
+  if (consent === undefined) return undefined;
+  const { key: pack, feature, units, amount, currency } = consent.pack;
+  const monthMs = monthStartMs(nowMs);
+  const waitReason = rule.fullMonthMs === monthMs ? "maximum_reached" : null;
+  const pauseReason = unpaid?.reason ?? (rule.packChangedAtMs === undefined ? waitReason : "pack_changed");
+  const status = pauseReason === null ? "active" : "paused";
+  return {
+    status: stopReason === undefined ? status : "stopped",
+    reason: stopReason ?? pauseReason,
+    paymentUrl: unpaid?.url ?? null,
+    pack,
+    feature,
+    units,
+    amount,
+    currency,
+    belowUnits: consent.belowUnits,
+    maxPerMonth: consent.maxPerMonth,
+    boughtThisMonth: bought?.monthMs === monthMs ? bought.count : 0,
+    agreedAtMs: consent.atMs,
+  };
+}
+
+/** Undefined for a customer that has never agreed to it. That costs no read. */
+export async function viewAutoTopUp(
+  ctx: Pick<QueryCtx, "db">,
+  account: Account,
+  nowMs: number,
+): Promise<AutoTopUp | undefined> {
+  const rule = await findRule(ctx, account);
+  return rule === null ? undefined : viewRule(rule, nowMs);
+}
+
+/** Writes why a rule buys nothing, and sends `auto_top_up.paused`. Returns the rule as stored. */
+export async function pauseRule(
+  ctx: MutationCtx,
+  rule: TopUpRule,
+  fields: Partial<TopUpRule>,
+  nowMs: number,
+): Promise<TopUpRule> {
+  await ctx.db.patch(rule._id, { need: undefined, ...fields });
+  const paused = { ...rule, need: undefined, ...fields };
+  const [account, data] = [await ctx.db.get(rule.accountId), viewRule(paused, nowMs)];
+  if (data !== undefined) await queueWebhook(ctx, { type: "auto_top_up.paused", account, data, nowMs });
+  return paused;
+}
+
+/** The row for the account's Stripe customer. An earlier link's row stays, because it may still have an invoice to void. */
+export async function ruleOfLink(
+  ctx: MutationCtx,
+  { _id: accountId }: Account,
+  stripeCustomerId: string,
+  nowMs: number,
+): Promise<TopUpRule> {
+  const known = await ctx.db
+    .query("autoTopUps")
+    .withIndex("by_account", (q) => q.eq("accountId", accountId).eq("stripeCustomerId", stripeCustomerId))
+    .unique();
+  if (known !== null) return known;
+  const row = { accountId, stripeCustomerId, decidedAtMs: 0, listFromMs: nowMs, number: 0, failures: 0 };
+  return { _id: await ctx.db.insert("autoTopUps", row), _creationTime: nowMs, ...row };
+}
+
+/** The time for a Checkout Session that opens now. It is after the last decision even if the clock has not moved. */
+export function openingMs(rule: TopUpRule | null, nowMs: number): number {
+  return Math.max(nowMs, (rule?.decidedAtMs ?? 0) + 1);
+}
+
+/** Voids every consent up to `decidedAtMs`. The run then records that at Stripe, and voids an unpaid invoice. */
+export async function stopRule(
+  ctx: MutationCtx,
+  rule: TopUpRule,
+  { reason, actor, decidedAtMs }: { reason: StopReason; actor: string; decidedAtMs?: number },
+  nowMs: number,
+): Promise<TopUpRule> {
+  const { _id: ruleId, accountId } = rule;
+  const fields = {
+    ...NOT_PAUSED,
+    stopReason: rule.stopReason ?? reason,
+    decidedAtMs: decidedAtMs ?? openingMs(rule, nowMs) + 1,
+  };
+  await requestRun(ctx, rule, fields, nowMs);
+  if (rule.consent !== undefined && rule.stopReason === undefined) {
+    await ctx.db.patch(accountId, { autoTopUp: { ruleId } });
+    const details = { pack: rule.consent.pack.key, reason };
+    await recordAct(ctx, { actor, action: "auto_top_up_stopped", accountId, details, nowMs });
+    if (reason !== "requested") await pauseRule(ctx, rule, fields, nowMs);
+  }
+  return { ...rule, ...fields };
+}
+
+/** It is recorded even if no rule is on, because the event of a consent may still be on its way. */
+export async function stopOnRequest(
+  ctx: MutationCtx,
+  account: Account,
+  actor: string,
+  nowMs: number,
+): Promise<void> {
+  if (account.stripeCustomerId === undefined) return;
+  const rule = await ruleOfLink(ctx, account, account.stripeCustomerId, nowMs);
+  if (account.autoTopUp === undefined) await ctx.db.patch(account._id, { autoTopUp: { ruleId: rule._id } });
+  await stopRule(ctx, rule, { reason: "requested", actor }, nowMs);
+}
+
+/** The card belongs to the Stripe customer that was linked. */
+export async function stopForUnlink(ctx: MutationCtx, account: Account, nowMs: number): Promise<void> {
+  const rule = await findRule(ctx, account);
+  if (rule !== null && rule.stopReason === undefined)
+    await stopRule(ctx, rule, { reason: "unlinked", actor: "Holdfast" }, nowMs);
+}

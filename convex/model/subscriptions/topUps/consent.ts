@@ -1,0 +1,105 @@
+import { DAY_MS } from "../../../../lib/shared/durations";
+import { unitName } from "../../../../lib/shared/unit-text";
+import {
+  type Consent,
+  type ConsentRequest,
+  isAgreedPack,
+  type PurchaseRead,
+  type Trigger,
+  triggerError,
+} from "../../../../lib/stripe/auto-top-up";
+import type { Pack } from "../../../../lib/stripe/purchases";
+import { must } from "../../../../lib/shared/assert";
+import { internal } from "../../../_generated/api";
+import type { Doc } from "../../../_generated/dataModel";
+import type { MutationCtx, QueryCtx } from "../../../_generated/server";
+import { refuse } from "../../../lib/functions";
+import { listFeatures } from "../../catalog/features";
+import { readPack } from "../../catalog/packs";
+import { findGrant } from "../../gate/grants";
+import { findRule, requestRun, type TopUpRule } from "../../gate/topUpTrigger";
+import { requestInvoiceRead } from "../../providers/stripe/invoiceQueue";
+import { NOT_PAUSED, openingMs, pauseRule, ruleOfLink, stopRule } from "../../providers/stripe/topUpRules";
+import { recordAct } from "../../records/auditLog";
+import { ACTOR } from "../customer";
+import { applyPurchase } from "../purchase";
+
+/** Turns automatic top-up on when a consent is paid, and off when its payment or its pack's terms are taken back. */
+
+type Account = Doc<"accounts">;
+
+/** A seller can undo a mistaken edit of a pack for this long, without every customer having to agree again. */
+const UNDO_MS = 7 * DAY_MS;
+
+/** Refuses terms that the pack cannot have. */
+export async function requestConsent(
+  ctx: QueryCtx,
+  account: Account,
+  trigger: Trigger,
+  pack: Pack | null,
+  nowMs: number,
+): Promise<ConsentRequest> {
+  const error = triggerError(trigger, pack);
+  if (error !== null) refuse("invalid", error);
+  const { feature } = must(pack, "a valid trigger has a pack");
+  const name = (await listFeatures(ctx)).find(({ key }) => key === feature)?.name ?? feature;
+  return { ...trigger, unit: unitName(name), openedAtMs: openingMs(await findRule(ctx, account), nowMs) };
+}
+
+/** Applies any purchase of a pack, with what it means for the customer's rule. `isFromEvent` is false within a run. */
+export async function applyPurchaseRead(
+  ctx: MutationCtx,
+  account: Account,
+  { id, isFromEvent }: { id: string; isFromEvent: boolean },
+  { topUp, ...purchase }: PurchaseRead,
+  nowMs: number,
+): Promise<string> {
+  if (topUp === undefined) return await applyPurchase(ctx, account, id, purchase, nowMs);
+  const before = await findGrant(ctx, account._id, id);
+  const note = await applyPurchase(ctx, account, id, purchase, nowMs);
+  if (topUp.customer !== account.stripeCustomerId) return note;
+
+  const isInvoice = id !== topUp.consentId;
+  if (isInvoice) await requestInvoiceRead(ctx, account._id, nowMs);
+  let rule = await ruleOfLink(ctx, account, topUp.customer, nowMs);
+  if (purchase.isPaid && topUp.consent !== undefined && topUp.consent.atMs > rule.decidedAtMs)
+    rule = await agree(ctx, rule, topUp.consent, nowMs);
+  // A payment under an earlier consent stops the rule only once, so that a later event about it does not.
+  const hasShrunk = ((await findGrant(ctx, account._id, id))?.units ?? 0) < (before?.units ?? purchase.units);
+  const isReturned = topUp.isContested && (hasShrunk || topUp.consentId === rule.consent?.sessionId);
+  const isNew = isInvoice && purchase.isPaid && before === null;
+  if (isReturned && rule.stopReason === undefined)
+    await stopRule(ctx, rule, { reason: "payment_returned", actor: ACTOR }, nowMs);
+  if (isNew) await ctx.db.patch(rule._id, { need: undefined });
+  if (isInvoice && isFromEvent && (isNew || !purchase.isPaid)) await requestRun(ctx, rule, {}, nowMs);
+  return note;
+}
+
+async function agree(ctx: MutationCtx, rule: TopUpRule, consent: Consent, nowMs: number): Promise<TopUpRule> {
+  const { _id: ruleId, accountId } = rule;
+  const { pack, belowUnits, maxPerMonth, sessionId, atMs } = consent;
+  const listFromMs = Math.min(rule.listFromMs, atMs - DAY_MS);
+  const fields = { ...NOT_PAUSED, consent, stopReason: undefined, decidedAtMs: atMs, listFromMs };
+  await requestRun(ctx, rule, fields, nowMs);
+  await ctx.db.patch(accountId, { autoTopUp: { ruleId, feature: pack.feature } });
+  const { key, units, amount, currency } = pack;
+  const details = { pack: key, units, amount, currency, belowUnits, maxPerMonth, sessionId };
+  await recordAct(ctx, { actor: ACTOR, action: "auto_top_up_agreed", accountId, details, nowMs });
+  return await followPack(ctx, { ...rule, ...fields }, nowMs);
+}
+
+/** Pauses a rule while its pack has other terms than were agreed, and stops it if that lasts. Returns it as stored. */
+export async function followPack(ctx: MutationCtx, rule: TopUpRule, nowMs: number): Promise<TopUpRule> {
+  const { _id: ruleId, consent, packChangedAtMs } = rule;
+  if (consent === undefined || rule.stopReason !== undefined) return rule;
+  if (nowMs >= (packChangedAtMs ?? Infinity) + UNDO_MS)
+    return await stopRule(ctx, rule, { reason: "pack_changed", actor: "Holdfast" }, nowMs);
+  const isAgreed = isAgreedPack(consent.pack, await readPack(ctx, consent.pack.key));
+  if (isAgreed === (packChangedAtMs === undefined)) return rule;
+  if (isAgreed) {
+    await ctx.db.patch(ruleId, { packChangedAtMs: undefined });
+    return { ...rule, packChangedAtMs: undefined };
+  }
+  await ctx.scheduler.runAfter(UNDO_MS, internal.billing.autoTopUps.checkRule, { ruleId });
+  return await pauseRule(ctx, rule, { packChangedAtMs: nowMs }, nowMs);
+}

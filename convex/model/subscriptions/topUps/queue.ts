@@ -1,0 +1,129 @@
+import { type Infer, v } from "convex/values";
+import { backoffMs } from "../../../../lib/shared/backoff";
+import { isDue, WAIT_MS_MAX } from "../../../../lib/shared/due";
+import { HOUR_MS, MINUTE_MS } from "../../../../lib/shared/durations";
+import { monthStartMs } from "../../../../lib/stripe/top-up-invoices";
+import { internal } from "../../../_generated/api";
+import { internalMutation, type MutationCtx } from "../../../_generated/server";
+import type { TopUpRule } from "../../gate/topUpTrigger";
+import { queueStripeCheck } from "../../inbox/stripeIntake";
+import { setFinding } from "../../reviews/findings";
+
+export const experimental_reuseContext = true;
+
+/** The transactions around a run, which brings one rule and Stripe into agreement. A rule has one run at a time. */
+
+/** An outage at Stripe takes at most this many of the scheduler's slots. */
+const RUNS_MAX = 2;
+/** A run takes no further step near the end of its lease, so it can be far shorter than an action's ten minutes. */
+const LEASE_MS = 2 * MINUTE_MS;
+/** About a quarter of an hour of retries. */
+const FAILURES_BEFORE_REVIEW = 5;
+
+export const ticketValidator = v.object({
+  ruleId: v.id("autoTopUps"),
+  number: v.number(),
+  decidedAtMs: v.number(),
+});
+
+const claimValidator = v.object({
+  ticket: ticketValidator,
+  accountId: v.string(),
+  customer: v.string(),
+  fromMs: v.number(),
+});
+export type Claim = Infer<typeof claimValidator>;
+
+async function nextDue(ctx: MutationCtx, nowMs: number): Promise<TopUpRule | null> {
+  const isRunning = ({ leasedUntilMs = 0 }: TopUpRule): boolean => !isDue(leasedUntilMs, nowMs);
+  const leased = await ctx.db
+    .query("autoTopUps")
+    .withIndex("by_lease", (q) => q.gt("leasedUntilMs", nowMs))
+    .take(RUNS_MAX);
+  if (leased.filter(isRunning).length === RUNS_MAX) return null;
+  const due = await ctx.db
+    .query("autoTopUps")
+    .withIndex("by_due", (q) => q.gte("dueAtMs", 0).lte("dueAtMs", nowMs))
+    .take(RUNS_MAX);
+  return due.find((rule) => !isRunning(rule)) ?? null;
+}
+
+/** Starts the run of the rule that has been due longest. If the run dies, the rule is due again when its lease ends. */
+export const claim = internalMutation({
+  args: {},
+  returns: v.union(claimValidator, v.null()),
+  handler: async (ctx): Promise<Claim | null> => {
+    const nowMs = Date.now();
+    const rule = await nextDue(ctx, nowMs);
+    if (rule === null) return null;
+    const { _id: ruleId, accountId, stripeCustomerId: customer, decidedAtMs } = rule;
+    const [number, leasedUntilMs] = [rule.number + 1, nowMs + LEASE_MS];
+    await ctx.db.patch(ruleId, { number, leasedUntilMs, dueAtMs: leasedUntilMs });
+    await ctx.scheduler.runAt(leasedUntilMs, internal.billing.autoTopUpRuns.run, {});
+    const fromMs = Math.min(rule.listFromMs, monthStartMs(nowMs) - HOUR_MS);
+    return { ticket: { ruleId, number, decidedAtMs }, accountId, customer, fromMs };
+  },
+});
+
+const endValidator = v.union(
+  /** `interrupted` leaves work for another run. With `deleted` and `missing`, Stripe has no such customer. */
+  v.object({ kind: v.union(v.literal("done"), v.literal("interrupted"), v.literal("deleted")) }),
+  v.object({
+    kind: v.union(v.literal("failed"), v.literal("refused"), v.literal("missing")),
+    error: v.string(),
+  }),
+);
+export type End = Infer<typeof endValidator>;
+
+export const finish = internalMutation({
+  args: { ticket: ticketValidator, end: endValidator },
+  returns: v.null(),
+  handler: async (ctx, { ticket, end }): Promise<null> => {
+    const [rule, nowMs] = [await ctx.db.get(ticket.ruleId), Date.now()];
+    if (rule?.number !== ticket.number) return null;
+    const isGone = end.kind === "deleted" || end.kind === "missing";
+    const isLinked = (await ctx.db.get(rule.accountId))?.stripeCustomerId === rule.stripeCustomerId;
+    // That read decides whether the link ends, or the key is wrong.
+    if (isGone && isLinked) await queueStripeCheck(ctx, rule.stripeCustomerId, nowMs);
+    const outcome =
+      "error" in end && (isLinked || !isGone)
+        ? await afterFailure(ctx, rule, end, nowMs)
+        : await afterSuccess(ctx, rule, nowMs);
+    // A stop or a need that arrived during the run has made the rule due again.
+    const isRequested = end.kind === "interrupted" || rule.dueAtMs !== rule.leasedUntilMs;
+    await ctx.db.patch(rule._id, {
+      ...outcome,
+      ...(isRequested && { dueAtMs: nowMs }),
+      leasedUntilMs: undefined,
+    });
+    if ((await nextDue(ctx, nowMs)) !== null)
+      await ctx.scheduler.runAfter(0, internal.billing.autoTopUpRuns.run, {});
+    return null;
+  },
+});
+
+const kind = "stripe_top_up_failed";
+
+async function afterSuccess(ctx: MutationCtx, rule: TopUpRule, nowMs: number): Promise<Partial<TopUpRule>> {
+  const { _id: subject, accountId, quietUntilMs = 0 } = rule;
+  // A run that was not allowed to buy does not show that buying works again.
+  if (nowMs >= quietUntilMs) await setFinding(ctx, kind, { subject, accountId }, null, nowMs);
+  return { dueAtMs: undefined, failures: 0 };
+}
+
+async function afterFailure(
+  ctx: MutationCtx,
+  rule: TopUpRule,
+  { kind: cause, error }: Extract<End, { error: string }>,
+  nowMs: number,
+): Promise<Partial<TopUpRule>> {
+  const { _id: subject, accountId } = rule;
+  const failures = rule.failures + 1;
+  const dueAtMs = nowMs + backoffMs(failures, MINUTE_MS, WAIT_MS_MAX);
+  await ctx.scheduler.runAt(dueAtMs, internal.billing.autoTopUpRuns.run, {});
+  if (cause === "refused" || failures >= FAILURES_BEFORE_REVIEW)
+    await setFinding(ctx, kind, { subject, accountId }, { error }, nowMs);
+  // Stripe would refuse the same invoice again, so the retries only tidy up.
+  const rest = cause === "refused" && { need: undefined, quietUntilMs: nowMs + HOUR_MS };
+  return { failures, dueAtMs, ...rest };
+}

@@ -1,0 +1,91 @@
+import type { Stripe } from "stripe";
+import { unreachable } from "../../../../lib/shared/assert";
+import { connectStripe, failureOf, isKeyRefused, StripeSetupError } from "../../../../lib/stripe/client";
+import {
+  discardDraft,
+  draftTopUp,
+  finalizeTopUp,
+  listTopUps,
+  payTopUp,
+  shareDecision,
+  voidTopUp,
+} from "../../../../lib/stripe/top-up-calls";
+import { hasAgreedPrice, type TopUpInvoice } from "../../../../lib/stripe/top-up-invoices";
+import { internal } from "../../../_generated/api";
+import type { ActionCtx } from "../../../_generated/server";
+import { refresh } from "../refresh";
+import type { Claim, End } from "./queue";
+import type { Seen, Step } from "./steps";
+
+/** A purchase takes five steps. After a restore, each lost grant takes one more. */
+const STEPS_MAX = 50;
+
+/** Runs the rule that has been due longest. It starts from what Stripe has, so it is safe to repeat after any failure. */
+export async function runTopUp(ctx: ActionCtx): Promise<void> {
+  const { queue } = internal.model.subscriptions.topUps;
+  const claim: Claim | null = await ctx.runMutation(queue.claim, {});
+  if (claim === null) return;
+  let end: End;
+  try {
+    end = await takeSteps(ctx, connectStripe(process.env), claim);
+  } catch (thrown) {
+    const failure = failureOf(thrown);
+    const { error } = failure;
+    const isInvalid =
+      thrown instanceof StripeSetupError || (failure.kind === "rejected" && failure.isInvalid);
+    end = { kind: isInvalid || isKeyRefused(error) ? "refused" : "failed", error };
+    // oxlint-disable-next-line no-console -- The console is the function log on Convex.
+    console.error(`auto_top_up_failed: account ${claim.accountId}: ${error}`);
+  }
+  await ctx.runMutation(queue.finish, { ticket: claim.ticket, end });
+}
+
+async function takeSteps(ctx: ActionCtx, stripe: Stripe, claim: Claim): Promise<End> {
+  const { ticket, customer } = claim;
+  const decidedAtMs = await shareDecision(stripe, customer, ticket.decidedAtMs);
+  if (decidedAtMs === "deleted") return { kind: "deleted" };
+  if (decidedAtMs === "missing") return { kind: "missing", error: `Stripe has no customer ${customer}` };
+  let seen: Seen = { decidedAtMs, invoices: await listTopUps(stripe, claim), appliedIds: [] };
+  for (let count = 0; count < STEPS_MAX; count += 1) {
+    const step: Step = await ctx.runMutation(internal.model.subscriptions.topUps.steps.next, {
+      ticket,
+      seen,
+    });
+    if (!("id" in step) && step.kind !== "draft") return step;
+    seen = await take(ctx, stripe, claim, step, seen);
+  }
+  return { kind: "interrupted" };
+}
+
+async function take(
+  ctx: ActionCtx,
+  stripe: Stripe,
+  { accountId, customer }: Claim,
+  step: Exclude<Step, { kind: "done" | "interrupted" }>,
+  seen: Seen,
+): Promise<Seen> {
+  const without = (id: string): TopUpInvoice[] => seen.invoices.filter((each) => each.id !== id);
+  const showing = (invoice: TopUpInvoice): Seen => ({ ...seen, invoices: [...without(invoice.id), invoice] });
+  switch (step.kind) {
+    case "grant":
+      await refresh(ctx, stripe, step.id);
+      return { ...seen, appliedIds: [...seen.appliedIds, step.id] };
+    case "discard":
+      await discardDraft(stripe, step.id);
+      return { ...seen, invoices: without(step.id) };
+    case "void":
+      return showing(await voidTopUp(stripe, step.id));
+    case "draft": {
+      const draft = await draftTopUp(stripe, { ...step, accountId, customer });
+      if (!hasAgreedPrice(draft, step))
+        throw new StripeSetupError(`The draft invoice ${draft.id} does not have the pack's price`);
+      return { ...showing(draft), draftId: draft.id };
+    }
+    case "finalize":
+      return showing(await finalizeTopUp(stripe, step.id));
+    case "pay":
+      return showing(await payTopUp(stripe, step.id, step.paymentMethod));
+    default:
+      return unreachable(step);
+  }
+}

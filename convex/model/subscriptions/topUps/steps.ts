@@ -1,0 +1,180 @@
+import { literals } from "convex-helpers/validators";
+import { type Infer, v } from "convex/values";
+import { OPEN_GRANTS_MAX } from "../../../../lib/gate/grants";
+import { assert, must } from "../../../../lib/shared/assert";
+import { HOUR_MS, MINUTE_MS, SECOND_MS } from "../../../../lib/shared/durations";
+import { stepToPack } from "../../../../lib/stripe/attach";
+import type { Consent } from "../../../../lib/stripe/auto-top-up";
+import { type Pack, packValidator } from "../../../../lib/stripe/purchases";
+import {
+  isPayable,
+  monthStartMs,
+  paidInMonth,
+  type TopUpInvoice,
+  topUpInvoiceValidator,
+  unpaidReason,
+} from "../../../../lib/stripe/top-up-invoices";
+import { internalMutation, type MutationCtx } from "../../../_generated/server";
+import { requirePack } from "../../catalog/packs";
+import { listPlans } from "../../catalog/plans";
+import { activeGrants, findGrant } from "../../gate/grants";
+import { prepaidBalance } from "../../gate/lowBalance";
+import { GateState } from "../../gate/state";
+import type { TopUpRule } from "../../gate/topUpTrigger";
+import { pauseRule, stopRule } from "../../providers/stripe/topUpRules";
+import { readSettings } from "../../records/settings";
+import { ACTOR } from "../customer";
+import { readShopper } from "../requests";
+import { followPack } from "./consent";
+import { ticketValidator } from "./queue";
+
+export const experimental_reuseContext = true;
+
+/** Chooses each step of a run from Stripe's invoices and the rule as it is now. So a stop holds until the last request. */
+
+/** A step must end before the lease does. The longest makes three requests of at most ten seconds. */
+const STEP_MS = 40 * SECOND_MS;
+/** How long the gate asks for no top-up after the customer was found unable to buy one. */
+const QUIET_MS = 10 * MINUTE_MS;
+
+const stepValidator = v.union(
+  v.object({ kind: literals("done", "interrupted") }),
+  v.object({ kind: literals("grant", "discard", "void", "finalize"), id: v.string() }),
+  v.object({ kind: v.literal("pay"), id: v.string(), paymentMethod: v.string() }),
+  v.object({
+    kind: v.literal("draft"),
+    consentId: v.string(),
+    pack: packValidator,
+    automaticTax: v.boolean(),
+  }),
+);
+export type Step = Infer<typeof stepValidator>;
+
+const seenValidator = v.object({
+  /** The time of the last consent or stop, as Stripe has it. */
+  decidedAtMs: v.number(),
+  invoices: v.array(topUpInvoiceValidator),
+  /** The paid invoices that this run has applied. */
+  appliedIds: v.array(v.string()),
+  /** The draft that this run has created and checked. No other is ever finalized. */
+  draftId: v.optional(v.string()),
+});
+export type Seen = Infer<typeof seenValidator>;
+
+export const next = internalMutation({
+  args: { ticket: ticketValidator, seen: seenValidator },
+  returns: stepValidator,
+  handler: async (ctx, { ticket, seen }): Promise<Step> => {
+    const [stored, nowMs] = [await ctx.db.get(ticket.ruleId), Date.now()];
+    const isCurrent = stored?.number === ticket.number && stored.decidedAtMs === ticket.decidedAtMs;
+    if (!isCurrent || nowMs + STEP_MS > (stored.leasedUntilMs ?? 0)) return { kind: "interrupted" };
+    const { invoices, appliedIds, draftId } = seen;
+    for (const { id, status } of invoices) {
+      if (status !== "paid" || (await findGrant(ctx, stored.accountId, id)) !== null) continue;
+      if (!appliedIds.includes(id)) return { kind: "grant", id };
+      // A deleted customer gets a review instead of a grant.
+      assert(
+        stored.stopReason !== undefined || stored.consent === undefined,
+        `the paid top-up ${id} has no grant`,
+      );
+    }
+
+    const rule = await followInvoices(ctx, stored, seen, nowMs);
+    const consent = rule.stopReason === undefined ? rule.consent : undefined;
+    const outdated = invoices.find((each) => isPayable(each) && each.consentId !== consent?.sessionId);
+    if (outdated !== undefined) return { kind: "void", id: outdated.id };
+    const pack = consent === undefined ? null : await packToBuy(ctx, rule, consent, nowMs);
+    const open = invoices.find(isPayable);
+    const unwanted = invoices.find(
+      ({ id, status }) => status === "draft" && (id !== draftId || pack === null),
+    );
+    if (unwanted !== undefined) return { kind: "discard", id: unwanted.id };
+    if (consent === undefined || pack === null) return { kind: "done" };
+    if (open !== undefined) return { kind: "pay", id: open.id, paymentMethod: consent.paymentMethod };
+    const draft = invoices.find(({ status }) => status === "draft");
+    if (draft !== undefined) return { kind: "finalize", id: draft.id };
+    const { automaticTax } = (await readSettings(ctx)).checkout;
+    return { kind: "draft", consentId: consent.sessionId, pack, automaticTax };
+  },
+});
+
+/** Brings the rule to what Stripe shows, and returns it as stored. */
+async function followInvoices(
+  ctx: MutationCtx,
+  stored: TopUpRule,
+  { invoices, decidedAtMs }: Seen,
+  nowMs: number,
+): Promise<TopUpRule> {
+  const paid = paidInMonth(invoices, nowMs);
+  const unsettled = invoices.filter((each) => isPayable(each) || each.status === "draft");
+  const counts = {
+    bought: { monthMs: monthStartMs(nowMs), count: paid.length },
+    listFromMs: Math.min(nowMs - HOUR_MS, ...[...paid, ...unsettled].map(({ createdAtMs }) => createdAtMs)),
+  };
+  await ctx.db.patch(stored._id, counts);
+  const rule = await followPack(ctx, { ...stored, ...counts }, nowMs);
+  const { consent } = rule;
+  if (consent === undefined || rule.stopReason !== undefined) return rule;
+  // A restore has lost a stop or a newer consent. If it is a consent, its event can still turn the rule on again.
+  if (decidedAtMs > rule.decidedAtMs)
+    return await stopRule(
+      ctx,
+      rule,
+      { reason: "requested", actor: ACTOR, decidedAtMs: decidedAtMs - 1 },
+      nowMs,
+    );
+  const own = invoices.filter(({ consentId }) => consentId === consent.sessionId);
+  // Another invoice would retry the card that failed.
+  if (own.some(({ status }) => status === "void"))
+    return await stopRule(ctx, rule, { reason: "invoice_voided", actor: ACTOR }, nowMs);
+  return await followUnpaid(ctx, rule, consent, own.filter(isPayable), nowMs);
+}
+
+async function followUnpaid(
+  ctx: MutationCtx,
+  rule: TopUpRule,
+  consent: Consent,
+  open: readonly TopUpInvoice[],
+  nowMs: number,
+): Promise<TopUpRule> {
+  if (open.some(({ id }) => id === rule.unpaid?.invoiceId)) return rule;
+  for (const invoice of open) {
+    const reason = unpaidReason(invoice, consent);
+    if (reason !== null)
+      return await pauseRule(
+        ctx,
+        rule,
+        { unpaid: { invoiceId: invoice.id, url: invoice.url, reason } },
+        nowMs,
+      );
+  }
+  if (rule.unpaid !== undefined) await ctx.db.patch(rule._id, { unpaid: undefined });
+  return { ...rule, unpaid: undefined };
+}
+
+/** Checks the trigger again. If nothing is to be bought, it ends the need and returns null. */
+async function packToBuy(
+  ctx: MutationCtx,
+  rule: TopUpRule,
+  consent: Consent,
+  nowMs: number,
+): Promise<Pack | null> {
+  const { _id, accountId, need, bought } = rule;
+  if (need === undefined) return null;
+  const drop = (fields: Partial<TopUpRule> = {}): Promise<null> =>
+    ctx.db.patch(_id, { need: undefined, ...fields }).then(() => null);
+  if (nowMs >= need.untilMs || (rule.unpaid ?? rule.packChangedAtMs) !== undefined) return await drop();
+  const state = new GateState(
+    ctx,
+    must(await ctx.db.get(accountId), `account ${accountId} is missing`),
+    nowMs,
+  );
+  const pack = await requirePack(ctx, consent.pack.key);
+  if ((await prepaidBalance(state, pack.feature)) >= need.belowUnits) return await drop();
+  const isSold = stepToPack(await readShopper(ctx, state, await listPlans(ctx)), pack).kind === "checkout";
+  if (!isSold || (await activeGrants(state, pack.feature)).length >= OPEN_GRANTS_MAX)
+    return await drop({ quietUntilMs: nowMs + QUIET_MS });
+  if (must(bought, "the month was not counted").count < consent.maxPerMonth) return pack;
+  await pauseRule(ctx, rule, { fullMonthMs: monthStartMs(nowMs) }, nowMs);
+  return null;
+}
