@@ -111,6 +111,7 @@ import type * as model_catalog_planWrites from "../model/catalog/planWrites.js";
 import type * as model_catalog_plans from "../model/catalog/plans.js";
 import type * as model_catalog_pricing from "../model/catalog/pricing.js";
 import type * as model_catalog_recentFees from "../model/catalog/recentFees.js";
+import type * as model_catalog_yearlyPlans from "../model/catalog/yearlyPlans.js";
 import type * as model_customers_changeEffects from "../model/customers/changeEffects.js";
 import type * as model_customers_changeWarnings from "../model/customers/changeWarnings.js";
 import type * as model_customers_collector from "../model/customers/collector.js";
@@ -129,6 +130,7 @@ import type * as model_customers_state from "../model/customers/state.js";
 import type * as model_customers_stripeRules from "../model/customers/stripeRules.js";
 import type * as model_customers_subscriberPrices from "../model/customers/subscriberPrices.js";
 import type * as model_customers_subscription from "../model/customers/subscription.js";
+import type * as model_customers_yearlyTerm from "../model/customers/yearlyTerm.js";
 import type * as model_dashboard_changes from "../model/dashboard/changes.js";
 import type * as model_dashboard_customerList from "../model/dashboard/customerList.js";
 import type * as model_dashboard_figures from "../model/dashboard/figures.js";
@@ -343,6 +345,7 @@ import type * as model_subscriptions_topUps_queue from "../model/subscriptions/t
 import type * as model_subscriptions_topUps_run from "../model/subscriptions/topUps/run.js";
 import type * as model_subscriptions_topUps_steps from "../model/subscriptions/topUps/steps.js";
 import type * as model_subscriptions_unfinished from "../model/subscriptions/unfinished.js";
+import type * as model_subscriptions_unusedYear from "../model/subscriptions/unusedYear.js";
 import type * as model_terms_allowance from "../model/terms/allowance.js";
 import type * as model_terms_fees from "../model/terms/fees.js";
 import type * as model_terms_history from "../model/terms/history.js";
@@ -520,6 +523,7 @@ declare const fullApi: ApiFromModules<{
   "model/catalog/plans": typeof model_catalog_plans;
   "model/catalog/pricing": typeof model_catalog_pricing;
   "model/catalog/recentFees": typeof model_catalog_recentFees;
+  "model/catalog/yearlyPlans": typeof model_catalog_yearlyPlans;
   "model/customers/changeEffects": typeof model_customers_changeEffects;
   "model/customers/changeWarnings": typeof model_customers_changeWarnings;
   "model/customers/collector": typeof model_customers_collector;
@@ -538,6 +542,7 @@ declare const fullApi: ApiFromModules<{
   "model/customers/stripeRules": typeof model_customers_stripeRules;
   "model/customers/subscriberPrices": typeof model_customers_subscriberPrices;
   "model/customers/subscription": typeof model_customers_subscription;
+  "model/customers/yearlyTerm": typeof model_customers_yearlyTerm;
   "model/dashboard/changes": typeof model_dashboard_changes;
   "model/dashboard/customerList": typeof model_dashboard_customerList;
   "model/dashboard/figures": typeof model_dashboard_figures;
@@ -752,6 +757,7 @@ declare const fullApi: ApiFromModules<{
   "model/subscriptions/topUps/run": typeof model_subscriptions_topUps_run;
   "model/subscriptions/topUps/steps": typeof model_subscriptions_topUps_steps;
   "model/subscriptions/unfinished": typeof model_subscriptions_unfinished;
+  "model/subscriptions/unusedYear": typeof model_subscriptions_unusedYear;
   "model/terms/allowance": typeof model_terms_allowance;
   "model/terms/fees": typeof model_terms_fees;
   "model/terms/history": typeof model_terms_history;

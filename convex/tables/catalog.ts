@@ -8,7 +8,7 @@ import { replacedValidator } from "../../lib/pricing/substitution";
 import { RULESET } from "../../lib/pricing/timeline";
 import { packValidator } from "../../lib/stripe/purchases";
 
-import { feeLineValidator } from "../../lib/pricing/fees";
+import { feeLineValidator } from "../../lib/pricing/fee-lines";
 import { storedModelValidator } from "../../lib/gateway/model";
 import {
   billedLineFields,

@@ -123,6 +123,8 @@ export const operationTables = {
     ),
     /** Set when it joins or leaves a plan that has had a fee, or gets an adjustment: it can owe money without usage. */
     hadFee: v.optional(v.literal(true)),
+    /** Set when it gets a yearly plan, now or as its next plan. Other customers need no read of their plan for a term. */
+    hadYearlyFee: v.optional(v.literal(true)),
     /** When its own limits, included units or caps last changed. */
     termsSinceMs: v.optional(v.number()),
     /** The customer's own settings, which override the plan's. */
@@ -148,7 +150,9 @@ export const operationTables = {
     cycleAnchorMs: v.number(),
     cycleAnchorSource: anchorSourceValidator,
     /** `Restart` of lib/billing/cycle.ts, oldest first. */
-    cycleRestarts: v.optional(v.array(v.object({ atMs: v.number(), anchorMs: v.number() }))),
+    cycleRestarts: v.optional(
+      v.array(v.object({ atMs: v.number(), anchorMs: v.number(), isAtBorder: v.optional(v.literal(true)) })),
+    ),
     /** Set by the first job. From then on only a restart moves the anchor. */
     cycleAnchorFrozenAtMs: v.union(v.number(), v.null()),
     /** When the provider last listed no agreement in force; left out while it never did. Written by agreements.ts. */

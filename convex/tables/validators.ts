@@ -107,6 +107,7 @@ export const purchaseResultValidator = v.object({
     v.literal("checkout"),
     v.literal("payment_required"),
     v.literal("changed"),
+    v.literal("scheduled"),
     v.literal("pending"),
   ),
   url: v.union(v.string(), v.null()),

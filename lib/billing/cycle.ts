@@ -25,6 +25,8 @@ export interface Cycle {
 export interface Restart {
   readonly atMs: number;
   readonly anchorMs: number;
+  /** The cycle ended there anyway, so only the anchor changed and no cycle was added. */
+  readonly isAtBorder?: true;
 }
 
 /** An account, or only an anchor. A null anchor means calendar months. */
@@ -110,12 +112,13 @@ function cyclesIn(schedule: Schedule, year: number, month: number): Cycle[] {
   const spans: Omit<Cycle, "name">[] = [];
   for (let index = 0; index <= restarts.length; index += 1) {
     const fromMs = restarts[index - 1]?.atMs ?? -Infinity;
-    const { atMs: untilMs = Infinity, anchorMs = anchorOf(schedule) } = restarts[index] ?? {};
+    const { atMs: untilMs = Infinity, anchorMs = anchorOf(schedule), isAtBorder } = restarts[index] ?? {};
     if (fromMs > lastMs || untilMs < firstMs) continue;
     if (fromMs >= firstMs)
       spans.push({ startMs: fromMs, endMs: Math.min(untilMs, cycleAt(anchorMs, fromMs).endMs) });
     const { startMs, endMs } = cycleOf(rhythmOf(anchorMs), year, month);
-    if (startMs > fromMs && startMs <= untilMs) spans.push({ startMs, endMs: Math.min(untilMs, endMs) });
+    if (startMs > fromMs && (isAtBorder ? startMs < untilMs : startMs <= untilMs))
+      spans.push({ startMs, endMs: Math.min(untilMs, endMs) });
   }
   return spans.map((span, index) => ({
     name: index === 0 ? regular.name : `${regular.name}.${index + 1}`,

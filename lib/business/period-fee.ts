@@ -11,6 +11,6 @@ export type PeriodFee = Infer<typeof periodFeeValidator>;
 export function periodFeeOf(subscriber: SubscriberPrices | undefined, seats: number): PeriodFee | null {
   if (!subscriber?.fee) return null;
   const { fee, currency, feeMonths: months } = subscriber;
-  const monthly = monthlyFee({ terms: { limits: {}, fee }, seats });
+  const monthly = monthlyFee({ terms: { fee }, seats });
   return { amount: rounded(times(monthly, months), currency), currency, months };
 }

@@ -36,6 +36,8 @@ export function previewOf(plan: PlanTerms, unitName: UnitName): string {
   const { fee, limits, currency = "" } = plan;
   const money = (amount: string): string =>
     isCurrency(currency) ? formatMoney(amount, currency).replace(/\.0+$/, "") : amount;
+  // Allowances stay monthly under a yearly fee.
+  const monthly = fee?.per === "year" ? " each month" : "";
   const features = new Set(Object.keys({ ...limits, ...plan.prices }));
   const clauses = [...features].map((feature) => {
     const name = unitName(feature);
@@ -58,16 +60,19 @@ export function previewOf(plan: PlanTerms, unitName: UnitName): string {
       included === "" ? (overage ?? Infinity) : Infinity,
     );
     const upTo = limit < Infinity ? `up to ${shortUnits(limit)}` : "";
-    if (included === "" && rule === undefined) return `${upTo || "unlimited"} ${unitAfter(limit, name)}`;
+    if (included === "" && rule === undefined)
+      return `${upTo || "unlimited"} ${unitAfter(limit, name)}${upTo && monthly}`;
     const charge =
       rule !== undefined && `${included === "" ? `${name} at` : "then"} ${ruleText(rule, money)}`;
-    if (included === "") return [charge, upTo].filter(Boolean).join(", ");
+    if (included === "") return [charge, upTo && upTo + monthly].filter(Boolean).join(", ");
     const rollover = cycles ? ` (unused ones roll over for ${formatAmount(cycles, "cycles")})` : "";
     const beyond =
       overage === 0 ? ["no overage"] : [charge, overage && `at most ${shortUnits(overage)} more`];
-    return [`${included} included${rollover}`, ...beyond, upTo].filter(Boolean).join(", ");
+    return [`${included} included${monthly}${rollover}`, ...beyond, upTo].filter(Boolean).join(", ");
   });
-  const start = fee ? `${money(fee.amount)} ${fee.perSeat ? "per seat " : ""}a month` : "No monthly fee";
+  const start = fee
+    ? `${money(fee.amount)} ${fee.perSeat ? "per seat " : ""}a ${fee.per ?? "month"}`
+    : "No monthly fee";
   const caps = (plan.caps ?? []).map((cap) => ` At most ${capText(cap, unitName)}.`);
   return `${[start, clauses.join("; ")].filter(Boolean).join(", ")}.${caps.join("")}`;
 }

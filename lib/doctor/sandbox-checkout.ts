@@ -21,7 +21,7 @@ export async function checkCheckout(run: SandboxRun, meterId: string): Promise<v
     settings: CHECKOUT_DEFAULTS,
   };
   try {
-    onStep({ name: "Checkout for a plan", ...(await opens(run, sellPlan(stripe, checkout, items))) });
+    onStep({ name: "Checkout for a plan", ...(await opens(run, sellPlan(stripe, checkout, { items }))) });
     onStep({ name: "Checkout for a pack", ...(await opens(run, sellPack(stripe, checkout, pack))) });
     onStep({ name: "portal", ...(await opensPortal(run, customer, checkout.successUrl)) });
   } finally {

@@ -83,9 +83,10 @@ export async function createPrice(
   { stripe, name }: SandboxRun,
   cents: number,
   meter?: string,
+  interval: "month" | "year" = "month",
 ): Promise<string> {
   const recurring = {
-    interval: "month",
+    interval,
     ...(meter !== undefined && { usage_type: "metered", meter }),
   } as const;
   return (

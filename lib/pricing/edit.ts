@@ -91,7 +91,10 @@ export function describeDifference({
 export function describeValue(path: string, value: Part): string {
   if (value === null && path.startsWith("limits.")) return "unlimited";
   if (typeof value === "number") return value.toLocaleString("en-US");
-  if (path === "fee" && value) return `${(value as Fee).amount}${(value as Fee).perSeat ? " per seat" : ""}`;
+  if (path === "fee" && value) {
+    const { amount, perSeat, per } = value as Fee;
+    return `${amount}${perSeat ? " per seat" : ""}${per ? ` a ${per}` : ""}`;
+  }
   return value === undefined || value === null ? "none" : JSON.stringify(value);
 }
 

@@ -1,94 +1,43 @@
-import { type Infer, v } from "convex/values";
-import type { Cycle } from "../billing/cycle.ts";
-import { rounded, sum, times, toScaled } from "../billing/money.ts";
-import type { Period, Purchase } from "./timeline.ts";
+import { fromScaled, times, toScaled } from "../billing/money.ts";
+import type { Fee } from "./fields.ts";
 
-export const feeLineValidator = v.object({
-  plan: v.string(),
-  /** Null unless the fee is per seat. */
-  seats: v.union(v.number(), v.null()),
-  fromMs: v.number(),
-  untilMs: v.number(),
-  currency: v.string(),
-  /** What the line adds to the fee of a full month. */
-  monthlyAmount: v.string(),
-  amount: v.string(),
-  interval: v.optional(v.literal("year")),
-});
-export type FeeLine = Infer<typeof feeLineValidator>;
+/* The amount of a fee, and how two fees compare. */
 
-type Priced = Pick<Purchase, "terms" | "seats" | "isTrial">;
-
-/** The fee of a full month. A trial has none. */
-export function monthlyFee(purchase: Priced | null): string {
-  const fee = purchase?.terms?.fee;
-  return fee === undefined || purchase?.isTrial
-    ? "0"
-    : times(fee.amount, fee.perSeat ? (purchase?.seats ?? 1) : 1);
+export interface Priced {
+  readonly terms: { readonly fee?: Fee | null; readonly currency?: string } | null;
+  readonly seats: number;
+  readonly isTrial?: true;
 }
 
-/** Fees in two currencies are both owed in full, so any fee counts as higher than one in another currency. */
-export function hasHigherFee(one: Priced | null, other: Priced): boolean {
-  const isComparable = one?.terms?.currency === other.terms?.currency;
-  return toScaled(monthlyFee(one)) > (isComparable ? toScaled(monthlyFee(other)) : 0n);
+export const isYearly = (terms: Priced["terms"] | undefined): boolean => terms?.fee?.per === "year";
+
+/** How many months one charge of the fee pays for. */
+export const feeMonthsOf = (terms: Priced["terms"] | undefined): number => (isYearly(terms) ? 12 : 1);
+
+/** The fee for all seats, for a full month or year. A trial has none. */
+export function feeFor(purchase: Priced | null): string {
+  const fee = purchase?.terms?.fee;
+  return !fee || purchase.isTrial ? "0" : times(fee.amount, fee.perSeat ? purchase.seats : 1);
+}
+
+/** Undefined unless the fee is yearly. */
+export function yearlyFee(purchase: Priced): string | undefined {
+  return isYearly(purchase.terms) ? feeFor(purchase) : undefined;
+}
+
+export const twelfthOf = (amount: string): string => fromScaled(toScaled(amount) / 12n);
+
+/** The fee of a full month, which is a twelfth of a yearly one. */
+export function monthlyFee(purchase: Priced | null): string {
+  return isYearly(purchase?.terms) ? twelfthOf(feeFor(purchase)) : feeFor(purchase);
 }
 
 /**
- * One line for the first fee and one for each rise, prorated to the end of `month`, the anchor's full period. A fee never
- * falls within a cycle, because an hour on a large plan would then buy its whole allowance.
- *
- * The running total is rounded and not each line, so seats cost the same whether they are added together or one by one.
+ * Fees in two currencies are both owed in full, so any fee counts as higher than one in another currency. The same holds for
+ * a yearly and a monthly fee.
  */
-export function feeLines(periods: readonly Period[], month: Omit<Cycle, "name">): FeeLine[] {
-  const totals = new Map<string, { highest: string; timesMs: string; total: string }>();
-  const [untilMs, monthMs] = [month.endMs, month.endMs - month.startMs];
-  return chargesOf(periods).flatMap(({ period: { fromMs, cause }, plan, currency, billed }) => {
-    const before = totals.get(currency) ?? { highest: "0", timesMs: "0", total: "0" };
-    const highest = monthlyFee(billed);
-    const monthlyAmount = sum([highest, times(before.highest, -1)]);
-    if (toScaled(monthlyAmount) <= 0n) return [];
-    let timesMs = sum([before.timesMs, times(monthlyAmount, untilMs - fromMs)]);
-    let total = rounded(timesMs, currency, 1, monthMs);
-    if (cause?.ruleset === undefined) {
-      total = sum([before.total, rounded(monthlyAmount, currency, untilMs - fromMs, monthMs)]);
-      timesMs = times(total, monthMs);
-    }
-    totals.set(currency, { highest, timesMs, total });
-    const amount = rounded(sum([total, times(before.total, -1)]), currency);
-    const seats = billed.terms?.fee?.perSeat ? billed.seats : null;
-    return {
-      plan,
-      seats,
-      fromMs,
-      untilMs,
-      currency,
-      monthlyAmount,
-      amount,
-      ...(billed.interval && { interval: billed.interval }),
-    };
-  });
-}
-
-interface Charge {
-  readonly period: Period;
-  readonly plan: string;
-  readonly currency: string;
-  readonly billed: Purchase;
-}
-
-/** Fees in two currencies cannot be compared, so an edit of a plan's currency restates its fee, as it does its prices. */
-function chargesOf(periods: readonly Period[]): Charge[] {
-  let charges: Charge[] = [];
-  for (const period of periods) {
-    const { billed } = period;
-    if (!billed?.planKey || billed.isTrial || !billed.terms?.fee || !billed.terms.currency) continue;
-    const { planKey: plan, terms } = billed;
-    const { currency } = billed.terms;
-    if ((charges.findLast((each) => each.plan === plan)?.currency ?? currency) !== currency)
-      charges = charges.map((each) =>
-        each.plan === plan ? { ...each, currency, billed: { ...each.billed, terms } } : each,
-      );
-    charges.push({ period, plan, currency, billed });
-  }
-  return charges;
+export function hasHigherFee(one: Priced | null, other: Priced): boolean {
+  const isComparable =
+    one?.terms?.currency === other.terms?.currency && isYearly(one?.terms) === isYearly(other.terms);
+  return toScaled(feeFor(one)) > (isComparable ? toScaled(feeFor(other)) : 0n);
 }

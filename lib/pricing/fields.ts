@@ -12,8 +12,12 @@ import { checkUnits } from "../shared/units.ts";
 
 export const ROLLOVER_CYCLES_MAX = 12;
 
-/** A plan's monthly fee. */
-export const feeValidator = v.object({ amount: v.string(), perSeat: v.optional(v.boolean()) });
+export const feeValidator = v.object({
+  amount: v.string(),
+  perSeat: v.optional(v.boolean()),
+  /** A request can send "month", which is stored as absent. */
+  per: v.optional(v.union(v.literal("month"), v.literal("year"))),
+});
 export type Fee = Infer<typeof feeValidator>;
 
 /** Units per cycle by feature. Null means unlimited. */
@@ -67,11 +71,7 @@ export const FIELDS = {
     { merge: "record", override: "none" },
     { check: pricesError },
   ),
-  fee: field(
-    feeValidator,
-    { merge: "value", override: "none" },
-    { check: ({ amount }) => (PRICE_PATTERN.test(amount) ? null : `fee.amount ${PRICE_RULE}`) },
-  ),
+  fee: field(feeValidator, { merge: "value", override: "none" }, { check: feeError }),
   /** Units per cycle that are not billed. */
   included: field(unitsValidator, { merge: "record", override: "dated" }, byFeature()),
   includedPerSeat: field(unitsValidator, { merge: "record", override: "none" }, byFeature()),
@@ -168,6 +168,11 @@ export type PlanTerms = ObjectType<typeof planTermsFields> & { priceRevision?: n
 
 export function planTermsOf(plan: PlanTerms): PlanTerms {
   return { ...pickFields(FIELD_NAMES, plan), limits: plan.limits, priceRevision: plan.priceRevision };
+}
+
+function feeError({ amount, per }: Fee): string | null {
+  if (!PRICE_PATTERN.test(amount)) return `fee.amount ${PRICE_RULE}`;
+  return per === "year" && Number(amount) === 0 ? "fee.amount must be above 0 for a yearly fee" : null;
 }
 
 function pricesError(prices: Record<string, Infer<typeof priceRuleValidator>>): string | null {

@@ -27,11 +27,17 @@ export function changeArgs<Name extends FieldName>(
   >;
 }
 
+export const nextPlanValidator = v.object({
+  plan: v.nullable(v.string()),
+  at: v.string(),
+  seats: v.optional(v.number()),
+});
+
 /** The parts of a request for a customer that a correction can restore. */
 export const customerSettingsValidator = v.object({
   plan: v.optional(v.nullable(v.string())),
   seats: v.optional(v.nullable(v.number())),
-  nextPlan: v.optional(v.nullable(v.object({ plan: v.nullable(v.string()), at: v.string() }))),
+  nextPlan: v.optional(v.nullable(nextPlanValidator)),
   ...changeArgs(CUSTOMER_FIELDS),
   limits: v.optional(limitsValidator),
 });

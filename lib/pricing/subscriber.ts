@@ -1,10 +1,12 @@
 import { type Infer, v } from "convex/values";
+import { fromScaled, toScaled } from "../billing/money.ts";
 import { type Price, priceRuleValidator } from "../billing/prices.ts";
 import type { LineKey } from "../ledger/lines.ts";
 import { ownValue } from "../shared/own-value.ts";
 import { isSameValue } from "../shared/same-value.ts";
-import { feeValidator } from "./fields.ts";
-import { type Period, periodAt, type Timeline } from "./timeline.ts";
+import { twelfthOf } from "./fees.ts";
+import { type Fee, feeValidator } from "./fields.ts";
+import { type Period, periodAt, type Purchase, type Timeline } from "./timeline.ts";
 
 /* A Stripe subscriber pays the prices of its subscription, whatever its plan lists today. They change amounts only. */
 
@@ -59,13 +61,29 @@ export function withSubscriberFees(timeline: Timeline, changes: readonly Subscri
         inForce(changes, fromMs, fromMs + 1).findLast(isBilled) ??
         changes.find((each) => isCorrected && each.fromMs > fromMs && isBilled(each)) ??
         {};
-      if (billed === null || subscriber === undefined) return period;
-      const terms = { limits: {}, currency: subscriber.currency, fee: subscriber.fee ?? undefined };
+      const charged = subscriber ?? (billed?.subscribedMeters && listedTwelfth(billed.terms));
+      if (billed === null || charged === undefined) return period;
+      const terms = { limits: {}, currency: charged.currency, fee: charged.fee ?? undefined };
       return {
         ...period,
-        billed: { ...billed, terms, ...(subscriber.feeMonths === 12 && { interval: "year" as const }) },
+        billed: { ...billed, terms, ...(charged.feeMonths === 12 && { interval: "year" as const }) },
       };
     });
+}
+
+/** Until the prices of a yearly subscription have been read, its plan's fee stands in for them. */
+function listedTwelfth(terms: Purchase["terms"]): Omit<SubscriberPrices, "prices"> | undefined {
+  const { fee, currency = "" } = terms ?? {};
+  if (fee?.per !== "year") return undefined;
+  return { currency, fee: { amount: twelfthOf(fee.amount), perSeat: fee.perSeat }, feeMonths: 12 };
+}
+
+/** The subscription's fee as a plan would list it. Undefined if it is unknown. */
+export function subscribedFee(subscriber: SubscriberPrices | undefined): Fee | undefined {
+  const { fee, feeMonths } = subscriber ?? {};
+  if (!fee || feeMonths !== 12) return fee ?? undefined;
+  // The stored twelfth is cut off after its last decimal place. Rounding up in the last two places restores the amount.
+  return { ...fee, amount: fromScaled(((toScaled(fee.amount) * 12n + 99n) / 100n) * 100n), per: "year" };
 }
 
 /**

@@ -144,6 +144,15 @@ export const STRIPE_KINDS = {
     describe: describeDiscarded,
     identity: (facts) => (facts.cause === "job" ? undefined : [facts.cycle, facts.usage]),
   }),
+  stripe_year_unused: kind<{ subscriptionId: string; status: string; amount: string; paidUntil: string }>({
+    name: "Paid year ended early",
+    about:
+      "The customer lost its plan within a year that it has paid for. Refund the unused part or subscribe it again, unless you already have. If an unpaid invoice for usage caused this, set Stripe to leave subscriptions past due when all retries fail.",
+    describe: ({ subscriptionId, status, amount, paidUntil }) =>
+      `The subscription ${subscriptionId} is ${status}, but its fee was paid until ${paidUntil}. The unused part is ${amount}, before discounts and taxes.`,
+    identity: ({ paidUntil }) => paidUntil,
+    withdrawal: REPAIRED,
+  }),
   stripe_purchase_unsettled: kind<UnsettledFacts>({
     name: "Purchase to settle",
     about:
@@ -162,9 +171,9 @@ export const STRIPE_KINDS = {
   stripe_upgrade_unfinished: kind<{ subscriptionId: string; planKey: string | null }>({
     name: "Upgrade not finished",
     about:
-      "The customer has paid for its new plan, but Stripe still bills its usage at the old prices. The inbox shows the error. Correct it, then replay the event.",
+      "The customer has paid for its new plan, but Stripe does not bill its usage at the prices of that plan yet. The inbox shows the error. Correct it, then replay the event.",
     describe: ({ subscriptionId, planKey }) =>
-      `The subscription ${subscriptionId} has the fee of ${planKey}, but still the usage prices of its previous plan.`,
+      `The subscription ${subscriptionId} has the fee of ${planKey}, but not its usage prices.`,
     withdrawal: REPAIRED,
   }),
   stripe_invoice_differs: kind<{ explanation: string; url: string }>({

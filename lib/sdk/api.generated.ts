@@ -895,6 +895,10 @@ export interface Operations {
          * Set if the line is a twelfth of a yearly fee in Stripe
          */
         interval?: "year";
+        /**
+         * Set if the line is a yearly fee, which pays until untilMs
+         */
+        per?: "year";
       }[];
       /**
        * Credits and charges that you added, oldest first
@@ -1148,9 +1152,13 @@ export interface Operations {
          */
         plan: string | null;
         /**
-         * An ISO 8601 time. A request can also send "cycle_end", and a past time means now
+         * An ISO 8601 time. A request can also send "cycle_end", or "term_end" under a yearly fee. A past time means now
          */
         at: string;
+        /**
+         * The seats from then on. By default, they stay
+         */
+        seats?: number;
       } | null;
       /**
        * Defaults to 1
@@ -1472,9 +1480,13 @@ export interface Operations {
          */
         plan: string | null;
         /**
-         * An ISO 8601 time. A request can also send "cycle_end", and a past time means now
+         * An ISO 8601 time. A request can also send "cycle_end", or "term_end" under a yearly fee. A past time means now
          */
         at: string;
+        /**
+         * The seats from then on. By default, they stay
+         */
+        seats?: number;
       } | null;
       /**
        * Defaults to 1
@@ -1707,11 +1719,11 @@ export interface Operations {
          */
         plan: string | null;
         /**
-         * An ISO 8601 time. A request can also send "cycle_end", and a past time means now
+         * An ISO 8601 time. A request can also send "cycle_end", or "term_end" under a yearly fee. A past time means now
          */
         at: string;
         /**
-         * Present if a Stripe subscription changes its seats then
+         * The seats from then on. By default, they stay
          */
         seats?: number;
       } | null;
@@ -1824,11 +1836,11 @@ export interface Operations {
          */
         plan: string | null;
         /**
-         * An ISO 8601 time. A request can also send "cycle_end", and a past time means now
+         * An ISO 8601 time. A request can also send "cycle_end", or "term_end" under a yearly fee. A past time means now
          */
         at: string;
         /**
-         * Present if a Stripe subscription changes its seats then
+         * The seats from then on. By default, they stay
          */
         seats?: number;
       } | null;
@@ -1989,6 +2001,17 @@ export interface Operations {
           currency: string;
           months: number;
         } | null;
+        /**
+         * When a yearly fee renews
+         */
+        termEndMs?: number;
+        /**
+         * A scheduled change of plan
+         */
+        change?: {
+          planName: string;
+          atMs: number;
+        };
       };
       /**
        * What is left to pay on overdue Stripe invoices, by currency
@@ -2286,6 +2309,10 @@ export interface Operations {
          * Set if the line is a twelfth of a yearly fee in Stripe
          */
         interval?: "year";
+        /**
+         * Set if the line is a yearly fee, which pays until untilMs
+         */
+        per?: "year";
       }[];
       /**
        * Credits and charges that you added, oldest first
@@ -2457,10 +2484,14 @@ export interface Operations {
           currency?: string;
           fee?: {
             /**
-             * Per month, in the plan's currency
+             * In the plan's currency
              */
             amount: string;
             perSeat?: boolean;
+            /**
+             * Defaults to "month", which responses omit. Included units and usage stay monthly under a yearly fee
+             */
+            per?: "month" | "year";
           };
           /**
            * By feature: the price of one unit in the main unit of the currency ("0.002"), a package or tiers. Use "0" for free; an omitted price is unknown
@@ -2548,9 +2579,21 @@ export interface Operations {
         };
         seats: number;
         /**
-         * The fee for all seats
+         * The fee for all seats. A yearly fee is shown as a twelfth
          */
         monthlyAmount: string;
+        /**
+         * The fee for all seats, if it is yearly
+         */
+        yearlyAmount?: string;
+        /**
+         * An ISO 8601 time. A change between a monthly and a yearly plan waits until then
+         */
+        wouldStartAt?: string;
+        /**
+         * Choosing the current plan undoes such a change
+         */
+        isCurrent?: true;
         /**
          * Buying it charges the saved payment method, without Checkout
          */
@@ -2603,9 +2646,9 @@ export interface Operations {
     };
     output: {
       /**
-       * The customer pays at url for the first two. pending: Stripe applies the change later
+       * The customer pays at url for the first two. scheduled: it applies at wouldStartAt. pending: Stripe applies the change later
        */
-      outcome: "checkout" | "payment_required" | "changed" | "pending";
+      outcome: "checkout" | "payment_required" | "changed" | "scheduled" | "pending";
       url: string | null;
     };
   };
@@ -2816,14 +2859,18 @@ export interface Operations {
         [k: string]: number;
       } | null;
       /**
-       * A monthly fee. If omitted, it is unchanged; null clears it
+       * A monthly or yearly fee. If omitted, it is unchanged; null clears it
        */
       fee?: {
         /**
-         * Per month, in the plan's currency
+         * In the plan's currency
          */
         amount: string;
         perSeat?: boolean;
+        /**
+         * Defaults to "month", which responses omit. Included units and usage stay monthly under a yearly fee
+         */
+        per?: "month" | "year";
       } | null;
       /**
        * Added to included for each seat. If omitted, it is unchanged; null clears it
@@ -2919,10 +2966,14 @@ export interface Operations {
         };
         fee?: {
           /**
-           * Per month, in the plan's currency
+           * In the plan's currency
            */
           amount: string;
           perSeat?: boolean;
+          /**
+           * Defaults to "month", which responses omit. Included units and usage stay monthly under a yearly fee
+           */
+          per?: "month" | "year";
         };
         includedPerSeat?: {
           /**
@@ -3184,14 +3235,18 @@ export interface Operations {
         [k: string]: number | null;
       } | null;
       /**
-       * Merged by member, so an omitted perSeat stays. perSeat: false removes it. If omitted, it is unchanged; null clears it
+       * Merged by member, so an omitted perSeat or per stays. perSeat: false removes it. If omitted, it is unchanged; null clears it
        */
       fee?: {
         /**
-         * Per month, in the plan's currency
+         * In the plan's currency
          */
         amount?: string;
         perSeat?: boolean;
+        /**
+         * Defaults to "month", which responses omit. Included units and usage stay monthly under a yearly fee
+         */
+        per?: "month" | "year";
       } | null;
       /**
        * Merged by key. null removes one key's value, or all of them
@@ -3284,10 +3339,14 @@ export interface Operations {
         };
         fee?: {
           /**
-           * Per month, in the plan's currency
+           * In the plan's currency
            */
           amount: string;
           perSeat?: boolean;
+          /**
+           * Defaults to "month", which responses omit. Included units and usage stay monthly under a yearly fee
+           */
+          per?: "month" | "year";
         };
         includedPerSeat?: {
           /**
@@ -3479,10 +3538,14 @@ export interface Operations {
         };
         fee?: {
           /**
-           * Per month, in the plan's currency
+           * In the plan's currency
            */
           amount: string;
           perSeat?: boolean;
+          /**
+           * Defaults to "month", which responses omit. Included units and usage stay monthly under a yearly fee
+           */
+          per?: "month" | "year";
         };
         includedPerSeat?: {
           /**
@@ -3608,10 +3671,14 @@ export interface Operations {
         };
         fee?: {
           /**
-           * Per month, in the plan's currency
+           * In the plan's currency
            */
           amount: string;
           perSeat?: boolean;
+          /**
+           * Defaults to "month", which responses omit. Included units and usage stay monthly under a yearly fee
+           */
+          per?: "month" | "year";
         };
         includedPerSeat?: {
           /**
@@ -4316,14 +4383,18 @@ export interface Operations {
             [k: string]: number;
           } | null;
           /**
-           * A monthly fee. If omitted, it is unchanged; null clears it
+           * A monthly or yearly fee. If omitted, it is unchanged; null clears it
            */
           fee?: {
             /**
-             * Per month, in the plan's currency
+             * In the plan's currency
              */
             amount: string;
             perSeat?: boolean;
+            /**
+             * Defaults to "month", which responses omit. Included units and usage stay monthly under a yearly fee
+             */
+            per?: "month" | "year";
           } | null;
           /**
            * Added to included for each seat. If omitted, it is unchanged; null clears it
@@ -4785,6 +4856,11 @@ export interface Operations {
          * The new fee for all seats. A yearly fee is shown as a twelfth
          */
         monthlyAmount: string | null;
+        previousYearlyAmount?: string;
+        /**
+         * The new fee for all seats, if it is yearly
+         */
+        yearlyAmount?: string;
         /**
          * What the saved payment method is charged at once
          */
@@ -4901,7 +4977,7 @@ export interface Operations {
         } | null;
         description: string | null;
         /**
-         * A free plan or a lower fee is a downgrade. Without a plan, every plan is an upgrade
+         * A free plan or a lower fee per month is a downgrade. Without a plan, every plan is an upgrade
          */
         relation: "current" | "upgrade" | "downgrade";
         /**
@@ -4911,9 +4987,17 @@ export interface Operations {
         seats: number;
         currency: string | null;
         /**
-         * The fee for all seats
+         * The fee for all seats. A yearly fee is shown as a twelfth
          */
         monthlyAmount: string;
+        /**
+         * The fee for all seats, if it is yearly
+         */
+        yearlyAmount: string | null;
+        /**
+         * An ISO 8601 time, if choosing this plan would schedule it for the end of the paid period
+         */
+        wouldStartAt: string | null;
         /**
          * What a subscriber's upgrade charges at once, without taxes or discounts
          */
@@ -7810,6 +7894,10 @@ export interface CustomerStatement {
      * Set if the line is a twelfth of a yearly fee in Stripe
      */
     interval?: "year";
+    /**
+     * Set if the line is a yearly fee, which pays until untilMs
+     */
+    per?: "year";
   }[];
   /**
    * Credits and charges that you added, oldest first
@@ -7995,14 +8083,18 @@ export interface Customer {
      */
     plan: string | null;
     /**
-     * An ISO 8601 time. A request can also send "cycle_end", and a past time means now
+     * An ISO 8601 time. A request can also send "cycle_end", or "term_end" under a yearly fee. A past time means now
      */
     at: string;
     /**
-     * Present if a Stripe subscription changes its seats then
+     * The seats from then on. By default, they stay
      */
     seats?: number;
   } | null;
+  /**
+   * When the yearly fee renews. Present on a yearly plan
+   */
+  termEndMs?: number;
   seats: number;
   /**
    * The customer's own limits, which override the plan's
@@ -8081,6 +8173,9 @@ export interface Customer {
      * active, trialing or past_due
      */
     status: string;
+    /**
+     * The next invoice. With monthly usage, that is before a yearly fee renews
+     */
     periodEndMs: number;
     cancelAtMs: number | null;
   };

@@ -57,6 +57,7 @@ interface AnnouncedStatement extends Bill {
     currency: string;
     monthlyAmount: string;
     interval?: "year";
+    per?: "year";
     amount: string;
   }[];
 }

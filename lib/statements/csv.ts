@@ -1,7 +1,7 @@
 import { type Cell, csvRow } from "../shared/csv.ts";
 import type { Adjustment } from "../billing/adjustments.ts";
 import type { Cycle } from "../billing/cycle.ts";
-import type { FeeLine } from "../pricing/fees.ts";
+import type { FeeLine } from "../pricing/fee-lines.ts";
 
 /** Statements as CSV, for the API and the dashboard's export. */
 

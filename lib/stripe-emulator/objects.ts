@@ -88,6 +88,7 @@ export interface Phase {
   items: { price: string; quantity?: number; discounts: { discount: string }[] }[];
   discounts: { discount: string }[];
   automatic_tax?: { enabled: boolean };
+  billing_cycle_anchor?: "phase_start";
   metadata: Metadata;
   proration_behavior: "none" | "create_prorations";
 }

@@ -53,7 +53,8 @@ function checkoutPage(stripe: StripeEmulator, id: string): Page {
   return {
     title: "Checkout",
     main: html`<p>${trialDays ? `Starts with a ${trialDays}-day trial.` : "No card is needed."}</p>
-      ${bill(goodsOf(stripe, params), total, currency)}`,
+      ${bill(goodsOf(stripe, params), total, currency)}
+      ${params.custom_text ? html`<p>${params.custom_text.submit.message}</p>` : NOTHING}`,
     buttons: { [`Pay ${money(total, currency)}`]: () => stripe.complete(id) },
     nextUrl: next.href,
     // The success page can redirect again, for example to a sign-in page.
@@ -83,7 +84,7 @@ function invoicePage(stripe: StripeEmulator, id: string): Page {
 function summaryOf(subscription: Subscription): Html {
   const { items, status, cancel_at: cancelAt } = subscription;
   const next =
-    cancelAt === null ? `Renews on ${day(periodEnd(subscription, "min"))}` : `Ends on ${day(cancelAt)}`;
+    cancelAt === null ? `Renews on ${day(periodEnd(subscription, "max"))}` : `Ends on ${day(cancelAt)}`;
   return html`<p class="card">
     ${items.data.map(({ price }) => nameOf(price)).join(", ")} (${status}). ${next}.
   </p>`;

@@ -84,6 +84,7 @@ export const scheduleParams = optional({
   phases: arrayOf(
     optional({
       automatic_tax: toggle,
+      billing_cycle_anchor: z.literal("phase_start"),
       discounts,
       duration: interval,
       end_date: integer,

@@ -127,6 +127,13 @@ export function enterPhase(account: Account, schedule: Schedule, phase: Phase, i
     ...kept,
     ...dropped.map(({ id }) => ({ id, deleted: true })),
   ]);
+  // Flexible mode keeps the anchor, so a longer interval joins the period that is already running.
+  for (const item of without(after, before).filter(({ price }) => isRenewal && !isMetered(price)))
+    item.current_period_start = periodAt(
+      subscription.billing_cycle_anchor,
+      item.price.recurring,
+      account.now(),
+    ).start;
   const isMidPeriod = (item: Item): boolean => !isRenewal || item.current_period_start !== account.now();
   const [removed, added] = [without(before, after), without(after, before)];
   if (removed.length + added.length > 0) discardPendingUpdate(account, subscription);

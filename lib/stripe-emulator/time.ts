@@ -74,8 +74,12 @@ function endDraft(account: Account, invoice: Invoice): void {
 /** Ends a period, a phase or both. A renewal bills the last period's usage and the next period's fees. */
 function advance(account: Account, subscription: Subscription): void {
   const now = account.now();
-  const { billing_cycle_anchor: anchor, items, schedule } = subscription;
-  const ended = items.data.filter((item) => item.current_period_end === now);
+  const { items, schedule } = subscription;
+  const isPhaseEnd = schedule?.current_phase.end_date === now;
+  const phase = isPhaseEnd ? schedule.phases.find(({ start_date: start }) => start === now) : undefined;
+  if (phase?.billing_cycle_anchor) subscription.billing_cycle_anchor = now;
+  const { billing_cycle_anchor: anchor } = subscription;
+  const ended = items.data.filter((item) => item.current_period_end === now || phase?.billing_cycle_anchor);
   const isRenewal = ended.length > 0;
   const usage = closingUsage(account, subscription, ended);
   items.data = items.data.map((item) =>
@@ -89,8 +93,7 @@ function advance(account: Account, subscription: Subscription): void {
       : item,
   );
   if (isRenewal && subscription.status === "trialing") subscription.status = "active";
-  if (schedule?.current_phase.end_date === now) {
-    const phase = schedule.phases.find(({ start_date: start }) => start === now);
+  if (isPhaseEnd) {
     if (phase) enterPhase(account, schedule, phase, isRenewal);
     else releaseSchedule(account, schedule);
   }

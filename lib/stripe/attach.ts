@@ -1,7 +1,9 @@
 import { isFreePlan } from "../billing/prices.ts";
+import { isYearly } from "../pricing/fees.ts";
 import {
   feeOf,
   hasCurrency,
+  hasOtherInterval,
   hasOwnTerms,
   makesUsageFree,
   offerPack,
@@ -103,6 +105,10 @@ export function stepToPlan(chooser: Chooser, plan: Plan, seats: number, allowsTr
 
   if (!isEnding && nextPlan?.plan === plan.key && (nextPlan.seats ?? customer.seats) === seats)
     return { kind: "none" };
+  if (hasOtherInterval(chooser, plan)) {
+    if (subscription.status === "trialing") return refuse("on_trial");
+    return obstacle !== null && isYearly(plan) ? refuse(obstacle) : { kind: "change" };
+  }
   // A change during a trial is immediate and free, and even a plan with a lower fee can allow more usage.
   if (subscription.status === "trialing" && !allowsTrial && (isPurchase || !isSamePlan))
     return refuse("on_trial");

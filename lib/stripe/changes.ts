@@ -1,5 +1,6 @@
 import type { Infer } from "convex/values";
 import type { Stripe } from "stripe";
+import { feeMonthsOf, type Priced } from "../pricing/fees.ts";
 import { must } from "../shared/assert.ts";
 import { checked, dataOf } from "./client.ts";
 import { monthsOf } from "./price-reads.ts";
@@ -18,6 +19,22 @@ export interface Change {
   readonly subscription: Stripe.Subscription;
   readonly own: readonly Stripe.SubscriptionItem[];
   readonly items: readonly Item[];
+  /** The interval of the new fee. By default, it stays. */
+  readonly months?: number;
+}
+
+/** The interval of the present fee. A plan without a fee is monthly. */
+export function paidMonths({ own }: Pick<Change, "own">): number {
+  return Math.max(1, ...own.map(({ price }) => monthsOf(price)));
+}
+
+export function changesInterval(change: Change): boolean {
+  return change.months !== undefined && change.months !== paidMonths(change);
+}
+
+/** Whether a price has the interval that a sync gives it: that of the plan's fee, or a month for usage. */
+export function hasListedInterval(price: Stripe.Price, plan: Priced["terms"]): boolean {
+  return monthsOf(price) === (price.recurring?.meter ? 1 : feeMonthsOf(plan));
 }
 
 export function itemOf({ price, quantity }: Stripe.SubscriptionItem): Item {
@@ -49,7 +66,10 @@ export async function cancelAtPeriodEnd(
 ): Promise<void> {
   // Stripe refuses to cancel a subscription that a schedule manages.
   if (schedule !== null) await checked(stripe.subscriptionSchedules.release(idOf(schedule)));
-  const isMixed = new Set(items.data.map((item) => item.current_period_end)).size > 1;
+  // A yearly fee can get its monthly items after the cancellation.
+  const isMixed =
+    paidMonths({ own: items.data }) > 1 ||
+    new Set(items.data.map((item) => item.current_period_end)).size > 1;
   await checked(
     stripe.subscriptions.update(
       id,
@@ -167,7 +187,7 @@ export async function swapItems(stripe: Stripe, change: Change): Promise<void> {
 /** With a `schedule` in its first phase, one request replaces what follows, so a failure loses nothing. */
 export async function changeAtPeriodEnd(
   stripe: Stripe,
-  { subscription, own, items }: Change,
+  { subscription, own, items, months = paidMonths({ own }) }: Change,
   schedule?: Stripe.SubscriptionSchedule,
 ): Promise<void> {
   const { id, phases } =
@@ -205,10 +225,9 @@ export async function changeAtPeriodEnd(
             ...items.map((item) => phaseItem(item, replacedBy(item, own))),
             ...all.filter((each) => !own.includes(each)).map(unchanged),
           ],
-          duration: {
-            interval: "month",
-            interval_count: Math.max(1, ...own.map(({ price }) => monthsOf(price))),
-          },
+          duration: { interval: "month", interval_count: months },
+          // Otherwise flexible mode keeps the anchor, and charges nothing until its next anniversary.
+          ...(months > paidMonths({ own }) && { billing_cycle_anchor: "phase_start" as const }),
         },
       ],
     }),

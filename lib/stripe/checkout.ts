@@ -6,10 +6,13 @@ import { type Item, withoutMeter } from "./changes.ts";
 import type { CheckoutSettings } from "./checkout-settings.ts";
 import { checked, dataOf } from "./client.ts";
 import { metadataOf, type Pack } from "./purchases.ts";
+import { UPGRADE_MARK } from "./subscriptions.ts";
 
 /* Creates customers and Checkout Sessions at Stripe. */
 
 const BUSY_WAITS_MS = [100, 200, 400, 800, 1600];
+/** Stripe's limit. */
+const CUSTOM_TEXT_MAX = 1200;
 
 export interface Checkout {
   readonly accountId: string;
@@ -43,21 +46,32 @@ export async function createCustomer(
   }
 }
 
+interface PlanSale {
+  readonly items: readonly Item[];
+  readonly trialDays?: number;
+  /** For a plan with a yearly fee. `terms` is the sentence with its usage prices. */
+  readonly yearly?: { readonly planKey: string; readonly terms: string };
+}
+
 /** Only the newest session stays open, so that two browser tabs cannot buy two subscriptions. */
 export async function sellPlan(
   stripe: Stripe,
   checkout: Checkout,
-  items: readonly Item[],
-  trialDays?: number,
+  { items, trialDays, yearly }: PlanSale,
 ): Promise<Session> {
+  // Checkout cannot mix intervals. It sells a yearly fee alone, and the mark makes the next read add the monthly items.
+  const sold = yearly ? items.filter(({ meterId }) => meterId === undefined) : items;
+  const later = sold.length < items.length ? yearly : undefined;
+  const message = `Usage is invoiced each month to the same payment method. ${later?.terms}`;
   const session = await createSession(stripe, checkout, {
     mode: "subscription",
-    line_items: items.map(withoutMeter),
+    line_items: sold.map(withoutMeter),
+    ...(later && { custom_text: { submit: { message: shortened(message) } } }),
     subscription_data: {
       // In classic mode, a change of a metered price drops the usage before it.
       billing_mode: { type: "flexible" },
       trial_period_days: trialDays,
-      metadata: { holdfast_account: checkout.accountId },
+      metadata: { holdfast_account: checkout.accountId, ...(later && { [UPGRADE_MARK]: later.planKey }) },
     },
   });
   const newestFirst = dataOf(
@@ -72,6 +86,12 @@ export async function sellPlan(
     }
   }
   return session;
+}
+
+function shortened(text: string): string {
+  return text.length > CUSTOM_TEXT_MAX
+    ? `${text.slice(0, text.lastIndexOf(" ", CUSTOM_TEXT_MAX - 1))}…`
+    : text;
 }
 
 /** With `consent`, the session also saves the card for automatic top-ups. */

@@ -2,6 +2,7 @@ import { formatMoney } from "../billing/money.ts";
 import { isFreePlan } from "../billing/prices.ts";
 import { blockOf, type FeatureState } from "../business/blocks.ts";
 import { type PlanTerms, previewOf, type UnitName } from "../business/price-sentence.ts";
+import { feeFor } from "../pricing/fees.ts";
 import { formatAmount } from "../shared/unit-text.ts";
 import type { Pack } from "./purchases.ts";
 
@@ -15,14 +16,15 @@ export interface OfferText {
 interface QuotedPlan {
   readonly plan: PlanTerms;
   readonly seats: number;
-  readonly monthlyAmount: string;
   readonly proratedIncluded?: Readonly<Record<string, number>>;
 }
 
-function planPrice({ plan: { currency, fee, prices }, seats, monthlyAmount }: QuotedPlan): string {
-  if (currency === undefined || Number(monthlyAmount) === 0)
+function planPrice({ plan, seats }: QuotedPlan): string {
+  const { currency, fee, prices } = plan;
+  const amount = feeFor({ terms: plan, seats });
+  if (currency === undefined || Number(amount) === 0)
     return isFreePlan({ prices }) ? "Free" : "Pay as you go";
-  return `${formatMoney(monthlyAmount, currency)} a month${fee?.perSeat ? ` for ${formatAmount(seats, "seats")}` : ""}`;
+  return `${formatMoney(amount, currency)} a ${fee?.per ?? "month"}${fee?.perSeat ? ` for ${formatAmount(seats, "seats")}` : ""}`;
 }
 
 export function planText(offer: QuotedPlan, unitOf: UnitName): OfferText {

@@ -1,13 +1,14 @@
 import { type Infer, v } from "convex/values";
-import { type Cycle, cycleAt } from "../billing/cycle.ts";
 import { FEATURE_CLICKS } from "../billing/features.ts";
 import { fromScaled, rounded, times, toScaled } from "../billing/money.ts";
 import { isFreePlan, isZeroPrice, type PriceRule, priceRuleValidator } from "../billing/prices.ts";
 import { effectiveCaps } from "../gate/caps.ts";
 import type { Cap } from "../gate/types.ts";
 import { capValidator } from "../gate/validators.ts";
+import { feeMonthsOf, isYearly, monthlyFee, yearlyFee } from "../pricing/fees.ts";
 import { type Fee, feeValidator } from "../pricing/fields.ts";
-import type { SubscriberPrices } from "../pricing/subscriber.ts";
+import { subscribedFee, type SubscriberPrices } from "../pricing/subscriber.ts";
+import type { Span } from "../pricing/term.ts";
 import { ownValue } from "../shared/own-value.ts";
 import { packError } from "./limits.ts";
 import { type Pack, packValidator } from "./purchases.ts";
@@ -37,6 +38,9 @@ export const planOfferValidator = v.object({
   seats: v.number(),
   /** The fee for all seats. */
   monthlyAmount: v.string(),
+  yearlyAmount: v.optional(v.string()),
+  /** The offer is the current plan, which undoes a scheduled change between monthly and yearly. */
+  isCurrent: v.optional(v.literal(true)),
   /** A subscriber pays with its saved payment method, and others in Checkout. */
   isSubscriptionChange: v.boolean(),
 });
@@ -68,6 +72,8 @@ export interface Plan extends Allowance {
 export interface Shopper {
   readonly currentPlan: Plan | null;
   readonly subscriber?: SubscriberPrices;
+  /** A change from a monthly to a yearly plan is scheduled, or the reverse. */
+  readonly isIntervalChanging?: boolean;
   /** Its unpaid or paused subscriptions. */
   readonly dormantIds: readonly string[];
   /** `limits`, `included`, `maxOverage` and `caps` are its overrides. */
@@ -82,12 +88,33 @@ export interface Shopper {
   };
 }
 
-export const feeOf = (plan: Pick<Plan, "fee"> | null, seats: number): bigint =>
-  toScaled(times(plan?.fee?.amount ?? "0", plan?.fee?.perSeat ? seats : 1));
+/** Offers compare fees per month, also a yearly with a monthly one. */
+export const feeOf = (terms: Pick<Plan, "fee"> | null, seats: number): bigint =>
+  toScaled(monthlyFee({ terms, seats }));
 
 /** The customer's monthly fee, after `toScaled`. A subscriber can pay another fee than its plan lists today. */
 export function paidFee({ currentPlan, subscriber, customer }: Shopper): bigint {
-  return feeOf({ fee: subscriber?.fee ?? currentPlan?.fee }, customer.seats);
+  return feeOf({ fee: subscribedFee(subscriber) ?? currentPlan?.fee }, customer.seats);
+}
+
+/** A subscriber's change between a monthly and a yearly plan waits for the end of the paid period, so nothing is prorated. */
+export function hasOtherInterval({ currentPlan, customer }: Shopper, plan: Plan): boolean {
+  return customer.subscription !== undefined && isYearly(plan) !== isYearly(currentPlan);
+}
+
+/** The current plan with the customer's overrides, at the prices that it subscribed to. */
+export function ownPlan<Each extends Plan>({ customer, subscriber }: Shopper, plan: Each): Each {
+  const prices = Object.entries(subscriber?.prices ?? {}).flatMap(([feature, rule]) =>
+    rule === null ? [] : [[feature, rule] as const],
+  );
+  return {
+    ...plan,
+    limits: { ...plan.limits, ...customer.limits },
+    included: { ...plan.included, ...customer.included },
+    currency: subscriber?.currency ?? plan.currency,
+    fee: subscribedFee(subscriber) ?? plan.fee,
+    prices: { ...plan.prices, ...Object.fromEntries(prices) },
+  };
 }
 
 const isPriced = (plan: Plan | null, feature: string): boolean =>
@@ -126,26 +153,37 @@ export function shownPlan({ customer }: Shopper, plan: Plan): Omit<PlanOffer["pl
   };
 }
 
-export function offerPlan(shopper: Shopper, plan: Plan): PlanOffer | null {
-  const { currentPlan, customer } = shopper;
-  const { key, currency } = plan;
-  const shown = shownPlan(shopper, plan);
-  const { seats } = customer;
-  const isSubscriptionChange = customer.subscription !== undefined;
-  const isSold = !isFreePlan(plan) && (plan.stripePriceIds ?? []).length > 0;
-  if (!isSold || currency === undefined || !hasCurrency(shopper, currency) || !mayChangePlan(shopper))
-    return null;
-  // Stripe counts seats as the quantity of the fee, so any other plan would drop them.
-  if (seats > 1 && feeOf(plan, seats) === feeOf(plan, 1)) return null;
-  if (isSubscriptionChange && key === currentPlan?.key) return null;
-  if (isSubscriptionChange && feeOf(plan, seats) <= paidFee(shopper)) return null;
-  if (makesUsageFree(shopper, plan, seats)) return null;
+export function offerPlan(shopper: Shopper, listed: Plan): PlanOffer | null {
+  const { seats, subscription } = shopper.customer;
+  const isSubscriptionChange = subscription !== undefined;
+  const isCurrent = isSubscriptionChange && listed.key === shopper.currentPlan?.key;
+  const plan = isCurrent ? ownPlan(shopper, listed) : listed;
+  const { currency } = plan;
+  // Stripe's portal cannot cancel while a change is scheduled, so the buyer needs a way to undo it.
+  const isOffered = isCurrent
+    ? shopper.isIntervalChanging === true && subscription.cancelAtMs === null
+    : isUpgrade(shopper, plan);
+  if (!isOffered || currency === undefined) return null;
   return {
-    plan: { ...shown, currency },
+    plan: { ...shownPlan(shopper, plan), currency },
     seats,
     monthlyAmount: fromScaled(feeOf(plan, seats)),
+    yearlyAmount: yearlyFee({ terms: plan, seats }),
+    isCurrent: isCurrent || undefined,
     isSubscriptionChange,
   };
+}
+
+function isUpgrade(shopper: Shopper, plan: Plan): boolean {
+  const { seats, subscription } = shopper.customer;
+  const isSold = !isFreePlan(plan) && (plan.stripePriceIds ?? []).length > 0;
+  if (!isSold || !hasCurrency(shopper, plan.currency ?? "") || !mayChangePlan(shopper)) return false;
+  // Stripe counts seats as the quantity of the fee, so any other plan would drop them.
+  if (seats > 1 && feeOf(plan, seats) === feeOf(plan, 1)) return false;
+  // A year usually costs less per month, but it is no smaller purchase.
+  const startsYear = isYearly(plan) && hasOtherInterval(shopper, plan);
+  if (subscription !== undefined && !startsYear && feeOf(plan, seats) <= paidFee(shopper)) return false;
+  return !makesUsageFree(shopper, plan, seats);
 }
 
 /** Whether the plan gives away a feature that the current one charges for. */
@@ -155,14 +193,15 @@ export function makesUsageFree({ currentPlan }: Shopper, plan: Plan, seats: numb
   );
 }
 
-export function hasOwnTerms({ customer: { limits, included, subscription }, subscriber }: Shopper): boolean {
+export function hasOwnTerms({ customer, currentPlan, subscriber }: Shopper): boolean {
+  const { limits, included, subscription } = customer;
   // Overrides outlast a plan change, so the plan's terms would not be the customer's.
   if (Object.keys({ ...limits, ...included }).length > 0) return true;
-  // A change is priced from a known monthly fee.
+  // A change is priced from a known fee, with the interval that the plan lists.
   return (
     subscription !== undefined &&
     subscriber !== undefined &&
-    (subscriber.fee === null || subscriber.feeMonths !== 1)
+    (subscriber.fee === null || subscriber.feeMonths !== feeMonthsOf(currentPlan))
   );
 }
 
@@ -193,18 +232,6 @@ export function offerPack(shopper: Shopper, pack: Pack): Offer | null {
     ownValue((currentPlan ?? customer).maxOverage, pack.feature) === undefined;
   const isUseless = isUnlimited && !isPriced(currentPlan, pack.feature);
   return hasCurrency(shopper, pack.currency) && !isUseless && packError(pack) === null ? { pack } : null;
-}
-
-type Span = Omit<Cycle, "name">;
-
-/** The period of a fee that is charged every `months` from the anchor. */
-export function feePeriodAt(anchorMs: number, months: number, atMs: number): Span {
-  const monthOf = (ms: number): number => new Date(ms).getUTCFullYear() * 12 + new Date(ms).getUTCMonth();
-  const startIn = (month: number): number =>
-    cycleAt(anchorMs, Date.UTC(Math.floor(month / 12), (month % 12) + 1) - 1).startMs;
-  const current = monthOf(cycleAt(anchorMs, atMs).startMs);
-  const first = monthOf(anchorMs) + Math.floor((current - monthOf(anchorMs)) / months) * months;
-  return { startMs: startIn(first), endMs: startIn(first + months) };
 }
 
 /** What another fee adds from `fromMs` to the end of the fee's period, without taxes or discounts. */

@@ -1,4 +1,5 @@
 import { isZeroPrice, type PriceRule } from "../billing/prices.ts";
+import { feeMonthsOf } from "../pricing/fees.ts";
 import type { Fee } from "../pricing/fields.ts";
 import { toMinor } from "./amounts.ts";
 import { priceErrors } from "./limits.ts";
@@ -33,6 +34,7 @@ export interface PlanPrice {
 /** What decides the amount that a price charges. Amounts are in minor units. */
 export interface Charging {
   readonly currency: string;
+  readonly months: number;
   readonly meter: string | null;
   readonly amount: string | null;
   readonly perUnits: number | null;
@@ -41,11 +43,13 @@ export interface Charging {
 }
 
 export function chargingOf(
-  { currency = "" }: PricedPlan,
-  { rule, meterId }: Omit<PlanPrice, "priceId">,
+  plan: PricedPlan,
+  { feature, rule, meterId }: Omit<PlanPrice, "priceId">,
 ): Charging {
+  const { currency = "" } = plan;
   const none = {
     currency: currency.toLowerCase(),
+    months: feature === null ? feeMonthsOf(plan) : 1,
     meter: meterId ?? null,
     amount: null,
     perUnits: null,
@@ -74,11 +78,15 @@ export function coversPlan(
 ): boolean {
   const keyOf = (rule: PriceRule): string =>
     JSON.stringify(chargingOf(plan, { feature: null, rule, meterId: undefined }));
-  const monthly = known.filter(({ currency, months }) => currency === plan.currency && months === 1);
   const has = (wanted: PriceRule, meter: string | null | undefined): boolean =>
     isZeroPrice(wanted) ||
-    monthly.some(
-      ({ eventName, rule }) => eventName === meter && rule !== null && keyOf(rule) === keyOf(wanted),
+    known.some(
+      ({ currency, months, eventName, rule }) =>
+        currency === plan.currency &&
+        months === (meter === null ? feeMonthsOf(plan) : 1) &&
+        eventName === meter &&
+        rule !== null &&
+        keyOf(rule) === keyOf(wanted),
     );
   return (
     priceErrors(plan).length === 0 &&

@@ -10,21 +10,21 @@ import {
   type PlanPrice,
   type PricedPlan,
 } from "./plan-prices.ts";
+import { monthsOf } from "./price-reads.ts";
 import { idOf } from "./reads.ts";
 import { SUBSCRIBERS_COUNTED_MAX } from "./subscriptions.ts";
 
-/* A plan has one monthly price at Stripe for its fee, and one for each feature that costs money. */
+/* A plan has one price at Stripe for its fee, and a monthly one for each feature that costs money. */
 
 function charges(price: Stripe.Price, wanted: Charging): boolean {
   const { recurring, transform_quantity: packages, tiers = [] } = price;
   const isPlain =
     price.active &&
-    recurring?.interval === "month" &&
-    recurring.interval_count === 1 &&
     packages?.round !== "down" &&
     tiers.every(({ flat_amount_decimal: flat }) => Number(flat?.toString() ?? 0) === 0);
   const found: Charging = {
     currency: price.currency,
+    months: monthsOf(price),
     meter: recurring?.meter ?? null,
     amount: price.unit_amount_decimal?.toString() ?? null,
     perUnits: packages?.divide_by ?? null,
@@ -146,7 +146,10 @@ export async function syncPrice(
       ...amountParams(charging),
       ...(last === undefined ? { product_data: { name } } : { product: idOf(last.product) }),
       currency: charging.currency,
-      recurring: { interval: "month", ...(feature !== null && { usage_type: "metered", meter: meterId }) },
+      recurring: {
+        interval: charging.months === 12 ? "year" : "month",
+        ...(feature !== null && { usage_type: "metered", meter: meterId }),
+      },
       lookup_key: lookupKey,
       transfer_lookup_key: true,
     }),

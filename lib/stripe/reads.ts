@@ -1,5 +1,5 @@
 import type { Stripe } from "stripe";
-import { SECOND_MS } from "../shared/durations.ts";
+import { DAY_MS, SECOND_MS } from "../shared/durations.ts";
 import { consentIn, type PurchaseRead } from "./auto-top-up.ts";
 import { checked, dataOf, isMissing, listActiveMeters } from "./client.ts";
 import { EVENT_TYPES } from "./events.ts";
@@ -44,6 +44,15 @@ export async function listSubscriptions(
   return { subscriptions, hasMore: page.has_more };
 }
 
+/** Whether a schedule is in its last phase, and that is longer than a month. Stripe's portal may not cancel until it ends. */
+export function isSpent(schedule: Stripe.SubscriptionSchedule | undefined): boolean {
+  const { phases = [], current_phase: current, end_behavior: behavior } = schedule ?? {};
+  if (!current || behavior !== "release" || phases.length < 2) return false;
+  return (
+    phases.at(-1)?.end_date === current.end_date && msOf(current.end_date - current.start_date) > 31 * DAY_MS
+  );
+}
+
 function factsOf(subscription: Stripe.Subscription, meters: readonly Stripe.Billing.Meter[]): Subscription {
   const { id, status, cancel_at: cancelAt, ended_at: endedAt, items } = subscription;
   const periodEndMs = msOf(Math.min(...items.data.map((item) => item.current_period_end)));
@@ -70,6 +79,7 @@ function factsOf(subscription: Stripe.Subscription, meters: readonly Stripe.Bill
     upgradeKey: subscription.metadata[UPGRADE_MARK],
     hadTrial: subscription.trial_start !== null || undefined,
     hasPendingUpdate: subscription.pending_update !== null || undefined,
+    hasSpentSchedule: isSpent(schedule) || undefined,
     hasFinalInvoice:
       (invoice?.billing_reason !== "subscription_create" &&
         (invoice?.created ?? 0) >= (endedAt ?? Infinity)) ||

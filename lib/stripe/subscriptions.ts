@@ -31,6 +31,8 @@ export const subscriptionValidator = v.object({
   upgradeKey: v.optional(v.string()),
   hadTrial: v.optional(v.literal(true)),
   hasPendingUpdate: v.optional(v.literal(true)),
+  /** Its schedule has made its last change, but would stay attached for up to a year. */
+  hasSpentSchedule: v.optional(v.literal(true)),
   /** It was invoiced once more when it ended. */
   hasFinalInvoice: v.optional(v.literal(true)),
 });

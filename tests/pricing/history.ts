@@ -1,6 +1,6 @@
 import { sum } from "../../lib/billing/money.ts";
 import { allowanceOf } from "../../lib/pricing/allowance.ts";
-import { feeLines } from "../../lib/pricing/fees.ts";
+import { feeLines } from "../../lib/pricing/fee-lines.ts";
 import type { PlanTerms } from "../../lib/pricing/fields.ts";
 import { type Change, correctedChanges, RULESET, timelineOf } from "../../lib/pricing/timeline.ts";
 import { DAY_MS } from "../../lib/shared/durations.ts";

@@ -297,3 +297,39 @@ test("an upgrade gives the prorated included units that its offer states", async
   await page("POST /portal/purchases", { offerId: offer.id, key: "k" });
   expect(await acme.own("GET /usage")).toMatchObject({ included: { units: 2000 } });
 });
+
+test("a monthly subscriber schedules a year, undoes that, and schedules it again", async () => {
+  const { ok, operator, sell, page, buy, offers, acme, days, link, client } = await open("pro");
+  for (const [key, amount] of [
+    ["pro", "200"],
+    ["max", "800"],
+  ] as const) {
+    await ok(operator(`PUT /plans/${key}-yearly`, { ...PLANS[key], fee: { amount, per: "year" } }));
+    await ok(operator(`POST /plans/${key}-yearly/stripe-sync`));
+  }
+  await sell({ plans: ["pro", "max", "pro-yearly", "max-yearly"], packs: [] });
+  const wouldStartAt = "2026-11-10T12:00:00.000Z";
+  expect((await page("GET /portal/offers")).plans[0]).toMatchObject({
+    yearlyAmount: "200",
+    estimatedCharge: "0.00",
+    wouldStartAt,
+  });
+  const yearly = (await offers())["pro-yearly"];
+  for (const key of ["a", "a"]) expect(await buy(yearly, key)).toMatchObject({ outcome: "scheduled" });
+  expect((await page("GET /portal/usage")).subscription.change).toEqual({
+    planName: "Pro",
+    atMs: Date.parse(wouldStartAt),
+  });
+  expect(Object.keys(await offers())).toEqual(["pro"]);
+  expect(await buy((await offers())["pro"], "b")).toMatchObject({ outcome: "changed" });
+  expect(await acme.get()).toMatchObject({ plan: "pro", nextPlan: null });
+
+  await buy(yearly, "c");
+  await days(32);
+  const later = client(new URL((await link({ allowPurchases: true })).url).hash.slice(1));
+  expect((await later("GET /portal/offers")).plans).toMatchObject([
+    { plan: { key: "pro" }, estimatedCharge: "0.00" },
+    { plan: { key: "max-yearly" }, estimatedCharge: "598.36" },
+    { plan: { key: "max" }, estimatedCharge: "0.00", wouldStartAt: "2027-11-10T12:00:00.000Z" },
+  ]);
+});

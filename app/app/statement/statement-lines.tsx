@@ -4,8 +4,8 @@ import Link from "next/link";
 import type { ReactNode } from "react";
 import type { Statement } from "../../../convex/model/statements/statement.ts";
 import type { Adjustment } from "../../../lib/billing/adjustments.ts";
-import type { FeeLine } from "../../../lib/pricing/fees.ts";
-import { formatMoney, formatTotal, rounded } from "../../../lib/billing/money.ts";
+import type { FeeLine } from "../../../lib/pricing/fee-lines.ts";
+import { formatMoney, formatTotal, rounded, times } from "../../../lib/billing/money.ts";
 import { quotedPrice } from "../../../lib/business/price-per.ts";
 import { largestFirst, sumByKey } from "../../../lib/business/totals.ts";
 import type { Standing } from "../../../lib/ledger/standing.ts";
@@ -168,16 +168,17 @@ function usageItem(line: Line, props: Props): Item {
 }
 
 function feeItem(fee: FeeLine, { statement, nameOfPlan = planName }: Props): Item {
-  const { plan, seats, currency, monthlyAmount, amount } = fee;
-  const isRise = statement.fees.find((each) => each.currency === currency) !== fee;
-  const isProrated = Number(rounded(monthlyAmount, currency)) !== Number(amount);
+  const { plan, seats, currency, monthlyAmount, amount, per } = fee;
+  const isRise = statement.fees.find((each) => each.currency === currency && each.per === per) !== fee;
+  const whole = per ? rounded(times(monthlyAmount, 12), currency) : monthlyAmount;
+  const isProrated = Number(rounded(whole, currency)) !== Number(amount);
   return {
     name: `${isRise ? "Fee increase: " : ""}${nameOfPlan(plan)} plan${seats === null ? "" : `, ${countOf(seats, "seat")}`}`,
     notes: [
-      `${isProrated ? "Prorated from" : "From"} ${formatInstant(fee.fromMs)}`,
+      `${isProrated ? "Prorated from" : "From"} ${formatInstant(fee.fromMs)}${per ? ` until ${formatInstant(fee.untilMs)}` : ""}`,
       fee.interval === "year" && "Billed yearly. Each month shows a twelfth",
     ],
-    price: `${moneyText(monthlyAmount, currency)} a month`,
+    price: `${moneyText(whole, currency)} a ${per ?? "month"}`,
     amount: moneyText(amount, currency),
   };
 }

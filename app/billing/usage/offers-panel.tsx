@@ -9,6 +9,7 @@ import { ownValue } from "../../../lib/shared/own-value.ts";
 import { unitName } from "../../../lib/shared/unit-text.ts";
 import { packText, planText, unbilledText } from "../../../lib/stripe/offer-text.ts";
 import { Button } from "../../components/button.tsx";
+import { formatInstant } from "../../components/format.ts";
 import { Panel } from "../../components/panel.tsx";
 import { NotRead } from "./not-read.tsx";
 import { type Choice, PurchaseDialog } from "./purchase-dialog.tsx";
@@ -18,25 +19,52 @@ type Offers = FunctionReturnType<typeof api.hosted.purchases.offers>;
 
 const AT_CHECKOUT = "You pay on the next page, at Stripe. Nothing is charged before that.";
 
+const INTERVALS = [
+  ["month", "Monthly"],
+  ["year", "Yearly"],
+] as const;
+
+function actionOf(
+  offer: Offers["plans"][number],
+): Pick<Choice, "verb" | "title" | "payment" | "confirm" | "changed"> {
+  const { plan, estimatedCharge, wouldStartAt } = offer;
+  if (offer.isCurrent)
+    return {
+      verb: "Keep",
+      title: `Keep ${plan.name}`,
+      payment: "This cancels the scheduled change of your plan. Nothing is charged now.",
+      confirm: "Keep this plan",
+      changed: "The scheduled change was canceled",
+    };
+  if (wouldStartAt !== undefined)
+    return {
+      verb: "Switch",
+      title: `Switch to ${plan.name}`,
+      payment: `Nothing is charged now. This plan starts on ${formatInstant(Date.parse(wouldStartAt))}, and your saved payment method is then charged its fee. Until then, you can undo the change on this page.`,
+      confirm: "Schedule the change",
+    };
+  return {
+    verb: "Upgrade",
+    title: `Upgrade to ${plan.name}`,
+    payment:
+      estimatedCharge === null
+        ? AT_CHECKOUT
+        : `Your saved payment method is charged now: about ${formatMoney(estimatedCharge, plan.currency)} for the rest of this ${plan.fee?.per ?? "period"}. Taxes and discounts can change that amount. ${unbilledText(offer.unbilledUsage, plan.currency) || "Usage is billed separately."}`,
+    confirm: estimatedCharge === null ? "Continue to payment" : "Pay and upgrade",
+  };
+}
+
 function choicesOf({ plans, packs, featureNames }: Offers, features: readonly FeatureState[]): Choice[] {
   const unitOf = (feature: string): string => unitName(ownValue(featureNames, feature) ?? feature);
   return [
-    ...plans.map((offer): Choice => {
-      const { id, plan, estimatedCharge } = offer;
-      return {
-        id,
-        verb: "Upgrade",
-        title: `Upgrade to ${plan.name}`,
-        name: plan.name,
-        description: plan.description,
-        ...planText(offer, unitOf),
-        payment:
-          estimatedCharge === null
-            ? AT_CHECKOUT
-            : `Your saved payment method is charged now: about ${formatMoney(estimatedCharge, plan.currency)} for the rest of this period. Taxes and discounts can change that amount. ${unbilledText(offer.unbilledUsage, plan.currency) || "Usage is billed separately."}`,
-        confirm: estimatedCharge === null ? "Continue to payment" : "Pay and upgrade",
-      };
-    }),
+    ...plans.map((offer): Choice => ({
+      id: offer.id,
+      name: offer.plan.name,
+      description: offer.plan.description,
+      per: offer.isCurrent ? undefined : (offer.plan.fee?.per ?? "month"),
+      ...planText(offer, unitOf),
+      ...actionOf(offer),
+    })),
     ...packs.map(({ id, pack }): Choice => {
       const state = features.find(({ feature }) => feature === pack.feature);
       return {
@@ -56,18 +84,38 @@ function choicesOf({ plans, packs, featureNames }: Offers, features: readonly Fe
 export function OffersPanel({
   token,
   features,
+  isYearly,
 }: {
   token: string;
+  isYearly: boolean;
   features: readonly FeatureState[];
 }): ReactNode {
   const read = usePortal<Offers>(token, "offers");
   const [chosen, choose] = useState<{ choice: Choice; key: string }>();
+  const [per, setPer] = useState(isYearly ? "year" : "month");
   if (read.kind !== "read") return <NotRead kind={read.kind} what="the upgrades" />;
-  const choices = choicesOf(read.value, features);
+  const all = choicesOf(read.value, features);
+  const hasSwitch = INTERVALS.every(([value]) => all.some((choice) => choice.per === value));
+  const choices = all.filter((choice) => !hasSwitch || (choice.per ?? per) === per);
   return (
     <>
       {choices.length > 0 && (
         <Panel id="offers" title="Upgrades and top-ups">
+          {hasSwitch && (
+            <div role="group" aria-label="Billing interval" className="mb-4 flex gap-2">
+              {INTERVALS.map(([value, label]) => (
+                <Button
+                  key={value}
+                  size="sm"
+                  look={value === per ? "primary" : undefined}
+                  aria-pressed={value === per}
+                  onClick={() => setPer(value)}
+                >
+                  {label}
+                </Button>
+              ))}
+            </div>
+          )}
           <ul className="flex flex-col divide-y divide-line text-sm">
             {choices.map((choice) => (
               <li

@@ -63,7 +63,13 @@ function CustomerUsage({ token }: { token: string }): ReactNode {
       {features.map((feature) => (
         <FeaturePanel key={feature.feature} usage={feature} />
       ))}
-      {allowPurchases && <OffersPanel token={token} features={features} />}
+      {allowPurchases && (
+        <OffersPanel
+          isYearly={usage.value.subscription?.termEndMs !== undefined}
+          token={token}
+          features={features}
+        />
+      )}
       {usage.value.allowBilling && <BillingPanel token={token} />}
       {earlier.length > 0 && (
         <SelectField

@@ -19,10 +19,15 @@ export interface Choice {
   readonly terms: string;
   readonly payment: string;
   readonly confirm: string;
+  /** Of a plan that the switch between monthly and yearly can hide. */
+  readonly per?: "month" | "year";
+  /** The message after a change, if that is no upgrade. */
+  readonly changed?: string;
 }
 
 const RESULTS = {
   changed: ["good", "Your plan was upgraded"],
+  scheduled: ["good", "Your plan change is scheduled"],
   pending: ["info", "Your request was accepted. The plan changes once Stripe applies it"],
   payment_required: ["warn", "The payment did not go through. Your plan changes once the invoice is paid"],
 } as const;
@@ -68,7 +73,7 @@ export function PurchaseDialog(props: {
       {done === undefined ? (
         <p className="text-sm text-muted">{choice.payment}</p>
       ) : (
-        <Notice isNews tone={done[0]} title={done[1]} />
+        <Notice isNews tone={done[0]} title={(done === RESULTS.changed && choice.changed) || done[1]} />
       )}
       <FormError error={typeof result === "string" ? result : null} />
       <DialogActions>

@@ -78,12 +78,12 @@ export function statusOf(
   return { name: notices[0]?.name ?? "Active", tone: notices[0]?.tone ?? "good", notices };
 }
 
-/** A trial with its coming charge, or a cancellation. Null for a subscription that simply renews. */
+/** A trial with its coming charge, a scheduled change or a cancellation. Null for a subscription that simply renews. */
 export function subscriptionNotice(
   { subscription }: Pick<PortalUsage, "subscription">,
   formatTime: FormatTime,
 ): { title: string; text: string } | null {
-  const { trialEndMs = null, cancelAtMs = null, fee = null } = subscription ?? {};
+  const { trialEndMs = null, cancelAtMs = null, fee = null, change } = subscription ?? {};
   const ending = cancelAtMs === null ? null : `Your subscription ends on ${formatTime(cancelAtMs)}`;
   if (trialEndMs !== null && trialEndMs < (cancelAtMs ?? Infinity)) {
     const charge =
@@ -95,6 +95,11 @@ export function subscriptionNotice(
       text: ending === null ? charge : `${charge} ${ending}.`,
     };
   }
+  if (change !== undefined)
+    return {
+      title: `Your plan changes to ${change.planName} on ${formatTime(change.atMs)}`,
+      text: "You keep your current plan until then, and pay the new fee from then on.",
+    };
   if (ending === null) return null;
   const text =
     trialEndMs === null

@@ -25,6 +25,7 @@ export function Summary(props: {
   const statement = read.kind === "read" ? read.value : null;
   const { name, tone, notices } = statusOf(usage, formatInstant);
   const coming = subscriptionNotice(usage, formatInstant);
+  const { termEndMs } = usage.subscription?.trialEndMs === null ? usage.subscription : {};
   return (
     <section
       aria-label="Summary"
@@ -41,7 +42,10 @@ export function Summary(props: {
           {read.kind === "loading" ? <Placeholder /> : amountText(statement)}
         </Figure>
         {usage.plan !== null && (
-          <Figure name="Plan">
+          <Figure
+            name="Plan"
+            note={termEndMs === undefined ? undefined : `Year ends ${formatInstant(termEndMs)}`}
+          >
             <span className="wrap-anywhere">{nameOfPlan(usage.plan)}</span>
           </Figure>
         )}

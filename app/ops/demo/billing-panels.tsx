@@ -53,7 +53,7 @@ export function UpgradePanel({ view }: { view: TourView }): ReactNode {
                 currency && (
                   <option key={key} value={key}>
                     {name}
-                    {fee && `, ${formatMoney(fee.amount, currency)} a month`} ({key})
+                    {fee && `, ${formatMoney(fee.amount, currency)} a ${fee.per ?? "month"}`} ({key})
                   </option>
                 ),
             )}

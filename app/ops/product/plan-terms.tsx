@@ -45,7 +45,9 @@ export function allowanceTexts(plan: LocalPlan, unitName: UnitName): string[] {
 
 export function priceTexts({ prices = {}, currency, fee }: LocalPlan, unitName: UnitName): string[] {
   if (currency === undefined) return [];
-  const fees = fee ? [`${formatMoney(fee.amount, currency)} ${fee.perSeat ? "per seat " : ""}a month`] : [];
+  const fees = fee
+    ? [`${formatMoney(fee.amount, currency)} ${fee.perSeat ? "per seat " : ""}a ${fee.per ?? "month"}`]
+    : [];
   return [
     ...fees,
     ...Object.entries(prices).map(([feature, rule]) => priceText(rule, currency, unitName(feature))),

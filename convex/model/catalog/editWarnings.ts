@@ -1,6 +1,6 @@
 import { monthlyAllowance } from "../../../lib/pricing/allowance";
 import { describeDifference, type Difference, differences } from "../../../lib/pricing/edit";
-import { hasHigherFee } from "../../../lib/pricing/fees";
+import { hasHigherFee, isYearly } from "../../../lib/pricing/fees";
 import type { FieldName, FieldValues, PlanTerms } from "../../../lib/pricing/fields";
 import { SEATS_MAX } from "../../../lib/pricing/seats";
 import type { Doc } from "../../_generated/dataModel";
@@ -122,13 +122,14 @@ function revertedParts(
 }
 
 function isLower(before: FieldValues<"currency" | "fee">, plan: PlanTerms): boolean {
-  const terms = { limits: {}, ...before };
-  return [1, SEATS_MAX].some((seats) => hasHigherFee({ terms, seats }, { terms: plan, seats }));
+  return [1, SEATS_MAX].some((seats) => hasHigherFee({ terms: before, seats }, { terms: plan, seats }));
 }
 
 /** A new currency restates the fee of the open cycle, so nothing stays owed. */
 function loweredFee(before: PlanTerms, plan: PlanTerms): Warning[] {
   if ((plan.fee !== undefined && plan.currency !== before.currency) || !isLower(before, plan)) return [];
+  // Only a plan without customers can change between monthly and yearly.
+  if (isYearly(before) !== isYearly(plan)) return [];
   const message =
     'Customers still owe the higher fee for their open cycle. If it was a mistake, send this edit with "correct": true instead. If you have already saved it, save it again with "correctFee": true. Stripe subscribers are not affected, unless you moved them: then run holdfast stripe-sync --move-subscribers again';
   return [{ code: "fee_still_owed", feature: "", message }];

@@ -64,6 +64,14 @@ export function customersOfPlan(ctx: Reader, key: string, countMax: number): Pro
     .take(countMax);
 }
 
+/** A customer whose `nextPlan` is this plan. */
+export function firstJoining(ctx: Reader, key: string): Promise<Doc<"accounts"> | null> {
+  return ctx.db
+    .query("accounts")
+    .withIndex("by_next_plan", (q) => q.eq("nextPlanKey", key))
+    .first();
+}
+
 /** Throws `invalid` if an immediate edit would bring a part of a deferred one forward. */
 export async function checkImmediateEdit(
   ctx: Reader,

@@ -38,8 +38,12 @@ export async function putOfPatch(
 }
 
 function patchedFee(stored: Fee | undefined, sent: Partial<Fee>, isSameCurrency: boolean): Fee {
-  const { amount = isSameCurrency ? stored?.amount : undefined, perSeat = stored?.perSeat } = sent;
+  const {
+    amount = isSameCurrency ? stored?.amount : undefined,
+    perSeat = stored?.perSeat,
+    per = stored?.per,
+  } = sent;
   if (amount === undefined)
     refuse("invalid", "fee.amount is required, because the plan has no fee in this currency");
-  return { amount, perSeat: sent.perSeat === false ? undefined : perSeat };
+  return { amount, perSeat: sent.perSeat === false ? undefined : perSeat, per };
 }

@@ -1,7 +1,7 @@
 import { type Infer, v } from "convex/values";
 import { cycleAt, periodOf } from "../../../lib/billing/cycle";
 import { fromScaled, rounded, toScaled } from "../../../lib/billing/money";
-import { monthlyFee } from "../../../lib/pricing/fees";
+import { feeFor, isYearly } from "../../../lib/pricing/fees";
 import type { PlanTerms } from "../../../lib/pricing/fields";
 import { isSameValue } from "../../../lib/shared/same-value";
 import type { Doc } from "../../_generated/dataModel";
@@ -40,22 +40,22 @@ export async function previewEdit(
   if (
     before !== null &&
     !isDeferred &&
+    // An edit of a yearly fee charges nothing until the renewal.
     (correctedFromMs !== undefined ||
-      !isSameValue(before.fee, after.fee) ||
-      before.currency !== after.currency)
+      (!isYearly(after) && (!isSameValue(before.fee, after.fee) || before.currency !== after.currency)))
   ) {
     const versions = await pendingVersions(ctx, before, nowMs);
     // A subscriber keeps the fee of its subscription.
     for (const account of customers.filter(({ stripeSubscription }) => !stripeSubscription?.planKey)) {
       const { seats = 1, isTrial } = account;
-      const feeOf = (terms: PlanTerms): bigint => toScaled(monthlyFee({ terms, seats, isTrial }));
+      const feeOf = (terms: PlanTerms): bigint => toScaled(feeFor({ terms, seats, isTrial }));
       const terms = versionOf(account, versions, nowMs)?.terms ?? before;
       // A fee in a new currency replaces that of the whole cycle.
       const isRestated = terms.fee !== undefined && terms.currency !== currency;
       const { startMs, endMs } = periodOf(account, cycleAt(account, nowMs));
       // The cycle of a customer that was not read can have just begun.
-      const leftMs =
-        endMs - (isRestated || hasMoreCustomers ? startMs : Math.max(startMs, correctedFromMs ?? nowMs));
+      const isWhole = isRestated || hasMoreCustomers || isYearly(after);
+      const leftMs = endMs - (isWhole ? startMs : Math.max(startMs, correctedFromMs ?? nowMs));
       const added =
         ((feeOf(after) - (isRestated ? 0n : feeOf(terms))) * BigInt(leftMs)) / BigInt(endMs - startMs);
       if (added > most) most = added;

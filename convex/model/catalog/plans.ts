@@ -20,10 +20,11 @@ import { editWarnings } from "./editWarnings";
 import { latestEditOf, replacedChangeValidator } from "./latestEdit";
 import { writePlan } from "./planWrites";
 import { changedModels } from "./models";
-import { checkImmediateEdit, customersOfPlan } from "./pendingEdits";
+import { checkImmediateEdit, customersOfPlan, firstJoining } from "./pendingEdits";
 import { planPreviewValidator, previewEdit } from "./planPreview";
 import { planWarnings, warningValidator } from "./planWarnings";
 import { checkPricing } from "./pricing";
+import { checkYearlyPlan } from "./yearlyPlans";
 import { CURRENCY_RULE, isCurrency } from "../../../lib/billing/money";
 import { lastRowBefore, planSubject, recordPlanEdit } from "./history";
 
@@ -134,6 +135,7 @@ export async function savePlan(
       "invalid",
       'This would correct the plan\'s first terms, so customers have no earlier ones to keep. Omit either "correct" or "effective"',
     );
+  await checkYearlyPlan(ctx, row, plan, correct || correctFee);
   if (row !== null && !isDeferred)
     await checkImmediateEdit(ctx, row, { before: base ?? row, after: plan, correct, correctFee }, nowMs);
   const warnings = planWarnings(base, plan, await quantityFeatures(ctx));
@@ -185,6 +187,7 @@ async function changedPlan(
     description: changed(row?.description, change.description)?.trim() || undefined,
     order: changed(row?.order, change.order),
     ...changedFields(FIELD_NAMES, row, change),
+    fee: fee && { ...fee, per: fee.per === "year" ? fee.per : undefined },
     limits: change.limits,
     currency,
     prices: change.prices,
@@ -242,10 +245,7 @@ export async function deletePlan(ctx: MutationCtx, key: string, actor: string, n
       "plan_in_use",
       `Move the plan's customers to another plan first, such as ${JSON.stringify(customer.externalId)}`,
     );
-  const joining = await ctx.db
-    .query("accounts")
-    .withIndex("by_next_plan", (q) => q.eq("nextPlanKey", key))
-    .first();
+  const joining = await firstJoining(ctx, key);
   if (joining !== null)
     refuse(
       "plan_in_use",

@@ -2,10 +2,11 @@ import { literals } from "convex-helpers/validators";
 import { type Infer, v } from "convex/values";
 import { netAdjustments } from "../../../lib/billing/adjustments";
 import { lowersEarlierFee, owesHigherFee } from "../../../lib/pricing/corrections";
-import { hasHigherFee } from "../../../lib/pricing/fees";
+import { hasHigherFee, isYearly } from "../../../lib/pricing/fees";
 import { differences } from "../../../lib/pricing/edit";
 import { CUSTOMER_FIELDS, pickFields } from "../../../lib/pricing/fields";
 import type { CustomerSettings } from "../../../lib/pricing/requests";
+import { termAt } from "../../../lib/pricing/term";
 import { periodAt, type Timeline } from "../../../lib/pricing/timeline";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
@@ -196,7 +197,13 @@ async function feeWarnings(
       'This also lowers a fee from before the customer\'s latest change. If that fee was right, use "correct": true instead of correctFee, which replaces only the latest change';
     warnings.push({ code: "earlier_fee_lowered", message });
   }
-  if (owesHigherFee(timeline)) {
+  const [first] = timeline;
+  const isPaidEarlier = isYearly(first.terms) && termAt(account, first.fromMs).startMs < first.fromMs;
+  if (isPaidEarlier && hasHigherFee(first, periodAt(timeline))) {
+    const message =
+      "The yearly fee is on an earlier statement, which a correction does not change. Credit the unused part with an adjustment";
+    warnings.push({ code: "fee_still_owed", message });
+  } else if (owesHigherFee(timeline)) {
     const message = `${owed}. Only its last rise was corrected, so credit an earlier one with an adjustment`;
     warnings.push({ code: "fee_still_owed", message });
   }

@@ -10,7 +10,7 @@ import {
   pickFields,
   storedFields,
 } from "../../../lib/pricing/fields";
-import { changeArgs, changedFields, describeFields } from "../../../lib/pricing/requests";
+import { changeArgs, changedFields, describeFields, nextPlanValidator } from "../../../lib/pricing/requests";
 import { must } from "../../../lib/shared/assert";
 import { isSameValue } from "../../../lib/shared/same-value";
 import { autoTopUpValidator } from "../../../lib/stripe/auto-top-up";
@@ -53,12 +53,12 @@ import { decidingSubscription, underStripeRules } from "./stripeRules";
 import { applyDuePlan, endSubscription } from "./planChanges";
 import {
   changeSubscription,
-  nextPlanViewValidator,
   recordRestatement,
   type SubscriptionChange,
   subscriptionArgs,
   viewNextPlan,
 } from "./subscription";
+import { checkTerm, termEndOf, termStartOf } from "./yearlyTerm";
 
 /** Accounts that the developer's backend addresses by its own ids. */
 
@@ -70,7 +70,8 @@ export const customerValidator = v.object({
   name: v.string(),
   email: nullableString,
   plan: nullableString,
-  nextPlan: v.union(nextPlanViewValidator, v.null()),
+  nextPlan: v.union(nextPlanValidator, v.null()),
+  termEndMs: v.optional(v.number()),
   seats: v.number(),
   ...storedFields(CUSTOMER_FIELDS),
   limits: limitsValidator,
@@ -125,6 +126,7 @@ export async function viewCustomer(
     email,
     plan: await planOf(ctx, account),
     nextPlan: viewNextPlan(account),
+    termEndMs: await termEndOf(ctx, account, nowMs),
     seats: account.seats ?? 1,
     limits: await ownLimitUnits(ctx, accountId),
     ...pickFields(ACCOUNT_FIELDS, account),
@@ -191,6 +193,8 @@ export async function saveCustomer(
           nowMs,
         })));
   const found = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
+  const earlier = correct ? (latest?.before ?? { plan: null }) : {};
+  const termStart = change.correctFee ? null : await termStartOf(ctx, found, earlier, nowMs);
   const correctFee = await changeSubscription(
     ctx,
     found,
@@ -199,6 +203,7 @@ export async function saveCustomer(
     nowMs,
   );
   const stored = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
+  if (change.fromStripe === undefined) await checkTerm(ctx, termStart, stored, nowMs);
   const { name = (known ?? stored).name, email = known?.email ?? stored.email } = change;
   const models = await changedModels(ctx, stored.models, change.models);
   const overrides = { ...changedFields(ACCOUNT_FIELDS, stored, change), models };

@@ -1,6 +1,7 @@
 import { type Infer, v } from "convex/values";
 import { isAtProvider, NO_PLAN } from "../../../lib/billing/provider";
 import { judgeLimit } from "../../../lib/gate/limit-cache";
+import { nextPlanValidator } from "../../../lib/pricing/requests";
 import { quantityFeatures } from "../catalog/features";
 import { listNames } from "../catalog/modelAccess";
 import { lastKnownUnits } from "../terms/limits";
@@ -8,13 +9,13 @@ import type { AccountReader } from "../terms/reader";
 import { termsAt } from "../terms/terms";
 import { quantitiesOf, quantityValidator } from "../usage/quantities";
 import { planOf } from "./customers";
-import { nextPlanViewValidator, viewNextPlan } from "./subscription";
+import { viewNextPlan } from "./subscription";
 
 /** What a customer has access to now, apart from metered usage. */
 
 const viewValidator = v.object({
   plan: v.union(v.string(), v.null()),
-  nextPlan: v.union(nextPlanViewValidator, v.null()),
+  nextPlan: v.union(nextPlanValidator, v.null()),
   seats: v.number(),
   flags: v.record(v.string(), v.boolean()),
   models: v.array(v.string()),

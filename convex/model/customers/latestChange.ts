@@ -68,7 +68,7 @@ export async function recordOwnChange(
 export function settingsOf(customer: Customer): CustomerSettings {
   const { plan, seats, nextPlan } = customer;
   const fields = mapFields(CUSTOMER_FIELDS, (name) => customer[name] ?? null) as CustomerSettings;
-  return { ...fields, plan, seats, nextPlan: nextPlan && { plan: nextPlan.plan, at: nextPlan.at } };
+  return { ...fields, plan, seats, nextPlan };
 }
 
 /** The values of `before` that differ in `after`. A change of plan can remove `nextPlan`, so that goes with the plan. */

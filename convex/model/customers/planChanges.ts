@@ -1,5 +1,6 @@
 import { v } from "convex/values";
-import { cycleAt, CYCLES_PER_MONTH_MAX, cyclesOfMonth } from "../../../lib/billing/cycle";
+import { type Cycle, cycleAt, CYCLES_PER_MONTH_MAX, cyclesOfMonth } from "../../../lib/billing/cycle";
+import { isYearly } from "../../../lib/pricing/fees";
 import { must } from "../../../lib/shared/assert";
 import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
@@ -58,15 +59,16 @@ export async function recordPlanChange(
   )
     return;
   await recordRevision(ctx, subject, { ...choice, ...cause }, atMs);
+  const plans = await Promise.all(
+    [previousPlan, plan].flatMap((key) => (key === null ? [] : findLocalPlan(ctx, key))),
+  );
   await ctx.db.patch(accountId, {
     revisedAtMs: Math.max(atMs, newest?.fromMs ?? 0),
     allowance: undefined,
     latestChange: undefined,
     ...(plan !== previousPlan && { onPlanSinceMs: undefined }),
+    ...(plans.some(isYearly) && { hadYearlyFee: true as const }),
   });
-  const plans = await Promise.all(
-    [previousPlan, plan].flatMap((key) => (key === null ? [] : findLocalPlan(ctx, key))),
-  );
   if (plans.some((each) => each?.hadFee)) {
     if (!after.hadFee) await ctx.db.patch(accountId, { hadFee: true });
     await watchFees(ctx, accountId, nowMs);
@@ -119,7 +121,9 @@ export async function scheduleNextPlan(
   if (next === null) return await ctx.db.patch(accountId, NO_NEXT_PLAN);
   const { applyNextPlan: apply } = internal.model.customers.planChanges;
   const jobId = await ctx.scheduler.runAt(next.atMs, apply, { accountId });
+  const plan = next.planKey === undefined ? null : await findLocalPlan(ctx, next.planKey);
   await ctx.db.patch(accountId, {
+    ...(isYearly(plan) && { hadYearlyFee: true as const }),
     nextPlanKey: next.planKey,
     nextPlanAtMs: next.atMs,
     nextSeats: next.seats,
@@ -154,13 +158,40 @@ export async function restartCycle(
       `A customer can have at most ${CYCLES_PER_MONTH_MAX} cycles that start in one month`,
     );
   await ctx.db.patch(accountId, fields);
+  await endMeters(ctx, accountId, { ...ended, endMs: nowMs }, nowMs);
+  return restarted;
+}
+
+/**
+ * Changes the anchor as of the start of a cycle, which keeps its name, allowance and fee. For example, an anchor on the 31st
+ * becomes February 28, and that cycle then ends on March 28.
+ */
+export async function moveAnchorAtBorder(
+  ctx: MutationCtx,
+  account: Account,
+  anchorMs: number,
+  { startMs }: Cycle,
+  nowMs: number,
+): Promise<void> {
+  const restart = { atMs: startMs, anchorMs: account.cycleAnchorMs, isAtBorder: true } as const;
+  const fields = { cycleAnchorMs: anchorMs, cycleRestarts: [...(account.cycleRestarts ?? []), restart] };
+  await ctx.db.patch(account._id, fields);
+  await endMeters(ctx, account._id, cycleAt(fields, startMs), nowMs);
+  await watchFees(ctx, account._id, nowMs);
+}
+
+async function endMeters(
+  ctx: MutationCtx,
+  accountId: Id<"accounts">,
+  { name, endMs }: Cycle,
+  nowMs: number,
+): Promise<void> {
   for (const feature of await meteredFeatures(ctx)) {
-    for (const { _id: meterId } of await metersOfCycle(ctx, accountId, feature, ended.name)) {
-      await ctx.db.patch(meterId, { cycleEndMs: nowMs });
+    for (const { _id: meterId } of await metersOfCycle(ctx, accountId, feature, name)) {
+      await ctx.db.patch(meterId, { cycleEndMs: endMs });
       await markMeter(ctx, meterId, nowMs);
     }
   }
-  return restarted;
 }
 
 /** Before a deletion. The plan stays for the last statement, whose fee must outlive the plan's deletion. */

@@ -1,5 +1,6 @@
 import { type Infer, v } from "convex/values";
 import { grantEndMs } from "../../../lib/gate/grants";
+import { nextPlanValidator } from "../../../lib/pricing/requests";
 import { DAY_MS } from "../../../lib/shared/durations";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
@@ -10,7 +11,7 @@ import { accountAt } from "../terms/nextPlan";
 import { collectorOf, collectorValidator } from "./collector";
 import { planOf } from "./customers";
 import { decidingSubscription } from "./stripeRules";
-import { nextPlanViewValidator, viewNextPlan } from "./subscription";
+import { viewNextPlan } from "./subscription";
 
 /**
  * What an app keeps of a customer, for `customer.updated` and for reading it. No writer describes its change: the state is
@@ -34,7 +35,7 @@ export const customerStateValidator = v.object({
   revision: v.number(),
   plan: nullableString,
   seats: v.number(),
-  nextPlan: v.union(nextPlanViewValidator, v.null()),
+  nextPlan: v.union(nextPlanValidator, v.null()),
   collector: collectorValidator,
   subscription: v.union(v.object({ status: v.string(), cancelAtMs: nullableNumber }), v.null()),
   debt: v.union(

@@ -68,9 +68,11 @@ function changedFields(
   account: Account,
   { plan, seats, nextPlan, cycleAnchor, restartCycle }: SubscriptionChange,
 ): string[] {
-  const { localPlanKey, nextPlanKey = null, nextPlanAtMs, cycleAnchorMs } = account;
+  const { localPlanKey, nextPlanKey = null, nextPlanAtMs, nextSeats, cycleAnchorMs } = account;
   const isSameNext = nextPlan
-    ? nextPlan.plan === nextPlanKey && Date.parse(nextPlan.at) === nextPlanAtMs
+    ? nextPlan.plan === nextPlanKey &&
+      Date.parse(nextPlan.at) === nextPlanAtMs &&
+      (nextPlan.seats ?? nextSeats) === nextSeats
     : nextPlan === undefined || nextPlanAtMs === undefined;
   const isChanged = {
     plan: plan !== undefined && plan !== localPlanKey,

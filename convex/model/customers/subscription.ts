@@ -1,7 +1,7 @@
 import { type Infer, type ObjectType, v } from "convex/values";
 import { cycleAt, parseAnchor } from "../../../lib/billing/cycle";
 import { isAtProvider } from "../../../lib/billing/provider";
-import { changed } from "../../../lib/pricing/requests";
+import { changed, nextPlanValidator } from "../../../lib/pricing/requests";
 import { SEATS_MAX } from "../../../lib/pricing/seats";
 import type { Replaced } from "../../../lib/pricing/substitution";
 import { periodAt } from "../../../lib/pricing/timeline";
@@ -20,15 +20,13 @@ import { priceTimeline } from "../terms/history";
 import { AccountReader, readAccount } from "../terms/reader";
 import { recordPlanChange, restartCycle, scheduleNextPlan } from "./planChanges";
 import { decidingSubscription } from "./stripeRules";
+import { requireTermEnd } from "./yearlyTerm";
 
 /** The part of the customer upsert that sets the plan, the seats and the cycle. */
 
 type Account = Doc<"accounts">;
 
 const nullableString = v.union(v.string(), v.null());
-
-const nextPlanValidator = v.object({ plan: nullableString, at: v.string() });
-export const nextPlanViewValidator = nextPlanValidator.extend({ seats: v.optional(v.number()) });
 
 export const subscriptionArgs = {
   plan: v.optional(nullableString),
@@ -51,7 +49,7 @@ export type SubscriptionChange = ObjectType<typeof subscriptionArgs> & {
 /** Convex schedules at most five years ahead. */
 export const NEXT_PLAN_DAYS_MAX = 4 * 365;
 
-export function viewNextPlan(account: Account): Infer<typeof nextPlanViewValidator> | null {
+export function viewNextPlan(account: Account): Infer<typeof nextPlanValidator> | null {
   const { nextPlanKey: plan = null, nextPlanAtMs, nextSeats: seats } = account;
   return nextPlanAtMs === undefined ? null : { plan, at: new Date(nextPlanAtMs).toISOString(), seats };
 }
@@ -66,7 +64,8 @@ export async function changeSubscription(
 ): Promise<boolean> {
   await checkChange(ctx, before, change);
   const { nextPlan, fromStripe, replaces } = change;
-  const datedMs = nextPlan && nextPlan.at !== "cycle_end" ? instantOf(nextPlan.at, nowMs) : undefined;
+  const datedMs =
+    nextPlan && !["cycle_end", "term_end"].includes(nextPlan.at) ? instantOf(nextPlan.at, nowMs) : undefined;
   const isDue = datedMs !== undefined && datedMs <= nowMs;
   const localPlanKey = changed(before.localPlanKey, isDue ? nextPlan?.plan : change.plan);
   const isPlanChanged = localPlanKey !== before.localPlanKey;
@@ -80,7 +79,8 @@ export async function changeSubscription(
   else if (isAnchorChanged) account = await moveAnchor(ctx, before, anchorMs);
   const cycle = cycleAt(account, nowMs);
 
-  const seats = change.seats === 1 ? undefined : changed(before.seats, change.seats);
+  const sentSeats = (isDue ? nextPlan?.seats : undefined) ?? change.seats;
+  const seats = sentSeats === 1 ? undefined : changed(before.seats, sentSeats);
   const { isTrial } = fromStripe ?? (isPlanChanged ? {} : before);
   const isMoved = isPlanChanged || isTrial !== before.isTrial;
   const isChanged = isRestart || isMoved || seats !== before.seats;
@@ -109,12 +109,14 @@ export async function changeSubscription(
   if (nextPlan && !isDue)
     await scheduleNextPlan(ctx, before, {
       planKey: nextPlan.plan ?? undefined,
-      atMs: datedMs ?? cycle.endMs,
-      // A scheduled change prorates nothing, so seats that change within a cycle wait for Stripe's event.
+      atMs:
+        nextPlan.at === "term_end" ? await requireTermEnd(ctx, before._id, nowMs) : (datedMs ?? cycle.endMs),
+      // Stripe's schedule prorates nothing, so seats that it changes within a cycle wait for its event.
       seats:
-        datedMs !== undefined && cycleAt(account, datedMs + SECOND_MS).startMs >= datedMs
+        nextPlan.seats ??
+        (datedMs !== undefined && cycleAt(account, datedMs + SECOND_MS).startMs >= datedMs
           ? fromStripe?.nextSeats
-          : undefined,
+          : undefined),
     });
   else if (nextPlan !== undefined || isPlanChanged) await scheduleNextPlan(ctx, before, null);
   else await moveNextPlan(ctx, before, account, nowMs);
@@ -183,8 +185,10 @@ async function checkChange(ctx: MutationCtx, account: Account, change: Subscript
       "A Stripe subscription bills this customer, so correctFee would not reach its invoice. Send it to PUT /customers/{externalId}/subscription",
     );
   for (const key of [plan, nextPlan?.plan]) if (typeof key === "string") await requirePlan(ctx, key);
-  const error = checkUnits("seats", seats ?? 1, { minimum: 1, maximum: SEATS_MAX });
-  if (error !== null) refuse("invalid", error.message);
+  for (const [name, count] of Object.entries({ seats, "nextPlan.seats": nextPlan?.seats })) {
+    const error = checkUnits(name, count ?? 1, { minimum: 1, maximum: SEATS_MAX });
+    if (error !== null) refuse("invalid", error.message);
+  }
 }
 
 /** Budgets and meters are named after their cycles, so a correction can repeat a restart but cannot add or move one. */
@@ -214,7 +218,8 @@ async function checkCorrection(
 
 function instantOf(at: string, nowMs: number): number {
   const parsed = parseAnchor(at);
-  if (!parsed.ok) refuse("invalid", `nextPlan.at is not "cycle_end" or a valid time: ${parsed.message}`);
+  if (!parsed.ok)
+    refuse("invalid", `nextPlan.at is not "cycle_end", "term_end" or a valid time: ${parsed.message}`);
   if (parsed.anchorMs > nowMs + NEXT_PLAN_DAYS_MAX * DAY_MS)
     refuse("invalid", "nextPlan.at must be within four years");
   return parsed.anchorMs;

@@ -66,5 +66,5 @@ async function recurringOf(reader: AccountReader): Promise<Recurring> {
   if (fee === null) return "unknown";
   return currency === undefined
     ? {}
-    : { [currency]: monthlyFee({ terms: { limits: {}, fee }, seats: account.seats ?? 1 }) };
+    : { [currency]: monthlyFee({ terms: { fee }, seats: account.seats ?? 1 }) };
 }

@@ -1,7 +1,7 @@
 import { type Infer, v } from "convex/values";
 import { adjustmentValidator, netAdjustments } from "../../../lib/billing/adjustments";
 import { FEATURE_CLICKS } from "../../../lib/billing/features";
-import { feeLineValidator } from "../../../lib/pricing/fees";
+import { feeLineValidator } from "../../../lib/pricing/fee-lines";
 import { rounded, sum, times } from "../../../lib/billing/money";
 import { priceKey, unitPriceIn } from "../../../lib/billing/prices";
 import { expectedUnits, invoiceTotal, totalOf } from "../../../lib/billing/statement";

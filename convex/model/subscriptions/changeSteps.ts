@@ -3,6 +3,7 @@ import { SECOND_MS } from "../../../lib/shared/durations";
 import {
   type Change,
   changeAtPeriodEnd,
+  changesInterval,
   changeTo,
   findFeeCharge,
   isSetToEnd,
@@ -74,19 +75,25 @@ export async function stepTo(ctx: Ctx, stripe: Stripe, current: Current, target:
   const { buyer, plan, subscription, move } = current;
   const [change, rise] = [await changeOf(stripe, current, target), riseOf(current, target)];
   const [isSamePlan, isTrial] = [target.to.key === plan.key, subscription.status === "trialing"];
+  const isOtherInterval = changesInterval(change);
   // Resuming comes first, because a payment that needs authentication applies the change later.
   const afterResuming = (apply: Step["apply"]): ReturnType<Step["apply"]> =>
     keepingMove(ctx, current, async () => {
       // Another increase replaces an unpaid one by itself.
-      if (rise <= 0) await withdrawUnpaidChange(stripe, subscription);
+      if (rise <= 0 || isOtherInterval) await withdrawUnpaidChange(stripe, subscription);
       await resume(stripe, subscription);
       return await apply();
     });
 
   if (isSamePlan && rise === 0) return { apply: () => afterResuming(async () => null) };
   if (isSamePlan && rise < 0 && isSetToEnd(subscription)) return removeSeatsBeforeEnd(stripe, change);
+  if (isTrial && isOtherInterval)
+    refuse(
+      "customer_conflict",
+      "A trial cannot change between a monthly and a yearly plan. Make this change when the trial has ended",
+    );
   if (isTrial) return { apply: () => afterResuming(() => swapItems(stripe, change)) };
-  if (rise < 0) {
+  if (rise < 0 || isOtherInterval) {
     const next =
       isSamePlan && move
         ? changeTo(subscription, withSeats(move, target.seats), plan.stripePriceIds)
@@ -132,6 +139,11 @@ export async function correctionTo(
   const [{ buyer, plan, subscription }, { to, seats }] = [current, target];
   const [change, rise] = [await changeOf(stripe, current, target), riseOf(current, target)];
   const isRepeat = rise === 0 && to.key === plan.key;
+  if (changesInterval(change))
+    refuse(
+      "invalid",
+      "correctFee cannot change between a monthly and a yearly plan. Cancel and refund the subscription in Stripe, and then sell the right plan",
+    );
   if (!isRepeat && (rise >= 0 || feeOf(to, seats) === 0n))
     refuse("invalid", "Only a lower fee above 0 can correct a fee. Make this change without the correction");
   const request = { externalId: buyer.customer.externalId, plan: to.key, seats, nowMs: Date.now() };

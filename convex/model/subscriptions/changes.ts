@@ -1,9 +1,16 @@
 import type { Infer } from "convex/values";
 import type { Stripe } from "stripe";
+import { feeMonthsOf, isYearly } from "../../../lib/pricing/fees";
 import { must } from "../../../lib/shared/assert";
-import { cancelAtPeriodEnd, type Change, changeTo, type Item } from "../../../lib/stripe/changes";
+import {
+  cancelAtPeriodEnd,
+  type Change,
+  changesInterval,
+  changeTo,
+  hasListedInterval,
+  type Item,
+} from "../../../lib/stripe/changes";
 import { checked } from "../../../lib/stripe/client";
-import { monthsOf } from "../../../lib/stripe/price-reads";
 import { readScheduled } from "../../../lib/stripe/schedules";
 import { internal } from "../../_generated/api";
 import { refuse } from "../../lib/functions";
@@ -59,14 +66,20 @@ export function checkChangeable({ buyer, subscription: { id }, hasOtherSchedule 
 
 /** To the prices that a plan lists today. */
 export function changeToPlan({ subscription, plan }: Current, to: LocalPlan, items: readonly Item[]): Change {
-  const change = changeTo(subscription, items, plan.stripePriceIds);
-  if (
-    change.own.some(({ price }) => monthsOf(price) !== 1) ||
-    to.currency?.toLowerCase() !== subscription.currency
-  )
+  const { id, currency, billing_mode: mode } = subscription;
+  const change = { ...changeTo(subscription, items, plan.stripePriceIds), months: feeMonthsOf(to) };
+  if (to.currency?.toLowerCase() !== currency)
+    refuse("customer_conflict", `Only a subscription in ${to.currency} can move to the plan "${to.key}"`);
+  if (!change.own.every(({ price }) => hasListedInterval(price, plan)))
     refuse(
       "customer_conflict",
-      `Only a monthly subscription in ${to.currency} can move to the plan "${to.key}"`,
+      `${id} has a price with another interval than the plan "${plan.key}" lists. Change it in Stripe`,
+    );
+  const isMixed = isYearly(to) && items.some(({ meterId }) => meterId !== undefined);
+  if (mode.type === "classic" && (isMixed || changesInterval(change)))
+    refuse(
+      "customer_conflict",
+      `${id} is in Stripe's classic billing mode, which cannot combine or exchange monthly and yearly prices here. First move it to flexible mode with subscriptions.migrate, which cannot be undone`,
     );
   return change;
 }

@@ -18,8 +18,8 @@ import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { listPlans, type LocalPlan } from "../catalog/plans";
 import { type CustomerChange, saveCustomer } from "../customers/customers";
-import { applyDuePlan } from "../customers/planChanges";
-import { endOf, endOfSubscription } from "../customers/stripeRules";
+import { applyDuePlan, moveAnchorAtBorder } from "../customers/planChanges";
+import { endOf, endOfSubscription, isCycleOfStripe } from "../customers/stripeRules";
 import { endSubscriberPrices, recordSubscriberPrices } from "../customers/subscriberPrices";
 import { NEXT_PLAN_DAYS_MAX, type SubscriptionChange } from "../customers/subscription";
 import { updateOverdue } from "../providers/stripe/debts";
@@ -28,6 +28,7 @@ import { releaseWaitingUsage } from "../providers/stripe/unsentUsage";
 import { markChanged } from "../records/customerIndex";
 import { setFinding } from "../reviews/findings";
 import { reviewDiscardedUsage, reviewSubscriptions } from "./reviews";
+import { reviewUnusedYear } from "./unusedYear";
 
 /** Brings a customer to what was read of it at Stripe. Changes take effect now, never backwards. */
 
@@ -77,6 +78,8 @@ export async function applyCustomerRead(
   const current = deciding?.subscription ?? unknown;
   const plan = plans.find(({ key }) => key === deciding?.planKey);
   await noteSubscription(ctx, account, current, plan, nowMs);
+  if (current?.id !== account.stripeSubscription?.id)
+    await reviewUnusedYear(ctx, account, current, [...subscriptions, ...ended], nowMs);
   await reviewSubscriptions(ctx, account._id, { deciding, others, unknown, plan }, nowMs);
 
   const isOver =
@@ -206,6 +209,17 @@ async function restartFor(
 ): Promise<SubscriptionChange> {
   if (anchorMs === account.stripeSubscription?.anchorMs || isSameRhythm(anchorMs, account.cycleAnchorMs))
     return {};
+  // A change to a yearly plan moves the anchor to that renewal, which can be on the last day of a short month.
+  const open = cycleAt(account, nowMs + SECOND_MS);
+  const isAtRenewal =
+    id === account.stripeSubscription?.id &&
+    isCycleOfStripe(account) &&
+    Math.abs(open.startMs - anchorMs) < SECOND_MS &&
+    nowMs < cycleAt(anchorMs, anchorMs).endMs;
+  if (isAtRenewal) {
+    await moveAnchorAtBorder(ctx, account, anchorMs, open, nowMs);
+    return {};
+  }
   const cycleAnchor = new Date(anchorMs).toISOString();
   // A restart begins one cycle, and its anchor can begin another in the same month.
   if (cyclesOfMonth(account, cycleAt(null, nowMs).name).length + 2 <= CYCLES_PER_MONTH_MAX)

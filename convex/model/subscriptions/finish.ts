@@ -10,7 +10,7 @@ import {
 } from "../../../lib/stripe/changes";
 import { checked, listActiveMeters } from "../../../lib/stripe/client";
 import { itemsOf, matchPrices } from "../../../lib/stripe/prices";
-import { expanded } from "../../../lib/stripe/reads";
+import { expanded, isSpent } from "../../../lib/stripe/reads";
 import { withSeats } from "../../../lib/stripe/schedules";
 import { UPGRADE_MARK } from "../../../lib/stripe/subscriptions";
 import { internal } from "../../_generated/api";
@@ -25,7 +25,7 @@ import type { Unfinished } from "./unfinished";
 export async function finishChange(
   ctx: ActionCtx,
   stripe: Stripe,
-  { accountId, subscriptionId, planKey, seats, move }: Unfinished,
+  { accountId, subscriptionId, planKey, seats, move, releases }: Unfinished,
 ): Promise<void> {
   const { requests } = internal.model.subscriptions;
   const { plans, features } = await ctx.runQuery(requests.catalog, {});
@@ -35,6 +35,11 @@ export async function finishChange(
   );
   const retrieve = (): Promise<Stripe.Subscription> =>
     checked(stripe.subscriptions.retrieve(subscriptionId, { expand: ["schedule"] }));
+  if (releases) {
+    const schedule = expanded((await retrieve()).schedule);
+    if (schedule && isSpent(schedule)) await checked(stripe.subscriptionSchedules.release(schedule.id));
+    return;
+  }
   if (move !== undefined) {
     const subscription = await retrieve();
     const schedule = expanded(subscription.schedule);

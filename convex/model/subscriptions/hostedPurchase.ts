@@ -11,6 +11,7 @@ import { internalAction } from "../../lib/conflictRetry";
 import { refuse } from "../../lib/functions";
 import { findHostedPurchase } from "../../lib/lookups";
 import { type PurchaseResult, purchaseResultValidator } from "../../tables/validators";
+import { viewNextPlan } from "../customers/subscription";
 import { recordAct } from "../records/auditLog";
 import { listOffers, purchaseRequestValidator, requireShopper } from "./offers";
 import { changePlan } from "./planChange";
@@ -27,7 +28,6 @@ const ATTEMPTS_PER_MINUTE = 5;
 const LEASE_MS = 10 * MINUTE_MS;
 const OFFER_CHANGED =
   "This offer has changed or is no longer available. Nothing was charged for this request";
-const CHANGED: PurchaseResult = { outcome: "changed", url: null };
 
 const attemptValidator = v.object({
   rowId: v.id("hostedPurchases"),
@@ -38,6 +38,15 @@ const attemptValidator = v.object({
   isSubscriptionChange: v.boolean(),
 });
 type Attempt = Infer<typeof attemptValidator>;
+
+/** The result of a change to `wanted` that the customer already shows, or null. A scheduled change to another plan must be gone. */
+function resultOf(
+  wanted: string | undefined,
+  { plan, nextPlan }: Pick<Buyer["customer"], "plan" | "nextPlan">,
+): PurchaseResult | null {
+  if (wanted === undefined || (nextPlan ? nextPlan.plan : plan) !== wanted) return null;
+  return { outcome: plan === wanted ? "changed" : "scheduled", url: null };
+}
 
 function refuseForNow(message: string, retryAfterMs: number): never {
   throw new ConvexError({ code: "too_many_requests", message, retryAfterMs });
@@ -75,7 +84,9 @@ export const begin = internalMutation({
       refuse("key_conflict", "This key was used for another offer");
     if (last?.key === key && last.result !== undefined) return last.result;
     // An attempt can fail after Stripe has charged for it.
-    if (last?.key === key && last.plan !== undefined && last.plan === account.localPlanKey) return CHANGED;
+    const shown = { plan: account.localPlanKey ?? null, nextPlan: viewNextPlan(account) };
+    const earlier = last?.key === key ? resultOf(last.plan, shown) : null;
+    if (earlier !== null) return earlier;
     const runningUntilMs = nextLease(last, nowMs);
 
     const { plans, packs } = await listOffers(ctx, account, nowMs);
@@ -132,9 +143,9 @@ async function buyOffer(ctx: Ctx, request: Request): Promise<PurchaseResult> {
     const { message } = error.data as ContractError;
     if (message === OFFER_CHANGED) {
       // The fresh read can have found this very upgrade, from an attempt whose response was lost.
-      if ((await loadBuyer(ctx, { externalId: attempt.externalId })).customer.plan !== attempt.plan)
-        throw error;
-      result = CHANGED;
+      const { customer } = await loadBuyer(ctx, { externalId: attempt.externalId });
+      result = resultOf(attempt.plan, customer) ?? undefined;
+      if (result === undefined) throw error;
       return result;
     }
     // Stripe's errors and the API's advice are for the seller.
@@ -165,6 +176,6 @@ async function sell(
       return { outcome: "checkout", url: (await checkOut(ctx, stripe, buyer, sale)).url };
     const { customer, paymentUrl } = await changePlan(ctx, stripe, buyer, sale);
     if (paymentUrl !== null) return { outcome: "payment_required", url: paymentUrl };
-    return { outcome: customer.plan === attempt.plan ? "changed" : "pending", url: null };
+    return resultOf(attempt.plan, customer) ?? { outcome: "pending", url: null };
   });
 }

@@ -4,7 +4,9 @@ import { invoiceViewValidator } from "../../../lib/stripe/invoices";
 import { stripeSettings } from "../../../lib/stripe/settings";
 import type { Doc } from "../../_generated/dataModel";
 import { type QueryCtx } from "../../_generated/server";
+import { findLocalPlan } from "../catalog/plans";
 import { decidingSubscription } from "../customers/stripeRules";
+import { termEndOf } from "../customers/yearlyTerm";
 import { listInvoices } from "../invoices/store";
 import { debtsOf } from "../providers/stripe/debts";
 import { currentSubscriberPrices } from "../terms/history";
@@ -16,19 +18,30 @@ export const hostedSubscriptionValidator = v.object({
   trialEndMs: v.union(v.number(), v.null()),
   cancelAtMs: v.union(v.number(), v.null()),
   fee: v.union(periodFeeValidator, v.null()),
+  termEndMs: v.optional(v.number()),
+  change: v.optional(v.object({ planName: v.string(), atMs: v.number() })),
 });
 
 export async function hostedSubscription(
   reader: AccountReader,
 ): Promise<Infer<typeof hostedSubscriptionValidator> | undefined> {
-  const { account, nowMs } = reader;
+  const { ctx, account, nowMs } = reader;
   const subscription = decidingSubscription(account);
   if (subscription === undefined || nowMs >= (subscription.cancelAtMs ?? Infinity)) return undefined;
   const { status, periodEndMs, cancelAtMs } = subscription;
   // The prices of a scheduled change are not read until it applies.
-  const isChanging = (account.nextPlanAtMs ?? Infinity) < (cancelAtMs ?? Infinity);
+  const { nextPlanKey = "", nextPlanAtMs: atMs = Infinity } = account;
+  const isChanging = atMs < (cancelAtMs ?? Infinity);
+  const next =
+    isChanging && nextPlanKey !== account.localPlanKey ? await findLocalPlan(ctx, nextPlanKey) : null;
   const fee = isChanging ? null : periodFeeOf(await currentSubscriberPrices(reader), account.seats ?? 1);
-  return { trialEndMs: status === "trialing" ? periodEndMs : null, cancelAtMs, fee };
+  return {
+    trialEndMs: status === "trialing" ? periodEndMs : null,
+    cancelAtMs,
+    fee,
+    termEndMs: await termEndOf(ctx, account, nowMs),
+    change: next === null ? undefined : { planName: next.name, atMs },
+  };
 }
 
 export const hostedInvoicesValidator = v.object({

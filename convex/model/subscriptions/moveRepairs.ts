@@ -3,6 +3,7 @@ import { must } from "../../../lib/shared/assert";
 import {
   addMeteredItems,
   changeAtPeriodEnd,
+  hasListedInterval,
   type Item,
   itemOf,
   paidUntil,
@@ -88,7 +89,7 @@ export async function correctNextPlan(
   const newIds = next.items
     .map(({ price }) => idOf(price))
     .filter((id) => !subscription.items.data.some(({ price }) => price.id === id));
-  // Anything else was scheduled by hand, such as a coupon, an add-on or a yearly price.
+  // Anything else was scheduled by hand, such as a coupon, an add-on or another interval.
   const isPlain =
     later.length === 0 &&
     schedule?.end_behavior === "release" &&
@@ -100,11 +101,14 @@ export async function correctNextPlan(
   const prices = kept.map(({ price }) => price);
   for (const id of newIds) {
     const price = to.stripePriceIds?.includes(id) ? await checked(stripe.prices.retrieve(id)) : null;
-    if (price === null || monthsOf(price) !== 1) return null;
+    if (price === null || !hasListedInterval(price, to)) return null;
     prices.push(price);
   }
   // Without new prices, only a change within the plan can be one of Holdfast's.
-  if (newIds.length === 0 && (to.key !== current.plan.key || prices.some((price) => monthsOf(price) !== 1)))
+  if (
+    newIds.length === 0 &&
+    (to.key !== current.plan.key || !prices.every((price) => hasListedInterval(price, to)))
+  )
     return null;
 
   const nextSeats = nextPlan.seats ?? seats;

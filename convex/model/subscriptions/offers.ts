@@ -2,6 +2,7 @@ import { type Infer, v } from "convex/values";
 import { rounded } from "../../../lib/billing/money";
 import { isProrated } from "../../../lib/pricing/allowance";
 import {
+  hasOtherInterval,
   inOfferOrder,
   offerId,
   offerPack,
@@ -23,7 +24,7 @@ import { GateState } from "../gate/state";
 import { listSentFeatures } from "../stripe/eventNames";
 import { needsSync } from "../stripe/prices";
 import { allowanceAfterMove } from "../terms/allowance";
-import { estimateChange, unbilledUsageOf } from "./quotes";
+import { estimateChange, scheduledStartOf, unbilledUsageOf } from "./quotes";
 import { readShopper } from "./requests";
 
 /** What the hosted page offers a customer. It calls nothing at Stripe. */
@@ -33,6 +34,7 @@ export const offersValidator = v.object({
     planOfferValidator.extend({
       id: v.string(),
       estimatedCharge: v.union(v.string(), v.null()),
+      wouldStartAt: v.optional(v.string()),
       unbilledUsage: v.optional(v.union(v.string(), v.null())),
       proratedIncluded: v.optional(v.record(v.string(), v.number())),
     }),
@@ -57,9 +59,15 @@ export async function listOffers(ctx: QueryCtx, account: Doc<"accounts">, nowMs:
   const forSale = await readHostedPage(ctx);
   const sentFeatures = await listSentFeatures(ctx);
   for (const plan of inOfferOrder(plans, shopper.customer.seats)) {
-    const offer = forSale.plans.includes(plan.key) ? offerPlan(shopper, plan) : null;
+    const offer = offerPlan(shopper, plan);
+    if (offer?.isCurrent) {
+      const estimatedCharge = rounded("0", offer.plan.currency);
+      offers.plans.push({ ...offer, id: await offerId(shopper, offer), estimatedCharge });
+      continue;
+    }
+    if (offer === null || !forSale.plans.includes(plan.key)) continue;
     // An upgrade is estimated from the cycle, and Stripe prorates it by the subscription's period.
-    if (offer === null || (offer.isSubscriptionChange && !isCycleOfStripe(account))) continue;
+    if (offer.isSubscriptionChange && !isCycleOfStripe(account)) continue;
     if (await needsSync(ctx, plan, sentFeatures)) continue;
     const quote = await quoteUpgrade(state, shopper, plan, offer.monthlyAmount);
     offers.plans.push({ ...offer, id: await offerId(shopper, offer), ...quote });
@@ -87,11 +95,15 @@ export async function quoteUpgrade(
   shopper: Shopper,
   plan: LocalPlan,
   monthlyAmount: string,
-): Promise<Pick<Offers["plans"][number], "estimatedCharge" | "unbilledUsage" | "proratedIncluded">> {
+): Promise<
+  Pick<Offers["plans"][number], "estimatedCharge" | "wouldStartAt" | "unbilledUsage" | "proratedIncluded">
+> {
   const { currency } = plan;
   const { subscription } = shopper.customer;
   if (currency === undefined || subscription === undefined) return { estimatedCharge: null };
   if (subscription.status === "trialing") return { estimatedCharge: rounded("0", currency) };
+  if (hasOtherInterval(shopper, plan))
+    return { estimatedCharge: rounded("0", currency), wouldStartAt: scheduledStartOf(state, shopper) };
   return {
     estimatedCharge: estimateChange(state, shopper, { currency, monthlyAmount }, state.nowMs),
     unbilledUsage: await unbilledUsageOf(state, currency),

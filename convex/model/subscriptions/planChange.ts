@@ -1,6 +1,8 @@
 import type { ObjectType } from "convex/values";
 import type { Stripe } from "stripe";
 import { formatMoney, fromScaled, rounded, times, toScaled } from "../../../lib/billing/money";
+import { yearlyFee } from "../../../lib/pricing/fees";
+import { subscribedFee } from "../../../lib/pricing/subscriber";
 import { must } from "../../../lib/shared/assert";
 import { feeOf, paidFee } from "../../../lib/stripe/offers";
 import { internal } from "../../_generated/api";
@@ -63,7 +65,9 @@ async function quoteOf(ctx: Ctx, current: Current, target: Target, step: Step): 
   const isFeeKnown = subscriber?.fee !== null;
   // A move to the plan's present prices is due at the same time as the fewer seats.
   const keepsPrices = to.key === plan.key && (move === undefined || step.startsAtMs === undefined);
-  const monthlyAmount = fromScaled(feeOf({ fee: (keepsPrices && subscriber?.fee) || to.fee }, seats));
+  const paid = subscribedFee(subscriber);
+  const terms = { fee: (keepsPrices && paid) || to.fee };
+  const monthlyAmount = fromScaled(feeOf(terms, seats));
   const zero = rounded("0", currency);
   const { proration, ...collected }: Amounts =
     step.proratesFromMs === undefined
@@ -83,6 +87,8 @@ async function quoteOf(ctx: Ctx, current: Current, target: Target, step: Step): 
     currency,
     previousMonthlyAmount: isFeeKnown ? fromScaled(paidFee(buyer)) : null,
     monthlyAmount: isFeeKnown || !keepsPrices ? monthlyAmount : null,
+    previousYearlyAmount: yearlyFee({ terms: { fee: paid }, seats: customer.seats }),
+    yearlyAmount: isFeeKnown || !keepsPrices ? yearlyFee({ terms, seats }) : undefined,
     estimatedCharge: isCredit ? zero : proration,
     estimatedCredit: isCredit ? proration && rounded(times(proration, -1), currency) : zero,
     ...collected,

@@ -1,5 +1,6 @@
 import { type Infer, type ObjectType, v } from "convex/values";
 import { fromScaled } from "../../../lib/billing/money";
+import { yearlyFee } from "../../../lib/pricing/fees";
 import { unitName } from "../../../lib/shared/unit-text";
 import {
   type Chooser,
@@ -11,7 +12,7 @@ import {
   stepToPlan,
 } from "../../../lib/stripe/attach";
 import { packText, planText } from "../../../lib/stripe/offer-text";
-import { feeOf, inOfferOrder, shownPlan } from "../../../lib/stripe/offers";
+import { feeOf, hasOtherInterval, inOfferOrder, ownPlan, shownPlan } from "../../../lib/stripe/offers";
 import { packValidator } from "../../../lib/stripe/purchases";
 import { followsStripe } from "../../../lib/stripe/settings";
 import type { QueryCtx } from "../../_generated/server";
@@ -19,13 +20,14 @@ import { findCustomerAccount } from "../../lib/lookups";
 import { listFeatures } from "../catalog/features";
 import { readHostedPage } from "../catalog/hostedPage";
 import { requirePack } from "../catalog/packs";
-import { listPlans, type LocalPlan, requirePlan } from "../catalog/plans";
+import { listPlans, requirePlan } from "../catalog/plans";
 import { GateState } from "../gate/state";
 import { listSentFeatures } from "../stripe/eventNames";
 import { needsSync } from "../stripe/prices";
 import { withExhaustion } from "../usage/exhaustion";
 import { featureUsage } from "../usage/featureUsage";
 import { quoteUpgrade } from "./offers";
+import { scheduledStartOf } from "./quotes";
 import { readShopper } from "./requests";
 
 /** The offers for a seller's own pricing page. Unlike the hosted page, it also lists what a customer has or cannot choose. */
@@ -55,6 +57,8 @@ export const pricingPageValidator = v.object({
       seats: v.number(),
       currency: nullableString,
       monthlyAmount: v.string(),
+      yearlyAmount: nullableString,
+      wouldStartAt: nullableString,
       estimatedCharge: nullableString,
       unbilledUsage: nullableString,
     }),
@@ -76,21 +80,6 @@ function visitor(): Chooser {
 
 const unavailableOf = (step: Step): Infer<typeof unavailable> =>
   step.kind === "refuse" ? { code: step.obstacle, message: OBSTACLES[step.obstacle] } : null;
-
-/** The current plan with the customer's overrides, at the prices that it subscribed to. */
-function ownPlan({ customer, subscriber }: Chooser, plan: LocalPlan): LocalPlan {
-  const prices = Object.entries(subscriber?.prices ?? {}).flatMap(([feature, rule]) =>
-    rule === null ? [] : [[feature, rule] as const],
-  );
-  return {
-    ...plan,
-    limits: { ...plan.limits, ...customer.limits },
-    included: { ...plan.included, ...customer.included },
-    currency: subscriber?.currency ?? plan.currency,
-    fee: subscriber?.fee ?? plan.fee,
-    prices: { ...plan.prices, ...Object.fromEntries(prices) },
-  };
-}
 
 export async function readPricingPage(
   ctx: QueryCtx,
@@ -135,6 +124,10 @@ export async function readPricingPage(
       state && relation === "upgrade" && step.kind === "change"
         ? await quoteUpgrade(state, chooser, plan, monthlyAmount)
         : null;
+    const isTrial = known?.customer.subscription?.status === "trialing";
+    const waits =
+      step.kind === "cancel" ||
+      (step.kind === "change" && !isTrial && (relation === "downgrade" || hasOtherInterval(chooser, each)));
     page.plans.push({
       key,
       name,
@@ -143,7 +136,6 @@ export async function readPricingPage(
         {
           plan: { ...shownPlan(chooser, plan), currency },
           seats,
-          monthlyAmount,
           ...(seats === seatsOn(chooser, each) && quote),
         },
         unitOf,
@@ -154,6 +146,8 @@ export async function readPricingPage(
       seats,
       currency: currency ?? null,
       monthlyAmount,
+      yearlyAmount: yearlyFee({ terms: plan, seats }) ?? null,
+      wouldStartAt: state && waits ? scheduledStartOf(state, chooser) : null,
       estimatedCharge: quote?.estimatedCharge ?? null,
       unbilledUsage: quote?.unbilledUsage ?? null,
     });

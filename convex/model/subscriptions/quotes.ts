@@ -3,12 +3,13 @@ import { cycleAt, periodOf } from "../../../lib/billing/cycle";
 import { fromScaled, rounded, sum, toScaled } from "../../../lib/billing/money";
 import { priceRuleValidator } from "../../../lib/billing/prices";
 import { correctCustomerFee } from "../../../lib/pricing/corrections";
-import { hasHigherFee } from "../../../lib/pricing/fees";
+import { feeMonthsOf, hasHigherFee } from "../../../lib/pricing/fees";
 import { feeValidator } from "../../../lib/pricing/fields";
-import { inForce } from "../../../lib/pricing/subscriber";
+import { inForce, subscribedFee } from "../../../lib/pricing/subscriber";
+import { feePeriodAt, type Span } from "../../../lib/pricing/term";
 import { must } from "../../../lib/shared/assert";
 import { invoicesOfCycle, isCharged } from "../../../lib/stripe/invoice-comparison";
-import { estimateProration, feePeriodAt, type Shopper } from "../../../lib/stripe/offers";
+import { estimateProration, type Shopper } from "../../../lib/stripe/offers";
 import { internalQuery } from "../../_generated/server";
 import { requireCustomer } from "../../lib/functions";
 import { findLocalPlan, listPlans } from "../catalog/plans";
@@ -27,12 +28,22 @@ export const experimental_reuseContext = true;
 
 /** What another fee costs from `fromMs` to the end of the paid period. Negative for a lower fee, and null if the present one is unknown. */
 export function estimateChange(
-  { account, cycle, nowMs }: GateState,
+  state: GateState,
   shopper: Shopper,
   fee: { readonly currency: string; readonly monthlyAmount: string },
   fromMs: number,
 ): string | null {
   if (shopper.subscriber?.fee === null) return null;
+  return estimateProration(shopper, fee, paidPeriodOf(state, shopper), fromMs);
+}
+
+/** When a change that waits for the end of the paid period would apply. */
+export function scheduledStartOf(state: GateState, shopper: Shopper): string {
+  return new Date(paidPeriodOf(state, shopper).endMs).toISOString();
+}
+
+/** The month or year that a subscriber's fee has paid for. */
+function paidPeriodOf({ account, cycle, nowMs }: GateState, shopper: Shopper): Span {
   const { anchorMs, periodEndMs } = must(account.stripeSubscription, "the subscription is missing");
   const months = shopper.subscriber?.feeMonths ?? 1;
   // Stripe prorates by the subscription's period, even if the customer's cycle differs.
@@ -40,7 +51,7 @@ export function estimateChange(
   const month = isCycleOfStripe(account)
     ? periodOf(account, cycle)
     : { startMs: Math.min(nowMs, startMs), endMs: Math.max(nowMs, periodEndMs) };
-  return estimateProration(shopper, fee, months === 1 ? month : feePeriodAt(anchorMs, months, nowMs), fromMs);
+  return months === 1 ? month : feePeriodAt(anchorMs, months, nowMs);
 }
 
 /** The open cycle's usage charges that are on no invoice yet. Null if a price is unknown. */
@@ -114,12 +125,14 @@ export const earlierPrices = internalQuery({
     const sinceEnd = changes.slice(changes.findLastIndex(({ subscriber }) => subscriber === undefined) + 1);
     const { subscriber } =
       sinceEnd.findLast((each) => each.planKey === plan && !each.subscriber?.isBeforeSwap) ?? {};
-    if (!subscriber?.fee || subscriber.feeMonths !== 1) return null;
+    const fee = subscribedFee(subscriber);
+    if (fee === undefined || subscriber?.feeMonths !== feeMonthsOf(await findLocalPlan(ctx, plan)))
+      return null;
     const prices: EarlierPrices["prices"] = {};
     for (const [feature, rule] of Object.entries(subscriber.prices)) {
       if (rule === null) return null;
       prices[feature] = rule;
     }
-    return { fee: subscriber.fee, prices };
+    return { fee, prices };
   },
 });

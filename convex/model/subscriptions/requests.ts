@@ -1,5 +1,6 @@
 import { type Infer, v } from "convex/values";
 import { isAtProvider } from "../../../lib/billing/provider";
+import { isYearly } from "../../../lib/pricing/fees";
 import { subscriberPricesValidator } from "../../../lib/pricing/subscriber";
 import { must } from "../../../lib/shared/assert";
 import { consentRequestValidator, triggerValidator } from "../../../lib/stripe/auto-top-up";
@@ -58,6 +59,7 @@ const buyerValidator = v.object({
   dormantIds: v.array(v.string()),
   pausedIds: v.array(v.string()),
   subscriber: v.optional(subscriberPricesValidator),
+  isIntervalChanging: v.optional(v.boolean()),
   displacedMove: v.optional(displacedMoveValidator),
   /** The unpaid invoices that make it overdue. */
   debtIds: v.array(v.string()),
@@ -96,11 +98,20 @@ export async function readShopper(
   ctx: QueryCtx,
   state: GateState,
   plans: readonly LocalPlan[],
-): Promise<Pick<Buyer, "customer" | "currentPlan" | "subscriber" | "dormantIds" | "pausedIds" | "obstacle">> {
+): Promise<
+  Pick<
+    Buyer,
+    "customer" | "currentPlan" | "isIntervalChanging" | "subscriber" | "dormantIds" | "pausedIds" | "obstacle"
+  >
+> {
   const customer = await viewCustomer(ctx, state.account, state.nowMs);
+  const [currentPlan = null, next] = [customer.plan, customer.nextPlan?.plan].map((wanted) =>
+    plans.find(({ key }) => key === wanted),
+  );
   return {
     customer,
-    currentPlan: plans.find(({ key }) => key === customer.plan) ?? null,
+    currentPlan,
+    isIntervalChanging: next !== undefined && isYearly(next) !== isYearly(currentPlan),
     subscriber: await currentSubscriberPrices(state),
     ...(await dormantIdsOf(ctx, state.account, plans)),
     obstacle: await obstacleOf(state),
@@ -242,6 +253,8 @@ const quoteValidator = v.object({
   currency: v.string(),
   previousMonthlyAmount: amount,
   monthlyAmount: amount,
+  previousYearlyAmount: v.optional(v.string()),
+  yearlyAmount: v.optional(v.string()),
   estimatedCharge: amount,
   estimatedCredit: amount,
   unbilledUsage: amount,

@@ -1,6 +1,9 @@
 import type { Stripe } from "stripe";
+import { previewOf } from "../../../lib/business/price-sentence";
+import { isYearly } from "../../../lib/pricing/fees";
 import { must } from "../../../lib/shared/assert";
 import { MINUTE_MS } from "../../../lib/shared/durations";
+import { unitName } from "../../../lib/shared/unit-text";
 import type { Trigger } from "../../../lib/stripe/auto-top-up";
 import { createCustomer, sellPack, sellPlan, type Session } from "../../../lib/stripe/checkout";
 import { checked } from "../../../lib/stripe/client";
@@ -68,6 +71,11 @@ export async function checkOut(
       "customer_conflict",
       `This customer has the unpaid or paused subscription ${buyer.dormantIds.join(", ")}. Have it paid in the billing portal, or end it with DELETE /customers/{externalId}/subscription`,
     );
+  if (plan !== null && customer.termEndMs !== undefined)
+    refuse(
+      "customer_conflict",
+      'This customer has a yearly fee on its statements, so it would pay twice. End that plan first, with nextPlan and "at": "term_end"',
+    );
   const items = plan && (await itemsFor(stripe, buyer, plan, request.seats ?? 1));
   const checkout = {
     ...request,
@@ -75,7 +83,7 @@ export async function checkOut(
     settings: buyer.settings,
     customer: customer.stripeCustomerId ?? (await newCustomer(ctx, stripe, buyer)),
   };
-  if (items === null)
+  if (plan === null || items === null)
     return await sellPack(
       stripe,
       checkout,
@@ -83,7 +91,13 @@ export async function checkOut(
       buyer.consent,
     );
   const trialDays = request.firstTrialOnly && buyer.hadTrial ? undefined : request.trialDays;
-  const session = await sellPlan(stripe, checkout, items, trialDays);
+  const unitOf = (feature: string): string =>
+    unitName(buyer.features.find(({ key }) => key === feature)?.name ?? feature);
+  const session = await sellPlan(stripe, checkout, {
+    items,
+    trialDays,
+    yearly: isYearly(plan) ? { planKey: plan.key, terms: previewOf(plan, unitOf) } : undefined,
+  });
   // An earlier session could still be paid between the first read and its expiry.
   const after = await refreshed(ctx, stripe, buyer, request);
   if (after.customer.subscription === undefined && after.dormantIds.length === 0) return session;

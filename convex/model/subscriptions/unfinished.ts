@@ -32,8 +32,10 @@ export const unfinishedValidator = v.object({
   subscriptionId: v.string(),
   planKey: v.string(),
   seats: v.number(),
-  /** The move to schedule again. Without one, the metered items of an upgrade are to be replaced. */
+  /** The move to schedule again. Without it or `releases`, the metered items of an upgrade are to be replaced. */
   move: v.optional(v.array(itemValidator)),
+  /** The subscription's spent schedule is to be released. */
+  releases: v.optional(v.literal(true)),
 });
 export type Unfinished = Infer<typeof unfinishedValidator>;
 
@@ -50,6 +52,7 @@ export async function findUnfinished(
   const { id: subscriptionId, upgradeKey, items, next, cancelAtMs, hasPendingUpdate } = subscription;
   const work = { accountId, subscriptionId, planKey, seats };
   if (upgradeKey === planKey) return work;
+  if (move === undefined && subscription.hasSpentSchedule) return { ...work, releases: true };
   if (move === undefined || nowMs < move.notBeforeMs) return null;
   const listedIds = plans.find(({ key }) => key === planKey)?.stripePriceIds ?? [];
   // A move can also just remove a price.

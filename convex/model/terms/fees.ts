@@ -1,6 +1,7 @@
 import { type Cycle, periodOf } from "../../../lib/billing/cycle";
-import { type FeeLine, feeLines } from "../../../lib/pricing/fees";
+import { type FeeLine, feeLines, yearlyFeeLines } from "../../../lib/pricing/fee-lines";
 import { withSubscriberFees } from "../../../lib/pricing/subscriber";
+import { termAt } from "../../../lib/pricing/term";
 import { priceTimeline, subscriberChanges } from "./history";
 import { isNextPlanDue } from "./nextPlan";
 import type { AccountReader } from "./reader";
@@ -19,11 +20,12 @@ export async function feesOf(reader: AccountReader, cycle: Cycle): Promise<FeeLi
   const { account, nowMs } = reader;
   if (cycle.startMs > Math.min(nowMs, account.deletedAtMs ?? Infinity) || !(await mayOweFees(reader)))
     return [];
-  const periods = withSubscriberFees(
-    await priceTimeline(reader, cycle),
-    await subscriberChanges(reader, cycle),
-  );
-  return feeLines(periods, periodOf(account, cycle));
+  const timeline = await priceTimeline(reader, cycle);
+  const periods = withSubscriberFees(timeline, await subscriberChanges(reader, cycle));
+  return [
+    ...feeLines(periods, periodOf(account, cycle)),
+    ...yearlyFeeLines(timeline, termAt(account, cycle.startMs)),
+  ];
 }
 
 /** Whether a subscription charged a fee that Holdfast cannot express, such as a weekly one. */

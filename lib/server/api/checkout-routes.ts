@@ -41,6 +41,8 @@ const quote = z
     currency: z.string(),
     previousMonthlyAmount: amount,
     monthlyAmount: amount.describe("The new fee for all seats. A yearly fee is shown as a twelfth"),
+    previousYearlyAmount: z.string().optional(),
+    yearlyAmount: z.string().optional().describe("The new fee for all seats, if it is yearly"),
     estimatedCharge: amount.describe("What the saved payment method is charged at once"),
     estimatedCredit: amount.describe("What correctFee adds to the customer's balance in Stripe"),
     unbilledUsage,

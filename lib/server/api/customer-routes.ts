@@ -46,6 +46,7 @@ export const customerSchema = z
     email: z.string().nullable(),
     plan: z.string().nullable().describe("The key of the local plan, or of the plan in Kinde"),
     nextPlan: nextPlanView,
+    termEndMs: z.number().optional().describe("When the yearly fee renews. Present on a yearly plan"),
     seats: z.number().int(),
     limits: limitsByFeature.describe("The customer's own limits, which override the plan's"),
     ...pricingFields,
@@ -56,7 +57,9 @@ export const customerSchema = z
       .object({
         id: z.string(),
         status: z.string().describe("active, trialing or past_due"),
-        periodEndMs: z.number(),
+        periodEndMs: z
+          .number()
+          .describe("The next invoice. With monthly usage, that is before a yearly fee renews"),
         cancelAtMs: z.number().nullable(),
       })
       .optional()

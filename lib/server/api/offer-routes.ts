@@ -42,11 +42,18 @@ const offers = z.object({
       description: z.string().nullable(),
       relation: z
         .enum(["current", "upgrade", "downgrade"])
-        .describe("A free plan or a lower fee is a downgrade. Without a plan, every plan is an upgrade"),
+        .describe(
+          "A free plan or a lower fee per month is a downgrade. Without a plan, every plan is an upgrade",
+        ),
       startsAt: z.string().nullable().describe("An ISO 8601 time, if a change to this plan is scheduled"),
       seats: z.number(),
       currency: z.string().nullable(),
-      monthlyAmount: z.string().describe("The fee for all seats"),
+      monthlyAmount: z.string().describe("The fee for all seats. A yearly fee is shown as a twelfth"),
+      yearlyAmount: z.string().nullable().describe("The fee for all seats, if it is yearly"),
+      wouldStartAt: z
+        .string()
+        .nullable()
+        .describe("An ISO 8601 time, if choosing this plan would schedule it for the end of the paid period"),
       estimatedCharge: z
         .string()
         .nullable()

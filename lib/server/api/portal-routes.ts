@@ -45,6 +45,11 @@ const portalUsage = z.object({
         .describe(
           "What Stripe charges for all seats every `months`, before discounts and taxes. Null if it is unknown, or a change is scheduled",
         ),
+      termEndMs: z.number().optional().describe("When a yearly fee renews"),
+      change: z
+        .object({ planName: z.string(), atMs: z.number() })
+        .optional()
+        .describe("A scheduled change of plan"),
     })
     .optional()
     .describe("Set for a Stripe subscriber"),

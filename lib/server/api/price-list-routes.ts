@@ -2,6 +2,7 @@ import { z } from "zod";
 import { FEATURES_MAX } from "../../billing/features.ts";
 import { toScaled } from "../../billing/money.ts";
 import type { Model } from "../../gateway/model.ts";
+import { isYearly } from "../../pricing/fees.ts";
 import { packError } from "../../stripe/limits.ts";
 import { type Answered, convexApi } from "../backend/convex-functions.ts";
 import { ApiProblem, jsonResponse } from "./answers.ts";
@@ -234,6 +235,7 @@ function repricesOpenCycle(
       // Usage so far keeps a price that is removed, and stays free if a feature with included units gets its first.
       return priced.includes(inner) && !freeBefore.includes(inner);
     case "fee":
+      if (isYearly(after)) return false;
       // A fee never falls within a cycle, but customers can be on a lower one than the newest.
       if (hasPendingEdit) return fee > 0n;
       return inner === "perSeat"

@@ -13,6 +13,7 @@ import {
   type RECORD_FIELDS,
   ROLLOVER_CYCLES_MAX,
 } from "../../pricing/fields.ts";
+import { SEATS_MAX } from "../../pricing/seats.ts";
 import { METADATA_VALUE_LENGTH_MAX } from "../../usage/metadata.ts";
 import { catalogKey, limitsByFeature, text, units } from "./request-schemas.ts";
 
@@ -46,8 +47,14 @@ const price = z.union(
   },
 );
 const fee = z.strictObject({
-  amount: z.string(`A fee is a string and ${PRICE_RULE}`).describe("Per month, in the plan's currency"),
+  amount: z.string(`A fee is a string and ${PRICE_RULE}`).describe("In the plan's currency"),
   perSeat: z.boolean().optional(),
+  per: z
+    .enum(["month", "year"])
+    .optional()
+    .describe(
+      'Defaults to "month", which responses omit. Included units and usage stay monthly under a yearly fee',
+    ),
 });
 
 const overrides = z
@@ -162,7 +169,7 @@ export const planTermsBody = {
   ),
   ...pricing,
   ...pricingBody,
-  fee: clearable(fee, "A monthly fee"),
+  fee: clearable(fee, "A monthly or yearly fee"),
   includedPerSeat: clearable(included, "Added to included for each seat"),
   rollover: clearable(
     rollover,
@@ -185,7 +192,10 @@ export const planPatchBody = {
   rollover: mergeable(rollover),
   flags: mergeable(flags),
   lowBalance: mergeable(lowBalance),
-  fee: clearable(fee.partial(), "Merged by member, so an omitted perSeat stays. perSeat: false removes it"),
+  fee: clearable(
+    fee.partial(),
+    "Merged by member, so an omitted perSeat or per stays. perSeat: false removes it",
+  ),
 } satisfies Schemas<(typeof RECORD_FIELDS)[number] | "currency" | "fee">;
 
 export const correction = z
@@ -246,12 +256,18 @@ export function withCapOverrides<Owner extends { caps?: Cap[] }>({
 
 export const nextPlan = z.strictObject({
   plan: catalogKey.nullable().describe("null removes the plan"),
-  at: z.string().describe('An ISO 8601 time. A request can also send "cycle_end", and a past time means now'),
+  at: z
+    .string()
+    .describe(
+      'An ISO 8601 time. A request can also send "cycle_end", or "term_end" under a yearly fee. A past time means now',
+    ),
+  seats: z
+    .number()
+    .int()
+    .min(1)
+    .max(SEATS_MAX)
+    .optional()
+    .describe("The seats from then on. By default, they stay"),
 });
 
-export const nextPlanView = nextPlan
-  .extend({
-    seats: z.number().int().optional().describe("Present if a Stripe subscription changes its seats then"),
-  })
-  .nullable()
-  .describe("A scheduled plan change");
+export const nextPlanView = nextPlan.nullable().describe("A scheduled plan change");

@@ -31,7 +31,13 @@ const offers = z.object({
         caps: true,
       }),
       seats: z.number(),
-      monthlyAmount: z.string().describe("The fee for all seats"),
+      monthlyAmount: z.string().describe("The fee for all seats. A yearly fee is shown as a twelfth"),
+      yearlyAmount: z.string().optional().describe("The fee for all seats, if it is yearly"),
+      wouldStartAt: z
+        .string()
+        .optional()
+        .describe("An ISO 8601 time. A change between a monthly and a yearly plan waits until then"),
+      isCurrent: z.literal(true).optional().describe("Choosing the current plan undoes such a change"),
       isSubscriptionChange: z
         .boolean()
         .describe("Buying it charges the saved payment method, without Checkout"),
@@ -106,8 +112,10 @@ export const purchaseRoutes: readonly Route[] = [
         description: "The next step",
         schema: z.object({
           outcome: z
-            .enum(["checkout", "payment_required", "changed", "pending"])
-            .describe("The customer pays at url for the first two. pending: Stripe applies the change later"),
+            .enum(["checkout", "payment_required", "changed", "scheduled", "pending"])
+            .describe(
+              "The customer pays at url for the first two. scheduled: it applies at wouldStartAt. pending: Stripe applies the change later",
+            ),
           url: z.string().nullable(),
         }),
       },

@@ -67,6 +67,7 @@ const fee = z.object({
   monthlyAmount: z.string().describe("What the line adds to the fee of a full month"),
   amount: z.string().describe("Prorated, and rounded to the currency's minor unit"),
   interval: z.literal("year").optional().describe("Set if the line is a twelfth of a yearly fee in Stripe"),
+  per: z.literal("year").optional().describe("Set if the line is a yearly fee, which pays until untilMs"),
 });
 
 const adjustment = z.object({

@@ -126,9 +126,12 @@ function quoteTexts(quote: Quote): string[] {
   );
   const about = (amount: string | null): string =>
     amount === null ? "the prorated difference" : `about ${formatMoney(amount, currency)}`;
-  const [before, after] = [quote.previousMonthlyAmount, quote.monthlyAmount].map((amount) =>
-    amount === null ? "an amount that only Stripe knows" : `${formatTotal(amount, currency)} a month`,
-  );
+  const feeOf = (monthly: string | null, yearly: string | undefined): string =>
+    monthly === null
+      ? "an amount that only Stripe knows"
+      : `${formatTotal(yearly ?? monthly, currency)} a ${yearly ? "year" : "month"}`;
+  const before = feeOf(quote.previousMonthlyAmount, quote.previousYearlyAmount);
+  const after = feeOf(quote.monthlyAmount, quote.yearlyAmount);
   return [
     isCharge && `Stripe charges the customer ${about(estimatedCharge)} now, before taxes and discounts.`,
     isCredit && `Stripe credits the customer ${about(estimatedCredit)} now, before taxes and discounts.`,

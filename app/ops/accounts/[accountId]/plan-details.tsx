@@ -36,14 +36,18 @@ export function PlanDetails({
   const { request, confirmation } = usePlanChange();
   const planName = usePlanName();
   const [isChanging, setIsChanging] = useState(false);
-  const { accountId, plan, nextPlan } = customer;
+  const { accountId, plan, nextPlan, termEndMs } = customer;
 
   async function schedule(form: FormData): Promise<string | null> {
     const day = formText(form, "day");
     // The API would apply a past time at once.
     if (day !== "" && !(Date.parse(day) > readNow())) return "Choose a date after today, in UTC.";
-    const at = day === "" ? "cycle_end" : `${day}T00:00:00Z`;
-    await update({ accountId, nextPlan: { plan: formText(form, "plan") || null, at } });
+    const at = day === "" ? (termEndMs === undefined ? "cycle_end" : "term_end") : `${day}T00:00:00Z`;
+    const seats = seatsIn(form);
+    if (seats === null) return SEATS_RULE;
+    const next = { plan: formText(form, "plan") || null, at, ...(seats !== customer.seats && { seats }) };
+    if (next.plan === plan && next.seats === undefined) return "Choose another plan or other seats.";
+    await update({ accountId, nextPlan: next });
     toast.done("Plan change scheduled");
     return null;
   }
@@ -97,12 +101,13 @@ export function PlanDetails({
       >
         {planName(plan)}
       </Detail>
+      <TermEnd {...customer} />
       <NextPlan customer={customer} cancel={() => update({ accountId, nextPlan: null })}>
         {nextPlan === null && (
           <DialogButton label="Schedule change">
             {(dialog) => (
               <FormDialog {...dialog} title="Schedule a plan change" submitLabel="Schedule" submit={schedule}>
-                <ScheduleFields current={plan} cycleEndMs={account.cycle.endMs} />
+                <ScheduleFields customer={customer} cycleEndMs={account.cycle.endMs} />
               </FormDialog>
             )}
           </DialogButton>
@@ -116,7 +121,7 @@ export function PlanDetails({
               <FormDialog {...dialog} title="Edit seats" submit={saveSeats}>
                 <SeatsField
                   seats={customer.seats}
-                  hint="On a plan with a fee per seat, added seats are prorated. Removed seats are owed until the cycle ends."
+                  hint={`On a plan with a fee per seat, added seats are prorated. ${termEndMs === undefined ? "Removed seats are owed until the cycle ends." : "To remove seats, schedule a change for the end of the year."}`}
                 />
               </FormDialog>
             )}
@@ -129,7 +134,17 @@ export function PlanDetails({
   );
 }
 
-function ScheduleFields({ current, cycleEndMs }: { current: string | null; cycleEndMs: number }): ReactNode {
+export function TermEnd({ termEndMs }: Pick<Customer, "termEndMs">): ReactNode {
+  if (termEndMs === undefined) return null;
+  return (
+    <Detail name="Year ends">
+      <Instant ms={termEndMs} />
+    </Detail>
+  );
+}
+
+function ScheduleFields({ customer, cycleEndMs }: { customer: Customer; cycleEndMs: number }): ReactNode {
+  const { plan: current, seats, termEndMs } = customer;
   const plans = useQuery(api.catalog.plans, {})?.plans ?? [];
   const currency = plans.find(({ key }) => key === current)?.currency;
   const others = plans.filter(({ key }) => key !== current);
@@ -143,14 +158,22 @@ function ScheduleFields({ current, cycleEndMs }: { current: string | null; cycle
           </option>
         ))}
         {current !== null && <option value="">No plan</option>}
+        {current !== null && <option value={current}>The current plan, with other seats</option>}
       </SelectField>
-      <TextField
-        label="Starts on"
-        name="day"
-        type="date"
-        max="9999-12-30"
-        hint={`Optional, at midnight UTC. By default the plan changes when this cycle ends, on ${formatInstant(cycleEndMs)}.`}
-      />
+      <SeatsField seats={seats} />
+      {termEndMs === undefined ? (
+        <TextField
+          label="Starts on"
+          name="day"
+          type="date"
+          max="9999-12-30"
+          hint={`Optional, at midnight UTC. By default the plan changes when this cycle ends, on ${formatInstant(cycleEndMs)}.`}
+        />
+      ) : (
+        <p className="text-sm text-muted">
+          The change applies when the paid year ends, on {formatInstant(termEndMs)}.
+        </p>
+      )}
     </>
   );
 }

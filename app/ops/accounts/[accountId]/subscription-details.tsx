@@ -13,7 +13,7 @@ import { useUnitName } from "../customer-cells.tsx";
 import { ChangeSubscription } from "./change-subscription.tsx";
 import type { Customer, Details } from "./detail-screen.tsx";
 import { Detail, DialogButton } from "./detail.tsx";
-import { NextPlan } from "./plan-details.tsx";
+import { NextPlan, TermEnd } from "./plan-details.tsx";
 
 function ownPriceTexts(
   subscriber: Details["subscriber"],
@@ -63,6 +63,7 @@ export function SubscriptionDetails(props: {
         ))}
         <ExternalLink href={`${stripeUrl}subscriptions/${subscription.id}`}>View in Stripe</ExternalLink>
       </Detail>
+      <TermEnd {...customer} />
       <NextPlan
         customer={customer}
         cancel={() => change({ externalId, plan: plan.key, seats: customer.seats })}
@@ -78,9 +79,9 @@ export function SubscriptionDetails(props: {
               >
                 <p className="text-sm text-muted">
                   It ends{" "}
-                  {(subscriber?.feeMonths ?? 1) > 1
+                  {(subscriber?.feeMonths ?? 1) > 1 && customer.termEndMs === undefined
                     ? "after the period that the fee has paid for"
-                    : `on ${formatInstant(subscription.periodEndMs)}`}
+                    : `on ${formatInstant(customer.termEndMs ?? subscription.periodEndMs)}`}
                   . The customer then returns to the default plan.
                 </p>
               </FormDialog>

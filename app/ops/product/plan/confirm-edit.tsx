@@ -18,13 +18,11 @@ import type { PlanChange } from "./read-draft.ts";
 /** Whether customers can owe more than the edited fee, because it is being lowered or was lowered recently. */
 export function useCanCorrectFee({ key, currency, fee, effective }: PlanChange, isNew: boolean): boolean {
   const recent = useQuery(api.dashboard.plan.recentFees, isNew ? "skip" : { key }) ?? [];
-  const edited = { limits: {}, currency, fee: fee ?? undefined };
+  const edited = { currency, fee };
   return (
     effective === "now" &&
     recent.some((terms) =>
-      [1, SEATS_MAX].some((seats) =>
-        hasHigherFee({ terms: { limits: {}, ...terms }, seats }, { terms: edited, seats }),
-      ),
+      [1, SEATS_MAX].some((seats) => hasHigherFee({ terms, seats }, { terms: edited, seats })),
     )
   );
 }
@@ -104,7 +102,7 @@ function FeeRise({ preview }: Pick<ChangedPlan, "preview">): ReactNode {
 function LoweredFee({ fee, currency }: PlanChange): ReactNode {
   const owed =
     fee && currency
-      ? `at most ${formatMoney(fee.amount, currency)}${fee.perSeat ? " per seat" : ""} per month`
+      ? `at most ${formatMoney(fee.amount, currency)}${fee.perSeat ? " per seat" : ""} per ${fee.per ?? "month"}`
       : "no fee";
   return (
     <p>

@@ -44,6 +44,7 @@ export interface Draft {
   readonly currency: string;
   readonly fee: string;
   readonly isPerSeat: boolean;
+  readonly isYearly: boolean;
   /** Null until it is chosen for a new plan, which then prorates if it has a fee. */
   readonly prorateIncluded: boolean | null;
   readonly features: readonly FeatureDraft[];
@@ -74,6 +75,7 @@ export function draftOf(plan: LocalPlan, features: readonly Feature[]): Draft {
     currency: plan.currency ?? "",
     fee: plan.fee?.amount ?? "",
     isPerSeat: plan.fee?.perSeat ?? false,
+    isYearly: plan.fee?.per === "year",
     prorateIncluded: plan === NEW_PLAN ? null : (plan.prorateIncluded ?? false),
     features: features.map((feature) => ({
       feature,

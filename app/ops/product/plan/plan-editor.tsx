@@ -35,7 +35,7 @@ import { readDraft } from "./read-draft.ts";
 const PLANS_PATH = "/ops/product";
 
 const EFFECTS = {
-  now: "A new price also applies to the open cycle, and a higher fee is prorated. Closed cycles do not change.",
+  now: "A new price also applies to the open cycle, and a higher monthly fee is prorated. A yearly fee changes at its renewal. Closed cycles do not change.",
   next_cycle:
     "Each customer keeps today's terms until its next cycle. A customer that joins gets the new ones at once.",
 } as const;
@@ -152,11 +152,12 @@ function PlanForm(props: {
             <TextField label="Currency" placeholder="e.g. USD" {...bindText(part, "currency")} />
             <div className="flex min-w-0 flex-col gap-1.5">
               <TextField
-                label="Monthly fee"
+                label={draft.isYearly ? "Yearly fee" : "Monthly fee"}
                 inputMode="decimal"
                 placeholder="None"
                 {...bindText(part, "fee")}
               />
+              <CheckField label="Charge once a year" {...bindCheck(part, "isYearly")} />
               <CheckField label="Per seat" {...bindCheck(part, "isPerSeat")} />
               <CheckField
                 label={`Prorate included units ${plan.rollover ? "(always with rollover)" : "like the fee"}`}

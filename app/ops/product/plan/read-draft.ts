@@ -111,7 +111,11 @@ export function readDraft(
     fee:
       amount === undefined
         ? null
-        : { amount, perSeat: draft.isPerSeat || (stored.fee?.perSeat === false ? false : undefined) },
+        : {
+            amount,
+            perSeat: draft.isPerSeat || (stored.fee?.perSeat === false ? false : undefined),
+            per: draft.isYearly ? "year" : undefined,
+          },
     limits: limits ?? {},
     prices: prices ?? undefined,
     included,

@@ -1,0 +1,89 @@
+import { isYearly } from "../../../lib/pricing/fees";
+import { feePeriodAt, termAt, termObstacle } from "../../../lib/pricing/term";
+import { must } from "../../../lib/shared/assert";
+import type { Doc, Id } from "../../_generated/dataModel";
+import type { QueryCtx } from "../../_generated/server";
+import { refuse } from "../../lib/functions";
+import { findLocalPlan, findPlanOf } from "../catalog/plans";
+import { AccountReader } from "../terms/reader";
+import { decidingSubscription } from "./stripeRules";
+
+/** What a customer that is invoiced from its statements can change within the term of a yearly fee. */
+
+type Account = Doc<"accounts">;
+type Reader = Pick<QueryCtx, "db">;
+
+const SCHEDULE = 'Schedule the change with nextPlan and "at": "term_end"';
+
+/** When the customer's yearly fee renews. Undefined without one. `account` has no scheduled change that is due. */
+export async function termEndOf(ctx: Reader, account: Account, nowMs: number): Promise<number | undefined> {
+  if (!account.hadYearlyFee || !isYearly(await findPlanOf(ctx, account))) return undefined;
+  const subscription = decidingSubscription(account);
+  return (subscription ? feePeriodAt(subscription.anchorMs, 12, nowMs) : termAt(account, nowMs)).endMs;
+}
+
+export async function requireTermEnd(ctx: Reader, accountId: Id<"accounts">, nowMs: number): Promise<number> {
+  const account = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
+  return (
+    (await termEndOf(ctx, account, nowMs)) ??
+    refuse("invalid", 'nextPlan.at is "term_end", but the customer has no yearly fee. Use "cycle_end"')
+  );
+}
+
+/** The customer as a change finds it. For a request with `correct`, that is before the change that it replaces. */
+export interface TermStart {
+  readonly account: Account;
+  /** The terms that it has. An edit that waits for its next cycle is not among them. */
+  readonly terms: Doc<"plans"> | null;
+  readonly seats: number;
+}
+
+/** Null unless the customer is bound by a yearly fee. `earlier` are the values that a correction's mistake overwrote. */
+export async function termStartOf(
+  ctx: Reader,
+  account: Account,
+  earlier: { readonly plan?: string | null; readonly seats?: number | null },
+  nowMs: number,
+): Promise<TermStart | null> {
+  if (!account.hadYearlyFee || account.stripeSubscription !== undefined) return null;
+  const { plan = account.localPlanKey ?? null, seats = account.seats } = earlier;
+  const terms =
+    plan === account.localPlanKey
+      ? await new AccountReader(ctx, account, nowMs).plan()
+      : await findLocalPlan(ctx, plan ?? "");
+  return isYearly(terms) ? { account, terms, seats: seats ?? 1 } : null;
+}
+
+/** Throws `customer_conflict` if a change that has just been written breaks the term, which undoes its writes. */
+export async function checkTerm(
+  ctx: Reader,
+  start: TermStart | null,
+  after: Account,
+  nowMs: number,
+): Promise<void> {
+  if (!after.hadYearlyFee || after.stripeSubscription !== undefined) return;
+  const terms = await new AccountReader(ctx, after, nowMs).plan();
+  const conflict = (account: Account, problem: string): never =>
+    refuse(
+      "customer_conflict",
+      `This customer's yearly fee runs until ${new Date(termAt(account, nowMs).endMs).toISOString()}, so ${problem}`,
+    );
+  if (start !== null) {
+    const { account } = start;
+    const obstacle = termObstacle(start, { terms, seats: after.seats ?? 1 });
+    if (obstacle !== null)
+      conflict(
+        account,
+        `${obstacle}. ${SCHEDULE}. If the fee was a mistake, send "correct": true to replace the change that set it, or else "correctFee": true`,
+      );
+    const isRestarted = after.cycleRestarts?.length !== account.cycleRestarts?.length;
+    if (isRestarted || after.cycleAnchorMs !== account.cycleAnchorMs)
+      conflict(
+        account,
+        'restartCycle and cycleAnchor cannot be used. A higher fee needs neither, and any other change needs nextPlan with "at": "term_end"',
+      );
+  }
+  const { nextPlanAtMs: atMs } = after;
+  if (atMs !== undefined && isYearly(terms) && termAt(after, atMs).startMs !== atMs)
+    conflict(after, 'nextPlan.at must be "term_end"');
+}

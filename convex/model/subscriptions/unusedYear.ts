@@ -1,0 +1,51 @@
+import { formatMoney, rounded, sum, times } from "../../../lib/billing/money";
+import { feePeriodAt } from "../../../lib/pricing/term";
+import { MINUTE_MS } from "../../../lib/shared/durations";
+import { isBelowMinimum } from "../../../lib/stripe/limits";
+import type { Subscription } from "../../../lib/stripe/subscriptions";
+import type { Doc } from "../../_generated/dataModel";
+import type { MutationCtx } from "../../_generated/server";
+import { invoicesSince } from "../invoices/queue";
+import { setFinding } from "../reviews/findings";
+import { findStripePrice } from "../stripe/prices";
+
+const kind = "stripe_year_unused";
+
+/**
+ * One unpaid invoice for usage can make Stripe end a year that has been paid for. Call it when `current` has taken the place
+ * of the subscription that `account` still has.
+ */
+export async function reviewUnusedYear(
+  ctx: MutationCtx,
+  { _id: accountId, stripeSubscription: previous }: Doc<"accounts">,
+  current: Subscription | undefined,
+  all: readonly Subscription[],
+  nowMs: number,
+): Promise<void> {
+  // An unpaid subscription is live again once its invoice is paid.
+  if (current !== undefined) await setFinding(ctx, kind, { subject: current.id, accountId }, null, nowMs);
+  const ended = all.find(({ id }) => id === previous?.id);
+  if (ended === undefined || current !== undefined) return;
+  const { id, status, anchorMs, items, currency = "" } = ended;
+  const endedAtMs = Math.min(nowMs, ended.endedAtMs ?? ended.cancelAtMs ?? Infinity);
+  const fees: string[] = [];
+  for (const { priceId, quantity } of items) {
+    const price = await findStripePrice(ctx, priceId);
+    if (price?.months === 12 && price.currency === currency && typeof price.rule === "string")
+      fees.push(times(price.rule, quantity ?? 0));
+  }
+  // The anchor of a trial is its end.
+  if (fees.length === 0 || endedAtMs < anchorMs) return;
+  const { startMs, endMs } = feePeriodAt(anchorMs, 12, Math.max(anchorMs, endedAtMs - 1));
+  const amount = rounded(sum(fees), currency, endMs - endedAtMs, endMs - startMs);
+  if (isBelowMinimum(amount, currency)) return;
+  const invoices = await invoicesSince(ctx, accountId, startMs - MINUTE_MS);
+  if (invoices.some((each) => each.createdAtMs < startMs + MINUTE_MS && each.status !== "paid")) return;
+  const facts = {
+    subscriptionId: id,
+    status,
+    amount: formatMoney(amount, currency),
+    paidUntil: new Date(endMs).toISOString().slice(0, 10),
+  };
+  await setFinding(ctx, kind, { subject: id, accountId }, facts, nowMs);
+}

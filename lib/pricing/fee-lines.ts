@@ -1,0 +1,122 @@
+import { type Infer, v } from "convex/values";
+import { fromScaled, rounded, sum, times, toScaled } from "../billing/money.ts";
+import { feeFor, isYearly, twelfthOf, yearlyFee } from "./fees.ts";
+import type { Span } from "./term.ts";
+import type { Period, Purchase } from "./timeline.ts";
+
+/* The fee lines of one statement. */
+
+export const feeLineValidator = v.object({
+  plan: v.string(),
+  /** Null unless the fee is per seat. */
+  seats: v.union(v.number(), v.null()),
+  fromMs: v.number(),
+  untilMs: v.number(),
+  currency: v.string(),
+  /** What the line adds to the fee of a full month. */
+  monthlyAmount: v.string(),
+  amount: v.string(),
+  /** The line is a twelfth of a yearly fee that Stripe collects. */
+  interval: v.optional(v.literal("year")),
+  /** The line pays for the rest of a term. */
+  per: v.optional(v.literal("year")),
+});
+export type FeeLine = Infer<typeof feeLineValidator>;
+
+interface Charge {
+  readonly period: Period;
+  readonly plan: string;
+  readonly currency: string;
+  readonly billed: Purchase;
+}
+
+/** `rise` is what the charge adds to the fee of a full month or year. */
+type Rise = Charge & { readonly rise: bigint };
+
+/**
+ * One line for the first monthly fee and one for each rise, prorated to the end of `month`, the anchor's full period. A fee
+ * never falls within a cycle, because an hour on a large plan would then buy its whole allowance.
+ */
+export function feeLines(periods: readonly Period[], month: Span): FeeLine[] {
+  const highest = new Map<string, bigint>();
+  const rises = chargesOf(periods).flatMap((charge) => {
+    const [fee, before] = [toScaled(feeFor(charge.billed)), highest.get(charge.currency) ?? 0n];
+    if (fee <= before) return [];
+    highest.set(charge.currency, fee);
+    return { ...charge, rise: fee - before };
+  });
+  return linesOf(rises, month);
+}
+
+/**
+ * A term's first cycle has the whole yearly fee. After that, only a change of the customer adds a line: the difference between
+ * the fees that are listed at that time, prorated to the end of the term. A yearly fee cannot fall within a term, so a later
+ * cycle starts with the fee that has been paid, and no earlier cycle needs to be read.
+ */
+export function yearlyFeeLines(periods: readonly Period[], term: Span): FeeLine[] {
+  const [first] = periods;
+  const isRenewal = first?.fromMs === term.startMs;
+  let paid: Purchase | undefined = isRenewal ? undefined : first;
+  const rises = periods.flatMap((period) => {
+    const { billed, cause } = period;
+    const before = paid;
+    // A change at the first instant of a term replaces the renewal.
+    paid = billed ?? (isRenewal ? undefined : period);
+    const currency = billed?.terms?.currency;
+    // Stripe collects the fee of a subscriber.
+    if (!billed?.planKey || !currency || billed.subscribedMeters || cause?.kind === "edit") return [];
+    const paidFee = before?.terms?.currency === currency ? yearlyFee(before) : undefined;
+    const rise = toScaled(yearlyFee(billed) ?? "0") - toScaled(paidFee ?? "0");
+    return rise > 0n ? { period, plan: billed.planKey, currency, billed, rise } : [];
+  });
+  return linesOf(rises, term).map((line) => ({
+    ...line,
+    monthlyAmount: twelfthOf(line.monthlyAmount),
+    per: "year",
+  }));
+}
+
+/** The running total is rounded and not each line, so seats cost the same whether they are added together or one by one. */
+function linesOf(rises: readonly Rise[], { startMs, endMs: untilMs }: Span): FeeLine[] {
+  const totals = new Map<string, { timesMs: string; total: string }>();
+  const wholeMs = untilMs - startMs;
+  return rises.map(({ period: { fromMs, cause }, plan, currency, billed, rise }) => {
+    const before = totals.get(currency) ?? { timesMs: "0", total: "0" };
+    const monthlyAmount = fromScaled(rise);
+    let timesMs = sum([before.timesMs, times(monthlyAmount, untilMs - fromMs)]);
+    let total = rounded(timesMs, currency, 1, wholeMs);
+    if (cause?.ruleset === undefined) {
+      total = sum([before.total, rounded(monthlyAmount, currency, untilMs - fromMs, wholeMs)]);
+      timesMs = times(total, wholeMs);
+    }
+    totals.set(currency, { timesMs, total });
+    return {
+      plan,
+      seats: billed.terms?.fee?.perSeat ? billed.seats : null,
+      fromMs,
+      untilMs,
+      currency,
+      monthlyAmount,
+      amount: rounded(sum([total, times(before.total, -1)]), currency),
+      ...(billed.interval && { interval: billed.interval }),
+    };
+  });
+}
+
+/** Fees in two currencies cannot be compared, so an edit of a plan's currency restates its fee, as it does its prices. */
+function chargesOf(periods: readonly Period[]): Charge[] {
+  let charges: Charge[] = [];
+  for (const period of periods) {
+    const { billed } = period;
+    if (!billed?.planKey || billed.isTrial || !billed.terms?.fee || !billed.terms.currency) continue;
+    if (isYearly(billed.terms)) continue;
+    const { planKey: plan, terms } = billed;
+    const { currency } = billed.terms;
+    if ((charges.findLast((each) => each.plan === plan)?.currency ?? currency) !== currency)
+      charges = charges.map((each) =>
+        each.plan === plan ? { ...each, currency, billed: { ...each.billed, terms } } : each,
+      );
+    charges.push({ period, plan, currency, billed });
+  }
+  return charges;
+}
