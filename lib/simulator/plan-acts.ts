@@ -12,6 +12,14 @@ export const LOCAL_PLANS = ["pro", "metered", "free"] as const;
 /** The one customer that is linked to Stripe. */
 export const STRIPE_CUSTOMER = "team";
 
+/** In two of nine seeds, every plan but "free" has a yearly fee. A plan with customers cannot change that later. */
+export const hasYearlyPlans = ({ seed }: World): boolean => [5, 7].includes(seed % 9);
+
+function withYearlyFee(request: PlanRequest): PlanRequest {
+  const { amount, perSeat } = request.fee ?? { amount: "900", perSeat: true };
+  return { ...request, fee: { amount: String(12 * Number(amount)), perSeat, per: "year" } };
+}
+
 /** Prices repeat, so that usage can often be carried over. */
 const FLAT_PRICES = ["0.01", "0.01", "0.01", "0.05", "0", undefined] as const;
 const TIERS = [
@@ -122,8 +130,9 @@ function pickEdit(key: string, stored: PlanRequest | undefined, chance: Chance):
 async function sendEdit(
   world: World,
   stored: PlanRequest | undefined,
-  request: PlanRequest,
+  picked: PlanRequest,
 ): Promise<boolean> {
+  const request = hasYearlyPlans(world) && picked.key !== "free" ? withYearlyFee(picked) : picked;
   const { plans } = world.checks.history;
   const name = `edit ${plans.size}`;
   plans.set(name, request);
@@ -162,7 +171,9 @@ export function changeLocalPlan(world: World, { externalId }: Actor, chance: Cha
     { plan, seats },
     { seats },
     { plan, seats, correctFee: true },
-    { nextPlan: { plan, at: chance.pick([soon, soon, "cycle_end"]) } },
+    {
+      nextPlan: { plan, at: chance.pick([soon, soon, "cycle_end"]), ...(hasYearlyPlans(world) && { seats }) },
+    },
     // Stripe's events could not be assigned to cycles of less than a minute.
     { plan, restartCycle: externalId !== STRIPE_CUSTOMER },
   ];
@@ -230,7 +241,7 @@ async function sendChange(
     SERVICE_KEY_HASH,
     "customers:put",
     args,
-    request.restartCycle ? ["customer_conflict"] : [],
+    request.restartCycle || hasYearlyPlans(world) ? ["customer_conflict"] : [],
   );
   world.trace.note(`customer ${externalId} ${JSON.stringify(request)}`);
   return typeof answer === "object" && answer !== null;

@@ -3,7 +3,14 @@ import type { Link } from "./clicks.ts";
 import { ADDED_LIMITS } from "./features.ts";
 import type { CustomerRequest } from "./judge/operations.ts";
 import type { Actor, Scene } from "./perform.ts";
-import { customerArgs, editPlan, LOCAL_PLANS, pickAllowances, STRIPE_CUSTOMER } from "./plan-acts.ts";
+import {
+  customerArgs,
+  editPlan,
+  hasYearlyPlans,
+  LOCAL_PLANS,
+  pickAllowances,
+  STRIPE_CUSTOMER,
+} from "./plan-acts.ts";
 import { grant } from "./pricing-acts.ts";
 import type { Customer } from "./provider.ts";
 import { OPERATOR_KEY_HASH, SERVICE_KEY_HASH } from "./server.ts";
@@ -86,11 +93,11 @@ async function addPricedCustomers(world: World, firstNumber: number): Promise<Ac
   const actors: Actor[] = [];
   for (const { externalId, hasPlan, signedUpAtMs } of kinds) {
     const customer = signedUpAtMs === null ? null : provider.signUp(externalId, signedUpAtMs, hasPlan);
-    const args = customerArgs(
-      world,
-      externalId,
-      LOCAL_CUSTOMERS[externalId] ?? pickAllowances(chance, false),
-    );
+    const args = customerArgs(world, externalId, {
+      ...(LOCAL_CUSTOMERS[externalId] ?? pickAllowances(chance, false)),
+      // This customer's year ends within the run.
+      ...(externalId === "solo" && hasYearlyPlans(world) && { cycleAnchor: "2025-11-01T00:00:00Z" }),
+    });
     const saved = await (customer === null
       ? service.mutation<Saved>("customers:put", args)
       : service.action<Saved>("customers:putLinked", { ...args, ownerId: customer.userId }));

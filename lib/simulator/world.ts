@@ -51,7 +51,7 @@ export class World {
   private readonly folder = scratchFolder();
 
   constructor(
-    private readonly seed: number,
+    readonly seed: number,
     functions: Functions,
   ) {
     this.chance = new Chance(seed);

@@ -5,7 +5,7 @@ import { DAY_MS, HOUR_MS, MINUTE_MS } from "../../lib/shared/durations.ts";
 import type { Subscription } from "../../lib/stripe-emulator/objects.ts";
 import { seededRandom } from "../helpers/random-values.ts";
 import { sized } from "../helpers/size.ts";
-import { type Buyer, openStripeShop } from "../helpers/stripe-shop.ts";
+import { type Buyer, openStripeShop, PLANS } from "../helpers/stripe-shop.ts";
 
 /*
  * Each seed is one seller with ten customers, each of which is a story. With an even seed the stories are plain: Stripe is changed
@@ -38,6 +38,11 @@ async function runStories(seed: number) {
     "quantityCountsPackages",
   ] as const)
     if (!isPlain) stripe.readings[name] = random() < 0.5;
+  for (const key of ["max", "team"] as const) {
+    const fee = { ...PLANS[key].fee, amount: "300", per: "year" };
+    await ok(operator(`PUT /plans/${key}-yearly`, { ...PLANS[key], fee }));
+    await ok(operator(`POST /plans/${key}-yearly/stripe-sync`));
+  }
   const pass = async (ms: number) => {
     await shop.tick(ms);
     const sent = shop
@@ -47,8 +52,13 @@ async function runStories(seed: number) {
   };
   let keys = 0;
   const eventKeys = new Map<Buyer, string[]>();
-  const choice = () => pick([{ plan: "pro" }, { plan: "max" }, { plan: "team", seats: pick([1, 2, 5, 12]) }]);
-  const change = async (buyer: Buyer) => expect((await buyer.change(choice())).status).toBe(200);
+  const pickPlan = () => pick(["pro", "pro", "max", "team", "team", "max-yearly", "team-yearly"]);
+  const choice = (plan = pickPlan()) => ({ plan, seats: plan.startsWith("team") ? pick([1, 2, 5, 12]) : 1 });
+  const change = async (buyer: Buyer) =>
+    expect(await buyer.change(choice())).toBeOneOf([
+      expect.objectContaining({ status: 200 }),
+      expect.objectContaining({ detail: expect.stringMatching(/^A trial cannot/) }),
+    ]);
   /** The cents of each customer's adjustments that were accepted. */
   const adjusted = new Map<Buyer, number>();
   const adjust = async (buyer: Buyer) => {
@@ -111,10 +121,10 @@ async function runStories(seed: number) {
         });
       }
     }
-    const key = pick(["pro", "max", "team"]);
+    const key = pickPlan();
     await ok(
       operator(`PATCH /plans/${key}`, {
-        fee: { amount: pick(["10", "20", "90"]), perSeat: key === "team" },
+        fee: { amount: pick(["10", "20", "90"]), perSeat: key.startsWith("team") },
         prices: { tokens: pick(PRICES) },
       }),
     );
@@ -181,6 +191,25 @@ async function runStories(seed: number) {
       outcomes.push("matches");
     else
       outcomes.push(`${subscription!.customer} has ${statedCents} cents of usage: ${JSON.stringify(ended)}`);
+  }
+  // A year is charged exactly once. Later lines for it are prorations.
+  for (const { id, status, items } of stripe.subscriptions) {
+    const fee = items.data.find(({ price }) => price.recurring.interval === "year");
+    const years = stripe.invoices
+      .flatMap(({ lines }) => lines.data)
+      .filter(({ amount, period, parent: { subscription_item_details: item } }) => {
+        return (
+          item?.subscription === id &&
+          !item.proration &&
+          amount > 0 &&
+          period.end - period.start > 300 * 86_400
+        );
+      });
+    const isTrial = fee !== undefined && fee.current_period_end - fee.current_period_start < 300 * 86_400;
+    expect(
+      years.map(({ period }) => period.end),
+      `seed ${seed}: ${id} is ${status}`,
+    ).toEqual(fee === undefined || isTrial ? [] : [fee.current_period_end]);
   }
   const marks = stripe.invoiceItems.flatMap(({ metadata }) => metadata["holdfast_item"] ?? []);
   expect(marks, `seed ${seed}`).toEqual([...new Set(marks)]);

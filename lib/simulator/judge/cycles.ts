@@ -7,6 +7,8 @@ export interface Cycle {
   /** The anchor's full period. */
   readonly periodMs: number;
   readonly plannedEndMs: number;
+  /** The year between two anniversaries of the anchor that has this cycle. */
+  readonly term: { readonly startMs: number; readonly endMs: number };
 }
 
 const FIRST_MS = Date.UTC(2026, 7, 15);
@@ -37,12 +39,26 @@ export class Cycles {
       const month = new Date(startMs).toISOString().slice(0, 7);
       const number = cycles.filter(({ name }) => name.startsWith(month)).length + 1;
       const name = number === 1 ? month : `${month}.${number}`;
-      cycles.push({ name, startMs, endMs, plannedEndMs, periodMs: plannedEndMs - startMs });
+      cycles.push({
+        name,
+        startMs,
+        endMs,
+        plannedEndMs,
+        periodMs: plannedEndMs - startMs,
+        term: termOf(anchorMs, startMs),
+      });
       if (restartMs < plannedEndMs) [anchorMs, index] = [restartMs, index + 1];
       startMs = endMs;
     }
     return cycles;
   }
+}
+
+/** No simulated anchor is on February 29. */
+function termOf(anchorMs: number, atMs: number): Cycle["term"] {
+  const startIn = (year: number): number => new Date(anchorMs).setUTCFullYear(year);
+  const year = new Date(atMs).getUTCFullYear() - Number(startIn(new Date(atMs).getUTCFullYear()) > atMs);
+  return { startMs: startIn(year), endMs: startIn(year + 1) };
 }
 
 /** The next instant with the anchor's day and time, or its time on the last day of a shorter month. */

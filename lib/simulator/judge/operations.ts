@@ -27,7 +27,7 @@ export type PriceSetting =
 export interface PlanRequest extends Allowances {
   readonly key: string;
   readonly prices?: Readonly<Record<string, PriceSetting>>;
-  readonly fee: { readonly amount: string; readonly perSeat: boolean } | null;
+  readonly fee: { readonly amount: string; readonly perSeat: boolean; readonly per?: "year" } | null;
   readonly includedPerSeat: Readonly<Record<string, number>>;
   readonly prorateIncluded?: boolean;
   readonly rollover?: Readonly<Record<string, number>>;
@@ -41,7 +41,7 @@ export interface CustomerRequest extends Allowances {
   readonly plan?: string | null;
   readonly stripeCustomerId?: string | null;
   readonly seats?: number;
-  readonly nextPlan?: { readonly plan: string | null; readonly at: string } | null;
+  readonly nextPlan?: { readonly plan: string | null; readonly at: string; readonly seats?: number } | null;
   /** The simulator sends every field of the replaced request again. */
   readonly correct?: boolean;
   readonly correctFee?: boolean;

@@ -11,18 +11,39 @@ export interface Purchase {
   readonly isEdit?: boolean;
 }
 
-export function monthlyCents({ plan, seats }: Pick<Purchase, "plan" | "seats">): number {
-  return centsIn(plan?.fee?.amount ?? null) * (plan?.fee?.perSeat ? seats : 1);
+type Choice = Pick<Purchase, "plan" | "seats">;
+
+/** The fee, if it is charged per this interval. */
+function centsPer(per: "year" | undefined, { plan, seats }: Choice): number {
+  return plan?.fee?.per === per ? centsIn(plan?.fee?.amount ?? null) * (plan?.fee?.perSeat ? seats : 1) : 0;
+}
+
+/** A yearly and a monthly fee are each higher than the other. */
+function isHigher(one: Choice, other: Choice): boolean {
+  return ([undefined, "year"] as const).some((per) => centsPer(per, one) > centsPer(per, other));
 }
 
 export function prorates(plan: Plan | null): boolean {
   return plan?.prorateIncluded === true || Object.keys(plan?.rollover ?? {}).length > 0;
 }
 
-/** How far each purchase raises the cycle's highest monthly fee. */
-export function risesOf(purchases: readonly Purchase[]): number[] {
-  const cents = purchases.map(monthlyCents);
-  return cents.map((each, index) => Math.max(0, each - Math.max(0, ...cents.slice(0, index))));
+/** The unrounded cents of a cycle's first monthly fee, and of each rise above its highest. */
+export function monthlyFees(purchases: readonly Purchase[], { plannedEndMs, periodMs }: Cycle): number[] {
+  const cents = purchases.map((each) => centsPer(undefined, each));
+  return purchases.flatMap(({ fromMs }, index) => {
+    const rise = cents[index]! - Math.max(0, ...cents.slice(0, index));
+    return rise > 0 ? (rise * (plannedEndMs - fromMs)) / periodMs : [];
+  });
+}
+
+/** A year is charged once: at its start, and then only for what a customer adds. `paid` is what an earlier cycle has charged. */
+export function yearlyFees(purchases: readonly Purchase[], { term }: Cycle, paid: Choice | null): number[] {
+  return purchases.flatMap((purchase, index) => {
+    const before = purchases[index - 1] ?? paid;
+    const rise = centsPer("year", purchase) - (before ? centsPer("year", before) : 0);
+    const isCharged = rise > 0 && (index === 0 || !purchase.isEdit);
+    return isCharged ? (rise * (term.endMs - purchase.fromMs)) / (term.endMs - term.startMs) : [];
+  });
 }
 
 /** `count` purchases preceded it. `of` is the corrected plan, or what the customer should have had. */
@@ -59,22 +80,20 @@ export function corrected<Each extends Purchase>(
 function correctPlan(purchases: readonly Purchase[], { key, fee }: Plan): void {
   for (const purchase of purchases) {
     const plan = purchase.plan && { ...purchase.plan, fee };
-    if (plan?.key === key && monthlyCents({ ...purchase, plan }) < monthlyCents(purchase))
-      purchase.plan = plan;
+    if (plan?.key === key && isHigher(purchase, { ...purchase, plan })) purchase.plan = plan;
   }
 }
 
 function correctCustomer(purchases: readonly Purchase[], intended: Pick<Purchase, "plan" | "seats">): void {
-  const cents = purchases.map(monthlyCents);
   const first = purchases.findLastIndex(
-    ({ isCorrected, isEdit }, index) =>
+    (each, index) =>
       index === 0 ||
-      isCorrected ||
-      (!isEdit && cents[index]! > Math.max(cents[index - 1]!, monthlyCents(intended))),
+      each.isCorrected ||
+      (!each.isEdit && isHigher(each, purchases[index - 1]!) && isHigher(each, intended)),
   );
   purchases[first]!.isCorrected = true;
   for (const purchase of purchases.slice(first))
-    if (purchase.plan !== null && monthlyCents(purchase) >= monthlyCents(intended))
+    if (purchase.plan !== null && (isHigher(purchase, intended) || !isHigher(intended, purchase)))
       Object.assign(purchase, intended);
 }
 
@@ -94,7 +113,7 @@ export function includedAfter(
     const paid = earlier.slice(
       key === next.plan?.key ? -1 : earlier.findLastIndex(({ plan }) => plan?.key !== key) + 1,
     );
-    return paid.some((each) => monthlyCents(each) > monthlyCents(next)) ? unitsOf(index) : 0;
+    return paid.some((each) => isHigher(each, next)) ? unitsOf(index) : 0;
   });
   const { plan } = purchases.at(-1)!;
   const isSet = feature in { ...plan?.included, ...plan?.includedPerSeat } || Math.max(...kept) > 0;
@@ -137,8 +156,8 @@ function boughtUnits(
       countsIncluded ? (plan?.included?.[feature] ?? 0) : 0,
       plan?.includedPerSeat[feature] ?? 0,
     ];
-    const cents = monthlyCents(purchase);
-    const paysAll = isMove && cents > 0 && Math.round((cents * leftMs) / periodMs) === cents;
+    const cents = centsPer(undefined, purchase) + centsPer("year", purchase) / 12;
+    const paysAll = isMove && cents > 0 && Math.round((cents * leftMs) / periodMs) === Math.round(cents);
     if (isMove) joined = purchase.plan;
     if (prorates(joined) && prorates(plan)) {
       earned += Math.max(0, base + perSeat * seats - highest) * (paysAll ? periodMs : leftMs);

@@ -1,7 +1,14 @@
 import { type Cycle, Cycles } from "./cycles.ts";
 import type { CapSetting, CustomerRequest, PlanRequest } from "./operations.ts";
 import { changesPrices, type Edit, edited, nextVersion, type Plan, type Price, priceIn } from "./plans.ts";
-import { corrected, type Correction, includedAfter, type Purchase, risesOf } from "./purchases.ts";
+import {
+  corrected,
+  type Correction,
+  includedAfter,
+  monthlyFees,
+  type Purchase,
+  yearlyFees,
+} from "./purchases.ts";
 
 /** A customer's plan and own settings from `fromMs` on. */
 export interface Terms {
@@ -71,7 +78,7 @@ export class Timeline {
   private readonly logs = new Map<string, CycleLog>();
   /** The latest time that any operation has shown. */
   latestMs: number = 0;
-  private next: { readonly plan: string | null; readonly atMs: number } | null = null;
+  private next: { readonly change: CustomerRequest; readonly atMs: number } | null = null;
   /** When a deferred edit reaches the customer. */
   private renewsAtMs = Infinity;
   cycles: Cycles = new Cycles(0);
@@ -138,7 +145,7 @@ export class Timeline {
     const { next, renewsAtMs } = this;
     if (next !== null && next.atMs <= Math.min(nowMs, renewsAtMs)) {
       this.next = null;
-      this.changeCustomer(next.atMs, { plan: next.plan });
+      this.changeCustomer(next.atMs, next.change);
     } else if (renewsAtMs <= nowMs) {
       this.renewsAtMs = Infinity;
       this.add(renewsAtMs, { plan: this.plans.get(this.current.plan!.key)!, cause: "new cycle" });
@@ -169,13 +176,14 @@ export class Timeline {
     const own = { ...before.own, ...request };
     const dueMs = nextPlan && (nextPlan.at === "cycle_end" ? undefined : Date.parse(nextPlan.at));
     const isDue = typeof dueMs === "number" && dueMs <= atMs;
-    if (isDue) own.plan = nextPlan!.plan;
+    const change = { plan: nextPlan?.plan, ...(nextPlan?.seats && { seats: nextPlan.seats }) };
+    if (isDue) Object.assign(own, change);
     const isMove = (own.plan ?? null) !== (before.plan?.key ?? null);
     let plan = isMove ? (this.plans.get(own.plan ?? "") ?? null) : before.plan;
     if (isMove && restartCycle) this.cycles.restart(atMs);
     if (isMove) this.renewsAtMs = Infinity;
     const cycle = this.cycles.at(atMs);
-    if (nextPlan && !isDue) this.next = { plan: nextPlan.plan, atMs: dueMs ?? cycle.endMs };
+    if (nextPlan && !isDue) this.next = { change, atMs: dueMs ?? cycle.endMs };
     else if (isMove || nextPlan !== undefined) this.next = null;
 
     const { unleft } = this.openLog(atMs);
@@ -260,10 +268,12 @@ export class Timeline {
 
   /** The unrounded cents of a cycle's first fee and of each rise. */
   feesOf(cycle: Cycle): number[] {
-    const purchases = (this.closed.get(cycle.name) ?? this).purchasesOf(cycle);
-    return risesOf(purchases).flatMap((rise, index) =>
-      rise === 0 ? [] : (rise * (cycle.plannedEndMs - purchases[index]!.fromMs)) / cycle.periodMs,
-    );
+    const timeline = this.closed.get(cycle.name) ?? this;
+    const purchases = timeline.purchasesOf(cycle);
+    const { plan, own } = timeline.at(cycle.startMs);
+    const isPaid = cycle.startMs > cycle.term.startMs && timeline.at(cycle.startMs - 1).plan?.fee?.per;
+    const paid = isPaid ? { plan, seats: own.seats ?? 1 } : null;
+    return [...monthlyFees(purchases, cycle), ...yearlyFees(purchases, cycle, paid)];
   }
 
   at(atMs: number): Terms {
