@@ -8,6 +8,7 @@ import { checkCheckout } from "../lib/doctor/sandbox-checkout.ts";
 import { checkInvoicing } from "../lib/doctor/sandbox-invoices.ts";
 import { checkItems } from "../lib/doctor/sandbox-items.ts";
 import { checkSubscriptions } from "../lib/doctor/sandbox-subscriptions.ts";
+import { checkYearly } from "../lib/doctor/sandbox-yearly.ts";
 import { isSandboxKey, stripeSettings } from "../lib/stripe/settings.ts";
 import { readEnvFile } from "./stack/env-file.ts";
 import { CliError, runCommand } from "./support/cli.mjs";
@@ -44,6 +45,7 @@ await runCommand("stripe-sandbox", USAGE, OPTIONS, async (options) => {
       },
       checkCheckout,
       checkSubscriptions,
+      checkYearly,
       checkInvoicing,
       checkItems,
     );

@@ -15,14 +15,12 @@ import {
   waitFor,
   withTestClock,
 } from "./sandbox-run.ts";
-import { checkYearly } from "./sandbox-yearly.ts";
 import type { Subscription } from "../stripe/subscriptions.ts";
 
 /* Runs Holdfast's own changes and reads of subscriptions against a sandbox. */
 
 export async function checkSubscriptions(run: SandboxRun, meterId: string): Promise<void> {
   await withTestClock(run, (clock) => checkChanges(run, meterId, clock));
-  await withTestClock(run, (clock) => checkYearly(run, meterId, clock));
   await checkLostCustomers(run, meterId);
 }
 

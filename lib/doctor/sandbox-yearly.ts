@@ -12,13 +12,18 @@ import {
   subscribe,
   type TestClock,
   waitFor,
+  withTestClock,
 } from "./sandbox-run.ts";
 
 const YEAR_CENTS = 20_000;
 const UNITS = 7;
 
+export function checkYearly(run: SandboxRun, meterId: string): Promise<void> {
+  return withTestClock(run, (clock) => checkRenewals(run, meterId, clock));
+}
+
 /** Starts a year in both ways: with the fee alone, as Checkout does, and from a monthly plan at its renewal. */
-export async function checkYearly(run: SandboxRun, meterId: string, clock: TestClock): Promise<void> {
+async function checkRenewals(run: SandboxRun, meterId: string, clock: TestClock): Promise<void> {
   const { stripe, onStep } = run;
   const yearly = await createPrice(run, YEAR_CENTS, undefined, "year");
   const metered = { price: await createPrice(run, 1, meterId), meterId };

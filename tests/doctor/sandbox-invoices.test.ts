@@ -2,6 +2,7 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import type { Step } from "../../lib/doctor/report.ts";
 import { checkInvoicing } from "../../lib/doctor/sandbox-invoices.ts";
 import { checkItems } from "../../lib/doctor/sandbox-items.ts";
+import { checkYearly } from "../../lib/doctor/sandbox-yearly.ts";
 import { StripeEmulator } from "../../lib/stripe-emulator/emulator.ts";
 import { connectStripe } from "../../lib/stripe/client.ts";
 import { STRIPE_ENV } from "../helpers/stripe.ts";
@@ -130,4 +131,17 @@ test.each([
   expect(steps.slice(-2)).toMatchObject(
     details.map((detail) => ({ kind: "ok", detail: expect.stringMatching(detail) })),
   );
+});
+
+test.each<[string, Quirk, string[]]>([
+  ["as documented", () => undefined, []],
+  [
+    "without moving the anchor",
+    (_, form) => form.delete("phases[1][billing_cycle_anchor]"),
+    ["change to a yearly fee"],
+  ],
+])("the checks of yearly fees, if Stripe behaves %s", async (_title, quirk, failures) => {
+  const steps = await stepsOf(checkYearly, quirk);
+  expect(steps).toHaveLength(2);
+  expect(steps.filter(({ kind }) => kind === "failed").map(({ name }) => name)).toEqual(failures);
 });
