@@ -99,7 +99,11 @@ export function paidFee({ currentPlan, subscriber, customer }: Shopper): bigint 
 
 /** A subscriber's change between a monthly and a yearly plan waits for the end of the paid period, so nothing is prorated. */
 export function hasOtherInterval({ currentPlan, customer }: Shopper, plan: Plan): boolean {
-  return customer.subscription !== undefined && isYearly(plan) !== isYearly(currentPlan);
+  return (
+    customer.subscription !== undefined &&
+    plan.key !== currentPlan?.key &&
+    isYearly(plan) !== isYearly(currentPlan)
+  );
 }
 
 /** The current plan with the customer's overrides, at the prices that it subscribed to. */
