@@ -17,6 +17,16 @@ export const modelAt = (port: number): Input<"putModel"> => ({
   cost: COST,
 });
 
+const PRO = {
+  name: "Pro",
+  currency: "USD",
+  fee: { amount: "20" },
+  limits: { tokens: 20e6, images: 500 },
+  included: { tokens: 4e6 },
+  rollover: { tokens: 2 },
+  prices: { tokens: "0.000004", images: "0.04" },
+};
+
 export const PRICE_LIST = {
   features: { images: { name: "Images" } },
   plans: {
@@ -30,15 +40,8 @@ export const PRICE_LIST = {
       limits: { tokens: 100_000 },
       prices: { tokens: "0.001" },
     },
-    demo_pro: {
-      name: "Pro",
-      currency: "USD",
-      fee: { amount: "20" },
-      limits: { tokens: 20e6, images: 500 },
-      included: { tokens: 4e6 },
-      rollover: { tokens: 2 },
-      prices: { tokens: "0.000004", images: "0.04" },
-    },
+    demo_pro: PRO,
+    demo_pro_yearly: { ...PRO, name: "Pro yearly", fee: { amount: "200", per: "year" } },
     demo_team: {
       name: "Team",
       currency: "USD",
@@ -50,7 +53,7 @@ export const PRICE_LIST = {
   },
 } satisfies PriceList;
 
-export const PAID_PLANS: readonly string[] = ["demo_starter", "demo_pro", "demo_team"];
+export const PAID_PLANS: readonly string[] = ["demo_starter", "demo_pro", "demo_pro_yearly", "demo_team"];
 
 export const PACKS: readonly Input<"putPack">[] = [
   { key: "demo_small", name: "Small pack", units: 3e6, amount: "10", currency: "USD" },
@@ -85,7 +88,7 @@ export const CUSTOMERS: readonly SampleCustomer[] = [
   { name: "Fjord Audio", plan: "demo_free", daysAgo: 81, tokens: 60_000 },
   { name: "Granite Works", plan: "demo_team", daysAgo: 50, tokens: 48e6, seats: 4 },
   { name: "Fabrikam", plan: "demo_pro", daysAgo: 50, tokens: 8e6, images: 400 },
-  { name: "Heron Logistics", plan: "demo_pro", daysAgo: 50, tokens: 13e6 },
+  { name: "Heron Logistics", plan: "demo_pro_yearly", daysAgo: 50, tokens: 13e6 },
   { name: "Iris Studio", plan: "demo_starter", daysAgo: 50, tokens: 14_000 },
   { name: "Juniper Maps", plan: "demo_free", daysAgo: 50, tokens: 310_000 },
   { name: "Kelp Kitchen", plan: "demo_free", daysAgo: 50, tokens: 150_000 },
