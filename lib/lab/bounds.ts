@@ -1,3 +1,4 @@
+import { MINUTE_MS } from "../shared/durations.ts";
 import { checkUnits, UNITS_MAX } from "../shared/units.ts";
 
 /* What a Concurrency Lab run may be asked for. The functions, the screen and the command judge by the same numbers. */
@@ -19,6 +20,14 @@ export const LAB_STEPS_OF_ALL_MAX = 500;
 /** Lanes of one run start within one tick of the scheduler; a step has to be longer than that to be a step. */
 export const LAB_STEP_MS_MIN = 20;
 export const LAB_STEP_MS_MAX = 5_000;
+
+/** By then, a step that keeps failing has been retried three times and has opened its review. */
+const RETRIES_MS = 15 * MINUTE_MS;
+
+/** Whether a run that has not finished is too far behind to wait for. A step that fails cannot record that itself. */
+export function hasFailed(run: LabForm & { readonly startedAtMs: number }, nowMs: number): boolean {
+  return nowMs >= run.startedAtMs + run.steps * run.stepMs + RETRIES_MS;
+}
 
 const NAMES: Readonly<Record<keyof LabForm, string>> = {
   jobs: "jobs",

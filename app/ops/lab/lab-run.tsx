@@ -5,11 +5,13 @@ import type { FunctionReturnType } from "convex/server";
 import { FlaskConicalOff } from "lucide-react";
 import { useMemo } from "react";
 import { api } from "../../../convex/_generated/api";
+import { hasFailed } from "../../../lib/lab/bounds.ts";
 import { framesOf, type LabStep, stateAfter } from "../../../lib/lab/replay.ts";
 import { Notice } from "../../components/notice.tsx";
 import { Panel } from "../../components/panel.tsx";
 import { PlayerBar } from "../../components/player-bar.tsx";
 import { Empty, Loading } from "../../components/states.tsx";
+import { useNowAs } from "../../components/use-now.ts";
 import { type Player, type Speed, usePlayer } from "../../components/use-player.ts";
 import { useReducedMotion } from "../../components/use-reduced-motion.ts";
 import { LabSidePanel } from "./lab-side.tsx";
@@ -48,6 +50,18 @@ export function LabRun(props: { labRunId: string; isFresh: boolean; isAsked: boo
 
 function Running({ run }: { run: Run }) {
   const ended = run.lanes.filter(({ status }) => status === "finished" || status === "refused").length;
+  const isFailed = useNowAs((nowMs) => hasFailed(run, nowMs));
+  if (isFailed) {
+    return (
+      <Notice
+        tone="bad"
+        title="This run failed"
+        next="Check Reviews for the error, and then start a new run."
+      >
+        Only {ended} of {run.lanes.length} jobs ended, because a step keeps failing.
+      </Notice>
+    );
+  }
   return (
     <Panel id="running" title="The jobs are running" about="Playback starts when all jobs have ended.">
       <progress

@@ -45,7 +45,7 @@ const COLUMNS: readonly Column<Row>[] = [
     isActions: true,
     cell: ({ labRunId, status, jobs, units, isShown, onOpen }) =>
       isShown ? (
-        <Badge tone="accent">{status === "running" ? "running" : "shown above"}</Badge>
+        <Badge tone="accent">{status === "running" ? "unfinished" : "shown above"}</Badge>
       ) : (
         <Button size="sm" onClick={() => onOpen(labRunId)}>
           Open
