@@ -1,7 +1,6 @@
 import { v } from "convex/values";
 import { WOKEN_WORKERS } from "../lib/shared/periodic-workers";
 import { scheduledMutation } from "./lib/background";
-import { noteWorkersSince } from "./lib/runs";
 import { resumeImportedSchedule } from "./model/operations/importedSchedule";
 import { wakeWorkers } from "./model/operations/wakeUps";
 
@@ -12,7 +11,6 @@ export const run = scheduledMutation({
   args: { workers: v.array(v.union(...WOKEN_WORKERS.map(({ name }) => v.literal(name)))) },
   async handler(ctx, { workers }) {
     await resumeImportedSchedule(ctx);
-    await noteWorkersSince(ctx);
     await wakeWorkers(ctx, workers, Date.now());
   },
 });

@@ -245,6 +245,7 @@ import type * as model_operations_decisions from "../model/operations/decisions.
 import type * as model_operations_idleChecks from "../model/operations/idleChecks.js";
 import type * as model_operations_importedSchedule from "../model/operations/importedSchedule.js";
 import type * as model_operations_keptPrices from "../model/operations/keptPrices.js";
+import type * as model_operations_missedRuns from "../model/operations/missedRuns.js";
 import type * as model_operations_operationRuns from "../model/operations/operationRuns.js";
 import type * as model_operations_operationSteps from "../model/operations/operationSteps.js";
 import type * as model_operations_planChange from "../model/operations/planChange.js";
@@ -657,6 +658,7 @@ declare const fullApi: ApiFromModules<{
   "model/operations/idleChecks": typeof model_operations_idleChecks;
   "model/operations/importedSchedule": typeof model_operations_importedSchedule;
   "model/operations/keptPrices": typeof model_operations_keptPrices;
+  "model/operations/missedRuns": typeof model_operations_missedRuns;
   "model/operations/operationRuns": typeof model_operations_operationRuns;
   "model/operations/operationSteps": typeof model_operations_operationSteps;
   "model/operations/planChange": typeof model_operations_planChange;

@@ -1,10 +1,11 @@
 import { makeFunctionReference } from "convex/server";
 import { MINUTE_MS, SECOND_MS } from "../../../lib/shared/durations";
+import { isSameValue } from "../../../lib/shared/same-value";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { setFinding } from "../reviews/findings";
 import { newestReview } from "../reviews/reads";
-import { needsRetry, NEVER_RETRIED } from "./retryRules";
+import { mustFinish, needsRetry, NEVER_RETRIED } from "./retryRules";
 import { hasEndedWell, scanCalls, scannedUntil, type ScheduledCall } from "./scheduleScan";
 
 /*
@@ -20,6 +21,7 @@ type Retry = NonNullable<Watch["retry"]>;
 const SKIPPED_MAX = 100;
 const SCANNED_MAX = 200;
 const CHECKED_MAX = 50;
+const COMPARED_MAX = 5;
 
 /** The wait after each failure. The next failure opens a review. */
 const RETRY_WAITS_MS = [0, MINUTE_MS, 5 * MINUTE_MS];
@@ -67,14 +69,22 @@ async function check(ctx: MutationCtx, watch: Watch, nowMs: number): Promise<voi
   // A row must keep its call until the scan has passed it. Otherwise the scan would take it for a new failure.
   if (call !== null && call._creationTime > (await scannedUntil(ctx)))
     return await ctx.db.patch(_id, { checkAtMs: nowMs + CHECK_AFTER_MS });
-  // An operator has accepted the review, which abandons the work.
-  if (reviewSubject !== undefined && (await newestReview(ctx, KIND, reviewSubject, "open")) === null)
-    return await ctx.db.delete(_id);
+  if (reviewSubject !== undefined && (await isAbandoned(ctx, reviewSubject))) return await ctx.db.delete(_id);
   if (retry !== undefined) return await startRetry(ctx, watch, retry, nowMs);
   if (call === null || hasEndedWell(call)) return await endWatch(ctx, watch, nowMs);
   if (call.state.kind !== "failed") return await ctx.db.patch(_id, { checkAtMs: nowMs + CHECK_AFTER_MS });
   if (!(await needsRetry(ctx, pathOf(call), call.scheduledTime))) return await endWatch(ctx, watch, nowMs);
   await recordFailure(ctx, watch, { path: pathOf(call), args: call.args[0] }, call.state.error, nowMs);
+}
+
+/** Whether an operator has accepted the review. Work that must finish opens a new review when it fails again. */
+async function isAbandoned(ctx: QueryCtx, subject: string): Promise<boolean> {
+  const [path = ""] = subject.split(" ");
+  return !mustFinish(path) && (await newestReview(ctx, KIND, subject, "open")) === null;
+}
+
+function watchesOf({ db }: QueryCtx, subject: string) {
+  return db.query("watchedCalls").withIndex("by_review", (q) => q.eq("reviewSubject", subject));
 }
 
 async function startRetry(ctx: MutationCtx, watch: Watch, retry: Retry, nowMs: number): Promise<void> {
@@ -100,6 +110,10 @@ async function recordFailure(
   const failures = (watch.failures ?? 0) + 1;
   const waitMs = RETRY_WAITS_MS[failures - 1];
   const reviewSubject = waitMs === undefined ? await openReview(ctx, retry, error, nowMs) : undefined;
+  // A queue that is broken gets the same call again and again. One of them is enough to resume it.
+  const others = reviewSubject === undefined ? [] : await watchesOf(ctx, reviewSubject).take(COMPARED_MAX);
+  if (others.some((other) => other._id !== watch._id && isSameValue(other.retry ?? null, retry)))
+    return await ctx.db.delete(watch._id);
   const checkAtMs = nowMs + (waitMs ?? REVIEWED_WAIT_MS);
   await ctx.db.patch(watch._id, { failures, retry, reviewSubject, checkAtMs });
   if (waitMs === 0) await startRetry(ctx, { ...watch, failures }, retry, nowMs);
@@ -129,7 +143,6 @@ async function endWatch(
   nowMs: number,
 ): Promise<void> {
   await ctx.db.delete(_id);
-  if (subject === undefined) return;
-  const others = ctx.db.query("watchedCalls").withIndex("by_review", (q) => q.eq("reviewSubject", subject));
-  if ((await others.first()) === null) await setFinding(ctx, KIND, { subject, accountId: null }, null, nowMs);
+  if (subject !== undefined && (await watchesOf(ctx, subject).first()) === null)
+    await setFinding(ctx, KIND, { subject, accountId: null }, null, nowMs);
 }

@@ -17,6 +17,10 @@ export const NEVER_RETRIED: ReadonlySet<string> = new Set([
   "ops:runStep",
 ]);
 
+/** The steps of a customer's deletion. Nothing could start them again, so an operator cannot abandon them. */
+export const mustFinish = (path: string): boolean =>
+  path.startsWith("tombstone:") || path === "reminders:cancelAll";
+
 /** Steps of workers that retry a failed run themselves, provided that the step lived to record the failure. */
 export const WORKER_OF_STEP: Readonly<Record<string, WorkerName>> = {
   "billing/stripeEvents:catchUp": "stripeSearch",
@@ -26,6 +30,7 @@ export const WORKER_OF_STEP: Readonly<Record<string, WorkerName>> = {
   "drift:retry": "drift",
   "reconciler:goOn": "reconciler",
   "reconciler:retry": "reconciler",
+  "reconciler:run": "reconciler",
   "retention:run": "retention",
 };
 

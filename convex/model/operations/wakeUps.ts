@@ -3,7 +3,7 @@ import { MINUTE_MS } from "../../../lib/shared/durations";
 import { type WokenWorkerName, WORKER_BY_NAME } from "../../../lib/shared/periodic-workers";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
-import { findRun, markGoodRun, updateRun } from "../../lib/runs";
+import { findRun, markGoodRun, noteWorkersSince, updateRun } from "../../lib/runs";
 import { remindersDue } from "../accounts/reminders";
 import { jobsDue, jobsLeasedTooLong } from "../gate/sweep";
 import { eventsDue } from "../inbox/worker";
@@ -15,6 +15,7 @@ import { waitingAlerts } from "../records/webhooks/queue";
 import { metersToAnnounce } from "../statements/closing";
 import { feesToAnnounce } from "../statements/feeStatements";
 import { hasUnfinishedRun, timesAfterIdleCheck } from "./idleChecks";
+import { startMissedRuns } from "./missedRuns";
 import { hasCallsToRecover } from "./recovery";
 
 /* Decides which of the frequent workers to start. */
@@ -57,6 +58,11 @@ export async function wakeWorkers(
     .query("idleChecks")
     .withIndex("by_group", (q) => q.eq("group", group))
     .unique();
+  // One cron does this for all, because the rows that it reads would add a fifth to an idle deployment's reads.
+  if (names.includes("recovery")) {
+    await noteWorkersSince(ctx);
+    await startMissedRuns(ctx, check?.atMs ?? nowMs, nowMs);
+  }
   const workers: string[] = [];
   for (const name of names) {
     // A check in the future comes from a clock that was set back.

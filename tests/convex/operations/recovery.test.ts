@@ -2,10 +2,12 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 import { NEVER_RETRIED, WORKER_OF_STEP } from "../../../convex/model/operations/retryRules.ts";
 import { scanCalls } from "../../../convex/model/operations/scheduleScan.ts";
+import { hasFailed } from "../../../lib/lab/bounds.ts";
 import { displayPath } from "../../../lib/local-convex/modules.ts";
 import { insertJob, readJob, setJobState } from "../../../lib/local-convex/scheduled-jobs.ts";
 import type { JsonObject } from "../../../lib/local-convex/values/json.ts";
 import { DAY_MS, HOUR_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
+import { msUntilDailyRun, PERIODIC_WORKERS } from "../../../lib/shared/periodic-workers.ts";
 import { unfinishedWork } from "../../../scripts/backup/snapshot.ts";
 import type { StoredRow } from "../../helpers/backend.ts";
 import { screensOf } from "../../helpers/business.ts";
@@ -157,6 +159,18 @@ test.each(["startPlain", "stepPlain", "startHeld", "stepHeld"])(
   },
 );
 
+test("a run of the Lab counts as failed once its step has opened a review", async () => {
+  const { backend, reviews } = await open({ "labSteps:stepPlain": Infinity });
+  const { keys, query } = screensOf(backend);
+  const one = { jobs: 1, units: 40_000, limitUnits: 100_000, steps: 4, stepMs: 200 };
+  const id = await backend.mutation<object>("lab:start", { ...keys, ...one });
+  await backend.advanceMs(5 * MINUTE_MS);
+  expect(hasFailed(await query("lab:get", id), backend.nowMs())).toBe(false);
+  await backend.advanceMs(10 * MINUTE_MS + 800);
+  expect(hasFailed(await query("lab:get", id), backend.nowMs())).toBe(true);
+  expect(await reviews()).toMatchObject([{ subject: "labSteps:stepPlain" }]);
+});
+
 test("the Lab's result does not depend on the order of jobs that are due together", async () => {
   const { backend } = await open({}, { shuffle: (due: unknown[]) => due.toReversed() });
   const { keys, query } = screensOf(backend);
@@ -240,6 +254,70 @@ test("a retry that fails just before its review is accepted is the last one", as
   expect(await statesOf(PLAN_CHANGE)).toHaveLength(5);
 });
 
+test.each(["tombstone:disableLinks", "reminders:cancelAll"])(
+  "accepting the review of %s does not abandon a deletion",
+  async (path) => {
+    const timeouts = { [path]: Infinity };
+    const { backend, operator, service, reviews, statesOf } = await open(timeouts);
+    await service("DELETE /customers/acme");
+    await backend.advanceMs(15 * MINUTE_MS);
+    const [review] = await reviews();
+    await operator(`POST /ops/reviews/${review!._id}/decide`, { decision: "accept", note: "seen" });
+    await backend.advanceMs(20 * MINUTE_MS);
+    expect(await reviews()).toMatchObject([{ status: "decided" }, { status: "open" }]);
+    timeouts[path] = 0;
+    await backend.advanceMs(20 * MINUTE_MS);
+    expect((await statesOf(path)).at(-1)).toBe("success");
+    expect(await reviews()).toMatchObject([{ status: "decided" }, { status: "withdrawn" }]);
+  },
+);
+
+test("identical calls that keep failing share their retries", async () => {
+  const path = "billing/invoiceReader:run";
+  const timeouts = { [path]: Infinity };
+  const { backend, addCalls, reviews, statesOf } = await open(timeouts);
+  await addCalls(path, {}, "failed", 30);
+  await backend.advanceMs(15 * MINUTE_MS);
+  const before = (await statesOf(path)).length;
+  await backend.advanceMs(20 * MINUTE_MS);
+  expect(await statesOf(path)).toHaveLength(before + 1);
+  timeouts[path] = 0;
+  await backend.advanceMs(20 * MINUTE_MS);
+  expect(await reviews()).toMatchObject([{ status: "withdrawn" }]);
+});
+
+test.each(
+  PERIODIC_WORKERS.filter(({ dailyAt }) => dailyAt).flatMap((worker) =>
+    [0, 1, 2].map((failures) => ({ ...worker, failures })),
+  ),
+)("the daily $name runs within minutes, once, after $failures timeouts", async (worker) => {
+  const { backend, statesOf } = await open({ [worker.path]: worker.failures });
+  const dueAtMs = backend.nowMs() + msUntilDailyRun(worker, backend.nowMs());
+  // The jump starts no daily run, because it ends before the first of them.
+  backend.clock.setMs(dueAtMs - 40 * MINUTE_MS);
+  await backend.advanceMs(HOUR_MS);
+  const run = (await backend.readAll<Row & { lastGoodAtMs: number }>("runs")).find(
+    ({ name }) => name === worker.name,
+  );
+  expect(run?.lastGoodAtMs).toBeGreaterThanOrEqual(dueAtMs);
+  // A cron's own call is not in the table.
+  expect(await statesOf(worker.path)).toEqual([[], ["success"], ["failed", "success"]][worker.failures]);
+});
+
+test("a daily run is not added in a new deployment, or while its cron can still start it", async () => {
+  const timeouts: Record<string, number> = {};
+  const { backend, statesOf } = await open(timeouts);
+  await backend.advanceMs(HOUR_MS);
+  expect(await statesOf("reconciler:run")).toEqual([]);
+  // After downtime, the cron and the wake-up are due together.
+  timeouts["reconciler:run"] = 1;
+  backend.clock.setMs(backend.nowMs() + 2 * DAY_MS);
+  await backend.advanceMs(0);
+  expect(await statesOf("reconciler:run")).toEqual([]);
+  await backend.advanceMs(HOUR_MS);
+  expect(await statesOf("reconciler:run")).toEqual(["success"]);
+});
+
 // The embedded engine's creation times are unique, so this one needs a stand-in for Convex's table.
 test("the scan does not stop between calls that have the same creation time", async () => {
   const positions: unknown[] = [];
@@ -312,8 +390,40 @@ test.each([
   expect(await statesOf(path)).toEqual(states);
 });
 
-test("every exception to the retries names a function", async () => {
+/** Before you add an action here, make sure that a repeat cannot charge, send or report anything twice. */
+const SAFE_TO_REPEAT = [
+  // These take a lease, and read Stripe before they write to it.
+  "billing/autoTopUpRuns:run",
+  "billing/invoiceReader:run",
+  // These copy the current state.
+  "billing/stripeEvents:copyEmail",
+  "drift:checkOne",
+  "limits:readInBackground",
+];
+
+/** A cron or a waiting caller starts these, so recovery never sees them. */
+const NEVER_SCHEDULED = [
+  "audit:run",
+  "billing/stripeEvents:apply",
+  "drift:run",
+  "model/customers/customerLink:put",
+  "model/subscriptions/hostedBilling:openPortal",
+  "model/subscriptions/hostedPurchase:buy",
+  "model/subscriptions/operatorActions:cancelSubscription",
+  "model/subscriptions/operatorActions:changeSubscription",
+  "model/subscriptions/operatorActions:checkCustomer",
+  "model/subscriptions/operatorActions:createCheckoutLink",
+  "stripe:read",
+  "stripe:send",
+];
+
+test("every internal action has a rule for its retries, and every rule names a function", async () => {
   const { functions } = (await open()).backend.engine.runtime.modules;
-  const paths = [...functions.keys()].map(displayPath);
-  expect(paths).toEqual(expect.arrayContaining([...NEVER_RETRIED, ...Object.keys(WORKER_OF_STEP)]));
+  const ruled = [...NEVER_RETRIED, ...Object.keys(WORKER_OF_STEP), ...SAFE_TO_REPEAT, ...NEVER_SCHEDULED];
+  const actions = [...functions].flatMap(([path, { kind, isPublic }]) =>
+    kind === "action" && !isPublic ? displayPath(path) : [],
+  );
+  expect(actions).toContain("drift:checkOne");
+  expect(actions.filter((path) => !ruled.includes(path))).toEqual([]);
+  expect([...functions.keys()].map(displayPath)).toEqual(expect.arrayContaining(ruled));
 });

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 
-import { HOUR_MS, SECOND_MS } from "../../../lib/shared/durations.ts";
+import { HOUR_MS, MINUTE_MS, SECOND_MS } from "../../../lib/shared/durations.ts";
 import { PERIODIC_WORKERS, WORKER_BY_NAME, workerState } from "../../../lib/shared/periodic-workers.ts";
 import { type Backend, createBackend, SERVER_SECRET, type StoredRow } from "../../helpers/backend.ts";
 import { createTenant } from "../../helpers/tenant.ts";
@@ -60,7 +60,7 @@ test("a worker without a finished run is late once it has been expected for too 
     group: "workers:1",
   });
   expect(await stateAfter(26 * HOUR_MS)).toBe("waiting");
-  await backend.advanceMs(15 * SECOND_MS);
+  await backend.advanceMs(MINUTE_MS);
   expect([await stateAfter(25.5 * HOUR_MS), await stateAfter(27 * HOUR_MS)]).toEqual(["waiting", "late"]);
 });
 

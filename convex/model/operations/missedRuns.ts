@@ -1,0 +1,26 @@
+import { makeFunctionReference } from "convex/server";
+import { DAY_MS, MINUTE_MS } from "../../../lib/shared/durations";
+import { msUntilDailyRun, PERIODIC_WORKERS } from "../../../lib/shared/periodic-workers";
+import type { MutationCtx } from "../../_generated/server";
+import { findRun, workersSinceMs } from "../../lib/runs";
+
+/* A cron's call is not in `_scheduled_functions`, so recovery cannot see it fail. A daily worker would then wait a day. */
+
+const CHECK_EVERY_MS = 30 * MINUTE_MS;
+/** The time that a cron gets to start its run, after it is due or after downtime. */
+const START_WITHIN_MS = 5 * MINUTE_MS;
+
+/** Starts the daily workers that have not run since they were due. `previousMs` is the time of the previous wake-up. */
+export async function startMissedRuns(ctx: MutationCtx, previousMs: number, nowMs: number): Promise<void> {
+  const isTime = Math.floor(previousMs / CHECK_EVERY_MS) < Math.floor(nowMs / CHECK_EVERY_MS);
+  if (!isTime || nowMs - previousMs > START_WITHIN_MS) return;
+  const sinceMs = (await workersSinceMs(ctx)) ?? nowMs;
+  for (const worker of PERIODIC_WORKERS) {
+    if (worker.dailyAt === undefined) continue;
+    const dueAtMs = nowMs + msUntilDailyRun(worker, nowMs) - DAY_MS;
+    if (dueAtMs < sinceMs || nowMs - dueAtMs < START_WITHIN_MS) continue;
+    const run = await findRun(ctx, worker.name);
+    if (Math.max(run?.lastStartedAtMs ?? 0, run?.lastFinishedAtMs ?? 0) < dueAtMs)
+      await ctx.scheduler.runAfter(0, makeFunctionReference<"action">(worker.path), {});
+  }
+}
