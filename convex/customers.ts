@@ -7,7 +7,7 @@ import {
   type ChangedCustomer,
   changedCustomerValidator,
 } from "./model/customers/changeEffects";
-import { accountsWithoutSubscription } from "./model/customers/collector";
+import { accountsWithoutSubscription } from "./model/customers/withoutSubscription";
 import {
   customerArgs,
   customerValidator,

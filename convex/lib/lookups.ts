@@ -260,3 +260,11 @@ export async function findHostedPurchase(
     .withIndex("by_account", (q) => q.eq("accountId", accountId))
     .unique();
 }
+
+export function lastEvidence(ctx: Reader, meterId: Id<"meters">): Promise<Doc<"evidence"> | null> {
+  return ctx.db
+    .query("evidence")
+    .withIndex("by_meter", (q) => q.eq("meterId", meterId))
+    .order("desc")
+    .first();
+}

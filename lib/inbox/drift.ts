@@ -2,7 +2,7 @@ import { MINUTE_MS } from "../shared/durations.ts";
 import type { AllowanceCatalogue } from "./allowance.ts";
 import { consequencesOf, type CustomerState, type Effect, reviewOfPlan } from "./consequences.ts";
 import { msOfNs, nsOfMs } from "./event-time.ts";
-import { comparePlanFacts, compareText, type PlanFact, withFact } from "./facts.ts";
+import { comparePlanFacts, compareText, FACT_FRESH_MS, type PlanFact, withFact } from "./facts.ts";
 import { planOfNow, planTimeline } from "./plan.ts";
 
 /*
@@ -12,8 +12,6 @@ import { planOfNow, planTimeline } from "./plan.ts";
 
 /** Two readings that agree count as one when they are closer together than this. */
 export const READS_APART_MS = 5 * MINUTE_MS;
-/** A reading may lag this far behind a plan fact. */
-export const FACT_FRESH_MS = 10 * MINUTE_MS;
 /** A customer is looked at right after the first sign-in. What is seen by then was so before. */
 const FIRST_LOOK_MS = 10 * MINUTE_MS;
 

@@ -1,9 +1,13 @@
+import { MINUTE_MS } from "../shared/durations.ts";
 import { nsOfMs } from "./event-time.ts";
 
 /*
  * What events say about a customer, kept even when it changes nothing now. Everything else (plan, agreements, credits,
  * overdue) is worked out from the set of them, so it cannot depend on the order or the number of arrivals.
  */
+
+/** A reading may lag this far behind a plan fact. */
+export const FACT_FRESH_MS = 10 * MINUTE_MS;
 
 export const PLAN_FACT_KINDS = [
   /** What a drift check read from the provider, at the instant its question was sent. Not from an event. */

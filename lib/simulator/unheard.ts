@@ -1,4 +1,4 @@
-import { FACT_FRESH_MS } from "../inbox/drift.ts";
+import { FACT_FRESH_MS } from "../inbox/facts.ts";
 import type { ProviderAgreement } from "./provider.ts";
 import type { World } from "./world.ts";
 

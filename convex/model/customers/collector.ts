@@ -1,13 +1,10 @@
-import { mergedStream, type QueryStream, stream } from "convex-helpers/server/stream";
 import { literals } from "convex-helpers/validators";
 import type { Infer } from "convex/values";
 import { isFreePlan } from "../../../lib/billing/prices";
 import { isAtProvider } from "../../../lib/billing/provider";
 import { followsStripe, stripeSettings } from "../../../lib/stripe/settings";
 import type { Doc } from "../../_generated/dataModel";
-import type { QueryCtx } from "../../_generated/server";
-import schema from "../../schema";
-import { listPlans, type LocalPlan } from "../catalog/plans";
+import type { LocalPlan } from "../catalog/plans";
 
 /** Who collects a customer's fees and usage charges. */
 
@@ -29,26 +26,5 @@ export function lacksSubscription(
 ): boolean {
   return (
     followsStripe(process.env) && plan !== null && !isFreePlan(plan) && collectorOf(account) === "seller"
-  );
-}
-
-/** The customers on a paid plan, or on the one with `planKey`, that the seller has to invoice. Newest first. Null without such a plan. */
-export async function accountsWithoutSubscription(
-  ctx: Pick<QueryCtx, "db">,
-  planKey?: string,
-): Promise<QueryStream<Doc<"accounts">> | null> {
-  const streams = (await listPlans(ctx))
-    .filter((plan) => !isFreePlan(plan) && plan.key === (planKey ?? plan.key))
-    .map(({ key }) =>
-      stream(ctx.db, schema)
-        .query("accounts")
-        .withIndex("by_subscription_plan", (q) =>
-          q.eq("stripeSubscription", undefined).eq("localPlanKey", key).eq("deletedAtMs", null),
-        )
-        .order("desc"),
-    );
-  if (streams.length === 0) return null;
-  return mergedStream(streams, ["_creationTime", "_id"]).filterWith(
-    async (account) => collectorOf(account) === "seller",
   );
 }

@@ -14,7 +14,7 @@ import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { livePage } from "../../lib/pagination";
 import schema from "../../schema";
-import { accountsWithoutSubscription } from "../customers/collector";
+import { accountsWithoutSubscription } from "../customers/withoutSubscription";
 import { accountName } from "../records/displayNames";
 import { accountsNamed } from "../records/idSearch";
 import { findRollup } from "../records/customerIndex";

@@ -1,7 +1,7 @@
 import { type Infer, v } from "convex/values";
 import { dayName } from "../../../lib/archive/rules";
 import { JOB_MS_MAX } from "../../../lib/gate/lease";
-import { FACT_FRESH_MS } from "../../../lib/inbox/drift";
+import { FACT_FRESH_MS } from "../../../lib/inbox/facts";
 import { msOfNs } from "../../../lib/inbox/event-time";
 import type { Told } from "../../../lib/ledger/learn-agreements";
 import { movableFromMs } from "../../../lib/ledger/meter";

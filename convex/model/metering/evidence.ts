@@ -1,7 +1,8 @@
 import { type Infer, v } from "convex/values";
 import { type Evidence, isRepeat, staysProven } from "../../../lib/ledger/reconcile";
-import type { Doc, Id } from "../../_generated/dataModel";
-import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import type { Doc } from "../../_generated/dataModel";
+import type { MutationCtx } from "../../_generated/server";
+import { lastEvidence } from "../../lib/lookups";
 import { evidenceStatusValidator, verdictValidator } from "../../tables/validators";
 import { reviewClosedDrift } from "../ledger/meterReviews";
 import { AccountReader } from "../terms/reader";
@@ -54,15 +55,4 @@ export async function saveFinding(
   if (result.verdict === "closed_cycle_drift")
     await reviewClosedDrift(new AccountReader(ctx, account, atMs), meter, result, isNew);
   return { ...result, isNew };
-}
-
-export function lastEvidence(
-  ctx: Pick<QueryCtx, "db">,
-  meterId: Id<"meters">,
-): Promise<Doc<"evidence"> | null> {
-  return ctx.db
-    .query("evidence")
-    .withIndex("by_meter", (q) => q.eq("meterId", meterId))
-    .order("desc")
-    .first();
 }

@@ -21,6 +21,7 @@ import {
 import { lapsed, withResend } from "../../../lib/ledger/report-state";
 import { HOUR_MS } from "../../../lib/shared/durations";
 import { internalMutation, internalQuery } from "../../_generated/server";
+import { lastEvidence } from "../../lib/lookups";
 import { reviewLateUsage, WITHDRAWALS } from "../ledger/meterReviews";
 import { removeAcceptance } from "../ledger/unreported";
 import { AccountReader } from "../terms/reader";
@@ -35,7 +36,7 @@ import { findDeltaMeter } from "../providers/meters";
 import { meterTarget, meterTargetValidator, placeOf } from "../providers/meterTarget";
 import { withdrawReview } from "../reviews/findings";
 import { hasReview } from "../reviews/reads";
-import { type Comparison, comparisonValidator, lastEvidence, resultValidator, saveFinding } from "./evidence";
+import { type Comparison, comparisonValidator, resultValidator, saveFinding } from "./evidence";
 import { updateOwnCopy } from "./ownCopy";
 import {
   applyOutcome,
