@@ -116,7 +116,8 @@ export function completeSession(
     throw new Refusal(`${id} does not allow promotion codes`);
   if (method !== "card" && params.allowed_payment_method_types) throw new Refusal(`${id} accepts only cards`);
   const discounts = percentOff > 0 ? [account.addDiscount(percentOff)] : [];
-  const total = withTax(account, params, subtotal - percentOf(subtotal, percentOff));
+  const discounted = subtotal - percentOf(subtotal, percentOff);
+  const total = withTax(account, params, discounted);
   const outcome = method === "card" ? "paid" : "processing";
   if (session.mode === "subscription") {
     session.subscription = createSubscription(account, customer, params.line_items, {
@@ -152,6 +153,7 @@ export function completeSession(
   }
   session.status = "complete";
   session.amount_total = total;
+  session.total_details = { amount_tax: total - discounted };
   if (total === 0) session.payment_status = "no_payment_required";
   else if (method === "card") session.payment_status = "paid";
   account.emit("checkout.session.completed", session);

@@ -238,6 +238,8 @@ export interface Session extends Pick<
   payment_intent: PaymentIntent | null;
   subscription: Subscription | null;
   success_url: string;
+  /** Set once the session is complete. */
+  total_details?: { amount_tax: number };
   url: string;
 }
 
