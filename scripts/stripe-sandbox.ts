@@ -8,6 +8,7 @@ import { checkCheckout } from "../lib/doctor/sandbox-checkout.ts";
 import { checkInvoicing } from "../lib/doctor/sandbox-invoices.ts";
 import { checkItems } from "../lib/doctor/sandbox-items.ts";
 import { checkSubscriptions } from "../lib/doctor/sandbox-subscriptions.ts";
+import { checkTopUps } from "../lib/doctor/sandbox-top-ups.ts";
 import { checkYearly } from "../lib/doctor/sandbox-yearly.ts";
 import { isSandboxKey, stripeSettings } from "../lib/stripe/settings.ts";
 import { readEnvFile } from "./stack/env-file.ts";
@@ -48,6 +49,7 @@ await runCommand("stripe-sandbox", USAGE, OPTIONS, async (options) => {
       checkYearly,
       checkInvoicing,
       checkItems,
+      checkTopUps,
     );
   } catch (error) {
     throw new CliError(failureOf(error).error);

@@ -1,0 +1,100 @@
+import { Stripe } from "stripe";
+import { sellPack } from "../stripe/checkout.ts";
+import { CHECKOUT_DEFAULTS } from "../stripe/checkout-settings.ts";
+import { failureOf } from "../stripe/client.ts";
+import { listItems } from "../stripe/invoice-reads.ts";
+import {
+  discardDraft,
+  draftTopUp,
+  finalizeTopUp,
+  listTopUps,
+  type Order,
+  payTopUp,
+  readTopUp,
+  shareDecision,
+  voidTopUp,
+} from "../stripe/top-up-calls.ts";
+import { type Finding, ok } from "./report.ts";
+import { assumption, type SandboxRun } from "./sandbox-run.ts";
+
+/* Checks the calls of an automatic top-up with Stripe's test cards. Each check has a customer of its own. */
+
+type Check = (stripe: Stripe, order: Order) => Promise<Finding>;
+
+const CHECKS: Readonly<Record<string, Check>> = {
+  "top-up consent": checkConsent,
+  "top-up": checkPaid,
+  "declined top-up": (stripe, order) => checkUnpaid(stripe, order, "pm_card_chargeCustomerFail"),
+  "top-up with 3-D Secure": (stripe, order) => checkUnpaid(stripe, order, "pm_card_authenticationRequired"),
+  "abandoned top-up": checkAbandoned,
+};
+
+export async function checkTopUps({ stripe, name, onStep }: SandboxRun): Promise<void> {
+  const pack = { key: name, name, feature: "tokens", units: 500, amount: "10", currency: "USD" };
+  for (const [step, check] of Object.entries(CHECKS)) {
+    const { id: customer } = await stripe.customers.create({ name });
+    const order = { accountId: name, customer, consentId: name, pack, automaticTax: false };
+    try {
+      onStep({ name: step, ...(await check(stripe, order)) });
+    } catch (thrown) {
+      if (!(thrown instanceof Stripe.errors.StripeInvalidRequestError)) throw thrown;
+      onStep({ name: step, ...assumption(false, failureOf(thrown).error) });
+    } finally {
+      await stripe.customers.del(customer);
+    }
+  }
+}
+
+async function checkConsent(stripe: Stripe, { accountId, customer, pack }: Order): Promise<Finding> {
+  const checkout = { accountId, customer, successUrl: "https://example.com/", settings: CHECKOUT_DEFAULTS };
+  const consent = { belowUnits: 100, maxPerMonth: 2, unit: "tokens", openedAtMs: 1 };
+  await stripe.checkout.sessions.expire((await sellPack(stripe, checkout, pack, consent)).id);
+  await shareDecision(stripe, customer, 2);
+  return (await shareDecision(stripe, customer, 1)) === 2
+    ? ok("Stripe opened a session that saves the card, and keeps the time of a stop")
+    : assumption(false, "the customer's metadata did not keep the time of a stop");
+}
+
+/** Returns the invoice's id, and its state as a later run would list it after each step. */
+async function charge(stripe: Stripe, order: Order, card: string): Promise<{ id: string; states: string }> {
+  const { id: paymentMethod } = await stripe.paymentMethods.attach(card, { customer: order.customer });
+  const stateNow = async (): Promise<string> => {
+    const [invoice] = await listTopUps(stripe, { ...order, fromMs: 0 });
+    return `${invoice?.status ?? "unlisted"}${invoice?.isAttempted ? " and attempted" : ""}`;
+  };
+  const { id } = await draftTopUp(stripe, order);
+  await finalizeTopUp(stripe, id);
+  const before = await stateNow();
+  await payTopUp(stripe, id, paymentMethod);
+  return { id, states: `${before}, then ${await stateNow()}` };
+}
+
+async function checkPaid(stripe: Stripe, order: Order): Promise<Finding> {
+  await stripe.invoiceItems.create({ customer: order.customer, amount: 700, currency: "usd" });
+  const { id, states } = await charge(stripe, order, "pm_card_visa");
+  const cents = (await readTopUp(stripe, id))?.paidMinor;
+  return assumption(
+    states.startsWith("open, then paid") && cents === 1000,
+    `beside a pending item, the invoice is for ${cents} cents, and was ${states} (expected 1000, and open, then paid)`,
+  );
+}
+
+/** After a lost response, only the count of attempts keeps Holdfast from trying the card again. */
+async function checkUnpaid(stripe: Stripe, order: Order, card: string): Promise<Finding> {
+  const { id, states } = await charge(stripe, order, card);
+  const expected = "open, then open and attempted";
+  if (states !== expected) return assumption(false, `the invoice was ${states} (expected ${expected})`);
+  const { next_payment_attempt: retryAt } = await stripe.invoices.retrieve(id);
+  const { url } = await voidTopUp(stripe, id);
+  if (retryAt) return assumption(false, "Stripe has scheduled another attempt");
+  return assumption(
+    url !== null,
+    `the invoice stayed open without a retry, and ${url ? "has a" : "has no"} page`,
+  );
+}
+
+async function checkAbandoned(stripe: Stripe, order: Order): Promise<Finding> {
+  await discardDraft(stripe, (await draftTopUp(stripe, order)).id);
+  const { length } = await listItems(stripe, order.customer);
+  return assumption(length === 0, `a deleted draft left ${length} invoice items (expected 0)`);
+}
