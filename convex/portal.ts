@@ -6,10 +6,12 @@ import { isAtProvider } from "../lib/billing/provider";
 import { sellerValidator } from "../lib/business/hosted-page";
 import { amountsValidator, sumByKey } from "../lib/business/totals";
 import { overdueBlock } from "../lib/gate/overdue";
+import { autoTopUpValidator } from "../lib/stripe/auto-top-up";
 import type { Doc } from "./_generated/dataModel";
 import type { QueryCtx } from "./_generated/server";
 import { accountQuery, requireCustomer, serviceQuery } from "./lib/functions";
 import { debtsOf } from "./model/providers/stripe/debts";
+import { viewAutoTopUp } from "./model/providers/stripe/topUpRules";
 import { hostedSubscription, hostedSubscriptionValidator } from "./model/subscriptions/hostedViews";
 import { accountAt } from "./model/terms/nextPlan";
 import { accountSubject } from "./model/catalog/history";
@@ -48,6 +50,7 @@ export const usage = accountQuery({
     ),
     debt: amountsValidator,
     subscription: v.optional(hostedSubscriptionValidator),
+    autoTopUp: v.optional(autoTopUpValidator),
     plan: v.union(v.string(), v.null()),
     plans: v.array(v.object({ key: v.string(), name: v.string() })),
     currentCycle: v.string(),
@@ -78,6 +81,7 @@ export const usage = accountQuery({
       overdue: await overdueOf(ctx, account, nowMs),
       debt: sumByKey((await debtsOf(ctx, account)).map((each) => [each.currency, each.amountRemaining])),
       subscription: await hostedSubscription(reader),
+      autoTopUp: await viewAutoTopUp(ctx, account, nowMs),
       plan: plan?.key ?? null,
       plans: [plan, ...(await earlierPlans(ctx, account))].flatMap((each) =>
         each === null ? [] : { key: each.key, name: each.name },

@@ -1,6 +1,7 @@
 import { v } from "convex/values";
 import { internal } from "../_generated/api";
-import { serverAction, serverQuery } from "../lib/functions";
+import { serverAction, serverMutation, serverQuery } from "../lib/functions";
+import { stopOnRequest } from "../model/providers/stripe/topUpRules";
 import { hostedInvoices, hostedInvoicesValidator } from "../model/subscriptions/hostedViews";
 import { requireShopper } from "../model/subscriptions/offers";
 
@@ -19,4 +20,16 @@ export const openPortal = serverAction({
   returns: v.object({ url: v.string() }),
   handler: (ctx, request): Promise<{ url: string }> =>
     ctx.runAction(internal.model.subscriptions.hostedBilling.openPortal, request),
+});
+
+export const stopAutoTopUp = serverMutation({
+  args: { accountId: v.string() },
+  returns: v.null(),
+  handler: async (ctx, { accountId }) => {
+    const account = await requireShopper(ctx, accountId);
+    // Each stop calls Stripe, so a link can cause only one.
+    if (account.autoTopUp?.feature !== undefined)
+      await stopOnRequest(ctx, account, "usage page link", Date.now());
+    return null;
+  },
 });

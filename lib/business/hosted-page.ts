@@ -21,6 +21,8 @@ export type Seller = Infer<typeof sellerValidator>;
 export const hostedPageValidator = sellerValidator.extend({
   plans: v.array(v.string()),
   packs: v.array(v.string()),
+  /** The buyer of a pack can turn on automatic top-up. */
+  offersAutoTopUp: v.optional(v.literal(true)),
 });
 export type HostedPage = Infer<typeof hostedPageValidator>;
 

@@ -2014,6 +2014,49 @@ export interface Operations {
         };
       };
       /**
+       * Set once the customer has agreed to automatic top-up. A read-only link gets no paymentUrl
+       */
+      autoTopUp?: {
+        /**
+         * A paused rule can resume. A stopped one needs a new consent in Checkout
+         */
+        status: "active" | "paused" | "stopped";
+        /**
+         * Why it is paused or stopped
+         */
+        reason:
+          | (
+              | "payment_failed"
+              | "amount_differs"
+              | "maximum_reached"
+              | "requested"
+              | "payment_returned"
+              | "invoice_voided"
+              | "pack_changed"
+              | "unlinked"
+            )
+          | null;
+        /**
+         * The unpaid invoice. Paying it grants the pack and resumes
+         */
+        paymentUrl: string | null;
+        pack: string;
+        feature: string;
+        units: number;
+        /**
+         * The agreed price of one pack, before any tax
+         */
+        amount: string;
+        currency: string;
+        belowUnits: number;
+        maxPerMonth: number;
+        /**
+         * Automatic packs in this UTC month
+         */
+        boughtThisMonth: number;
+        agreedAtMs: number;
+      };
+      /**
        * What is left to pay on overdue Stripe invoices, by currency
        */
       debt: {
@@ -2631,6 +2674,10 @@ export interface Operations {
       featureNames: {
         [k: string]: string;
       };
+      /**
+       * The purchase of a pack can have autoTopUp
+       */
+      allowsAutoTopUp?: true;
     };
   };
   createPortalPurchase: {
@@ -2643,6 +2690,19 @@ export interface Operations {
        * Repeating the customer's last key returns the same response
        */
       key: string;
+      /**
+       * For a pack: Checkout also asks the customer to agree to automatic top-up. Paying turns it on, and replaces earlier terms
+       */
+      autoTopUp?: {
+        /**
+         * Buys the pack when usage leaves the prepaid balance below this. At most the pack's units
+         */
+        belowUnits: number;
+        /**
+         * The most automatic packs in a UTC month
+         */
+        maxPerMonth: number;
+      };
     };
     output: {
       /**
@@ -2688,6 +2748,12 @@ export interface Operations {
     input: {};
     output: {
       url: string;
+    };
+  };
+  stopPortalAutoTopUp: {
+    input: {};
+    output: {
+      stopped: true;
     };
   };
   putFeature: {
@@ -8851,6 +8917,7 @@ export const ROUTES = {
   createPortalPurchase: ["POST", "/portal/purchases"],
   listPortalInvoices: ["GET", "/portal/invoices"],
   createPortalBillingSession: ["POST", "/portal/billing-portal-sessions"],
+  stopPortalAutoTopUp: ["DELETE", "/portal/auto-top-up"],
   putFeature: ["PUT", "/features/{key}"],
   listFeatures: ["GET", "/features"],
   putPlan: ["PUT", "/plans/{key}"],

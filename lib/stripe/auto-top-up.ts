@@ -112,7 +112,7 @@ export function isAgreedPack(agreed: Consent["pack"], pack: Pack | null): pack i
 type Terms = Trigger & Pick<Pack, "units" | "amount" | "currency">;
 
 export function termsText({ units, amount, currency, belowUnits, maxPerMonth }: Terms, unit: string): string {
-  return `Buys ${formatAmount(units, unit)} for ${formatMoney(amount, currency)} plus any tax when the prepaid balance is below ${formatAmount(belowUnits, unit)} or too low for a request, at most ${formatAmount(maxPerMonth, "times")} per calendar month (UTC).`;
+  return `Automatic top-up buys ${formatAmount(units, unit)} for ${formatMoney(amount, currency)} plus any tax when the prepaid balance is below ${formatAmount(belowUnits, unit)} or too low for a request, at most ${maxPerMonth === 1 ? "once" : `${maxPerMonth} times`} per calendar month (UTC).`;
 }
 
 /** What Checkout shows above its button. */

@@ -58,6 +58,7 @@ export async function seed(
       returnUrl: null,
       plans: [...PAID_PLANS],
       packs: PACKS.map(({ key }) => key),
+      offersAutoTopUp: true,
     });
     await jumpTo(nowMs);
     await operator("reconcile", {});

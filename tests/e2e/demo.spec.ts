@@ -131,6 +131,42 @@ test("a pushed price list reaches a paid invoice, across a restart", async ({ pa
   await expect(page.getByText("Total: €9.00")).toBeVisible();
 });
 
+test("a customer turns on automatic top-up, gets a pack, and stops it", async ({ page }) => {
+  const [call, externalId] = [serviceCall(), "refill"];
+  const { customer } = await call("putCustomer", { externalId, limits: { tokens: 0 } });
+  const { url } = await call("createPortalSession", { externalId, allowPurchases: true });
+  await page.goto(url);
+  await press(page, "Buy Small pack");
+  await page.getByLabel("Buy this pack again automatically").check();
+  await page.getByLabel("When the balance is below").fill("4m");
+  await expect(page.getByText("Enter 1 to 3,000,000 tokens")).toBeVisible();
+  await page.getByLabel("When the balance is below").fill("1m");
+  await page.getByLabel("Maximum packs per month").fill("1");
+  await expectAccessible(page, "top-up terms");
+  await press(page, "Continue to payment");
+  await press(page, "Pay $10.00");
+  const panel = page.getByRole("region", { name: "Automatic top-up" });
+  await expect(panel).toContainText("0 of 1 bought", { timeout: 30_000 });
+
+  const use = (key: string) =>
+    call("recordUsageEvents", { events: [{ key, customer: externalId, units: 2.6e6 }] });
+  const rule = async () => (await call("getCustomer", { externalId })).customer.autoTopUp;
+  await use("first");
+  await expect.poll(rule).toMatchObject({ boughtThisMonth: 1 });
+  await use("second");
+  await expect.poll(rule).toMatchObject({ reason: "maximum_reached" });
+  await page.reload();
+  await expect(panel).toContainText("Paused");
+  await expectAccessible(page, "paused top-up");
+
+  await enter(page, `/ops/accounts/${customer.accountId}`);
+  await expect(page.getByText("Paused, 1 of 1 bought this month")).toBeVisible();
+  await page.goto(url);
+  await press(page, "Stop automatic top-up");
+  await expect(panel).toContainText("Off.");
+  expect(await rule()).toMatchObject({ status: "stopped" });
+});
+
 test("jobs, links and the labs work after the clock has moved", async ({ page }) => {
   await page.emulateMedia({ reducedMotion: "reduce" });
   await enter(page, "/app/jobs");

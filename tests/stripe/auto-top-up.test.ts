@@ -3,6 +3,7 @@ import type { Doc } from "../../convex/_generated/dataModel";
 import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from "../../lib/shared/durations.ts";
 import type { StripeFault } from "../../lib/stripe-emulator/api.ts";
 import { screensOf } from "../helpers/business.ts";
+import { openStripe } from "../helpers/stripe.ts";
 import { openStripeShop, type StripeShop } from "../helpers/stripe-shop.ts";
 import { matching, openSubscriber } from "./subscriber.ts";
 
@@ -437,6 +438,13 @@ describe("stopping", () => {
     expect(await s.service("DELETE /customers/nobody/auto-top-up")).toMatchObject({ status: 404 });
   });
 
+  test("a stop writes nothing where Stripe only receives usage", async () => {
+    const { link, service, backend } = await openStripe();
+    await link("acme");
+    expect(await service("DELETE /customers/acme/auto-top-up")).toMatchObject({ status: 200 });
+    expect(await backend().readAll("autoTopUps")).toEqual([]);
+  });
+
   test("a stop holds against a consent whose event is late", async () => {
     const s = await open({ agrees: false });
     await s.acme.agree();
@@ -527,6 +535,54 @@ describe("stopping", () => {
   });
 });
 
+describe("the hosted page", () => {
+  const autoTopUp = { belowUnits: 100, maxPerMonth: 2 };
+  const pageOf = async (s: World, permissions: object) =>
+    s.client(
+      new URL((await s.service("POST /customers/acme/portal-sessions", permissions)).url).hash.slice(1),
+    );
+
+  test("turns it on with a pack, once the seller offers that", async () => {
+    const s = await open({ agrees: false });
+    const { sell } = screensOf(s.backend);
+    await sell({ plans: ["pro"], packs: ["small"] });
+    const page = await pageOf(s, { allowPurchases: true });
+    const { packs, allowsAutoTopUp } = await page("GET /portal/offers");
+    const buy = (more = {}) =>
+      page("POST /portal/purchases", { offerId: packs[0].id, key: "k", autoTopUp, ...more });
+    expect([allowsAutoTopUp, await buy()]).toMatchObject([undefined, { code: "customer_conflict" }]);
+
+    await sell({ plans: ["pro"], packs: ["small"], offersAutoTopUp: true });
+    expect(await buy({ autoTopUp: { ...autoTopUp, belowUnits: 501 } })).toMatchObject({
+      status: 400,
+      detail: expect.stringContaining("belowUnits"),
+    });
+    expect([s.stripe.sessions, await s.backend.readAll("hostedPurchases")]).toEqual([[], []]);
+    expect(await buy()).toEqual(await buy());
+    for (const other of [undefined, { ...autoTopUp, maxPerMonth: 9 }])
+      expect(await buy({ autoTopUp: other })).toMatchObject({ code: "key_conflict" });
+    s.stripe.complete(s.stripe.sessions[0]!.id);
+    await s.deliver();
+    expect((await page("GET /portal/usage")).autoTopUp).toMatchObject({ status: "active", ...autoTopUp });
+  });
+
+  test.each([
+    [{}, false],
+    [{ allowPurchases: true }, true],
+    [{ allowBilling: true }, true],
+  ])("a link with %j can pay and stop it: %s", async (permissions, isAllowed) => {
+    const s = await open();
+    s.stripe.declining.add(s.customer);
+    await s.use(450);
+    const page = await pageOf(s, permissions);
+    const paymentUrl = isAllowed ? s.invoices()[0]!.hosted_invoice_url : null;
+    expect((await page("GET /portal/usage")).autoTopUp).toMatchObject({ status: "paused", paymentUrl });
+    expect([await page("DELETE /portal/auto-top-up"), await s.rule()]).toMatchObject(
+      isAllowed ? [{ status: 200 }, { status: "stopped" }] : [{ status: 403 }, { status: "paused" }],
+    );
+  });
+});
+
 describe("faults", () => {
   const WRITES = ["/v1/invoices", "/v1/invoiceitems", "/finalize", "/pay"];
   const FAULTS: StripeFault[] = ["lost", "recorded_503", "503", "429"];
@@ -544,6 +600,43 @@ describe("faults", () => {
       expect(s.stripe.invoiceItems.map(({ invoice }) => invoice?.status)).toEqual(["paid"]);
     },
   );
+
+  test("a run that outlasts its lease takes no further step", async () => {
+    const s = await open();
+    const payments = watchPayments(s);
+    s.stripe.declining.add(s.customer);
+    let count = 0;
+    s.stripe.delay = async (_, path) => {
+      if (!path.endsWith("/finalize") || count++ > 0) return;
+      s.backend.clock.setMs(s.backend.nowMs() + 2 * MINUTE_MS);
+      await expect.poll(s.webhooks, { timeout: 10_000 }).toHaveLength(1);
+      // The first run would now see no reason against paying.
+      const [{ _id }] = (await s.backend.readAll("autoTopUps")) as [Doc<"autoTopUps">];
+      await s.backend.patchRow(_id, { unpaid: undefined, need: { belowUnits: 100, untilMs: 9e12 } });
+    };
+    await s.use(450);
+    expect([payments.length, s.statuses()]).toEqual([1, ["open"]]);
+  });
+
+  test("an outage at Stripe takes two of the scheduler's slots, and every customer is served after it", async () => {
+    const s = await open();
+    const buyers = [s.acme];
+    for (const id of ["b", "c", "d"]) {
+      buyers.push(await s.signUp(id));
+      await buyers.at(-1)!.agree();
+    }
+    await s.deliver();
+    let [waiting, release] = [0, () => {}];
+    const hang = new Promise<void>((resolve) => (release = resolve));
+    s.stripe.delay = () => (waiting++, hang);
+    for (const buyer of buyers) await buyer.use(550);
+    await expect.poll(() => waiting).toBe(2);
+    const rules = await s.backend.readAll<Doc<"autoTopUps">>("autoTopUps");
+    expect(rules.filter(({ leasedUntilMs }) => leasedUntilMs)).toHaveLength(2);
+    release();
+    await s.tick(0);
+    expect(s.statuses()).toEqual(Array(4).fill("paid"));
+  });
 
   test("a decline whose response is lost is not retried", async () => {
     const s = await open();

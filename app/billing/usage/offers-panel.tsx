@@ -54,7 +54,10 @@ function actionOf(
   };
 }
 
-function choicesOf({ plans, packs, featureNames }: Offers, features: readonly FeatureState[]): Choice[] {
+function choicesOf(
+  { plans, packs, featureNames, allowsAutoTopUp }: Offers,
+  features: readonly FeatureState[],
+): Choice[] {
   const unitOf = (feature: string): string => unitName(ownValue(featureNames, feature) ?? feature);
   return [
     ...plans.map((offer): Choice => ({
@@ -73,6 +76,7 @@ function choicesOf({ plans, packs, featureNames }: Offers, features: readonly Fe
         title: `Buy ${pack.name}`,
         name: pack.name,
         ...packText(pack, unitOf, state),
+        refill: allowsAutoTopUp && { pack, unit: unitOf(pack.feature) },
         payment: AT_CHECKOUT,
         confirm: "Continue to payment",
       };

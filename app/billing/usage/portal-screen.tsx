@@ -13,6 +13,7 @@ import { Notice } from "../../components/notice.tsx";
 import { ScreenHead } from "../../components/panel.tsx";
 import { SellerLogo } from "../../components/seller-logo.tsx";
 import { Loading } from "../../components/states.tsx";
+import { AutoTopUpPanel } from "./auto-top-up-panel.tsx";
 import { BillingPanel } from "./billing-panel.tsx";
 import { CycleHistory } from "./cycle-history.tsx";
 import { FeaturePanel } from "./feature-panel.tsx";
@@ -63,6 +64,9 @@ function CustomerUsage({ token }: { token: string }): ReactNode {
       {features.map((feature) => (
         <FeaturePanel key={feature.feature} usage={feature} />
       ))}
+      {usage.value.autoTopUp && (
+        <AutoTopUpPanel token={token} rule={usage.value.autoTopUp} usage={usage.value} />
+      )}
       {allowPurchases && (
         <OffersPanel
           isYearly={usage.value.subscription?.termEndMs !== undefined}

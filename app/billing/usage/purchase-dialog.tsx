@@ -6,6 +6,7 @@ import { Button, buttonClass } from "../../components/button.tsx";
 import { Dialog, DialogActions } from "../../components/dialog.tsx";
 import { FormError } from "../../components/field.tsx";
 import { Notice } from "../../components/notice.tsx";
+import { type Refill, useAutoTopUp } from "./auto-top-up-fields.tsx";
 import { leaveForStripe, postPortal, reloadPortal } from "./use-portal.ts";
 
 /** An offer in the words of the page. */
@@ -23,6 +24,7 @@ export interface Choice {
   readonly per?: "month" | "year";
   /** The message after a change, if that is no upgrade. */
   readonly changed?: string;
+  readonly refill?: Refill;
 }
 
 const RESULTS = {
@@ -42,12 +44,15 @@ export function PurchaseDialog(props: {
   const { token, choice, onClose } = props;
   const [isBusy, setIsBusy] = useState(false);
   const [result, setResult] = useState<PurchaseResult | string>();
+  const { value: autoTopUp, price, fields } = useAutoTopUp(choice.refill);
 
   async function onConfirm(): Promise<void> {
+    if (autoTopUp === null) return;
     setIsBusy(true);
     const next = await postPortal<PurchaseResult>(token, "purchases", {
       offerId: choice.id,
-      key: props.purchaseKey,
+      key: props.purchaseKey + (autoTopUp ? ` ${autoTopUp.belowUnits} ${autoTopUp.maxPerMonth}` : ""),
+      autoTopUp,
     });
     setIsBusy(false);
     setResult(next);
@@ -68,8 +73,9 @@ export function PurchaseDialog(props: {
       sending={{ isHeld: isBusy, isStuck: false }}
       title={choice.title}
     >
-      <p className="text-xl font-semibold">{choice.price}</p>
+      <p className="text-xl font-semibold">{price ?? choice.price}</p>
       <p className="text-sm">{choice.terms}</p>
+      {fields}
       {done === undefined ? (
         <p className="text-sm text-muted">{choice.payment}</p>
       ) : (

@@ -75,9 +75,10 @@ export async function postPortal<Value>(
   token: string,
   path: string,
   fields?: object,
+  method: "POST" | "DELETE" = "POST",
 ): Promise<Value | string> {
   try {
-    const response = await portalRequest(token, path, { method: "POST", body: JSON.stringify(fields) });
+    const response = await portalRequest(token, path, { method, body: JSON.stringify(fields) });
     if (response.status === 401) return "This link has expired. Ask for a new one.";
     const body: unknown = await response.json();
     return response.ok ? (body as Value) : (body as { detail: string }).detail;

@@ -93,11 +93,15 @@ function Form({ page, plans, packs }: { page: HostedPage; plans: Item[]; packs: 
     const form = new FormData(event.currentTarget);
     const [name, returnUrl] = [formText(form, "name") || null, formText(form, "returnUrl") || null];
     const forSale = { plans: form.getAll("plans") as string[], packs: form.getAll("packs") as string[] };
-    void sending.send(() => save({ name, logo, returnUrl, ...forSale }).catch(refusalMessage), {
-      noAnswer: "The request failed. Try again.",
-      onDone: () => toast.done("Hosted page saved"),
-      onLateFault: (message) => toast.failed("Not saved", message),
-    });
+    const offersAutoTopUp = form.has("offersAutoTopUp") || undefined;
+    void sending.send(
+      () => save({ name, logo, returnUrl, ...forSale, offersAutoTopUp }).catch(refusalMessage),
+      {
+        noAnswer: "The request failed. Try again.",
+        onDone: () => toast.done("Hosted page saved"),
+        onLateFault: (message) => toast.failed("Not saved", message),
+      },
+    );
   }
 
   return (
@@ -152,6 +156,17 @@ function Form({ page, plans, packs }: { page: HostedPage; plans: Item[]; packs: 
           checked={page.packs}
           none="Add packs under Stripe."
         />
+        <div className="sm:col-span-2">
+          <CheckField
+            name="offersAutoTopUp"
+            label="Offer automatic top-up"
+            defaultChecked={page.offersAutoTopUp}
+          />
+          <p className="ml-6 text-xs text-muted">
+            It charges saved cards without a request, so run <code>holdfast stripe-sandbox</code> first.
+            Turning this off stops no customer&apos;s top-up.
+          </p>
+        </div>
       </fieldset>
       <p className="text-xs text-muted">
         Only links that allow purchases offer these, and only to customers that can buy them.

@@ -7,8 +7,8 @@ import { recordAct } from "../records/auditLog";
 
 export async function readHostedPage(ctx: Pick<QueryCtx, "db">): Promise<HostedPage> {
   const row = await ctx.db.query("hostedPage").first();
-  const { name = null, logo = null, returnUrl = null, plans = [], packs = [] } = row ?? {};
-  return { name, logo, returnUrl, plans, packs };
+  const { name = null, logo = null, returnUrl = null, plans = [], packs = [], offersAutoTopUp } = row ?? {};
+  return { name, logo, returnUrl, plans, packs, offersAutoTopUp };
 }
 
 export async function saveHostedPage(
@@ -32,6 +32,7 @@ function auditDetails({
   returnUrl,
   plans,
   packs,
+  offersAutoTopUp,
 }: HostedPage): Record<string, string | boolean | null> {
   return {
     name,
@@ -39,6 +40,7 @@ function auditDetails({
     returnUrl,
     plansForSale: plans.join(", ") || null,
     packsForSale: packs.join(", ") || null,
+    ...(offersAutoTopUp && { offersAutoTopUp }),
   };
 }
 

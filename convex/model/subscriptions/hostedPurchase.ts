@@ -18,6 +18,7 @@ import { changePlan } from "./planChange";
 import { withStripe } from "./refresh";
 import type { Buyer } from "./requests";
 import { checkOut, loadBuyer } from "./selling";
+import { requestConsent } from "./topUps/consent";
 
 export const experimental_reuseContext = true;
 
@@ -74,9 +75,14 @@ export function countAttempt(last: Attempts | null, nowMs: number): Attempts {
 
 /** Returns the attempt to make, or the result of the last one if this repeats it. */
 export const begin = internalMutation({
-  args: { accountId: v.string(), offerId: v.string(), key: v.string(), actor: v.string() },
+  args: { ...purchaseRequestValidator.omit("successUrl", "cancelUrl").fields, actor: v.string() },
   returns: v.union(attemptValidator, purchaseResultValidator),
-  handler: async (ctx, { accountId: id, offerId: wanted, key, actor }): Promise<Attempt | PurchaseResult> => {
+  handler: async (
+    ctx,
+    { accountId: id, key, autoTopUp, actor, ...args },
+  ): Promise<Attempt | PurchaseResult> => {
+    // The same key with other terms of automatic top-up is another purchase.
+    const wanted = args.offerId + (autoTopUp ? ` ${autoTopUp.belowUnits} ${autoTopUp.maxPerMonth}` : "");
     const account = await requireShopper(ctx, id);
     const [accountId, nowMs] = [account._id, Date.now()];
     const last = await findHostedPurchase(ctx, accountId);
@@ -89,9 +95,16 @@ export const begin = internalMutation({
     if (earlier !== null) return earlier;
     const runningUntilMs = nextLease(last, nowMs);
 
-    const { plans, packs } = await listOffers(ctx, account, nowMs);
+    const { plans, packs, allowsAutoTopUp } = await listOffers(ctx, account, nowMs);
     const offer =
-      [...plans, ...packs].find((each) => each.id === wanted) ?? refuse("customer_conflict", OFFER_CHANGED);
+      [...plans, ...packs].find((each) => each.id === args.offerId) ??
+      refuse("customer_conflict", OFFER_CHANGED);
+    if (autoTopUp && !allowsAutoTopUp)
+      refuse(
+        "customer_conflict",
+        "The seller does not offer autoTopUp on this page. Buy the pack without it",
+      );
+    if (autoTopUp) await requestConsent(ctx, account, autoTopUp, "pack" in offer ? offer.pack : null, nowMs);
     const { windowStartMs, count } = countAttempt(last, nowMs);
     const plan = "plan" in offer ? offer.plan.key : undefined;
     const row = { accountId, key, offerId: wanted, plan, runningUntilMs, windowStartMs, count };
@@ -160,7 +173,7 @@ async function buyOffer(ctx: Ctx, request: Request): Promise<PurchaseResult> {
 async function sell(
   ctx: Ctx,
   attempt: Attempt,
-  { offerId: wanted, successUrl, cancelUrl }: Request,
+  { offerId: wanted, autoTopUp, successUrl, cancelUrl }: Request,
 ): Promise<PurchaseResult> {
   // Stripe may know more than we did, such as an upgrade whose response was lost.
   const verify = async (buyer: Buyer): Promise<void> => {
@@ -169,7 +182,7 @@ async function sell(
     if (offer === null || (await offerId(buyer, offer)) !== wanted)
       refuse("customer_conflict", OFFER_CHANGED);
   };
-  const sale = { ...attempt, successUrl, cancelUrl, verify };
+  const sale = { ...attempt, autoTopUp, successUrl, cancelUrl, verify };
   const buyer = await loadBuyer(ctx, sale);
   return await withStripe(async (stripe): Promise<PurchaseResult> => {
     if (!attempt.isSubscriptionChange)

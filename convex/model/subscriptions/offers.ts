@@ -1,6 +1,7 @@
 import { type Infer, v } from "convex/values";
 import { rounded } from "../../../lib/billing/money";
 import { isProrated } from "../../../lib/pricing/allowance";
+import { triggerValidator } from "../../../lib/stripe/auto-top-up";
 import {
   hasOtherInterval,
   inOfferOrder,
@@ -41,6 +42,7 @@ export const offersValidator = v.object({
   ),
   packs: v.array(packOfferValidator.extend({ id: v.string() })),
   featureNames: v.record(v.string(), v.string()),
+  allowsAutoTopUp: v.optional(v.literal(true)),
 });
 type Offers = Infer<typeof offersValidator>;
 
@@ -76,6 +78,7 @@ export async function listOffers(ctx: QueryCtx, account: Doc<"accounts">, nowMs:
     const offer = forSale.packs.includes(pack.key) ? offerPack(shopper, pack) : null;
     if (offer !== null) offers.packs.push({ pack, id: await offerId(shopper, offer) });
   }
+  offers.allowsAutoTopUp = forSale.offersAutoTopUp;
   offers.packs.sort((a, b) => Number(a.pack.amount) - Number(b.pack.amount));
 
   const named = new Set([
@@ -122,6 +125,7 @@ export const purchaseRequestValidator = v.object({
   accountId: v.string(),
   offerId: v.string(),
   key: v.string(),
+  autoTopUp: v.optional(triggerValidator),
   successUrl: v.string(),
   cancelUrl: v.string(),
 });

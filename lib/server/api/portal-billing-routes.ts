@@ -53,4 +53,25 @@ export const portalBillingRoutes: readonly Route[] = [
       return jsonResponse(await context.deps.convex.action(billing.openPortal, request), 201);
     },
   }),
+  route({
+    ...common,
+    method: "DELETE",
+    path: "/portal/auto-top-up",
+    operationId: "stopPortalAutoTopUp",
+    summary: "Stop the automatic top-up of the link's customer",
+    answers: {
+      200: { description: "It is stopped, or was not on", schema: z.object({ stopped: z.literal(true) }) },
+    },
+    repeatAdvice: "It is safe to retry.",
+    async handle({ headers, deps }) {
+      const { accountId, allowPurchases, allowBilling } = readPortalSession(headers, deps);
+      if (allowPurchases !== true && allowBilling !== true)
+        throw new ApiProblem(
+          "forbidden",
+          "This link is read-only. Create one with allowPurchases or allowBilling.",
+        );
+      await deps.convex.mutation(billing.stopAutoTopUp, { accountId });
+      return jsonResponse({ stopped: true as const });
+    },
+  }),
 ];

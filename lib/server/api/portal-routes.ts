@@ -6,6 +6,7 @@ import { askWithLimit } from "../backend/admission.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import { usage } from "./answer-schemas.ts";
 import { jsonResponse, problemResponse } from "./answers.ts";
+import { autoTopUpSchema } from "./auto-top-up-schemas.ts";
 import { readPortalSession } from "./caller.ts";
 import { portalBillingRoutes } from "./portal-billing-routes.ts";
 import { purchaseRoutes } from "./purchase-routes.ts";
@@ -53,6 +54,9 @@ const portalUsage = z.object({
     })
     .optional()
     .describe("Set for a Stripe subscriber"),
+  autoTopUp: autoTopUpSchema
+    .optional()
+    .describe("Set once the customer has agreed to automatic top-up. A read-only link gets no paymentUrl"),
   debt: z
     .record(z.string(), z.string())
     .describe("What is left to pay on overdue Stripe invoices, by currency"),
@@ -182,7 +186,10 @@ export const portalRoutes: readonly Route[] = [
         () => backend.action(convexApi.limits.refreshForUsage, {}),
         deps,
       );
-      return jsonResponse({ ...found, allowPurchases, allowBilling });
+      // The invoice's page shows the customer's name and address.
+      const isReadOnly = !allowPurchases && !allowBilling;
+      const autoTopUp = found.autoTopUp && { ...found.autoTopUp, ...(isReadOnly && { paymentUrl: null }) };
+      return jsonResponse({ ...found, autoTopUp, allowPurchases, allowBilling });
     },
   }),
   {

@@ -3,6 +3,7 @@ import { portalPageUrl } from "../auth/portal-link.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import { unbilledUsage } from "./checkout-routes.ts";
 import { ApiProblem, jsonResponse } from "./answers.ts";
+import { autoTopUpRequest } from "./auto-top-up-schemas.ts";
 import { readPortalSession } from "./caller.ts";
 import { planSchema } from "./catalog-routes.ts";
 import { withCapOverrides } from "./pricing-schemas.ts";
@@ -71,6 +72,7 @@ const offers = z.object({
     }),
   ),
   featureNames: z.record(z.string(), z.string()),
+  allowsAutoTopUp: z.literal(true).optional().describe("The purchase of a pack can have autoTopUp"),
 });
 
 function buyerOf({ headers, deps }: RouteContext<unknown, unknown>): string {
@@ -106,6 +108,7 @@ export const purchaseRoutes: readonly Route[] = [
     body: z.strictObject({
       offerId: z.string().max(100).describe("The id of an offer, as it was listed"),
       key: z.string().min(1).max(200).describe("Repeating the customer's last key returns the same response"),
+      autoTopUp: autoTopUpRequest,
     }),
     answers: {
       200: {

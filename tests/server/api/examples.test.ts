@@ -39,7 +39,8 @@ function rank({ operationId, method, tag }: (typeof routes)[number]) {
   // A subscription restarts the customer's cycle.
   if (tag === "Stripe" && method !== "DELETE") return operationId === "syncPlanToStripe" ? 0.4 : 0.5;
   if (operationId === "listPortalOffers" || operationId === "createPortalPurchase") return 0.45;
-  if (operationId === "listPortalInvoices" || operationId === "createPortalBillingSession") return 0.6;
+  if (["listPortalInvoices", "createPortalBillingSession", "stopPortalAutoTopUp"].includes(operationId))
+    return 0.6;
   if (FIRST.includes(operationId)) return FIRST.indexOf(operationId) - FIRST.length;
   return LAST.includes(operationId) ? 2 + LAST.indexOf(operationId) : Number(method === "DELETE");
 }

@@ -11,6 +11,7 @@ import { countOf } from "../../../components/format.ts";
 import { Panel } from "../../../components/panel.tsx";
 import { toast } from "../../../components/toast.tsx";
 import { CheckoutLink } from "../checkout-link.tsx";
+import { AutoTopUpDetail } from "./auto-top-up-detail.tsx";
 import { CapsDetail } from "./caps-detail.tsx";
 import type { AccountView, Customer, Details, Standing } from "./detail-screen.tsx";
 import { Detail, DialogButton, Id } from "./detail.tsx";
@@ -59,6 +60,7 @@ export function DetailsColumn(props: {
             <CapsDetail accountId={account.id} ofPlan={plan?.caps ?? []} own={standing.overrides.caps} />
           )}
           <PauseDetail account={account} />
+          {isLocal && <AutoTopUpDetail customer={customer} />}
           {isLocal && <StripeDetail customer={customer} details={details} />}
         </dl>
       )}

@@ -1,4 +1,5 @@
 import type { AutoTopUp, StopReason } from "../../../../lib/stripe/auto-top-up";
+import { followsStripe } from "../../../../lib/stripe/settings";
 import { monthStartMs } from "../../../../lib/stripe/top-up-invoices";
 import type { Doc } from "../../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../../_generated/server";
@@ -118,7 +119,9 @@ export async function stopOnRequest(
   actor: string,
   nowMs: number,
 ): Promise<void> {
-  if (account.stripeCustomerId === undefined) return;
+  // Without Stripe's events no consent can arrive, and the key may be restricted to meters.
+  const mayHaveConsent = account.autoTopUp !== undefined || followsStripe(process.env);
+  if (account.stripeCustomerId === undefined || !mayHaveConsent) return;
   const rule = await ruleOfLink(ctx, account, account.stripeCustomerId, nowMs);
   if (account.autoTopUp === undefined) await ctx.db.patch(account._id, { autoTopUp: { ruleId: rule._id } });
   await stopRule(ctx, rule, { reason: "requested", actor }, nowMs);

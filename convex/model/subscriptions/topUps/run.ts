@@ -54,7 +54,7 @@ async function takeSteps(ctx: ActionCtx, stripe: Stripe, claim: Claim): Promise<
     if (!("id" in step) && step.kind !== "draft") return step;
     seen = await take(ctx, stripe, claim, step, seen);
   }
-  return { kind: "interrupted" };
+  return { kind: "failed", error: `The run did not end within ${STEPS_MAX} steps` };
 }
 
 async function take(

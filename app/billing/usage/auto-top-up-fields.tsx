@@ -1,0 +1,73 @@
+"use client";
+
+import { type ReactNode, useState } from "react";
+import { formatMoney } from "../../../lib/billing/money.ts";
+import { formatAmount } from "../../../lib/shared/unit-text.ts";
+import { PER_MONTH_MAX, termsText, type Trigger } from "../../../lib/stripe/auto-top-up.ts";
+import type { Pack } from "../../../lib/stripe/purchases.ts";
+import { CheckField } from "../../components/field.tsx";
+import { parseUnits } from "../../components/parse-units.ts";
+import { UnitsField } from "../../components/units-field.tsx";
+
+/** A pack that can be topped up automatically. `unit` is its feature's name after a number. */
+export interface Refill {
+  readonly pack: Pack;
+  readonly unit: string;
+}
+
+function wholeNumber(text: string, maximum: number): number | null {
+  const parsed = parseUnits(text);
+  return parsed.kind === "units" && parsed.units >= 1 && parsed.units <= maximum ? parsed.units : null;
+}
+
+interface AutoTopUpForm {
+  /** Undefined while it is off, and null while a field is invalid. */
+  readonly value?: Trigger | null;
+  /** Replaces the price of a single purchase. */
+  readonly price?: string;
+  readonly fields: ReactNode;
+}
+
+/** The fields of a purchase's `autoTopUp`. */
+export function useAutoTopUp(refill: Refill | undefined): AutoTopUpForm {
+  const [isOn, setIsOn] = useState(false);
+  const [below, setBelow] = useState(String(Math.ceil((refill?.pack.units ?? 1) / 5)));
+  const [most, setMost] = useState("3");
+  if (refill === undefined) return { fields: null };
+  const { pack, unit } = refill;
+  const [belowUnits, maxPerMonth] = [wholeNumber(below, pack.units), wholeNumber(most, PER_MONTH_MAX)];
+  const trigger = belowUnits === null || maxPerMonth === null ? null : { belowUnits, maxPerMonth };
+  const fields = (
+    <>
+      <CheckField
+        label="Buy this pack again automatically"
+        checked={isOn}
+        onChange={({ target }) => setIsOn(target.checked)}
+      />
+      {isOn && (
+        <div className="grid items-start gap-4 sm:grid-cols-2">
+          <UnitsField
+            label="When the balance is below"
+            value={below}
+            onChange={({ target }) => setBelow(target.value)}
+            error={belowUnits === null ? `Enter 1 to ${formatAmount(pack.units, unit)}` : undefined}
+          />
+          <UnitsField
+            label="Maximum packs per month"
+            value={most}
+            onChange={({ target }) => setMost(target.value)}
+            error={maxPerMonth === null ? `Enter 1 to ${PER_MONTH_MAX}` : undefined}
+          />
+        </div>
+      )}
+      {isOn && trigger !== null && (
+        <p className="text-sm">
+          {termsText({ ...pack, ...trigger }, unit)} It charges the card that you pay with next, and replaces
+          any earlier automatic top-up. You can stop it on this page.
+        </p>
+      )}
+    </>
+  );
+  const price = `${formatMoney(pack.amount, pack.currency)} now, and for each top-up`;
+  return isOn ? { value: trigger, price, fields } : { fields };
+}

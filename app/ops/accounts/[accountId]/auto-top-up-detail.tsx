@@ -1,0 +1,49 @@
+"use client";
+
+import { useMutation } from "convex/react";
+import type { ReactNode } from "react";
+import { api } from "../../../../convex/_generated/api";
+import { reasonText, termsText } from "../../../../lib/stripe/auto-top-up.ts";
+import { ExternalLink } from "../../../components/external-link.tsx";
+import { FormDialog } from "../../../components/form-dialog.tsx";
+import { toast } from "../../../components/toast.tsx";
+import { useUnitName } from "../customer-cells.tsx";
+import type { Customer } from "./detail-screen.tsx";
+import { Detail, DialogButton } from "./detail.tsx";
+
+const STATUSES = { active: "On", paused: "Paused", stopped: "Stopped" } as const;
+
+/** An operator can stop it, but only the customer can turn it on. */
+export function AutoTopUpDetail({ customer }: { customer: Customer }): ReactNode {
+  const stop = useMutation(api.billing.autoTopUps.stop);
+  const unitOf = useUnitName();
+  const { externalId, autoTopUp: rule } = customer;
+  if (rule === undefined) return null;
+  async function submit(): Promise<null> {
+    await stop({ externalId });
+    toast.done("Automatic top-up stopped");
+    return null;
+  }
+  const isOn = rule.status !== "stopped";
+  const actions = isOn && (
+    <DialogButton label="Stop top-up">
+      {(dialog) => (
+        <FormDialog {...dialog} title="Stop automatic top-up?" submitLabel="Stop top-up" submit={submit}>
+          <p className="text-sm text-muted">
+            No further pack is bought, and an unpaid top-up invoice is voided. You cannot undo this: the
+            customer would have to agree again in Checkout.
+          </p>
+        </FormDialog>
+      )}
+    </DialogButton>
+  );
+  return (
+    <Detail name="Automatic top-up" actions={actions}>
+      {STATUSES[rule.status]}
+      {isOn && `, ${rule.boughtThisMonth} of ${rule.maxPerMonth} bought this month`}
+      <span className={`block ${isOn ? "text-warn" : "text-muted"}`}>{reasonText(rule)}</span>
+      {isOn && <span className="block text-muted">{termsText(rule, unitOf(rule.feature))}</span>}
+      {rule.paymentUrl !== null && <ExternalLink href={rule.paymentUrl}>Unpaid invoice</ExternalLink>}
+    </Detail>
+  );
+}
