@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import type { Doc } from "../../convex/_generated/dataModel";
+import { OPEN_GRANTS_MAX } from "../../lib/gate/grants.ts";
 import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from "../../lib/shared/durations.ts";
 import type { StripeFault } from "../../lib/stripe-emulator/api.ts";
 import { screensOf } from "../helpers/business.ts";
@@ -208,6 +209,13 @@ describe("the trigger", () => {
     await s.days(2);
     await act(s);
     expect(s.statuses()).toEqual(Array(packs).fill("paid"));
+  });
+
+  test("nothing is charged while there is no room for another grant", async () => {
+    const s = await open();
+    for (let count = 1; count < OPEN_GRANTS_MAX; count++)
+      await s.ok(s.service(`PUT /customers/acme/grants/g${count}`, { units: 1 }));
+    expect([await s.request(900), s.statuses()]).toEqual(["limit_reached", []]);
   });
 
   test("the gate responds while Stripe hangs, and concurrent usage buys one pack", async () => {
