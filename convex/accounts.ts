@@ -10,6 +10,7 @@ import { ownRateOf } from "./model/terms/rate";
 import { recordOwnChange } from "./model/customers/latestChange";
 import { reviewOverrides } from "./model/customers/overrideReviews";
 import { moveFees, moveNextPlan } from "./model/customers/subscription";
+import { checkTerm, termStartOf } from "./model/customers/yearlyTerm";
 import { setAnchor } from "./model/ledger/cycleAnchor";
 import { operatorMutation, operatorQuery, refuse, sessionOwner } from "./lib/functions";
 import { findAccount, findBilling, findFixedLimit, findLimit, findSurvivor, nextCursor } from "./lib/lookups";
@@ -201,7 +202,9 @@ export const setCycleAnchor = operatorMutation({
     if (frozenAtMs !== null) return { kind: "frozen" as const, frozenAtMs };
     const anchor = { cycleAnchorMs: anchorFrom(args.cycleAnchor), cycleAnchorSource: "operator" as const };
     const nowMs = Date.now();
+    const termStart = await termStartOf(ctx, account, {}, nowMs);
     const moved = await setAnchor(ctx, account, anchor);
+    await checkTerm(ctx, termStart, moved, nowMs);
     await moveFees(ctx, moved, nowMs);
     await moveNextPlan(ctx, account, moved, nowMs);
     const details = { before: account.cycleAnchorMs, after: anchor.cycleAnchorMs };

@@ -1,5 +1,6 @@
 import { type Infer, v } from "convex/values";
 import { fromScaled, rounded, sum, times, toScaled } from "../billing/money.ts";
+import { correctionsIn } from "./corrections.ts";
 import { feeFor, isYearly, twelfthOf, yearlyFee } from "./fees.ts";
 import type { Span } from "./term.ts";
 import type { Period, Purchase } from "./timeline.ts";
@@ -57,15 +58,20 @@ export function yearlyFeeLines(periods: readonly Period[], term: Span): FeeLine[
   const [first] = periods;
   const isRenewal = first?.fromMs === term.startMs;
   let paid: Purchase | undefined = isRenewal ? undefined : first;
+  const corrections = correctionsIn(periods.flatMap(({ cause }) => cause ?? []));
   const rises = periods.flatMap((period) => {
     const { billed, cause } = period;
+    // A mistyped correction that was replaced has credited nothing, so what is paid stays.
+    if (cause?.kind === "customer" && cause.correctsFee && !corrections.has(cause)) return [];
     const before = paid;
     // A change at the first instant of a term replaces the renewal.
     paid = billed ?? (isRenewal ? undefined : period);
     const currency = billed?.terms?.currency;
     // Stripe collects the fee of a subscriber.
-    if (!billed?.planKey || !currency || billed.subscribedMeters || cause?.kind === "edit") return [];
+    if (!billed?.planKey || !currency || billed.subscribedMeters) return [];
     const paidFee = before?.terms?.currency === currency ? yearlyFee(before) : undefined;
+    // An edit charges only a customer that a correction has returned to a plan which became yearly while it was away.
+    if (cause?.kind === "edit" && paidFee !== undefined) return [];
     const rise = toScaled(yearlyFee(billed) ?? "0") - toScaled(paidFee ?? "0");
     return rise > 0n ? { period, plan: billed.planKey, currency, billed, rise } : [];
   });

@@ -135,7 +135,7 @@ export async function savePlan(
       "invalid",
       'This would correct the plan\'s first terms, so customers have no earlier ones to keep. Omit either "correct" or "effective"',
     );
-  await checkYearlyPlan(ctx, row, plan, correct || correctFee);
+  await checkYearlyPlan(ctx, row, plan, !(correct || correctFee || isDeferred));
   if (row !== null && !isDeferred)
     await checkImmediateEdit(ctx, row, { before: base ?? row, after: plan, correct, correctFee }, nowMs);
   const warnings = planWarnings(base, plan, await quantityFeatures(ctx));

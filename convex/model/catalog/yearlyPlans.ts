@@ -11,7 +11,7 @@ export async function checkYearlyPlan(
   ctx: Pick<QueryCtx, "db">,
   before: Plan | null,
   after: Plan,
-  isCorrection: boolean,
+  isOrdinary: boolean,
 ): Promise<void> {
   if (isYearly(after) && after.isDefault)
     refuse(
@@ -30,6 +30,7 @@ export async function checkYearlyPlan(
       "invalid",
       `Cannot change ${what} while the plan has customers or is a nextPlan, as for ${JSON.stringify(customer.externalId)}. Create another plan, and move them to it`,
     );
-  // A correction also reaches the customers that have left the plan.
-  if (isCorrection) refuse("invalid", `A correction cannot change ${what}. Send it as an ordinary edit`);
+  // A correction also reaches the customers that have left the plan, and a deferred edit those that a correction returns to it.
+  if (!isOrdinary)
+    refuse("invalid", `A correction or a deferred edit cannot change ${what}. Send it as an ordinary edit`);
 }

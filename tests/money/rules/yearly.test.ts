@@ -1,4 +1,8 @@
 import { expect, test } from "vitest";
+import { termAt } from "../../../lib/pricing/term.ts";
+import { hashApiKey } from "../../../lib/server/auth/api-keys.ts";
+import { SERVER_SECRET } from "../../helpers/backend.ts";
+import { OPERATOR } from "../../helpers/product.ts";
 import { listenToStatements } from "../announcements.ts";
 import {
   change,
@@ -222,6 +226,32 @@ const STORIES: Story[] = [
     ];
   }),
   [
+    "a mistyped correction that is replaced charges no seat twice",
+    { plan: "seats", seats: 5 },
+    [day(3), change({ seats: 1, ...CORRECT }), change({ seats: 4, ...CORRECT }), total("480.00")],
+  ],
+  [
+    "a mistyped correction that is replaced charges no second year",
+    YEAR,
+    [day(40), move("free", CORRECT), move("year", CORRECT), fees(FIRST)],
+  ],
+  [
+    "undoing a move pays for the year of a plan that has become yearly since",
+    { plan: "starter" },
+    [
+      day(219),
+      move("free"),
+      edit("starter", yearly("250")),
+      change(REPLACE, { customer: { plan: "starter" } }),
+      total("125.00", "2027-06"),
+    ],
+  ],
+  [
+    "correctFee repairs a mistaken anchor before the first usage",
+    { plan: "year", cycleAnchor: dateOfDay(-219) },
+    [change({ cycleAnchor: dateOfDay(0), ...CORRECT }), day(1), total("250.00")],
+  ],
+  [
     "a correction to the year in a later cycle pays for the rest of it",
     { plan: "starter" },
     [day(31), move("year", CORRECT), total("229.45", "2026-12")],
@@ -301,11 +331,41 @@ test.each([
   ["PATCH /plans/starter", { fee: { per: "year" } }, /fee\.per.*nextPlan/],
   ["PATCH /plans/year", { currency: "EUR", prices: tokens("0.05"), fee: { amount: "250" } }, /currency/],
   ["PATCH /plans/large", { fee: { per: "month" }, ...REPLACE }, /ordinary edit/],
+  ["PATCH /plans/big", { fee: { per: "year" }, ...LATER }, /ordinary edit/],
   ["PATCH /plans/large", { isDefault: true }, /isDefault/],
   ["PATCH /plans/large", { fee: { amount: "0" } }, /fee\.amount/],
 ])("%s with %j is refused", (request, body, cause) =>
   runStory(["", { ...YEAR, ...next("starter") }, [operator(request, body, refused(cause))], plans]),
 );
+
+test("an operator cannot move the anchor within a term either", () =>
+  runStory([
+    "",
+    YEAR,
+    [
+      day(5),
+      ({ shop, accountId }) =>
+        expect(
+          shop.backend().mutation("accounts:setCycleAnchor", {
+            serverSecret: SERVER_SECRET,
+            keyHash: hashApiKey(OPERATOR),
+            accountId,
+            cycleAnchor: dateOfDay(-200),
+          }),
+        ).rejects.toThrow(/term_end/),
+      fees(FIRST),
+    ],
+    plans,
+  ]));
+
+test("an anchor on February 29 renews on the last day of each February", () => {
+  const anchorMs = Date.parse("2028-02-29T12:00Z");
+  const ends = [2028, 2029, 2030, 2031].map((year) => termAt(anchorMs, Date.UTC(year, 5)).endMs);
+  expect(ends).toEqual(
+    ["2029-02-28", "2030-02-28", "2031-02-28", "2032-02-29"].map((date) => Date.parse(`${date}T12:00Z`)),
+  );
+  for (const endMs of ends) expect(termAt(anchorMs, endMs).startMs).toBe(endMs);
+});
 
 test("term_end needs a yearly fee", () =>
   runStory(["", { plan: "starter" }, [change(next(null), refused(/cycle_end/))], plans]));
