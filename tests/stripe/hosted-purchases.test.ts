@@ -333,3 +333,11 @@ test("a monthly subscriber schedules a year, undoes that, and schedules it again
     { plan: { key: "max" }, estimatedCharge: "0.00", wouldStartAt: "2027-11-10T12:00:00.000Z" },
   ]);
 });
+
+test("a link cannot undo a change of interval that the page does not sell", async () => {
+  const { ok, operator, acme, offers } = await open("pro");
+  await ok(operator("PUT /plans/contract", { ...PLANS.max, fee: { amount: "800", per: "year" } }));
+  await ok(operator("POST /plans/contract/stripe-sync"));
+  await ok(acme.change({ plan: "contract" }));
+  expect(Object.keys(await offers())).toEqual(["small"]);
+});

@@ -62,12 +62,14 @@ export async function listOffers(ctx: QueryCtx, account: Doc<"accounts">, nowMs:
   const sentFeatures = await listSentFeatures(ctx);
   for (const plan of inOfferOrder(plans, shopper.customer.seats)) {
     const offer = offerPlan(shopper, plan);
-    if (offer?.isCurrent) {
+    // The page undoes only a change that it could have made.
+    const sold = offer?.isCurrent ? shopper.customer.nextPlan?.plan : plan.key;
+    if (offer === null || !forSale.plans.includes(sold ?? "")) continue;
+    if (offer.isCurrent) {
       const estimatedCharge = rounded("0", offer.plan.currency);
       offers.plans.push({ ...offer, id: await offerId(shopper, offer), estimatedCharge });
       continue;
     }
-    if (offer === null || !forSale.plans.includes(plan.key)) continue;
     // An upgrade is estimated from the cycle, and Stripe prorates it by the subscription's period.
     if (offer.isSubscriptionChange && !isCycleOfStripe(account)) continue;
     if (await needsSync(ctx, plan, sentFeatures)) continue;
