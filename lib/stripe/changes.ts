@@ -62,13 +62,13 @@ export async function resume(stripe: Stripe, subscription: Stripe.Subscription):
 /** A yearly fee with monthly usage has two periods, and the subscription lasts until the later end. */
 export async function cancelAtPeriodEnd(
   stripe: Stripe,
-  { id, schedule, items }: Stripe.Subscription,
+  { id, schedule, items, metadata }: Stripe.Subscription,
 ): Promise<void> {
   // Stripe refuses to cancel a subscription that a schedule manages.
   if (schedule !== null) await checked(stripe.subscriptionSchedules.release(idOf(schedule)));
   // A yearly fee can get its monthly items after the cancellation.
   const isMixed =
-    paidMonths({ own: items.data }) > 1 ||
+    (paidMonths({ own: items.data }) > 1 && metadata[UPGRADE_MARK] !== undefined) ||
     new Set(items.data.map((item) => item.current_period_end)).size > 1;
   await checked(
     stripe.subscriptions.update(

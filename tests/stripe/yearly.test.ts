@@ -115,7 +115,7 @@ test.each([
   const shop = await open(plan, plan === "team-yearly" ? { seats: 2 } : {});
   const { acme, renew, subscription } = shop;
   const at = "2027-10-10T12:00:00.000Z";
-  if (change.plan !== plan) expect(await shop.offer(change.plan)).toMatchObject({ wouldStartAt: at });
+  expect(await shop.offer(change.plan)).toMatchObject({ wouldStartAt: change.plan === plan ? null : at });
   expect(await acme.attach(change)).toMatchObject({ outcome: "scheduled", customer: { nextPlan: { at } } });
   for (let month = 0; month < 11; month += 1) await renew();
   expect(await acme.get()).toMatchObject({ plan });
@@ -264,4 +264,96 @@ test("a subscriber that is unlinked and keeps its plan owes no second year", asy
   await days(40);
   await acme.put({ stripeCustomerId: null, plan: "pro-yearly" });
   expect((await acme.statement()).fees).toMatchObject([{ amount: "16.67" }]);
+});
+
+test("an unlinked subscriber renews when the year that it changed to ends", async () => {
+  const { acme, renew } = await open("pro");
+  await acme.change({ plan: "pro-yearly" });
+  await renew();
+  expect(await acme.put({ stripeCustomerId: null, plan: "pro-yearly" })).toMatchObject({
+    customer: { termEndMs: Date.parse("2027-11-10T12:00Z") },
+  });
+  expect(await acme.statement()).toMatchObject({ cycle: { name: "2026-11" }, fees: [{ amount: "16.67" }] });
+});
+
+test.each([
+  ["restarts its cycle", {}],
+  ["has its cycle", { cycleAnchor: "2026-10-10T12:00Z" }],
+])(
+  "a customer that is created with the plan of a subscription that %s owes no year",
+  async (_title, fields) => {
+    const { acme, subscription, service, client, secret, days } = await open("pro-yearly");
+    await acme.put({ stripeCustomerId: null });
+    await service("PUT /customers/new", {
+      plan: "pro-yearly",
+      stripeCustomerId: subscription.customer,
+      ...fields,
+    });
+    for (const step of [0.01, 1]) await days(step);
+    const own = client(secret, "new");
+    expect((await own("GET /usage/statement")).fees).toMatchObject([{ interval: "year" }]);
+    expect((await own("GET /usage/statement?cycle=2026-10")).fees).not.toContainEqual(
+      expect.objectContaining({ per: "year" }),
+    );
+  },
+);
+
+test("an adjustment waits for the next invoice of a plan without usage prices, even for months", async () => {
+  const { ok, operator, signUp, deliver, days, stripe, reviews } = await openStripeShop();
+  await ok(operator("PUT /plans/flat", { ...YEARLY["pro-yearly"], prices: {}, included: {} }));
+  await ok(operator("POST /plans/flat/stripe-sync"));
+  const acme = await signUp();
+  const { customer } = await acme.subscribe("flat");
+  await deliver();
+  const adjustment = { amount: "5", currency: "USD", reason: "Setup" };
+  await ok(operator(`PUT /accounts/${acme.accountId}/adjustments/setup`, adjustment));
+  for (const step of [1, 180, 185]) await days(step);
+  expect(stripe.invoicesOf(customer).map(({ total }) => total)).toEqual([20_000, 20_500]);
+  expect(await reviews()).toEqual([]);
+});
+
+test("a year without monthly items is cancelled with cancel_at_period_end", async () => {
+  const { acme, subscription } = await open("pro-yearly");
+  subscription.items.data.length = 1;
+  await acme.cancel();
+  expect(subscription).toMatchObject({ cancel_at_period_end: true });
+});
+
+test("a year that is cancelled before it has its monthly items lasts until its end", async () => {
+  const { signUp, stripe, deliver, days } = await open("pro");
+  const other = await signUp("other");
+  const subscription = await other.subscribe("pro-yearly");
+  stripe.fault = (_customer, _method, path) => (path.includes("/prices") ? "bare_503" : null);
+  await deliver();
+  await other.cancel();
+  expect(subscription).toMatchObject({ items: { data: [{}] }, cancel_at_period_end: false });
+  stripe.fault = () => null;
+  for (const step of [0.1, 1, 40]) await days(step);
+  expect(subscription).toMatchObject({ status: "active", items: { data: [{}, {}] } });
+});
+
+test("a long last phase that was scheduled by hand for a monthly plan is not released", async () => {
+  const { acme, subscription, renew } = await open("max");
+  await acme.change({ plan: "pro" });
+  subscription.schedule!.phases[1]!.end_date += (180 * DAY_MS) / 1000;
+  await renew();
+  expect(await acme.get()).toMatchObject({ plan: "pro" });
+  expect(subscription.schedule).not.toBeNull();
+});
+
+test("a change of interval withdraws an unpaid upgrade", async () => {
+  const { acme, stripe, subscription, renew, invoiced } = await open("pro");
+  stripe.declining.add(subscription.customer);
+  expect(await acme.change({ plan: "max" })).toMatchObject({ paymentUrl: expect.any(String) });
+  stripe.declining.clear();
+  await acme.change({ plan: "max-yearly" });
+  expect(subscription.pending_update).toBeNull();
+  await renew();
+  expect(invoiced().at(-1)).toBe(930);
+});
+
+test("a paused subscriber cannot schedule a year that costs less per month", async () => {
+  const { acme, offer } = await open("pro");
+  await acme.put({ jobsPerMinute: 0 });
+  expect(await offer("pro-yearly")).toMatchObject({ unavailable: { code: "paused" } });
 });

@@ -1,4 +1,5 @@
 import { cycleAt, CYCLES_PER_MONTH_MAX, cyclesOfMonth } from "../../../lib/billing/cycle";
+import { isYearly } from "../../../lib/pricing/fees";
 import { must } from "../../../lib/shared/assert";
 import { DAY_MS, MINUTE_MS, SECOND_MS } from "../../../lib/shared/durations";
 import { isSameValue } from "../../../lib/shared/same-value";
@@ -187,12 +188,13 @@ async function changeFor(
     planKey: plans.find(({ isDefault }) => isDefault)?.key ?? null,
     seats: 1,
   };
+  const plan = plans.find(({ key }) => key === planKey);
   const isNear = next !== null && next.atMs <= nowMs + NEXT_PLAN_DAYS_MAX * DAY_MS;
   return {
     plan: planKey,
     seats,
     nextPlan: isNear ? { plan: nextKey, at: new Date(next.atMs).toISOString() } : null,
-    ...(await restartFor(ctx, account, subscription, nowMs)),
+    ...(await restartFor(ctx, account, subscription, isYearly(plan), nowMs)),
     fromStripe: {
       isTrial: subscription.status === "trialing" || undefined,
       nextSeats: nextSeats === seats ? undefined : nextSeats,
@@ -205,12 +207,19 @@ async function restartFor(
   ctx: MutationCtx,
   account: Account,
   { id, anchorMs }: Subscription,
+  hasTerm: boolean,
   nowMs: number,
 ): Promise<SubscriptionChange> {
-  if (anchorMs === account.stripeSubscription?.anchorMs || isSameRhythm(anchorMs, account.cycleAnchorMs))
-    return {};
-  // A change to a yearly plan moves the anchor to that renewal, which can be on the last day of a short month.
+  if (anchorMs === account.stripeSubscription?.anchorMs) return {};
   const open = cycleAt(account, nowMs + SECOND_MS);
+  if (isSameRhythm(anchorMs, account.cycleAnchorMs)) {
+    // The anchor's month decides when a year renews on statements, if the customer is unlinked later.
+    const isOtherMonth = new Date(anchorMs).getUTCMonth() !== new Date(account.cycleAnchorMs).getUTCMonth();
+    if (hasTerm && isOtherMonth && open.startMs > (account.cycleRestarts?.at(-1)?.atMs ?? 0))
+      await moveAnchorAtBorder(ctx, account, anchorMs, open, nowMs);
+    return {};
+  }
+  // A change to a yearly plan moves the anchor to that renewal, which can be on the last day of a short month.
   const isAtRenewal =
     id === account.stripeSubscription?.id &&
     isCycleOfStripe(account) &&

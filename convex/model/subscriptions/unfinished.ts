@@ -1,4 +1,5 @@
 import { type Infer, v } from "convex/values";
+import { isYearly } from "../../../lib/pricing/fees";
 import { MINUTE_MS } from "../../../lib/shared/durations";
 import { ownValue } from "../../../lib/shared/own-value";
 import { isSameValue } from "../../../lib/shared/same-value";
@@ -52,9 +53,12 @@ export async function findUnfinished(
   const { id: subscriptionId, upgradeKey, items, next, cancelAtMs, hasPendingUpdate } = subscription;
   const work = { accountId, subscriptionId, planKey, seats };
   if (upgradeKey === planKey) return work;
-  if (move === undefined && subscription.hasSpentSchedule) return { ...work, releases: true };
+  const plan = plans.find(({ key }) => key === planKey);
+  // On a monthly plan, the seller has made such a schedule.
+  if (move === undefined && subscription.hasSpentSchedule && isYearly(plan))
+    return { ...work, releases: true };
   if (move === undefined || nowMs < move.notBeforeMs) return null;
-  const listedIds = plans.find(({ key }) => key === planKey)?.stripePriceIds ?? [];
+  const listedIds = plan?.stripePriceIds ?? [];
   // A move can also just remove a price.
   const isIn = (phase: Subscription["items"]): boolean =>
     phase.filter(({ priceId }) => listedIds.includes(priceId)).length <= move.items.length &&

@@ -2,7 +2,7 @@ import { type Cycle, periodOf } from "../../../lib/billing/cycle";
 import { type FeeLine, feeLines, yearlyFeeLines } from "../../../lib/pricing/fee-lines";
 import { withSubscriberFees } from "../../../lib/pricing/subscriber";
 import { termAt } from "../../../lib/pricing/term";
-import { priceTimeline, subscriberChanges } from "./history";
+import { customerChanges, priceTimeline, subscriberChanges } from "./history";
 import { isNextPlanDue } from "./nextPlan";
 import type { AccountReader } from "./reader";
 
@@ -22,9 +22,14 @@ export async function feesOf(reader: AccountReader, cycle: Cycle): Promise<FeeLi
     return [];
   const timeline = await priceTimeline(reader, cycle);
   const periods = withSubscriberFees(timeline, await subscriberChanges(reader, cycle));
+  // Unlike the timeline, these include the change that ended the cycle with a restart.
+  const changes = (await customerChanges(reader, cycle, false)).filter(({ fromMs }) => fromMs <= cycle.endMs);
+  // A customer can get its yearly plan before its subscription to that plan is read. Stripe has then collected the year.
+  const isSubscribed = ({ plan, fromMs }: FeeLine): boolean =>
+    changes.some((each) => each.subscribedMeters && each.planKey === plan && each.fromMs >= fromMs);
   return [
     ...feeLines(periods, periodOf(account, cycle)),
-    ...yearlyFeeLines(timeline, termAt(account, cycle.startMs)),
+    ...yearlyFeeLines(timeline, termAt(account, cycle.startMs)).filter((line) => !isSubscribed(line)),
   ];
 }
 
