@@ -200,7 +200,7 @@ export class GateChecks {
 
   /** A job that outlasts its cycle keeps the included units that the cycle ended with. 0 if they have not been edited since. */
   private endedWith({ accountId, feature, cycle, budgetCycle, meterId }: EntryRow): number {
-    if (cycle === budgetCycle) return 0;
+    if ((cycle as string) <= budgetCycle!) return 0;
     const endMs = this.mirror.rows("meters").get(meterId)!["cycleStartMs"] as number;
     const terms = [...this.mirror.rows("earlierTerms").values()].find(
       ({ subject, fromMs, untilMs }) =>
