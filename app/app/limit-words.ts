@@ -10,7 +10,7 @@ import { formatAmount, unitAfter } from "../../lib/shared/unit-text.ts";
 
 export type Usage = FunctionReturnType<typeof api.gate.usage>;
 
-type Facts = Pick<Usage, "limit" | "usedUnits" | "heldUnits" | "cycle" | "running">;
+type Facts = Pick<Usage, "limit" | "usedUnits" | "heldUnits" | "cycle" | "running" | "limitResetsAtMs">;
 
 export interface LimitWords {
   readonly tone: "warn" | "bad";
@@ -37,7 +37,7 @@ export function limitWords(
   const limitUnits = limit?.limitUnits ?? null;
   if (limitUnits === null) return null;
   const detail = `${formatUnits(usedUnits)} used and ${formatUnits(heldUnits)} held of ${formatAmount(limitUnits, feature)}.`;
-  const reset = formatTime(cycle.endMs);
+  const reset = formatTime(usage.limitResetsAtMs ?? cycle.endMs);
 
   if (limitUnits === 0) {
     const title = `Your plan does not include ${feature}`;

@@ -36,7 +36,10 @@ function prepaidWords(usage: Usage, formatTime: FormatTime): LimitWords | null {
   if (usedUnits + heldUnits >= totalUnits + overdrawnUnits)
     return warn("Running jobs hold the remaining quota", WAIT);
   const left = `${formatAmount(usage.prepaidUnits, "prepaid units")} ${usage.prepaidUnits === 1 ? "is" : "are"} left.`;
-  const next = limitUnits === 0 ? left : `${left} The limit resets on ${formatTime(usage.cycle.endMs)}.`;
+  const next =
+    limitUnits === 0
+      ? left
+      : `${left} The limit resets on ${formatTime(usage.limitResetsAtMs ?? usage.cycle.endMs)}.`;
   if (limitUnits > 0 && usage.usedUnits >= limitUnits) return warn("You are using prepaid units", next);
   if (usedUnits < totalUnits * NEARLY) return null;
   return warn(`${usedPercent(usedUnits, totalUnits)} of your quota is used`, next);

@@ -18,6 +18,7 @@ export interface BalancesData {
     readonly units: number;
     readonly usedUnits: number;
     readonly rolledUnits?: number;
+    readonly today?: { readonly units: number; readonly usedUnits: number; readonly resetsAtMs: number };
   } | null;
   readonly grants: readonly (Amounts & { readonly key: string; readonly expiresAtMs: number | null })[];
   readonly caps: readonly (CapView &
@@ -34,9 +35,14 @@ export function Balances({ usage, isPlain = false }: { usage: BalancesData; isPl
   const shown = (amounts: Amounts): Amounts => (isPlain ? withoutHolds(amounts) : amounts);
   return (
     <ul className="flex flex-col gap-5 text-sm">
-      {included !== null && (
+      {included?.today && (
+        <Balance name="Included today" amounts={withoutHolds(included.today)}>
+          Resets <Instant ms={included.today.resetsAtMs} />
+        </Balance>
+      )}
+      {included !== null && (included.units > 0 || !included.today) && (
         <Balance
-          name="Included"
+          name={included.today ? "Included this cycle" : "Included"}
           amounts={withoutHolds(included)}
           note={
             included.rolledUnits

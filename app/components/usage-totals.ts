@@ -44,8 +44,12 @@ export function hasBalances({ included, grants, caps }: BalancesData): boolean {
   return included !== null || grants.length > 0 || caps.length > 0;
 }
 
-/** When time alone next changes the usage: the cycle ends, a window turns or a grant expires. */
-export function nextChangeMs({ cycle, grants, caps }: BalancesData): number {
+/** When time alone next changes the usage: the cycle ends, a day or window turns, or a grant expires. */
+export function nextChangeMs({ cycle, included, grants, caps }: BalancesData): number {
   const ends = [...grants.map((grant) => grant.expiresAtMs), ...caps.map((cap) => cap.resetsAtMs)];
-  return Math.min(cycle.endMs, ...ends.filter((endMs) => endMs !== null));
+  return Math.min(
+    cycle.endMs,
+    included?.today?.resetsAtMs ?? Infinity,
+    ...ends.filter((endMs) => endMs !== null),
+  );
 }

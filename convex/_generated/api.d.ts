@@ -149,6 +149,7 @@ import type * as model_gate_budgetAudit from "../model/gate/budgetAudit.js";
 import type * as model_gate_budgetCheck from "../model/gate/budgetCheck.js";
 import type * as model_gate_callError from "../model/gate/callError.js";
 import type * as model_gate_calls from "../model/gate/calls.js";
+import type * as model_gate_dailyUnits from "../model/gate/dailyUnits.js";
 import type * as model_gate_expiry from "../model/gate/expiry.js";
 import type * as model_gate_extension from "../model/gate/extension.js";
 import type * as model_gate_gatewayPayer from "../model/gate/gatewayPayer.js";
@@ -563,6 +564,7 @@ declare const fullApi: ApiFromModules<{
   "model/gate/budgetCheck": typeof model_gate_budgetCheck;
   "model/gate/callError": typeof model_gate_callError;
   "model/gate/calls": typeof model_gate_calls;
+  "model/gate/dailyUnits": typeof model_gate_dailyUnits;
   "model/gate/expiry": typeof model_gate_expiry;
   "model/gate/extension": typeof model_gate_extension;
   "model/gate/gatewayPayer": typeof model_gate_gatewayPayer;

@@ -7,6 +7,7 @@ import {
   providerValidator,
   refusalValidator,
 } from "../../lib/gate/validators";
+import { dayUsageValidator } from "../../lib/ledger/days";
 import { saleValidator } from "../../lib/stripe/purchases";
 import { lineKeyFields, unbilledFields, labStepFields, limitUnitsValidator } from "./validators";
 
@@ -54,6 +55,8 @@ export const gateTables = {
     heldUnits: v.number(),
     /** Included units are part of `usedUnits`. Prepaid units are not. */
     ...unbilledFields,
+    /** The sums of its entries' `day`. Their daily units are part of `includedUnits`. */
+    days: v.optional(v.array(dayUsageValidator)),
     /** Included units that earlier cycles left. Written by model/gate/rollover.ts. */
     rolledUnits: v.optional(v.number()),
     /** The corrections of the customer and of all plans that they take into account. */

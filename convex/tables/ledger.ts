@@ -1,5 +1,6 @@
 import { defineTable } from "convex/server";
 import { v } from "convex/values";
+import { dayUsageValidator } from "../../lib/ledger/days";
 
 import { archiveFields } from "../../lib/archive/rules";
 import { outboxValidator } from "../../lib/stripe/validators";
@@ -76,6 +77,8 @@ export const ledgerTables = {
     /** The billable units, which the meter counts. */
     units: v.number(),
     ...unbilledFields,
+    /** Only under a plan with included units per day. */
+    day: v.optional(dayUsageValidator),
     atMs: v.number(),
     /** Since when it was used, where that took a while: a job has one entry, of its end. */
     sinceMs: v.optional(v.number()),
@@ -108,6 +111,7 @@ export const ledgerTables = {
     untilCreationTime: v.number(),
     units: v.number(),
     ...unbilledFields,
+    days: v.optional(v.array(dayUsageValidator)),
   })
     .index("by_part", ["part"])
     .index("by_account", ["accountId"]),

@@ -10,6 +10,7 @@ export interface FeatureState {
   readonly freeUnits: number | null;
   /** Null without a plan, or while a provider's limit is unknown. */
   readonly limit: { readonly limitUnits: number | null } | null;
+  readonly limitResetsAtMs?: number;
   readonly grants: readonly { readonly units: number; readonly usedUnits: number }[];
   readonly caps: readonly (CapView & { readonly resetsAtMs: number | null; readonly isExhausted?: true })[];
   /** Units are left, but too few for the customer's requests. */
@@ -18,7 +19,7 @@ export interface FeatureState {
 
 /** `untilMs` is null if time alone does not end it. */
 export type FeatureBlock = { readonly untilMs: number | null } & (
-  | { readonly reason: "limit" | "no_allowance" }
+  | { readonly reason: "limit" | "no_allowance"; readonly isDaily?: true }
   | { readonly reason: "cap"; readonly cap: FeatureState["caps"][number] }
 );
 
@@ -46,7 +47,11 @@ export function blockOf(state: FeatureState): FeatureBlock | null {
     blocks.unshift(
       limitUnits === 0
         ? { reason: "no_allowance", untilMs: null }
-        : { reason: "limit", untilMs: state.cycle.endMs },
+        : {
+            reason: "limit",
+            untilMs: state.limitResetsAtMs ?? state.cycle.endMs,
+            ...(state.limitResetsAtMs !== undefined && { isDaily: true }),
+          },
     );
   const endOf = ({ untilMs }: FeatureBlock): number => untilMs ?? Number.MAX_SAFE_INTEGER;
   return (

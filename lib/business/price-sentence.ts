@@ -18,6 +18,7 @@ export interface PlanTerms {
   readonly prices?: Readonly<Record<string, PriceRule>>;
   readonly included?: Units;
   readonly includedPerSeat?: Units;
+  readonly includedPerDay?: Units;
   readonly maxOverage?: Units;
   readonly rollover?: Units;
   readonly caps?: readonly Cap[] | null;
@@ -42,18 +43,26 @@ export function previewOf(plan: PlanTerms, unitName: UnitName): string {
   const clauses = [...features].map((feature) => {
     const name = unitName(feature);
     const rule = ownValue(plan.prices, feature);
-    const [own, perSeat, overage, cycles] = [
+    const [own, perSeat, perDay, overage, cycles] = [
       plan.included,
       plan.includedPerSeat,
+      plan.includedPerDay,
       plan.maxOverage,
       plan.rollover,
     ].map((units) => ownValue(units ?? {}, feature));
-    const included = [
+    const perCycle = [
       own && `${shortUnits(own)} ${unitAfter(own, name)}`,
       perSeat && `${shortUnits(perSeat)} ${unitAfter(perSeat, name)} per seat`,
     ]
       .filter(Boolean)
       .join(" and ");
+    const rollover = cycles ? ` (unused ones roll over for ${formatAmount(cycles, "cycles")})` : "";
+    const included = [
+      perCycle && `${perCycle} included${monthly}${rollover}`,
+      perDay && `${shortUnits(perDay)} ${unitAfter(perDay, name)} a day${perCycle ? "" : " included"}`,
+    ]
+      .filter(Boolean)
+      .join(", plus ");
     // Without included units, all usage is overage.
     const limit = Math.min(
       ownValue(limits, feature) ?? Infinity,
@@ -65,10 +74,9 @@ export function previewOf(plan: PlanTerms, unitName: UnitName): string {
     const charge =
       rule !== undefined && `${included === "" ? `${name} at` : "then"} ${ruleText(rule, money)}`;
     if (included === "") return [charge, upTo && upTo + monthly].filter(Boolean).join(", ");
-    const rollover = cycles ? ` (unused ones roll over for ${formatAmount(cycles, "cycles")})` : "";
     const beyond =
       overage === 0 ? ["no overage"] : [charge, overage && `at most ${shortUnits(overage)} more`];
-    return [`${included} included${monthly}${rollover}`, ...beyond, upTo].filter(Boolean).join(", ");
+    return [included, ...beyond, upTo].filter(Boolean).join(", ");
   });
   const start = fee
     ? `${money(fee.amount)} ${fee.perSeat ? "per seat " : ""}a ${fee.per ?? "month"}`

@@ -136,9 +136,11 @@ function capText(
 }
 
 function prepaidText(numbers: QuotaNumbers, formatTime: (instantMs: number) => string): RefusalText {
-  const { requestedUnits, freeUnits, prepaidUnits = 0, limitUnits, nextCycleStartMs } = numbers;
+  const { requestedUnits, freeUnits, prepaidUnits = 0, limitUnits, nextCycleStartMs, resetsAtMs } = numbers;
   const fitsAfterReset = limitUnits > 0 && requestedUnits <= limitUnits + prepaidUnits;
-  const reset = fitsAfterReset ? `, or wait for the reset on ${formatTime(nextCycleStartMs)}` : "";
+  const reset = fitsAfterReset
+    ? `, or wait for the reset on ${formatTime(resetsAtMs ?? nextCycleStartMs)}`
+    : "";
   return {
     title: "Not enough quota remaining",
     detail: `You requested ${count(requestedUnits)}; ${count(freeUnits)} are available, including ${count(prepaidUnits)} prepaid.`,
@@ -161,7 +163,7 @@ function limitReachedText(
     const next = hasLarger ? "Choose a larger plan." : `No other plan includes ${feature}.`;
     return { title: `The plan has no ${feature}`, detail, next };
   }
-  const reset = formatTime(numbers.nextCycleStartMs);
+  const reset = formatTime(numbers.resetsAtMs ?? numbers.nextCycleStartMs);
   const leftUnits = limitUnits - usedUnits;
   // Units that would fit were it not for the job that asks for more: no other job's end, and no reset, makes room.
   if (requestedUnits <= leftUnits) {

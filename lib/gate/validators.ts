@@ -182,7 +182,7 @@ const quotaFields = {
   nextCycleStartMs: v.number(),
   /** Free units in open grants, if there are any. */
   prepaidUnits: v.optional(v.number()),
-  /** The cap that refused the request, and when its window ends. */
+  /** The cap that refused the request, and when its window ends. Without a cap, when daily units would admit the request. */
   cap: v.optional(capViewValidator),
   resetsAtMs: v.optional(v.number()),
 };

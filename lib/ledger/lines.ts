@@ -112,6 +112,8 @@ interface RefundContext {
   /** Usage that reviews have written off or carried out of the lines, and how much of that is the entry's. */
   readonly removedUnits: number;
   readonly restoredUnits: number;
+  /** Included units that return to their day, and so cannot pay for the usage of another. */
+  readonly dailyUnits?: number;
 }
 
 /**
@@ -122,7 +124,7 @@ interface RefundContext {
 export function refundedParts(
   { units, includedUnits = 0, prepaidUnits }: Parts,
   lines: readonly CountedLine[],
-  { costsMoney, removedUnits, restoredUnits }: RefundContext,
+  { costsMoney, removedUnits, restoredUnits, dailyUnits = 0 }: RefundContext,
 ): Parts {
   const total = sumParts(lines.map(({ parts }) => parts));
   const sumOf = (name: "earlierUnits" | "correctionUnits"): number =>
@@ -132,7 +134,7 @@ export function refundedParts(
   const billedUnits = Math.max(0, total.units - creditedUnits - sumOf("earlierUnits")) + restoredUnits;
   const allUnits = units + includedUnits;
   const billableUnits = Math.max(
-    Math.min(costsMoney ? allUnits : units, billedUnits),
+    Math.min(costsMoney ? allUnits - dailyUnits : units, billedUnits),
     Math.min(units, allUnits - total.includedUnits),
   );
   return makeParts(billableUnits, allUnits - billableUnits, prepaidUnits);

@@ -45,7 +45,7 @@ export function isProrated(terms: Purchase["terms"]): boolean {
 
 /** Whether the same customer can have other included units under `after` than under `before`. */
 export function changesIncluded(before: FieldValues, after: FieldValues): boolean {
-  const names = ["included", "includedPerSeat", "prorateIncluded", "rollover"] as const;
+  const names = ["included", "includedPerSeat", "includedPerDay", "prorateIncluded", "rollover"] as const;
   return !isSameValue(pickFields(names, before), pickFields(names, after));
 }
 

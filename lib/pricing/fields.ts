@@ -75,6 +75,8 @@ export const FIELDS = {
   /** Units per cycle that are not billed. */
   included: field(unitsValidator, { merge: "record", override: "dated" }, byFeature()),
   includedPerSeat: field(unitsValidator, { merge: "record", override: "none" }, byFeature()),
+  /** Units per UTC day that are not billed. They are used first, and lapse at midnight. */
+  includedPerDay: field(unitsValidator, { merge: "record", override: "none" }, byFeature()),
   /** Included units are prorated like the fee. */
   prorateIncluded: field(v.boolean(), { merge: "value", override: "none" }),
   /** For how many cycles unused included units stay. */

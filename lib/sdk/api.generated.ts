@@ -22,7 +22,7 @@ export type Refusal =
       prepaidUnits?: number;
       cap?: CapWindow;
       /**
-       * With `cap`: when its window ends
+       * With `cap`: when its window ends. Otherwise the next midnight in UTC, if the request then fits the daily units
        */
       resetsAtMs?: number;
     }
@@ -44,7 +44,7 @@ export type Refusal =
       prepaidUnits?: number;
       cap?: CapWindow;
       /**
-       * With `cap`: when its window ends
+       * With `cap`: when its window ends. Otherwise the next midnight in UTC, if the request then fits the daily units
        */
       resetsAtMs?: number;
       earliestLeaseExpiresAtMs: number;
@@ -464,7 +464,22 @@ export interface Operations {
          * The part of units that earlier cycles left. Present if the plan has rollover
          */
         rolledUnits?: number;
+        /**
+         * Present if the plan has includedPerDay. Daily units are not part of the other fields
+         */
+        today?: {
+          units: number;
+          usedUnits: number;
+          /**
+           * The next midnight in UTC
+           */
+          resetsAtMs: number;
+        };
       } | null;
+      /**
+       * The next midnight in UTC. Present if daily units raise the limit then
+       */
+      limitResetsAtMs?: number;
       /**
        * Free units in active grants
        */
@@ -1415,7 +1430,22 @@ export interface Operations {
            * The part of units that earlier cycles left. Present if the plan has rollover
            */
           rolledUnits?: number;
+          /**
+           * Present if the plan has includedPerDay. Daily units are not part of the other fields
+           */
+          today?: {
+            units: number;
+            usedUnits: number;
+            /**
+             * The next midnight in UTC
+             */
+            resetsAtMs: number;
+          };
         } | null;
+        /**
+         * The next midnight in UTC. Present if daily units raise the limit then
+         */
+        limitResetsAtMs?: number;
         /**
          * Free units in active grants
          */
@@ -2149,7 +2179,22 @@ export interface Operations {
            * The part of units that earlier cycles left. Present if the plan has rollover
            */
           rolledUnits?: number;
+          /**
+           * Present if the plan has includedPerDay. Daily units are not part of the other fields
+           */
+          today?: {
+            units: number;
+            usedUnits: number;
+            /**
+             * The next midnight in UTC
+             */
+            resetsAtMs: number;
+          };
         } | null;
+        /**
+         * The next midnight in UTC. Present if daily units raise the limit then
+         */
+        limitResetsAtMs?: number;
         /**
          * Free units in active grants
          */
@@ -2578,6 +2623,12 @@ export interface Operations {
              */
             [k: string]: number;
           };
+          includedPerDay?: {
+            /**
+             * Units per cycle that are not billed
+             */
+            [k: string]: number;
+          };
           maxOverage?: {
             /**
              * Billable units per cycle
@@ -2948,6 +2999,15 @@ export interface Operations {
         [k: string]: number;
       } | null;
       /**
+       * Units per UTC day that are not billed, by feature. They are used first, and lapse at midnight. If omitted, it is unchanged; null clears it
+       */
+      includedPerDay?: {
+        /**
+         * Units per cycle that are not billed
+         */
+        [k: string]: number;
+      } | null;
+      /**
        * By feature, for how many cycles unused included units stay. It implies prorateIncluded. If omitted, it is unchanged; null clears it
        */
       rollover?: {
@@ -3042,6 +3102,12 @@ export interface Operations {
           per?: "month" | "year";
         };
         includedPerSeat?: {
+          /**
+           * Units per cycle that are not billed
+           */
+          [k: string]: number;
+        };
+        includedPerDay?: {
           /**
            * Units per cycle that are not billed
            */
@@ -3323,6 +3389,12 @@ export interface Operations {
       /**
        * Merged by key. null removes one key's value, or all of them
        */
+      includedPerDay?: {
+        [k: string]: number | null;
+      } | null;
+      /**
+       * Merged by key. null removes one key's value, or all of them
+       */
       rollover?: {
         [k: string]: number | null;
       } | null;
@@ -3415,6 +3487,12 @@ export interface Operations {
           per?: "month" | "year";
         };
         includedPerSeat?: {
+          /**
+           * Units per cycle that are not billed
+           */
+          [k: string]: number;
+        };
+        includedPerDay?: {
           /**
            * Units per cycle that are not billed
            */
@@ -3619,6 +3697,12 @@ export interface Operations {
            */
           [k: string]: number;
         };
+        includedPerDay?: {
+          /**
+           * Units per cycle that are not billed
+           */
+          [k: string]: number;
+        };
         rollover?: {
           [k: string]: number;
         };
@@ -3747,6 +3831,12 @@ export interface Operations {
           per?: "month" | "year";
         };
         includedPerSeat?: {
+          /**
+           * Units per cycle that are not billed
+           */
+          [k: string]: number;
+        };
+        includedPerDay?: {
           /**
            * Units per cycle that are not billed
            */
@@ -4466,6 +4556,15 @@ export interface Operations {
            * Added to included for each seat. If omitted, it is unchanged; null clears it
            */
           includedPerSeat?: {
+            /**
+             * Units per cycle that are not billed
+             */
+            [k: string]: number;
+          } | null;
+          /**
+           * Units per UTC day that are not billed, by feature. They are used first, and lapse at midnight. If omitted, it is unchanged; null clears it
+           */
+          includedPerDay?: {
             /**
              * Units per cycle that are not billed
              */
@@ -8726,7 +8825,7 @@ export interface LimitReachedProblem {
   prepaidUnits?: number;
   cap?: CapWindow;
   /**
-   * With `cap`: when its window ends
+   * With `cap`: when its window ends. Otherwise the next midnight in UTC, if the request then fits the daily units
    */
   resetsAtMs?: number;
 }
@@ -8748,7 +8847,7 @@ export interface HeldByRunningJobsProblem {
   prepaidUnits?: number;
   cap?: CapWindow;
   /**
-   * With `cap`: when its window ends
+   * With `cap`: when its window ends. Otherwise the next midnight in UTC, if the request then fits the daily units
    */
   resetsAtMs?: number;
   earliestLeaseExpiresAtMs: number;

@@ -28,6 +28,7 @@ const offeredPlanValidator = v.object({
   limits: v.record(v.string(), v.union(v.number(), v.null())),
   included: v.optional(unitsByFeature),
   includedPerSeat: v.optional(unitsByFeature),
+  includedPerDay: v.optional(unitsByFeature),
   maxOverage: v.optional(unitsByFeature),
   rollover: v.optional(unitsByFeature),
   caps: v.optional(v.array(capValidator)),
@@ -65,6 +66,7 @@ export interface Plan extends Allowance {
   readonly fee?: Fee;
   readonly prices?: Readonly<Record<string, PriceRule>>;
   readonly includedPerSeat?: Readonly<Record<string, number>>;
+  readonly includedPerDay?: Readonly<Record<string, number>>;
   readonly rollover?: Readonly<Record<string, number>>;
   readonly stripePriceIds?: readonly string[];
 }
@@ -135,7 +137,8 @@ export function inOfferOrder<Each extends Plan>(plans: readonly Each[], seats: n
 
 /** The plan with the customer's own caps, and its spending cap where the plan has a price. They stay after a change. */
 export function shownPlan({ customer }: Shopper, plan: Plan): Omit<PlanOffer["plan"], "currency"> {
-  const { key, name, description, fee, prices, limits, included, includedPerSeat, rollover } = plan;
+  const { key, name, description, fee, prices, limits, included, includedPerSeat, includedPerDay, rollover } =
+    plan;
   const own = Object.entries(customer.maxOverage ?? {}).filter(([feature]) => isPriced(plan, feature));
   const maxOverage = own.length > 0 ? { ...plan.maxOverage, ...Object.fromEntries(own) } : plan.maxOverage;
   // A cap's exceptions can name other customers' members.
@@ -151,6 +154,7 @@ export function shownPlan({ customer }: Shopper, plan: Plan): Omit<PlanOffer["pl
     limits,
     included,
     includedPerSeat,
+    includedPerDay,
     maxOverage,
     rollover,
     caps,
@@ -222,8 +226,11 @@ function mayChangePlan(shopper: Shopper): boolean {
 /** Whether the plan allows more than its fee includes, without a price for the rest. */
 function hasFreeUsage(plan: Plan, feature: string, seats: number): boolean {
   if (ownValue(plan.maxOverage, feature) === 0) return false;
+  // Of daily units, only one day's count, because a limit lets the customer use the rest on the same day.
   const includedUnits =
-    (ownValue(plan.included, feature) ?? 0) + (ownValue(plan.includedPerSeat, feature) ?? 0) * seats;
+    (ownValue(plan.includedPerDay, feature) ?? 0) +
+    (ownValue(plan.included, feature) ?? 0) +
+    (ownValue(plan.includedPerSeat, feature) ?? 0) * seats;
   // Clicks pass no gate, and any other feature needs a limit.
   const limit = feature === FEATURE_CLICKS ? null : ownValue(plan.limits, feature);
   return !isPriced(plan, feature) && limit !== undefined && (limit ?? Infinity) > includedUnits;

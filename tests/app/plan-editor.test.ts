@@ -33,6 +33,7 @@ test("saving a plan that was not edited changes none of its fields", () => {
     limits: { tokens: null, emails: 0, constructor: 5 },
     included: { tokens: 0 },
     includedPerSeat: { tokens: 1900 },
+    includedPerDay: { tokens: 30 },
     lowBalance: { tokens: 5 },
     maxOverage: { tokens: 0 },
     rollover: { tokens: 2 },
@@ -72,6 +73,16 @@ test("saving a plan that was not edited changes none of its fields", () => {
 
 test.each<[Partial<Draft>, Partial<FeatureDraft>, string]>([
   [{}, {}, "No monthly fee."],
+  [
+    { fee: "5" },
+    { isUnlimited: true, includedPerDay: "10000", price: "0.000011" },
+    "$5 a month, 10K tokens a day included, then $11 per million.",
+  ],
+  [
+    {},
+    { isUnlimited: true, included: "100", includedPerDay: "5", maxOverage: "0", rollover: "1" },
+    "No monthly fee, 100 tokens included (unused ones roll over for 1 cycle), plus 5 tokens a day, no overage.",
+  ],
   [{}, { isUnlimited: true, maxOverage: "50" }, "No monthly fee, up to 50 tokens."],
   [
     { fee: "20" },

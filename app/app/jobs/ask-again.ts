@@ -10,7 +10,7 @@ const EVERY_MS = 10_000;
 export function askAgainAtMs(refusal: Refusal, nowMs: number): number | null {
   switch (refusal.code) {
     case "limit_reached":
-      return lookAgainAtMs(refusal.nextCycleStartMs, nowMs);
+      return lookAgainAtMs(refusal.resetsAtMs ?? refusal.nextCycleStartMs, nowMs);
     case "rate_limited":
     case "too_many_running_jobs":
     case "limit_unknown":

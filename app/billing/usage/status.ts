@@ -110,7 +110,9 @@ export function subscriptionNotice(
 
 function allowanceOf(block: FeatureBlock): string {
   if (block.reason === "cap") return `the cap of ${describeCap(block.cap)}`;
-  return block.reason === "limit" ? "this cycle's limit" : "your prepaid balance";
+  return block.reason === "limit"
+    ? `${block.isDaily ? "today's" : "this cycle's"} limit`
+    : "your prepaid balance";
 }
 
 function reasonOf(block: FeatureBlock): string {

@@ -26,17 +26,17 @@ export function limitTexts({ limits, maxOverage = {} }: LocalPlan, unitName: Uni
 }
 
 export function includedTexts(
-  { included = {}, includedPerSeat = {} }: LocalPlan,
+  { included = {}, includedPerSeat = {}, includedPerDay = {} }: LocalPlan,
   unitName: UnitName,
 ): string[] {
   const texts = (units: Record<string, number>, per: string): string[] =>
     Object.entries(units).map(([feature, count]) => `${formatAmount(count, unitName(feature))}${per}`);
-  return [...texts(included, ""), ...texts(includedPerSeat, " per seat")];
+  return [...texts(included, ""), ...texts(includedPerSeat, " per seat"), ...texts(includedPerDay, " a day")];
 }
 
 /** How included units are prorated and rolled over. */
 export function allowanceTexts(plan: LocalPlan, unitName: UnitName): string[] {
-  if (includedTexts(plan, unitName).length === 0 || !isProrated(plan)) return [];
+  if (includedTexts({ ...plan, includedPerDay: {} }, unitName).length === 0 || !isProrated(plan)) return [];
   const rolled = Object.entries(plan.rollover ?? {}).map(
     ([feature, cycles]) => `${unitName(feature)} roll over for ${countOf(cycles, "cycle")}`,
   );

@@ -3,6 +3,7 @@ import { describeDifference, type Difference, differences } from "../../../lib/p
 import { hasHigherFee, isYearly } from "../../../lib/pricing/fees";
 import type { FieldName, FieldValues, PlanTerms } from "../../../lib/pricing/fields";
 import { SEATS_MAX } from "../../../lib/pricing/seats";
+import { ownValue } from "../../../lib/shared/own-value";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import type { LatestEdit } from "./latestEdit";
@@ -23,6 +24,7 @@ const CHANGES: Partial<Record<FieldName, { code: Warning["code"]; effect: string
   },
   included: { code: "included_changed", effect: "The new amount applies in full to the open cycle" },
   includedPerSeat: { code: "included_changed", effect: "The new amount applies in full to the open cycle" },
+  includedPerDay: { code: "included_changed", effect: "The new amount applies from today" },
   rollover: { code: "rollover_changed", effect: "It applies at the end of the open cycle" },
 };
 const DEFER = 'To leave open cycles as they are, use "effective": "next_cycle"';
@@ -70,7 +72,7 @@ function changeWarning(before: PlanTerms, difference: Difference): Warning[] {
   const isFirstPrice =
     field === "prices" &&
     difference.before === undefined &&
-    monthlyAllowance({ terms: before, seats: 1 }, feature);
+    (monthlyAllowance({ terms: before, seats: 1 }, feature) || ownValue(before.includedPerDay, feature));
   const effect = isRolloverRemoved
     ? "Customers lose their unspent rolled units now"
     : isFirstPrice

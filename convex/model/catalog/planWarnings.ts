@@ -39,6 +39,7 @@ export function planWarnings(before: Plan | null, plan: Plan, quantities: readon
       ...plan.rollover,
       ...plan.included,
       ...plan.includedPerSeat,
+      ...plan.includedPerDay,
       ...plan.prices,
     }),
   );
@@ -60,17 +61,18 @@ function removedPrices(before: Plan | null, { prices = {} }: Plan): Warning[] {
 }
 
 function limitWarning(
-  { limits, included, includedPerSeat, rollover, prices = {} }: Plan,
+  { limits, included, includedPerSeat, includedPerDay, rollover, prices = {} }: Plan,
   feature: string,
 ): Warning | null {
   const limit = ownValue(limits, feature);
-  const units = (ownValue(included, feature) ?? 0) + (ownValue(includedPerSeat, feature) ?? 0);
+  const cycleUnits = (ownValue(included, feature) ?? 0) + (ownValue(includedPerSeat, feature) ?? 0);
+  const units = cycleUnits + (ownValue(includedPerDay, feature) ?? 0);
   if (limit === undefined && (units > 0 || Object.hasOwn(prices, feature))) {
     const message = `${feature} has ${units > 0 ? "included units" : "a price"} but no limit, so every call is refused unless a grant or the customer's own limit covers it. Set limits.${feature}, to null for unlimited`;
     return { code: "limit_missing", feature, message };
   }
-  if (units === 0 && ownValue(rollover, feature) !== undefined) {
-    const message = `Only included units roll over, and ${feature} has none. Set included.${feature}`;
+  if (cycleUnits === 0 && ownValue(rollover, feature) !== undefined) {
+    const message = `Only included units roll over, and ${feature} has none${units > 0 ? " per cycle" : ""}. Set included.${feature}`;
     return { code: "rollover_without_included", feature, message };
   }
   if (typeof limit !== "number" || units <= limit) return null;

@@ -25,7 +25,9 @@ export async function writePlan(
   const base = latest?.base ?? row;
   const isNew = row === null || latest?.earlier === null;
   const included = [isNew ? null : base, plan].flatMap((each) =>
-    [each?.included, each?.includedPerSeat].flatMap((units) => Object.entries(units ?? {})),
+    [each?.included, each?.includedPerSeat, each?.includedPerDay].flatMap((units) =>
+      Object.entries(units ?? {}),
+    ),
   );
   const includedFeatures = included.flatMap(([feature, units]) => (units > 0 ? feature : []));
   const priceRevision = await recordRevision(

@@ -8,6 +8,7 @@ import { CUSTOMER_FIELDS, pickFields } from "../../../lib/pricing/fields";
 import type { CustomerSettings } from "../../../lib/pricing/requests";
 import { termAt } from "../../../lib/pricing/term";
 import { periodAt, type Timeline } from "../../../lib/pricing/timeline";
+import { cycleGiven } from "../../../lib/ledger/days";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { findLocalPlan } from "../catalog/plans";
@@ -153,8 +154,8 @@ export async function ignoredMaxOverage(
 async function unspentRolled(state: GateState): Promise<Map<string, number>> {
   const unspent = new Map<string, number>();
   for (const feature of Object.keys((await state.plan())?.rollover ?? {})) {
-    const { includedUnits = 0, givenWithRolloverUnits: givenUnits = includedUnits } =
-      await state.budget(feature);
+    const budget = await state.budget(feature);
+    const givenUnits = budget.givenWithRolloverUnits ?? cycleGiven(budget);
     unspent.set(feature, (await rolledUnitsOf(state, feature, state.cycle)) - givenUnits);
   }
   return unspent;

@@ -47,7 +47,7 @@ export async function readStanding(state: GateState): Promise<Standing> {
   const balances: FeatureBalance[] = [];
   const endsMs: (number | null)[] = [];
   for (const feature of await gatedFeatures(ctx)) {
-    const { usedUnits, prepaidUsedUnits, grants, caps, isExhausted } = await withExhaustion(
+    const { usedUnits, prepaidUsedUnits, grants, caps, isExhausted, limitResetsAtMs } = await withExhaustion(
       state,
       await featureUsage(state, feature),
     );
@@ -62,6 +62,7 @@ export async function readStanding(state: GateState): Promise<Standing> {
       caps: caps.map(({ freeUnits: _free, resetsAtMs: _resets, ...cap }) => cap),
     });
     endsMs.push(
+      limitResetsAtMs ?? null,
       ...grants.map((grant) => grant.expiresAtMs),
       ...caps.filter((cap) => cap.usedUnits > 0 || cap.isExhausted).map((cap) => cap.resetsAtMs),
     );

@@ -42,7 +42,7 @@ export async function recordUnbilledUse(
 ): Promise<void> {
   if (!hasUse(use)) return;
   const budget = await unit.budget(job.feature, job.cycle);
-  const terms = await termsOfJob(unit, job, budget.usedUnits);
+  const terms = await termsOfJob(unit, job, budget, 0);
   await unit.spend(
     { terms, budget, windows: [], budgetUnits: 0, grants: [] },
     { key, atMs: unit.nowMs, sinceMs: job.startedAtMs, origin: { kind: "job", jobId: job._id }, use },

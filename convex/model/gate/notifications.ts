@@ -1,9 +1,11 @@
 import { hoursOf } from "../../../lib/gate/caps";
 import { grantEndMs } from "../../../lib/gate/grants";
+import { cycleGiven, dailyGiven } from "../../../lib/ledger/days";
 import { hasReached, type WebhookEvent } from "../../../lib/webhooks/events";
 import type { Doc } from "../../_generated/dataModel";
 import { endpointsOf, queueWebhook } from "../records/webhooks/queue";
 import type { RefusedRequest } from "./refusals";
+import { includedWithRollover, rolledUnder } from "./rollover";
 import { type BudgetRow, type GateState, grantCountOf } from "./state";
 import { maxOverageOf, termsAt } from "../terms/terms";
 import type { UnitOfWork } from "./unitOfWork";
@@ -24,27 +26,40 @@ export async function notifyBudget(unit: UnitOfWork, budget: BudgetRow): Promise
 
 /** Queues `usage.threshold_reached` once per limit and percentage. */
 async function notifyLimitUse(unit: UnitOfWork, budget: BudgetRow): Promise<void> {
-  const { feature, cycle, usedUnits } = budget;
+  const { feature, cycle } = budget;
   const type = "usage.threshold_reached";
   if ((await subscribers(unit, type)).length === 0) return;
-  const limitUnits = (await unit.limitRow(feature))?.limitUnits ?? null;
+  let limitUnits = (await unit.limitRow(feature))?.limitUnits ?? null;
   if (limitUnits === null) return;
   // Under `maxOverage` the limit moves with the usage, so the terms identify it.
   const terms = await termsAt(unit, feature);
   const maxOverageUnits = (await maxOverageOf(unit, terms)) ?? Infinity;
-  const name = String(Math.min(limitUnits, ((await unit.includedUnder(terms)) ?? 0) + maxOverageUnits));
+  const cycleUnits = (await includedWithRollover(unit, terms)) ?? 0;
+  const name = String(Math.min(limitUnits, cycleUnits + maxOverageUnits));
+  let { usedUnits } = budget;
+  // Daily units raise such a limit every day, so they count on neither side. They do count toward `limits`.
+  const dailyUnits = ((await unit.includedUnder(terms)) ?? 0) - cycleUnits;
+  if (
+    dailyUnits > 0 &&
+    limitUnits < ((await terms.limit())?.limitUnits ?? Infinity) + (await rolledUnder(unit, terms))
+  ) {
+    limitUnits -= dailyUnits;
+    usedUnits -= dailyGiven(budget);
+    if (limitUnits <= 0) return;
+  }
   await notifyThresholds(unit, budget, type, limitUnits, { feature, cycle, usedUnits, limitUnits }, name);
 }
 
-/** Queues `included.threshold_reached` once per amount of included units and percentage. */
+/** Queues `included.threshold_reached` once per amount of included units and percentage. Daily units do not count. */
 async function notifyIncludedUse(unit: UnitOfWork, budget: BudgetRow): Promise<void> {
-  const { feature, cycle, includedUnits: givenUnits = 0 } = budget;
+  const { feature, cycle } = budget;
   const type = "included.threshold_reached";
   if ((await subscribers(unit, type)).length === 0) return;
-  const includedUnits = await unit.includedUnder(await termsAt(unit, feature));
+  const includedUnits = await includedWithRollover(unit, await termsAt(unit, feature));
   if (includedUnits === null || includedUnits === 0) return;
   // Units that were billed before an upgrade have not used up the new allowance.
-  const usedUnits = givenUnits < includedUnits ? givenUnits : budget.usedUnits;
+  const givenUnits = cycleGiven(budget);
+  const usedUnits = givenUnits < includedUnits ? givenUnits : budget.usedUnits - dailyGiven(budget);
   const data = { feature, cycle, usedUnits, includedUnits };
   await notifyThresholds(unit, budget, type, includedUnits, data, `${includedUnits} included`);
 }

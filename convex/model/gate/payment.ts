@@ -13,6 +13,7 @@ import { type CapWindow, remainingUnits, takeInOrder, unspentUnits } from "../..
 import { findDamage } from "../../../lib/gate/settle";
 import { slicesOf, sumSlices } from "../../../lib/gate/slices";
 import type { BalanceId, Job } from "../../../lib/gate/types";
+import type { DayUsage } from "../../../lib/ledger/days";
 import type { Parts } from "../../../lib/ledger/parts";
 import { must } from "../../../lib/shared/assert";
 import { DAY_MS, SECOND_MS } from "../../../lib/shared/durations";
@@ -23,6 +24,7 @@ import { findLapsedJobs } from "../../lib/lookups";
 import { termsOfJob } from "../terms/jobTerms";
 import { lastKnownUnits } from "../terms/limits";
 import { type Terms, termsAt } from "../terms/terms";
+import { dayOf, dayUsageOf } from "./dailyUnits";
 import { countGiven, rollForward } from "./rollover";
 import { type BalanceRow, type BudgetRow, type GateState, inOrderOfPayment, isGrant } from "./state";
 import { countUnpriced } from "./unpricedUsage";
@@ -47,15 +49,18 @@ interface WindowUnits {
 /** An event that carries the time of its sending is not backdated, so it can open a window that runs from first use. */
 const DELIVERY_MS_MAX = 30 * SECOND_MS;
 
-/** `balancesAtMs` is the instant whose grants and cap windows the event reaches. */
+/** `balancesAtMs` is the instant whose grants, cap windows and daily units the event reaches. */
 export async function chargeEvent(
   state: GateState,
-  terms: Terms,
+  dated: Terms,
   { units, metadata }: { units: number; metadata?: Metadata },
   balancesAtMs: number,
 ): Promise<Charge> {
-  const { feature } = terms;
+  const { feature } = dated;
   const { nowMs } = state;
+  const hasLapsed =
+    dated.dailyUnits && balancesAtMs > dated.atMs && balancesAtMs > dayOf(dated) + DAY_MS + DELIVERY_MS_MAX;
+  const terms = hasLapsed ? { ...dated, dailyUnits: 0 } : dated;
   const expired =
     balancesAtMs < nowMs ? await state.grantsEnding(feature, nowMs - BACKDATE_DAYS_MAX * DAY_MS, nowMs) : [];
   const grants = inOrderOfPayment([...expired, ...(await state.grants(feature))])
@@ -100,7 +105,7 @@ export async function releaseAndCharge(
     return null;
   }
 
-  const terms = await termsOfJob(state, job, budget.usedUnits + units);
+  const terms = await termsOfJob(state, job, budget, units);
   // Of units that have lapsed or were taken back, a job takes at most what it held.
   const candidates = new Set([...[...holds.keys()].filter(isGrant), ...(await state.grants(job.feature))]);
   const grants = inOrderOfPayment(candidates).map((grant) => ({
@@ -136,10 +141,12 @@ export async function releaseAndCharge(
 export async function applyCharge(
   state: GateState,
   charge: Charge,
-): Promise<{ parts: Parts; draws: Draw[] }> {
+): Promise<{ parts: Parts; draws: Draw[]; day?: DayUsage }> {
   const parts = splitPayment(charge, await state.includedUnder(charge.terms), charge.budget);
-  state.addToBudget(charge.budget, parts);
-  countGiven(charge.budget, charge.terms, parts.includedUnits ?? 0);
+  const day =
+    charge.terms.dailyUnits === undefined ? undefined : await dayUsageOf(state, charge.terms, parts);
+  state.addToBudget(charge.budget, parts, 0, day);
+  countGiven(charge.budget, charge.terms, (parts.includedUnits ?? 0) - (day?.dailyUnits ?? 0));
   await countUnpriced(state, charge.budget, charge.terms, parts.units);
   await rollForward(state, charge.budget);
   const draws: Draw[] = charge.grants.map(({ grantId, units }) => ({ balanceId: grantId, units }));
@@ -148,7 +155,7 @@ export async function applyCharge(
       draws.push({ balanceId: ("_id" in window ? window : await state.openWindow(window))._id, units });
   }
   for (const { balanceId, units } of draws) await state.addToBalance(balanceId, units, 0);
-  return { parts, draws };
+  return { parts, draws, day };
 }
 
 /** Why a running job cannot be ended, or null. */

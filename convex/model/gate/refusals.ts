@@ -5,6 +5,7 @@ import type { Refusal } from "../../../lib/gate/types";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { findBilling } from "../../lib/lookups";
+import { limitResetOf } from "./dailyUnits";
 import type { GateState } from "./state";
 
 /** A refused job, extension or event. Extensions cause webhooks but are not listed. */
@@ -13,7 +14,7 @@ export interface RefusedRequest extends Pick<Doc<"refusals">, "key" | "kind" | "
   readonly source: "job" | "extension" | "event";
 }
 
-/** Adds the feature and, if running jobs hold the quota, when the first of their leases ends. */
+/** Adds the feature, and when daily units or the end of a running job's lease can make room. */
 export async function completeRefusal(
   state: GateState,
   feature: string,
@@ -21,6 +22,11 @@ export async function completeRefusal(
   askingJobId?: Id<"jobs">,
 ): Promise<Refusal> {
   if (refusal.code === "out_of_range" || refusal.code === "key_conflict") return refusal;
+  if (refusal.code === "limit_reached" && refusal.cap === undefined) {
+    const neededUnits = Math.max(1, refusal.requestedUnits - refusal.freeUnits - refusal.heldUnits);
+    const resetsAtMs = await limitResetOf(state, feature, neededUnits);
+    if (resetsAtMs !== undefined) return { ...refusal, feature, resetsAtMs };
+  }
   if (refusal.code !== "held_by_running_jobs") return { ...refusal, feature };
   return {
     ...refusal,

@@ -1,5 +1,6 @@
 import { type Cycle, cycleByName, periodOf } from "../../../lib/billing/cycle";
 import { cyclesBetween } from "../../../lib/business/months";
+import { cycleGiven } from "../../../lib/ledger/days";
 import type { LineKey } from "../../../lib/ledger/lines";
 import { monthlyAllowance, rolloverCycles } from "../../../lib/pricing/allowance";
 import { ROLLOVER_CYCLES_MAX } from "../../../lib/pricing/fields";
@@ -55,7 +56,8 @@ export async function rolledUnder(state: GateState, terms: Terms): Promise<numbe
 export function countGiven(budget: BudgetRow, { hasRollover }: Terms, includedUnits: number): void {
   if (!hasRollover || !budget.rolledUnits) return;
   const { givenWithRolloverUnits: units } = budget;
-  budget.givenWithRolloverUnits = units === undefined ? budget.includedUnits : units + includedUnits;
+  budget.givenWithRolloverUnits =
+    units === undefined ? budget.includedUnits && cycleGiven(budget) : units + includedUnits;
 }
 
 /** Call it after a refund has returned included units of a line. Rolled units that return are unspent again. */
@@ -69,7 +71,7 @@ export async function countReturned(
   const terms = planKey === null ? null : await state.storedPlan(planKey);
   const leftUnits =
     budget.givenWithRolloverUnits - (rolloverCycles({ terms }, budget.feature) > 0 ? includedUnits : 0);
-  budget.givenWithRolloverUnits = Math.max(0, Math.min(leftUnits, budget.includedUnits ?? 0));
+  budget.givenWithRolloverUnits = Math.max(0, Math.min(leftUnits, cycleGiven(budget)));
 }
 
 /** The included units of the terms with those that rolled in, less those that a later cycle has spent or holds. */
@@ -142,8 +144,8 @@ async function takenByNext(state: GateState, feature: string, cycle: Cycle): Pro
 
 /** Negative if the cycle has given or holds more than its own included units. */
 async function unusedAllowance(state: GateState, feature: string, cycle: Cycle): Promise<number> {
-  const { includedUnits: givenUnits = 0, heldUnits } = await state.budget(feature, cycle.name);
-  const claimedUnits = givenUnits + heldUnits;
+  const budget = await state.budget(feature, cycle.name);
+  const claimedUnits = cycleGiven(budget) + budget.heldUnits;
   const rollableUnits = Math.max(claimedUnits, await rollableAllowance(state, cycle, feature));
   return Math.min(rollableUnits, (await allowanceIn(state, cycle, feature)) ?? 0) - claimedUnits;
 }

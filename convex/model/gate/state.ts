@@ -8,6 +8,7 @@ import type { CapWindow, GrantBalance, Sources } from "../../../lib/gate/quota";
 import type { RateWindow } from "../../../lib/gate/rate";
 import { runningJobsRefusal } from "../../../lib/gate/running-jobs";
 import type { BalanceId, Cap, Refusal, WindowId } from "../../../lib/gate/types";
+import { type DayUsage, sumDays } from "../../../lib/ledger/days";
 import type { Parts } from "../../../lib/ledger/parts";
 import { overageLimit } from "../../../lib/pricing/overage";
 import { must } from "../../../lib/shared/assert";
@@ -20,6 +21,7 @@ import { findBudget } from "../../lib/lookups";
 import { rateOf } from "../terms/rate";
 import { AccountReader } from "../terms/reader";
 import { maxOverageOf, type Terms, termsAt } from "../terms/terms";
+import { includedWithDaily } from "./dailyUnits";
 import { includedWithRollover, rolledUnder } from "./rollover";
 import { freeUnitsUnder } from "./unpricedUsage";
 
@@ -95,9 +97,9 @@ export class GateState<Ctx extends Pick<QueryCtx, "db"> = Pick<QueryCtx, "db">> 
     return { ...row, limitUnits: Math.min(limitUnits ?? Infinity, mostUnits) };
   }
 
-  /** The included units of the terms, with what has rolled into and out of their cycle. */
-  includedUnder(terms: Terms): Promise<number | null> {
-    return includedWithRollover(this, terms);
+  /** The included units of the terms, with what has rolled into and out of their cycle, and with daily units. */
+  async includedUnder(terms: Terms): Promise<number | null> {
+    return await includedWithDaily(this, terms, await includedWithRollover(this, terms));
   }
 
   /** A customer that has no plan but has an unexpired grant has a limit of 0. */
@@ -239,12 +241,18 @@ export class GateState<Ctx extends Pick<QueryCtx, "db"> = Pick<QueryCtx, "db">> 
     return usable === null ? state : { ...state, limit: { kind: "use", limit: usable } };
   }
 
-  addToBudget(budget: BudgetRow, { units, includedUnits, prepaidUnits }: Parts, heldUnits: number = 0): void {
+  addToBudget(
+    budget: BudgetRow,
+    { units, includedUnits, prepaidUnits }: Parts,
+    heldUnits: number = 0,
+    day?: DayUsage,
+  ): void {
     budget.usedUnits = addUnits(budget.usedUnits, units + (includedUnits ?? 0));
     budget.heldUnits = addUnits(budget.heldUnits, heldUnits);
     if (includedUnits !== undefined)
       budget.includedUnits = addUnits(budget.includedUnits ?? 0, includedUnits);
     if (prepaidUnits !== undefined) budget.prepaidUnits = (budget.prepaidUnits ?? 0) + prepaidUnits;
+    if (day !== undefined) budget.days = sumDays([...(budget.days ?? []), day]);
     this.changedBudgets.add(budget);
   }
 

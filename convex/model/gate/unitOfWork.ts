@@ -6,6 +6,7 @@ import { capCounts, type Portion } from "../../../lib/gate/quota";
 import { JOBS_PER_MINUTE_DEFAULT, type RateWindow } from "../../../lib/gate/rate";
 import { sumSlices } from "../../../lib/gate/slices";
 import type { PaymentOverdue, Slice, WindowId } from "../../../lib/gate/types";
+import type { DayUsage } from "../../../lib/ledger/days";
 import type { LineKey } from "../../../lib/ledger/lines";
 import type { Parts } from "../../../lib/ledger/parts";
 import { shardInTurn } from "../../../lib/ledger/shard";
@@ -103,9 +104,9 @@ export class UnitOfWork extends GateState<MutationCtx> {
   /** Counts a charge in its payers, and queues its ledger entry. */
   async spend(charge: Charge, entry: Omit<EntryInput, keyof Parts>): Promise<Parts> {
     const { budget, terms } = charge;
-    const { parts, draws } = await applyCharge(this, charge);
+    const { parts, draws, day } = await applyCharge(this, charge);
     const entries = this.entries.get(budget) ?? [];
-    entries.push({ terms, budgetCycle: budget.cycle, ...entry, ...parts });
+    entries.push({ terms, budgetCycle: budget.cycle, day, ...entry, ...parts });
     this.entries.set(budget, entries);
     await this.insertDraws(entry.key, draws);
     return parts;
@@ -118,10 +119,11 @@ export class UnitOfWork extends GateState<MutationCtx> {
     line: LineKey,
     parts: Parts,
     draws: readonly Draw[],
+    day?: DayUsage,
   ): Promise<void> {
-    this.addToBudget(budget, parts);
+    this.addToBudget(budget, parts, 0, day);
     addUnpriced(budget, line, parts.units);
-    await countReturned(this, budget, line, -(parts.includedUnits ?? 0));
+    await countReturned(this, budget, line, (day?.dailyUnits ?? 0) - (parts.includedUnits ?? 0));
     await rollForward(this, budget);
     for (const { balanceId, units } of draws) await this.addToBalance(balanceId, units, 0);
     await this.insertDraws(entryKey, draws);

@@ -1,6 +1,7 @@
 import { type Infer, v } from "convex/values";
 import { FEATURE_TOKENS } from "../../../lib/billing/features";
 import { balanceIdValidator } from "../../../lib/gate/validators";
+import { type DayUsage, sumDays } from "../../../lib/ledger/days";
 import { makeParts, type Parts, sumParts } from "../../../lib/ledger/parts";
 import { MINUTE_MS } from "../../../lib/shared/durations";
 import { internal } from "../../_generated/api";
@@ -51,10 +52,20 @@ export async function sumEntries(
   ctx: Reader,
   target: SumTarget,
   rowsMax: number = ENTRIES_MAX,
-): Promise<(Parts & { rows: Row[] }) | null> {
+): Promise<(Parts & { days?: DayUsage[]; rows: Row[] }) | null> {
   const checkpoint = await findCheckpoint(ctx, target);
   const rows = await rowsAfter(ctx, target, checkpoint, rowsMax + 1);
-  return rows.length > rowsMax ? null : { ...sumParts([checkpoint ?? { units: 0 }, ...rows]), rows };
+  if (rows.length > rowsMax) return null;
+  return { ...sumParts([checkpoint ?? { units: 0 }, ...rows]), days: daysOf(target, checkpoint, rows), rows };
+}
+
+function daysOf(
+  target: SumTarget,
+  checkpoint: Doc<"entrySums"> | null,
+  rows: readonly Row[],
+): DayUsage[] | undefined {
+  if (target.kind !== "budget") return undefined;
+  return sumDays([...(checkpoint?.days ?? []), ...rows.flatMap((row) => ("day" in row && row.day) || [])]);
 }
 
 /** Advances the checkpoint until the remaining rows are few or recent. Returns false if the time ran out first. */
@@ -122,7 +133,11 @@ async function addToCheckpoint(
     part: storedName(target),
     untilCreationTime: last._creationTime,
   };
-  const next = { ...position, ...makeParts(units, includedUnits, prepaidUnits) };
+  const next = {
+    ...position,
+    ...makeParts(units, includedUnits, prepaidUnits),
+    days: daysOf(target, checkpoint, settled),
+  };
   if (checkpoint === null) await ctx.db.insert("entrySums", next);
   else await ctx.db.replace(checkpoint._id, next);
   return settled.length;

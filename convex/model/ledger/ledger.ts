@@ -30,6 +30,7 @@ export interface EntryInput extends Parts {
   readonly sinceMs?: number;
   readonly origin: Doc<"entries">["origin"];
   readonly budgetCycle?: string;
+  readonly day?: Doc<"entries">["day"];
   readonly correctsEntryId?: Id<"entries">;
   readonly use?: StoredUse;
 }
@@ -137,6 +138,7 @@ async function insertEntry(
     units: entry.units,
     includedUnits: entry.includedUnits || undefined,
     prepaidUnits: entry.prepaidUnits || undefined,
+    day: entry.day,
     atMs,
     sinceMs,
     origin,

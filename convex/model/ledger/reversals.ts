@@ -2,6 +2,7 @@ import { isZeroPrice } from "../../../lib/billing/prices";
 import { isAtProvider } from "../../../lib/billing/provider";
 import { sumUnits } from "../../../lib/gate/audit";
 import { correctionKeyPrefix } from "../../../lib/ledger/corrections";
+import type { DayUsage } from "../../../lib/ledger/days";
 import { carriedKey, closingKey } from "../../../lib/ledger/late-usage";
 import { indexOfLine, type LineKey, refundedParts } from "../../../lib/ledger/lines";
 import { negateParts, type Parts } from "../../../lib/ledger/parts";
@@ -31,10 +32,11 @@ export interface Refund {
   readonly isReplayed: boolean;
 }
 
-/** Records the refund of an entry, unless it has one. */
+/** Records the refund of an entry, unless it has one. `day` is what the refund adds to the entry's day. */
 export async function recordRefund(
   reader: AccountReader<MutationCtx>,
   entry: Doc<"entries">,
+  day?: DayUsage,
 ): Promise<Refund> {
   const { ctx, nowMs } = reader;
   const key = `${correctionKeyPrefix(entry._id)}refund`;
@@ -42,8 +44,13 @@ export async function recordRefund(
   const line = await lineOfEntry(ctx, meter, entry);
   const stored = await findEntryByKey(ctx, key);
   if (stored !== null) return { key, parts: negateParts(stored), line, isReplayed: true };
-  const { parts, otherLine } = await divideRefund(reader, entry, meter, line);
-  const refund = { key, origin: { kind: "take_back" as const }, budgetCycle: entry.budgetCycle ?? undefined };
+  const { parts, otherLine } = await divideRefund(reader, entry, meter, line, -(day?.dailyUnits ?? 0));
+  const refund = {
+    key,
+    origin: { kind: "take_back" as const },
+    budgetCycle: entry.budgetCycle ?? undefined,
+    day,
+  };
   await reverse(ctx, entry, { parts, otherLine }, refund, entry._id, nowMs);
   return { key, parts, line: otherLine ?? line, isReplayed: false };
 }
@@ -59,6 +66,7 @@ async function divideRefund(
   entry: Doc<"entries">,
   meter: Doc<"meters">,
   line: LineKey,
+  dailyUnits: number,
 ): Promise<Reversal> {
   // Kinde's entries can still move between meters one by one. The included units of an earlier cycle cannot pay in this one.
   if (isAtProvider(reader.account) || entry.budgetCycle !== meter.cycle || line.isPriceFixed)
@@ -76,7 +84,12 @@ async function divideRefund(
     lines.filter(({ line: index, units }) => units > 0 && (index === null || indexes.includes(index))),
   );
   const restoredUnits = findRemoval(removals, all.indexOf(own), entry, entry.units)?.units ?? 0;
-  const parts = refundedParts(entry, group, { costsMoney, removedUnits: sumUnits(removed), restoredUnits });
+  const parts = refundedParts(entry, group, {
+    costsMoney,
+    removedUnits: sumUnits(removed),
+    restoredUnits,
+    dailyUnits,
+  });
   if (restoredUnits > 0 || own.parts.units >= parts.units) return { parts };
   return {
     parts,
@@ -98,7 +111,7 @@ async function reverse(
   ctx: MutationCtx,
   entry: Doc<"entries">,
   { parts, otherLine }: Reversal,
-  fields: Pick<EntryInput, "key" | "origin" | "budgetCycle">,
+  fields: Pick<EntryInput, "key" | "origin" | "budgetCycle" | "day">,
   refundedId: Id<"entries">,
   nowMs: number,
 ): Promise<void> {

@@ -2,12 +2,16 @@ import { type Infer, v } from "convex/values";
 import { type Cycle, cycleAt, cycleByName } from "../../../lib/billing/cycle";
 import { rounded, sum, times } from "../../../lib/billing/money";
 import { cyclesBetween } from "../../../lib/business/months";
+import { cycleGiven, dailyGiven } from "../../../lib/ledger/days";
+import { DAY_MS } from "../../../lib/shared/durations";
+import { ownValue } from "../../../lib/shared/own-value";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { replacedChangeValidator } from "../catalog/latestEdit";
 import { rolledUnitsOf } from "../gate/rollover";
 import { GateState } from "../gate/state";
 import { allowanceIn } from "../terms/allowance";
+import { termsTimeline } from "../terms/history";
 import { readBilledStatement, type Statement } from "./statement";
 
 /** A correction leaves closed statements as they are. This finds those that it would have changed. */
@@ -113,9 +117,31 @@ async function gaveWrongIncluded(
     if (plan !== (planKey ?? plan)) continue;
     const allowedUnits =
       ((await allowanceIn(state, cycle, feature)) ?? 0) + (await rolledUnitsOf(state, feature, cycle));
-    const { includedUnits: givenUnits = 0 } = await state.budget(feature, cycle.name);
+    const givenUnits = cycleGiven(await state.budget(feature, cycle.name));
     if (givenUnits > allowedUnits ? includedUnits > 0 : givenUnits < allowedUnits && Number(amount) > 0)
       return true;
+    if (await gaveWrongDaily(state, cycle, feature)) return true;
   }
   return false;
+}
+
+/** Whether a day gave more daily units than its plans have, or left some although it had other usage. */
+async function gaveWrongDaily(
+  state: GateState,
+  cycle: Statement["cycle"],
+  feature: string,
+): Promise<boolean> {
+  const timeline = await termsTimeline(state, cycle);
+  const amounts = timeline.map(({ terms }) => ownValue(terms?.includedPerDay, feature) ?? 0);
+  const budget = await state.budget(feature, cycle.name);
+  // Usage under terms without daily units is not listed by day.
+  if (budget.days === undefined) return budget.usedUnits > 0 && amounts.some((units) => units > 0);
+  return budget.days.some(({ dayMs, usedUnits }) => {
+    const ofDay = amounts.filter(
+      (_, index) =>
+        (timeline[index]?.fromMs ?? 0) < dayMs + DAY_MS && (timeline[index + 1]?.fromMs ?? Infinity) > dayMs,
+    );
+    const givenUnits = dailyGiven(budget, dayMs);
+    return givenUnits > Math.max(...ofDay) || givenUnits < Math.min(usedUnits, ...ofDay);
+  });
 }

@@ -8,6 +8,7 @@ import { expectedUnits, invoiceTotal, totalOf } from "../../../lib/billing/state
 import { prepaidUnitsOf } from "../../../lib/gate/quota";
 import { agreementAt } from "../../../lib/ledger/meter";
 import { isEmpty, type Parts, sumParts, usageOf } from "../../../lib/ledger/parts";
+import { DAY_MS } from "../../../lib/shared/durations";
 import { invoicingValidator } from "../../../lib/stripe/invoices";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
@@ -236,7 +237,10 @@ async function projectBillable(
   if (units === 0 || feature === FEATURE_CLICKS) return units;
 
   // The gate stops usage at the limit, so the projection stops there too. Without a plan, only grants pay.
-  const terms = await termsAt(state, feature);
+  const today = await termsAt(state, feature);
+  // Usage is assumed to be even, so the daily units of all remaining days count as today's.
+  const days = Math.ceil(span.untilMs / DAY_MS) - Math.floor(state.nowMs / DAY_MS);
+  const terms = { ...today, dailyUnits: today.dailyUnits && today.dailyUnits * days };
   const limitUnits = lastKnownUnits(await state.limitUnder(terms)) ?? Infinity;
   const budget = await state.budget(feature, cycle);
   const includedUnits = Math.max(0, ((await state.includedUnder(terms)) ?? 0) - (budget.includedUnits ?? 0));

@@ -1,5 +1,7 @@
 import { cycleByName } from "../../../lib/billing/cycle";
 import { cyclesBetween } from "../../../lib/business/months";
+import { dayStartMs } from "../../../lib/business/totals";
+import { dailyGiven } from "../../../lib/ledger/days";
 import { isProrated, monthlyAllowance, rolloverCycles } from "../../../lib/pricing/allowance";
 import { monthlyFee } from "../../../lib/pricing/fees";
 import { lastPricedPeriod, periodsOfJob } from "../../../lib/pricing/job-plan";
@@ -15,6 +17,7 @@ import { currentPurchase, maxOverageOf, readTerms, type Terms, termsAt } from ".
 /** The terms under which a job is settled. */
 
 type Job = Doc<"jobs">;
+type Usage = Pick<Doc<"budgets">, "usedUnits" | "days">;
 
 /** The plan of a subscription that ended while a job ran. A scheduled cancellation counts before it is read from Stripe. */
 export function endedPlanOf({ account, nowMs }: AccountReader, job: Job): string | null {
@@ -26,10 +29,18 @@ export function endedPlanOf({ account, nowMs }: AccountReader, job: Job): string
   return job.planSource === "subscription" || ended.atMs > job.startedAtMs ? ended.planKey : null;
 }
 
-/** The terms of now, unless a plan change while the job ran would make it free. `units` is its cycle's usage, with the job's. */
-export async function termsOfJob(reader: AccountReader, job: Job, units: number): Promise<Terms> {
+/** The terms of now, unless a plan change while the job ran would make it free. */
+export async function termsOfJob(
+  reader: AccountReader,
+  job: Job,
+  budget: Usage,
+  units: number,
+): Promise<Terms> {
   const { account, nowMs } = reader;
-  const earlier = await earlierPeriodOf(reader, job, units);
+  const earlier = await earlierPeriodOf(reader, job, {
+    usedUnits: budget.usedUnits + units,
+    days: budget.days,
+  });
   const started = job.cycle === reader.cycle.name ? null : cycleByName(account, job.cycle);
   if (earlier === undefined && started === null) return await termsAt(reader, job.feature);
   const [{ feature }, budgetCycle] = [job, started ?? reader.cycle];
@@ -46,12 +57,14 @@ export async function termsOfJob(reader: AccountReader, job: Job, units: number)
   ].filter((amount) => amount !== null);
   const includedUnits = amounts.length === 0 ? null : Math.max(...amounts);
   const terms = await readTerms(reader, purchase, { feature, atMs: nowMs, budgetCycle, includedUnits });
-  const endedWithRollover = rolloverCycles(periodAt(await termsTimeline(reader, budgetCycle)), feature) > 0;
-  return { ...terms, hasRollover: terms.hasRollover || endedWithRollover };
+  const last = periodAt(await termsTimeline(reader, budgetCycle));
+  // A plan that began after the job's cycle gives nothing for that cycle's last day.
+  const dailyUnits = started && !isOfCycle ? ownValue(last.terms?.includedPerDay, feature) : terms.dailyUnits;
+  return { ...terms, dailyUnits, hasRollover: terms.hasRollover || rolloverCycles(last, feature) > 0 };
 }
 
 /** The period that prices a job instead of the current one, if any. */
-async function earlierPeriodOf(reader: AccountReader, job: Job, units: number): Promise<Period | undefined> {
+async function earlierPeriodOf(reader: AccountReader, job: Job, usage: Usage): Promise<Period | undefined> {
   const { localPlanKey = null, planChangedAtMs = -Infinity } = reader.account;
   const ended = endedPlanOf(reader, job);
   if (ended !== null) {
@@ -62,20 +75,22 @@ async function earlierPeriodOf(reader: AccountReader, job: Job, units: number): 
     );
   }
   const isUnmoved = planChangedAtMs < job.startedAtMs && wasAdmittedOn(job, localPlanKey);
-  if (isUnmoved || (await isCoveredByPlan(reader, job.feature, units))) return undefined;
+  if (isUnmoved || (await isCoveredByPlan(reader, job.feature, usage))) return undefined;
   const periods = await readPeriods(reader, job);
   const priced = lastPricedPeriod(periods, job.feature);
   return localPlanKey === null ? (priced ?? periods.findLast(({ planKey }) => planKey !== null)) : priced;
 }
 
-/** Whether the current plan has a price for the feature, or a fee that buys this many units. */
-async function isCoveredByPlan(reader: AccountReader, feature: string, units: number): Promise<boolean> {
+/** Whether the current plan has a price for the feature, or a fee that buys this much usage. */
+async function isCoveredByPlan(reader: AccountReader, feature: string, usage: Usage): Promise<boolean> {
   const purchase = await currentPurchase(reader);
   if (ownValue(purchase.terms?.prices, feature) !== undefined) return true;
   if (Number(monthlyFee(purchase)) === 0) return false;
   const terms = await termsAt(reader, feature);
-  const mostUnits = (terms.includedUnits ?? 0) + ((await maxOverageOf(reader, terms)) ?? Infinity);
-  return units <= Math.min(mostUnits, lastKnownUnits(await terms.limit()) ?? Infinity);
+  const leftToday = Math.max(0, (terms.dailyUnits ?? 0) - dailyGiven(usage, dayStartMs(reader.nowMs)));
+  const includedUnits = (terms.includedUnits ?? 0) + dailyGiven(usage) + leftToday;
+  const mostUnits = includedUnits + ((await maxOverageOf(reader, terms)) ?? Infinity);
+  return usage.usedUnits <= Math.min(mostUnits, lastKnownUnits(await terms.limit()) ?? Infinity);
 }
 
 function wasAdmittedOn(job: Job, planKey: string | null): boolean {

@@ -31,6 +31,8 @@ export interface Terms extends LineKey {
   readonly budgetCycle: Cycle;
   /** Without units that rolled over, which `GateState.includedUnder` adds. */
   readonly includedUnits: number | null;
+  /** The plan's included units per day. `GateState.includedUnder` adds what the day has left. */
+  readonly dailyUnits: number | undefined;
   /** False if neither the plan nor the customer lists included units. A downgrade or rollover can still have left some. */
   readonly listsIncluded: boolean;
   readonly hasRollover: boolean;
@@ -121,6 +123,9 @@ export async function readTerms(
   const isWaived = isTrial ?? (isUncharged || undefined);
   const isZeroPriced = isWaived ?? (price !== undefined && isZeroPrice(price));
   const limit = (): Promise<LimitRow | null> => limitUnder(reader, feature, planKey, plan, earlier);
+  const dailyUnits = ownValue(plan?.includedPerDay, feature);
+  // A trial stops at its included units. Daily ones depend on the budget, as the limit under a `maxOverage` does.
+  const isDailyTrial = isTrial && dailyUnits !== undefined;
   return {
     feature,
     atMs,
@@ -136,14 +141,16 @@ export async function readTerms(
       plan?.baseRevision === current?.baseRevision,
     budgetCycle,
     includedUnits,
+    dailyUnits,
     listsIncluded:
+      dailyUnits !== undefined ||
       monthlyAllowance({ terms: plan, seats }, feature, ownValue(own.included, feature)) !== null,
     hasRollover: rolloverCycles({ terms: plan, isTrial }, feature) > 0,
-    planMaxOverageUnits: ownValue(plan?.maxOverage, feature),
+    planMaxOverageUnits: isDailyTrial ? 0 : ownValue(plan?.maxOverage, feature),
     ownMaxOverageUnits: ownValue(own.maxOverage, feature),
     caps: effectiveCaps(feature, plan?.caps, own.caps),
     isZeroPriced,
-    limit: isTrial && includedUnits !== null ? () => atMost(limit(), includedUnits) : limit,
+    limit: isTrial && !isDailyTrial && includedUnits !== null ? () => atMost(limit(), includedUnits) : limit,
     isPriced: async () => !isZeroPriced && (await isPriced(reader, feature, atMs, plan)),
   };
 }

@@ -9,13 +9,16 @@ import {
   viewCap,
 } from "../../../lib/gate/quota";
 import { capViewValidator, limitViewValidator } from "../../../lib/gate/validators";
+import { cycleGiven } from "../../../lib/ledger/days";
+import { DAY_MS } from "../../../lib/shared/durations";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { cycleValidator, limitStateValidator } from "../../tables/validators";
 import { gatedFeatures } from "../catalog/features";
+import { dayOf, limitResetOf, readDay } from "../gate/dailyUnits";
 import { activeGrants, grantValidator } from "../gate/grants";
 import { assumeExpiries } from "../gate/payment";
-import { rolledUnder } from "../gate/rollover";
+import { includedWithRollover, rolledUnder } from "../gate/rollover";
 import { GateState } from "../gate/state";
 import { termsAt } from "../terms/terms";
 
@@ -37,9 +40,17 @@ export const featureUsageValidator = v.object({
   lateUnits: v.number(),
   overCapUnits: v.number(),
   included: v.union(
-    v.object({ units: v.number(), usedUnits: v.number(), rolledUnits: v.optional(v.number()) }),
+    v.object({
+      units: v.number(),
+      usedUnits: v.number(),
+      rolledUnits: v.optional(v.number()),
+      /** Daily units, which the other fields leave out. */
+      today: v.optional(v.object({ units: v.number(), usedUnits: v.number(), resetsAtMs: v.number() })),
+    }),
     v.null(),
   ),
+  /** The next midnight, if daily units then raise the limit. */
+  limitResetsAtMs: v.optional(v.number()),
   /** Free units in open grants. */
   prepaidUnits: v.number(),
   /** Usage of this cycle that grants paid for. It is not part of `usedUnits`. */
@@ -59,6 +70,14 @@ export async function featureUsage(state: GateState, feature: string): Promise<F
   const budget = await state.budget(feature);
   const terms = await termsAt(state, feature);
   const rolledUnits = (await rolledUnder(state, terms)) || (terms.hasRollover ? 0 : undefined);
+  const today =
+    terms.dailyUnits === undefined
+      ? undefined
+      : {
+          units: terms.dailyUnits,
+          usedUnits: (await readDay(state, terms)).givenUnits,
+          resetsAtMs: dayOf(terms) + DAY_MS,
+        };
   const shared = sources.windows.filter(({ cap }) => cap.by === undefined);
   const windows = await Promise.all(sources.windows.map((window) => windowsOfCap(state, window)));
   return {
@@ -80,7 +99,13 @@ export async function featureUsage(state: GateState, feature: string): Promise<F
     included:
       sources.includedUnits === null
         ? null
-        : { units: sources.includedUnits, usedUnits: budget.includedUnits ?? 0, rolledUnits },
+        : {
+            units: (await includedWithRollover(state, terms)) ?? 0,
+            usedUnits: cycleGiven(budget),
+            rolledUnits,
+            today,
+          },
+    limitResetsAtMs: await limitResetOf(state, feature),
     prepaidUnits: prepaidUnitsOf(sources.grants),
     prepaidUsedUnits: budget.prepaidUnits ?? 0,
     grants: await activeGrants(state, feature),

@@ -29,7 +29,7 @@ export async function settleOrRecord(
     unit,
     principal,
     { events, skipRefresh: true },
-    await termsOfJob(unit, job, (await unit.budget(feature, job.cycle)).usedUnits + units),
+    await termsOfJob(unit, job, await unit.budget(feature, job.cycle), units),
   );
   const status = recorded.kind === "processed" ? recorded.results[0]?.status : recorded.kind;
   if (status !== "recorded" && status !== "duplicate") refuse("invalid", `The usage event is ${status}`);

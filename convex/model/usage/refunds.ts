@@ -1,6 +1,7 @@
 import { literals } from "convex-helpers/validators";
 import { type Infer, type ObjectType, v } from "convex/values";
 import { correctionKeyPrefix } from "../../../lib/ledger/corrections";
+import { refundedDay } from "../../../lib/ledger/days";
 import { negateParts, type Parts, sumParts, usageOf } from "../../../lib/ledger/parts";
 import { must } from "../../../lib/shared/assert";
 import { eventEntryKey, eventKeyOf, lateEventKey } from "../../../lib/usage/event";
@@ -76,7 +77,8 @@ export async function reverseEntry(
   const { ctx, nowMs } = unit;
   const { _id: correctsEntryId, accountId, feature } = entry;
   const budgetCycle = must(entry.budgetCycle, `entry ${correctsEntryId} has no budget`);
-  const { key, parts, line, isReplayed } = await recordRefund(unit, entry);
+  const day = entry.day && refundedDay(await unit.budget(feature, budgetCycle), entry.day);
+  const { key, parts, line, isReplayed } = await recordRefund(unit, entry, day);
   const refund = viewRefund(feature, budgetCycle, parts);
   if (isReplayed) return { refund, replayed: true, warnings: await warningsOf(unit, entry) };
 
@@ -86,7 +88,7 @@ export async function reverseEntry(
     .collect();
   const returned = draws.map(({ balanceId, units }) => ({ balanceId, units: -units }));
   const budget = await unit.budget(feature, budgetCycle);
-  await unit.reverse(budget, key, line, negateParts(parts), returned);
+  await unit.reverse(budget, key, line, negateParts(parts), returned, day);
   await unit.tallyAcrossCycles(budget, entry.cycle, -refund.refundedUnits);
   const details = { entryId: correctsEntryId, ...refund };
   await recordAct(ctx, { actor, action: "usage_refunded", accountId, details, nowMs });

@@ -126,7 +126,9 @@ const roomNumbers = {
   nextCycleStartMs: z.number(),
   prepaidUnits: z.number().int().optional().describe("Free units in active grants, if there are any"),
   cap: capWindow.optional(),
-  resetsAtMs: ms("With `cap`: when its window ends").optional(),
+  resetsAtMs: ms(
+    "With `cap`: when its window ends. Otherwise the next midnight in UTC, if the request then fits the daily units",
+  ).optional(),
 };
 
 export const refusal = z
@@ -270,9 +272,18 @@ export const usage = z.object({
         .int()
         .optional()
         .describe("The part of units that earlier cycles left. Present if the plan has rollover"),
+      today: z
+        .object({
+          units: z.number().int(),
+          usedUnits: z.number().int(),
+          resetsAtMs: ms("The next midnight in UTC"),
+        })
+        .optional()
+        .describe("Present if the plan has includedPerDay. Daily units are not part of the other fields"),
     })
     .nullable()
     .describe("Units per cycle that are not billed"),
+  limitResetsAtMs: ms("The next midnight in UTC. Present if daily units raise the limit then").optional(),
   prepaidUnits: z.number().int().describe("Free units in active grants"),
   prepaidUsedUnits: z.number().int().describe("Usage of this cycle that grants paid for"),
   grants: z.array(grant).describe("Active grants, in the order that they pay"),

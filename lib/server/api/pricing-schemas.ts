@@ -137,6 +137,7 @@ export const planFields = {
   ...pricing,
   fee: fee.optional(),
   includedPerSeat: included.optional(),
+  includedPerDay: included.optional(),
   rollover: rollover.optional(),
   prorateIncluded: z.boolean().optional(),
   ...pricingFields,
@@ -171,6 +172,10 @@ export const planTermsBody = {
   ...pricingBody,
   fee: clearable(fee, "A monthly or yearly fee"),
   includedPerSeat: clearable(included, "Added to included for each seat"),
+  includedPerDay: clearable(
+    included,
+    "Units per UTC day that are not billed, by feature. They are used first, and lapse at midnight",
+  ),
   rollover: clearable(
     rollover,
     "By feature, for how many cycles unused included units stay. It implies prorateIncluded",
@@ -188,6 +193,7 @@ export const planPatchBody = {
   prices: mergeable(pricing.prices.unwrap()),
   included: mergeable(included),
   includedPerSeat: mergeable(included),
+  includedPerDay: mergeable(included),
   maxOverage: mergeable(maxOverage),
   rollover: mergeable(rollover),
   flags: mergeable(flags),

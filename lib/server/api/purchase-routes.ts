@@ -27,6 +27,7 @@ const offers = z.object({
         limits: true,
         included: true,
         includedPerSeat: true,
+        includedPerDay: true,
         maxOverage: true,
         rollover: true,
         caps: true,

@@ -62,12 +62,20 @@ interface Fault extends FieldError {
   readonly range?: Range;
 }
 
+/** Fields that are easy to send to the wrong route. */
+const MISPLACED: ReadonlyMap<string, string> = new Map([
+  [
+    "includedPerDay",
+    "Only a plan has this field. To give one customer other daily units, move it to a plan of its own.",
+  ],
+]);
+
 function toFaults(issue: z.core.$ZodIssue, schema: z.ZodType, input: unknown): Fault[] {
   const path = issue.path.map(String);
   if (issue.code === "unrecognized_keys") {
     return issue.keys.map((key) => ({
       path: [...path, key].join("."),
-      message: "Unknown field.",
+      message: MISPLACED.get(key) ?? "Unknown field.",
     }));
   }
   if (issue.code === "invalid_key")

@@ -17,6 +17,7 @@ const VALUES: Record<FieldName, [object, object]> = {
   fee: [fee("2000"), fee("7", true)],
   included: [{ included: tokens(1_000_000) }, { included: tokens(300) }],
   includedPerSeat: [{ includedPerSeat: tokens(50_000) }, { includedPerSeat: tokens(50) }],
+  includedPerDay: [{ includedPerDay: tokens(70_000) }, { includedPerDay: tokens(70) }],
   prorateIncluded: [
     { prorateIncluded: true, rollover: null },
     { prorateIncluded: false, rollover: null },

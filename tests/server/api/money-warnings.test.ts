@@ -40,6 +40,35 @@ test("the limit and the included units have their own events, even at the same s
   for (const received of listeners) expect(await received()).toMatchObject([{ threshold: 80 }]);
 });
 
+test("thresholds leave daily units out, and a used-up day is reported on each day", async () => {
+  const plan = {
+    limits: { tokens: null },
+    included: { tokens: 100 },
+    includedPerDay: { tokens: 500 },
+    maxOverage: { tokens: 0 },
+  };
+  const { listen, use, hold, jumpTo } = await openPriced(plan);
+  const [ofLimit, ofIncluded] = [
+    await listen("usage.threshold_reached"),
+    await listen("included.threshold_reached"),
+  ];
+  const reached = await listen("usage.limit_reached");
+  await use(579);
+  expect([await ofLimit(), await ofIncluded()]).toEqual([[], []]);
+  await use(1);
+  expect(await ofLimit()).toMatchObject([{ threshold: 80, usedUnits: 80, limitUnits: 100 }]);
+  await hold(21);
+  await jumpTo("2026-10-12");
+  await use(500);
+  await hold(21);
+  expect(await ofLimit()).toHaveLength(1);
+  expect(await ofIncluded()).toMatchObject([{ threshold: 80, usedUnits: 80, includedUnits: 100 }]);
+  expect(await reached()).toMatchObject([
+    { resetsAtMs: Date.UTC(2026, 9, 11) },
+    { resetsAtMs: Date.UTC(2026, 9, 13) },
+  ]);
+});
+
 type Product = Awaited<ReturnType<typeof openPriced>>;
 const revoke = (p: Product, key: string) => p.service(`DELETE /customers/acme/grants/${key}`);
 const setLow = (p: Product, tokens: number) => p.service("PUT /customers/acme", { lowBalance: { tokens } });

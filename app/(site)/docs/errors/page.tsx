@@ -11,7 +11,8 @@ const NEXT: Record<ProblemCode, string> = {
   out_of_range: "Use a number between the response's `minimum` and `maximum`.",
   unauthorized: "Send an active API key as a bearer token.",
   webhook_refused: "The webhook must be signed by the billing provider. Nothing was stored.",
-  limit_reached: "Request fewer units, upgrade the plan, or wait until `nextCycleStartMs`.",
+  limit_reached:
+    "Request fewer units, upgrade the plan, or wait until `resetsAtMs` if it is present, and otherwise `nextCycleStartMs`.",
   held_by_running_jobs:
     "Retry when a job ends. The first hold is released at `earliestLeaseExpiresAtMs`, unless its lease is renewed.",
   no_plan: "Assign a plan or set a limit for the customer. Retrying does not help.",

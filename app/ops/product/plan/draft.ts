@@ -83,6 +83,7 @@ export function draftOf(plan: LocalPlan, features: readonly Feature[]): Draft {
       isUnlimited: ownValue(plan.limits, feature.key) === null,
       included: text(ownValue(plan.included, feature.key)),
       includedPerSeat: text(ownValue(plan.includedPerSeat, feature.key)),
+      includedPerDay: text(ownValue(plan.includedPerDay, feature.key)),
       maxOverage: text(ownValue(plan.maxOverage, feature.key)),
       rollover: text(ownValue(plan.rollover, feature.key)),
       lowBalance: text(ownValue(plan.lowBalance, feature.key)),

@@ -15,6 +15,7 @@ const UNITS_FIELDS: Readonly<
 > = {
   included: { label: "included", hint: "The free part of the limit." },
   includedPerSeat: { label: "included per seat", hint: "Added for each seat." },
+  includedPerDay: { label: "included per day", hint: "Used first. They lapse at midnight UTC." },
   maxOverage: {
     label: "maximum overage",
     hint: "Enter 0 to stop at the included units.",

@@ -74,10 +74,11 @@ export function readDraft(
     byFeature((each, key) => fields.units(`${key} ${name}`, each[name]));
 
   const [included, includedPerSeat] = [unitsIn("included"), unitsIn("includedPerSeat")];
+  const includedPerDay = unitsIn("includedPerDay");
   const prices = byFeature((each, key) => asStored(readPrice(each, fields), ownValue(stored.prices, key)));
   const limits = byFeature((each, key) => {
     const limit = each.isUnlimited ? null : fields.units(`${key} limit`, each.limit);
-    const isSold = [included, includedPerSeat, prices].some(
+    const isSold = [included, includedPerSeat, includedPerDay, prices].some(
       (values) => values !== null && Object.hasOwn(values, key),
     );
     if (limit === undefined && isSold && key !== FEATURE_CLICKS) errors[`${key} limit`] ??= NO_LIMIT;
@@ -120,6 +121,7 @@ export function readDraft(
     prices: prices ?? undefined,
     included,
     includedPerSeat,
+    includedPerDay,
     prorateIncluded:
       (draft.prorateIncluded ?? Number(amount) > 0) || (stored.prorateIncluded === false ? false : null),
     rollover,

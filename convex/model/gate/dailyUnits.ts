@@ -1,0 +1,89 @@
+import { cycleByName } from "../../../lib/billing/cycle";
+import { cyclesBetween } from "../../../lib/business/months";
+import { dayStartMs } from "../../../lib/business/totals";
+import { cycleGiven, dailyGiven, type DayUsage } from "../../../lib/ledger/days";
+import type { Parts } from "../../../lib/ledger/parts";
+import { DAY_MS } from "../../../lib/shared/durations";
+import { UNITS_MAX } from "../../../lib/shared/units";
+import { lastKnownUnits } from "../terms/limits";
+import { maxOverageOf, type Terms, termsAt } from "../terms/terms";
+import type { GateState } from "./state";
+
+/**
+ * Included units per UTC day. A budget lists what each of its days has given, so nothing runs at midnight. Cycles that share
+ * a day share its units.
+ */
+
+/** The day that pays. A job that has outlasted its cycle uses that cycle's last day. */
+export function dayOf({ atMs, budgetCycle: { startMs, endMs } }: Terms): number {
+  return dayStartMs(Math.max(startMs, Math.min(atMs, endMs - 1)));
+}
+
+/** What the day of the terms has given in all cycles, and what it can still give under them. */
+export async function readDay(
+  state: GateState,
+  terms: Terms,
+): Promise<{ givenUnits: number; leftUnits: number }> {
+  const { feature, budgetCycle: own, dailyUnits = 0 } = terms;
+  const dayMs = dayOf(terms);
+  const first = own.startMs < dayMs ? own : state.cycleAt(dayMs - 1);
+  const last = own.endMs >= dayMs + DAY_MS ? own : state.cycleAt(dayMs + DAY_MS - 1);
+  let [givenUnits, heldUnits] = [0, 0];
+  for (const name of first === last ? [own.name] : cyclesBetween(state.account, first.name, last.name)) {
+    const budget = await state.budget(feature, name);
+    givenUnits += dailyGiven(budget, dayMs);
+    if (name < own.name && (cycleByName(state.account, name)?.endMs ?? 0) > dayMs)
+      heldUnits += budget.heldUnits;
+  }
+  // Jobs of a cycle that ended today keep their room. Otherwise their usage could exceed `maxOverage`.
+  const keptUnits = heldUnits > 0 && (await maxOverageOf(state, terms)) !== undefined ? heldUnits : 0;
+  return { givenUnits, leftUnits: Math.max(0, dailyUnits - givenUnits - keptUnits) };
+}
+
+/** Adds daily units to the cycle's. The result less the included units that the budget has given is what is unspent. */
+export async function includedWithDaily(
+  state: GateState,
+  terms: Terms,
+  cycleUnits: number | null,
+): Promise<number | null> {
+  if (terms.dailyUnits === undefined && cycleUnits === null) return null;
+  const budget = await state.budget(terms.feature, terms.budgetCycle.name);
+  const givenUnits = budget.includedUnits ?? 0;
+  const unspentUnits = (cycleUnits ?? 0) - cycleGiven(budget);
+  if (terms.dailyUnits === undefined) return Math.min(UNITS_MAX, givenUnits + unspentUnits);
+  const { leftUnits } = await readDay(state, terms);
+  return Math.min(UNITS_MAX, givenUnits + Math.max(0, unspentUnits) + leftUnits);
+}
+
+/** What a charge adds to its day. Daily units are spent before the cycle's. */
+export async function dayUsageOf(
+  state: GateState,
+  terms: Terms,
+  { units, includedUnits = 0 }: Parts,
+): Promise<DayUsage> {
+  const dayMs = dayOf(terms);
+  const dailyUnits = Math.min(includedUnits, (await readDay(state, terms)).leftUnits);
+  // A refund passes included units only to priced usage of the same plan, and not to a job that outlasted its cycle.
+  if (terms.planKey === null || terms.atMs >= terms.budgetCycle.endMs || !(await terms.isPriced()))
+    return { dayMs, usedUnits: includedUnits, dailyUnits };
+  return { dayMs, planKey: terms.planKey, usedUnits: units + includedUnits, dailyUnits };
+}
+
+/** The next midnight, if the new day's units raise the limit by `neededUnits`, and a new cycle does not do so sooner. */
+export async function limitResetOf(
+  state: GateState,
+  feature: string,
+  neededUnits: number = 1,
+): Promise<number | undefined> {
+  const terms = await termsAt(state, feature);
+  const maxOverageUnits = terms.dailyUnits ? await maxOverageOf(state, terms) : undefined;
+  if (maxOverageUnits === undefined) return undefined;
+  const atMs = dayOf(terms) + DAY_MS;
+  const { budgetCycle: cycle, includedUnits, dailyUnits = 0 } = terms;
+  if (atMs >= cycle.endMs)
+    return (includedUnits ?? 0) + maxOverageUnits === 0 && dailyUnits >= neededUnits ? atMs : undefined;
+  const { usedUnits } = await state.budget(feature);
+  const roomUnder = async (each: Terms): Promise<number> =>
+    Math.max(0, (lastKnownUnits(await state.limitUnder(each)) ?? 0) - usedUnits);
+  return (await roomUnder({ ...terms, atMs })) - (await roomUnder(terms)) >= neededUnits ? atMs : undefined;
+}

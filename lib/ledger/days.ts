@@ -1,0 +1,57 @@
+import { type Infer, v } from "convex/values";
+
+/** Usage under a plan with included units per day. An entry has one of these, and its budget has their sums. */
+export const dayUsageValidator = v.object({
+  /** The start of a UTC day. */
+  dayMs: v.number(),
+  /** The plan whose billable units `usedUnits` counts. Absent if it counts only included units. */
+  planKey: v.optional(v.string()),
+  /** The usage that daily units paid for, or can pay for after a refund. */
+  usedUnits: v.number(),
+  dailyUnits: v.number(),
+});
+export type DayUsage = Infer<typeof dayUsageValidator>;
+
+interface WithDays {
+  readonly includedUnits?: number;
+  readonly days?: readonly DayUsage[];
+}
+
+const isSameDay = (a: DayUsage, b: DayUsage): boolean => a.dayMs === b.dayMs && a.planKey === b.planKey;
+
+/** One item for each day and plan with usage, in a fixed order. Undefined if there is none. */
+export function sumDays(usage: readonly DayUsage[]): DayUsage[] | undefined {
+  const sums: DayUsage[] = [];
+  for (const each of usage) {
+    const sum = sums.find((other) => isSameDay(other, each));
+    if (sum === undefined) sums.push({ ...each });
+    else {
+      sum.usedUnits += each.usedUnits;
+      sum.dailyUnits += each.dailyUnits;
+    }
+  }
+  const days = sums
+    .filter(({ usedUnits, dailyUnits }) => usedUnits !== 0 || dailyUnits !== 0)
+    .toSorted((a, b) => a.dayMs - b.dayMs || ((a.planKey ?? "") < (b.planKey ?? "") ? -1 : 1));
+  return days.length > 0 ? days : undefined;
+}
+
+/** The daily units that a budget has given on one day, or else in its whole cycle. */
+export function dailyGiven({ days }: WithDays, dayMs?: number): number {
+  return days?.reduce((sum, day) => sum + (day.dayMs === (dayMs ?? day.dayMs) ? day.dailyUnits : 0), 0) ?? 0;
+}
+
+/** The included units that a budget has given from its cycle's allowance, including rolled ones. */
+export function cycleGiven(budget: WithDays): number {
+  return Math.max(0, (budget.includedUnits ?? 0) - dailyGiven(budget));
+}
+
+/**
+ * What the refund of an entry adds to its day. The day's other usage keeps the daily units, and only the rest return. For
+ * example, with 5 a day and entries of 4 and 3 units, refunding the first returns 2.
+ */
+export function refundedDay({ days = [] }: WithDays, entry: DayUsage): DayUsage {
+  const { usedUnits, dailyUnits } = days.find((day) => isSameDay(day, entry)) ?? entry;
+  const keptUnits = Math.min(dailyUnits, Math.max(0, usedUnits - entry.usedUnits));
+  return { ...entry, usedUnits: 0 - entry.usedUnits, dailyUnits: keptUnits - dailyUnits };
+}
