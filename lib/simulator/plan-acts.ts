@@ -15,6 +15,9 @@ export const STRIPE_CUSTOMER = "team";
 /** In two of nine seeds, every plan but "free" has a yearly fee. A plan with customers cannot change that later. */
 export const hasYearlyPlans = ({ seed }: World): boolean => [5, 7].includes(seed % 9);
 
+/** In one of eight seeds, plans can have included units per day. The run starts three minutes before a midnight. */
+const hasDailyUnits = ({ seed }: World): boolean => seed % 8 === 3;
+
 function withYearlyFee(request: PlanRequest): PlanRequest {
   const { amount, perSeat } = request.fee ?? { amount: "900", perSeat: true };
   return { ...request, fee: { amount: String(12 * Number(amount)), perSeat, per: "year" } };
@@ -92,17 +95,18 @@ async function editOrCorrect(world: World, key: string, chance: Chance): Promise
   const stored = [...world.checks.mirror.rows("plans").values()].find((row) => row["key"] === key) as
     | PlanRequest
     | undefined;
-  const request = pickEdit(key, stored, chance);
+  const request = pickEdit(world, key, stored, chance);
   if (stored === undefined || !chance.strikes(MISTAKE_SHARE))
     return void (await sendEdit(world, stored, request));
   // The fee is new, so the mistake is certain to be the plan's latest edit.
   const fee = { amount: String(5_000 + world.checks.history.plans.size), perSeat: false };
-  if (!(await sendEdit(world, stored, { ...pickEdit(key, stored, chance), fee, correctFee: false }))) return;
+  if (!(await sendEdit(world, stored, { ...pickEdit(world, key, stored, chance), fee, correctFee: false })))
+    return;
   await world.server.machine.sleep(chance.below(MISTAKE_MS_MAX));
   await sendEdit(world, stored, { ...request, correctFee: false, correct: true });
 }
 
-function pickEdit(key: string, stored: PlanRequest | undefined, chance: Chance): PlanRequest {
+function pickEdit(world: World, key: string, stored: PlanRequest | undefined, chance: Chance): PlanRequest {
   const byFeature = <Value>(values: readonly Value[]): Record<string, Exclude<Value, undefined>> =>
     Object.fromEntries(
       FEATURES.map((feature) => [feature, chance.pick(values)]).filter(([, value]) => value !== undefined),
@@ -118,6 +122,7 @@ function pickEdit(key: string, stored: PlanRequest | undefined, chance: Chance):
     ...pickAllowances(chance, true),
     fee: chance.pick(FEES),
     includedPerSeat: byFeature([undefined, undefined, 300]),
+    ...(hasDailyUnits(world) && { includedPerDay: byFeature([undefined, 200, 900, 4_000]) }),
     maxOverage: byFeature([undefined, undefined, undefined, undefined, 0, 4_000]),
     prorateIncluded: chance.strikes(0.2),
     rollover: chance.strikes(0.5) ? byFeature([undefined, 1, 2, 2]) : {},

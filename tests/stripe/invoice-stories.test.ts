@@ -14,6 +14,7 @@ import { type Buyer, openStripeShop, PLANS } from "../helpers/stripe-shop.ts";
  */
 
 const [SEEDS, CUSTOMERS, ROUNDS] = [sized(2, 30), 10, 9];
+const [DAILY_PLANS, DAILY_UNITS] = [["team", "max-yearly"], 300];
 const PRICES = [
   "0.02",
   "0.0037",
@@ -43,6 +44,8 @@ async function runStories(seed: number) {
     await ok(operator(`PUT /plans/${key}-yearly`, { ...PLANS[key], fee }));
     await ok(operator(`POST /plans/${key}-yearly/stripe-sync`));
   }
+  for (const key of DAILY_PLANS)
+    await ok(operator(`PATCH /plans/${key}`, { includedPerDay: { tokens: DAILY_UNITS } }));
   const pass = async (ms: number) => {
     await shop.tick(ms);
     const sent = shop
@@ -211,6 +214,17 @@ async function runStories(seed: number) {
       `seed ${seed}: ${id} is ${status}`,
     ).toEqual(fee === undefined || isTrial ? [] : [fee.current_period_end]);
   }
+  // No daily unit is given twice, or rolls over: a day gives at most its units, in all cycles and after all refunds.
+  const givenByDay = new Map<string, number>();
+  for (const { accountId, atMs, day } of await shop.backend.readAll<Doc<"entries">>("entries")) {
+    const name = `${accountId} ${Math.floor(atMs / DAY_MS)}`;
+    givenByDay.set(name, (givenByDay.get(name) ?? 0) + (day?.dailyUnits ?? 0));
+  }
+  expect([Math.min(0, ...givenByDay.values()), Math.max(...givenByDay.values())], `seed ${seed}`).toEqual([
+    0,
+    DAILY_UNITS,
+  ]);
+  expect(await operator("POST /ops/audit"), `seed ${seed}`).toMatchObject({ repaired: 0 });
   const marks = stripe.invoiceItems.flatMap(({ metadata }) => metadata["holdfast_item"] ?? []);
   expect(marks, `seed ${seed}`).toEqual([...new Set(marks)]);
   expect(

@@ -1,7 +1,9 @@
 /** One customer's bill, replayed from its operations by the rules in the docs. It uses none of the product's code. */
+import { DAY_MS } from "../../shared/durations.ts";
 import { Sums } from "../sums.ts";
 import { type Charge, Charges } from "./charges.ts";
 import type { Cycle } from "./cycles.ts";
+import { type Day, dayAt, Days } from "./days.ts";
 import type {
   CapSetting,
   EventRequest,
@@ -17,7 +19,10 @@ import { Rollover } from "./rollover.ts";
 import { capsOf, limitOf, type Line, type Terms, Timeline } from "./terms.ts";
 
 interface Room {
+  /** The cycle's own and rolled units. */
   readonly included: number | undefined;
+  readonly day: Day | undefined;
+  readonly dailyLeft: number;
   readonly limitUnits: number;
   /** 0 unless the terms have rollover. */
   readonly rolledUnits: number;
@@ -59,6 +64,7 @@ export class Bill {
   readonly grants: GrantRequest[] = [];
   /** What each balance has given, by names such as `used tokens 2026-10` and `grant top-up`. */
   readonly spent: Sums = new Sums();
+  readonly days: Days = new Days();
   /** By feature and cycle. */
   private readonly givenWithRollover = new Map<string, number>();
   private readonly revoked = new Set<string>();
@@ -67,7 +73,7 @@ export class Bill {
   private readonly refundable = new Map<string, { charge: Charge; draws: Draw[]; budgetCycle: string }>();
   private readonly rollover = new Rollover(this.timeline, (feature, cycle) => {
     const holds = this.holds.filter((hold) => hold.feature === feature && hold.budgetCycle === cycle);
-    return this.spent.of(`included ${feature} ${cycle}`) + heldIn(holds, null);
+    return this.givenOfCycle(feature, cycle) + heldIn(holds, null);
   });
 
   constructor(stripeFeatures: readonly string[]) {
@@ -92,8 +98,12 @@ export class Bill {
           ...operation,
           terms: timeline.current,
           budgetCycle: timeline.cycleAt(operation.atMs),
-          limitUnits: this.roomOf(operation.feature, timeline.cycles.at(operation.atMs), timeline.current)
-            .limitUnits,
+          limitUnits: this.roomOf(
+            operation.feature,
+            timeline.cycles.at(operation.atMs),
+            timeline.current,
+            operation.atMs,
+          ).limitUnits,
           revoked: new Set(this.revoked),
         });
       case "event":
@@ -103,17 +113,18 @@ export class Bill {
       case "refund": {
         const { charge, draws, budgetCycle } = this.refundable.get(operation.entryId)!;
         this.rollover.protectLater(charge.feature, this.cycleNamed(budgetCycle));
-        this.charges.passOnIncluded(charge, operation.atMs);
+        const dailyUnits = charge.share ? this.days.refund(charge.share) : 0;
+        this.charges.passOnIncluded(charge, dailyUnits, operation.atMs);
         const budget = `${charge.feature} ${budgetCycle}`;
         for (const [name, units] of draws) this.spent.add(name, -units);
         this.spent.add(`included ${budget}`, -charge.includedUnits);
         const givenUnits = this.givenWithRollover.get(budget);
         const rolls = timeline.newest(charge.terms.plan?.key)?.rollover?.[charge.feature] !== undefined;
         if (givenUnits !== undefined) {
-          const leftUnits = givenUnits - (rolls ? charge.includedUnits : 0);
+          const leftUnits = givenUnits - (rolls ? charge.includedUnits - dailyUnits : 0);
           this.givenWithRollover.set(
             budget,
-            Math.max(0, Math.min(leftUnits, this.spent.of(`included ${budget}`))),
+            Math.max(0, Math.min(leftUnits, this.givenOfCycle(charge.feature, budgetCycle))),
           );
         }
         return this.charges.refund(charge, operation.atMs);
@@ -149,13 +160,33 @@ export class Bill {
       .reduce((sum, { freeUnits = 0 }) => sum + freeUnits, 0);
   }
 
-  /** The included units and the limit of a cycle under some terms, with rollover and `maxOverage`. */
+  /** The included units that a cycle has given, apart from daily ones. */
+  givenOfCycle(feature: string, cycle: string): number {
+    return Math.max(0, this.spent.of(`included ${feature} ${cycle}`) - this.days.givenIn(feature, cycle));
+  }
+
+  /** Under a `maxOverage`, the jobs of a cycle that ended on the day keep their room. */
+  private dailyLeft(feature: string, cycle: Cycle, terms: Terms, day: Day | undefined): number {
+    if (day === undefined) return 0;
+    const earlier = this.holds.filter(
+      (hold) =>
+        hold.feature === feature &&
+        hold.budgetCycle < cycle.name &&
+        this.cycleNamed(hold.budgetCycle).endMs > day.number * DAY_MS,
+    );
+    const keptUnits = this.maxOverageOf(feature, terms) < Infinity ? heldIn(earlier, null) : 0;
+    return Math.max(0, day.units - this.days.givenOn(feature, day.number) - keptUnits);
+  }
+
+  /** The included units and the limit of a cycle under some terms, with daily units, rollover and `maxOverage`. */
   roomOf(
     feature: string,
     cycle: Cycle,
     terms: Terms,
-    { bought, rolls }: { bought: number | undefined; rolls?: boolean } = {
+    atMs: number,
+    { bought, rolls, perDay }: { bought: number | undefined; rolls?: boolean; perDay: number | undefined } = {
       bought: this.timeline.included(feature, cycle, terms),
+      perDay: terms.plan?.includedPerDay?.[feature],
     },
   ): Room {
     const { timeline, rollover, spent } = this;
@@ -173,11 +204,18 @@ export class Bill {
       ? Math.min(billable, this.freeUnitsIn(feature, cycle))
       : 0;
     const maxOverage = this.maxOverageOf(feature, terms) + freeUnits;
-    const hasRoom = given < included || billable < maxOverage;
-    const most = hasRoom ? Math.max(given, included) + Math.max(billable, maxOverage) : included + maxOverage;
+    const day = dayAt(Math.max(cycle.startMs, Math.min(atMs, cycle.endMs - 1)), perDay);
+    const dailyLeft = this.dailyLeft(feature, cycle, terms, day);
+    const isSet = bought !== undefined || rolled > 0;
+    const cycleLeft = included - this.givenOfCycle(feature, cycle.name);
+    const all = day ? given + Math.max(0, cycleLeft) + dailyLeft : isSet ? given + cycleLeft : 0;
+    const hasRoom = given < all || billable < maxOverage;
+    const most = hasRoom ? Math.max(given, all) + Math.max(billable, maxOverage) : all + maxOverage;
     const limit = limitOf(terms, feature);
     return {
-      included: bought === undefined && rolled === 0 ? undefined : included,
+      included: isSet || day ? included : undefined,
+      day,
+      dailyLeft,
       limitUnits: Math.min(most, limit && limit + rolled),
       rolledUnits: hasRollover ? rolled : 0,
     };
@@ -188,17 +226,21 @@ export class Bill {
   }
 
   /** A plan change does not make a running job free. */
-  private termsOfJob(admitted: Terms, feature: string, units: number, atMs: number): Terms {
-    const { timeline } = this;
+  private termsOfJob(admitted: HoldWithTerms, feature: string, units: number, atMs: number): Terms {
+    const { timeline, days } = this;
     const now = timeline.now(atMs);
+    const givenToday = days.given.of(`${feature} ${admitted.budgetCycle} ${Math.floor(atMs / DAY_MS)}`);
+    const dailyUnits =
+      days.givenIn(feature, admitted.budgetCycle) +
+      Math.max(0, (now.plan?.includedPerDay?.[feature] ?? 0) - givenToday);
     const maxOverage = this.maxOverageOf(feature, now);
     const most = Math.min(
       limitOf(now, feature),
-      (timeline.included(feature, timeline.cycles.at(atMs), now) ?? 0) + maxOverage,
+      (timeline.included(feature, timeline.cycles.at(atMs), now) ?? 0) + dailyUnits + maxOverage,
     );
     if (priceIn(now.plan, feature) !== undefined || (now.plan?.fee && units <= most)) return now;
     const left = timeline
-      .since(timeline.counterpartOf(admitted))
+      .since(timeline.counterpartOf(admitted.terms))
       .filter(({ plan }, index, all) => plan !== null && plan.key !== all[index + 1]?.plan?.key);
     return (
       left.findLast(({ plan }) => priceIn(plan, feature) !== undefined) ??
@@ -217,10 +259,16 @@ export class Bill {
     const caps = cycleCapsOf(request.isService ? terms : timeline.current, feature);
     const nameOf = (cap: CapSetting): string =>
       windowName(feature, cap.key, timeline.cycleAt(paidAtMs), cap.by && metadata.member);
+    // The customer's own key reaches a day's units until 30 seconds after its end.
+    const perDay = terms.plan?.includedPerDay?.[feature];
+    const hasLapsed = paidAtMs > (Math.floor((datedMs ?? nowMs) / DAY_MS) + 1) * DAY_MS + 30_000;
     this.pay({
       line,
       terms,
-      ...this.roomOf(feature, line.span, terms),
+      ...this.roomOf(feature, line.span, terms, datedMs ?? nowMs, {
+        bought: timeline.included(feature, line.span, terms),
+        perDay: perDay && (hasLapsed ? 0 : perDay),
+      }),
       units,
       nowMs,
       budgetCycle: line.cycle,
@@ -241,7 +289,7 @@ export class Bill {
     const first = holds[0]!;
     const units = Math.min(reportedUnits, heldIn(holds));
     const cycleUnits = this.spent.of(`used ${feature} ${first.budgetCycle}`) + units;
-    const billed = this.termsOfJob(first.terms, feature, cycleUnits, atMs);
+    const billed = this.termsOfJob(first, feature, cycleUnits, atMs);
     const line = { ...timeline.lineOf(timeline.current, feature, atMs), terms: billed };
     const terms = { ...billed, own: timeline.now(atMs).own };
     const { budgetCycle } = first;
@@ -260,7 +308,8 @@ export class Bill {
           : monthlyUnits(billed, feature, terms.own),
       hasEnded ? timeline.included(feature, started) : undefined,
     ].filter((amount) => amount !== undefined);
-    const room = this.roomOf(feature, started, terms, {
+    const room = this.roomOf(feature, started, terms, atMs, {
+      perDay: (isLaterPlan ? timeline.lastOf(started) : billed).plan?.includedPerDay?.[feature],
       bought: amounts.length === 0 ? undefined : Math.max(...amounts),
       rolls: timeline.lastOf(started).plan?.rollover?.[feature] !== undefined,
     });
@@ -315,7 +364,7 @@ export class Bill {
 
   /** Included units pay first, then grants, then the budget. Returns how many units found a payer. */
   private pay(usage: Usage): number {
-    const { line, terms, included, limitUnits, units, planWindows, budgetCycle, recorded } = usage;
+    const { line, terms, included, day, limitUnits, units, planWindows, budgetCycle, recorded } = usage;
     const { feature } = line;
     const budget = `${feature} ${budgetCycle}`;
     const draws: Draw[] = [];
@@ -329,9 +378,12 @@ export class Bill {
         left(`used ${budget}`, limitUnits),
         ...[...planWindows].map(([name, size]) => left(name, size)),
       );
-    const includedLeft = left(`included ${budget}`, included ?? 0);
+    const includedLeft =
+      Math.max(0, (included ?? 0) - this.givenOfCycle(feature, budgetCycle)) + usage.dailyLeft;
     const costsMoney = this.charges.costsMoney(line);
-    const hasIncluded = included !== undefined && monthlyUnits(terms, feature, terms.own) !== undefined;
+    const isListed =
+      (monthlyUnits(terms, feature, terms.own) ?? terms.plan?.includedPerDay?.[feature]) !== undefined;
+    const hasIncluded = included !== undefined && isListed;
     const isLimitFree = !hasIncluded && !costsMoney && limitUnits < Infinity;
     const firstUnits = Math.min(units, roomUnder(limitUnits), isLimitFree ? Infinity : includedLeft);
 
@@ -354,18 +406,31 @@ export class Bill {
     for (const name of [`used ${budget}`, ...planWindows.keys()]) draw(name, budgetUnits);
     // A refund returns the included units that its charge has by then.
     this.spent.add(`included ${budget}`, includedUnits);
+    const dailyUnits = Math.min(includedUnits, usage.dailyLeft);
+    // Only priced usage of the same plan can take over the daily units of a refund.
+    const plan = costsMoney && budgetCycle === line.cycle ? terms.plan?.key : undefined;
+    const share = day && {
+      feature,
+      cycle: budgetCycle,
+      day: day.number,
+      group: `${budget} ${day.number} ${plan ?? ""}`,
+      units: plan === undefined ? includedUnits : budgetUnits,
+    };
+    if (share) this.days.give(share, dailyUnits);
     const givenUnits = this.givenWithRollover.get(budget);
     if (recorded !== null && usage.rolledUnits > 0 && this.spent.of(`included ${budget}`) > 0)
       this.givenWithRollover.set(
         budget,
-        givenUnits === undefined ? this.spent.of(`included ${budget}`) : givenUnits + includedUnits,
+        givenUnits === undefined
+          ? this.givenOfCycle(feature, budgetCycle)
+          : givenUnits + includedUnits - dailyUnits,
       );
     draw(`prepaid ${budget}`, prepaidUnits);
     for (const [name, counted] of usage.countOthers(units - shortUnits)) draw(name, counted);
 
     const parts = { units: budgetUnits - includedUnits, includedUnits, prepaidUnits };
     const charge = this.charges.add(line, parts, recorded?.meterId ?? "", usage.nowMs);
-    Object.assign(charge, { budgetCycle, freeUnits: costsMoney ? 0 : parts.units });
+    Object.assign(charge, { budgetCycle, share, freeUnits: costsMoney ? 0 : parts.units });
     if (recorded !== null) this.refundable.set(recorded.entryId, { charge, draws, budgetCycle });
     return units - shortUnits;
   }

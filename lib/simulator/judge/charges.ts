@@ -1,5 +1,6 @@
 /** What a customer is charged, what its provider has billed of that, and the corrections between the two. */
 import { check } from "../violation.ts";
+import type { DayShare } from "./days.ts";
 import type { Decision } from "./operations.ts";
 import { type Price, priceIn } from "./plans.ts";
 import { type Line, linkOf, type Timeline } from "./terms.ts";
@@ -19,6 +20,7 @@ export interface Charge extends Line, Parts {
   budgetCycle?: string;
   /** Its billable units, if they cost nothing when they were used. */
   freeUnits?: number;
+  share?: DayShare;
   readonly carried: Charge[];
 }
 
@@ -46,8 +48,11 @@ export class Charges {
     return this.isSentToStripe(line) || (priceIn(line.terms.plan, line.feature) ?? 0) !== 0;
   }
 
-  /** Before a refund, gives the included units of a charge to billable usage on the same line of the statement. */
-  passOnIncluded(charge: Charge, nowMs: number): void {
+  /**
+   * Before a refund, gives the included units of a charge to billable usage on the same line of the statement, and first to
+   * that of its day. `dailyUnits` return to the day instead.
+   */
+  passOnIncluded(charge: Charge, dailyUnits: number, nowMs: number): void {
     const priceOf = (each: Charge): Price | null => this.timeline.priceOf(each).price;
     const isOfLine = (each: Charge): boolean =>
       each.meterId === charge.meterId &&
@@ -60,8 +65,10 @@ export class Charges {
       (priceOf(charge) === null ? !this.isSentToStripe(charge) : priceOf(charge) === 0)
     )
       return;
-    for (const other of this.all.filter((each) => each !== charge && isOfLine(each))) {
-      const units = Math.min(charge.includedUnits, other.units);
+    const rankOf = ({ share }: Charge): number => (share && share.group === charge.share?.group ? 0 : 1);
+    const others = this.all.filter((each) => each !== charge && isOfLine(each));
+    for (const other of others.toSorted((one, another) => rankOf(one) - rankOf(another))) {
+      const units = Math.min(charge.includedUnits - dailyUnits, other.units);
       if (units <= 0) continue;
       charge.includedUnits -= units;
       other.includedUnits += units;

@@ -1,5 +1,6 @@
 /** Compares each local customer's bill with what the product's public functions return and with Stripe's totals. */
 import { must } from "../../shared/assert.ts";
+import { DAY_MS } from "../../shared/durations.ts";
 import { groupBy } from "../../shared/group-by.ts";
 import type { Actor, Scene } from "../perform.ts";
 import { OPERATOR_KEY_HASH, SERVICE_KEY_HASH } from "../server.ts";
@@ -58,8 +59,26 @@ export async function checkBills({ world, actors }: Scene): Promise<void> {
       checkStatement(actor, bill, statement);
       checkFees(actor, bill, cycle, statement);
     }
+    checkDays(world, actor, bill);
     await checkBalances(world, actor, bill);
   }
+}
+
+/** The bill gives each day at most its units, and rolls only those of the cycle. */
+function checkDays({ checks }: World, { name, accountId }: Actor, { days }: Bill): void {
+  const actual = new Sums();
+  for (const row of checks.mirror.rows("budgets").values()) {
+    const budget = row as {
+      accountId?: string;
+      feature?: string;
+      cycle?: string;
+      days?: { dayMs: number; dailyUnits: number }[];
+    };
+    if (budget.accountId !== accountId) continue;
+    for (const { dayMs, dailyUnits } of budget.days ?? [])
+      actual.add(`${budget.feature} ${budget.cycle} ${dayMs / DAY_MS}`, dailyUnits);
+  }
+  checkEqual("no daily unit is given twice, or rolls over", name, days.given, actual);
 }
 
 /** The bill so far, and the events at Stripe that it does not explain. */
@@ -176,7 +195,12 @@ async function checkBalances(world: World, { name, externalId }: Actor, bill: Bi
     externalId,
   });
   for (const { feature, cycle, included, limit, caps, ...used } of usage) {
-    const room = bill.roomOf(feature, bill.timeline.cycles.at(world.clock.nowMs()), bill.timeline.current);
+    const room = bill.roomOf(
+      feature,
+      bill.timeline.cycles.at(world.clock.nowMs()),
+      bill.timeline.current,
+      world.clock.nowMs(),
+    );
     expected.add(`allowance of ${feature}`, room.included ?? 0);
     actual.add(`allowance of ${feature}`, included?.units ?? 0);
     expected.add(`limit of ${feature}`, room.limitUnits === Infinity ? 0 : room.limitUnits);
@@ -184,7 +208,10 @@ async function checkBalances(world: World, { name, externalId }: Actor, bill: Bi
     compare(`used ${feature} ${cycle.name}`, used.usedUnits);
     compare(`prepaid ${feature} ${cycle.name}`, used.prepaidUsedUnits);
     compare(`overCap ${feature} ${cycle.name}`, used.overCapUnits);
-    if (included !== null) compare(`included ${feature} ${cycle.name}`, included.usedUnits);
+    if (included !== null) {
+      expected.add(`included ${feature}`, bill.givenOfCycle(feature, cycle.name));
+      actual.add(`included ${feature}`, included.usedUnits);
+    }
     for (const cap of caps.filter(({ per }) => per === "cycle"))
       compare(windowName(feature, cap.key, cycle.name, cap.value), cap.usedUnits);
   }

@@ -29,6 +29,7 @@ export interface PlanRequest extends Allowances {
   readonly prices?: Readonly<Record<string, PriceSetting>>;
   readonly fee: { readonly amount: string; readonly perSeat: boolean; readonly per?: "year" } | null;
   readonly includedPerSeat: Readonly<Record<string, number>>;
+  readonly includedPerDay?: Readonly<Record<string, number>>;
   readonly prorateIncluded?: boolean;
   readonly rollover?: Readonly<Record<string, number>>;
   readonly correct?: boolean;

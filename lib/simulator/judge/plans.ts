@@ -21,7 +21,10 @@ export function nextVersion(before: Plan | undefined, request: PlanRequest): Pla
   const freeSoFar = priced.filter(
     (feature) =>
       !before?.charged.has(feature) &&
-      [before, request].some((each) => each?.included?.[feature] || each?.includedPerSeat[feature]),
+      [before, request].some(
+        (each) =>
+          each?.included?.[feature] || each?.includedPerSeat[feature] || each?.includedPerDay?.[feature],
+      ),
   );
   return {
     ...request,
@@ -54,6 +57,7 @@ export function edited(plan: Plan, edit: Edit): Plan {
     prices: byFeature(({ prices }) => prices),
     included: byFeature(({ included }) => included),
     includedPerSeat: byFeature(({ includedPerSeat }) => includedPerSeat),
+    includedPerDay: byFeature(({ includedPerDay }) => includedPerDay),
     maxOverage: byFeature(({ maxOverage }) => maxOverage),
     rollover: byFeature(({ rollover }) => rollover),
     prorateIncluded: pick(plan.prorateIncluded, before.prorateIncluded, after.prorateIncluded),
