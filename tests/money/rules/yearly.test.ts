@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { termAt } from "../../../lib/pricing/term.ts";
 import { hashApiKey } from "../../../lib/server/auth/api-keys.ts";
 import { SERVER_SECRET } from "../../helpers/backend.ts";
+import { openPriced } from "../../helpers/pricing.ts";
 import { OPERATOR } from "../../helpers/product.ts";
 import { listenToStatements } from "../announcements.ts";
 import {
@@ -365,6 +366,19 @@ test("an anchor on February 29 renews on the last day of each February", () => {
     ["2029-02-28", "2030-02-28", "2031-02-28", "2032-02-29"].map((date) => Date.parse(`${date}T12:00Z`)),
   );
   for (const endMs of ends) expect(termAt(anchorMs, endMs).startMs).toBe(endMs);
+});
+
+test("a scheduled year that is due shows its term before it is written", async () => {
+  const inject = { timesOut: (path: string) => path.endsWith(":applyNextPlan") };
+  const { backend, operator, service } = await openPriced({ limits: tokens(1000) }, {}, { inject });
+  await operator("PUT /plans/year", { name: "Year", ...plans.year });
+  const at = new Date(backend.nowMs() + 1000).toISOString();
+  await service("PUT /customers/acme", { nextPlan: { plan: "year", at } });
+  await backend.advanceMs(2000);
+  expect((await service("GET /customers/acme")).customer).toMatchObject({
+    plan: "year",
+    termEndMs: expect.any(Number),
+  });
 });
 
 test("term_end needs a yearly fee", () =>
