@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { expect, type Page, test } from "@playwright/test";
 import { createCall } from "../../lib/sdk/api.ts";
 import { startTempStack, type TempStack } from "../../scripts/support/temp/stack.ts";
+import { sized } from "../helpers/size.ts";
 import { withChatExample } from "./chat-example.ts";
 import { expectAccessible, scrollWidth } from "./screen-checks.ts";
 import { startJob } from "./stack.ts";
@@ -165,6 +166,45 @@ test("a customer turns on automatic top-up, gets a pack, and stops it", async ({
   await press(page, "Stop automatic top-up");
   await expect(panel).toContainText("Off.");
   expect(await rule()).toMatchObject({ status: "stopped" });
+});
+
+test("a customer buys a year and turns on top-up, and every invoice is right", async ({ page }) => {
+  const [call, externalId, months] = [serviceCall(), "annual", sized(1, 13)];
+  test.setTimeout(90_000 * (months + 1));
+  const customer = async () => (await call("getCustomer", { externalId })).customer;
+  await call("putCustomer", { externalId });
+  await page.goto((await call("createPortalSession", { externalId, allowPurchases: true })).url);
+  await page.getByRole("button", { name: "Yearly", exact: true }).click();
+  await press(page, "Upgrade to Pro yearly");
+  await press(page, "Continue to payment");
+  await expect(page.getByText("Usage is invoiced each month")).toBeVisible();
+  await press(page, "Pay $200.00");
+  await expect(page.getByText("Year ends")).toBeVisible({ timeout: 30_000 });
+  await press(page, "Buy Small pack");
+  await page.getByLabel("Buy this pack again automatically").check();
+  await page.getByLabel("When the balance is below").fill("1m");
+  await page.getByLabel("Maximum packs per month").fill("2");
+  await press(page, "Continue to payment");
+  await press(page, "Pay $10.00");
+  await expect.poll(async () => (await customer()).autoTopUp?.status, { timeout: 30_000 }).toBe("active");
+
+  await enter(page, `/ops/demo?customer=${externalId}`);
+  const totals = new Map<string, string>();
+  // Checkout makes no invoice for the first pack.
+  const expected = ["200.00"];
+  for (let month = 1; month <= months; month += 1) {
+    // The plan includes 4 million and the pack pays for 3, so the rest costs $2. The empty balance buys another pack.
+    await call("recordUsageEvents", { events: [{ key: `m${month}`, customer: externalId, units: 7.5e6 }] });
+    await expect.poll(() => call("getUsage", { customer: externalId })).toMatchObject({ prepaidUnits: 3e6 });
+    await run(page, "Advance one month");
+    await expect(invoicePanel(page)).toContainText("matches");
+    await expect(invoicePanel(page).getByRole("definition")).toHaveText(["$2.00", "$2.00"]);
+    expected.push("10.00", month === 12 ? "202.00" : "2.00");
+    for (const { id, status, total } of (await call("listInvoices", { externalId })).invoices.toReversed())
+      totals.set(id, `${status} ${total}`);
+  }
+  expect([...totals.values()]).toEqual(expected.map((total) => `paid ${total}`));
+  expect(await openReviews()).toEqual(["stripe_payment_disputed"]);
 });
 
 test("jobs, links and the labs work after the clock has moved", async ({ page }) => {
