@@ -386,6 +386,40 @@ describe("a failed payment", () => {
     await s.use(1);
     expect([s.statuses(), await s.reviews()]).toEqual([["paid"], []]);
   });
+
+  test.each<[string, (s: World) => Promise<unknown>, string[]]>([
+    ["a stop", (s) => s.acme.stopTopUp(), []],
+    ["a consent", (s) => s.acme.agree().then(() => s.deliver()), ["paid"]],
+  ])(
+    "the review of %s that Stripe refused ends with its retry, and delays nothing",
+    async (_, act, statuses) => {
+      const s = await open();
+      s.stripe.fault = (_customer, method, path) =>
+        method === "POST" && path.endsWith(s.customer) ? "400" : null;
+      await act(s);
+      await s.tick(0);
+      expect(await s.reviews()).toMatchObject([{ kind: "stripe_top_up_failed" }]);
+      s.stripe.fault = () => null;
+      await s.tick(MINUTE_MS);
+      expect(await s.reviews()).toEqual([]);
+      await s.use(950);
+      expect(s.statuses()).toEqual(statuses);
+    },
+  );
+
+  test.each(["/v1/invoices", "/finalize", "/pay"])(
+    "a lasting server error at %s opens a review, which the next top-up withdraws",
+    async (write) => {
+      const s = await open();
+      s.stripe.fault = (_, method, path) => (method === "POST" && path.endsWith(write) ? "503" : null);
+      await s.use(450);
+      for (let minute = 0; minute < 20; minute++) await s.tick(MINUTE_MS);
+      expect(await s.reviews()).toMatchObject([{ kind: "stripe_top_up_failed" }]);
+      s.stripe.fault = () => null;
+      await s.use(1);
+      expect([s.statuses(), await s.reviews()]).toEqual([["paid"], []]);
+    },
+  );
 });
 
 describe("stopping", () => {

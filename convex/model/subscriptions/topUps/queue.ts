@@ -17,8 +17,10 @@ export const experimental_reuseContext = true;
 const RUNS_MAX = 2;
 /** A run takes no further step near the end of its lease, so it can be far shorter than an action's ten minutes. */
 const LEASE_MS = 2 * MINUTE_MS;
-/** About a quarter of an hour of retries. */
-const FAILURES_BEFORE_REVIEW = 5;
+/** Seven minutes of retries. The next one, eight minutes later, would find that the need has expired. */
+const FAILURES_BEFORE_REVIEW = 4;
+/** It outlasts that next retry, which buys nothing and so must not withdraw the review. */
+const QUIET_MS = 10 * MINUTE_MS;
 
 export const ticketValidator = v.object({
   ruleId: v.id("autoTopUps"),
@@ -121,9 +123,10 @@ async function afterFailure(
   const failures = rule.failures + 1;
   const dueAtMs = nowMs + backoffMs(failures, MINUTE_MS, WAIT_MS_MAX);
   await ctx.scheduler.runAt(dueAtMs, internal.billing.autoTopUpRuns.run, {});
-  if (cause === "refused" || failures >= FAILURES_BEFORE_REVIEW)
-    await setFinding(ctx, kind, { subject, accountId }, { error }, nowMs);
-  // Stripe would refuse the same invoice again, so the retries only tidy up.
-  const rest = cause === "refused" && { need: undefined, quietUntilMs: nowMs + HOUR_MS };
-  return { failures, dueAtMs, ...rest };
+  if (cause !== "refused" && failures < FAILURES_BEFORE_REVIEW) return { failures, dueAtMs };
+  await setFinding(ctx, kind, { subject, accountId }, { error }, nowMs);
+  if (rule.need === undefined) return { failures, dueAtMs };
+  // The purchase is given up, so the retries only tidy up. Stripe would refuse the same invoice again.
+  const quietUntilMs = nowMs + (cause === "refused" ? HOUR_MS : QUIET_MS);
+  return { failures, dueAtMs, need: undefined, quietUntilMs };
 }
