@@ -12,7 +12,7 @@ export const stop = operatorOrServiceMutation({
   args: { externalId: v.string() },
   returns: v.object({ customer: customerValidator }),
   handler: async (ctx, { externalId }) => {
-    await stopOnRequest(ctx, await requireCustomer(ctx, externalId), ctx.actor, Date.now());
+    await stopOnRequest(ctx, await requireCustomer(ctx, externalId), { actor: ctx.actor }, Date.now());
     return { customer: await viewCustomer(ctx, await requireCustomer(ctx, externalId), Date.now()) };
   },
 });

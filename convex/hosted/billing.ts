@@ -27,9 +27,7 @@ export const stopAutoTopUp = serverMutation({
   returns: v.null(),
   handler: async (ctx, { accountId }) => {
     const account = await requireShopper(ctx, accountId);
-    // Each stop calls Stripe, so a link can cause only one.
-    if (account.autoTopUp?.feature !== undefined)
-      await stopOnRequest(ctx, account, "usage page link", Date.now());
+    await stopOnRequest(ctx, account, { actor: "usage page link", isThrottled: true }, Date.now());
     return null;
   },
 });

@@ -608,6 +608,20 @@ describe("the hosted page", () => {
     expect((await page("GET /portal/usage")).autoTopUp).toMatchObject({ status: "active", ...autoTopUp });
   });
 
+  test("its stop holds against a consent whose event is late, and repeating it does not flood Stripe", async () => {
+    const s = await open({ agrees: false });
+    const page = await pageOf(s, { allowBilling: true });
+    await s.acme.agree();
+    const { writes } = s.stripe.counts;
+    for (let count = 0; count < 5; count++) {
+      await s.ok(page("DELETE /portal/auto-top-up"));
+      await s.tick(SECOND_MS);
+    }
+    await s.deliver();
+    await s.use(450);
+    expect([s.statuses(), s.stripe.counts.writes - writes]).toEqual([[], 1]);
+  });
+
   test.each([
     [{}, false],
     [{ allowPurchases: true }, true],

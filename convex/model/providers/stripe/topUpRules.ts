@@ -1,3 +1,4 @@
+import { SECOND_MS } from "../../../../lib/shared/durations";
 import type { AutoTopUp, StopReason } from "../../../../lib/stripe/auto-top-up";
 import { followsStripe } from "../../../../lib/stripe/settings";
 import { monthStartMs } from "../../../../lib/stripe/top-up-invoices";
@@ -10,6 +11,9 @@ import { queueWebhook } from "../../records/webhooks/queue";
 /* Shows, pauses and stops a customer's automatic top-up. Only a consent turns it on (model/subscriptions/topUps/consent.ts). */
 
 type Account = Doc<"accounts">;
+
+/** Each stop calls Stripe. Within this time after one, a link's holder causes no other unless a rule is on again. */
+const THROTTLE_MS = 10 * SECOND_MS;
 
 /** What belongs to one consent, and ends with it. */
 export const NOT_PAUSED = {
@@ -116,13 +120,14 @@ export async function stopRule(
 export async function stopOnRequest(
   ctx: MutationCtx,
   account: Account,
-  actor: string,
+  { actor, isThrottled = false }: { actor: string; isThrottled?: boolean },
   nowMs: number,
 ): Promise<void> {
   // Without Stripe's events no consent can arrive, and the key may be restricted to meters.
   const mayHaveConsent = account.autoTopUp !== undefined || followsStripe(process.env);
   if (account.stripeCustomerId === undefined || !mayHaveConsent) return;
   const rule = await ruleOfLink(ctx, account, account.stripeCustomerId, nowMs);
+  if (isThrottled && rule.stopReason !== undefined && nowMs < rule.decidedAtMs + THROTTLE_MS) return;
   if (account.autoTopUp === undefined) await ctx.db.patch(account._id, { autoTopUp: { ruleId: rule._id } });
   await stopRule(ctx, rule, { reason: "requested", actor }, nowMs);
 }
