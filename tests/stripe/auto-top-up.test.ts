@@ -132,6 +132,21 @@ describe("consent", () => {
     expect([s.stripe.counts.writes, await s.backend.readAll("hostedPurchases")]).toEqual([writes, []]);
   });
 
+  test("of two open sessions, the one that is paid last applies, also after a stop", async () => {
+    const s = await open({ agrees: false });
+    for (const maxPerMonth of [1, 9])
+      await s.ok(s.acme.attach({ pack: "small", autoTopUp: { belowUnits: 100, maxPerMonth } }));
+    const rules = [];
+    for (const { id } of s.stripe.sessions.toReversed()) {
+      s.stripe.complete(id);
+      await s.deliver();
+      rules.push(await s.rule());
+      await s.ok(s.acme.stopTopUp());
+      await s.tick(SECOND_MS);
+    }
+    expect(rules).toMatchObject([9, 1].map((maxPerMonth) => ({ status: "active", maxPerMonth })));
+  });
+
   test("the newest consent applies in any order of events, and does not reset the month's count", async () => {
     const s = await open();
     await s.use(450);
@@ -216,6 +231,19 @@ describe("the trigger", () => {
     for (let count = 1; count < OPEN_GRANTS_MAX; count++)
       await s.ok(s.service(`PUT /customers/acme/grants/g${count}`, { units: 1 }));
     expect([await s.request(900), s.statuses()]).toEqual(["limit_reached", []]);
+  });
+
+  test("nothing is charged while the customer's plan has another currency", async () => {
+    const s = await open();
+    const euro = { name: "Euro", currency: "EUR", fee: { amount: "5" }, limits: { tokens: 0 } };
+    await s.ok(s.operator("PUT /plans/euro", euro));
+    await s.ok(s.acme.put({ plan: "euro" }));
+    await s.use(450);
+    expect([s.statuses(), await s.rule()]).toMatchObject([[], { status: "active" }]);
+    await s.ok(s.acme.put({ plan: "free" }));
+    await s.tick(10 * MINUTE_MS);
+    await s.use(1);
+    expect(s.statuses()).toEqual(["paid"]);
   });
 
   test("the gate responds while Stripe hangs, and concurrent usage buys one pack", async () => {
