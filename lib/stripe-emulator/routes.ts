@@ -188,7 +188,7 @@ const ROUTES: Readonly<Record<string, Handler<unknown>>> = {
 
   "POST checkout/sessions": route(sessionParams, createSession),
   "GET checkout/sessions": route(
-    optional({ ...paging, customer: text, status: text, payment_intent: text }),
+    optional({ ...paging, created, customer: text, status: text, payment_intent: text }),
     ({ sessions }, params) =>
       page(
         sessions
@@ -196,7 +196,8 @@ const ROUTES: Readonly<Record<string, Handler<unknown>>> = {
             (each) =>
               matches(each.customer, params.customer) &&
               matches(each.status, params.status) &&
-              matches(each.payment_intent?.id, params.payment_intent),
+              matches(each.payment_intent?.id, params.payment_intent) &&
+              each.created >= (params.created?.gte ?? 0),
           )
           .toReversed(),
         params,
