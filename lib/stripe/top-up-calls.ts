@@ -1,5 +1,5 @@
 import type { Stripe } from "stripe";
-import { SECOND_MS } from "../shared/durations.ts";
+import { DAY_MS, SECOND_MS } from "../shared/durations.ts";
 import { toMinor } from "./amounts.ts";
 import { CONSENT_MARK, DECISION_MARK, type PurchaseRead } from "./auto-top-up.ts";
 import { checked, dataOf, isMissing } from "./client.ts";
@@ -50,6 +50,21 @@ export async function shareDecision(
     if (isMissing(thrown, "customer")) return "missing";
     throw thrown;
   }
+}
+
+/** The paid Checkout Sessions that could have a later consent than `decidedAtMs`. A session is open for at most a day. */
+export async function listConsentIds(
+  stripe: Stripe,
+  { customer, accountId }: { customer: string; accountId: string },
+  decidedAtMs: number,
+): Promise<string[]> {
+  const created = { gte: Math.max(0, Math.floor((decidedAtMs - 2 * DAY_MS) / SECOND_MS)) };
+  const sessions = await readAll((page) =>
+    stripe.checkout.sessions.list({ customer, status: "complete", created, ...page }),
+  );
+  return sessions
+    .filter(({ metadata }) => metadata?.["holdfast_opened_at"] && termsIn(metadata)?.accountId === accountId)
+    .map(({ id }) => id);
 }
 
 export async function listTopUps(

@@ -147,6 +147,18 @@ describe("consent", () => {
     expect(rules).toMatchObject([9, 1].map((maxPerMonth) => ({ status: "active", maxPerMonth })));
   });
 
+  test("new terms apply from their payment, even if its event is lost", async () => {
+    const s = await open();
+    await s.use(450);
+    await s.acme.agree(100, 1);
+    await s.use(500);
+    expect([s.statuses(), await s.balance(), await s.rule()]).toMatchObject([
+      ["paid"],
+      550,
+      { maxPerMonth: 1 },
+    ]);
+  });
+
   test("the newest consent applies in any order of events, and does not reset the month's count", async () => {
     const s = await open();
     await s.use(450);

@@ -22,7 +22,7 @@ interface Story {
   buyer: Buyer;
   /** The Stripe customer. */
   customer: string;
-  /** By session, the consents that no stop has ended. */
+  /** By session, the newest consent, unless a stop has ended it. */
   consents: Map<string, { maxPerMonth: number; cents: number; units: number; card?: string }>;
 }
 
@@ -113,6 +113,7 @@ async function runStories(seed: number) {
     const maxPerMonth = pick([1, 2, 4]);
     const session = await buyer.agree(pick([50, 400]), maxPerMonth);
     const card = stripe.sessions.at(-1)!.payment_intent!.payment_method;
+    consents.clear();
     consents.set(session, { maxPerMonth, cents: Number(pack.amount) * 100, units: pack.units, card });
   }
   const latest = ({ customer }: Story, status: string) =>

@@ -5,6 +5,7 @@ import {
   discardDraft,
   draftTopUp,
   finalizeTopUp,
+  listConsentIds,
   listTopUps,
   payTopUp,
   shareDecision,
@@ -45,7 +46,9 @@ async function takeSteps(ctx: ActionCtx, stripe: Stripe, claim: Claim): Promise<
   const decidedAtMs = await shareDecision(stripe, customer, ticket.decidedAtMs);
   if (decidedAtMs === "deleted") return { kind: "deleted" };
   if (decidedAtMs === "missing") return { kind: "missing", error: `Stripe has no customer ${customer}` };
-  let seen: Seen = { decidedAtMs, invoices: await listTopUps(stripe, claim), appliedIds: [] };
+  const invoices = await listTopUps(stripe, claim);
+  const consentIds = await listConsentIds(stripe, claim, ticket.decidedAtMs);
+  let seen: Seen = { decidedAtMs, invoices, consentIds, appliedIds: [] };
   for (let count = 0; count < STEPS_MAX; count += 1) {
     const step: Step = await ctx.runMutation(internal.model.subscriptions.topUps.steps.next, {
       ticket,

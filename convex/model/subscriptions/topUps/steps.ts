@@ -54,7 +54,9 @@ const seenValidator = v.object({
   /** The time of the last consent or stop, as Stripe has it. */
   decidedAtMs: v.number(),
   invoices: v.array(topUpInvoiceValidator),
-  /** The paid invoices that this run has applied. */
+  /** Paid sessions. One whose event is late or lost replaces the terms before anything is bought. */
+  consentIds: v.array(v.string()),
+  /** The paid invoices and sessions that this run has applied. */
   appliedIds: v.array(v.string()),
   /** The draft that this run has created and checked. No other is ever finalized. */
   draftId: v.optional(v.string()),
@@ -68,14 +70,15 @@ export const next = internalMutation({
     const [stored, nowMs] = [await ctx.db.get(ticket.ruleId), Date.now()];
     const isCurrent = stored?.number === ticket.number && stored.decidedAtMs === ticket.decidedAtMs;
     if (!isCurrent || nowMs + STEP_MS > (stored.leasedUntilMs ?? 0)) return { kind: "interrupted" };
-    const { invoices, appliedIds, draftId } = seen;
-    for (const { id, status } of invoices) {
-      if (status !== "paid" || (await findGrant(ctx, stored.accountId, id)) !== null) continue;
+    const { invoices, consentIds, appliedIds, draftId } = seen;
+    const paidIds = invoices.flatMap(({ id, status }) => (status === "paid" ? id : []));
+    for (const id of [...consentIds, ...paidIds]) {
+      if ((await findGrant(ctx, stored.accountId, id)) !== null) continue;
       if (!appliedIds.includes(id)) return { kind: "grant", id };
       // A deleted customer gets a review instead of a grant.
       assert(
         stored.stopReason !== undefined || stored.consent === undefined,
-        `the paid top-up ${id} has no grant`,
+        `the paid pack ${id} has no grant`,
       );
     }
 
@@ -115,14 +118,9 @@ async function followInvoices(
   const rule = await followPack(ctx, { ...stored, ...counts }, nowMs);
   const { consent } = rule;
   if (consent === undefined || rule.stopReason !== undefined) return rule;
-  // A restore has lost a stop or a newer consent. If it is a consent, its event can still turn the rule on again.
+  // Every newer consent has been applied, so a restore has lost a stop.
   if (decidedAtMs > rule.decidedAtMs)
-    return await stopRule(
-      ctx,
-      rule,
-      { reason: "requested", actor: ACTOR, decidedAtMs: decidedAtMs - 1 },
-      nowMs,
-    );
+    return await stopRule(ctx, rule, { reason: "requested", actor: ACTOR, decidedAtMs }, nowMs);
   const own = invoices.filter(({ consentId }) => consentId === consent.sessionId);
   // Another invoice would retry the card that failed.
   if (own.some(({ status }) => status === "void"))
