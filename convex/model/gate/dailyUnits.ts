@@ -80,8 +80,10 @@ export async function limitResetOf(
   if (maxOverageUnits === undefined) return undefined;
   const atMs = dayOf(terms) + DAY_MS;
   const { budgetCycle: cycle, includedUnits, dailyUnits = 0 } = terms;
-  if (atMs >= cycle.endMs)
-    return (includedUnits ?? 0) + maxOverageUnits === 0 && dailyUnits >= neededUnits ? atMs : undefined;
+  if (atMs >= cycle.endMs) {
+    const addedUnits = dailyUnits - (await readDay(state, terms)).leftUnits;
+    return (includedUnits ?? 0) + maxOverageUnits === 0 && addedUnits >= neededUnits ? atMs : undefined;
+  }
   const { usedUnits } = await state.budget(feature);
   const roomUnder = async (each: Terms): Promise<number> =>
     Math.max(0, (lastKnownUnits(await state.limitUnder(each)) ?? 0) - usedUnits);

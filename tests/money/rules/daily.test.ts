@@ -161,6 +161,16 @@ const STORIES: Story[] = [
       usage({ limitResetsAtMs: msOfDay(1) }),
     ],
   ],
+  [
+    "on a cycle's last day, a refusal does not name midnight if the request never fits",
+    on("capped"),
+    [day(29.5), use(3), refusal(5, msOfDay(30)), refusal(6, undefined)],
+  ],
+  [
+    "a refusal does not name midnight if a new cycle renews the limit sooner",
+    { plan: "capped", cycleAnchor: "2026-10-05T12:00:00Z", limits: tokens(5) },
+    [use(5), day(4.2), refusal(1, undefined), day(4.6), free(5)],
+  ],
 
   [
     "the service's backdated event uses its own day",
@@ -189,6 +199,11 @@ const STORIES: Story[] = [
     [day(1, -10), hold(5), free(0), day(1, 10), free(0), settle(4), today(5, 4)],
   ],
   [
+    "a repeated settlement takes nothing from the next day",
+    on("capped"),
+    [day(1, -10), hold(5), settle(5), day(1, 10), settle(5), today(5, 0), free(5)],
+  ],
+  [
     "a job that outlasts its cycle uses that cycle's last day",
     on("paid"),
     [day(30, -10), use(4), hold(9), day(30, 10), settle(9), today(10, 0), total("3.00", "2026-12")],
@@ -214,6 +229,18 @@ const STORIES: Story[] = [
     "a refund on the same day returns the daily units",
     on("credits"),
     [use(45), refund(0), free(105), today(5, 0)],
+  ],
+  [
+    "a repeated refund returns the daily units once",
+    on("capped"),
+    [
+      use(5),
+      refund(0),
+      use(5),
+      async ({ own, events }) =>
+        expect(await own("POST /usage/refunds", { eventKey: events[0] })).toMatchObject({ replayed: true }),
+      today(5, 5),
+    ],
   ],
   [
     "the day's other usage keeps the daily units of a refund",
