@@ -39,7 +39,7 @@ export function limitWords(
   const detail = `${formatUnits(usedUnits)} used and ${formatUnits(heldUnits)} held of ${formatAmount(limitUnits, feature)}.`;
   const reset = formatTime(usage.limitResetsAtMs ?? cycle.endMs);
 
-  if (limitUnits === 0) {
+  if (limitUnits === 0 && usage.limitResetsAtMs === undefined) {
     const title = `Your plan does not include ${feature}`;
     return {
       tone: "bad",
@@ -50,7 +50,7 @@ export function limitWords(
     };
   }
   if (usedUnits >= limitUnits) {
-    const title = `Limit reached (${usedPercent(usedUnits, limitUnits)})`;
+    const title = `Limit reached (${limitUnits === 0 ? "100%" : usedPercent(usedUnits, limitUnits)})`;
     const next = `You can start jobs again on ${reset}${offersPlans ? ", or upgrade your plan now" : ""}.`;
     return { tone: "bad", title, detail, next, offersPlans };
   }

@@ -13,7 +13,7 @@ export function quotaWords(usage: Usage, formatTime: FormatTime, offersPlans: bo
   const ofPayers =
     usage.grants.length > 0
       ? prepaidWords(usage, formatTime)
-      : usage.limit?.limitUnits === 0 && usage.prepaidUsedUnits > 0
+      : usage.limit?.limitUnits === 0 && usage.prepaidUsedUnits > 0 && usage.limitResetsAtMs === undefined
         ? usedUpWords(usage, offersPlans)
         : limitWords(usage, formatTime, offersPlans);
   const alerts = [ofPayers, ...capWords(usage, formatTime)].filter((words) => words !== null);

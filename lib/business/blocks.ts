@@ -45,7 +45,7 @@ export function blockOf(state: FeatureState): FeatureBlock | null {
     .map((cap) => ({ reason: "cap", cap, untilMs: cap.units === 0 ? null : cap.resetsAtMs }));
   if (state.isExhausted ?? (limitUnits !== null && state.usedUnits >= limitUnits && !hasPrepaid))
     blocks.unshift(
-      limitUnits === 0
+      limitUnits === 0 && state.limitResetsAtMs === undefined
         ? { reason: "no_allowance", untilMs: null }
         : {
             reason: "limit",

@@ -137,7 +137,8 @@ function capText(
 
 function prepaidText(numbers: QuotaNumbers, formatTime: (instantMs: number) => string): RefusalText {
   const { requestedUnits, freeUnits, prepaidUnits = 0, limitUnits, nextCycleStartMs, resetsAtMs } = numbers;
-  const fitsAfterReset = limitUnits > 0 && requestedUnits <= limitUnits + prepaidUnits;
+  const fitsAfterReset =
+    resetsAtMs !== undefined || (limitUnits > 0 && requestedUnits <= limitUnits + prepaidUnits);
   const reset = fitsAfterReset
     ? `, or wait for the reset on ${formatTime(resetsAtMs ?? nextCycleStartMs)}`
     : "";
@@ -159,7 +160,9 @@ function limitReachedText(
     `You requested ${count(requestedUnits)}; ${count(freeUnits)} of ${count(limitUnits)} ` +
     `are available (${count(usedUnits)} used, ${count(heldUnits)} held).`;
   const hasLarger = limitUnits < largestUnits;
-  if (limitUnits === 0) {
+  // With daily units, the limit can be below the request, or 0, until midnight.
+  const fitsTomorrow = numbers.resetsAtMs !== undefined;
+  if (limitUnits === 0 && !fitsTomorrow) {
     const next = hasLarger ? "Choose a larger plan." : `No other plan includes ${feature}.`;
     return { title: `The plan has no ${feature}`, detail, next };
   }
@@ -187,7 +190,7 @@ function limitReachedText(
     return { title, detail, next };
   }
   // No reset would ever make room for it.
-  if (requestedUnits > limitUnits) {
+  if (requestedUnits > limitUnits && !fitsTomorrow) {
     const isUsedUp = leftUnits <= 0;
     const smaller = isUsedUp ? `Request at most ${count(limitUnits)} after the reset on ${reset}` : less;
     return {

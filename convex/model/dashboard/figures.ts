@@ -47,14 +47,16 @@ export async function readStanding(state: GateState): Promise<Standing> {
   const balances: FeatureBalance[] = [];
   const endsMs: (number | null)[] = [];
   for (const feature of await gatedFeatures(ctx)) {
-    const { usedUnits, prepaidUsedUnits, grants, caps, isExhausted, limitResetsAtMs } = await withExhaustion(
-      state,
-      await featureUsage(state, feature),
-    );
+    const usage = await withExhaustion(state, await featureUsage(state, feature));
+    const { usedUnits, prepaidUsedUnits, grants, caps, isExhausted, limitResetsAtMs } = usage;
+    const limitUnits = lastKnownLimit(await state.limitRow(feature));
+    // A cycle that starts after its first day's units are spent has a limit of 0, which would read as no plan.
+    const spentUnits =
+      limitUnits === 0 && limitResetsAtMs !== undefined ? usage.included?.today?.units : undefined;
     balances.push({
       feature,
-      limitUnits: lastKnownLimit(await state.limitRow(feature)),
-      usedUnits,
+      limitUnits: spentUnits ?? limitUnits,
+      usedUnits: usedUnits + (spentUnits ?? 0),
       prepaidUsedUnits,
       isExhausted,
       prepaidLeftUnits: sumUnits(grants.map((grant) => ({ units: grant.units - grant.usedUnits }))),

@@ -1,5 +1,8 @@
 import { expect, test } from "vitest";
+import { quotaWords } from "../../../app/app/quota-words.ts";
 import type { Doc } from "../../../convex/_generated/dataModel";
+import { blockOf } from "../../../lib/business/blocks.ts";
+import { refusalText } from "../../../lib/gate/refusal-text.ts";
 import { screensOf } from "../../helpers/business.ts";
 import { openStripeShop, PLANS as SOLD } from "../../helpers/stripe-shop.ts";
 import {
@@ -424,6 +427,25 @@ test("daily units are refused on a customer, a quantity and clicks, and nothing 
     refused(/includedPerDay.*plan/),
   );
   expect(await read()).toEqual(before);
+});
+
+test("a cycle that starts on a used-up day is at its limit until midnight, and not without an allowance", async () => {
+  const story = await openStory({ plan: "capped", cycleAnchor: "2026-10-05T12:00:00Z" }, PLANS);
+  const { shop, own, accountId } = story;
+  for (const step of [day(4.2), use(5), day(4.6)]) await step(story);
+  const midnight = expect.stringContaining(String(msOfDay(5)));
+  const current = await own("GET /usage");
+  expect(blockOf(current)).toMatchObject({ reason: "limit", untilMs: msOfDay(5) });
+  for (const prepaidUsedUnits of [0, 7])
+    expect(quotaWords({ ...current, prepaidUsedUnits, running: [] }, String, true)).toMatchObject({
+      next: midnight,
+    });
+  const { refusal: refused } = await shop.event(5, { enforce: true }, own);
+  for (const prepaidUnits of [undefined, 0])
+    expect(refusalText({ ...refused, prepaidUnits }, String)).toMatchObject({ next: midnight });
+  expect(await screensOf(shop.backend()).query("screensCustomers:standing", { accountId })).toMatchObject({
+    status: "at_limit",
+  });
 });
 
 test("rows have days only under a plan with daily units", async () => {
