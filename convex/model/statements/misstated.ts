@@ -8,10 +8,12 @@ import { ownValue } from "../../../lib/shared/own-value";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { replacedChangeValidator } from "../catalog/latestEdit";
+import { readDay } from "../gate/dailyUnits";
 import { rolledUnitsOf } from "../gate/rollover";
 import { GateState } from "../gate/state";
 import { allowanceIn } from "../terms/allowance";
 import { termsTimeline } from "../terms/history";
+import { termsAt } from "../terms/terms";
 import { readBilledStatement, type Statement } from "./statement";
 
 /** A correction leaves closed statements as they are. This finds those that it would have changed. */
@@ -113,14 +115,15 @@ async function gaveWrongIncluded(
   { cycle, lines }: Statement,
   planKey: string | undefined,
 ): Promise<boolean> {
-  for (const { feature, plan, amount, includedUnits } of lines) {
+  for (const line of lines) {
+    const { feature, plan, amount, includedUnits } = line;
     if (plan !== (planKey ?? plan)) continue;
     const allowedUnits =
       ((await allowanceIn(state, cycle, feature)) ?? 0) + (await rolledUnitsOf(state, feature, cycle));
     const givenUnits = cycleGiven(await state.budget(feature, cycle.name));
     if (givenUnits > allowedUnits ? includedUnits > 0 : givenUnits < allowedUnits && Number(amount) > 0)
       return true;
-    if (await gaveWrongDaily(state, cycle, feature)) return true;
+    if (await gaveWrongDaily(state, cycle, line)) return true;
   }
   return false;
 }
@@ -129,19 +132,26 @@ async function gaveWrongIncluded(
 async function gaveWrongDaily(
   state: GateState,
   cycle: Statement["cycle"],
-  feature: string,
+  { feature, plan, units, includedUnits, amount }: Statement["lines"][number],
 ): Promise<boolean> {
   const timeline = await termsTimeline(state, cycle);
   const amounts = timeline.map(({ terms }) => ownValue(terms?.includedPerDay, feature) ?? 0);
   const budget = await state.budget(feature, cycle.name);
+  const { days = [] } = budget;
   // Usage under terms without daily units is not listed by day.
-  if (budget.days === undefined) return budget.usedUnits > 0 && amounts.some((units) => units > 0);
-  return budget.days.some(({ dayMs, usedUnits }) => {
+  const listedUnits = days.reduce((all, day) => all + (day.planKey === plan ? day.usedUnits : 0), 0);
+  const hasDaily = timeline.some(({ planKey }, index) => planKey === plan && amounts[index] !== 0);
+  if (hasDaily && Number(amount) > 0 && units + includedUnits > listedUnits) return true;
+  const terms = { ...(await termsAt(state, feature)), budgetCycle: cycle };
+  for (const { dayMs, usedUnits } of days) {
     const ofDay = amounts.filter(
       (_, index) =>
         (timeline[index]?.fromMs ?? 0) < dayMs + DAY_MS && (timeline[index + 1]?.fromMs ?? Infinity) > dayMs,
     );
-    const givenUnits = dailyGiven(budget, dayMs);
-    return givenUnits > Math.max(...ofDay) || givenUnits < Math.min(usedUnits, ...ofDay);
-  });
+    if (dailyGiven(budget, dayMs) > Math.max(...ofDay)) return true;
+    // Another cycle can have had the units of a day that they share.
+    const { givenUnits } = await readDay(state, { ...terms, atMs: dayMs });
+    if (givenUnits < Math.min(usedUnits, ...ofDay)) return true;
+  }
+  return false;
 }

@@ -387,6 +387,36 @@ const STORIES: Story[] = [
     ],
   ],
   [
+    "a correction lists a closed cycle that lost its daily units after their first use",
+    on("paid"),
+    [
+      use(10),
+      day(1),
+      edit("paid", { includedPerDay: null }),
+      use(10),
+      day(31),
+      edit(
+        "paid",
+        { ...perDay(10), ...REPLACE },
+        { correction: { statements: [{ hasWrongIncluded: true }] } },
+      ),
+    ],
+  ],
+  [
+    "a correction does not list two cycles that shared a day's units",
+    { plan: "paid", cycleAnchor: "2026-10-05T12:00:00Z" },
+    [
+      day(1),
+      edit("paid", { rollover: tokens(1) }),
+      day(4.2),
+      use(10),
+      day(4.6),
+      use(4),
+      day(36),
+      edit("paid", { rollover: null, ...REPLACE }, { correction: { statements: [] } }),
+    ],
+  ],
+  [
     "usage before a first price stays free",
     on("later"),
     [use(30), edit("later", { currency: "USD", prices: tokens("1") }), use(2), total("2.00")],
