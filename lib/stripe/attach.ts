@@ -31,6 +31,8 @@ export interface Chooser extends Shopper {
   readonly obstacle: Obstacle | null;
   /** Those of `dormantIds` that are paused, and not unpaid. */
   readonly pausedIds: readonly string[];
+  /** An increase was declined, and would still apply if its invoice were paid. */
+  readonly hasUnpaidChange?: boolean;
 }
 
 export type Step =
@@ -77,7 +79,7 @@ export function stepToPlan(chooser: Chooser, plan: Plan, seats: number, allowsTr
   const endsPaused =
     plan.isDefault && isFreePlan(plan) && subscription === undefined && chooser.pausedIds.length > 0;
   if (relation === "current" && endsPaused) return { kind: "assign" };
-  if (relation === "current") return { kind: isScheduled ? "change" : "none" };
+  if (relation === "current") return { kind: isScheduled || chooser.hasUnpaidChange ? "change" : "none" };
   if (obstacle === "not_for_sale") return refuse(obstacle);
   // A paid plan without a subscription is invoiced elsewhere.
   if (

@@ -147,6 +147,15 @@ test("a declined upgrade can be tried again with another card", async () => {
   expect(stripe.invoices.map(({ status }) => status)).toEqual(["paid", "void", "paid"]);
 });
 
+test("the current plan withdraws a declined upgrade", async () => {
+  const { acme, stripe } = await open("pro");
+  stripe.declining.add((await acme.get()).stripeCustomerId);
+  await acme.attach({ plan: "max" });
+  expect(await acme.attach({ plan: "pro" })).toMatchObject({ outcome: "changed" });
+  expect(stripe.invoices.map(({ status }) => status)).toEqual(["paid", "void"]);
+  expect(await acme.attach({ plan: "pro" })).toMatchObject({ outcome: "unchanged" });
+});
+
 test("more seats are charged now, and fewer wait for the renewal", async () => {
   const { acme, stripe, service } = await open("team");
   expect((await service("GET /offers?externalId=acme&plans=team&seats=4")).plans).toMatchObject([

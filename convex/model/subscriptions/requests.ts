@@ -58,6 +58,7 @@ const buyerValidator = v.object({
   settings: checkoutSettingsValidator,
   dormantIds: v.array(v.string()),
   pausedIds: v.array(v.string()),
+  hasUnpaidChange: v.optional(v.boolean()),
   subscriber: v.optional(subscriberPricesValidator),
   isIntervalChanging: v.optional(v.boolean()),
   displacedMove: v.optional(displacedMoveValidator),
@@ -71,17 +72,18 @@ const buyerValidator = v.object({
 });
 export type Buyer = Infer<typeof buyerValidator>;
 
-/** The customer's unpaid and paused subscriptions, as last read. */
+/** The customer's unpaid and paused subscriptions and changes, as last read. */
 async function dormantIdsOf(
   ctx: QueryCtx,
-  { stripeCustomerId }: Doc<"accounts">,
+  { stripeCustomerId, stripeSubscription }: Doc<"accounts">,
   plans: readonly LocalPlan[],
-): Promise<Pick<Buyer, "dormantIds" | "pausedIds">> {
+): Promise<Pick<Buyer, "dormantIds" | "pausedIds" | "hasUnpaidChange">> {
   const known = stripeCustomerId === undefined ? null : await findReads(ctx, stripeCustomerId);
   const dormant = dormantIn(known?.subscriptions ?? [], plans);
   return {
     dormantIds: dormant.map(({ id }) => id),
     pausedIds: dormant.filter(({ status }) => status === "paused").map(({ id }) => id),
+    hasUnpaidChange: known?.subscriptions?.find(({ id }) => id === stripeSubscription?.id)?.hasPendingUpdate,
   };
 }
 
@@ -101,7 +103,14 @@ export async function readShopper(
 ): Promise<
   Pick<
     Buyer,
-    "customer" | "currentPlan" | "isIntervalChanging" | "subscriber" | "dormantIds" | "pausedIds" | "obstacle"
+    | "customer"
+    | "currentPlan"
+    | "isIntervalChanging"
+    | "subscriber"
+    | "dormantIds"
+    | "pausedIds"
+    | "hasUnpaidChange"
+    | "obstacle"
   >
 > {
   const customer = await viewCustomer(ctx, state.account, state.nowMs);
