@@ -2,7 +2,7 @@ import { v } from "convex/values";
 import { packError } from "../../lib/stripe/limits";
 import { packValidator } from "../../lib/stripe/purchases";
 import { operatorMutation, operatorOrServiceQuery } from "../lib/functions";
-import { deletePack, listPacks, packArgs, savePack } from "../model/catalog/packs";
+import { deletePack, listPacks, packArgs, savePack, topUpWarning } from "../model/catalog/packs";
 
 export const experimental_reuseContext = true;
 
@@ -14,8 +14,14 @@ export const put = operatorMutation({
   }),
   handler: async (ctx, change) => {
     const pack = await savePack(ctx, change, ctx.actor, Date.now());
-    const message = packError(pack);
-    return { pack, warnings: message === null ? [] : [{ code: "stripe_amount_invalid", message }] };
+    const messages = {
+      stripe_amount_invalid: packError(pack),
+      top_ups_paused: await topUpWarning(ctx, pack),
+    };
+    const warnings = Object.entries(messages).flatMap(([code, message]) =>
+      message ? { code, message } : [],
+    );
+    return { pack, warnings };
   },
 });
 

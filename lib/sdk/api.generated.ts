@@ -4879,7 +4879,7 @@ export interface Operations {
          */
         correctsFee?: true;
         /**
-         * Present for a pack that Stripe cannot sell
+         * Present for a pack that Stripe cannot sell, or whose edit pauses automatic top-ups
          */
         warning?: string;
         fields: {
@@ -5447,7 +5447,7 @@ export interface Operations {
         expiresAfterDays?: number;
       };
       /**
-       * `stripe_amount_invalid`: it costs less than Stripe's minimum payment, so it cannot be sold
+       * `stripe_amount_invalid`: it costs less than Stripe's minimum payment, so it cannot be sold. `top_ups_paused`: customers agreed to automatic top-ups on its earlier terms
        */
       warnings: {
         code: string;

@@ -795,3 +795,15 @@ describe("faults", () => {
     expect([payments, await s.rule()]).toMatchObject([[], rule]);
   });
 });
+
+test("an edit of a pack warns if it pauses top-ups", async () => {
+  const { operator } = await open();
+  const raised = { ...SMALL, amount: "12" };
+  expect(await operator("PUT /packs/small", { ...SMALL, name: "Refill" })).toMatchObject({ warnings: [] });
+  expect(await operator("PUT /price-list", { packs: { small: raised }, dryRun: true })).toMatchObject({
+    changes: [{ warning: expect.stringContaining("pause") }],
+  });
+  expect(await operator("PUT /packs/small", raised)).toMatchObject({
+    warnings: [{ code: "top_ups_paused" }],
+  });
+});

@@ -9,6 +9,7 @@ import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import { formatAmount } from "../../../lib/shared/unit-text";
+import { isAgreedPack } from "../../../lib/stripe/auto-top-up";
 import { recordAct } from "../records/auditLog";
 import { checkKeyAndName, requireFeature } from "./features";
 import { withdrawFromSale } from "./hostedPage";
@@ -19,6 +20,7 @@ type Reader = Pick<QueryCtx, "db">;
 
 const PACKS_MAX = 200;
 const DAYS_MAX = 3650;
+const RULES_READ_MAX = 100;
 
 export const packArgs = {
   ...packValidator.fields,
@@ -49,6 +51,22 @@ async function checkTopUps(ctx: MutationCtx, key: string): Promise<void> {
   const rules = ctx.db.query("autoTopUps").withIndex("by_pack", (q) => q.eq("consent.pack.key", key));
   if ((await rules.first()) !== null)
     await ctx.scheduler.runAfter(0, internal.billing.autoTopUps.checkPack, { key });
+}
+
+/** Call it after saving a pack. Undefined unless that is about to pause a customer's automatic top-ups. */
+export async function topUpWarning(ctx: Reader, pack: Pack): Promise<string | undefined> {
+  const rules = await ctx.db
+    .query("autoTopUps")
+    .withIndex("by_pack", (q) => q.eq("consent.pack.key", pack.key))
+    .order("desc")
+    .take(RULES_READ_MAX);
+  const pauses = rules.some(
+    ({ consent, stopReason, packChangedAtMs }) =>
+      consent && !stopReason && packChangedAtMs === undefined && !isAgreedPack(consent.pack, pack),
+  );
+  return pauses
+    ? "Customers agreed to automatic top-ups on this pack's earlier terms, so theirs pause now, and stop after seven days. To keep them, restore the terms and add a new pack"
+    : undefined;
 }
 
 /** Throws `invalid` with the known keys. */

@@ -10,7 +10,7 @@ import { rollBack, rolledBack } from "../../lib/dryRun";
 import { refuse } from "../../lib/functions";
 import { lastRowBefore, planSubject } from "../catalog/history";
 import { allModels, saveModel, viewModel } from "../catalog/models";
-import { listPacks, packArgs, savePack } from "../catalog/packs";
+import { listPacks, packArgs, savePack, topUpWarning } from "../catalog/packs";
 import { CUSTOMERS_READ_MAX, CYCLE_MS_MAX } from "../catalog/pendingEdits";
 import { previewEdit } from "../catalog/planPreview";
 import { findLocalPlan, listPlans, type LocalPlan, planArgs, planValidator } from "../catalog/plans";
@@ -50,7 +50,7 @@ export const pushedValidator = v.object({
       kept: v.optional(keptPricesValidator),
     }),
   ),
-  packs: v.array(edit(packValidator)),
+  packs: v.array(edit(packValidator).extend({ warning: v.optional(v.string()) })),
   unlisted: v.object({ features: keys, models: keys, plans: keys, packs: keys }),
 });
 export type Pushed = Infer<typeof pushedValidator>;
@@ -107,7 +107,9 @@ export async function pushPriceList(
   }
   for (const change of list.packs ?? []) {
     const after = await saveItem(ctx, `packs.${change.key}`, () => savePack(ctx, change, actor, nowMs));
-    pushed.packs.push({ before: packs.get(change.key), after });
+    const before = packs.get(change.key);
+    const warning = before && !isSameValue(before, after) ? await topUpWarning(ctx, after) : undefined;
+    pushed.packs.push({ before, after, warning });
     packs.delete(change.key);
   }
   for (const plan of pushed.plans)

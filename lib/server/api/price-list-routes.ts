@@ -70,7 +70,10 @@ const pushResult = z.object({
         ),
         correction: savedPlan.schema.shape.correction.describe("Present for a plan that correct names"),
         correctsFee: z.literal(true).optional().describe("Present for a plan that correctFee names"),
-        warning: z.string().optional().describe("Present for a pack that Stripe cannot sell"),
+        warning: z
+          .string()
+          .optional()
+          .describe("Present for a pack that Stripe cannot sell, or whose edit pauses automatic top-ups"),
         fields: z.array(
           z.object({
             path: keys.readonly().describe('The names that lead to the field, such as ["prices", "images"]'),
@@ -167,9 +170,9 @@ export const priceListRoutes: readonly Route[] = [
         ...pushed.plans.map((plan) =>
           planChange(plan, effective !== "next_cycle", corrected.includes(plan.after.key)),
         ),
-        ...pushed.packs.map(({ before, after }) => ({
+        ...pushed.packs.map(({ before, after, warning }) => ({
           ...changeOf("pack", after.key, before, after),
-          warning: packError(after) ?? undefined,
+          warning: packError(after) ?? warning,
         })),
       ];
       const warnings = pushed.plans.flatMap(({ after, warnings: own }) =>

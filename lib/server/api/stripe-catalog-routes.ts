@@ -109,7 +109,7 @@ export const stripeCatalogRoutes: readonly Route[] = [
           warnings: z
             .array(z.object({ code: z.string(), message: z.string() }))
             .describe(
-              "`stripe_amount_invalid`: it costs less than Stripe's minimum payment, so it cannot be sold",
+              "`stripe_amount_invalid`: it costs less than Stripe's minimum payment, so it cannot be sold. `top_ups_paused`: customers agreed to automatic top-ups on its earlier terms",
             ),
         }),
       },
