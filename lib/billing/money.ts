@@ -5,7 +5,7 @@ const DECIMALS = 14;
 /** The value of 1 after `toScaled`. */
 export const SCALE = 10n ** BigInt(DECIMALS);
 export const PRICE_PATTERN = /^\d{1,12}(?:\.\d{1,14})?$/;
-export const PRICE_RULE = `must be a decimal such as "0.002", with at most ${DECIMALS} decimal places`;
+export const PRICE_RULE = `must be a decimal such as "0.002", with at most 12 whole digits and ${DECIMALS} decimal places`;
 export const CURRENCY_PATTERN = /^[A-Z]{3}$/;
 export const CURRENCY_RULE = "must be an ISO 4217 code in capitals, such as USD";
 
