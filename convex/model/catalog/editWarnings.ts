@@ -29,6 +29,13 @@ const CHANGES: Partial<Record<FieldName, { code: Warning["code"]; effect: string
 };
 const DEFER = 'To leave open cycles as they are, use "effective": "next_cycle"';
 
+const CLOSED_YEARS: Warning = {
+  code: "fee_still_owed",
+  feature: "",
+  message:
+    'Customers whose year began in an earlier cycle have its fee on a closed statement, which does not change. Credit them with an adjustment. If the latest edit was the mistake, use "correct": true instead, which lists those statements',
+};
+
 interface Effect {
   readonly isDeferred: boolean;
   readonly correctFee: boolean;
@@ -58,6 +65,7 @@ export async function editWarnings(
   const hasCustomers = changes.length > 0 && (await customersOfPlan(ctx, row.key, 1)).length > 0;
   return [
     ...(hasCustomers ? changes : []),
+    ...(correctFee && isYearly(plan) ? [CLOSED_YEARS] : []),
     ...(correctFee ? await earlierFeeLowered(ctx, row, plan, nowMs) : loweredFee(row, plan)),
   ];
 }

@@ -28,7 +28,7 @@ export async function checkYearlyPlan(
   if (customer !== null)
     refuse(
       "invalid",
-      `Cannot change ${what} while the plan has customers or is a nextPlan, as for ${JSON.stringify(customer.externalId)}. Create another plan, and move them to it`,
+      `Cannot change ${what} while the plan has customers or is a nextPlan, as for ${JSON.stringify(customer.externalId)}. Create another plan, and move them to it. If this plan was a mistake, move them with "correct": true`,
     );
   // A correction also reaches the customers that have left the plan, and a deferred edit those that a correction returns to it.
   if (!isOrdinary)

@@ -204,6 +204,14 @@ async function feeWarnings(
     const message =
       "The yearly fee is on an earlier statement, which a correction does not change. Credit the unused part with an adjustment";
     warnings.push({ code: "fee_still_owed", message });
+  } else if (
+    isYearly(first.billed?.terms) &&
+    !isYearly(first.terms) &&
+    hasHigherFee(first, periodAt(timeline))
+  ) {
+    const message =
+      'Earlier statements keep their monthly fees, and this one has the rest of the year. To charge the year only once, credit those fees with an adjustment, or use "correct": true instead, which lists them';
+    warnings.push({ code: "fee_still_owed", message });
   } else if (owesHigherFee(timeline)) {
     const message = `${owed}. Only its last rise was corrected, so credit an earlier one with an adjustment`;
     warnings.push({ code: "fee_still_owed", message });

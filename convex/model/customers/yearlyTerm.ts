@@ -80,7 +80,7 @@ export async function checkTerm(
     if (isRestarted || after.cycleAnchorMs !== account.cycleAnchorMs)
       conflict(
         account,
-        'restartCycle and cycleAnchor cannot be used. A higher fee needs neither, and any other change needs nextPlan with "at": "term_end". Before the first usage, a mistaken cycleAnchor can be sent again with "correctFee": true',
+        'restartCycle and cycleAnchor cannot be used. A higher fee needs neither, and any other change needs nextPlan with "at": "term_end". To replace a mistaken cycleAnchor, first remove the plan with "correctFee": true, and then send it again with cycleAnchor and restartCycle',
       );
   }
   const { nextPlanAtMs: atMs } = after;

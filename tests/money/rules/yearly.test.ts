@@ -255,7 +255,24 @@ const STORIES: Story[] = [
   [
     "a correction to the year in a later cycle pays for the rest of it",
     { plan: "starter" },
-    [day(31), move("year", CORRECT), total("229.45", "2026-12")],
+    [day(31), change({ plan: "year", ...CORRECT }, warns("fee_still_owed")), total("229.45", "2026-12")],
+  ],
+  [
+    "correcting a plan's fee in a later cycle keeps the earlier statement, and says so",
+    YEAR,
+    [day(40), edit("year", { fee: { amount: "25" }, ...CORRECT }, warns("fee_still_owed")), fees(FIRST)],
+  ],
+  [
+    "a mistaken anchor is replaced after the first usage",
+    { plan: "year", cycleAnchor: dateOfDay(-181) },
+    [
+      use(10),
+      day(2),
+      move(null, CORRECT),
+      move("year", { cycleAnchor: dateOfDay(2), restartCycle: true }),
+      async ({ statement }) => expect((await statement("2026-10")).fees).toEqual([]),
+      total("250.00"),
+    ],
   ],
   [
     "leaving early keeps the earlier statement, and says so",
