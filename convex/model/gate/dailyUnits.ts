@@ -28,15 +28,17 @@ export async function readDay(
   const dayMs = dayOf(terms);
   const first = own.startMs < dayMs ? own : state.cycleAt(dayMs - 1);
   const last = own.endMs >= dayMs + DAY_MS ? own : state.cycleAt(dayMs + DAY_MS - 1);
-  let [givenUnits, heldUnits] = [0, 0];
+  let [givenUnits, keptUnits] = [0, 0];
   for (const name of first === last ? [own.name] : cyclesBetween(state.account, first.name, last.name)) {
     const budget = await state.budget(feature, name);
     givenUnits += dailyGiven(budget, dayMs);
-    if (name < own.name && (cycleByName(state.account, name)?.endMs ?? 0) > dayMs)
-      heldUnits += budget.heldUnits;
+    const { usedUnits, heldUnits, includedUnits = 0 } = budget;
+    if (heldUnits === 0 || name >= own.name || (cycleByName(state.account, name)?.endMs ?? 0) <= dayMs)
+      continue;
+    // Jobs of a cycle that ended today keep the daily units without which they could exceed `maxOverage`.
+    const overageLeft = ((await maxOverageOf(state, terms)) ?? Infinity) - (usedUnits - includedUnits);
+    keptUnits += Math.max(0, heldUnits - Math.max(0, overageLeft));
   }
-  // Jobs of a cycle that ended today keep their room. Otherwise their usage could exceed `maxOverage`.
-  const keptUnits = heldUnits > 0 && (await maxOverageOf(state, terms)) !== undefined ? heldUnits : 0;
   return { givenUnits, leftUnits: Math.max(0, dailyUnits - givenUnits - keptUnits) };
 }
 

@@ -1,5 +1,6 @@
 /** One customer's bill, replayed from its operations by the rules in the docs. It uses none of the product's code. */
 import { DAY_MS } from "../../shared/durations.ts";
+import { groupBy } from "../../shared/group-by.ts";
 import { Sums } from "../sums.ts";
 import { type Charge, Charges } from "./charges.ts";
 import type { Cycle } from "./cycles.ts";
@@ -165,7 +166,7 @@ export class Bill {
     return Math.max(0, this.spent.of(`included ${feature} ${cycle}`) - this.days.givenIn(feature, cycle));
   }
 
-  /** Under a `maxOverage`, the jobs of a cycle that ended on the day keep their room. */
+  /** The jobs of a cycle that ended on the day keep what they hold beyond that cycle's room for overage. */
   private dailyLeft(feature: string, cycle: Cycle, terms: Terms, day: Day | undefined): number {
     if (day === undefined) return 0;
     const earlier = this.holds.filter(
@@ -174,7 +175,15 @@ export class Bill {
         hold.budgetCycle < cycle.name &&
         this.cycleNamed(hold.budgetCycle).endMs > day.number * DAY_MS,
     );
-    const keptUnits = this.maxOverageOf(feature, terms) < Infinity ? heldIn(earlier, null) : 0;
+    let keptUnits = 0;
+    for (const [name, holds] of groupBy(earlier, (hold) => hold.budgetCycle)) {
+      const billable =
+        this.spent.of(`used ${feature} ${name}`) - this.spent.of(`included ${feature} ${name}`);
+      keptUnits += Math.max(
+        0,
+        heldIn(holds, null) - Math.max(0, this.maxOverageOf(feature, terms) - billable),
+      );
+    }
     return Math.max(0, day.units - this.days.givenOn(feature, day.number) - keptUnits);
   }
 

@@ -331,6 +331,16 @@ const STORIES: Story[] = [
     on("capped"),
     [day(3.5), hold(4), restart("cappedTwin"), free(1), settle(3), free(2)],
   ],
+  [
+    "a running job keeps only the daily units that its cycle's overage cannot replace",
+    { plan: "paid", maxOverage: tokens(20) },
+    [use(15), day(3.5), hold(18), restart("twin"), free(27), use(7), settle(18), free(20)],
+  ],
+  [
+    "a running job with room for overage does not make the next cycle pay for daily units",
+    { plan: "paid", cycleAnchor: "2026-10-05T12:00:00Z", maxOverage: tokens(1000) },
+    [day(4.5, -10), hold(50), day(4.5, 10), use(10), settle(0), today(10, 10), total("0.00")],
+  ],
 
   [
     "an edit applies from today",
