@@ -59,10 +59,12 @@ export function yearlyFeeLines(periods: readonly Period[], term: Span): FeeLine[
   const isRenewal = first?.fromMs === term.startMs;
   let paid: Purchase | undefined = isRenewal ? undefined : first;
   const corrections = correctionsIn(periods.flatMap(({ cause }) => cause ?? []));
+  let isMistyped = false;
   const rises = periods.flatMap((period) => {
     const { billed, cause } = period;
-    // A mistyped correction that was replaced has credited nothing, so what is paid stays.
-    if (cause?.kind === "customer" && cause.correctsFee && !corrections.has(cause)) return [];
+    // A mistyped correction has charged and credited nothing, so what is paid stays until its replacement.
+    if (cause?.kind === "customer") isMistyped = cause.correctsFee === true && !corrections.has(cause);
+    if (isMistyped) return [];
     const before = paid;
     // A change at the first instant of a term replaces the renewal.
     paid = billed ?? (isRenewal ? undefined : period);

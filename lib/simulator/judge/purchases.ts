@@ -7,6 +7,8 @@ export interface Purchase {
   plan: Plan | null;
   seats: number;
   isCorrected?: boolean;
+  /** It lies between a mistyped correction and the one that replaced it. */
+  isReplaced?: boolean;
   readonly fromMs: number;
   readonly isEdit?: boolean;
 }
@@ -37,7 +39,8 @@ export function monthlyFees(purchases: readonly Purchase[], { plannedEndMs, peri
 }
 
 /** A year is charged once: at its start, and then only for what a customer adds. `paid` is what an earlier cycle has charged. */
-export function yearlyFees(purchases: readonly Purchase[], { term }: Cycle, paid: Choice | null): number[] {
+export function yearlyFees(all: readonly Purchase[], { term }: Cycle, paid: Choice | null): number[] {
+  const purchases = all.filter(({ isReplaced }) => !isReplaced);
   return purchases.flatMap((purchase, index) => {
     const before = purchases[index - 1] ?? paid;
     const rise = centsPer("year", purchase) - (before ? centsPer("year", before) : 0);
@@ -60,7 +63,7 @@ export function corrected<Each extends Purchase>(
 ): Each[] {
   const purchases = made.map((each) => ({ ...each }));
   for (const [index, { atMs, count, of }] of corrections.entries()) {
-    const isVoid = corrections.slice(index + 1).some((next) => {
+    const replacements = corrections.slice(index + 1).filter((next) => {
       if (next.atMs > atMs + 3_600_000) return false;
       if ("key" in of) return "key" in next.of && next.of.key === of.key;
       return (
@@ -70,7 +73,11 @@ export function corrected<Each extends Purchase>(
           .every(({ plan, seats }) => plan?.key === of.plan?.key && seats === of.seats)
       );
     });
-    if (isVoid) continue;
+    const isMistyped = ({ of: next }: Correction): boolean =>
+      !("key" in of) && !("key" in next) && (next.plan?.key !== of.plan?.key || next.seats !== of.seats);
+    for (const each of purchases.slice(count, replacements.find(isMistyped)?.count ?? count))
+      each.isReplaced = true;
+    if (replacements.length > 0) continue;
     if ("key" in of) correctPlan(purchases.slice(0, count), of);
     else correctCustomer(purchases.slice(0, count), of);
   }

@@ -275,6 +275,17 @@ const STORIES: Story[] = [
     ],
   ],
   [
+    "an edit between a mistyped correction and its replacement makes no seat free",
+    { plan: "seats", seats: 1 },
+    [
+      day(219),
+      change({ seats: 3, ...CORRECT }),
+      edit("seats", { prices: tokens("0.04") }),
+      change({ seats: 5, ...CORRECT }),
+      fees({ "2026-11": ["120.00"], "2027-06": ["192.00"] }),
+    ],
+  ],
+  [
     "leaving early keeps the earlier statement, and says so",
     YEAR,
     [
