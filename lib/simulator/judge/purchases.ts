@@ -44,7 +44,8 @@ export function yearlyFees(all: readonly Purchase[], { term }: Cycle, paid: Choi
   return purchases.flatMap((purchase, index) => {
     const before = purchases[index - 1] ?? paid;
     const rise = centsPer("year", purchase) - (before ? centsPer("year", before) : 0);
-    const isCharged = rise > 0 && (index === 0 || !purchase.isEdit);
+    // A correction can start the year where an edit gave the mistaken plan its monthly fee.
+    const isCharged = rise > 0 && (index === 0 || !purchase.isEdit || !before?.plan?.fee?.per);
     return isCharged ? (rise * (term.endMs - purchase.fromMs)) / (term.endMs - term.startMs) : [];
   });
 }
