@@ -195,6 +195,13 @@ test("a trial of a yearly plan ends with the year's fee, and cannot become month
   expect(await acme.get()).toMatchObject({ termEndMs: Date.parse("2027-10-17T12:00Z") });
 });
 
+test("a yearly trial that is canceled has no unused year", async () => {
+  const { acme, days, reviews } = await open("pro-yearly", { trialDays: 7 });
+  await acme.cancel();
+  for (const step of [6, 1]) await days(step);
+  expect([(await acme.get()).plan, await reviews()]).toEqual(["free", []]);
+});
+
 test("classic mode cannot change its interval", async () => {
   const { acme, subscription } = await open("pro");
   subscription.billing_mode = { type: "classic" };

@@ -35,8 +35,8 @@ export async function reviewUnusedYear(
       fees.push(times(price.rule, quantity ?? 0));
   }
   // The anchor of a trial is its end.
-  if (fees.length === 0 || endedAtMs < anchorMs) return;
-  const { startMs, endMs } = feePeriodAt(anchorMs, 12, Math.max(anchorMs, endedAtMs - 1));
+  if (fees.length === 0 || endedAtMs <= anchorMs) return;
+  const { startMs, endMs } = feePeriodAt(anchorMs, 12, endedAtMs - 1);
   const amount = rounded(sum(fees), currency, endMs - endedAtMs, endMs - startMs);
   if (isBelowMinimum(amount, currency)) return;
   const invoices = await invoicesSince(ctx, accountId, startMs - MINUTE_MS);
