@@ -8,6 +8,7 @@ import { livePage } from "./lib/pagination";
 import { planOf, saveCustomer } from "./model/customers/customers";
 import { requireAccount, requireExternalId, requireOpenAccount } from "./model/customers/openAccount";
 import { newCustomerErrors } from "../lib/business/new-customer";
+import { internal } from "./_generated/api";
 import {
   exemptGrantsFromCaps,
   overridesValidator,
@@ -15,7 +16,7 @@ import {
   readOverrides,
   resetOverride,
 } from "./model/customers/overrides";
-import { isRefundable, listRefundable, refundableValidator } from "./model/statements/refundable";
+import { listRefundable, refundableValidator } from "./model/statements/refundable";
 import { AccountReader } from "./model/terms/reader";
 import { customerRowValidator, listArgs, listCustomers } from "./model/dashboard/customerList";
 import { readStanding } from "./model/dashboard/figures";
@@ -28,11 +29,9 @@ import {
   viewGrant,
 } from "./model/gate/grants";
 import { GateState } from "./model/gate/state";
-import { inUnitOfWork } from "./model/gate/unitOfWork";
-import { refundResultValidator, reverseEntry } from "./model/usage/refunds";
+import { type RefundResult, refundResultValidator } from "./model/usage/refunds";
 import schema from "./schema";
 import { afterArgs } from "./tables/validators";
-import { withRefundWindow } from "./model/records/archiveCut";
 
 export const experimental_reuseContext = true;
 
@@ -168,12 +167,6 @@ export const refundable = operatorQuery({
 export const refund = operatorMutation({
   args: { ...accountArg, entryId: v.string() },
   returns: refundResultValidator,
-  handler: async (ctx, { accountId, entryId }) => {
-    const account = await requireOpenAccount(ctx, accountId);
-    const id = ctx.db.normalizeId("entries", entryId);
-    const entry = id === null ? null : await ctx.db.get(id);
-    if (entry?.accountId !== account._id || !isRefundable(entry))
-      return refuse("not_found", await withRefundWindow(ctx, "This customer has no such job or event"));
-    return await inUnitOfWork(ctx, account, Date.now(), (unit) => reverseEntry(unit, entry, ctx.actor));
-  },
+  handler: (ctx, entry): Promise<RefundResult> =>
+    ctx.runMutation(internal.model.operations.entryRefund.refund, { ...entry, actor: ctx.actor }),
 });

@@ -35,7 +35,7 @@ export const refundResultValidator = v.object({
   replayed: v.boolean(),
   warnings: v.optional(v.array(refundWarningValidator)),
 });
-type RefundResult = Infer<typeof refundResultValidator>;
+export type RefundResult = Infer<typeof refundResultValidator>;
 
 /**
  * Reverses one job or event, once, into the rows that paid for it. Units that return to an expired grant, an ended

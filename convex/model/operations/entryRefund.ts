@@ -1,0 +1,24 @@
+import { v } from "convex/values";
+import { internalMutation } from "../../_generated/server";
+import { refuse } from "../../lib/functions";
+import { requireOpenAccount } from "../customers/openAccount";
+import { inUnitOfWork } from "../gate/unitOfWork";
+import { withRefundWindow } from "../records/archiveCut";
+import { isRefundable } from "../statements/refundable";
+import { refundResultValidator, reverseEntry } from "../usage/refunds";
+
+export const experimental_reuseContext = true;
+
+/** An operator's refund. It has its own module, so that the queries of the customer page do not load the gate's writes. */
+export const refund = internalMutation({
+  args: { accountId: v.string(), entryId: v.string(), actor: v.string() },
+  returns: refundResultValidator,
+  handler: async (ctx, { accountId, entryId, actor }) => {
+    const account = await requireOpenAccount(ctx, accountId);
+    const id = ctx.db.normalizeId("entries", entryId);
+    const entry = id === null ? null : await ctx.db.get(id);
+    if (entry?.accountId !== account._id || !isRefundable(entry))
+      return refuse("not_found", await withRefundWindow(ctx, "This customer has no such job or event"));
+    return await inUnitOfWork(ctx, account, Date.now(), (unit) => reverseEntry(unit, entry, actor));
+  },
+});
