@@ -191,6 +191,7 @@ export const checkoutRoutes: readonly Route[] = [
     ...common,
     method: "DELETE",
     path: "/customers/{externalId}/auto-top-up",
+    auth: "operator or service",
     operationId: "stopAutoTopUp",
     summary: "Stop a customer's automatic top-up",
     problems: ["not_found"],
