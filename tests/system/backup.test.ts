@@ -137,7 +137,7 @@ test("a start refuses an emptied or deleted database, and a restore brings it ba
 
   // Nor does the supervisor restart an engine whose files have all gone.
   const stack = await runStack(dataDir, ["--api-only"]);
-  for (const name of readdirSync(dataDir)) rmSync(join(dataDir, name), { recursive: true });
+  for (const name of readdirSync(dataDir)) rmSync(join(dataDir, name), { recursive: true, force: true });
   process.kill(stack.pids("local-convex")[0]!, "SIGKILL");
   expect(await stack.ended).toBe(1);
   expect(readdirSync(dataDir)).not.toContain("convex.sqlite");
