@@ -6,6 +6,8 @@ export const dayUsageValidator = v.object({
   dayMs: v.number(),
   /** The plan whose billable units `usedUnits` counts. Absent if it counts only included units. */
   planKey: v.optional(v.string()),
+  /** With `planKey`, the Stripe link or provider's agreement that bills those units. */
+  agreementId: v.optional(v.string()),
   /** The usage that daily units paid for, or can pay for after a refund. */
   usedUnits: v.number(),
   dailyUnits: v.number(),
@@ -17,9 +19,10 @@ interface WithDays {
   readonly days?: readonly DayUsage[];
 }
 
-const isSameDay = (a: DayUsage, b: DayUsage): boolean => a.dayMs === b.dayMs && a.planKey === b.planKey;
+const billOf = ({ planKey = "", agreementId = "" }: DayUsage): string => `${planKey} ${agreementId}`;
+const isSameDay = (a: DayUsage, b: DayUsage): boolean => a.dayMs === b.dayMs && billOf(a) === billOf(b);
 
-/** One item for each day and plan with usage, in a fixed order. Undefined if there is none. */
+/** One item for each day, plan and agreement with usage, in a fixed order. Undefined if there is none. */
 export function sumDays(usage: readonly DayUsage[]): DayUsage[] | undefined {
   const sums: DayUsage[] = [];
   for (const each of usage) {
@@ -32,7 +35,7 @@ export function sumDays(usage: readonly DayUsage[]): DayUsage[] | undefined {
   }
   const days = sums
     .filter(({ usedUnits, dailyUnits }) => usedUnits !== 0 || dailyUnits !== 0)
-    .toSorted((a, b) => a.dayMs - b.dayMs || ((a.planKey ?? "") < (b.planKey ?? "") ? -1 : 1));
+    .toSorted((a, b) => a.dayMs - b.dayMs || (billOf(a) < billOf(b) ? -1 : 1));
   return days.length > 0 ? days : undefined;
 }
 
@@ -48,10 +51,12 @@ export function cycleGiven(budget: WithDays): number {
 
 /**
  * What the refund of an entry adds to its day. The day's other usage keeps the daily units, and only the rest return. For
- * example, with 5 a day and entries of 4 and 3 units, refunding the first returns 2.
+ * example, with 5 a day and entries of 4 and 3 units, refunding the first returns 2. If the refund cannot replace billable
+ * units, for example because their price is now 0, at least the entry's own daily units return.
  */
-export function refundedDay({ days = [] }: WithDays, entry: DayUsage): DayUsage {
+export function refundedDay(days: readonly DayUsage[], entry: DayUsage, replacesBillable: boolean): DayUsage {
   const { usedUnits, dailyUnits } = days.find((day) => isSameDay(day, entry)) ?? entry;
-  const keptUnits = Math.min(dailyUnits, Math.max(0, usedUnits - entry.usedUnits));
+  const ownUnits = replacesBillable || entry.planKey === undefined ? 0 : entry.dailyUnits;
+  const keptUnits = Math.max(0, Math.min(dailyUnits - ownUnits, usedUnits - entry.usedUnits));
   return { ...entry, usedUnits: 0 - entry.usedUnits, dailyUnits: keptUnits - dailyUnits };
 }

@@ -134,7 +134,7 @@ export function refundedParts(
   const billedUnits = Math.max(0, total.units - creditedUnits - sumOf("earlierUnits")) + restoredUnits;
   const allUnits = units + includedUnits;
   const billableUnits = Math.max(
-    Math.min(costsMoney ? allUnits - dailyUnits : units, billedUnits),
+    Math.min(allUnits - dailyUnits, costsMoney ? allUnits : units, billedUnits),
     Math.min(units, allUnits - total.includedUnits),
   );
   return makeParts(billableUnits, allUnits - billableUnits, prepaidUnits);

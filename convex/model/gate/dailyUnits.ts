@@ -2,6 +2,7 @@ import { cycleByName } from "../../../lib/billing/cycle";
 import { cyclesBetween } from "../../../lib/business/months";
 import { dayStartMs } from "../../../lib/business/totals";
 import { cycleGiven, dailyGiven, type DayUsage } from "../../../lib/ledger/days";
+import { agreementAt } from "../../../lib/ledger/meter";
 import type { Parts } from "../../../lib/ledger/parts";
 import { DAY_MS } from "../../../lib/shared/durations";
 import { UNITS_MAX } from "../../../lib/shared/units";
@@ -65,10 +66,12 @@ export async function dayUsageOf(
 ): Promise<DayUsage> {
   const dayMs = dayOf(terms);
   const dailyUnits = Math.min(includedUnits, (await readDay(state, terms)).leftUnits);
-  // A refund passes included units only to priced usage of the same plan, and not to a job that outlasted its cycle.
+  // A refund passes included units only to priced usage of the same plan and agreement, and not to a job that outlasted its cycle.
   if (terms.planKey === null || terms.atMs >= terms.budgetCycle.endMs || !(await terms.isPriced()))
     return { dayMs, usedUnits: includedUnits, dailyUnits };
-  return { dayMs, planKey: terms.planKey, usedUnits: units + includedUnits, dailyUnits };
+  const day = { dayMs, planKey: terms.planKey, usedUnits: units + includedUnits, dailyUnits };
+  const agreementId = agreementAt(await state.agreements(), terms.atMs);
+  return agreementId === null ? day : { ...day, agreementId };
 }
 
 /** The next midnight, if the new day's units raise the limit by `neededUnits`, and a new cycle does not do so sooner. */

@@ -2,7 +2,7 @@ import { isZeroPrice } from "../../../lib/billing/prices";
 import { isAtProvider } from "../../../lib/billing/provider";
 import { sumUnits } from "../../../lib/gate/audit";
 import { correctionKeyPrefix } from "../../../lib/ledger/corrections";
-import type { DayUsage } from "../../../lib/ledger/days";
+import { type DayUsage, refundedDay } from "../../../lib/ledger/days";
 import { carriedKey, closingKey } from "../../../lib/ledger/late-usage";
 import { indexOfLine, type LineKey, refundedParts } from "../../../lib/ledger/lines";
 import { negateParts, type Parts } from "../../../lib/ledger/parts";
@@ -29,14 +29,16 @@ export interface Refund {
   /** What it returns. Only the division between billable and included units can differ from that of its entry. */
   readonly parts: Parts;
   readonly line: LineKey;
+  /** What it adds to the entry's day. Absent on a replay. */
+  readonly day?: DayUsage;
   readonly isReplayed: boolean;
 }
 
-/** Records the refund of an entry, unless it has one. `day` is what the refund adds to the entry's day. */
+/** Records the refund of an entry, unless it has one. `days` are those of the entry's budget. */
 export async function recordRefund(
   reader: AccountReader<MutationCtx>,
   entry: Doc<"entries">,
-  day?: DayUsage,
+  days: readonly DayUsage[] = [],
 ): Promise<Refund> {
   const { ctx, nowMs } = reader;
   const key = `${correctionKeyPrefix(entry._id)}refund`;
@@ -44,7 +46,7 @@ export async function recordRefund(
   const line = await lineOfEntry(ctx, meter, entry);
   const stored = await findEntryByKey(ctx, key);
   if (stored !== null) return { key, parts: negateParts(stored), line, isReplayed: true };
-  const { parts, otherLine } = await divideRefund(reader, entry, meter, line, -(day?.dailyUnits ?? 0));
+  const { parts, otherLine, day } = await divideRefund(reader, entry, meter, line, days);
   const refund = {
     key,
     origin: { kind: "take_back" as const },
@@ -52,7 +54,7 @@ export async function recordRefund(
     day,
   };
   await reverse(ctx, entry, { parts, otherLine }, refund, entry._id, nowMs);
-  return { key, parts, line: otherLine ?? line, isReplayed: false };
+  return { key, parts, line: otherLine ?? line, day, isReplayed: false };
 }
 
 interface Reversal {
@@ -66,17 +68,17 @@ async function divideRefund(
   entry: Doc<"entries">,
   meter: Doc<"meters">,
   line: LineKey,
-  dailyUnits: number,
-): Promise<Reversal> {
+  days: readonly DayUsage[],
+): Promise<Reversal & { readonly day?: DayUsage }> {
+  const asPaid = { parts: entry, day: entry.day && refundedDay(days, entry.day, false) };
   // Kinde's entries can still move between meters one by one. The included units of an earlier cycle cannot pay in this one.
-  if (isAtProvider(reader.account) || entry.budgetCycle !== meter.cycle || line.isPriceFixed)
-    return { parts: entry };
+  if (isAtProvider(reader.account) || entry.budgetCycle !== meter.cycle || line.isPriceFixed) return asPaid;
   const all = await pricedLinesOf(reader, meter);
   const own = all[indexOfLine(all, line)];
   const group = groupsOf(all.filter(({ isPriceFixed }) => !isPriceFixed)).find(
     (each) => own && each.includes(own),
   );
-  if (own === undefined || group === undefined) return { parts: entry };
+  if (own === undefined || group === undefined) return asPaid;
   const costsMoney = own.price === null ? await isSentToStripe(reader, meter) : !isZeroPrice(own.price.rule);
   const removals = await removalsOf(reader.ctx, meter);
   const indexes = group.map((each) => all.indexOf(each));
@@ -84,15 +86,17 @@ async function divideRefund(
     lines.filter(({ line: index, units }) => units > 0 && (index === null || indexes.includes(index))),
   );
   const restoredUnits = findRemoval(removals, all.indexOf(own), entry, entry.units)?.units ?? 0;
+  const day = entry.day && refundedDay(days, entry.day, costsMoney && removed.length === 0);
   const parts = refundedParts(entry, group, {
     costsMoney,
     removedUnits: sumUnits(removed),
     restoredUnits,
-    dailyUnits,
+    dailyUnits: -(day?.dailyUnits ?? 0),
   });
-  if (restoredUnits > 0 || own.parts.units >= parts.units) return { parts };
+  if (restoredUnits > 0 || own.parts.units >= parts.units) return { parts, day };
   return {
     parts,
+    day,
     otherLine: group.reduce((most, each) => (each.parts.units > most.parts.units ? each : most)),
   };
 }

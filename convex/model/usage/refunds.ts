@@ -1,7 +1,6 @@
 import { literals } from "convex-helpers/validators";
 import { type Infer, type ObjectType, v } from "convex/values";
 import { correctionKeyPrefix } from "../../../lib/ledger/corrections";
-import { refundedDay } from "../../../lib/ledger/days";
 import { negateParts, type Parts, sumParts, usageOf } from "../../../lib/ledger/parts";
 import { must } from "../../../lib/shared/assert";
 import { eventEntryKey, eventKeyOf, lateEventKey } from "../../../lib/usage/event";
@@ -77,8 +76,8 @@ export async function reverseEntry(
   const { ctx, nowMs } = unit;
   const { _id: correctsEntryId, accountId, feature } = entry;
   const budgetCycle = must(entry.budgetCycle, `entry ${correctsEntryId} has no budget`);
-  const day = entry.day && refundedDay(await unit.budget(feature, budgetCycle), entry.day);
-  const { key, parts, line, isReplayed } = await recordRefund(unit, entry, day);
+  const budget = await unit.budget(feature, budgetCycle);
+  const { key, parts, line, day, isReplayed } = await recordRefund(unit, entry, budget.days);
   const refund = viewRefund(feature, budgetCycle, parts);
   if (isReplayed) return { refund, replayed: true, warnings: await warningsOf(unit, entry) };
 
@@ -87,7 +86,6 @@ export async function reverseEntry(
     .withIndex("by_entry", (q) => q.eq("entryKey", entry.key))
     .collect();
   const returned = draws.map(({ balanceId, units }) => ({ balanceId, units: -units }));
-  const budget = await unit.budget(feature, budgetCycle);
   await unit.reverse(budget, key, line, negateParts(parts), returned, day);
   await unit.tallyAcrossCycles(budget, entry.cycle, -refund.refundedUnits);
   const details = { entryId: correctsEntryId, ...refund };

@@ -17,7 +17,7 @@ import type {
 import { priceIn } from "./plans.ts";
 import { prorates } from "./purchases.ts";
 import { Rollover } from "./rollover.ts";
-import { capsOf, limitOf, type Line, type Terms, Timeline } from "./terms.ts";
+import { capsOf, limitOf, type Line, linkOf, type Terms, Timeline } from "./terms.ts";
 
 interface Room {
   /** The cycle's own and rolled units. */
@@ -114,7 +114,9 @@ export class Bill {
       case "refund": {
         const { charge, draws, budgetCycle } = this.refundable.get(operation.entryId)!;
         this.rollover.protectLater(charge.feature, this.cycleNamed(budgetCycle));
-        const dailyUnits = charge.share ? this.days.refund(charge.share) : 0;
+        const dailyUnits = charge.share
+          ? this.days.refund(charge.share, this.charges.replacesBillable(charge))
+          : 0;
         this.charges.passOnIncluded(charge, dailyUnits, operation.atMs);
         const budget = `${charge.feature} ${budgetCycle}`;
         for (const [name, units] of draws) this.spent.add(name, -units);
@@ -416,14 +418,15 @@ export class Bill {
     // A refund returns the included units that its charge has by then.
     this.spent.add(`included ${budget}`, includedUnits);
     const dailyUnits = Math.min(includedUnits, usage.dailyLeft);
-    // Only priced usage of the same plan can take over the daily units of a refund.
+    // Only priced usage of the same plan and Stripe link can take over the daily units of a refund.
     const plan = costsMoney && budgetCycle === line.cycle ? terms.plan?.key : undefined;
     const share = day && {
       feature,
       cycle: budgetCycle,
       day: day.number,
-      group: `${budget} ${day.number} ${plan ?? ""}`,
+      group: `${budget} ${day.number} ${plan === undefined ? "" : `${plan} ${linkOf(line)}`}`,
       units: plan === undefined ? includedUnits : budgetUnits,
+      ownUnits: plan === undefined ? 0 : dailyUnits,
     };
     if (share) this.days.give(share, dailyUnits);
     const givenUnits = this.givenWithRollover.get(budget);

@@ -21,6 +21,8 @@ export interface Charge extends Line, Parts {
   /** Its billable units, if they cost nothing when they were used. */
   freeUnits?: number;
   share?: DayShare;
+  /** A review has written off or carried over its billable units. */
+  isRemoved?: boolean;
   readonly carried: Charge[];
 }
 
@@ -53,20 +55,8 @@ export class Charges {
    * that of its day. `dailyUnits` return to the day instead.
    */
   passOnIncluded(charge: Charge, dailyUnits: number, nowMs: number): void {
-    const priceOf = (each: Charge): Price | null => this.timeline.priceOf(each).price;
-    const isOfLine = (each: Charge): boolean =>
-      each.meterId === charge.meterId &&
-      each.terms.plan?.key === charge.terms.plan?.key &&
-      each.budgetCycle === each.cycle &&
-      linkOf(each) === each.stripeCustomerId &&
-      priceOf(each) === priceOf(charge);
-    if (
-      !isOfLine(charge) ||
-      (priceOf(charge) === null ? !this.isSentToStripe(charge) : priceOf(charge) === 0)
-    )
-      return;
     const rankOf = ({ share }: Charge): number => (share && share.group === charge.share?.group ? 0 : 1);
-    const others = this.all.filter((each) => each !== charge && isOfLine(each));
+    const others = this.pricedLineOf(charge).filter((each) => each !== charge);
     for (const other of others.toSorted((one, another) => rankOf(one) - rankOf(another))) {
       const units = Math.min(charge.includedUnits - dailyUnits, other.units);
       if (units <= 0) continue;
@@ -75,6 +65,25 @@ export class Charges {
       other.units -= units;
       this.billLocally(other, nowMs);
     }
+  }
+
+  /** Whether refunded daily units can pay for other usage. Some of it has left the line if a review removed units. */
+  replacesBillable(charge: Charge): boolean {
+    const line = this.pricedLineOf(charge);
+    return line.length > 0 && !line.some(({ isRemoved }) => isRemoved);
+  }
+
+  /** The charges on the same line of the statement, or none if the line is free or passes nothing on. */
+  private pricedLineOf(charge: Charge): Charge[] {
+    const priceOf = (each: Charge): Price | null => this.timeline.priceOf(each).price;
+    const isOfLine = (each: Charge): boolean =>
+      each.meterId === charge.meterId &&
+      each.terms.plan?.key === charge.terms.plan?.key &&
+      each.budgetCycle === each.cycle &&
+      linkOf(each) === each.stripeCustomerId &&
+      priceOf(each) === priceOf(charge);
+    const isFree = priceOf(charge) === null ? !this.isSentToStripe(charge) : priceOf(charge) === 0;
+    return isOfLine(charge) && !isFree ? this.all.filter(isOfLine) : [];
   }
 
   add(line: Line, parts: Parts, meterId: string, nowMs: number): Charge {
@@ -86,7 +95,7 @@ export class Charges {
 
   /** Money returns only on the lines that still charge it. */
   refund(charge: Charge, nowMs: number): void {
-    Object.assign(charge, { units: 0, includedUnits: 0, prepaidUnits: 0, freeUnits: 0 });
+    Object.assign(charge, { units: 0, includedUnits: 0, prepaidUnits: 0, freeUnits: 0, isRemoved: false });
     this.billLocally(charge, nowMs);
     for (const carried of charge.carried) this.refund(carried, nowMs);
   }
@@ -104,6 +113,7 @@ export class Charges {
         // Refunds at the same price offset a part of the only source.
         const units = owedOf(sources.length === 1 ? group : [charge]);
         charge.units -= units;
+        charge.isRemoved ||= units > 0;
         if (carriedToMeterId === null) continue;
         const line = { ...timeline.lineOf(timeline.now(atMs), charge.feature, atMs), isCarried: true };
         const [from, to] = [charge, line].map((each) => timeline.priceOf(each).price);

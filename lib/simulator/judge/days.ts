@@ -17,6 +17,8 @@ export interface DayShare {
   readonly day: number;
   readonly group: string;
   readonly units: number;
+  /** The daily units that it got, if the group has billable usage too. */
+  readonly ownUnits: number;
 }
 
 /** Who has each day's units. */
@@ -38,10 +40,13 @@ export class Days {
     this.add(share, share.units, units);
   }
 
-  /** Returns how many daily units the refunded usage leaves unused. */
-  refund(share: DayShare): number {
+  /** Returns how many daily units the refunded usage leaves unused. Unless they can replace billable units, its own are among them. */
+  refund(share: DayShare, replacesBillable: boolean): number {
     const otherUnits = this.sums.of(`used ${share.group}`) - share.units;
-    const unusedUnits = Math.max(0, this.sums.of(`given ${share.group}`) - otherUnits);
+    const unusedUnits = Math.max(
+      replacesBillable ? 0 : share.ownUnits,
+      this.sums.of(`given ${share.group}`) - otherUnits,
+    );
     this.add(share, -share.units, -unusedUnits);
     return unusedUnits;
   }
