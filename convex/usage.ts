@@ -12,6 +12,7 @@ import { transaction } from "./model/gate/calls";
 import { refundArgs, refundResultValidator, refundUsage } from "./model/usage/refunds";
 import { recordEventsWithinRate } from "./model/usage/overLimit";
 import { recordArgs, recordReturns } from "./model/usage/events";
+import { clickUsage } from "./model/usage/clickUsage";
 import { featureUsageValidator, usageOfAllFeatures } from "./model/usage/featureUsage";
 import { addSummaryPage, readSummaryPage, summaryPageValidator } from "./model/ledger/summaries";
 import { afterArgs } from "./tables/validators";
@@ -73,7 +74,12 @@ export const ofAccount = operatorQuery({
   returns: v.array(featureUsageValidator),
   handler: async (ctx, { accountId }) => {
     const account = await findAccount(ctx, accountId);
-    return account === null ? [] : await usageOfAllFeatures(ctx, account, Date.now());
+    if (account === null) return [];
+    const nowMs = Date.now();
+    const rows = await usageOfAllFeatures(ctx, account, nowMs);
+    const clicks = await clickUsage(ctx, account, nowMs);
+    // Users of the customer app can create links. Most other customers have none.
+    return account.kindeUserId !== null || clicks.usedUnits > 0 ? [...rows, clicks] : rows;
   },
 });
 
