@@ -59,7 +59,11 @@ export const record = serverMutation({
     }
     const reader = new AccountReader(ctx, account, Date.now());
     const head = headOf(await meteredAccount(ctx, account, () => reader.agreements()), clicks);
-    await recordUsage(reader, FEATURE_CLICKS, await countClicks(ctx, link, await withNewKeys(ctx, head)));
+    await recordUsage(
+      reader,
+      FEATURE_CLICKS,
+      await countClicks(ctx, link, account, await withNewKeys(ctx, head)),
+    );
     return { kind: "written" as const, count: head.length };
   },
 });

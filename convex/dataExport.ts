@@ -168,7 +168,7 @@ export const links = accountQuery({
       .paginate({ numItems: LINKS_PAGE, cursor });
     const rows = [];
     for (const link of page.page) {
-      rows.push({ ...(await viewLink(ctx, link)), deletedAtMs: link.deletedAtMs });
+      rows.push({ ...(await viewLink(ctx, link, ctx.principal.account)), deletedAtMs: link.deletedAtMs });
     }
     return { rows, cursor: nextCursor(page) };
   },

@@ -20,6 +20,7 @@ import {
   view,
   optionalFields,
 } from "./model/links/links";
+import { accountBlockOf, blockOf, blockValidator, refuseIfBlocked } from "./model/links/blocks";
 import { findConflict, findVisitedLink, freeCode } from "./model/links/codes";
 import { importedLinkValidator, importLink, importOutcomeValidator } from "./model/links/importLink";
 import { byPeriod, readBreakdown } from "./model/links/stats";
@@ -53,11 +54,12 @@ export const create = accountMutation({
     invalidValidator,
   ),
   handler: async (ctx, { code: wanted, ...given }) => {
+    const { accountId, account } = ctx.principal;
+    refuseIfBlocked(accountBlockOf(account));
     const checked = checkLinkFields(given, shortLinks());
     const faults = [...codeFaults(wanted), ...(checked.kind === "refused" ? checked.errors : [])];
     if (checked.kind === "refused" || faults.length > 0) return invalid(faults);
     const code = wanted ?? (await freeCode(ctx));
-    const { accountId } = ctx.principal;
     if (wanted !== undefined && (await findConflict(ctx, accountId, code)) !== null) {
       return { kind: "code_taken" as const, code };
     }
@@ -68,7 +70,7 @@ export const create = accountMutation({
       inactiveSinceMs: null,
       createdAtMs: Date.now(),
     });
-    return { kind: "created" as const, link: await view(ctx, (await ctx.db.get(linkId))!) };
+    return { kind: "created" as const, link: await view(ctx, (await ctx.db.get(linkId))!, account) };
   },
 });
 
@@ -78,6 +80,7 @@ export const importBatch = accountMutation({
   args: { links: v.array(importedLinkValidator), dryRun: v.boolean() },
   returns: v.array(importOutcomeValidator),
   handler: async (ctx, { links, dryRun }) => {
+    refuseIfBlocked(accountBlockOf(ctx.principal.account));
     if (links.length > IMPORT_BATCH_MAX)
       refuse("invalid", `A batch can have at most ${IMPORT_BATCH_MAX} links`);
     const options = { accountId: ctx.principal.accountId, site: shortLinks(), dryRun, nowMs: Date.now() };
@@ -95,7 +98,11 @@ export const list = accountQuery({
     tag: v.optional(v.string()),
     oldestFirst: v.optional(v.boolean()),
   },
-  returns: v.object({ links: v.array(linkValidator), cursor: v.union(v.string(), v.null()) }),
+  returns: v.object({
+    links: v.array(linkValidator),
+    cursor: v.union(v.string(), v.null()),
+    accountBlock: blockValidator,
+  }),
   handler: async (ctx, { cursor, limit, tag, oldestFirst = false }) => {
     if (!Number.isInteger(limit) || limit < 1 || limit > LIST_LIMIT_MAX) {
       refuse("invalid", `limit must be a whole number from 1 to ${LIST_LIMIT_MAX}`);
@@ -107,8 +114,8 @@ export const list = accountQuery({
       .filterWith(({ tags = [] }) => Promise.resolve(tag === undefined || hasTag(tags, tag)));
     const page = await livePage(all, { cursor, numItems: limit, maximumRowsRead: LIST_ROWS_MAX });
     const links: LinkView[] = [];
-    for (const link of page.rows) links.push(await view(ctx, link));
-    return { links, cursor: page.cursor };
+    for (const link of page.rows) links.push(await view(ctx, link, ctx.principal.account));
+    return { links, cursor: page.cursor, accountBlock: accountBlockOf(ctx.principal.account) };
   },
 });
 
@@ -118,11 +125,11 @@ export const get = accountQuery({
   returns: v.union(linkValidator, v.null()),
   handler: async (ctx, { linkId }) => {
     const link = await findOwnLink(ctx, ctx.principal.accountId, linkId);
-    return link === null ? null : await view(ctx, link);
+    return link === null ? null : await view(ctx, link, ctx.principal.account);
   },
 });
 
-/** Changes what is given; null takes a cap or the second target away. The code never changes. */
+/** Changes what is given; null takes a cap or the second target away. The code never changes. A blocked link can only be disabled. */
 export const update = accountMutation({
   scope: "links:write",
   args: {
@@ -139,12 +146,14 @@ export const update = accountMutation({
   handler: async (ctx, { linkId, isActive, ...given }) => {
     const link = await findOwnLink(ctx, ctx.principal.accountId, linkId);
     if (link === null) return NOT_FOUND;
+    const { account } = ctx.principal;
+    if (isActive !== false || Object.keys(given).length > 0) refuseIfBlocked(blockOf(link, account));
     const checked = checkLinkFields(given, shortLinks());
     if (checked.kind === "refused") return invalid(checked.errors);
     const switched = isActive === undefined ? {} : { inactiveSinceMs: inactiveSince(link, isActive) };
     await ctx.db.patch(link._id, { ...checked.fields, ...switched });
     if (given.capUnits !== undefined) await releaseReservations(ctx, link._id);
-    return { kind: "updated" as const, link: await view(ctx, (await ctx.db.get(link._id))!) };
+    return { kind: "updated" as const, link: await view(ctx, (await ctx.db.get(link._id))!, account) };
   },
 });
 
@@ -156,6 +165,7 @@ export const remove = accountMutation({
   handler: async (ctx, { linkId }) => {
     const link = await findOwnLink(ctx, ctx.principal.accountId, linkId);
     if (link === null) return NOT_FOUND;
+    refuseIfBlocked(blockOf(link, ctx.principal.account));
     const nowMs = Date.now();
     await ctx.db.patch(link._id, { deletedAtMs: nowMs, inactiveSinceMs: link.inactiveSinceMs ?? nowMs });
     return { kind: "removed" as const };
@@ -244,7 +254,7 @@ export const resolve = serverQuery({
       linkId,
       accountId,
       location,
-      isActive: isActive(link),
+      isActive: isActive(link) && blockOf(link, await ctx.db.get(accountId)) === null,
       isOverCap,
       overCapLocation,
       forwardQuery,

@@ -51,14 +51,14 @@ export const links = accountQuery({
     // An exact code is found however old its link is.
     const exact = isCode(text) ? await findLinkByCode(ctx, text) : null;
     if (exact?.accountId === ctx.principal.accountId && exact.deletedAtMs === null)
-      found.push(await viewLink(ctx, exact));
+      found.push(await viewLink(ctx, exact, ctx.principal.account));
     let read = 0;
     for await (const link of rows) {
       read += 1;
       if (read > LINKS_READ_MAX || found.length === FOUND_MAX) return { links: found, hasMore: true };
       const texts = [link.code, link.title, link.location, shortUrl(shortLinks().baseUrl, link.code)];
       if (link._id !== exact?._id && hasPart([...texts, ...(link.tags ?? [])], text))
-        found.push(await viewLink(ctx, link));
+        found.push(await viewLink(ctx, link, ctx.principal.account));
     }
     return { links: found, hasMore: false };
   },

@@ -60,5 +60,5 @@ export const formText = (form: FormData, name: string): string => (form.get(name
 export function refusalMessage(error: unknown): string {
   if (!(error instanceof ConvexError)) throw error;
   const { message } = error.data as ContractError;
-  return `${message.charAt(0).toUpperCase()}${message.slice(1)}.`;
+  return `${message.charAt(0).toUpperCase()}${message.slice(1)}${/[.!?]$/.test(message) ? "" : "."}`;
 }

@@ -38,6 +38,7 @@ export const DASHBOARD_MENU: readonly MenuSection[] = [
     pages: [
       { href: "/ops/accounts", name: "Customers" },
       { href: "/ops/statements", name: "Statements" },
+      { href: "/ops/links", name: "Short links" },
     ],
   },
   {

@@ -5,14 +5,16 @@ import { linkClass } from "../components/button.tsx";
 export function OwnerLink({
   account,
   none = "No account",
+  tab,
 }: {
   account: { readonly id: string; readonly name: string } | null;
   none?: string;
+  tab?: string;
 }) {
   if (account === null) return <span className="text-muted">{none}</span>;
   return (
     <Link
-      href={`/ops/accounts/${account.id}`}
+      href={`/ops/accounts/${account.id}${tab === undefined ? "" : `?tab=${tab}`}`}
       prefetch={false}
       className={`${linkClass} block max-w-48 truncate`}
       title={account.name}

@@ -3,6 +3,7 @@ import { v } from "convex/values";
 import { dayUsageValidator } from "../../lib/ledger/days";
 
 import { archiveFields } from "../../lib/archive/rules";
+import { blocksValidator } from "../../lib/links/blocks";
 import { outboxValidator } from "../../lib/stripe/validators";
 import { storedUseFields } from "../../lib/usage/model-use";
 import {
@@ -214,7 +215,7 @@ export const ledgerTables = {
     .index("by_meter", ["meterId"])
     .index("by_account", ["accountId"]),
 
-  /** A short link. A deleted one stays, so that its code is never given again. Written by links.ts. */
+  /** A short link. A deleted one stays, so that its code is never given again. Written by links.ts and takedown.ts. */
   links: defineTable({
     accountId: v.id("accounts"),
     code: v.string(),
@@ -230,6 +231,9 @@ export const ledgerTables = {
     expiresAtMs: v.optional(v.union(v.number(), v.null())),
     expiredLocation: v.optional(v.union(v.string(), v.null())),
     tags: v.optional(v.array(v.string())),
+    blocks: v.optional(blocksValidator),
+    /** The code in lower case, while the link itself is blocked. No other spelling of it can be created. */
+    blockedCode: v.optional(v.string()),
     /** Since when it is disabled or deleted; null while it is active. */
     inactiveSinceMs: v.union(v.number(), v.null()),
     deletedAtMs: v.union(v.number(), v.null()),
@@ -237,6 +241,10 @@ export const ledgerTables = {
   })
     .index("by_code", ["code"])
     .index("by_folded_code", ["foldedCode", "code"])
+    .index("by_blocked_code", ["blockedCode"])
+    .index("by_location", ["location"])
+    .index("by_over_cap_location", ["overCapLocation"])
+    .index("by_expired_location", ["expiredLocation"])
     .index("by_account", ["accountId", "deletedAtMs"])
     .index("by_owner", ["accountId"]),
 

@@ -1,6 +1,7 @@
 import { literals } from "convex-helpers/validators";
 import { defineTable } from "convex/server";
 import { v } from "convex/values";
+import { blocksValidator } from "../../lib/links/blocks";
 import { KIND_NAMES } from "../../lib/reviews/kinds";
 
 import { ACCOUNT_FIELDS, storedFields } from "../../lib/pricing/fields";
@@ -87,6 +88,8 @@ export const operationTables = {
     cutShort: v.optional(v.object({ id: v.string(), endedAtMs: v.number() })),
     /** Its newest row in `autoTopUps`. `feature` is set until that stops, and only then does the gate read it. */
     autoTopUp: v.optional(v.object({ ruleId: v.id("autoTopUps"), feature: v.optional(v.string()) })),
+    /** Operators' blocks of all its short links. Written by takedown.ts. */
+    linkBlocks: v.optional(blocksValidator),
     /** Stays when its Stripe customer is replaced. */
     hadTrial: v.optional(v.literal(true)),
     /** How many Stripe customers Checkout has created for it. */

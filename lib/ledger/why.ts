@@ -211,7 +211,7 @@ const NO_RULE_TEXT = "No exclusion applied (inactive link, HEAD request, prefetc
 
 const CLASS_TEXTS: Record<ClickClass, string> = {
   billable: "It came from a visitor's browser, so it counts.",
-  inactive: "The link was disabled, deleted or expired at the time, so the click does not count.",
+  inactive: "The link was blocked, disabled, deleted or expired at the time, so the click does not count.",
   head: "It was a HEAD request, so it does not count.",
   prefetch: "It was a browser prefetch, so it does not count.",
   bot: "It came from a bot, so it does not count.",

@@ -1,10 +1,11 @@
 import { isbotMatch } from "isbot";
+import { type Block, wasBlockedAt } from "./blocks.ts";
 
 /*
  * What a click counts for. Every click that reaches a link is stored; one that no person made, or that led nowhere, is
  * stored with 0 units and the rule that matched. The rules in their order, the first that matches decides:
  *
- *   1. inactive   the link was disabled, deleted or expired at the instant of the click
+ *   1. inactive   the link was blocked, disabled, deleted or expired at the instant of the click
  *   2. head       the method is HEAD
  *   3. prefetch   a header says that a browser fetched ahead of its user
  *   4. bot        there is no agent, or `isbot` knows it
@@ -78,6 +79,8 @@ export type Served = "target" | "over_cap_target" | "inactive_page" | "over_cap_
 export interface LinkState {
   /** Since when the link is disabled or deleted; null while it is active. */
   readonly inactiveSinceMs: number | null;
+  /** Those of the link and of its account. */
+  readonly blocks?: readonly Block[];
   readonly expiresAtMs?: number | null;
   /** Billable clicks that the link may have; null for any number. */
   readonly capUnits: number | null;
@@ -95,6 +98,7 @@ export function classifyClick(
   link: LinkState,
 ): Verdict {
   const { inactiveSinceMs, capUnits, billedUnits } = link;
+  if (wasBlockedAt(link.blocks ?? [], click.atMs)) return { class: "inactive", rule: "link blocked" };
   if (click.served === "inactive_page" || (inactiveSinceMs !== null && click.atMs >= inactiveSinceMs)) {
     return { class: "inactive", rule: "link inactive" };
   }

@@ -5965,6 +5965,17 @@ export interface Operations {
     output: {
       links: Link[];
       cursor: string | null;
+      /**
+       * An operator's block of all links of the account
+       */
+      accountBlock: {
+        /**
+         * Whether this link or all links of the account are blocked
+         */
+        scope: "link" | "account";
+        reason: string;
+        sinceMs: number;
+      } | null;
     };
   };
   getLink: {
@@ -6154,6 +6165,288 @@ export interface Operations {
        * Billable clicks recorded before this installation kept breakdowns
        */
       earlierClicks: number;
+    };
+  };
+  searchLinks: {
+    input: {
+      /**
+       * The cursor from the previous page
+       */
+      cursor?: string;
+      limit?: number;
+      /**
+       * A code, a short URL, or the host or URL of a target or fallback
+       */
+      query: string;
+    };
+    output: {
+      links: {
+        id: string;
+        code: string;
+        /**
+         * The short URL
+         */
+        url: string;
+        /**
+         * The exact value of the redirect's Location header
+         */
+        target: string;
+        /**
+         * The target's host for display, in Unicode if it was entered that way
+         */
+        displayHost: string;
+        title: string;
+        capUnits: number | null;
+        overCapTarget: string | null;
+        forwardQuery: boolean;
+        expiresAtMs: number | null;
+        expiredTarget: string | null;
+        tags: string[];
+        /**
+         * The owner's setting, which a block does not change
+         */
+        isActive: boolean;
+        /**
+         * An operator's block. The link returns 410, and its owner can only disable it
+         */
+        block: {
+          /**
+           * Whether this link or all links of the account are blocked
+           */
+          scope: "link" | "account";
+          reason: string;
+          sinceMs: number;
+        } | null;
+        /**
+         * Billable clicks so far
+         */
+        billedUnits: number;
+        createdAtMs: number;
+        accountId: string;
+        accountName: string;
+        deletedAtMs: number | null;
+      }[];
+      cursor: string | null;
+    };
+  };
+  blockLink: {
+    input: {
+      linkId: string;
+      /**
+       * Shown to the owner, but not to visitors
+       */
+      reason: string;
+    };
+    output: {
+      link: {
+        id: string;
+        code: string;
+        /**
+         * The short URL
+         */
+        url: string;
+        /**
+         * The exact value of the redirect's Location header
+         */
+        target: string;
+        /**
+         * The target's host for display, in Unicode if it was entered that way
+         */
+        displayHost: string;
+        title: string;
+        capUnits: number | null;
+        overCapTarget: string | null;
+        forwardQuery: boolean;
+        expiresAtMs: number | null;
+        expiredTarget: string | null;
+        tags: string[];
+        /**
+         * The owner's setting, which a block does not change
+         */
+        isActive: boolean;
+        /**
+         * An operator's block. The link returns 410, and its owner can only disable it
+         */
+        block: {
+          /**
+           * Whether this link or all links of the account are blocked
+           */
+          scope: "link" | "account";
+          reason: string;
+          sinceMs: number;
+        } | null;
+        /**
+         * Billable clicks so far
+         */
+        billedUnits: number;
+        createdAtMs: number;
+        accountId: string;
+        accountName: string;
+        deletedAtMs: number | null;
+      };
+    };
+  };
+  unblockLink: {
+    input: {
+      linkId: string;
+    };
+    output: {
+      link: {
+        id: string;
+        code: string;
+        /**
+         * The short URL
+         */
+        url: string;
+        /**
+         * The exact value of the redirect's Location header
+         */
+        target: string;
+        /**
+         * The target's host for display, in Unicode if it was entered that way
+         */
+        displayHost: string;
+        title: string;
+        capUnits: number | null;
+        overCapTarget: string | null;
+        forwardQuery: boolean;
+        expiresAtMs: number | null;
+        expiredTarget: string | null;
+        tags: string[];
+        /**
+         * The owner's setting, which a block does not change
+         */
+        isActive: boolean;
+        /**
+         * An operator's block. The link returns 410, and its owner can only disable it
+         */
+        block: {
+          /**
+           * Whether this link or all links of the account are blocked
+           */
+          scope: "link" | "account";
+          reason: string;
+          sinceMs: number;
+        } | null;
+        /**
+         * Billable clicks so far
+         */
+        billedUnits: number;
+        createdAtMs: number;
+        accountId: string;
+        accountName: string;
+        deletedAtMs: number | null;
+      };
+    };
+  };
+  listAccountLinks: {
+    input: {
+      accountId: string;
+      /**
+       * The cursor from the previous page
+       */
+      cursor?: string;
+      limit?: number;
+    };
+    output: {
+      links: {
+        id: string;
+        code: string;
+        /**
+         * The short URL
+         */
+        url: string;
+        /**
+         * The exact value of the redirect's Location header
+         */
+        target: string;
+        /**
+         * The target's host for display, in Unicode if it was entered that way
+         */
+        displayHost: string;
+        title: string;
+        capUnits: number | null;
+        overCapTarget: string | null;
+        forwardQuery: boolean;
+        expiresAtMs: number | null;
+        expiredTarget: string | null;
+        tags: string[];
+        /**
+         * The owner's setting, which a block does not change
+         */
+        isActive: boolean;
+        /**
+         * An operator's block. The link returns 410, and its owner can only disable it
+         */
+        block: {
+          /**
+           * Whether this link or all links of the account are blocked
+           */
+          scope: "link" | "account";
+          reason: string;
+          sinceMs: number;
+        } | null;
+        /**
+         * Billable clicks so far
+         */
+        billedUnits: number;
+        createdAtMs: number;
+        accountId: string;
+        accountName: string;
+        deletedAtMs: number | null;
+      }[];
+      cursor: string | null;
+      /**
+       * An operator's block of all links of the account
+       */
+      accountBlock: {
+        /**
+         * Whether this link or all links of the account are blocked
+         */
+        scope: "link" | "account";
+        reason: string;
+        sinceMs: number;
+      } | null;
+    };
+  };
+  blockAccountLinks: {
+    input: {
+      accountId: string;
+      /**
+       * Shown to the owner, but not to visitors
+       */
+      reason: string;
+    };
+    output: {
+      /**
+       * An operator's block of all links of the account
+       */
+      accountBlock: {
+        /**
+         * Whether this link or all links of the account are blocked
+         */
+        scope: "link" | "account";
+        reason: string;
+        sinceMs: number;
+      } | null;
+    };
+  };
+  unblockAccountLinks: {
+    input: {
+      accountId: string;
+    };
+    output: {
+      /**
+       * An operator's block of all links of the account
+       */
+      accountBlock: {
+        /**
+         * Whether this link or all links of the account are blocked
+         */
+        scope: "link" | "account";
+        reason: string;
+        sinceMs: number;
+      } | null;
     };
   };
   listEntries: {
@@ -8453,7 +8746,21 @@ export interface Link {
   expiresAtMs: number | null;
   expiredTarget: string | null;
   tags: string[];
+  /**
+   * The owner's setting, which a block does not change
+   */
   isActive: boolean;
+  /**
+   * An operator's block. The link returns 410, and its owner can only disable it
+   */
+  block: {
+    /**
+     * Whether this link or all links of the account are blocked
+     */
+    scope: "link" | "account";
+    reason: string;
+    sinceMs: number;
+  } | null;
   /**
    * Billable clicks so far
    */
@@ -8666,6 +8973,9 @@ export interface Problems {
   model_not_allowed: Problem & {
     code?: "model_not_allowed";
   } & ModelNotAllowedProblem;
+  link_blocked: Problem & {
+    code?: "link_blocked";
+  } & LinkBlockedProblem;
   not_found: Problem & {
     code?: "not_found";
   } & NotFoundProblem;
@@ -8756,6 +9066,7 @@ export interface Problem {
     | "payment_overdue"
     | "forbidden"
     | "model_not_allowed"
+    | "link_blocked"
     | "not_found"
     | "method_not_allowed"
     | "key_conflict"
@@ -8870,6 +9181,9 @@ export interface ForbiddenProblem {
 }
 export interface ModelNotAllowedProblem {
   code: "model_not_allowed";
+}
+export interface LinkBlockedProblem {
+  code: "link_blocked";
 }
 export interface NotFoundProblem {
   code: "not_found";
@@ -9068,6 +9382,12 @@ export const ROUTES = {
   importLinks: ["POST", "/links/import", {"query":["dryRun"],"upload":"text/csv"}],
   exportLinks: ["GET", "/links/export", {"download":"text"}],
   getLinkBreakdown: ["GET", "/links/{linkId}/breakdown"],
+  searchLinks: ["GET", "/ops/links/search", {"items":"links"}],
+  blockLink: ["PUT", "/ops/links/{linkId}/block"],
+  unblockLink: ["DELETE", "/ops/links/{linkId}/block"],
+  listAccountLinks: ["GET", "/accounts/{accountId}/links", {"items":"links"}],
+  blockAccountLinks: ["PUT", "/accounts/{accountId}/links/block"],
+  unblockAccountLinks: ["DELETE", "/accounts/{accountId}/links/block"],
   listEntries: ["GET", "/usage/entries", {"items":"entries"}],
   getEntry: ["GET", "/usage/entries/{entryId}"],
   findLink: ["GET", "/ops/links"],

@@ -17,6 +17,7 @@ export type ContractCode =
   | "key_conflict"
   | "job_running"
   | "plan_in_use"
+  | "link_blocked"
   | "too_many_requests"
   | "unavailable";
 

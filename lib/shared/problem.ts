@@ -14,6 +14,7 @@ export const PROBLEMS = {
   payment_overdue: { status: 402, title: "An invoice is overdue" },
   forbidden: { status: 403, title: "Permission denied" },
   model_not_allowed: { status: 403, title: "The customer cannot use this model" },
+  link_blocked: { status: 403, title: "An operator blocked the link" },
   not_found: { status: 404, title: "Not found" },
   method_not_allowed: { status: 405, title: "Method not allowed" },
   key_conflict: { status: 409, title: "Idempotency key conflict" },

@@ -66,6 +66,7 @@ const VALUES: Record<string, unknown> = {
   overdueBlockDays: 7,
   note: "x",
   reason: "x",
+  query: "x",
   limits: {},
   protocol: "openai",
   baseUrl: "http://127.0.0.1/v1",

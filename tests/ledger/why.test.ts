@@ -56,7 +56,7 @@ test("one click that is counted is said in the singular", () => {
 });
 
 test.each([
-  ["inactive", "link inactive", "The link was disabled, deleted or expired"],
+  ["inactive", "link inactive", "The link was blocked, disabled, deleted or expired"],
   ["head", "method: HEAD", "HEAD request"],
   ["prefetch", "sec-purpose: prefetch", "browser prefetch"],
   ["bot", "isbot: Googlebot", "from a bot"],

@@ -7,11 +7,12 @@ import { Badge } from "../../components/badge.tsx";
 import { useNowAs } from "../../components/use-now.ts";
 
 export function LinkState({
-  link: { isActive, capUnits, billedUnits, expiresAtMs },
+  link: { isActive, block, capUnits, billedUnits, expiresAtMs },
 }: {
   link: LinkView;
 }): ReactNode {
   const isExpired = useNowAs((nowMs) => expiresAtMs !== null && nowMs >= expiresAtMs);
+  if (block !== null) return <Badge tone="bad">blocked</Badge>;
   if (!isActive) return <Badge>disabled</Badge>;
   if (isExpired === true) return <Badge>expired</Badge>;
   return capUnits !== null && billedUnits >= capUnits ? (

@@ -8,6 +8,7 @@ import { Button } from "../../components/button.tsx";
 import { Dialog, DialogActions } from "../../components/dialog.tsx";
 import { CheckField, FormError, TextField } from "../../components/field.tsx";
 import { type Faults, faultsOf, OF_FORM } from "../../components/field-words.ts";
+import { refusalMessage } from "../../components/form-dialog.tsx";
 import { toast } from "../../components/toast.tsx";
 import { type DialogSending, useSending } from "../../components/use-sending.ts";
 import { changesOf } from "./link-changes.ts";
@@ -118,7 +119,7 @@ function Form(props: { sending: DialogSending<Faults>; onDone: () => void; link:
   function onSubmit(event: FormEvent<HTMLFormElement>) {
     event.preventDefault();
     const form = event.currentTarget;
-    void sending.send(() => save(form), {
+    void sending.send(() => save(form).catch((error: unknown) => ({ [OF_FORM]: refusalMessage(error) })), {
       noAnswer: { [OF_FORM]: "The server did not respond. Try again." },
       onDone,
       onLateFault: (late) =>

@@ -16,6 +16,7 @@ import { type Column, Table } from "../../components/table.tsx";
 import { Instant } from "../../components/time.tsx";
 import { useTextFilter } from "../../components/use-filter.ts";
 import { useList, useSearch } from "../../components/use-list.ts";
+import { BlockNotice } from "./block-notice.tsx";
 import { LinkForm } from "./link-form.tsx";
 import { LinkState, LinkTags } from "./link-badges.tsx";
 
@@ -77,12 +78,14 @@ export function LinksScreen() {
   const [text, setText] = useTextFilter();
   const isSearch = text !== "";
   const tag = useSearchParams().get("tag") || undefined;
-  const listed = useList(api.links.list, isSearch ? "skip" : { limit: PAGE, tag });
+  // Also read during a search, because it has the block of the account.
+  const listed = useList(api.links.list, { limit: PAGE, tag });
   const searched = useSearch(api.screensLists.links, isSearch ? { text } : "skip");
   const list = isSearch ? searched : listed;
   // With nothing found as well: a search looks at the newest links alone.
   const isCut = isSearch && searched.page?.hasMore === true;
-  const make = (
+  const block = listed.page?.accountBlock ?? null;
+  const make = block === null && (
     <Button look="primary" onClick={() => setIsMaking(true)}>
       <Plus aria-hidden className="size-4" />
       New link
@@ -93,6 +96,7 @@ export function LinksScreen() {
       <ScreenHead title="Links" docs="links#which-clicks-are-billed" action={make}>
         Known bots and prefetches are not billed, but a mail scanner posing as a browser is.
       </ScreenHead>
+      <BlockNotice block={block} />
       <Panel
         id="links"
         title="Your links"
@@ -108,9 +112,11 @@ export function LinksScreen() {
         }
         aside={
           <div className="flex gap-2">
-            <ButtonLink size="sm" href="/app/links/import">
-              Import CSV
-            </ButtonLink>
+            {block === null && (
+              <ButtonLink size="sm" href="/app/links/import">
+                Import CSV
+              </ButtonLink>
+            )}
             <a download href="/api/v1/links/export?bom=true" className={buttonClass("secondary", "sm")}>
               Export CSV
             </a>

@@ -11,7 +11,7 @@ const INSTANT = /(?:At|Since|Until)Ms(?:Before)?$/;
 /** A code of the program, which reads the same with spaces. */
 const CODE = /^[a-z]+(?:_[a-z]+)+$/;
 /** Chosen by an operator, so an underscore in them is not a code's. */
-const TYPED = new Set(["name", "key", "feature", "upstreamModel"]);
+const TYPED = new Set(["name", "key", "feature", "upstreamModel", "code"]);
 /** These are keyed by the operator's own features and flags, which are shown as typed. */
 const RECORDS = new Set<string>(RECORD_FIELDS);
 /** Other details can be anyone's text, which stays as it is even if it looks like JSON. */

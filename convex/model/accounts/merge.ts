@@ -89,6 +89,9 @@ export async function mergeAccounts(
     grantCounts: merged.grantCounts
       ? { ...merged.grantCounts, ...survivor.grantCounts }
       : survivor.grantCounts,
+    linkBlocks: merged.linkBlocks
+      ? [...(survivor.linkBlocks ?? []), ...merged.linkBlocks]
+      : survivor.linkBlocks,
     ...personOf(survivor, merged),
   });
   // Whichever was deleted: what came from the other one has to go as well.

@@ -31,11 +31,13 @@ export function headOf(metered: MeteredAccount, clicks: readonly CheckedClick[])
 export async function countClicks(
   ctx: MutationCtx,
   link: Doc<"links">,
+  account: Doc<"accounts">,
   clicks: readonly CheckedClick[],
 ): Promise<EntryInput[]> {
   const { _id: linkId, inactiveSinceMs, expiresAtMs, capUnits } = link;
   const shard = randomShard();
-  const uncapped = { inactiveSinceMs, expiresAtMs, capUnits: null, billedUnits: 0 };
+  const blocks = [...(link.blocks ?? []), ...(account.linkBlocks ?? [])];
+  const uncapped = { inactiveSinceMs, blocks, expiresAtMs, capUnits: null, billedUnits: 0 };
   const wantedUnits = clicks.filter((click) => classifyClick(click, uncapped).class === "billable").length;
   const billedUnits = await billWithinCap(ctx, link, shard, wantedUnits);
   const state = billedUnits === null ? uncapped : { ...uncapped, capUnits, billedUnits };

@@ -16,7 +16,7 @@ export async function findVisitedLink(ctx: Reader, code: string): Promise<Doc<"l
   return others.length === 0 ? only : null;
 }
 
-/** The link that keeps an account from using a code: one with that code, or another account's in any case. */
+/** The link that keeps an account from using a code: one with that code, or in any case a blocked one or another account's. */
 export async function findConflict(
   ctx: Reader,
   accountId: Id<"accounts">,
@@ -24,7 +24,14 @@ export async function findConflict(
 ): Promise<Doc<"links"> | null> {
   const spellings = await findSpellings(ctx, code);
   if (spellings.length === 0) return null;
-  return (await findLinkByCode(ctx, code)) ?? spellings.find((link) => link.accountId !== accountId) ?? null;
+  return (
+    (await findLinkByCode(ctx, code)) ??
+    spellings.find((link) => link.accountId !== accountId) ??
+    (await ctx.db
+      .query("links")
+      .withIndex("by_blocked_code", (q) => q.eq("blockedCode", code.toLowerCase()))
+      .first())
+  );
 }
 
 export async function freeCode(ctx: Reader): Promise<string> {
@@ -35,14 +42,14 @@ export async function freeCode(ctx: Reader): Promise<string> {
   throw new Error(`${CODE_TRIES_MAX} random codes were all taken`);
 }
 
-/** Links with this code in any case, including deleted ones: enough of them to show every owner and any ambiguity. */
-async function findSpellings(ctx: Reader, code: string): Promise<Doc<"links">[]> {
+/** Links with this code in any case, including deleted ones. The default count shows every owner and any ambiguity. */
+export async function findSpellings(ctx: Reader, code: string, count = 2): Promise<Doc<"links">[]> {
   const folded = code.toLowerCase();
   // Links that share a folded code have one owner.
   const found = await ctx.db
     .query("links")
     .withIndex("by_folded_code", (q) => q.eq("foldedCode", folded))
-    .take(2);
+    .take(count);
   // Links without a folded code need no migration: a skip scan jumps from one possible spelling to the next.
   for (let next = nextSpelling(code, ""); next !== null;) {
     const from: string = next;

@@ -44,6 +44,8 @@ export async function importLink(
   if (existing !== null) {
     if (existing.accountId !== accountId)
       return { cause: `code ${code} is taken by another account, in this or another letter case` };
+    if (existing.blockedCode !== undefined)
+      return { cause: `code ${code} belongs to a blocked link, in this or another letter case` };
     if (existing.deletedAtMs !== null && link.code === undefined)
       return { cause: "the link that was imported for this target has been deleted; give the row a code" };
     if (existing.deletedAtMs !== null)

@@ -3,6 +3,7 @@ import { checkCustomCode, shortUrl } from "../../../lib/links/code";
 import type { FieldError } from "../../../lib/shared/problem";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import { blockOf, blockValidator } from "./blocks";
 import { billedUnitsOf, shortLinks } from "./counters";
 import type { StoredLinkFields } from "../../../lib/links/link-fields";
 
@@ -30,6 +31,7 @@ export const linkValidator = v.object({
   expiredTarget: v.union(v.string(), v.null()),
   tags: v.array(v.string()),
   isActive: v.boolean(),
+  block: blockValidator,
   billedUnits: v.number(),
   createdAtMs: v.number(),
 });
@@ -78,7 +80,11 @@ export function inactiveSince(link: Doc<"links">, shallBeActive: boolean): numbe
   return shallBeActive ? null : (link.inactiveSinceMs ?? Date.now());
 }
 
-export async function view(ctx: Pick<QueryCtx, "db">, link: Doc<"links">): Promise<LinkView> {
+export async function view(
+  ctx: Pick<QueryCtx, "db">,
+  link: Doc<"links">,
+  account: Doc<"accounts">,
+): Promise<LinkView> {
   const { _id: id, code, location, displayHost, title, capUnits, overCapLocation, createdAtMs } = link;
   return {
     id,
@@ -94,6 +100,7 @@ export async function view(ctx: Pick<QueryCtx, "db">, link: Doc<"links">): Promi
     expiredTarget: link.expiredLocation ?? null,
     tags: link.tags ?? [],
     isActive: isActive(link),
+    block: blockOf(link, account),
     billedUnits: await billedUnitsOf(ctx, id),
     createdAtMs,
   };

@@ -78,6 +78,7 @@ function refusedCallResponse(error: BackendError, deps: ServerDeps): PlainRespon
     case "key_conflict":
     case "job_running":
     case "plan_in_use":
+    case "link_blocked":
     case "model_not_allowed":
       return problemResponse(error.refusedCode, sentence(error.message, "The request was refused"));
     case "too_many_requests":

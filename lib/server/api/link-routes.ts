@@ -66,14 +66,14 @@ export const linkRoutes: readonly Route[] = [
     scope: "links:write",
     body: requests.linkBody,
     answers: { 201: { description: "The link", schema: answers.linkAnswer } },
-    problems: ["out_of_range", "code_taken"],
+    problems: ["out_of_range", "code_taken", "link_blocked"],
     async handle({ body, backend }) {
       const answer = await backend.mutation(links.create, body);
       if (answer.kind === "invalid") return invalidResponse(answer.errors);
       if (answer.kind === "code_taken") {
         const detail =
           `The code ${answer.code} is taken. You cannot reuse the code of a deleted ` +
-          "link, or another account's code in any letter case.";
+          "link. A blocked link's code and another account's code are taken in any letter case.";
         return problemResponse("code_taken", detail);
       }
       return jsonResponse({ link: answer.link }, 201);
@@ -121,7 +121,7 @@ export const linkRoutes: readonly Route[] = [
         schema: answers.linkAnswer,
       },
     },
-    problems: ["out_of_range"],
+    problems: ["out_of_range", "link_blocked"],
     async handle({ params, body, backend }) {
       const answer = await backend.mutation(links.update, { linkId: linkId(params), ...body });
       if (answer.kind === "invalid") return invalidResponse(answer.errors);
@@ -142,6 +142,7 @@ export const linkRoutes: readonly Route[] = [
         schema: answers.linkRemovedAnswer,
       },
     },
+    problems: ["link_blocked"],
     async handle({ params, backend }) {
       const id = linkId(params);
       const answer = await backend.mutation(links.remove, { linkId: id });

@@ -2,6 +2,15 @@ import { z } from "zod";
 
 /** Short links in responses. */
 
+const block = z
+  .object({
+    scope: z.enum(["link", "account"]).describe("Whether this link or all links of the account are blocked"),
+    reason: z.string(),
+    sinceMs: z.number(),
+  })
+  .nullable();
+export const accountBlock = block.describe("An operator's block of all links of the account");
+
 export const link = z
   .object({
     id: z.string(),
@@ -16,7 +25,8 @@ export const link = z
     expiresAtMs: z.number().nullable(),
     expiredTarget: z.string().nullable(),
     tags: z.array(z.string()),
-    isActive: z.boolean(),
+    isActive: z.boolean().describe("The owner's setting, which a block does not change"),
+    block: block.describe("An operator's block. The link returns 410, and its owner can only disable it"),
     billedUnits: z.number().int().describe("Billable clicks so far"),
     createdAtMs: z.number(),
   })
@@ -24,7 +34,7 @@ export const link = z
 
 export const linkOwner = z.object({ accountId: z.string(), linkId: z.string() });
 export const linkAnswer = z.object({ link });
-export const linkPage = z.object({ links: z.array(link), cursor: z.string().nullable() });
+export const linkPage = z.object({ links: z.array(link), cursor: z.string().nullable(), accountBlock });
 export const linkRemovedAnswer = z.object({ linkId: z.string(), removed: z.literal(true) });
 export const linkStatsAnswer = z.object({
   hours: z.array(

@@ -25,6 +25,7 @@ import { buildOpenApi } from "./openapi.ts";
 import { inboxOpsRoutes } from "./inbox-ops-routes.ts";
 import { linkDataRoutes } from "./link-data-routes.ts";
 import { linkRoutes } from "./link-routes.ts";
+import { takedownRoutes } from "./takedown-routes.ts";
 import { ledgerOpsRoutes } from "./ledger-ops-routes.ts";
 import { modelRoutes } from "./model-routes.ts";
 import { operatorKeyRoutes } from "./operator-key-routes.ts";
@@ -84,6 +85,7 @@ export const routes: readonly Route[] = [
   ...webhookRoutes,
   ...linkRoutes,
   ...linkDataRoutes,
+  ...takedownRoutes,
   ...entryRoutes,
   ...reminderRoutes,
   ...eventRoutes,

@@ -4,7 +4,7 @@ export interface ResolvedLink {
   readonly accountId: string;
   /** The target, sent byte for byte as it is stored. */
   readonly location: string;
-  /** False once it was disabled or deleted. */
+  /** False while it is disabled, deleted or blocked. */
   readonly isActive: boolean;
   /** Its click cap is used up: `overCapLocation` is the target then, or there is none. */
   readonly isOverCap: boolean;

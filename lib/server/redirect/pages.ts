@@ -20,7 +20,7 @@ export const PAGES = {
   gone: linkPage({
     status: 410,
     title: "This link is no longer available",
-    text: "It has expired, reached its click limit or been turned off by its owner.",
+    text: "It has expired, reached its click limit or been turned off.",
   }),
   methodNotAllowed: linkPage({
     status: 405,

@@ -202,6 +202,25 @@ test.each(["goes", "stays"])("a deletion of the account that %s is one of both",
   expect(links.filter(({ title }) => title === link.title)).toEqual([]);
 });
 
+test.each(["goes", "stays"])(
+  "a block of all links of the account that %s survives the merge",
+  async (which) => {
+    await kinde.ledger.clicks(byCustomer, 100);
+    const user = kinde.backend.as({ subject: customer.userId });
+    await user.mutation("links:create", { target: "https://example.com/" });
+    const block = (accountId: string, reason: string | null) =>
+      operatorOf(kinde.backend).mutation("takedown:blockAccountLinks", { accountId, reason });
+    const blockOfLink = async () =>
+      (await user.query<{ links: { block: object }[] }>("links:list", { cursor: null, limit: 1 })).links[0]!
+        .block;
+    await block(which === "goes" ? byUser : byCustomer, "Spam");
+    await tell("plan_changed", { user_id: customer.userId });
+    expect(await blockOfLink()).toMatchObject({ scope: "account", reason: "Spam" });
+    await block(byUser, null);
+    expect(await blockOfLink()).toBeNull();
+  },
+);
+
 test("a customer who owes is settled under either account, and the one that went owes nothing", async () => {
   await kinde.ledger.clicks(byUser, 5);
   await tell("invoice_overdue", {});

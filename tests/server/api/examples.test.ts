@@ -41,6 +41,8 @@ function rank({ operationId, method, tag }: (typeof routes)[number]) {
   if (operationId === "listPortalOffers" || operationId === "createPortalPurchase") return 0.45;
   if (["listPortalInvoices", "createPortalBillingSession", "stopPortalAutoTopUp"].includes(operationId))
     return 0.6;
+  // A blocked link cannot be deleted.
+  if (operationId.startsWith("unblock")) return 0;
   if (FIRST.includes(operationId)) return FIRST.indexOf(operationId) - FIRST.length;
   return LAST.includes(operationId) ? 2 + LAST.indexOf(operationId) : Number(method === "DELETE");
 }
@@ -146,6 +148,7 @@ test("every example of the API reference succeeds, and its sample has the fields
     },
     replayWebhookDelivery: () => ({ DELIVERY_ID: responses["listWebhookDeliveries"].deliveries[0].id }),
     getLink: () => ({ LINK_ID: responses["createLink"].link.id }),
+    listAccountLinks: () => ({ ACCOUNT_ID: signedInId }),
     getEntry: () => ({ ENTRY_ID: responses["listEntries"].entries[0].id }),
     cancelReminder: () => ({ REMINDER_ID: responses["createReminder"].reminder.id }),
     replayEvent: () => ({ EVENT_ID: responses["listEvents"].events[0].id }),

@@ -152,7 +152,7 @@ const ANSWERS: Readonly<Record<string, unknown>> = {
   listEntries: entryPage,
   getEntry: { entry, ...entryFacts, why: { title: "Billed: 1 click", reasons: [] } },
   createLink: { link },
-  listLinks: { links: [link], cursor: "next" },
+  listLinks: { links: [link], cursor: "next", accountBlock: null },
   getLink: { link },
   updateLink: { link },
   removeLink: { linkId: link.id, removed: true },

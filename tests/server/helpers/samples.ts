@@ -159,6 +159,7 @@ export const link = {
   capUnits: null,
   overCapTarget: null,
   isActive: true,
+  block: null,
   billedUnits: 0,
   createdAtMs: 1_790_000_000_000,
 };

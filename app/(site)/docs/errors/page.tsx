@@ -22,6 +22,7 @@ const NEXT: Record<ProblemCode, string> = {
   forbidden: "Use a key with the required scope.",
   model_not_allowed:
     "Call a model that the gateway lists, or add this one to `models` of the plan or customer.",
+  link_blocked: "Read the reason in `detail`. Only an operator can lift the block.",
   not_found: "Check the ID and that the resource belongs to your account.",
   method_not_allowed: "Use a method listed in the `Allow` header.",
   key_conflict:

@@ -18,6 +18,7 @@ import { Empty, Loading } from "../../../components/states.tsx";
 import { Instant } from "../../../components/time.tsx";
 import { toast } from "../../../components/toast.tsx";
 import { EntryList } from "../../entries/entry-list.tsx";
+import { BlockNotice } from "../block-notice.tsx";
 import { LinkState, LinkTags } from "../link-badges.tsx";
 import { ClickSources } from "./click-sources.tsx";
 import { ClickChart } from "./click-chart.tsx";
@@ -49,6 +50,7 @@ export function LinkScreen({ linkId }: { linkId: string }) {
           <span className="break-all">{link.target}</span>
         </ScreenHead>
       </div>
+      <BlockNotice block={link.block} />
       <div className="grid items-start gap-6 xl:grid-cols-[minmax(0,1fr)_20rem]">
         <div className="flex min-w-0 flex-col gap-6">
           <ClickChart linkId={linkId} />
@@ -115,6 +117,7 @@ function Acts({ link }: { link: LinkView }) {
   const [open, setOpen] = useState<"edit" | "disable" | "delete" | null>(null);
   const close = () => setOpen(null);
   const { id: linkId, code, isActive } = link;
+  const isBlocked = link.block !== null;
 
   async function turn(isOn: boolean) {
     const answer = await update({ linkId, isActive: isOn });
@@ -148,6 +151,7 @@ function Acts({ link }: { link: LinkView }) {
         Open
       </a>
       <Button
+        disabled={isBlocked}
         onClick={() => {
           setHasForm(true);
           setOpen("edit");
@@ -157,6 +161,7 @@ function Acts({ link }: { link: LinkView }) {
         Edit
       </Button>
       <Button
+        disabled={isBlocked && !isActive}
         onClick={() =>
           isActive
             ? setOpen("disable")
@@ -166,7 +171,7 @@ function Acts({ link }: { link: LinkView }) {
         <Power aria-hidden className="size-4" />
         {isActive ? "Disable" : "Enable"}
       </Button>
-      <Button look="danger" onClick={() => setOpen("delete")}>
+      <Button look="danger" disabled={isBlocked} onClick={() => setOpen("delete")}>
         <Trash2 aria-hidden className="size-4" />
         Delete
       </Button>

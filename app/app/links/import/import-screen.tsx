@@ -1,6 +1,7 @@
 "use client";
 
 import { useMutation } from "convex/react";
+import { ConvexError } from "convex/values";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
 import {
@@ -18,6 +19,7 @@ import { BackLink } from "../../../components/back-link.tsx";
 import { Button } from "../../../components/button.tsx";
 import { FormError, SelectField } from "../../../components/field.tsx";
 import { countOf } from "../../../components/format.ts";
+import { refusalMessage } from "../../../components/form-dialog.tsx";
 import { Notice } from "../../../components/notice.tsx";
 import { Panel, ScreenHead } from "../../../components/panel.tsx";
 import { ProgressBar } from "../../../components/progress-bar.tsx";
@@ -50,7 +52,11 @@ type Status =
 
 /** Keeps fast batches below the message rate that the server allows a browser. */
 const pause = (): Promise<void> => new Promise((resolve) => void setTimeout(resolve, 20));
-const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
+
+function messageOf(error: unknown): string {
+  if (error instanceof ConvexError) return refusalMessage(error);
+  return error instanceof Error ? error.message : String(error);
+}
 
 /** Parses the file in the browser, with the same code as the API, and sends it in batches. */
 export function ImportScreen(): ReactNode {

@@ -27,6 +27,7 @@ import { GrantCredits } from "./grant-credits.tsx";
 import { GrantsPanel } from "./grants-panel.tsx";
 import { InvoicesPanel } from "./invoices-panel.tsx";
 import { CreateKey, KeysPanel } from "./keys-panel.tsx";
+import { LinksPanel } from "./links-panel.tsx";
 import { OverridesPanel } from "./overrides-panel.tsx";
 import { Refund } from "./refund.tsx";
 import { StatementPanel } from "./statement-panel.tsx";
@@ -154,6 +155,7 @@ export function DetailScreen({ accountId }: { accountId: string }): ReactNode {
             credits: ["Credits", credits],
             limits: ["Limits", limits],
             keys: ["Keys", keys],
+            links: ["Links", <LinksPanel key="links" accountId={accountId} />],
             activity: ["Activity", activity],
           }}
         />

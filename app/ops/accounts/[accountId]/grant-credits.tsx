@@ -4,7 +4,7 @@ import { useMutation } from "convex/react";
 import type { FunctionReturnType } from "convex/server";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
-import { FEATURE_CLICKS } from "../../../../lib/billing/features.ts";
+import { FEATURE_CLICKS, FEATURE_TOKENS } from "../../../../lib/billing/features.ts";
 import { describeCap } from "../../../../lib/gate/refusal-text.ts";
 import { DAY_MS } from "../../../../lib/shared/durations.ts";
 import { formatAmount } from "../../../../lib/shared/unit-text.ts";
@@ -75,7 +75,7 @@ export function GrantCredits(props: { accountId: string; feature: string; rows: 
 function Fields({ first, rows, errors }: { first: string; rows: Rows; errors: FieldErrors }): ReactNode {
   const features = useFeatures().filter(({ key }) => key !== FEATURE_CLICKS);
   const [units, setUnits] = useState("");
-  const [feature, setFeature] = useState(first);
+  const [feature, setFeature] = useState(first === FEATURE_CLICKS ? FEATURE_TOKENS : first);
   const reached = (rows.find((row) => row.feature === feature)?.caps ?? [])
     .filter(
       (cap) =>

@@ -1,0 +1,75 @@
+"use client";
+
+import { type ReactNode, useState } from "react";
+import { REASON_CHARS_MAX } from "../../../lib/links/blocks.ts";
+import { Button } from "../../components/button.tsx";
+import { ConfirmDialog } from "../../components/dialog.tsx";
+import { TextField } from "../../components/field.tsx";
+import { FormDialog, formText } from "../../components/form-dialog.tsx";
+import { toast } from "../../components/toast.tsx";
+
+/** Blocks one link or all of a customer's, or lifts that block. */
+export function BlockButton(props: {
+  /** Such as "/sale" or "all links". */
+  what: string;
+  label: ReactNode;
+  isBlocked: boolean;
+  /** What the owner can no longer do. */
+  effect: string;
+  /** A null reason lifts the block. */
+  save: (reason: string | null) => Promise<unknown>;
+}): ReactNode {
+  const { what, isBlocked, save } = props;
+  const [open, setOpen] = useState<"block" | "lift" | null>(null);
+  const close = (): void => setOpen(null);
+
+  async function block(form: FormData): Promise<null> {
+    await save(formText(form, "reason"));
+    toast.done(`Blocked ${what}`);
+    return null;
+  }
+
+  async function lift(): Promise<void> {
+    await save(null);
+    toast.done(`Lifted the block of ${what}`);
+  }
+
+  return (
+    <>
+      <Button size="sm" onClick={() => setOpen(isBlocked ? "lift" : "block")}>
+        {props.label}
+      </Button>
+      <FormDialog
+        title={`Block ${what}?`}
+        submitLabel="Block"
+        isOpen={open === "block"}
+        onClose={close}
+        submit={block}
+      >
+        <p className="text-sm text-muted">
+          Within 5 seconds, visitors get a 410 Gone page and no click is billed. {props.effect}
+        </p>
+        <TextField
+          label="Reason"
+          name="reason"
+          hint="The customer sees this. Visitors do not."
+          required
+          maxLength={REASON_CHARS_MAX}
+          autoComplete="off"
+        />
+      </FormDialog>
+      <ConfirmDialog
+        isOpen={open === "lift"}
+        onClose={close}
+        title={`Lift the block of ${what}?`}
+        confirm="Lift block"
+        look="primary"
+        act={lift}
+      >
+        <p>
+          Redirects resume within 5 seconds, unless the owner disabled the link or another block covers it.
+        </p>
+      </ConfirmDialog>
+    </>
+  );
+}

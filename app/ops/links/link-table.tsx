@@ -1,0 +1,103 @@
+"use client";
+
+import { useMutation } from "convex/react";
+import type { FunctionReturnType } from "convex/server";
+import type { ReactNode } from "react";
+import { api } from "../../../convex/_generated/api";
+import { LinkState } from "../../app/links/link-badges.tsx";
+import { Badge } from "../../components/badge.tsx";
+import { formatUnits } from "../../components/format.ts";
+import { type Column, Table } from "../../components/table.tsx";
+import { OwnerLink } from "../owner-link.tsx";
+import { AdminOnly } from "../read-only.tsx";
+import { BlockButton } from "./block-button.tsx";
+
+export const LINKS_PAGE = 20;
+
+type OwnedLink = FunctionReturnType<typeof api.takedown.search>["links"][number];
+
+/** Targets may be malicious, so they are text and not links. */
+function Targets({ link }: { link: OwnedLink }): ReactNode {
+  const targets = {
+    "": link.target,
+    "Over the cap: ": link.overCapTarget,
+    "After expiry: ": link.expiredTarget,
+  };
+  return Object.entries(targets).map(
+    ([name, url]) =>
+      url !== null && (
+        <span key={name} className="line-clamp-3 font-normal wrap-anywhere text-muted" title={url}>
+          {name}
+          {url}
+        </span>
+      ),
+  );
+}
+
+function Status({ link }: { link: OwnedLink }): ReactNode {
+  const { block, deletedAtMs } = link;
+  return (
+    <>
+      {deletedAtMs === null ? <LinkState link={link} /> : <Badge>deleted</Badge>}
+      {block !== null && (
+        <span className="mt-1 line-clamp-3 max-w-48 text-xs wrap-anywhere text-muted" title={block.reason}>
+          {block.scope === "account" && "All links: "}
+          {block.reason}
+        </span>
+      )}
+    </>
+  );
+}
+
+function BlockLink({ link: { id: linkId, code, block } }: { link: OwnedLink }): ReactNode {
+  const blockLink = useMutation(api.takedown.blockLink);
+  const isBlocked = block?.scope === "link";
+  return (
+    <BlockButton
+      what={`/${code}`}
+      label={
+        <>
+          {isBlocked ? "Lift block" : "Block"}
+          <span className="sr-only">{`${isBlocked ? " of" : ""} /${code}`}</span>
+        </>
+      }
+      isBlocked={isBlocked}
+      effect="The customer cannot edit, enable or delete the link."
+      save={(reason) => blockLink({ linkId, reason })}
+    />
+  );
+}
+
+const OWNER: Column<OwnedLink> = {
+  name: "Customer",
+  cell: (link) => <OwnerLink account={{ id: link.accountId, name: link.accountName }} tab="links" />,
+};
+
+const COLUMNS: readonly Column<OwnedLink>[] = [
+  {
+    name: "Link",
+    cell: (link) => (
+      <>
+        <span className="block font-mono font-medium wrap-anywhere">/{link.code}</span>
+        <Targets link={link} />
+      </>
+    ),
+  },
+  OWNER,
+  { name: "Status", cell: (link) => <Status link={link} /> },
+  { name: "Billed clicks", isNumber: true, cell: ({ billedUnits }) => formatUnits(billedUnits) },
+  {
+    name: "Actions",
+    isActions: true,
+    cell: (link) => (
+      <AdminOnly>
+        {(link.deletedAtMs === null || link.block?.scope === "link") && <BlockLink link={link} />}
+      </AdminOnly>
+    ),
+  },
+];
+
+export function LinkTable(props: { links: readonly OwnedLink[]; hasOwners?: boolean }): ReactNode {
+  const columns = COLUMNS.filter((column) => props.hasOwners === true || column !== OWNER);
+  return <Table label="Links" columns={columns} rows={props.links} keyOf={({ id }) => id} />;
+}

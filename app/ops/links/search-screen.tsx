@@ -1,0 +1,56 @@
+"use client";
+
+import { Link2, SearchX } from "lucide-react";
+import type { ReactNode } from "react";
+import { api } from "../../../convex/_generated/api";
+import { ListBody } from "../../components/list-body.tsx";
+import { ListControls, SearchField } from "../../components/list-controls.tsx";
+import { Panel, ScreenHead } from "../../components/panel.tsx";
+import { Empty } from "../../components/states.tsx";
+import { useTextFilter } from "../../components/use-filter.ts";
+import { useList } from "../../components/use-list.ts";
+import { LINKS_PAGE, LinkTable } from "./link-table.tsx";
+
+/** Finds a reported link among those of all customers. */
+export function LinkSearchScreen(): ReactNode {
+  const [query, setQuery] = useTextFilter();
+  const list = useList(api.takedown.search, query === "" ? "skip" : { query, limit: LINKS_PAGE });
+  const error = list.page?.error;
+  return (
+    <>
+      <ScreenHead title="Short links" docs="links#take-down-a-link">
+        Find a reported link and block it. To block all of a customer’s links, open the customer.
+      </ScreenHead>
+      <Panel id="links" title="Links of all customers">
+        <ListControls>
+          <SearchField
+            label="Search links"
+            placeholder="Code, short URL or target…"
+            value={query}
+            onSearch={setQuery}
+          />
+        </ListControls>
+        {query === "" ? (
+          <Empty icon={Link2} title="Search for a link">
+            Paste a short URL, or enter a host such as example.com to find the links that lead there.
+          </Empty>
+        ) : (
+          <ListBody
+            list={list}
+            rows={list.page?.links}
+            what="links"
+            loading="links"
+            noneFits={
+              <Empty icon={SearchX} title="No matching links">
+                {error === undefined ? "Enter the whole code or host, including any subdomain." : `${error}.`}
+                {list.hasMore && " The next page may have some."}
+              </Empty>
+            }
+          >
+            {(links) => <LinkTable links={links} hasOwners />}
+          </ListBody>
+        )}
+      </Panel>
+    </>
+  );
+}

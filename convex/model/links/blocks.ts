@@ -1,0 +1,88 @@
+import { type Infer, v } from "convex/values";
+import { type Block, currentBlock, reasonError, withBlock } from "../../../lib/links/blocks";
+import type { Doc } from "../../_generated/dataModel";
+import type { MutationCtx } from "../../_generated/server";
+import { refuse } from "../../lib/functions";
+import { recordAct } from "../records/auditLog";
+
+/*
+ * A block of all links is one write to the account, and is never copied to them. It therefore applies to any number of
+ * links in one transaction, and lifting it leaves the blocks of single links in force.
+ */
+
+export const blockValidator = v.union(
+  v.object({
+    scope: v.union(v.literal("link"), v.literal("account")),
+    reason: v.string(),
+    sinceMs: v.number(),
+  }),
+  v.null(),
+);
+export type BlockView = Infer<typeof blockValidator>;
+
+interface BlockChange {
+  /** Null lifts the block. */
+  readonly reason: string | null;
+  readonly actor: string;
+  readonly nowMs: number;
+}
+
+export function accountBlockOf(account: Doc<"accounts"> | null): BlockView {
+  const block = currentBlock(account?.linkBlocks);
+  return block && { scope: "account", reason: block.reason, sinceMs: block.sinceMs };
+}
+
+/** The link's own block, or else its account's. */
+export function blockOf(link: Doc<"links">, account: Doc<"accounts"> | null): BlockView {
+  const own = currentBlock(link.blocks);
+  return own === null ? accountBlockOf(account) : { scope: "link", reason: own.reason, sinceMs: own.sinceMs };
+}
+
+export function refuseIfBlocked(block: BlockView): void {
+  if (block === null) return;
+  const what = block.scope === "link" ? "this link" : "all links of this account";
+  refuse("link_blocked", `An operator blocked ${what}. Reason: ${block.reason}`);
+}
+
+export async function setLinkBlock(ctx: MutationCtx, link: Doc<"links">, change: BlockChange): Promise<void> {
+  const changed = changedBlocks(link.blocks, change);
+  if (changed === null) return;
+  const isBlocked = change.reason !== null;
+  const blockedCode = isBlocked ? link.code.toLowerCase() : undefined;
+  await ctx.db.patch(link._id, { blocks: changed.blocks, blockedCode });
+  await recordAct(ctx, {
+    ...change,
+    action: isBlocked ? "link_blocked" : "link_unblocked",
+    accountId: link.accountId,
+    details: { linkId: link._id, code: link.code, target: link.location, reason: changed.reason },
+  });
+}
+
+export async function setAccountBlock(
+  ctx: MutationCtx,
+  account: Doc<"accounts">,
+  change: BlockChange,
+): Promise<void> {
+  const changed = changedBlocks(account.linkBlocks, change);
+  if (changed === null) return;
+  await ctx.db.patch(account._id, { linkBlocks: changed.blocks });
+  await recordAct(ctx, {
+    ...change,
+    action: change.reason === null ? "account_links_unblocked" : "account_links_blocked",
+    accountId: account._id,
+    details: { reason: changed.reason },
+  });
+}
+
+/** The new list, and the reason of the block that was set or lifted. Null for a repeated request. */
+function changedBlocks(
+  stored: readonly Block[] | undefined,
+  change: BlockChange,
+): { blocks: Block[]; reason: string | null } | null {
+  const reason = change.reason?.trim() ?? null;
+  const error = reason === null ? null : reasonError(reason);
+  if (error !== null) refuse("invalid", error);
+  const before = currentBlock(stored)?.reason ?? null;
+  if (reason === before) return null;
+  return { blocks: withBlock(stored ?? [], reason, change.nowMs), reason: reason ?? before };
+}

@@ -1,0 +1,99 @@
+import { type QueryStream, stream } from "convex-helpers/server/stream";
+import { type LinkSearch, matchesPrefix } from "../../../lib/links/search";
+import type { Doc } from "../../_generated/dataModel";
+import type { QueryCtx } from "../../_generated/server";
+import { refuse } from "../../lib/functions";
+import { livePage } from "../../lib/pagination";
+import schema from "../../schema";
+import { findSpellings } from "./codes";
+import { findLinkByCode } from "./counters";
+
+/** The operators' search of all links. Its indexes are on fields that every release wrote, so it needs no migration. */
+
+/** A fallback URL sends visitors somewhere too. */
+const INDEXES = {
+  location: "by_location",
+  overCapLocation: "by_over_cap_location",
+  expiredLocation: "by_expired_location",
+} as const;
+/** A search reads up to 24 ranges. Even with links of 9 KB, that stays below the 16 MiB that a query may read. */
+const RANGE_ROWS_MAX = 70;
+
+interface Range {
+  readonly field: keyof typeof INDEXES;
+  readonly prefix: string;
+}
+
+interface PageRequest {
+  readonly cursor: string | null;
+  readonly limit: number;
+}
+
+interface Page {
+  readonly rows: Doc<"links">[];
+  readonly cursor: string | null;
+}
+
+export async function searchLinks(
+  ctx: QueryCtx,
+  search: Exclude<LinkSearch, { kind: "invalid" }>,
+  request: PageRequest,
+): Promise<Page> {
+  if (search.kind === "code") {
+    const exact = await findLinkByCode(ctx, search.code);
+    const spellings = await findSpellings(ctx, search.code, request.limit);
+    const others = spellings.filter(({ _id }) => _id !== exact?._id);
+    return { rows: (exact === null ? others : [exact, ...others]).slice(0, request.limit), cursor: null };
+  }
+  const ranges = rangesOf(search.prefixes);
+  const isWider = search.widerPrefixes.length > 0 && !(await hasMatch(ctx, ranges));
+  return await pageOf(ctx, isWider ? rangesOf(search.widerPrefixes) : ranges, request);
+}
+
+function rangesOf(prefixes: readonly string[]): Range[] {
+  const fields = Object.keys(INDEXES) as Range["field"][];
+  return fields.flatMap((field) => prefixes.map((prefix) => ({ field, prefix })));
+}
+
+/** Stored targets are ASCII without spaces, so DEL sorts after any of their characters. */
+function rowsOf(ctx: QueryCtx, { field, prefix }: Range): QueryStream<Doc<"links">> {
+  return stream(ctx.db, schema)
+    .query("links")
+    .withIndex(INDEXES[field], (q) => q.gte(field, prefix).lt(field, `${prefix}\u007f`));
+}
+
+const isIn = (link: Doc<"links">, { field, prefix }: Range): boolean => matchesPrefix(link[field], prefix);
+
+async function hasMatch(ctx: QueryCtx, ranges: readonly Range[]): Promise<boolean> {
+  for (const range of ranges)
+    if ((await rowsOf(ctx, range).take(RANGE_ROWS_MAX)).some((link) => isIn(link, range))) return true;
+  return false;
+}
+
+/** Reads the ranges in turn. A cursor is the number of a range and a place in it. */
+async function pageOf(
+  ctx: QueryCtx,
+  ranges: readonly Range[],
+  { cursor, limit }: PageRequest,
+): Promise<Page> {
+  const [, first, place] = /^(\d+)\.(.*)$/.exec(cursor ?? "0.") ?? [];
+  if (!(Number(first) < ranges.length))
+    refuse("invalid", "Invalid cursor. Use a cursor returned by the same query");
+  const rows: Doc<"links">[] = [];
+  for (const [index, range] of ranges.entries()) {
+    if (index < Number(first)) continue;
+    if (rows.length === limit) return { rows, cursor: `${index}.` };
+    // A link whose target and fallback both match belongs to the earlier range.
+    const matches = rowsOf(ctx, range).filterWith((link) =>
+      Promise.resolve(ranges.findIndex((each) => isIn(link, each)) === index),
+    );
+    const page = await livePage(matches, {
+      cursor: (index === Number(first) && place) || null,
+      numItems: limit - rows.length,
+      maximumRowsRead: RANGE_ROWS_MAX,
+    });
+    rows.push(...page.rows);
+    if (page.cursor !== null) return { rows, cursor: `${index}.${page.cursor}` };
+  }
+  return { rows, cursor: null };
+}

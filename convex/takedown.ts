@@ -1,0 +1,92 @@
+import { stream } from "convex-helpers/server/stream";
+import { type Infer, v } from "convex/values";
+import { parseLinkSearch } from "../lib/links/search";
+import { must } from "../lib/shared/assert";
+import type { Doc } from "./_generated/dataModel";
+import type { QueryCtx } from "./_generated/server";
+import { operatorMutation, operatorQuery, refuse } from "./lib/functions";
+import { findSurvivor } from "./lib/lookups";
+import { checkPageSize, livePage } from "./lib/pagination";
+import { accountBlockOf, blockValidator, setAccountBlock, setLinkBlock } from "./model/links/blocks";
+import { findLink } from "./model/links/clicks";
+import { shortLinks } from "./model/links/counters";
+import { linkValidator, view } from "./model/links/links";
+import { searchLinks } from "./model/links/search";
+import schema from "./schema";
+
+export const experimental_reuseContext = true;
+
+/** How operators find and block abusive short links, through the API and the dashboard. Deleted links are included. */
+
+const ownedLinkValidator = v.object({
+  ...linkValidator.fields,
+  accountId: v.string(),
+  accountName: v.string(),
+  deletedAtMs: v.union(v.number(), v.null()),
+});
+const textOrNull = v.union(v.string(), v.null());
+const pageArgs = { cursor: textOrNull, limit: v.number() };
+const pageFields = { links: v.array(ownedLinkValidator), cursor: textOrNull };
+
+async function viewOwned(ctx: QueryCtx, link: Doc<"links">): Promise<Infer<typeof ownedLinkValidator>> {
+  const { accountId, deletedAtMs } = link;
+  const account = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
+  return { ...(await view(ctx, link, account)), accountId, accountName: account.name, deletedAtMs };
+}
+
+async function requireOwner(ctx: QueryCtx, accountId: string): Promise<Doc<"accounts">> {
+  return (await findSurvivor(ctx, accountId)) ?? refuse("not_found", "Account not found");
+}
+
+/** Text that cannot be searched for returns `error`, because a screen searches while the operator types. */
+export const search = operatorQuery({
+  allowReadOnly: true,
+  args: { query: v.string(), ...pageArgs },
+  returns: v.object({ ...pageFields, error: v.optional(v.string()) }),
+  handler: async (ctx, { query, ...request }) => {
+    checkPageSize(request.limit);
+    const parsed = parseLinkSearch(query, shortLinks().ownHosts);
+    if (parsed.kind === "invalid") return { links: [], cursor: null, error: parsed.message };
+    const { rows, cursor } = await searchLinks(ctx, parsed, request);
+    return { links: await Promise.all(rows.map((link) => viewOwned(ctx, link))), cursor };
+  },
+});
+
+export const linksOfAccount = operatorQuery({
+  allowReadOnly: true,
+  args: { accountId: v.string(), ...pageArgs },
+  returns: v.object({ ...pageFields, accountBlock: blockValidator }),
+  handler: async (ctx, { accountId, cursor, limit }) => {
+    checkPageSize(limit);
+    const account = await requireOwner(ctx, accountId);
+    const all = stream(ctx.db, schema)
+      .query("links")
+      .withIndex("by_owner", (q) => q.eq("accountId", account._id))
+      .order("desc");
+    const page = await livePage(all, { cursor, numItems: limit });
+    const links = await Promise.all(page.rows.map((link) => viewOwned(ctx, link)));
+    return { links, cursor: page.cursor, accountBlock: accountBlockOf(account) };
+  },
+});
+
+/** A null reason lifts the link's own block. */
+export const blockLink = operatorMutation({
+  args: { linkId: v.string(), reason: textOrNull },
+  returns: v.object({ link: ownedLinkValidator }),
+  handler: async (ctx, { linkId, reason }) => {
+    const link = (await findLink(ctx, linkId)) ?? refuse("not_found", "Link not found");
+    await setLinkBlock(ctx, link, { reason, actor: ctx.actor, nowMs: Date.now() });
+    return { link: await viewOwned(ctx, (await ctx.db.get(link._id))!) };
+  },
+});
+
+/** A null reason lifts the block of all links. */
+export const blockAccountLinks = operatorMutation({
+  args: { accountId: v.string(), reason: textOrNull },
+  returns: v.object({ accountBlock: blockValidator }),
+  handler: async (ctx, { accountId, reason }) => {
+    const account = await requireOwner(ctx, accountId);
+    await setAccountBlock(ctx, account, { reason, actor: ctx.actor, nowMs: Date.now() });
+    return { accountBlock: accountBlockOf(await ctx.db.get(account._id)) };
+  },
+});

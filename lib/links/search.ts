@@ -1,0 +1,58 @@
+import { codeInSegment } from "./code.ts";
+import { checkTarget, TARGET_CHARS_MAX } from "./target.ts";
+
+/** What an operator means by the text of a link search. */
+export type LinkSearch =
+  | { readonly kind: "code"; readonly code: string }
+  | {
+      readonly kind: "target";
+      /** Starts of stored targets: with either scheme, and with or without `www.`. */
+      readonly prefixes: readonly string[];
+      /** The same without the query and fragment, which a redirect may have added. Empty if the text has neither. */
+      readonly widerPrefixes: readonly string[];
+    }
+  | { readonly kind: "invalid"; readonly message: string };
+
+/** A reported URL can be longer than any target, because of a forwarded query. */
+export const SEARCH_CHARS_MAX = 2 * TARGET_CHARS_MAX;
+
+export function parseLinkSearch(typed: string, ownHosts: readonly string[]): LinkSearch {
+  if (typed.length > SEARCH_CHARS_MAX) return invalid(`must have at most ${SEARCH_CHARS_MAX} characters`);
+  // Abuse reports write hxxps://example[.]com, so that nobody opens the URL by accident.
+  const text = typed
+    .trim()
+    .replace(/^<(.*)>$/, "$1")
+    .replace(/^hxxp(?=s?(?::|\[:\]))/i, "http")
+    .replaceAll(/\[([.:])\]/g, "$1");
+  const bare = text.replace(/[?#].*$/s, "");
+  const code = codeInSegment(bare.replace(/^\//, "").replace(/\/$/, ""));
+  if (code !== null) return { kind: "code", code };
+
+  const scheme = /^[a-z]+:\/\//i.test(text) ? "" : "https://";
+  const checked = checkTarget(scheme + bare, ownHosts);
+  if (checked.kind === "ok") {
+    const whole = checkTarget(scheme + text, ownHosts);
+    const wider = prefixesOf(checked.target.location);
+    return whole.kind === "ok" && text !== bare
+      ? { kind: "target", prefixes: prefixesOf(whole.target.location), widerPrefixes: wider }
+      : { kind: "target", prefixes: wider, widerPrefixes: [] };
+  }
+  if (checked.code !== "own_host") return invalid("must be a code, a short URL, or a target's host or URL");
+  const segments = (scheme + bare).split("/").slice(3);
+  const own = codeInSegment(segments.findLast((segment) => segment !== "") ?? "");
+  return own === null ? invalid("is a URL of this site without a link's code") : { kind: "code", code: own };
+}
+
+/** Whether a target is this URL or lies below it. `https://example.co` does not match `https://example.com`. */
+export function matchesPrefix(location: string | null | undefined, prefix: string): boolean {
+  return location?.startsWith(prefix) === true && /^\.*(?:$|[/?#:&])/.test(location.slice(prefix.length));
+}
+
+function prefixesOf(location: string): string[] {
+  const rest = location.replace(/^https?:\/\/(?:www\.)?/, "").replace(/\/$/, "");
+  return ["https://", "https://www.", "http://", "http://www."].map((start) => start + rest);
+}
+
+function invalid(problem: string): LinkSearch {
+  return { kind: "invalid", message: `The search text ${problem}` };
+}
