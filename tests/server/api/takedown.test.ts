@@ -212,7 +212,7 @@ test("the search finds codes, targets and fallbacks, also of a link from the fir
     [`${safe}/watch?v=1`]: ["SALE"],
     [`${TARGET}/2?forwarded=1`]: ["both"],
   }))
-    expect(codesOf(await search(query)), query).toEqual(codes);
+    expect(codesOf(await search(query)), `${query}`).toEqual(codes);
   for (const limit of [1, 2, 3]) {
     const found = [];
     for (let cursor = ""; cursor !== null;) {
