@@ -73,6 +73,7 @@ import type * as lib_background from "../lib/background.js";
 import type * as lib_conflictRetry from "../lib/conflictRetry.js";
 import type * as lib_dryRun from "../lib/dryRun.js";
 import type * as lib_functions from "../lib/functions.js";
+import type * as lib_leases from "../lib/leases.js";
 import type * as lib_lookups from "../lib/lookups.js";
 import type * as lib_operators from "../lib/operators.js";
 import type * as lib_pagination from "../lib/pagination.js";
@@ -492,6 +493,7 @@ declare const fullApi: ApiFromModules<{
   "lib/conflictRetry": typeof lib_conflictRetry;
   "lib/dryRun": typeof lib_dryRun;
   "lib/functions": typeof lib_functions;
+  "lib/leases": typeof lib_leases;
   "lib/lookups": typeof lib_lookups;
   "lib/operators": typeof lib_operators;
   "lib/pagination": typeof lib_pagination;

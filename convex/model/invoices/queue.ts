@@ -3,7 +3,6 @@ import { cycleAt, cycleByName } from "../../../lib/billing/cycle";
 import { cyclesBetween } from "../../../lib/business/months";
 import { must } from "../../../lib/shared/assert";
 import { backoffMs } from "../../../lib/shared/backoff";
-import { isDue } from "../../../lib/shared/due";
 import { DAY_MS, HOUR_MS, MINUTE_MS } from "../../../lib/shared/durations";
 import { invoicesOfCycle } from "../../../lib/stripe/invoice-comparison";
 import { itemRequestValidator } from "../../../lib/stripe/invoice-items";
@@ -11,6 +10,7 @@ import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import { internalMutation, type MutationCtx, type QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
+import { nextDue } from "../../lib/leases";
 import { agreementsOf, findSurvivor } from "../../lib/lookups";
 import { findRun, markFinished, markGoodRun } from "../../lib/runs";
 import { findInvoice, invoicesWithStatus } from "../providers/stripe/debts";
@@ -74,7 +74,9 @@ export const claim = internalMutation({
   handler: async (ctx, args): Promise<Claim | null> => {
     const nowMs = Date.now();
     const row =
-      args.accountId === undefined ? await nextDue(ctx, nowMs) : await requireRow(ctx, args.accountId);
+      args.accountId === undefined
+        ? await nextDue(ctx, "invoiceReads", READERS_MAX, nowMs)
+        : await requireRow(ctx, args.accountId);
     if (row === null) {
       await markIdle(ctx, nowMs);
       return null;
@@ -147,20 +149,6 @@ async function requireRow(ctx: MutationCtx, id: string): Promise<Doc<"invoiceRea
   );
 }
 
-async function nextDue(ctx: MutationCtx, nowMs: number): Promise<Doc<"invoiceReads"> | null> {
-  const isRunning = ({ leasedUntilMs = 0 }: Doc<"invoiceReads">): boolean => !isDue(leasedUntilMs, nowMs);
-  const leased = await ctx.db
-    .query("invoiceReads")
-    .withIndex("by_lease", (q) => q.gt("leasedUntilMs", nowMs))
-    .take(READERS_MAX);
-  if (leased.filter(isRunning).length === READERS_MAX) return null;
-  const due = await ctx.db
-    .query("invoiceReads")
-    .withIndex("by_due", (q) => q.gte("dueAtMs", 0).lte("dueAtMs", nowMs))
-    .take(READERS_MAX);
-  return due.find((row) => !isRunning(row)) ?? null;
-}
-
 /** The cycles that still need a comparison, and since when they and the unsettled invoices have waited. */
 async function unsettledOf(
   ctx: MutationCtx,
@@ -213,7 +201,7 @@ export const finish = internalMutation({
       .first();
     if (failing === null) await markGoodRun(ctx, NAME, nowMs);
     else await markFinished(ctx, NAME, "failed", {}, nowMs);
-    if ((await nextDue(ctx, nowMs)) !== null)
+    if ((await nextDue(ctx, "invoiceReads", READERS_MAX, nowMs)) !== null)
       await ctx.scheduler.runAfter(0, internal.billing.invoiceReader.run, {});
     return null;
   },

@@ -1,10 +1,11 @@
 import { type Infer, v } from "convex/values";
 import { backoffMs } from "../../../../lib/shared/backoff";
-import { isDue, WAIT_MS_MAX } from "../../../../lib/shared/due";
+import { WAIT_MS_MAX } from "../../../../lib/shared/due";
 import { HOUR_MS, MINUTE_MS } from "../../../../lib/shared/durations";
 import { monthStartMs } from "../../../../lib/stripe/top-up-invoices";
 import { internal } from "../../../_generated/api";
 import { internalMutation, type MutationCtx } from "../../../_generated/server";
+import { nextDue } from "../../../lib/leases";
 import type { TopUpRule } from "../../gate/topUpTrigger";
 import { queueStripeCheck } from "../../inbox/stripeIntake";
 import { setFinding } from "../../reviews/findings";
@@ -36,27 +37,13 @@ const claimValidator = v.object({
 });
 export type Claim = Infer<typeof claimValidator>;
 
-async function nextDue(ctx: MutationCtx, nowMs: number): Promise<TopUpRule | null> {
-  const isRunning = ({ leasedUntilMs = 0 }: TopUpRule): boolean => !isDue(leasedUntilMs, nowMs);
-  const leased = await ctx.db
-    .query("autoTopUps")
-    .withIndex("by_lease", (q) => q.gt("leasedUntilMs", nowMs))
-    .take(RUNS_MAX);
-  if (leased.filter(isRunning).length === RUNS_MAX) return null;
-  const due = await ctx.db
-    .query("autoTopUps")
-    .withIndex("by_due", (q) => q.gte("dueAtMs", 0).lte("dueAtMs", nowMs))
-    .take(RUNS_MAX);
-  return due.find((rule) => !isRunning(rule)) ?? null;
-}
-
 /** Starts the run of the rule that has been due longest. If the run dies, the rule is due again when its lease ends. */
 export const claim = internalMutation({
   args: {},
   returns: v.union(claimValidator, v.null()),
   handler: async (ctx): Promise<Claim | null> => {
     const nowMs = Date.now();
-    const rule = await nextDue(ctx, nowMs);
+    const rule = await nextDue(ctx, "autoTopUps", RUNS_MAX, nowMs);
     if (rule === null) return null;
     const { _id: ruleId, accountId, stripeCustomerId: customer, decidedAtMs } = rule;
     const [number, leasedUntilMs] = [rule.number + 1, nowMs + LEASE_MS];
@@ -98,7 +85,7 @@ export const finish = internalMutation({
       ...(isRequested && { dueAtMs: nowMs }),
       leasedUntilMs: undefined,
     });
-    if ((await nextDue(ctx, nowMs)) !== null)
+    if ((await nextDue(ctx, "autoTopUps", RUNS_MAX, nowMs)) !== null)
       await ctx.scheduler.runAfter(0, internal.billing.autoTopUpRuns.run, {});
     return null;
   },

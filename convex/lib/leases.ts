@@ -1,0 +1,26 @@
+import { isDue } from "../../lib/shared/due";
+import type { Doc } from "../_generated/dataModel";
+import type { QueryCtx } from "../_generated/server";
+
+/** The tables whose rows an action leases while it calls Stripe. */
+type LeasedTable = "autoTopUps" | "invoiceReads";
+
+/** The row that has been due longest and is not running. Null if there is none, or if `runsMax` rows are running. */
+export async function nextDue<Table extends LeasedTable>(
+  ctx: Pick<QueryCtx, "db">,
+  table: Table,
+  runsMax: number,
+  nowMs: number,
+): Promise<Doc<Table> | null> {
+  const isRunning = ({ leasedUntilMs = 0 }: Doc<LeasedTable>): boolean => !isDue(leasedUntilMs, nowMs);
+  const leased = await ctx.db
+    .query<LeasedTable>(table)
+    .withIndex("by_lease", (q) => q.gt("leasedUntilMs", nowMs))
+    .take(runsMax);
+  if (leased.filter(isRunning).length === runsMax) return null;
+  const due = await ctx.db
+    .query<LeasedTable>(table)
+    .withIndex("by_due", (q) => q.gte("dueAtMs", 0).lte("dueAtMs", nowMs))
+    .take(runsMax);
+  return (due.find((row) => !isRunning(row)) as Doc<Table> | undefined) ?? null;
+}
