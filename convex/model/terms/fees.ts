@@ -1,7 +1,9 @@
 import { type Cycle, periodOf } from "../../../lib/billing/cycle";
 import { type FeeLine, feeLines, yearlyFeeLines } from "../../../lib/pricing/fee-lines";
+import { isYearly } from "../../../lib/pricing/fees";
 import { withSubscriberFees } from "../../../lib/pricing/subscriber";
 import { termAt } from "../../../lib/pricing/term";
+import type { Timeline } from "../../../lib/pricing/timeline";
 import { customerChanges, priceTimeline, subscriberChanges } from "./history";
 import { isNextPlanDue } from "./nextPlan";
 import type { AccountReader } from "./reader";
@@ -22,15 +24,19 @@ export async function feesOf(reader: AccountReader, cycle: Cycle): Promise<FeeLi
     return [];
   const timeline = await priceTimeline(reader, cycle);
   const periods = withSubscriberFees(timeline, await subscriberChanges(reader, cycle));
+  return [...feeLines(periods, periodOf(account, cycle)), ...(await yearlyFeesOf(reader, cycle, timeline))];
+}
+
+async function yearlyFeesOf(reader: AccountReader, cycle: Cycle, timeline: Timeline): Promise<FeeLine[]> {
+  if (!timeline.some(({ billed }) => isYearly(billed?.terms))) return [];
   // Unlike the timeline, these include the change that ended the cycle with a restart.
   const changes = (await customerChanges(reader, cycle, false)).filter(({ fromMs }) => fromMs <= cycle.endMs);
   // A customer can get its yearly plan before its subscription to that plan is read. Stripe has then collected the year.
   const isSubscribed = ({ plan, fromMs }: FeeLine): boolean =>
     changes.some((each) => each.subscribedMeters && each.planKey === plan && each.fromMs >= fromMs);
-  return [
-    ...feeLines(periods, periodOf(account, cycle)),
-    ...yearlyFeeLines(timeline, termAt(account, cycle.startMs)).filter((line) => !isSubscribed(line)),
-  ];
+  return yearlyFeeLines(timeline, termAt(reader.account, cycle.startMs)).filter(
+    (line) => !isSubscribed(line),
+  );
 }
 
 /** Whether a subscription charged a fee that Holdfast cannot express, such as a weekly one. */
