@@ -212,23 +212,20 @@ async function restartFor(
 ): Promise<SubscriptionChange> {
   if (anchorMs === account.stripeSubscription?.anchorMs) return {};
   const open = cycleAt(account, nowMs + SECOND_MS);
-  if (isSameRhythm(anchorMs, account.cycleAnchorMs)) {
-    // The anchor's month decides when a year renews on statements, if the customer is unlinked later.
-    const isOtherMonth = new Date(anchorMs).getUTCMonth() !== new Date(account.cycleAnchorMs).getUTCMonth();
-    if (hasTerm && isOtherMonth && open.startMs > (account.cycleRestarts?.at(-1)?.atMs ?? 0))
-      await moveAnchorAtBorder(ctx, account, anchorMs, open, nowMs);
-    return {};
-  }
+  const keepsRhythm = isSameRhythm(anchorMs, account.cycleAnchorMs);
+  // The anchor's month decides when a year renews on statements, if the customer is unlinked later.
+  const movesTerm =
+    hasTerm &&
+    new Date(anchorMs).getUTCMonth() !== new Date(account.cycleAnchorMs).getUTCMonth() &&
+    open.startMs > (account.cycleRestarts?.at(-1)?.atMs ?? 0);
   // A change to a yearly plan moves the anchor to that renewal, which can be on the last day of a short month.
   const isAtRenewal =
     id === account.stripeSubscription?.id &&
     isCycleOfStripe(account) &&
     Math.abs(open.startMs - anchorMs) < SECOND_MS &&
     nowMs < cycleAt(anchorMs, anchorMs).endMs;
-  if (isAtRenewal) {
-    await moveAnchorAtBorder(ctx, account, anchorMs, open, nowMs);
-    return {};
-  }
+  if (keepsRhythm ? movesTerm : isAtRenewal) await moveAnchorAtBorder(ctx, account, anchorMs, open, nowMs);
+  if (keepsRhythm || isAtRenewal) return {};
   const cycleAnchor = new Date(anchorMs).toISOString();
   // A restart begins one cycle, and its anchor can begin another in the same month.
   if (cyclesOfMonth(account, cycleAt(null, nowMs).name).length + 2 <= CYCLES_PER_MONTH_MAX)
