@@ -2,11 +2,10 @@ import { literals } from "convex-helpers/validators";
 import { type Infer, v } from "convex/values";
 import { netAdjustments } from "../../../lib/billing/adjustments";
 import { lowersEarlierFee, owesHigherFee } from "../../../lib/pricing/corrections";
-import { hasHigherFee, isYearly } from "../../../lib/pricing/fees";
+import { hasHigherFee } from "../../../lib/pricing/fees";
 import { differences } from "../../../lib/pricing/edit";
 import { CUSTOMER_FIELDS, pickFields } from "../../../lib/pricing/fields";
 import type { CustomerSettings } from "../../../lib/pricing/requests";
-import { termAt } from "../../../lib/pricing/term";
 import { periodAt, type Timeline } from "../../../lib/pricing/timeline";
 import { cycleGiven } from "../../../lib/ledger/days";
 import type { Doc } from "../../_generated/dataModel";
@@ -21,6 +20,7 @@ import { ownMaxOverageApplies, termsAt } from "../terms/terms";
 import { lacksSubscription } from "./collector";
 import { type CustomerChange, type SavedCustomer, viewCustomer } from "./customers";
 import { describeChanges, isPlainUndo, type LatestChange, latestChangeOf, settingsOf } from "./latestChange";
+import { yearlyCorrectionWarning } from "./yearlyTerm";
 
 /** The effects of a change to a customer that may be unintended. */
 
@@ -198,25 +198,10 @@ async function feeWarnings(
       'This also lowers a fee from before the customer\'s latest change. If that fee was right, use "correct": true instead of correctFee, which replaces only the latest change';
     warnings.push({ code: "earlier_fee_lowered", message });
   }
-  const [first] = timeline;
-  const isPaidEarlier = isYearly(first.terms) && termAt(account, first.fromMs).startMs < first.fromMs;
-  if (isPaidEarlier && hasHigherFee(first, periodAt(timeline))) {
-    const message =
-      "The yearly fee is on an earlier statement, which a correction does not change. Credit the unused part with an adjustment";
-    warnings.push({ code: "fee_still_owed", message });
-  } else if (
-    isYearly(first.billed?.terms) &&
-    !isYearly(first.terms) &&
-    hasHigherFee(first, periodAt(timeline))
-  ) {
-    const message =
-      'Earlier statements keep their monthly fees, and this one has the rest of the year. To charge the year only once, credit those fees with an adjustment, or use "correct": true instead, which lists them';
-    warnings.push({ code: "fee_still_owed", message });
-  } else if (owesHigherFee(timeline)) {
-    const message = `${owed}. Only its last rise was corrected, so credit an earlier one with an adjustment`;
-    warnings.push({ code: "fee_still_owed", message });
-  }
-  return warnings;
+  const earlierRise = `${owed}. Only its last rise was corrected, so credit an earlier one with an adjustment`;
+  const message =
+    yearlyCorrectionWarning(account, timeline) ?? (owesHigherFee(timeline) ? earlierRise : null);
+  return message === null ? warnings : [...warnings, { code: "fee_still_owed", message }];
 }
 
 async function currencyWarnings(reader: AccountReader): Promise<Warning[]> {

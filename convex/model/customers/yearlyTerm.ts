@@ -1,5 +1,6 @@
-import { isYearly } from "../../../lib/pricing/fees";
+import { hasHigherFee, isYearly } from "../../../lib/pricing/fees";
 import { feePeriodAt, termAt, termObstacle } from "../../../lib/pricing/term";
+import { periodAt, type Timeline } from "../../../lib/pricing/timeline";
 import { must } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
@@ -86,4 +87,17 @@ export async function checkTerm(
   const { nextPlanAtMs: atMs } = after;
   if (atMs !== undefined && isYearly(terms) && termAt(after, atMs).startMs !== atMs)
     conflict(after, 'nextPlan.at must be "term_end"');
+}
+
+/** What `correctFee` leaves on earlier statements when it lowers or starts a yearly fee. `timeline` is the open cycle's. */
+export function yearlyCorrectionWarning(account: Account, timeline: Timeline): string | null {
+  const [first] = timeline;
+  if (!hasHigherFee(first, periodAt(timeline))) return null;
+  if (isYearly(first.terms))
+    return termAt(account, first.fromMs).startMs < first.fromMs
+      ? "The yearly fee is on an earlier statement, which a correction does not change. Credit the unused part with an adjustment"
+      : null;
+  return isYearly(first.billed?.terms)
+    ? 'Earlier statements keep their monthly fees, and this one has the rest of the year. To charge the year only once, credit those fees with an adjustment, or use "correct": true instead, which lists them'
+    : null;
 }
