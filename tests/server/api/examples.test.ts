@@ -87,7 +87,7 @@ test("every example of the API reference succeeds, and its sample has the fields
   await backend.advanceMs(0);
   const variables: Record<string, string> = {
     OPERATOR_KEY: OPERATOR,
-    SERVICE_KEY: secret,
+    HOLDFAST_API_KEY: secret,
     API_KEY: (await operator(`POST /accounts/${signedInId}/keys`, { scopes: scope.options })).secret,
     WEBHOOK_URL: (await openReceiver()).url,
   };

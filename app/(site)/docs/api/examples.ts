@@ -111,7 +111,7 @@ function keyVariable({ auth, path }: Route): string | null {
   if (auth === "none") return null;
   if (auth === "portal") return "PORTAL_TOKEN";
   if (auth === "operator") return "OPERATOR_KEY";
-  return auth === "account" && OWN_KEY_PATH.test(path) ? "API_KEY" : "SERVICE_KEY";
+  return auth === "account" && OWN_KEY_PATH.test(path) ? "API_KEY" : "HOLDFAST_API_KEY";
 }
 
 /** A curl command for the operation. `apiUrl` ends with `/api/v1`. */
@@ -129,7 +129,8 @@ export function exampleCommand(route: Route, apiUrl: string, nowMs: number): str
   const key = keyVariable(route);
   const lines = [`curl -s ${route.method === "GET" ? "" : `-X ${route.method} `}${url}`];
   if (key !== null) lines.push(`-H "authorization: Bearer $${key}"`);
-  if (route.auth === "account" && key === "SERVICE_KEY") lines.push(`-H "holdfast-customer: ${CUSTOMER}"`);
+  if (route.auth === "account" && key === "HOLDFAST_API_KEY")
+    lines.push(`-H "holdfast-customer: ${CUSTOMER}"`);
   if (body !== undefined) {
     const text = typeof body === "string" ? body : JSON.stringify(body).replaceAll(/\$[A-Z_]+/g, `'"$&"'`);
     lines.push(`-H "content-type: ${route.fileType ?? "application/json"}"`, `-d '${text}'`);

@@ -28,7 +28,7 @@ export default async function ApiPage() {
           . Paginated lists return a <Code>cursor</Code>, which is null on the last page.
         </Text>
         <Text>
-          The examples read keys and ids from shell variables, such as <Code>$SERVICE_KEY</Code> and{" "}
+          The examples read keys and ids from shell variables, such as <Code>$HOLDFAST_API_KEY</Code> and{" "}
           <Code>$JOB_ID</Code>. They use the{" "}
           <a href="#putFeature" className={linkClass}>
             feature
