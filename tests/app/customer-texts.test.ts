@@ -1,7 +1,10 @@
+import { createElement } from "react";
+import { renderToStaticMarkup } from "react-dom/server";
 import { expect, test } from "vitest";
-import { totalText } from "../../app/app/statement/statement-lines.tsx";
+import { StatementLines, totalText } from "../../app/app/statement/statement-lines.tsx";
 import { capTermsText } from "../../app/ops/accounts/[accountId]/caps-detail.tsx";
 import { gaugeText } from "../../app/ops/accounts/customer-cells.tsx";
+import { includedTexts, limitTexts } from "../../app/ops/product/plan-terms.tsx";
 import type { Statement } from "../../convex/model/statements/statement.ts";
 
 const line = (total: string | null, currency: string | null, rest = {}) => ({
@@ -29,6 +32,39 @@ test.each([
 ])("the total of a statement with %s", (_, fields, text) => {
   const statement = { total: null, amount: null, currency: null, fees: [], adjustments: [], ...fields };
   expect(totalText(statement as unknown as Statement)).toBe(text);
+});
+
+test.each([
+  ["a whole year of three seats", "30", "360.00", /(?<!Adds )\$360\.00 a year/],
+  ["a third seat, months after the first two were charged", "10", "48.00", /Adds \$120\.00 a year/],
+])("the fee line for %s", (_, monthlyAmount, amount, price) => {
+  const fee = { plan: "team", seats: 3, fromMs: 0, untilMs: 1, currency: "USD", per: "year" };
+  const fees = [{ ...fee, monthlyAmount, amount }];
+  const statement = { total: amount, amount: "0", currency: "USD", lines: [], adjustments: [], fees };
+  const lines = createElement(StatementLines, { statement: statement as unknown as Statement });
+  expect(renderToStaticMarkup(lines)).toMatch(price);
+});
+
+test.each([
+  [undefined, ""],
+  ["year" as const, " a month"],
+])("the allowances beside a fee per %s", (per, period) => {
+  const plan = {
+    key: "pro",
+    name: "Pro",
+    fee: { amount: "200", per },
+    limits: { tokens: 5000, images: null },
+    included: { tokens: 1000 },
+    includedPerSeat: { tokens: 100 },
+    includedPerDay: { tokens: 10 },
+  };
+  expect([...limitTexts(plan, String), ...includedTexts(plan, String)]).toEqual([
+    `5,000 tokens${period}`,
+    "unlimited images",
+    `1,000 tokens${period}`,
+    `100 tokens per seat${period}`,
+    "10 tokens a day",
+  ]);
 });
 
 test.each([

@@ -178,7 +178,8 @@ function feeItem(fee: FeeLine, { statement, nameOfPlan = planName }: Props): Ite
       `${isProrated ? "Prorated from" : "From"} ${formatInstant(fee.fromMs)}${per ? ` until ${formatInstant(fee.untilMs)}` : ""}`,
       fee.interval === "year" && "Billed yearly. Each month shows a twelfth",
     ],
-    price: `${moneyText(whole, currency)} a ${per ?? "month"}`,
+    // The line can be a rise above a fee that is on an earlier statement.
+    price: `${per && isProrated ? "Adds " : ""}${moneyText(whole, currency)} a ${per ?? "month"}`,
     amount: moneyText(amount, currency),
   };
 }

@@ -5,6 +5,7 @@ import type { PriceRule } from "../../../lib/billing/prices.ts";
 import { quotedPrice } from "../../../lib/business/price-per.ts";
 import { capText } from "../../../lib/business/price-sentence.ts";
 import { isProrated } from "../../../lib/pricing/allowance.ts";
+import { isYearly } from "../../../lib/pricing/fees.ts";
 import { ownValue } from "../../../lib/shared/own-value.ts";
 import { formatAmount, unitAfter } from "../../../lib/shared/unit-text.ts";
 import { countOf, formatUnits } from "../../components/format.ts";
@@ -15,9 +16,13 @@ import type { Column } from "../../components/table.tsx";
 
 type UnitName = (feature: string) => string;
 
-export function limitTexts({ limits, maxOverage = {} }: LocalPlan, unitName: UnitName): string[] {
+/** Beside a yearly fee, units without a period would read as those of a year. */
+const cycleText = (plan: LocalPlan): string => (isYearly(plan) ? " a month" : "");
+
+export function limitTexts(plan: LocalPlan, unitName: UnitName): string[] {
+  const { limits, maxOverage = {} } = plan;
   return Object.entries(limits).map(([feature, limitUnits]) => {
-    const limit = `${limitFigure({ limitUnits })} ${unitAfter(limitUnits, unitName(feature))}`;
+    const limit = `${limitFigure({ limitUnits })} ${unitAfter(limitUnits, unitName(feature))}${limitUnits === null ? "" : cycleText(plan)}`;
     const overageUnits = ownValue(maxOverage, feature);
     if (overageUnits === undefined) return limit;
     const overage = overageUnits === 0 ? "no overage" : `overage up to ${formatUnits(overageUnits)}`;
@@ -25,13 +30,15 @@ export function limitTexts({ limits, maxOverage = {} }: LocalPlan, unitName: Uni
   });
 }
 
-export function includedTexts(
-  { included = {}, includedPerSeat = {}, includedPerDay = {} }: LocalPlan,
-  unitName: UnitName,
-): string[] {
+export function includedTexts(plan: LocalPlan, unitName: UnitName): string[] {
+  const { included = {}, includedPerSeat = {}, includedPerDay = {} } = plan;
   const texts = (units: Record<string, number>, per: string): string[] =>
     Object.entries(units).map(([feature, count]) => `${formatAmount(count, unitName(feature))}${per}`);
-  return [...texts(included, ""), ...texts(includedPerSeat, " per seat"), ...texts(includedPerDay, " a day")];
+  return [
+    ...texts(included, cycleText(plan)),
+    ...texts(includedPerSeat, ` per seat${cycleText(plan)}`),
+    ...texts(includedPerDay, " a day"),
+  ];
 }
 
 /** How included units are prorated and rolled over. */
