@@ -98,3 +98,8 @@ test.each([
     expect(JSON.stringify(subscriptionNotice({ subscription }, String))).toMatch(expected);
   },
 );
+
+test("the hosted page announces a cancellation that follows a scheduled change", () => {
+  const subscription = { trialEndMs: null, cancelAtMs: 9, fee: null, change: { planName: "Max", atMs: 7 } };
+  expect(JSON.stringify(subscriptionNotice({ subscription }, String))).toMatch(/Max on 7.*ends on 9/);
+});

@@ -98,7 +98,7 @@ export function subscriptionNotice(
   if (change !== undefined)
     return {
       title: `Your plan changes to ${change.planName} on ${formatTime(change.atMs)}`,
-      text: "You keep your current plan until then, and pay the new fee from then on.",
+      text: `You keep your current plan until then, and pay the new fee from then on.${ending === null ? "" : ` ${ending}.`}`,
     };
   if (ending === null) return null;
   const text =
