@@ -55,7 +55,8 @@ function phasesOf(
   { subscription }: Schedule,
   requested: NonNullable<ScheduleParams["phases"]>,
 ): Phase[] {
-  const { billing_cycle_anchor: anchor, billing_mode: mode, currency } = subscription;
+  const { billing_mode: mode, currency } = subscription;
+  let anchor = subscription.billing_cycle_anchor;
   const phases: Phase[] = [];
   for (const { duration, ...phase } of requested) {
     const start = phases.at(-1)?.end_date ?? phase.start_date;
@@ -71,6 +72,7 @@ function phasesOf(
     const months = duration
       ? monthsOf({ interval_count: 1, ...duration })
       : Math.max(...prices.map(({ recurring }) => monthsOf(recurring)));
+    if (phase.billing_cycle_anchor) anchor = start;
     // With an anchor on the 31st, a month from February 28 ends on March 31.
     const end =
       phase.end_date ??

@@ -183,6 +183,15 @@ test("attach cancels while a change is scheduled, and the current plan undoes on
   expect(charged(invoiced())).toEqual([20]);
 });
 
+test("a year that starts on the last day of February ends its schedule at its own renewal", async () => {
+  const { acme, subscription } = await open("pro", {}, "2027-01-31T12:00Z");
+  await acme.change({ plan: "pro-yearly" });
+  expect(subscription.schedule?.phases.at(-1)).toMatchObject({
+    start_date: Date.parse("2027-02-28T12:00Z") / 1000,
+    end_date: Date.parse("2028-02-28T12:00Z") / 1000,
+  });
+});
+
 test("a trial of a yearly plan ends with the year's fee, and cannot become monthly", async () => {
   const { acme, days, invoiced, offer } = await open("pro-yearly", { trialDays: 7 });
   expect(await offer("pro")).toMatchObject({ unavailable: { code: "on_trial" } });
