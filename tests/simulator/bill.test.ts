@@ -98,3 +98,28 @@ test.each<[string, Operation[], number, number]>([
 test("the judge rejects a carry-over to another price", () => {
   expect(() => dollarsOf([...late, move(3, "pro"), decide("next")])).toThrow("only at the same price");
 });
+
+/** Seats of $120 a year, in a term that begins on 1 January 2026. */
+function yearlyDollars(...requests: object[]): number[][] {
+  const bill = new Bill([]);
+  const fee = { amount: "120", perSeat: true, per: "year" } as const;
+  const cycleAnchor = "2026-01-01T00:00:00Z";
+  const request = { key: "team", fee, includedPerSeat: {}, limits: {} };
+  const [joinedMs, changedMs] = [Date.UTC(2026, 8, 8), Date.UTC(2026, 9, 20)];
+  bill.apply({ kind: "plan", atMs: joinedMs, request });
+  bill.apply({ kind: "customer", atMs: joinedMs, request: { plan: "team", seats: 2, cycleAnchor } });
+  for (const each of requests) bill.apply({ kind: "customer", atMs: changedMs, request: each });
+  const { timeline } = bill;
+  return [changedMs, Date.UTC(2026, 11, 1), Date.UTC(2027, 0, 1)].map((atMs) =>
+    timeline.feesOf(timeline.cycles.at(atMs)).map((cents) => Math.round(cents) / 100),
+  );
+}
+
+test("the judge bills a third seat for the last 73 days of the year, and all three at the renewal", () => {
+  expect(yearlyDollars({ seats: 3 })).toEqual([[24], [], [360]]);
+});
+
+test.each([{ seats: 1 }, { plan: null }])("the judge rejects %j within a paid year", (request) => {
+  expect(() => yearlyDollars(request)).toThrow("a yearly fee does not fall within its term");
+  expect(() => yearlyDollars({ ...request, correctFee: true })).not.toThrow();
+});

@@ -25,6 +25,11 @@ function isHigher(one: Choice, other: Choice): boolean {
   return ([undefined, "year"] as const).some((per) => centsPer(per, one) > centsPer(per, other));
 }
 
+/** A monthly fee, or none, is a yearly fee of 0. */
+export function lowersYearlyFee(before: Choice, after: Choice): boolean {
+  return centsPer("year", after) < centsPer("year", before);
+}
+
 export function prorates(plan: Plan | null): boolean {
   return plan?.prorateIncluded === true || Object.keys(plan?.rollover ?? {}).length > 0;
 }

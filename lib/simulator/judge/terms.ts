@@ -1,3 +1,4 @@
+import { check } from "../violation.ts";
 import { type Cycle, Cycles } from "./cycles.ts";
 import type { CapSetting, CustomerRequest, PlanRequest } from "./operations.ts";
 import { changesPrices, type Edit, edited, nextVersion, type Plan, type Price, priceIn } from "./plans.ts";
@@ -5,6 +6,7 @@ import {
   corrected,
   type Correction,
   includedAfter,
+  lowersYearlyFee,
   monthlyFees,
   type Purchase,
   yearlyFees,
@@ -59,6 +61,20 @@ export function capsOf({ plan, own }: Terms, feature: string): CapSetting[] {
   return [...new Map(caps.map((cap) => [cap.key, cap])).values()];
 }
 
+/** The bill charges every rise, so a year would be charged twice if its fee could fall in between. */
+function checkYearKept(before: Terms, after: Terms): void {
+  const choiceOf = ({ plan, own }: Terms): Pick<Purchase, "plan" | "seats"> => ({
+    plan,
+    seats: own.seats ?? 1,
+  });
+  const [from, to] = [choiceOf(before), choiceOf(after)];
+  check(
+    !lowersYearlyFee(from, to),
+    "a yearly fee does not fall within its term",
+    () => `${from.seats} of ${from.plan?.key} became ${to.seats} of ${to.plan?.key} at ${after.fromMs}`,
+  );
+}
+
 interface CycleLog {
   /** Each with the version that it began. */
   readonly purchases: (Purchase & { readonly terms: Terms })[];
@@ -92,11 +108,15 @@ export class Timeline {
     return this.versions.findLast(({ cause, fromMs }) => cause !== "new cycle" || fromMs <= nowMs)!;
   }
 
-  apply(step: Step): void {
+  /** A replayed change was accepted under the terms from before a correction, so it is not checked again. */
+  apply(step: Step, isReplayed: boolean = false): void {
     this.log.push(step);
     this.passTime(step.atMs);
     if (step.kind === "plan") this.editPlan(step.atMs, step.request);
-    else if (step.kind === "customer") this.changeCustomer(step.atMs, step.request);
+    if (step.kind !== "customer") return;
+    const before = this.current;
+    this.changeCustomer(step.atMs, step.request);
+    if (!isReplayed && !step.request.correctFee) checkYearKept(before, this.current);
   }
 
   advance(atMs: number): void {
@@ -114,7 +134,7 @@ export class Timeline {
     );
     const timeline = new Timeline();
     for (const [index, step] of this.log.entries())
-      timeline.apply(index === position ? { ...correction, atMs: step.atMs } : step);
+      timeline.apply(index === position ? { ...correction, atMs: step.atMs } : step, true);
     timeline.advance(correction.atMs);
     const ended = this.cycles.until(Math.max(correction.atMs, this.current.fromMs)).slice(0, -1);
     timeline.closed = new Map([...ended.map(({ name }) => [name, this] as const), ...this.closed]);
