@@ -56,15 +56,21 @@ const COLUMNS: Readonly<Record<string, (row: Row) => Cell | undefined>> = {
   reason: (row) => row.reason,
 };
 
+function yearlyReason({ per, interval, untilMs }: FeeLine): string | undefined {
+  if (per === "year") return `Yearly fee until ${new Date(untilMs).toISOString()}`;
+  return interval === "year" ? "A twelfth of a yearly fee" : undefined;
+}
+
 function rowsOf({ lines, fees, adjustments }: Statement): Row[] {
   return [
     ...lines.map((row): Row => ({ type: "usage", ...row })),
-    ...fees.map(({ plan, seats, currency, amount }): Row => ({
+    ...fees.map((fee): Row => ({
       type: "fee",
-      plan,
-      seats,
-      currency,
-      total: amount,
+      plan: fee.plan,
+      seats: fee.seats,
+      currency: fee.currency,
+      total: fee.amount,
+      reason: yearlyReason(fee),
     })),
     ...adjustments.map(({ currency, amount, reason }): Row => ({
       type: "adjustment",

@@ -137,7 +137,9 @@ const EXPORT_PAGE = 100;
 const statementQuery = entriesQuery.pick({ cycle: true }).extend({
   format: z.enum(["json", "csv"]).optional().describe("Defaults to the Accept header, else JSON"),
 });
-const texts = { "text/csv": "One row per usage line, fee and adjustment" };
+const texts = {
+  "text/csv": "One row per usage line, fee and adjustment. The reason column also marks a yearly fee",
+};
 
 function wantsCsv({ format }: z.output<typeof statementQuery>, headers: PlainRequest["headers"]): boolean {
   return (format ?? wantedFormat(headers.get("accept"))) === "csv";
