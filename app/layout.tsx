@@ -2,8 +2,10 @@ import type { Metadata, Viewport } from "next";
 import localFont from "next/font/local";
 import { cookies } from "next/headers";
 import type { ReactNode } from "react";
+import { configuredKindePlans, DEFAULT_KINDE_PLANS } from "../lib/kinde/plans.ts";
 import { clockAheadMs, demoUrl } from "../lib/server/demo.ts";
 import { DemoBanner } from "./components/demo-banner.tsx";
+import { KindePlans } from "./components/kinde-plans.tsx";
 import { readTheme, THEME_COOKIE } from "./components/theme.ts";
 import "./globals.css";
 
@@ -60,7 +62,7 @@ export default async function RootLayout({ children }: { children: ReactNode }) 
           Skip to content
         </a>
         {demoUrl(process.env) !== null && <DemoBanner aheadMs={clockAheadMs()} />}
-        {children}
+        <KindePlans plans={configuredKindePlans(process.env) ?? DEFAULT_KINDE_PLANS}>{children}</KindePlans>
       </body>
     </html>
   );

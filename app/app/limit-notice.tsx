@@ -6,10 +6,11 @@ import { Notice } from "../components/notice.tsx";
 import type { Usage } from "./limit-words.ts";
 import { hasLargerPlan } from "./plan/plans.ts";
 import { quotaWords } from "./quota-words.ts";
+import { useKindePlans } from "../components/kinde-plans.tsx";
 
 /** At 80% and 100% of the limit or a cap. What is held comes back, so a limit full of holds is no reason to buy more. */
 export function LimitNotice({ usage }: { usage: Usage }) {
-  const words = quotaWords(usage, formatInstant, hasLargerPlan(usage.feature, usage.limit));
+  const words = quotaWords(usage, formatInstant, hasLargerPlan(useKindePlans(), usage.feature, usage.limit));
   if (words === null) return null;
   return (
     <Notice

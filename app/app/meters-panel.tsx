@@ -14,7 +14,7 @@ import { useArrival } from "../components/use-arrival.ts";
 import { useFeatureName } from "../components/use-features.ts";
 import { useUntilEnd } from "../components/use-until-end.ts";
 import { CheckMeters } from "./check-meters.tsx";
-import { planName } from "./plan/plans.ts";
+import { useKindePlanName } from "../components/kinde-plans.tsx";
 
 type Meter = FunctionReturnType<typeof api.screensUsage.meters>["meters"][number];
 
@@ -58,6 +58,7 @@ function shownMeters(meters: readonly Meter[]): readonly Shown[] {
 }
 
 function MeterItem({ meter, all }: { meter: Shown; all: readonly Meter[] }) {
+  const planName = useKindePlanName();
   const name = useFeatureName(meter.feature);
   if (!("standing" in meter)) {
     return (

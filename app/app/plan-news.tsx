@@ -5,10 +5,11 @@ import { useLayoutEffect, useState } from "react";
 import { Notice } from "../components/notice.tsx";
 import { newLimitWords, seePlan, type SeenPlan, type Usage } from "./limit-words.ts";
 import { PLAN_BEFORE_PARAM } from "./plan/plan-before.ts";
-import { planName } from "./plan/plans.ts";
+import { useKindePlanName } from "../components/kinde-plans.tsx";
 
 /** For whoever comes back from the plan page: which plan it is now, live, and the limit that comes with it. */
 export function PlanNews({ planKey, usage }: { planKey: string | null; usage: Usage }) {
+  const planName = useKindePlanName();
   const [before] = useState(useSearchParams().get(PLAN_BEFORE_PARAM));
   // Told once: who opens the page again, or keeps its address, has not just come back. Gone before the notice is seen.
   useLayoutEffect(() => {

@@ -24,13 +24,14 @@ import { LimitNotice } from "./limit-notice.tsx";
 import { spentWords } from "./limit-words.ts";
 import { MetersPanel } from "./meters-panel.tsx";
 import { PlanNews } from "./plan-news.tsx";
-import { planName } from "./plan/plans.ts";
 import { UsageBar } from "./usage-bar.tsx";
 import { UsageChart, useUsageByDay } from "./usage-chart.tsx";
 import { useUsage } from "./use-usage.ts";
+import { useKindePlanName } from "../components/kinde-plans.tsx";
 
 /** What is used, held and free of a feature's limit in this cycle, live. */
 export function UsageScreen() {
+  const planName = useKindePlanName();
   const features = useFeatures().filter(({ key }) => key !== FEATURE_CLICKS);
   const [chosen, choose] = useTextFilter("feature");
   const feature = features.some(({ key }) => key === chosen) ? chosen : FEATURE_TOKENS;

@@ -1,6 +1,9 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
+import { FEATURE_CLICKS, FEATURE_TOKENS } from "../billing/features.ts";
+import { times } from "../billing/money.ts";
+import { configuredKindePlans, type KindePlan } from "../kinde/plans.ts";
 import { ConfigError } from "./config.ts";
 
 /** The keys an admin chooses in Kinde. */
@@ -53,6 +56,44 @@ export function readCatalogue(file: string): Catalogue {
   if (parsed.success) return parsed.data;
   const issue = parsed.error.issues[0]!;
   throw new ConfigError(`The catalogue ${file} is invalid at ${issue.path.join(".")}: ${issue.message}.`);
+}
+
+/**
+ * The plans of `file`, or else those of HOLDFAST_KINDE_PLANS, whose first is given at sign-up. A file can have more plans than
+ * the customer app offers, but it cannot sell an offered plan on other terms.
+ */
+export function chooseCatalogue(
+  file: string | undefined,
+  env: Readonly<Record<string, string | undefined>>,
+): Catalogue {
+  const offered = configuredKindePlans(env)?.map(planOf) ?? [];
+  if (!file && offered[0] !== undefined) return { signUpPlan: offered[0].key, plans: offered };
+  const chosen = readCatalogue(file || DEFAULT_CATALOGUE_FILE);
+  for (const each of offered) {
+    const own = findPlan(chosen, each.key);
+    if (own === null || termsOf(own) !== termsOf(each))
+      throw new ConfigError(
+        `HOLDFAST_KINDE_PLANS offers ${each.key} with ${termsOf(each)}, but the catalogue ${file} has ${own === null ? "no such plan" : termsOf(own)}.`,
+      );
+  }
+  return chosen;
+}
+
+function planOf({ key, name, fee, tokens, clickPrice = "0" }: KindePlan): Plan {
+  const cents = (amount: string): number => Number(times(amount, 100));
+  const features = [
+    { key: FEATURE_TOKENS, name: "Tokens", limit: tokens, metered: true, unitAmountCents: 0 },
+    { key: FEATURE_CLICKS, name: "Clicks", limit: null, metered: true, unitAmountCents: cents(clickPrice) },
+  ];
+  return { key, name, monthlyPriceCents: cents(fee), features };
+}
+
+function termsOf({ monthlyPriceCents, features }: Plan): string {
+  const [tokens, clicks] = [FEATURE_TOKENS, FEATURE_CLICKS].map((wanted) =>
+    features.find(({ key }) => key === wanted),
+  );
+  const limit = tokens === undefined ? 0 : (tokens.limit ?? "unlimited");
+  return `${limit} tokens for ${monthlyPriceCents} cents, and clicks at ${clicks?.unitAmountCents ?? 0} cents`;
 }
 
 export function findPlan(catalogue: Catalogue, planKey: string): Plan | null {

@@ -5,7 +5,7 @@
 import { writeSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { fileClock } from "../shared/clock.ts";
-import { DEFAULT_CATALOGUE_FILE, readCatalogue } from "./catalogue.ts";
+import { chooseCatalogue } from "./catalogue.ts";
 import { readConfig } from "./config.ts";
 import { isLoopbackHost } from "./loopback.ts";
 import { startEmulator } from "./server.ts";
@@ -23,7 +23,7 @@ function readOptions() {
       "data-file": { type: "string" },
       port: { type: "string", default: "3220" },
       host: { type: "string", default: "127.0.0.1" },
-      catalogue: { type: "string", default: DEFAULT_CATALOGUE_FILE },
+      catalogue: { type: "string" },
       "test-clock": { type: "string" },
       "exit-with-parent": { type: "boolean", default: false },
     },
@@ -41,7 +41,7 @@ function readOptions() {
 async function main(): Promise<void> {
   const options = readOptions();
   const config = readConfig(process.env);
-  const catalogue = readCatalogue(options.catalogue);
+  const catalogue = chooseCatalogue(options.catalogue, process.env);
   const clock = options["test-clock"] === undefined ? { nowMs: Date.now } : fileClock(options["test-clock"]);
   clock.nowMs();
   const storage = Storage.open(options.dataFile);

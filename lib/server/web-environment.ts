@@ -1,4 +1,5 @@
 import type { SettingsFault } from "../kinde/environment.ts";
+import { configuredKindePlans } from "../kinde/plans.ts";
 import { shortLinksFrom } from "../links/short-links.ts";
 import { gatewaySettingsOf } from "./gateway/settings.ts";
 import { modelProblems } from "./model-jobs/settings.ts";
@@ -21,7 +22,17 @@ export function serverFaults(env: Environment): SettingsFault[] {
     .flatMap(([variable, problem]) =>
       problem === null ? [] : [{ variable, message: `${variable} ${problem}` }],
     )
-    .concat(readThrottleSettings(env).faults);
+    .concat(readThrottleSettings(env).faults, kindePlanFaults(env));
+}
+
+function kindePlanFaults(env: Environment): SettingsFault[] {
+  try {
+    configuredKindePlans(env);
+    return [];
+  } catch (error) {
+    if (!(error instanceof RangeError)) throw error;
+    return [{ variable: "HOLDFAST_KINDE_PLANS", message: error.message }];
+  }
 }
 
 function judgeConvexUrl(value: string): string | null {

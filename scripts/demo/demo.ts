@@ -12,7 +12,7 @@ import { ROOT } from "../support/root.ts";
 import { claimDataDir, maskedSettings, refuseRealSettings } from "./guards.ts";
 import { addOperator, connect, keepDelivering } from "./live.ts";
 import { answerChat } from "./model.ts";
-import { MODEL, modelAt } from "./sample-business.ts";
+import { KINDE_PLANS, MODEL, modelAt } from "./sample-business.ts";
 import { seed } from "./seed.ts";
 import { failure, type Routes, serveRoutes } from "./server.ts";
 import { keptPort, resumeStripe } from "./state.ts";
@@ -25,6 +25,8 @@ export function createDemo(options: SupervisorOptions): DemoHooks {
   refuseRealSettings(options, process.env);
   claimDataDir(dataDir);
   Object.assign(process.env, maskedSettings(ROOT));
+  if (!process.env["KINDE_EMULATOR_CATALOGUE"])
+    process.env["HOLDFAST_KINDE_PLANS"] ||= JSON.stringify(KINDE_PLANS);
   const nowMs = (): number => fileClock(clockFile(dataDir)).nowMs();
   const cleanups: (() => unknown)[] = [];
   const routes: Routes = new Map();

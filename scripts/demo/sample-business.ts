@@ -1,4 +1,5 @@
 // The business in the demo and the screenshots. Its keys start with `demo_`, so that a pushed price list replaces none of it.
+import { DEFAULT_KINDE_PLANS, type KindePlan } from "../../lib/kinde/plans.ts";
 import type { Input, PriceList } from "../../lib/sdk/api.ts";
 import { DAY_MS, MINUTE_MS } from "../../lib/shared/durations.ts";
 
@@ -52,6 +53,12 @@ export const PRICE_LIST = {
     },
   },
 } satisfies PriceList;
+
+/** The customer app's plans, named apart from the Starter and Pro of the price list. */
+export const KINDE_PLANS: readonly KindePlan[] = DEFAULT_KINDE_PLANS.map((plan) => ({
+  ...plan,
+  name: `App ${plan.name}`,
+}));
 
 export const PAID_PLANS: readonly string[] = ["demo_starter", "demo_pro", "demo_pro_yearly", "demo_team"];
 

@@ -1,5 +1,5 @@
 // The one list of checks before a start. They change nothing, so a handover runs them while the old server is serving.
-import { readCatalogue } from "../../lib/kinde-emulator/catalogue.ts";
+import { chooseCatalogue } from "../../lib/kinde-emulator/catalogue.ts";
 import { readConfig } from "../../lib/kinde-emulator/config.ts";
 import { isLoopbackHost } from "../../lib/kinde-emulator/loopback.ts";
 import { proxyFaults } from "../../lib/server/rate-limit/client-address.ts";
@@ -56,7 +56,7 @@ function checkSettings(options: SupervisorOptions): KindeStack {
   if (kinde.emulator === null) return kinde;
   try {
     readConfig({ ...env, ...kinde.emulator.env });
-    if (env["KINDE_EMULATOR_CATALOGUE"]) readCatalogue(env["KINDE_EMULATOR_CATALOGUE"]);
+    if (env["KINDE_EMULATOR_CATALOGUE"]) chooseCatalogue(env["KINDE_EMULATOR_CATALOGUE"], env);
   } catch (cause) {
     throw new CliError(`the Kinde emulator cannot start: ${(cause as Error).message}`, { cause });
   }

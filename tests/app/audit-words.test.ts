@@ -2,13 +2,19 @@ import { expect, test } from "vitest";
 
 import { formatInstant } from "../../app/components/format.ts";
 import { detailsText } from "../../app/ops/audit/details.ts";
+import { namesOf } from "../../app/app/plan/plans.ts";
+import { DEFAULT_KINDE_PLANS } from "../../lib/kinde/plans.ts";
+
+const names = namesOf(DEFAULT_KINDE_PLANS);
 
 test("details of the audit are told in words, and what is no word of the program as it is", () => {
   const details = { kind: "missed_webhooks", after: "customer_pro_plan", missedEvent: true, used: 1_200 };
-  expect(detailsText(details)).toBe("kind: missed webhooks, after: Pro, missed event: yes, used: 1,200");
+  expect(detailsText(details, names)).toBe(
+    "kind: missed webhooks, after: Pro, missed event: yes, used: 1,200",
+  );
   const sinceMs = Date.UTC(2026, 11, 17, 9);
-  expect(detailsText({ overdueSinceMs: sinceMs })).toBe(`overdue since: ${formatInstant(sinceMs)}`);
-  expect(detailsText({ name: "snake_Case", key: null })).toBe("name: snake_Case, key: none");
+  expect(detailsText({ overdueSinceMs: sinceMs }, names)).toBe(`overdue since: ${formatInstant(sinceMs)}`);
+  expect(detailsText({ name: "snake_Case", key: null }, names)).toBe("name: snake_Case, key: none");
 });
 
 test.each([
@@ -28,5 +34,5 @@ test.each([
   ],
   [{ name: '{"a":1}', limits: "{broken" }, 'name: {"a":1}, limits: {broken'],
 ])("the details %j are shown as %s", (details, text) => {
-  expect(detailsText(details)).toBe(text);
+  expect(detailsText(details, names)).toBe(text);
 });

@@ -1,5 +1,9 @@
 import { expect, test } from "vitest";
 import { agreementMark, describeFailed, nextOfFailed } from "../../app/ops/reconciliation/words.ts";
+import { namesOf } from "../../app/app/plan/plans.ts";
+import { DEFAULT_KINDE_PLANS } from "../../lib/kinde/plans.ts";
+
+const names = namesOf(DEFAULT_KINDE_PLANS);
 
 const meter = (agreementId: string | null, cycle = "2026-12", feature = "clicks") => ({
   feature,
@@ -10,12 +14,12 @@ const meter = (agreementId: string | null, cycle = "2026-12", feature = "clicks"
 test("the only meter of its feature and cycle needs no mark", () => {
   const own = meter("agreement_0001abcdef");
   const others = [meter("agreement_0002", "2026-11"), meter("agreement_0003", "2026-12", "tokens")];
-  expect(agreementMark(own, [own, ...others])).toBeNull();
+  expect(agreementMark(own, [own, ...others], names)).toBeNull();
 });
 
 test("after a change of the plan the two are told apart by their agreements", () => {
   const both = [meter("agreement_0001abcdef"), meter("agreement_0002fedcba"), meter(null)];
-  expect(both.map((one) => agreementMark(one, both))).toEqual([
+  expect(both.map((one) => agreementMark(one, both, names))).toEqual([
     "agreement …abcdef",
     "agreement …fedcba",
     "no agreement",
@@ -27,7 +31,7 @@ test("and by their plans, where those are known", () => {
     { ...meter("agreement_0001abcdef"), planKey: "customer_pro_plan" },
     { ...meter("agreement_0002fedcba"), planKey: null },
   ];
-  expect(both.map((one) => agreementMark(one, both))).toEqual([
+  expect(both.map((one) => agreementMark(one, both, names))).toEqual([
     "Pro, agreement …abcdef",
     "agreement …fedcba",
   ]);

@@ -9,14 +9,15 @@ import { Panel, ScreenHead } from "../../components/panel.tsx";
 import { LoadingNote, Placeholder } from "../../components/states.tsx";
 import { Instant, ZoneName } from "../../components/time.tsx";
 import { BillingPermissionNotice, useCanManageBilling } from "../billing-permission.tsx";
-import { planName } from "../plan/plans.ts";
 import { DeleteAccount } from "./delete-account.tsx";
 import { ExportData } from "./export-data.tsx";
+import { useKindePlanName } from "../../components/kinde-plans.tsx";
 
 export type Standing = FunctionReturnType<typeof api.accountDeletion.standing>;
 
 /** Who the account is, a copy of all it has, and its end. */
 export function AccountScreen({ signInName }: { signInName: string }) {
+  const planName = useKindePlanName();
   const standing = useQuery(api.accountDeletion.standing, {});
   const canManage = useCanManageBilling();
   return (

@@ -16,8 +16,8 @@ import { SIGN_OUT_HREF } from "../../components/sign-out.tsx";
 import { Instant, Until } from "../../components/time.tsx";
 import { toast } from "../../components/toast.tsx";
 import { DELETED_COOKIE } from "../../components/deleted-cookie.ts";
-import { planName } from "../plan/plans.ts";
 import type { Standing } from "./account-screen.tsx";
+import { useKindePlanName } from "../../components/kinde-plans.tsx";
 
 type Obstacle = Standing["obstacles"][number];
 
@@ -92,6 +92,7 @@ function Points({ title, children }: { title: string; children: ReactNode }) {
 }
 
 function ObstacleNotice({ obstacle }: { obstacle: Obstacle }) {
+  const planName = useKindePlanName();
   if (obstacle.code === "paid_plan") {
     return (
       <Notice

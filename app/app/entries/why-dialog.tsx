@@ -12,7 +12,7 @@ import { CopyButton } from "../../components/copy-button.tsx";
 import { Dialog } from "../../components/dialog.tsx";
 import { formatInstant, formatInstantSeconds } from "../../components/format.ts";
 import { Loading } from "../../components/states.tsx";
-import { planName } from "../plan/plans.ts";
+import { useKindePlanName } from "../../components/kinde-plans.tsx";
 
 export type WhyQuery = typeof api.entries.why | typeof api.entries.whyForOperator;
 
@@ -55,6 +55,7 @@ function Why(props: {
   metersHref: string;
   onShow: (entryId: string) => void;
 }) {
+  const planName = useKindePlanName();
   const { query, entryId, metersHref, onShow } = props;
   const found = useQuery(query, { entryId });
   if (found === undefined) return <Loading what="the reasons" />;

@@ -1,6 +1,6 @@
 import type { FunctionReturnType } from "convex/server";
 import type { api } from "../../../convex/_generated/api";
-import { planName } from "../plan/plans.ts";
+import type { NameOfPlan } from "../plan/plans.ts";
 
 /** What became of billing events, said to the customer they are about. */
 
@@ -21,14 +21,14 @@ const DID: Readonly<Record<string, string>> = {
 };
 
 /** What became of an event, as a sentence. */
-export function cameTo({ status, type, result, error, planKey }: EventView): string {
+export function cameTo({ status, type, result, error, planKey }: EventView, planName: NameOfPlan): string {
   switch (status) {
     case "received":
       return "Queued.";
     case "processing":
       return "Processing.";
     case "applied": {
-      const did = didOf(type, planKey, result === null);
+      const did = didOf(type, planKey && planName(planKey), result === null);
       return result === null ? did : `${did} ${sentence(result)}`;
     }
     case "ignored":
@@ -42,9 +42,8 @@ export function cameTo({ status, type, result, error, planKey }: EventView): str
   }
 }
 
-function didOf(type: string | null, planKey: string | null, isInForce: boolean): string {
-  if (planKey === null) return DID[type ?? ""] ?? "Applied.";
-  const plan = planName(planKey);
+function didOf(type: string | null, plan: string | null, isInForce: boolean): string {
+  if (plan === null) return DID[type ?? ""] ?? "Applied.";
   if (type === "customer.agreement_created") return `${plan} agreement created.`;
   if (type === "customer.agreement_cancelled") return `${plan} agreement ended.`;
   // One that came late sets no plan, but the credits of the time in which it was in force are due.

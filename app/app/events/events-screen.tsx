@@ -1,5 +1,6 @@
 "use client";
 
+import type { ReactNode } from "react";
 import { Workflow } from "lucide-react";
 import Link from "next/link";
 import { api } from "../../../convex/_generated/api";
@@ -14,6 +15,7 @@ import { Instant } from "../../components/time.tsx";
 import { useFilter, useTextFilter } from "../../components/use-filter.ts";
 import { useList } from "../../components/use-list.ts";
 import { cameTo, type EventView } from "./came-to.ts";
+import { useKindePlanName } from "../../components/kinde-plans.tsx";
 
 const COLUMNS: readonly Column<EventView>[] = [
   {
@@ -28,7 +30,7 @@ const COLUMNS: readonly Column<EventView>[] = [
   {
     name: "Result",
     isWide: true,
-    cell: (event) => <span className="break-words">{cameTo(event)}</span>,
+    cell: (event) => <Result event={event} />,
   },
   {
     name: "Occurred",
@@ -108,4 +110,8 @@ export function EventsScreen() {
       </Panel>
     </>
   );
+}
+
+function Result({ event }: { event: EventView }): ReactNode {
+  return <span className="break-words">{cameTo(event, useKindePlanName())}</span>;
 }

@@ -18,6 +18,8 @@ import { HoldBar } from "./hold-bar.tsx";
 import { feedLines } from "./job-feed.ts";
 import { JobStatus } from "./job-status.tsx";
 import { useAdmission } from "./use-admission.ts";
+import type { KindePlan } from "../../../lib/kinde/plans.ts";
+import { useKindePlans } from "../../components/kinde-plans.tsx";
 
 /** Downloaded once a job is running, which keeps the dialog library out of the screen's first load. */
 const ConfirmDialog = lazy(async () => ({
@@ -82,12 +84,13 @@ function useFeed(job: JobView): readonly { readonly id: number; readonly text: s
   return lines;
 }
 
-function refusalLine(refusal: Refusal): string {
-  const { title, detail, next } = refusalWords(refusal);
+function refusalLine(refusal: Refusal, plans: readonly KindePlan[]): string {
+  const { title, detail, next } = refusalWords(refusal, plans);
   return `${title}. ${detail} ${next}`;
 }
 
 function Acts({ job, isKilled, onKilled }: { job: JobView; isKilled: boolean; onKilled: () => void }) {
+  const plans = useKindePlans();
   const kill = useMutation(api.runner.kill);
   const heartbeat = useMutation(api.gate.heartbeat);
   const settle = useMutation(api.gate.settle);
@@ -122,12 +125,12 @@ function Acts({ job, isKilled, onKilled }: { job: JobView; isKilled: boolean; on
       // With the hold that is shown, a second press after a lost answer adds nothing.
       const answer = await extend({ jobId, fence, units: moreUnits, heldUnits: job.heldUnits });
       if (answer.kind === "extended") return null;
-      return answer.kind === "refused" ? refusalLine(answer.refusal) : whyNotDone(answer);
+      return answer.kind === "refused" ? refusalLine(answer.refusal, plans) : whyNotDone(answer);
     });
 
   async function onCancel() {
     const answer = await settle({ jobId, outcome: "cancelled" });
-    if (answer.kind === "refused") toast.failed("Not cancelled", refusalLine(answer.refusal));
+    if (answer.kind === "refused") toast.failed("Not cancelled", refusalLine(answer.refusal, plans));
     else if (answer.kind !== "settled") toast.failed("Not cancelled", whyNotDone(answer));
     else if (answer.job.status !== "cancelled") {
       toast.failed("Not cancelled", whyNotDone({ kind: "not_running", job: answer.job }));

@@ -11,6 +11,7 @@ import { useNowAs } from "../../components/use-now.ts";
 import { refusalWords } from "../refusal-words.ts";
 import { askAgainAtMs } from "./ask-again.ts";
 import type { AdmissionArgs } from "./use-admission.ts";
+import { useKindePlans } from "../../components/kinde-plans.tsx";
 
 /** What one such job would be told now. It asks and changes nothing, and asks again when `validUntilMs` changes. */
 export function Preview({
@@ -20,6 +21,7 @@ export function Preview({
   asked: Omit<AdmissionArgs, "key">;
   validUntilMs: number | undefined;
 }) {
+  const plans = useKindePlans();
   const isWhole = checkUnits("units", asked.units, { minimum: 1 }) === null;
   const { units, kind, leaseMs } = asked;
   const [askedAtMs, setAskedAtMs] = useState<number | null>(null);
@@ -46,7 +48,7 @@ export function Preview({
         </p>
       );
     case "would_refuse": {
-      const { title, detail, next } = refusalWords(answer.refusal);
+      const { title, detail, next } = refusalWords(answer.refusal, plans);
       return (
         <p className={line}>
           <CircleSlash aria-hidden className="mt-0.5 size-4 shrink-0 text-bad" />

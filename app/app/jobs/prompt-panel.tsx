@@ -11,6 +11,7 @@ import { unitsOf } from "../../components/parse-units.ts";
 import { UnitsField } from "../../components/units-field.tsx";
 import { PromptAnswer } from "./prompt-answer.tsx";
 import { type PromptState, runPrompt } from "./run-prompt.ts";
+import { useKindePlans } from "../../components/kinde-plans.tsx";
 
 const AT_ONCE = 5;
 /** On the free plan, five at once then show every case: three full holds, a partial one and a refusal. */
@@ -19,6 +20,7 @@ const PROMPT_ERROR = `Enter a prompt of up to ${formatUnits(PROMPT_LENGTH_MAX)} 
 const MAX_TOKENS_ERROR = `Enter a number from 1 to ${formatUnits(OUTPUT_TOKENS_MAX)}.`;
 
 export function PromptPanel({ model }: { model: string }): ReactNode {
+  const plans = useKindePlans();
   const [prompt, setPrompt] = useState("");
   const [maxTokens, setMaxTokens] = useState(DEFAULT_MAX_TOKENS);
   const [isChecked, setIsChecked] = useState(false);
@@ -38,7 +40,7 @@ export function PromptPanel({ model }: { model: string }): ReactNode {
     stops.current = Array.from({ length: count }, () => new AbortController());
     setRuns(stops.current.map(() => ({ status: "running", jobId: null, text: "" })));
     for (const [index, { signal }] of stops.current.entries()) {
-      void runPrompt({ prompt, maxOutputTokens }, signal, (changes) =>
+      void runPrompt({ prompt, maxOutputTokens }, plans, signal, (changes) =>
         setRuns((current) => current.map((run, at) => (at === index ? { ...run, ...changes } : run))),
       );
     }

@@ -14,6 +14,7 @@ import { type Column, Table } from "../../components/table.tsx";
 import { Instant } from "../../components/time.tsx";
 import { type List, useList } from "../../components/use-list.ts";
 import { refusalWords } from "../refusal-words.ts";
+import { useKindePlans } from "../../components/kinde-plans.tsx";
 
 /** What the list asks for first. */
 export const FIRST_REFUSED = { cursor: null };
@@ -78,7 +79,7 @@ export function RefusedPanel({ list, about }: { list: List<RefusedPage>; about: 
 
 /** The words of the answer: what happened, the numbers, and what to do about it. */
 function Why({ refusal, times }: Pick<RefusedView, "refusal" | "times">) {
-  const { title, detail, next } = refusalWords(refusal);
+  const { title, detail, next } = refusalWords(refusal, useKindePlans());
   return (
     <>
       <span className="block font-medium">{title}</span>

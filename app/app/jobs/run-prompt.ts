@@ -1,6 +1,7 @@
 import type { ModelJobEvent, ModelJobRequest } from "../../../lib/server/model-jobs/protocol.ts";
 import { formatAmount } from "../../../lib/shared/unit-text.ts";
 import { refusalWords } from "../refusal-words.ts";
+import type { KindePlan } from "../../../lib/kinde/plans.ts";
 
 export interface PromptState {
   readonly status: "running" | "completed" | "capped" | "cancelled" | "refused" | "failed";
@@ -15,6 +16,7 @@ type Update = (changes: Partial<PromptState>) => void;
 /** Sends a prompt and reports every change until it has ended. Never rejects. */
 export async function runPrompt(
   request: ModelJobRequest,
+  plans: readonly KindePlan[],
   signal: AbortSignal,
   update: Update,
 ): Promise<void> {
@@ -26,7 +28,7 @@ export async function runPrompt(
       signal,
     });
     if (response.ok && response.body) await follow(request, response.body, update);
-    else update(await failureOf(response));
+    else update(await failureOf(response, plans));
   } catch {
     update(
       signal.aborted
@@ -36,11 +38,11 @@ export async function runPrompt(
   }
 }
 
-async function failureOf(response: Response): Promise<Partial<PromptState>> {
+async function failureOf(response: Response, plans: readonly KindePlan[]): Promise<Partial<PromptState>> {
   const problem = (await response.json()) as Parameters<typeof refusalWords>[0] & { detail: string };
   if (response.status !== 402 && problem.code !== "rate_limited" && problem.code !== "too_many_running_jobs")
     return { status: "failed", note: problem.detail };
-  const { title, detail, next } = refusalWords(problem);
+  const { title, detail, next } = refusalWords(problem, plans);
   return { status: "refused", note: `${title}. ${detail} ${next}` };
 }
 

@@ -11,11 +11,13 @@ import { refusalWords } from "../refusal-words.ts";
 import { HeldNext } from "./held-next.tsx";
 import { earlyEnds, startedTitle, startedTone, startedWords } from "./started-words.ts";
 import type { Admission } from "./use-admission.ts";
+import { useKindePlans } from "../../components/kinde-plans.tsx";
 
 export type Outcome = Admission | { readonly kind: "broken" };
 
 /** What came of the last press: how many started, and for the others what happened, the numbers, and what to do. */
 export function StartOutcome({ outcomes }: { outcomes: readonly Outcome[] }) {
+  const plans = useKindePlans();
   const started = outcomes.filter((outcome) => outcome.kind === "admitted");
   const refused = outcomes.filter((outcome) => outcome.kind === "refused");
   const broken = outcomes.filter((outcome) => outcome.kind === "broken");
@@ -25,7 +27,7 @@ export function StartOutcome({ outcomes }: { outcomes: readonly Outcome[] }) {
     <div role="status" className="flex flex-col gap-2 empty:hidden">
       {started.length > 0 && <StartedJobs jobs={started.map(({ job }) => job)} asked={outcomes.length} />}
       {[...byCode.values()].map((refusal) => {
-        const { title, detail, next } = refusalWords(refusal);
+        const { title, detail, next } = refusalWords(refusal, plans);
         const count = refused.filter((outcome) => outcome.refusal.code === refusal.code).length;
         return (
           <Notice
@@ -39,7 +41,7 @@ export function StartOutcome({ outcomes }: { outcomes: readonly Outcome[] }) {
                 <span>{refusal.code === "held_by_running_jobs" ? <HeldNext next={next} /> : next}</span>
                 {refusal.code === "limit_reached" &&
                   refusal.cap === undefined &&
-                  refusal.limitUnits < largestUnitsOf(refusal.feature) && (
+                  refusal.limitUnits < largestUnitsOf(plans, refusal.feature) && (
                     <ButtonLink href="/app/plan" size="sm">
                       View plans
                     </ButtonLink>

@@ -4,5 +4,5 @@ import { PlanScreen } from "./plan-screen.tsx";
 export const metadata: Metadata = { title: "Plan" };
 
 export default function PlanPage() {
-  return <PlanScreen />;
+  return <PlanScreen currency={process.env["HOLDFAST_CURRENCY"] || "USD"} />;
 }

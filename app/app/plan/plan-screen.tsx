@@ -13,18 +13,23 @@ import { Instant } from "../../components/time.tsx";
 import { BillingPermissionNotice } from "../billing-permission.tsx";
 import { UsageBar } from "../usage-bar.tsx";
 import { CHANGE_PLAN_HREF } from "./portal-page.ts";
-import { type OfferedPlan, planName, PLANS } from "./plans.ts";
+import { namesOf } from "./plans.ts";
 import { useUsage } from "../use-usage.ts";
 import { isAtProvider } from "../../../lib/billing/provider.ts";
+import { useKindePlans } from "../../components/kinde-plans.tsx";
+import type { KindePlan } from "../../../lib/kinde/plans.ts";
+import { formatMoney } from "../../../lib/billing/money.ts";
+import { ownValue } from "../../../lib/shared/own-value.ts";
 
 /** The plan of the account, and the others. */
-export function PlanScreen() {
+export function PlanScreen({ currency }: { currency: string }) {
+  const plans = useKindePlans();
   const me = useQuery(api.signIn.me, {});
   const usage = useUsage();
   const credits = useQuery(api.screensPlans.reminderCredits, {});
   if (me == null || usage === undefined) return <Loading what="your plan" rows={6} />;
   const { planKey, provider } = me;
-  const isOffered = PLANS.some(({ key }) => key === planKey);
+  const isOffered = plans.some(({ key }) => key === planKey);
   return (
     <>
       <ScreenHead
@@ -42,7 +47,7 @@ export function PlanScreen() {
       <BillingPermissionNotice action="change the plan" />
       <Panel id="current" title="Your plan">
         <Figures>
-          <Figure name="Plan">{planKey === null ? "Unknown" : planName(planKey)}</Figure>
+          <Figure name="Plan">{planKey === null ? "Unknown" : namesOf(plans)(planKey)}</Figure>
           <Figure name="Used this cycle">
             {formatUnits(usage.usedUnits)}
             <span className="text-base font-normal text-muted"> {ofLimit(usage.limit)}</span>
@@ -70,12 +75,13 @@ export function PlanScreen() {
           Plans
         </h2>
         <ul className="grid gap-4 md:grid-cols-3">
-          {PLANS.map((plan) => (
+          {plans.map((plan) => (
             <PlanCard
               key={plan.key}
               plan={plan}
               isCurrent={plan.key === planKey}
-              creditUnits={credits?.[plan.key]}
+              currency={currency}
+              creditUnits={credits && (ownValue(credits, plan.key) ?? 0)}
             />
           ))}
         </ul>
@@ -89,17 +95,18 @@ export function PlanScreen() {
 }
 
 function PlanCard(props: {
-  plan: OfferedPlan;
+  plan: KindePlan;
+  currency: string;
   isCurrent: boolean;
   /** Undefined until it is known. */
   creditUnits: number | undefined;
 }) {
-  const { plan, isCurrent, creditUnits } = props;
-  const { key, name, monthlyPriceCents, tokensUnits, clickPriceCents, about } = plan;
+  const { plan, currency, isCurrent, creditUnits } = props;
+  const { key, name, fee, tokens, clickPrice, description } = plan;
   return (
     <li
       aria-labelledby={`plan-${key}`}
-      className={`flex flex-col gap-4 rounded-xl border bg-card p-5 ${isCurrent ? "border-accent ring-1 ring-accent" : "border-line"}`}
+      className={`flex flex-col gap-4 rounded-xl border bg-card p-5 wrap-anywhere ${isCurrent ? "border-accent ring-1 ring-accent" : "border-line"}`}
     >
       <div className="flex items-center justify-between gap-2">
         <h3 id={`plan-${key}`} className="font-semibold">
@@ -108,12 +115,17 @@ function PlanCard(props: {
         {isCurrent && <Badge tone="accent">Current plan</Badge>}
       </div>
       <p>
-        <span className="text-3xl font-semibold tracking-tight tabular-nums">${monthlyPriceCents / 100}</span>
+        <span className="text-3xl font-semibold tracking-tight tabular-nums">
+          {formatMoney(fee, currency).replace(/\.00$/, "")}
+        </span>
         <span className="text-sm text-muted"> per month</span>
       </p>
       <ul className="flex flex-col gap-1.5 text-sm">
         <li>
-          <span className="font-medium tabular-nums">{formatUnits(tokensUnits)}</span> tokens per cycle
+          <span className="font-medium tabular-nums">
+            {tokens === null ? "Unlimited" : formatUnits(tokens)}
+          </span>{" "}
+          tokens per cycle
         </li>
         <li>
           <span className="font-medium tabular-nums">
@@ -121,10 +133,13 @@ function PlanCard(props: {
           </span>{" "}
           reminder credits per month
         </li>
-        <li>
-          Unlimited clicks, {clickPriceCents === 0 ? "free of charge" : `$${clickPriceCents / 100} each`}
-        </li>
-        <li className="text-muted">{about}</li>
+        {clickPrice !== undefined && (
+          <li>
+            Unlimited clicks,{" "}
+            {Number(clickPrice) === 0 ? "free of charge" : `${formatMoney(clickPrice, currency)} each`}
+          </li>
+        )}
+        {description !== undefined && <li className="text-muted">{description}</li>}
       </ul>
     </li>
   );

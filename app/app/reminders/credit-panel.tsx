@@ -10,11 +10,12 @@ import { Figure, Figures, Panel } from "../../components/panel.tsx";
 import { Loading } from "../../components/states.tsx";
 import { Instant } from "../../components/time.tsx";
 import { useNow } from "../../components/use-now.ts";
-import { planName } from "../plan/plans.ts";
 import { type CreditBalance, useCredits } from "./use-credits.ts";
+import { useKindePlanName } from "../../components/kinde-plans.tsx";
 
 /** The credits of this month, live. Writes the grant of the month when no event brought it before. */
 export function CreditPanel() {
+  const planName = useKindePlanName();
   const balance = useCredits();
   const me = useQuery(api.signIn.me, {});
   const ensure = useMutation(api.credits.ensure);

@@ -13,9 +13,10 @@ import { formatAmount } from "../../../lib/shared/unit-text.ts";
 import { Badge, type Tone } from "../../components/badge.tsx";
 import { linkClass } from "../../components/button.tsx";
 import { countOf, formatInstant, formatUnits } from "../../components/format.ts";
-import { planName } from "../plan/plans.ts";
 import { InvoicedUsage } from "./invoiced-usage.tsx";
 import { type Item, ItemTable } from "./item-table.tsx";
+import { useKindePlanName } from "../../components/kinde-plans.tsx";
+import type { NameOfPlan } from "../plan/plans.ts";
 
 type Line = Statement["lines"][number];
 
@@ -106,18 +107,12 @@ interface Props {
   readonly hasCorrections?: boolean;
   /** False for a paused customer, whose usage does not continue. */
   readonly hasProjection?: boolean;
-  readonly nameOfPlan?: (planKey: string) => string;
+  readonly nameOfPlan?: NameOfPlan;
   readonly renderAction?: (adjustment: Adjustment) => ReactNode;
 }
 
-function usageItem(line: Line, props: Props): Item {
-  const {
-    hasLinks = true,
-    hasMeters = true,
-    hasCorrections = true,
-    hasProjection = true,
-    nameOfPlan = planName,
-  } = props;
+function usageItem(line: Line, props: Props, nameOfPlan: NameOfPlan): Item {
+  const { hasLinks = true, hasMeters = true, hasCorrections = true, hasProjection = true } = props;
   const { cycle, isOpen, amount, total } = props.statement;
   const { feature, name, plan, includedUnits, prepaidUnits, correctionUnits, providerUnits } = line;
   const isLocal = line.reconciliation === "kept_here";
@@ -167,7 +162,7 @@ function usageItem(line: Line, props: Props): Item {
   };
 }
 
-function feeItem(fee: FeeLine, { statement, nameOfPlan = planName }: Props): Item {
+function feeItem(fee: FeeLine, { statement }: Props, nameOfPlan: NameOfPlan): Item {
   const { plan, seats, currency, monthlyAmount, amount, per } = fee;
   const isRise = statement.fees.find((each) => each.currency === currency && each.per === per) !== fee;
   const whole = per ? rounded(times(monthlyAmount, 12), currency) : monthlyAmount;
@@ -185,11 +180,12 @@ function feeItem(fee: FeeLine, { statement, nameOfPlan = planName }: Props): Ite
 }
 
 export function StatementLines(props: Props): ReactNode {
-  const { statement, renderAction, hasMeters = true } = props;
+  const planName = useKindePlanName();
+  const { statement, renderAction, hasMeters = true, nameOfPlan = planName } = props;
   const { fees, lines, adjustments, isOpen } = statement;
   const items: Item[] = [
-    ...fees.map((fee) => feeItem(fee, props)),
-    ...lines.map((line) => usageItem(line, props)),
+    ...fees.map((fee) => feeItem(fee, props, nameOfPlan)),
+    ...lines.map((line) => usageItem(line, props, nameOfPlan)),
     ...adjustments.map((adjustment) => ({
       name: adjustment.reason,
       notes: [`Adjustment of ${formatInstant(adjustment.createdAtMs)}`],

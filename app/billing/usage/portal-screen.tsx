@@ -5,7 +5,6 @@ import { type ReactNode, useState } from "react";
 import type { Seller } from "../../../lib/business/hosted-page.ts";
 import type { PortalUsage } from "../../../lib/server/api/portal-routes.ts";
 import { cyclesBefore } from "../../app/entries/cycles-before.ts";
-import { planName } from "../../app/plan/plans.ts";
 import { linkClass } from "../../components/button.tsx";
 import { cycleMonth } from "../../components/cycle-text.ts";
 import { SelectField } from "../../components/field.tsx";
@@ -21,6 +20,7 @@ import { NotRead } from "./not-read.tsx";
 import { OffersPanel } from "./offers-panel.tsx";
 import { Summary } from "./summary.tsx";
 import { isBackFromPayment, usePortal, usePortalToken } from "./use-portal.ts";
+import { useKindePlanName } from "../../components/kinde-plans.tsx";
 
 /** One customer's status, usage and statements, for anyone who has the link. */
 export function PortalScreen(): ReactNode {
@@ -33,6 +33,7 @@ export function PortalScreen(): ReactNode {
 }
 
 function CustomerUsage({ token }: { token: string }): ReactNode {
+  const planName = useKindePlanName();
   const usage = usePortal<PortalUsage>(token, "usage");
   const [cycle, setCycle] = useState("");
   const [hasPaid] = useState(isBackFromPayment);

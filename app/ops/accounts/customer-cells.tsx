@@ -9,12 +9,12 @@ import { type CustomerStatus, type Gauge, shareOf } from "../../../lib/business/
 import { type Amounts, largestFirst } from "../../../lib/business/totals.ts";
 import { describeCap } from "../../../lib/gate/refusal-text.ts";
 import { formatAmount, unitAfter, unitName } from "../../../lib/shared/unit-text.ts";
-import { planName } from "../../app/plan/plans.ts";
 import { Badge, type Tone } from "../../components/badge.tsx";
 import { formatUnits } from "../../components/format.ts";
 import { MeterBar, usedLook } from "../../components/meter-bar.tsx";
 import { useAllFeatures } from "../../components/use-features.ts";
 import { OwnerLink } from "../owner-link.tsx";
+import { useKindePlanName } from "../../components/kinde-plans.tsx";
 
 /** How the overview, the customer list and the customer page show a customer. */
 
@@ -43,6 +43,7 @@ export function useUnitName(): (feature: string) => string {
 
 /** The name of a local plan, or else of a provider's plan. */
 export function usePlanName(): (planKey: string | null) => string {
+  const planName = useKindePlanName();
   const plans = useQuery(api.catalog.plans, {})?.plans;
   return (planKey) =>
     planKey === null ? "No plan" : (plans?.find(({ key }) => key === planKey)?.name ?? planName(planKey));

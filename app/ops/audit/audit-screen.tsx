@@ -3,7 +3,7 @@
 import { useAction, useQuery } from "convex/react";
 import type { FunctionReturnType } from "convex/server";
 import { FileClock, Play } from "lucide-react";
-import { useState } from "react";
+import { type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api";
 import { Button } from "../../components/button.tsx";
 import { formatUnits } from "../../components/format.ts";
@@ -21,6 +21,7 @@ import { OwnerLink } from "../owner-link.tsx";
 import { RunList } from "../run-list.tsx";
 import { detailsText } from "./details.ts";
 import { ACTIONS, actionName } from "./words.ts";
+import { useKindePlanName } from "../../components/kinde-plans.tsx";
 
 type Line = FunctionReturnType<typeof api.screensOperators.audit>["lines"][number];
 
@@ -32,7 +33,7 @@ const COLUMNS: readonly Column<Line>[] = [
     cell: ({ action, details }) => (
       <span className="block max-w-96">
         <span className="font-medium">{actionName(action)}</span>
-        <span className="block text-xs break-words text-muted">{detailsText(details)}</span>
+        <Details details={details} />
       </span>
     ),
   },
@@ -131,5 +132,11 @@ function BudgetsPanel() {
         />
       )}
     </Panel>
+  );
+}
+
+function Details({ details }: Pick<Line, "details">): ReactNode {
+  return (
+    <span className="block text-xs break-words text-muted">{detailsText(details, useKindePlanName())}</span>
   );
 }

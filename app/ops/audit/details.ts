@@ -1,6 +1,6 @@
 import { RECORD_FIELDS } from "../../../lib/pricing/fields.ts";
 import { parseJson } from "../../../lib/shared/json.ts";
-import { planName } from "../../app/plan/plans.ts";
+import type { NameOfPlan } from "../../app/plan/plans.ts";
 import { formatInstant, formatUnits } from "../../components/format.ts";
 
 /** The details of an audit line as text. The log stores nested settings as JSON, some after a currency. */
@@ -20,14 +20,14 @@ const NESTED = new Set([...RECORDS, "caps", "models", "nextPlan", "fee", "weight
 const OPTION_BEFORE = /^(?:correct|correctFee|restartCycle|effective)Before$/;
 
 /** Such as "plan: pro, limits: (tokens 1,000, images unlimited)". */
-export function detailsText(details: Readonly<Record<string, Value>>): string {
+export function detailsText(details: Readonly<Record<string, Value>>, planName: NameOfPlan): string {
   return Object.entries(details)
     .filter(([name]) => !OPTION_BEFORE.test(name))
-    .map(([name, value]) => `${wordsOf(name)}: ${detailText(name, value)}`)
+    .map(([name, value]) => `${wordsOf(name)}: ${detailText(name, value, planName)}`)
     .join(", ");
 }
 
-function detailText(name: string, value: Value): string {
+function detailText(name: string, value: Value, planName: NameOfPlan): string {
   if (typeof value !== "string") return valueText(name, value);
   const setting = name.replace(/Before$/, "");
   if (TYPED.has(setting)) return value;

@@ -1,8 +1,9 @@
 import { ArrowRight } from "lucide-react";
-import { planName } from "../../app/plan/plans.ts";
+import { useKindePlanName } from "../../components/kinde-plans.tsx";
 
 /** The plan that was known, and what the provider says. */
 export function PlanChange({ from, to, ended }: { from: string; to: string | null; ended: number }) {
+  const planName = useKindePlanName();
   const after = to === null ? "no plan" : planName(to);
   return (
     <span className="flex flex-wrap items-center gap-x-2">

@@ -1,5 +1,6 @@
 "use client";
 
+import type { ReactNode } from "react";
 import type { FunctionReturnType } from "convex/server";
 import type { api } from "../../../convex/_generated/api";
 import { Badge } from "../../components/badge.tsx";
@@ -17,6 +18,7 @@ import {
   STATUS_TITLES,
 } from "./words.ts";
 import { formatTotal, times } from "../../../lib/billing/money.ts";
+import { useKindePlanName } from "../../components/kinde-plans.tsx";
 
 export type MeterAccount = FunctionReturnType<typeof api.screensReconciliation.accounts>["accounts"][number];
 export type MeterView = MeterAccount["meters"][number];
@@ -38,19 +40,7 @@ const COLUMNS: readonly Column<Row>[] = [
       </span>
     ),
   },
-  {
-    name: "Meter",
-    cell: ({ account, meter }) => {
-      const mark = agreementMark(meter, account.meters);
-      return (
-        <span title={meter.agreementId ?? "no agreement"}>
-          {meter.feature}{" "}
-          <span className="block text-xs whitespace-nowrap text-muted">{cycleMonth(meter.cycle)}</span>
-          {mark !== null && <span className="block text-xs whitespace-nowrap text-muted">{mark}</span>}
-        </span>
-      );
-    },
-  },
+  { name: "Meter", cell: (row) => <MeterName {...row} /> },
   {
     name: "Provider",
     isNumber: true,
@@ -86,6 +76,17 @@ export function MeterTable({
 }) {
   const rows = accounts.flatMap((account) => account.meters.map((meter) => ({ account, meter })));
   return <Table label={label} columns={COLUMNS} rows={rows} keyOf={({ meter }) => meter.id} />;
+}
+
+function MeterName({ account, meter }: Row): ReactNode {
+  const mark = agreementMark(meter, account.meters, useKindePlanName());
+  return (
+    <span title={meter.agreementId ?? "no agreement"}>
+      {meter.feature}{" "}
+      <span className="block text-xs whitespace-nowrap text-muted">{cycleMonth(meter.cycle)}</span>
+      {mark !== null && <span className="block text-xs whitespace-nowrap text-muted">{mark}</span>}
+    </span>
+  );
 }
 
 /** What the provider showed when it was read last; a copy that is kept here is no reading of it. */

@@ -4,6 +4,8 @@ import { cycleMonth } from "../../components/cycle-text.ts";
 import { formatUnits } from "../../components/format.ts";
 import { Notice } from "../../components/notice.tsx";
 import { agreementMark, describeCounts, describeFailed, nextOfFailed } from "./words.ts";
+import { useKindePlanName } from "../../components/kinde-plans.tsx";
+import type { NameOfPlan } from "../../app/plan/plans.ts";
 
 export type Ran = Extract<FunctionReturnType<typeof api.ops.reconcile>, { kind: "ran" }>;
 type Meter = Ran["meters"][number];
@@ -20,6 +22,7 @@ function rankOf(meter: Meter): number {
 
 /** What a run that was asked for has found: the sums, and each meter that was not simply right. */
 export function RunResult({ ran: { status, counts, meters } }: { ran: Ran }) {
+  const planName = useKindePlanName();
   const { went, found } = describeCounts(counts);
   const news = meters
     .filter(({ status }) => status !== "proven" && status !== "kept_here")
@@ -40,7 +43,7 @@ export function RunResult({ ran: { status, counts, meters } }: { ran: Ran }) {
       {news.length > 0 && (
         <ul className="mt-2 flex list-disc flex-col gap-1 pl-4">
           {news.slice(0, LISTED).map((meter) => (
-            <li key={meter.meterId}>{describeMeter(meter, meters)}</li>
+            <li key={meter.meterId}>{describeMeter(meter, meters, planName)}</li>
           ))}
         </ul>
       )}
@@ -49,12 +52,13 @@ export function RunResult({ ran: { status, counts, meters } }: { ran: Ran }) {
   );
 }
 
-function describeMeter(meter: Meter, all: readonly Meter[]): string {
+function describeMeter(meter: Meter, all: readonly Meter[], planName: NameOfPlan): string {
   const { accountName, feature, isAtProvider, cycle, meterUnits, ledgerUnits, readBackUnits, status, error } =
     meter;
   const mark = agreementMark(
     meter,
     all.filter((other) => other.accountName === accountName),
+    planName,
   );
   const name = `${accountName}, ${feature}, ${cycleMonth(cycle)}${mark === null ? "" : ` (${mark})`}`;
   const showed = meterUnits === null ? "could not be read" : `showed ${formatUnits(meterUnits)}`;

@@ -1,7 +1,7 @@
 import type { EvidenceStatus, Verdict } from "../../../lib/ledger/reconcile.ts";
 import { isTrouble, type Standing } from "../../../lib/ledger/standing.ts";
 import type { Tone } from "../../components/badge.tsx";
-import { planName } from "../../app/plan/plans.ts";
+import type { NameOfPlan } from "../../app/plan/plans.ts";
 import { countOf, formatUnits } from "../../components/format.ts";
 
 /** The words of the reconciliation screens. */
@@ -86,7 +86,11 @@ const AGREEMENT_CHARS = 6;
  * "Pro, agreement …4f2a1c", where an account has more than one meter of this feature and cycle, as after a change of the
  * plan; otherwise null.
  */
-export function agreementMark(meter: MeterName, ofAccount: readonly MeterName[]): string | null {
+export function agreementMark(
+  meter: MeterName,
+  ofAccount: readonly MeterName[],
+  planName: NameOfPlan,
+): string | null {
   const { feature, cycle, agreementId, planKey } = meter;
   const alike = ofAccount.filter((other) => other.feature === feature && other.cycle === cycle);
   if (alike.length < 2) return null;

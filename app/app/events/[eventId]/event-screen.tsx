@@ -23,6 +23,7 @@ import { type Column, Table } from "../../../components/table.tsx";
 import { Instant } from "../../../components/time.tsx";
 import { cameTo, type EventView } from "../came-to.ts";
 import { Replay } from "./replay.tsx";
+import { useKindePlanName } from "../../../components/kinde-plans.tsx";
 
 type Detail = NonNullable<FunctionReturnType<typeof api.screensEvents.get>>;
 type Receipt = Detail["receipts"][number];
@@ -56,6 +57,7 @@ const RECEIPT_COLUMNS: readonly Column<Receipt & { readonly place: number }>[] =
 
 /** One billing event: what it came to, its deliveries, the text as it was signed, and its replay. */
 export function EventScreen({ eventId }: { eventId: string }) {
+  const planName = useKindePlanName();
   const detail = useQuery(api.screensEvents.get, { id: eventId });
   if (detail === undefined) return <Loading what="the event" rows={6} />;
   if (detail === null) {
@@ -74,7 +76,7 @@ export function EventScreen({ eventId }: { eventId: string }) {
     <>
       <div className="flex flex-col gap-3">
         <BackLink href="/app/events">All billing events</BackLink>
-        <ScreenHead title={typeName(event.type)}>{cameTo(event)}</ScreenHead>
+        <ScreenHead title={typeName(event.type)}>{cameTo(event, planName)}</ScreenHead>
       </div>
       <Replay event={event} />
       <div className="grid items-start gap-6 xl:grid-cols-[22rem_minmax(0,1fr)]">

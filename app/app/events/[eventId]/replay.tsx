@@ -10,6 +10,7 @@ import { Notice } from "../../../components/notice.tsx";
 import { Panel } from "../../../components/panel.tsx";
 import { Replays } from "./replays.tsx";
 import { cameTo, type EventView, isSettled } from "../came-to.ts";
+import { useKindePlanName } from "../../../components/kinde-plans.tsx";
 
 /** What came of the last press. `before`: the event as it was then. */
 type Pressed =
@@ -90,6 +91,7 @@ function Result({ pressed, event }: { pressed: Pressed; event: EventView }) {
 }
 
 function Replayed({ before, event }: { before: EventView; event: EventView }) {
+  const planName = useKindePlanName();
   const isSame = before.status === event.status && before.result === event.result;
   if (event.status === "applied" && isSame) {
     return (
@@ -101,7 +103,7 @@ function Replayed({ before, event }: { before: EventView; event: EventView }) {
   if (isSame && event.status === "ignored") {
     return (
       <Notice tone="good" title="Replayed: nothing changed">
-        Result: {cameTo(event)}
+        Result: {cameTo(event, planName)}
       </Notice>
     );
   }
@@ -110,7 +112,7 @@ function Replayed({ before, event }: { before: EventView; event: EventView }) {
       tone={event.status === "applied" || event.status === "ignored" ? "good" : "bad"}
       title={event.status === "applied" ? "Replayed and applied" : "Replayed"}
     >
-      {cameTo(event)}
+      {cameTo(event, planName)}
     </Notice>
   );
 }

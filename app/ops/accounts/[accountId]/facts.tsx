@@ -2,11 +2,11 @@ import type { ReactNode } from "react";
 import { nextCycle } from "../../../../lib/billing/cycle.ts";
 import { isAtProvider } from "../../../../lib/billing/provider.ts";
 import { isOrgCode } from "../../../../lib/kinde/owner.ts";
-import { planName } from "../../../app/plan/plans.ts";
 import { ButtonLink } from "../../../components/button.tsx";
 import { Instant, ZoneName } from "../../../components/time.tsx";
 import type { AccountView } from "./detail-screen.tsx";
 import { Detail, Id } from "./detail.tsx";
+import { useKindePlanName } from "../../../components/kinde-plans.tsx";
 
 const ANCHORS: Record<AccountView["cycleAnchorSource"], string> = {
   // An operator, the API and a Stripe subscription all store this source.
@@ -64,6 +64,7 @@ export function Facts(props: { account: AccountView; isCycleOfStripe: boolean })
 
 /** A local plan has no agreement at a provider. */
 function KindeFacts({ account }: { account: AccountView }): ReactNode {
+  const planName = useKindePlanName();
   return (
     <>
       <Detail name="Agreements">

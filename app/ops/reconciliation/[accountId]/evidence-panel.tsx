@@ -23,6 +23,7 @@ import {
   VERDICTS,
 } from "../words.ts";
 import { formatTotal, times } from "../../../../lib/billing/money.ts";
+import { useKindePlanName } from "../../../components/kinde-plans.tsx";
 
 type Evidence = FunctionReturnType<typeof api.evidence.list>["evidence"][number];
 
@@ -70,10 +71,11 @@ export function EvidencePanel(props: { accountId: string; meters: readonly Meter
 }
 
 function Item({ evidence, meters }: { evidence: Evidence; meters: readonly MeterView[] }) {
+  const planName = useKindePlanName();
   const { status, feature, cycle, atMs, seenAtMs, verdict, cause, isAtProvider, readBackUnits } = evidence;
   const { title, tone } = titleOf(evidence);
   const meter = meters.find(({ id }) => id === evidence.meterId);
-  const mark = meter === undefined ? null : agreementMark(meter, meters);
+  const mark = meter === undefined ? null : agreementMark(meter, meters, planName);
   // Stripe's meters are never overwritten, so the cause alone says what happens next.
   const isLeftAsIs = status === "waiting" || (status === "needs_review" && verdict !== "closed_cycle_drift");
   const isCopyWritten = !isAtProvider && status !== "error" && readBackUnits !== null;

@@ -3,7 +3,6 @@
 import { CircleAlert, CircleCheck, CircleDashed, type LucideIcon } from "lucide-react";
 import type { ReactNode } from "react";
 import { isTrouble, type Standing } from "../../../../lib/ledger/standing.ts";
-import { planName } from "../../../app/plan/plans.ts";
 import { Badge } from "../../../components/badge.tsx";
 import { ButtonLink } from "../../../components/button.tsx";
 import { cycleMonth } from "../../../components/cycle-text.ts";
@@ -13,11 +12,14 @@ import { Ago } from "../../../components/time.tsx";
 import { useFeatureName } from "../../../components/use-features.ts";
 import { Difference, meterUnitsOf, type MeterView } from "../meter-table.tsx";
 import { STANDING_NAMES, STANDING_REASONS } from "../words.ts";
+import { useKindePlanName } from "../../../components/kinde-plans.tsx";
+import type { NameOfPlan } from "../../../app/plan/plans.ts";
 
 const GOOD: readonly Standing[] = ["proven", "repaired"];
 
 /** One meter: its three numbers, whether it is right, and how that is known. */
 export function MeterPanel({ meter }: { meter: MeterView }) {
+  const planName = useKindePlanName();
   const featureName = useFeatureName(meter.feature);
   const { standing, sendError, ledgerUnits, isAtProvider } = meter;
   // Of a copy that is kept here nothing was sent and nothing read.
@@ -31,7 +33,7 @@ export function MeterPanel({ meter }: { meter: MeterView }) {
     <Panel
       id={`meter-${meter.id}`}
       title={`${featureName}, ${cycleMonth(meter.cycle)}`}
-      about={aboutOf(meter)}
+      about={aboutOf(meter, planName)}
       aside={<Badge tone={tone}>{name}</Badge>}
     >
       <dl className="grid grid-cols-2 gap-3 lg:grid-cols-4">
@@ -87,7 +89,7 @@ export function MeterPanel({ meter }: { meter: MeterView }) {
 }
 
 /** The agreement of an account without a customer at the provider is one of ours, and of no use elsewhere. */
-function aboutOf({ agreementId, planKey, isAtProvider }: MeterView): string {
+function aboutOf({ agreementId, planKey, isAtProvider }: MeterView, planName: NameOfPlan): string {
   if (agreementId === null) return "No agreement";
   if (!isAtProvider) return "No agreement at the provider";
   if (agreementId.startsWith("stripe:")) return "Reported to Stripe";
