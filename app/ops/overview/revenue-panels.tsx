@@ -1,7 +1,9 @@
 "use client";
 
+import { useQuery } from "convex/react";
 import Link from "next/link";
 import type { ReactNode } from "react";
+import { api } from "../../../convex/_generated/api";
 import { rounded } from "../../../lib/billing/money.ts";
 import { addAmounts, revenueByPlan, revenueOf } from "../../../lib/business/revenue.ts";
 import type { Amounts, Totals } from "../../../lib/business/totals.ts";
@@ -20,6 +22,8 @@ const inCents = (amounts: Amounts): Amounts =>
 
 export function RevenuePanels({ totals }: { totals: Totals }): ReactNode {
   const planName = usePlanName();
+  const localPlans = useQuery(api.catalog.plans, {})?.plans;
+  const isOfKinde = (planKey: string): boolean => localPlans?.every(({ key }) => key !== planKey) ?? false;
   const { fees, usage, packs, adjustments, total } = revenueOf(totals);
   const plans = revenueByPlan(totals);
   return (
@@ -54,6 +58,7 @@ export function RevenuePanels({ totals }: { totals: Totals }): ReactNode {
                   className={linkClass}
                 >
                   {planName(planKey)}
+                  {isOfKinde(planKey) && " (Kinde)"}
                 </Link>
               }
               note={[
