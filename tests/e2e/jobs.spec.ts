@@ -180,3 +180,13 @@ test("jobs are found by key and by status", async ({ page, stack }) => {
   await all.getByLabel("Search by key").fill("screen-");
   await expect(found).toHaveCount(1);
 });
+
+for (const isOperator of [false, true])
+  test(`the Jobs screen names the model's settings to an operator: ${isOperator}`, async ({
+    page,
+    stack,
+  }) => {
+    await signUp(page, stack, { isOperator, target: "/app/jobs" });
+    await expect(page.getByText("This worker is simulated")).toBeVisible();
+    await expect(page.getByText("HOLDFAST_MODEL_URL")).toHaveCount(Number(isOperator));
+  });

@@ -21,7 +21,7 @@ import { StartJobs } from "./start-jobs.tsx";
 /** Downloaded only where a model is configured. */
 const PromptPanel = lazy(async () => ({ default: (await import("./prompt-panel.tsx")).PromptPanel }));
 
-export function JobsScreen({ model }: { model: string | null }) {
+export function JobsScreen({ model, isOperator }: { model: string | null; isOperator: boolean }) {
   // Three of the panels are there only for who has something in them, so none is shown before it is known whether they
   // are, and how long the list is that stands above the last.
   const known = [
@@ -39,7 +39,7 @@ export function JobsScreen({ model }: { model: string | null }) {
       </ScreenHead>
       <Room />
       {model !== null && <PromptPanel model={model} />}
-      <StartJobs hasModel={model !== null} />
+      <StartJobs showsModelHint={isOperator && model === null} />
       {known.includes(undefined) ? (
         <Loading what="your jobs" rows={6} />
       ) : (

@@ -53,7 +53,7 @@ const PACES = [
 ];
 
 /** Starts jobs that a worker here runs step by step. */
-export function StartJobs({ hasModel }: { hasModel: boolean }) {
+export function StartJobs({ showsModelHint }: { showsModelHint: boolean }) {
   const { admit } = useAdmission();
   const estimates = useQuery(api.gate.estimates, {});
   const usage = useUsage();
@@ -101,7 +101,7 @@ export function StartJobs({ hasModel }: { hasModel: boolean }) {
   }
 
   return (
-    <Panel id="start" title="Start jobs" about={hasModel ? SIMULATED : `${SIMULATED} ${CONNECT_MODEL}`}>
+    <Panel id="start" title="Start jobs" about={showsModelHint ? `${SIMULATED} ${CONNECT_MODEL}` : SIMULATED}>
       <form
         noValidate
         className="flex flex-col gap-4"
