@@ -18,6 +18,8 @@ export interface TourView {
   readonly nowMs: number;
   readonly customer: Output<"getCustomer">["customer"];
   readonly plans: Output<"listPlans">["plans"];
+  /** The feature of `usage`, if the plan sells that instead of the chat's tokens. */
+  readonly ownFeature: Output<"listFeatures">["features"][number] | null;
   readonly usage: Output<"getUsage">;
   readonly invoices: Output<"listInvoices">["invoices"];
   /** Of the cycle before the latest renewal. */

@@ -1,7 +1,9 @@
 // The steps of the page /ops/demo. Apart from the clock, they use only what a seller's backend can call.
 import { cycleAt, CYCLES_PER_MONTH_MAX } from "../../lib/billing/cycle.ts";
+import { FEATURE_TOKENS } from "../../lib/billing/features.ts";
 import { tourStep, type TourView } from "../../lib/server/demo.ts";
 import { DAY_MS, MINUTE_MS } from "../../lib/shared/durations.ts";
+import { ownValue } from "../../lib/shared/own-value.ts";
 import { chat } from "./history.ts";
 import { TOUR_PLAN } from "./sample-business.ts";
 import { failure } from "./server.ts";
@@ -54,15 +56,22 @@ async function read(world: World, externalId: string): Promise<TourView> {
   const { service } = world;
   const nowMs = world.nowMs();
   const { customer } = await service("getOrCreateCustomer", { externalId, plan: TOUR_PLAN });
-  const [{ plans }, usage, { invoices }] = await Promise.all([
+  const [{ plans }, { features }, { invoices }] = await Promise.all([
     service("listPlans", {}),
-    service("getUsage", { customer: externalId }),
+    world.operator("listFeatures", {}),
     service("listInvoices", { externalId }),
   ]);
+  // The chat bills tokens, so a plan without them shows its first metered feature instead.
+  const limits = { ...plans.find(({ key }) => key === customer.plan)?.limits, ...customer.limits };
+  const sold = features.filter(
+    ({ key, kind }) => kind === undefined && ownValue(limits, key) !== 0 && Object.hasOwn(limits, key),
+  );
+  const ownFeature = sold.some(({ key }) => key === FEATURE_TOKENS) ? null : (sold[0] ?? null);
+  const usage = await service("getUsage", { customer: externalId, feature: ownFeature?.key });
   const { startMs } = usage.cycle;
   const hasRenewed = invoices.length > 0 && startMs > customer.cycleAnchorMs;
   const statement = hasRenewed ? await statementUntil(world, customer, startMs) : null;
-  return { nowMs, customer, plans, usage, invoices, statement };
+  return { nowMs, customer, plans, ownFeature, usage, invoices, statement };
 }
 
 /** Checkout restarts the cycle, so the one that ended can be the second of its month, such as `2026-12.2`. */

@@ -113,6 +113,8 @@ test("a pushed price list reaches a paid invoice, across a restart", async ({ pa
   await serviceCall()("recordUsageEvents", {
     events: [{ key: "e", customer: "team_42", feature: "pages", units: 600 }],
   });
+  await expect(page.getByText("600 pages used")).toBeVisible();
+  await expect(page.getByRole("main")).not.toContainText(/tokens|messages/);
   await serviceCall()("updateSubscription", { externalId: "team_42", plan: "big" });
 
   await stack.stop();

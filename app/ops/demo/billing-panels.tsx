@@ -33,7 +33,8 @@ export function UpgradePanel({ view }: { view: TourView }): ReactNode {
             tone="good"
             title={`Subscribed to ${view.plans.find(({ key }) => key === current)?.name ?? "a plan"}`}
           >
-            Send a few more messages, so that the next invoice has usage.
+            {view.ownFeature === null ? "Send a few more messages" : "Record some usage"}, so that the next
+            invoice has usage.
           </Notice>
           <StepButton run={() => follow({ step: "portal", customer })}>
             Open the hosted billing page

@@ -4,11 +4,10 @@ import { type ReactNode, useState } from "react";
 import type { TourView } from "../../../lib/server/demo.ts";
 import { Button } from "../../components/button.tsx";
 import { TextField } from "../../components/field.tsx";
-import { formatUnits } from "../../components/format.ts";
-import { MeterBar } from "../../components/meter-bar.tsx";
 import { Notice } from "../../components/notice.tsx";
 import { Panel } from "../../components/panel.tsx";
 import { readAnswer, sendStep, StepError } from "./steps.ts";
+import { UsageLine } from "./usage-panel.tsx";
 
 const SUGGESTION = "Tell me more about Holdfast.";
 /** Fits the route's body limit in any script. */
@@ -41,9 +40,6 @@ export function ChatPanel({ view, refresh }: { view: TourView; refresh: () => Pr
     await refresh();
   }
 
-  const { usedUnits, heldUnits, freeUnits } = view.usage;
-  const whole = freeUnits === null ? null : usedUnits + heldUnits + freeUnits;
-  const label = `${formatUnits(usedUnits)}${whole === null ? "" : ` of ${formatUnits(whole)}`} tokens used`;
   return (
     <Panel
       id="chat"
@@ -51,18 +47,7 @@ export function ChatPanel({ view, refresh }: { view: TourView; refresh: () => Pr
       about="Each message goes through the gateway to a scripted model."
       docs="gateway"
     >
-      <div className="flex flex-col gap-2">
-        <p className="text-sm font-medium tabular-nums">{label}</p>
-        <MeterBar
-          isSmall
-          label={label}
-          whole={whole}
-          parts={[
-            { name: "Used", units: usedUnits, look: isRefused ? "over" : "used" },
-            { name: "Held", units: heldUnits, look: "held" },
-          ]}
-        />
-      </div>
+      <UsageLine usage={view.usage} unit="tokens" isRefused={isRefused} />
       <div
         role="log"
         aria-label="Conversation"

@@ -12,6 +12,7 @@ import { InvoicePanel, UpgradePanel } from "./billing-panels.tsx";
 import { ChatPanel } from "./chat-panel.tsx";
 import { StepButton } from "./step-button.tsx";
 import { sendStep } from "./steps.ts";
+import { UsagePanel } from "./usage-panel.tsx";
 
 const REFRESH_EVERY_MS = 2_000;
 
@@ -70,7 +71,11 @@ export function TourScreen({ customer }: { customer: string }): ReactNode {
         !error && <Loading what="the tour" rows={6} />
       ) : (
         <div className="grid grid-cols-1 gap-4 md:grid-cols-2">
-          <ChatPanel view={view} refresh={refresh} />
+          {view.ownFeature === null ? (
+            <ChatPanel view={view} refresh={refresh} />
+          ) : (
+            <UsagePanel usage={view.usage} name={view.ownFeature.name} />
+          )}
           <div className="flex flex-col gap-4">
             <UpgradePanel view={view} />
             <Panel
