@@ -3232,6 +3232,10 @@ export interface Operations {
          */
         customers: number;
         /**
+         * Those of them whose open cycle can owe a higher fee. A Stripe subscriber keeps its fee
+         */
+        affectedCustomers: number;
+        /**
          * If true, a customer that was not counted can owe more, for more seats
          */
         hasMoreCustomers: boolean;
@@ -3616,6 +3620,10 @@ export interface Operations {
          * The plan's customers. One request counts at most 2,000
          */
         customers: number;
+        /**
+         * Those of them whose open cycle can owe a higher fee. A Stripe subscriber keeps its fee
+         */
+        affectedCustomers: number;
         /**
          * If true, a customer that was not counted can owe more, for more seats
          */
@@ -4817,6 +4825,10 @@ export interface Operations {
            * The plan's customers. One request counts at most 2,000
            */
           customers: number;
+          /**
+           * Those of them whose open cycle can owe a higher fee. A Stripe subscriber keeps its fee
+           */
+          affectedCustomers: number;
           /**
            * If true, a customer that was not counted can owe more, for more seats
            */

@@ -49,9 +49,11 @@ function linesOf({ type, key, action, fields, correctsFee, correction, preview }
   });
   if (preview?.currency && Number(preview.maxAdditionalFee) > 0) {
     const { customers, hasMoreCustomers, maxAdditionalFee, currency } = preview;
-    const count = `${hasMoreCustomers ? "more than " : ""}${customers}`;
+    // An older server does not count the affected customers.
+    const { affectedCustomers = customers }: { affectedCustomers?: number } = preview;
+    const count = `${hasMoreCustomers ? "at least " : ""}${affectedCustomers}`;
     lines.push(
-      `    Customers on this plan: ${count}. Each would owe up to ${formatMoney(maxAdditionalFee, currency)} more for its open cycle.`,
+      `    Customers affected: ${count}. Each would owe up to ${formatMoney(maxAdditionalFee, currency)} more for its open cycle.`,
     );
     if (hasMoreCustomers)
       lines.push(

@@ -10,6 +10,7 @@ import { CUSTOMERS_READ_MAX, customersOfPlan, pendingVersions, versionOf } from 
 
 export const planPreviewValidator = v.object({
   customers: v.number(),
+  affectedCustomers: v.number(),
   hasMoreCustomers: v.boolean(),
   currency: v.union(v.string(), v.null()),
   maxAdditionalFee: v.string(),
@@ -37,6 +38,7 @@ export async function previewEdit(
   const hasMoreCustomers = customers.length > customersMax;
   const { currency = null } = after;
   let most = 0n;
+  let affectedCustomers = 0;
   if (
     before !== null &&
     !isDeferred &&
@@ -45,8 +47,9 @@ export async function previewEdit(
       (!isYearly(after) && (!isSameValue(before.fee, after.fee) || before.currency !== after.currency)))
   ) {
     const versions = await pendingVersions(ctx, before, nowMs);
-    // A subscriber keeps the fee of its subscription.
-    for (const account of customers.filter(({ stripeSubscription }) => !stripeSubscription?.planKey)) {
+    for (const [index, account] of customers.entries()) {
+      // A subscriber keeps the fee of its subscription.
+      if (account.stripeSubscription?.planKey) continue;
       const { seats = 1, isTrial } = account;
       const feeOf = (terms: PlanTerms): bigint => toScaled(feeFor({ terms, seats, isTrial }));
       const terms = versionOf(account, versions, nowMs)?.terms ?? before;
@@ -59,11 +62,13 @@ export async function previewEdit(
       const added =
         ((feeOf(after) - (isRestated ? 0n : feeOf(terms))) * BigInt(leftMs)) / BigInt(endMs - startMs);
       if (added > most) most = added;
+      if (added > 0n && index < customersMax) affectedCustomers += 1;
     }
   }
   const maxAdditionalFee = currency === null ? "0" : rounded(fromScaled(most), currency);
   return {
     customers: Math.min(customers.length, customersMax),
+    affectedCustomers,
     hasMoreCustomers,
     currency,
     maxAdditionalFee,

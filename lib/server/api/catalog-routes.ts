@@ -77,6 +77,10 @@ export const savedPlan = {
     preview: z
       .object({
         customers: z.number().int().describe("The plan's customers. One request counts at most 2,000"),
+        affectedCustomers: z
+          .number()
+          .int()
+          .describe("Those of them whose open cycle can owe a higher fee. A Stripe subscriber keeps its fee"),
         hasMoreCustomers: z
           .boolean()
           .describe("If true, a customer that was not counted can owe more, for more seats"),

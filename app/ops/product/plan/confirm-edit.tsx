@@ -87,12 +87,12 @@ export function ConfirmEditDialog(props: {
 
 function FeeRise({ preview }: Pick<ChangedPlan, "preview">): ReactNode {
   if (!preview?.currency || Number(preview.maxAdditionalFee) === 0) return null;
-  const { customers, hasMoreCustomers, maxAdditionalFee, currency } = preview;
+  const { customers, affectedCustomers, hasMoreCustomers, maxAdditionalFee, currency } = preview;
   return (
     <p>
-      This plan has {hasMoreCustomers && "more than "}
-      {countOf(customers, "customer")}. Each will owe up to{" "}
-      <strong>{formatMoney(maxAdditionalFee, currency)}</strong> more for its open cycle.
+      {hasMoreCustomers && "At least "}
+      {countOf(affectedCustomers, "customer")} will {affectedCustomers !== 1 && "each "}owe up to{" "}
+      <strong>{formatMoney(maxAdditionalFee, currency)}</strong> more for the open cycle.
       {hasMoreCustomers &&
         ` Only ${formatUnits(customers)} were checked. If the fee is per seat, others with more seats can owe more.`}
     </p>
