@@ -8,6 +8,8 @@ export interface Column<Row> {
   readonly isActions?: boolean;
   /** For sentences: on a phone it has the whole line. */
   readonly isWide?: boolean;
+  /** A compact table leaves it out on a phone. */
+  readonly isDetail?: boolean;
   readonly cell: (row: Row) => ReactNode;
 }
 
@@ -22,10 +24,15 @@ export function Table<Row>(props: {
   columns: readonly Column<Row>[];
   rows: readonly Row[];
   keyOf: (row: Row) => string;
+  /** For long lists: on a phone, a row is one line of the three cells that are not details. */
+  isCompact?: boolean;
 }) {
-  const { columns } = props;
+  const { columns, isCompact = false } = props;
+  const grid = isCompact
+    ? "grid-cols-[1fr_5.5rem_minmax(7.75rem,auto)] items-center gap-x-2 py-1"
+    : "grid-cols-2 gap-x-4 py-3 @lg:grid-cols-4";
   return (
-    <div className="@container">
+    <div className="@container" data-compact={isCompact || undefined}>
       <div role="table" aria-label={props.label} className="block w-full text-sm @3xl:table">
         <div role="rowgroup" className="hidden @3xl:table-header-group">
           <div role="row" className="table-row">
@@ -45,10 +52,16 @@ export function Table<Row>(props: {
             <div
               key={props.keyOf(row)}
               role="row"
-              className="grid grid-cols-2 gap-x-4 border-b @lg:grid-cols-4 border-line py-3 first:pt-0 last:border-0 last:pb-0 @3xl:table-row @3xl:py-0"
+              className={`grid ${grid} border-b border-line first:pt-0 last:border-0 last:pb-0 @3xl:table-row @3xl:py-0`}
             >
               {columns.map((column, index) => (
-                <Cell key={column.name} column={column} row={row} isFirst={index === 0} />
+                <Cell
+                  key={column.name}
+                  column={column}
+                  row={row}
+                  isFirst={index === 0}
+                  isCompact={isCompact}
+                />
               ))}
             </div>
           ))}
@@ -58,15 +71,18 @@ export function Table<Row>(props: {
   );
 }
 
-function Cell<Row>({ column, row, isFirst }: { column: Column<Row>; row: Row; isFirst: boolean }) {
-  const { name, isNumber = false, isActions = false, isWide = false, cell } = column;
+function Cell<Row>(props: { column: Column<Row>; row: Row; isFirst: boolean; isCompact: boolean }) {
+  const { column, row, isFirst, isCompact } = props;
+  const { name, isNumber = false, isActions = false, isWide = false, isDetail = false, cell } = column;
   const isWholeLine = isFirst || isActions;
+  const block = `${isWholeLine || isWide ? "col-span-full" : ""} ${isWholeLine ? "" : "flex flex-col"}`;
+  const compact = isDetail ? "hidden" : "";
   return (
     <div
       role="cell"
-      className={`min-w-0 py-1 @3xl:table-cell @3xl:border-b @3xl:border-line @3xl:px-3 @3xl:py-2.5 @3xl:align-middle @3xl:first:pl-0 @3xl:last:pr-0 @3xl:[[role=row]:last-child>&]:border-0 ${isWholeLine || isWide ? "col-span-full" : ""} ${isWholeLine ? "" : "flex flex-col"} ${isNumber ? "tabular-nums @3xl:text-right" : ""}`}
+      className={`min-w-0 py-1 @3xl:table-cell @3xl:border-b @3xl:border-line @3xl:px-3 @3xl:py-2.5 @3xl:align-middle @3xl:first:pl-0 @3xl:last:pr-0 @3xl:[[role=row]:last-child>&]:border-0 ${isCompact ? compact : block} ${isNumber ? "tabular-nums @3xl:text-right" : ""}`}
     >
-      {!isWholeLine && <span className="shrink-0 text-xs text-muted @3xl:hidden">{name}</span>}
+      {!isWholeLine && !isCompact && <span className="shrink-0 text-xs text-muted @3xl:hidden">{name}</span>}
       <div className={`min-w-0 break-words ${isActions ? "flex flex-wrap gap-2 @3xl:justify-end" : ""}`}>
         {cell(row)}
       </div>

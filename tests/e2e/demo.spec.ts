@@ -8,7 +8,7 @@ import { startTempStack, type TempStack } from "../../scripts/support/temp/stack
 import { sized } from "../helpers/size.ts";
 import { withChatExample } from "./chat-example.ts";
 import { expectAccessible, scrollWidth } from "./screen-checks.ts";
-import { startJob } from "./stack.ts";
+import { rowsOf, startJob } from "./stack.ts";
 
 const OWN = {
   name: "Own",
@@ -59,6 +59,34 @@ test.beforeAll(async () => {
 test.afterAll(async () => {
   await stack.stop();
   rmSync(folder, { recursive: true, force: true });
+});
+
+test("the dashboard marks Kinde's plans, and lists meters on a phone", async ({ page }) => {
+  await enter(page, "/app/plan");
+  await expect(page.getByRole("heading", { level: 3 })).toHaveText(["App Free", "App Starter", "App Pro"]);
+  await page.goto(`${stack.siteUrl}/ops`);
+  const revenue = page.getByRole("region", { name: "Monthly recurring revenue" });
+  await expect(revenue.getByRole("link", { name: "Pro", exact: true })).toHaveCount(1);
+  await press(page, "Refresh");
+  await expect(revenue.getByRole("link", { name: "App Free (Kinde)" })).toBeVisible();
+
+  await page.setViewportSize({ width: 390, height: 844 });
+  await page.goto(`${stack.siteUrl}/ops/reconciliation`);
+  const row = rowsOf(page, "Meters").first();
+  await expect(row.getByRole("cell")).toHaveCount(3);
+  expect((await row.boundingBox())?.height).toBeLessThan(60);
+  await expectAccessible(page, "meters");
+  await row.getByRole("link").click();
+  await page.waitForURL(/reconciliation\/\w+/);
+});
+
+test("the warning about a higher fee counts no subscribers", async ({ page }) => {
+  await serviceCall()("putCustomer", { externalId: "invoiced", plan: "demo_pro" });
+  await enter(page, "/ops/product/plan?key=demo_pro");
+  await page.getByLabel("Monthly fee").fill("300");
+  await press(page, "Save");
+  await expect(page.getByRole("dialog")).toContainText("1 customer will owe up to");
+  await serviceCall()("putCustomer", { externalId: "invoiced", plan: "demo_free" });
 });
 
 test("a visitor is refused, upgrades, moves the clock, and gets an invoice that matches", async ({

@@ -144,7 +144,7 @@ test("a meter that somebody else wrote to is found, repaired and read back, and 
   await expect(mine).toContainText(/did not match on .*: provider 7, ledger 3/);
   await page.goto(`${stack.siteUrl}/ops/reconciliation`);
 
-  await row.getByRole("link", { name: `Evidence for ${person.name}`, exact: true }).click();
+  await row.getByRole("link", { name: person.name, exact: true }).click();
   await expect(page.getByRole("heading", { level: 1, name: person.name })).toBeVisible();
   const newest = page.getByRole("list", { name: "Evidence" }).getByRole("listitem").first();
   await expect(newest).toContainText("difference +4");

@@ -2,9 +2,10 @@
 
 import type { ReactNode } from "react";
 import type { FunctionReturnType } from "convex/server";
+import Link from "next/link";
 import type { api } from "../../../convex/_generated/api";
 import { Badge } from "../../components/badge.tsx";
-import { ButtonLink } from "../../components/button.tsx";
+import { linkClass } from "../../components/button.tsx";
 import { cycleMonth } from "../../components/cycle-text.ts";
 import { formatUnits } from "../../components/format.ts";
 import { type Column, Table } from "../../components/table.tsx";
@@ -31,11 +32,13 @@ interface Row {
 const COLUMNS: readonly Column<Row>[] = [
   {
     name: "Account",
-    cell: ({ account: { name, email } }) => (
+    cell: ({ account: { id, name, email } }) => (
       <span className="block max-w-44 truncate" title={email ?? name}>
-        <span className="font-medium">{name}</span>
+        <Link href={`/ops/reconciliation/${id}`} prefetch={false} className={linkClass}>
+          {name}
+        </Link>
         {email !== null && email !== name && (
-          <span className="block truncate text-xs text-muted">{email}</span>
+          <span className="hidden truncate text-xs text-muted @3xl:block">{email}</span>
         )}
       </span>
     ),
@@ -44,38 +47,41 @@ const COLUMNS: readonly Column<Row>[] = [
   {
     name: "Provider",
     isNumber: true,
+    isDetail: true,
     cell: ({ meter }) => (
       <Units units={meterUnitsOf(meter)} none={meter.isAtProvider ? "Not checked" : "None"} />
     ),
   },
-  { name: "Ledger", isNumber: true, cell: ({ meter }) => formatUnits(meter.ledgerUnits) },
+  { name: "Ledger", isNumber: true, isDetail: true, cell: ({ meter }) => formatUnits(meter.ledgerUnits) },
   {
     name: "Reported",
     isNumber: true,
+    isDetail: true,
     cell: ({ meter }) => <Units units={sentUnitsOf(meter)} none="None" />,
   },
-  { name: "Difference", isNumber: true, cell: ({ meter }) => <Difference meter={meter} /> },
+  { name: "Difference", isNumber: true, isDetail: true, cell: ({ meter }) => <Difference meter={meter} /> },
   { name: "Status", cell: ({ meter }) => <MeterStatus meter={meter} /> },
-  {
-    name: "Evidence",
-    isActions: true,
-    cell: ({ account }) => (
-      <ButtonLink size="sm" href={`/ops/reconciliation/${account.id}`}>
-        Evidence<span className="sr-only"> for {account.name}</span>
-      </ButtonLink>
-    ),
-  },
 ];
 
 export function MeterTable({
   accounts,
   label = "Meters",
+  isCompact,
 }: {
   accounts: readonly MeterAccount[];
   label?: string;
+  isCompact?: boolean;
 }) {
   const rows = accounts.flatMap((account) => account.meters.map((meter) => ({ account, meter })));
-  return <Table label={label} columns={COLUMNS} rows={rows} keyOf={({ meter }) => meter.id} />;
+  return (
+    <Table
+      label={label}
+      columns={COLUMNS}
+      rows={rows}
+      keyOf={({ meter }) => meter.id}
+      isCompact={isCompact}
+    />
+  );
 }
 
 function MeterName({ account, meter }: Row): ReactNode {
@@ -84,7 +90,7 @@ function MeterName({ account, meter }: Row): ReactNode {
     <span title={meter.agreementId ?? "no agreement"}>
       {meter.feature}{" "}
       <span className="block text-xs whitespace-nowrap text-muted">{cycleMonth(meter.cycle)}</span>
-      {mark !== null && <span className="block text-xs whitespace-nowrap text-muted">{mark}</span>}
+      {mark !== null && <span className="block text-xs text-muted @3xl:whitespace-nowrap">{mark}</span>}
     </span>
   );
 }
@@ -134,7 +140,7 @@ export function MeterStatus({ meter: { standing, reading, isAtProvider } }: { me
     >
       <Badge tone={tone}>{name}</Badge>
       {isAtProvider && reading !== null && (
-        <span className="text-xs whitespace-nowrap text-muted">
+        <span className="text-xs whitespace-nowrap text-muted @max-3xl:in-data-compact:hidden">
           {reading.meterUnits === null ? "attempted" : "checked"} <Ago ms={reading.atMs} />
         </span>
       )}

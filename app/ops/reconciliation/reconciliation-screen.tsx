@@ -56,7 +56,7 @@ export function ReconciliationScreen() {
             </Empty>
           }
         >
-          {(accounts) => <MeterTable accounts={accounts} />}
+          {(accounts) => <MeterTable isCompact accounts={accounts} />}
         </FilteredList>
       </Panel>
     </>
