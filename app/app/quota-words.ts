@@ -1,7 +1,7 @@
 import { describeCap } from "../../lib/gate/refusal-text.ts";
 import { formatAmount } from "../../lib/shared/unit-text.ts";
 import { formatUnits } from "../components/format.ts";
-import { totalsOf } from "../components/usage-totals.ts";
+import { totalsOf, usageOfToday } from "../components/usage-totals.ts";
 import { type LimitWords, limitWords, NEARLY, type Usage, usedPercent } from "./limit-words.ts";
 
 type FormatTime = (instantMs: number) => string;
@@ -15,7 +15,7 @@ export function quotaWords(usage: Usage, formatTime: FormatTime, offersPlans: bo
       ? prepaidWords(usage, formatTime)
       : usage.limit?.limitUnits === 0 && usage.prepaidUsedUnits > 0 && usage.limitResetsAtMs === undefined
         ? usedUpWords(usage, offersPlans)
-        : limitWords(usage, formatTime, offersPlans);
+        : limitWords(usageOfToday(usage) ?? usage, formatTime, offersPlans);
   const alerts = [ofPayers, ...capWords(usage, formatTime)].filter((words) => words !== null);
   return alerts.find(({ tone }) => tone === "bad") ?? alerts[0] ?? null;
 }

@@ -1,3 +1,4 @@
+import { type DailyUsage, todayAgainst } from "../../lib/business/limit-status.ts";
 import type { BalancesData } from "./balances.tsx";
 
 /** A feature's usage as the gate returns it. `usedUnits`, `heldUnits` and `limit` leave out grants. */
@@ -33,6 +34,14 @@ export function totalsOf(usage: FeatureUsage): UsageTotals {
   if (grantUnits === 0 || limit === null || limit.limitUnits === null) return { usedUnits, heldUnits, limit };
   const overdrawnUnits = Math.max(0, usage.usedUnits + usage.heldUnits - limit.limitUnits);
   return { usedUnits, heldUnits, limit: { limitUnits: limit.limitUnits + grantUnits }, overdrawnUnits };
+}
+
+/** The usage with today's figures, if daily units alone set the limit. Null with prepaid units, which are counted by cycle. */
+export function usageOfToday<Usage extends FeatureUsage & DailyUsage>(usage: Usage): Usage | null {
+  const { limit } = usage;
+  if (limit === null || limit.limitUnits === null || prepaidTotalOf(usage) > 0) return null;
+  const today = todayAgainst(limit.limitUnits, usage);
+  return today && { ...usage, usedUnits: today.usedUnits, limit: { ...limit, limitUnits: today.limitUnits } };
 }
 
 /** Holds do not count, because they may be released. */

@@ -60,6 +60,31 @@ export interface FeatureBalance {
   readonly isExhausted?: true;
 }
 
+export interface DailyUsage {
+  readonly usedUnits: number;
+  readonly included: {
+    readonly units: number;
+    readonly today?: { readonly units: number; readonly usedUnits: number };
+  } | null;
+  readonly limitResetsAtMs?: number;
+}
+
+/**
+ * Today's usage and limit, if daily units are all that the plan still allows. Null otherwise. The cycle's limit grows with each
+ * day's usage, so "2,900 of 3,000" would look nearly reached before any of today's 100 units is used.
+ */
+export function todayAgainst(
+  limitUnits: number,
+  { usedUnits, included, limitResetsAtMs }: DailyUsage,
+): { usedUnits: number; limitUnits: number } | null {
+  if (!included?.today?.units || included.units > 0) return null;
+  const { today } = included;
+  const leftUnits = limitUnits - usedUnits;
+  // With another remainder, overage or the cycle's own limit decides when requests are refused.
+  const isDaily = leftUnits > 0 ? leftUnits === today.units - today.usedUnits : limitResetsAtMs !== undefined;
+  return isDaily ? { usedUnits: today.units - leftUnits, limitUnits: today.units } : null;
+}
+
 /** The restriction that is closest to refusing a request. Null if the customer may use nothing and has used nothing. */
 export function nearestGauge(balances: readonly FeatureBalance[]): Gauge | null {
   const [nearest] = balances

@@ -162,6 +162,22 @@ test("a pushed price list reaches a paid invoice, across a restart", async ({ pa
   await expect(page.getByText("Total: €9.00")).toBeVisible();
 });
 
+test("the hosted page measures daily units against today's", async ({ page }) => {
+  const daily = {
+    name: "Daily",
+    limits: { tokens: null },
+    includedPerDay: { tokens: 100 },
+    maxOverage: { tokens: 0 },
+  };
+  await createCall({ baseUrl: stack.url, apiKey: stack.operatorKey })("putPlan", { key: "daily", ...daily });
+  const [call, externalId] = [serviceCall(), "daily"];
+  await call("putCustomer", { externalId, plan: "daily" });
+  await call("recordUsageEvents", { events: [{ key: "all", customer: externalId, units: 100 }] });
+  await page.goto((await call("createPortalSession", { externalId })).url);
+  await expect(page.getByText("100 of 100 used today")).toBeVisible();
+  await expect(page.getByText("today's limit is reached")).toBeVisible();
+});
+
 test("a customer turns on automatic top-up, gets a pack, and stops it", async ({ page }) => {
   const [call, externalId] = [serviceCall(), "refill"];
   const { customer } = await call("putCustomer", { externalId, limits: { tokens: 0 } });

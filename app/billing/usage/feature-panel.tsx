@@ -5,11 +5,13 @@ import { Balances } from "../../components/balances.tsx";
 import { formatUnits } from "../../components/format.ts";
 import { MeterBar, usedLook } from "../../components/meter-bar.tsx";
 import { Panel } from "../../components/panel.tsx";
-import { hasBalances } from "../../components/usage-totals.ts";
+import { hasBalances, usageOfToday } from "../../components/usage-totals.ts";
 import { shortFigure } from "./status.ts";
 
 /** One feature's usage against its limit and prepaid units, such as "9.3M of 20M used". */
-export function FeaturePanel({ usage }: { usage: PortalUsage["features"][number] }): ReactNode {
+export function FeaturePanel(props: { usage: PortalUsage["features"][number] }): ReactNode {
+  const today = usageOfToday(props.usage);
+  const usage = today ?? props.usage;
   const usedUnits = usage.usedUnits + usage.prepaidUsedUnits;
   const planUnits = planLimitOf(usage);
   const prepaidUnits = usage.prepaidUsedUnits + prepaidLeftOf(usage);
@@ -17,7 +19,7 @@ export function FeaturePanel({ usage }: { usage: PortalUsage["features"][number]
   const overUnits = totalUnits === null ? 0 : usage.usedUnits - (planUnits ?? 0);
   const isExhausted = usage.isExhausted ?? (overUnits >= 0 && prepaidLeftOf(usage) === 0);
   const exact = [
-    `${formatUnits(usedUnits)} used this cycle`,
+    `${formatUnits(props.usage.usedUnits + usage.prepaidUsedUnits)} used this cycle`,
     usage.limitState === "unlimited" && "no limit",
     overUnits > 0 && `${formatUnits(overUnits)} over your plan's limit`,
     totalUnits !== null && prepaidUnits > 0 && `the total includes ${formatUnits(prepaidUnits)} prepaid`,
@@ -31,6 +33,7 @@ export function FeaturePanel({ usage }: { usage: PortalUsage["features"][number]
           {shortFigure(usedUnits)}{" "}
           <span className="font-normal text-muted">
             {totalUnits === null ? "used" : `of ${shortFigure(totalUnits)} used`}
+            {today && " today"}
           </span>
         </p>
         {totalUnits !== null && (

@@ -8,6 +8,7 @@ import {
   limitStatusOf,
   nearestGauge,
   shareOf,
+  todayAgainst,
 } from "../../../lib/business/limit-status";
 import {
   largestFirst,
@@ -50,13 +51,10 @@ export async function readStanding(state: GateState): Promise<Standing> {
     const usage = await withExhaustion(state, await featureUsage(state, feature));
     const { usedUnits, prepaidUsedUnits, grants, caps, isExhausted, limitResetsAtMs } = usage;
     const limitUnits = lastKnownLimit(await state.limitRow(feature));
-    // A cycle that starts after its first day's units are spent has a limit of 0, which would read as no plan.
-    const spentUnits =
-      limitUnits === 0 && limitResetsAtMs !== undefined ? usage.included?.today?.units : undefined;
+    const today = typeof limitUnits === "number" ? todayAgainst(limitUnits, usage) : null;
     balances.push({
       feature,
-      limitUnits: spentUnits ?? limitUnits,
-      usedUnits: usedUnits + (spentUnits ?? 0),
+      ...(today ?? { limitUnits, usedUnits }),
       prepaidUsedUnits,
       isExhausted,
       prepaidLeftUnits: sumUnits(grants.map((grant) => ({ units: grant.units - grant.usedUnits }))),

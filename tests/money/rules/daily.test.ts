@@ -545,6 +545,28 @@ test("a cycle that starts on a used-up day is at its limit until midnight, and n
   });
 });
 
+test.each([
+  ["capped", 0, "active", 0, 5],
+  ["capped", 4, "near_limit", 4, 5],
+  ["capped", 5, "at_limit", 5, 5],
+  ["bounded", 0, "near_limit", 25, 28],
+])(
+  "after five full days, %s with %i used today is %s",
+  async (plan, units, status, usedUnits, limitUnits) => {
+    const story = await openStory({ plan }, { ...PLANS, bounded: { ...capped, limits: tokens(28) } });
+    for (let each = 1; each <= 5; each++) for (const step of [use(5), day(each)]) await step(story);
+    if (units > 0) await use(units)(story);
+    const { shop, own, accountId } = story;
+    expect(await screensOf(shop.backend()).query("screensCustomers:standing", { accountId })).toMatchObject({
+      status,
+    });
+    const words = quotaWords({ ...(await own("GET /usage")), running: [] }, String, false);
+    expect(words?.detail).toBe(
+      status === "active" ? undefined : `${usedUnits} used and 0 held of ${limitUnits} tokens.`,
+    );
+  },
+);
+
 test("rows have days only under a plan with daily units", async () => {
   const story = await openStory(on("starter"));
   for (const step of [use(1200), hold(5), settle(5), refund(0)]) await step(story);
