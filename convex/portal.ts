@@ -6,13 +6,14 @@ import { isAtProvider } from "../lib/billing/provider";
 import { sellerValidator } from "../lib/business/hosted-page";
 import { amountsValidator, sumByKey } from "../lib/business/totals";
 import { overdueBlock } from "../lib/gate/overdue";
-import { autoTopUpValidator } from "../lib/stripe/auto-top-up";
+import { autoTopUpValidator, topUpObstacleValidator } from "../lib/stripe/auto-top-up";
 import type { Doc } from "./_generated/dataModel";
 import type { QueryCtx } from "./_generated/server";
 import { accountQuery, requireCustomer, serviceQuery } from "./lib/functions";
 import { debtsOf } from "./model/providers/stripe/debts";
 import { viewAutoTopUp } from "./model/providers/stripe/topUpRules";
 import { hostedSubscription, hostedSubscriptionValidator } from "./model/subscriptions/hostedViews";
+import { obstacleToRule } from "./model/subscriptions/topUps/ruleObstacle";
 import { accountAt } from "./model/terms/nextPlan";
 import { accountSubject } from "./model/catalog/history";
 import { readHostedPage } from "./model/catalog/hostedPage";
@@ -51,6 +52,7 @@ export const usage = accountQuery({
     debt: amountsValidator,
     subscription: v.optional(hostedSubscriptionValidator),
     autoTopUp: v.optional(autoTopUpValidator),
+    autoTopUpObstacle: v.optional(topUpObstacleValidator),
     plan: v.union(v.string(), v.null()),
     plans: v.array(v.object({ key: v.string(), name: v.string() })),
     currentCycle: v.string(),
@@ -74,6 +76,7 @@ export const usage = accountQuery({
     const marked = await Promise.all(own.map((each) => withExhaustion(reader, each)));
     const plan = await findPlanOf(ctx, accountAt(account, nowMs));
     const { name: sellerName, logo, returnUrl } = await readHostedPage(ctx);
+    const autoTopUp = await viewAutoTopUp(ctx, account, nowMs);
     return {
       name: account.name,
       seller: { name: sellerName, logo, returnUrl },
@@ -81,7 +84,8 @@ export const usage = accountQuery({
       overdue: await overdueOf(ctx, account, nowMs),
       debt: sumByKey((await debtsOf(ctx, account)).map((each) => [each.currency, each.amountRemaining])),
       subscription: await hostedSubscription(reader),
-      autoTopUp: await viewAutoTopUp(ctx, account, nowMs),
+      autoTopUp,
+      autoTopUpObstacle: await obstacleToRule(ctx, account, autoTopUp, nowMs),
       plan: plan?.key ?? null,
       plans: [plan, ...(await earlierPlans(ctx, account))].flatMap((each) =>
         each === null ? [] : { key: each.key, name: each.name },

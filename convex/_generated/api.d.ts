@@ -348,7 +348,9 @@ import type * as model_subscriptions_selling from "../model/subscriptions/sellin
 import type * as model_subscriptions_sync from "../model/subscriptions/sync.js";
 import type * as model_subscriptions_testLinks from "../model/subscriptions/testLinks.js";
 import type * as model_subscriptions_topUps_consent from "../model/subscriptions/topUps/consent.js";
+import type * as model_subscriptions_topUps_obstacle from "../model/subscriptions/topUps/obstacle.js";
 import type * as model_subscriptions_topUps_queue from "../model/subscriptions/topUps/queue.js";
+import type * as model_subscriptions_topUps_ruleObstacle from "../model/subscriptions/topUps/ruleObstacle.js";
 import type * as model_subscriptions_topUps_run from "../model/subscriptions/topUps/run.js";
 import type * as model_subscriptions_topUps_steps from "../model/subscriptions/topUps/steps.js";
 import type * as model_subscriptions_unfinished from "../model/subscriptions/unfinished.js";
@@ -768,7 +770,9 @@ declare const fullApi: ApiFromModules<{
   "model/subscriptions/sync": typeof model_subscriptions_sync;
   "model/subscriptions/testLinks": typeof model_subscriptions_testLinks;
   "model/subscriptions/topUps/consent": typeof model_subscriptions_topUps_consent;
+  "model/subscriptions/topUps/obstacle": typeof model_subscriptions_topUps_obstacle;
   "model/subscriptions/topUps/queue": typeof model_subscriptions_topUps_queue;
+  "model/subscriptions/topUps/ruleObstacle": typeof model_subscriptions_topUps_ruleObstacle;
   "model/subscriptions/topUps/run": typeof model_subscriptions_topUps_run;
   "model/subscriptions/topUps/steps": typeof model_subscriptions_topUps_steps;
   "model/subscriptions/unfinished": typeof model_subscriptions_unfinished;

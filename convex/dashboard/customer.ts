@@ -6,6 +6,7 @@ import { owesHigherFee } from "../../lib/pricing/corrections";
 import { SEATS_MAX } from "../../lib/pricing/seats";
 import { subscriberPricesValidator } from "../../lib/pricing/subscriber";
 import { checkUnits } from "../../lib/shared/units";
+import { topUpObstacleValidator } from "../../lib/stripe/auto-top-up";
 import { invoiceViewValidator } from "../../lib/stripe/invoices";
 import { dashboardUrl, followsStripe, STRIPE_CUSTOMER_ID, stripeSettings } from "../../lib/stripe/settings";
 import { internal } from "../_generated/api";
@@ -25,6 +26,7 @@ import { isCycleOfStripe } from "../model/customers/stripeRules";
 import { listInvoices } from "../model/invoices/store";
 import { recordAct } from "../model/records/auditLog";
 import { changedValidator, changeOptionArgs } from "../model/subscriptions/requests";
+import { obstacleToRule } from "../model/subscriptions/topUps/ruleObstacle";
 import { mayOweFees } from "../model/terms/fees";
 import { currentSubscriberPrices, priceTimeline } from "../model/terms/history";
 import { AccountReader } from "../model/terms/reader";
@@ -56,14 +58,18 @@ export const details = operatorQuery({
     isCycleOfStripe: v.boolean(),
     owesHigherFee: v.boolean(),
     canUndo: v.boolean(),
+    autoTopUpObstacle: v.optional(topUpObstacleValidator),
   }),
   handler: async (ctx, args) => {
     const account = await findAccount(ctx, args.accountId);
     const nowMs = Date.now();
     const reader = account && new AccountReader(ctx, account, nowMs);
     const plan = reader && (await reader.plan());
+    const customer = account?.externalId === undefined ? null : await viewCustomer(ctx, account, nowMs);
     return {
-      customer: account?.externalId === undefined ? null : await viewCustomer(ctx, account, nowMs),
+      customer,
+      autoTopUpObstacle:
+        account === null ? undefined : await obstacleToRule(ctx, account, customer?.autoTopUp, nowMs),
       plan: plan && viewPlan(plan),
       subscriber: reader === null ? undefined : await currentSubscriberPrices(reader),
       collector: account && collectorOf(account),

@@ -2087,6 +2087,10 @@ export interface Operations {
         agreedAtMs: number;
       };
       /**
+       * Set while an active rule can buy nothing. It resumes when the cause is gone
+       */
+      autoTopUpObstacle?: "not_for_sale" | "payment_overdue" | "paused" | "too_many_grants";
+      /**
        * What is left to pay on overdue Stripe invoices, by currency
        */
       debt: {

@@ -85,6 +85,18 @@ export function reasonText({ status, reason }: Pick<AutoTopUp, "status" | "reaso
   return reason && texts[reason];
 }
 
+/** What keeps an active rule from buying. The rule resumes by itself, so this is read when needed and never stored. */
+export const TOP_UP_OBSTACLES = ["not_for_sale", "payment_overdue", "paused", "too_many_grants"] as const;
+export const topUpObstacleValidator = literals(...TOP_UP_OBSTACLES);
+export type TopUpObstacle = Infer<typeof topUpObstacleValidator>;
+
+export const OBSTACLE_TEXTS: Readonly<Record<TopUpObstacle, string>> = {
+  not_for_sale: "The pack is not sold with the current plan, for example because their currencies differ.",
+  payment_overdue: "Nothing is bought while an invoice is overdue.",
+  paused: "Nothing is bought while access is paused.",
+  too_many_grants: "Too many prepaid balances are open. Top-ups resume when one is used up or expires.",
+};
+
 /** Why a pack cannot be topped up on these terms, or null. */
 export function triggerError({ belowUnits, maxPerMonth }: Trigger, pack: Pack | null): string | null {
   if (pack === null)

@@ -23,6 +23,15 @@ async function withAcme(shop: StripeShop) {
     customer: stripe.customers.at(-1)?.id ?? "",
     statuses: () => invoices().map(({ status }) => status),
     rule: async () => (await acme.get()).autoTopUp,
+    /** As the dashboard and the hosted page get it. */
+    async obstacles() {
+      const { url } = await shop.service("POST /customers/acme/portal-sessions", {});
+      const page = await shop.client(new URL(url).hash.slice(1))("GET /portal/usage");
+      const details = await screensOf(backend).query("dashboard/customer:details", {
+        accountId: acme.accountId,
+      });
+      return [details.autoTopUpObstacle, page.autoTopUpObstacle];
+    },
     balance: async () => (await acme.own("GET /usage")).prepaidUnits,
     async use(this: void, units: number, more = {}) {
       await acme.use(units, more);
@@ -243,6 +252,7 @@ describe("the trigger", () => {
     for (let count = 1; count < OPEN_GRANTS_MAX; count++)
       await s.ok(s.service(`PUT /customers/acme/grants/g${count}`, { units: 1 }));
     expect([await s.request(900), s.statuses()]).toEqual(["limit_reached", []]);
+    expect(await s.obstacles()).toEqual(["too_many_grants", "too_many_grants"]);
   });
 
   test("nothing is charged while the customer's plan has another currency", async () => {
@@ -252,7 +262,9 @@ describe("the trigger", () => {
     await s.ok(s.acme.put({ plan: "euro" }));
     await s.use(450);
     expect([s.statuses(), await s.rule()]).toMatchObject([[], { status: "active" }]);
+    expect(await s.obstacles()).toEqual(["not_for_sale", "not_for_sale"]);
     await s.ok(s.acme.put({ plan: "free" }));
+    expect(await s.obstacles()).toEqual([undefined, undefined]);
     await s.tick(10 * MINUTE_MS);
     await s.use(1);
     expect(s.statuses()).toEqual(["paid"]);

@@ -2,7 +2,7 @@
 
 import { type ReactNode, useState } from "react";
 import { unitName } from "../../../lib/shared/unit-text.ts";
-import { type AutoTopUp, reasonText, termsText } from "../../../lib/stripe/auto-top-up.ts";
+import { type AutoTopUp, OBSTACLE_TEXTS, reasonText, termsText } from "../../../lib/stripe/auto-top-up.ts";
 import type { PortalUsage } from "../../../lib/server/api/portal-routes.ts";
 import { Button } from "../../components/button.tsx";
 import { ExternalLink } from "../../components/external-link.tsx";
@@ -44,6 +44,11 @@ export function AutoTopUpPanel(props: { token: string; rule: AutoTopUp; usage: P
           next={paymentUrl !== null && <ExternalLink href={paymentUrl}>Pay the top-up</ExternalLink>}
         >
           {reasonText(rule)}
+        </Notice>
+      )}
+      {usage.autoTopUpObstacle !== undefined && (
+        <Notice tone="warn" title="Paused">
+          {OBSTACLE_TEXTS[usage.autoTopUpObstacle]}
         </Notice>
       )}
       <p role="status" className="text-sm">

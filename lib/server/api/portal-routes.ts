@@ -6,6 +6,7 @@ import { askWithLimit } from "../backend/admission.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import { usage } from "./answer-schemas.ts";
 import { jsonResponse, problemResponse } from "./answers.ts";
+import { TOP_UP_OBSTACLES } from "../../stripe/auto-top-up.ts";
 import { autoTopUpSchema } from "./auto-top-up-schemas.ts";
 import { readPortalSession } from "./caller.ts";
 import { portalBillingRoutes } from "./portal-billing-routes.ts";
@@ -57,6 +58,10 @@ const portalUsage = z.object({
   autoTopUp: autoTopUpSchema
     .optional()
     .describe("Set once the customer has agreed to automatic top-up. A read-only link gets no paymentUrl"),
+  autoTopUpObstacle: z
+    .enum(TOP_UP_OBSTACLES)
+    .optional()
+    .describe("Set while an active rule can buy nothing. It resumes when the cause is gone"),
   debt: z
     .record(z.string(), z.string())
     .describe("What is left to pay on overdue Stripe invoices, by currency"),

@@ -3,7 +3,12 @@
 import { useMutation } from "convex/react";
 import type { ReactNode } from "react";
 import { api } from "../../../../convex/_generated/api";
-import { reasonText, termsText } from "../../../../lib/stripe/auto-top-up.ts";
+import {
+  OBSTACLE_TEXTS,
+  reasonText,
+  termsText,
+  type TopUpObstacle,
+} from "../../../../lib/stripe/auto-top-up.ts";
 import { ExternalLink } from "../../../components/external-link.tsx";
 import { FormDialog } from "../../../components/form-dialog.tsx";
 import { toast } from "../../../components/toast.tsx";
@@ -14,7 +19,11 @@ import { Detail, DialogButton } from "./detail.tsx";
 const STATUSES = { active: "On", paused: "Paused", stopped: "Stopped" } as const;
 
 /** An operator can stop it, but only the customer can turn it on. */
-export function AutoTopUpDetail({ customer }: { customer: Customer }): ReactNode {
+export function AutoTopUpDetail(props: {
+  customer: Customer;
+  obstacle: TopUpObstacle | undefined;
+}): ReactNode {
+  const { customer, obstacle } = props;
   const stop = useMutation(api.billing.autoTopUps.stop);
   const unitOf = useUnitName();
   const { externalId, autoTopUp: rule } = customer;
@@ -39,9 +48,11 @@ export function AutoTopUpDetail({ customer }: { customer: Customer }): ReactNode
   );
   return (
     <Detail name="Automatic top-up" actions={actions}>
-      {STATUSES[rule.status]}
+      {STATUSES[obstacle ? "paused" : rule.status]}
       {isOn && `, ${rule.boughtThisMonth} of ${rule.maxPerMonth} bought this month`}
-      <span className={`block ${isOn ? "text-warn" : "text-muted"}`}>{reasonText(rule)}</span>
+      <span className={`block ${isOn ? "text-warn" : "text-muted"}`}>
+        {obstacle ? OBSTACLE_TEXTS[obstacle] : reasonText(rule)}
+      </span>
       {isOn && <span className="block text-muted">{termsText(rule, unitOf(rule.feature))}</span>}
       {rule.paymentUrl !== null && <ExternalLink href={rule.paymentUrl}>Unpaid invoice</ExternalLink>}
     </Detail>

@@ -60,7 +60,7 @@ export function DetailsColumn(props: {
             <CapsDetail accountId={account.id} ofPlan={plan?.caps ?? []} own={standing.overrides.caps} />
           )}
           <PauseDetail account={account} />
-          {isLocal && <AutoTopUpDetail customer={customer} />}
+          {isLocal && <AutoTopUpDetail customer={customer} obstacle={details.autoTopUpObstacle} />}
           {isLocal && <StripeDetail customer={customer} details={details} />}
         </dl>
       )}

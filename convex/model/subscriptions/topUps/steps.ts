@@ -1,9 +1,7 @@
 import { literals } from "convex-helpers/validators";
 import { type Infer, v } from "convex/values";
-import { OPEN_GRANTS_MAX } from "../../../../lib/gate/grants";
 import { assert, must } from "../../../../lib/shared/assert";
 import { HOUR_MS, MINUTE_MS, SECOND_MS } from "../../../../lib/shared/durations";
-import { stepToPack } from "../../../../lib/stripe/attach";
 import type { Consent } from "../../../../lib/stripe/auto-top-up";
 import { type Pack, packValidator } from "../../../../lib/stripe/purchases";
 import {
@@ -16,16 +14,15 @@ import {
 } from "../../../../lib/stripe/top-up-invoices";
 import { internalMutation, type MutationCtx } from "../../../_generated/server";
 import { requirePack } from "../../catalog/packs";
-import { listPlans } from "../../catalog/plans";
-import { activeGrants, findGrant } from "../../gate/grants";
+import { findGrant } from "../../gate/grants";
 import { prepaidBalance } from "../../gate/lowBalance";
 import { GateState } from "../../gate/state";
 import type { TopUpRule } from "../../gate/topUpTrigger";
 import { pauseRule, stopRule } from "../../providers/stripe/topUpRules";
 import { readSettings } from "../../records/settings";
 import { ACTOR } from "../customer";
-import { readShopper } from "../requests";
 import { followPack } from "./consent";
+import { obstacleToPack } from "./obstacle";
 import { ticketValidator } from "./queue";
 
 export const experimental_reuseContext = true;
@@ -169,8 +166,7 @@ async function packToBuy(
   );
   const pack = await requirePack(ctx, consent.pack.key);
   if ((await prepaidBalance(state, pack.feature)) >= need.belowUnits) return await drop();
-  const isSold = stepToPack(await readShopper(ctx, state, await listPlans(ctx)), pack).kind === "checkout";
-  if (!isSold || (await activeGrants(state, pack.feature)).length >= OPEN_GRANTS_MAX)
+  if ((await obstacleToPack(ctx, state, pack)) !== undefined)
     return await drop({ quietUntilMs: nowMs + QUIET_MS });
   if (must(bought, "the month was not counted").count < consent.maxPerMonth) return pack;
   await pauseRule(ctx, rule, { fullMonthMs: monthStartMs(nowMs) }, nowMs);

@@ -1,0 +1,43 @@
+import { v } from "convex/values";
+import { OPEN_GRANTS_MAX } from "../../../../lib/gate/grants";
+import { must } from "../../../../lib/shared/assert";
+import { stepToPack } from "../../../../lib/stripe/attach";
+import {
+  autoTopUpValidator,
+  type TopUpObstacle,
+  topUpObstacleValidator,
+} from "../../../../lib/stripe/auto-top-up";
+import type { Pack } from "../../../../lib/stripe/purchases";
+import { internalQuery, type QueryCtx } from "../../../_generated/server";
+import { listPlans } from "../../catalog/plans";
+import { activeGrants } from "../../gate/grants";
+import { GateState } from "../../gate/state";
+import { readShopper } from "../requests";
+
+export const experimental_reuseContext = true;
+
+/** Why the customer cannot buy the pack now. The run and the screens use the same check. */
+export async function obstacleToPack(
+  ctx: QueryCtx,
+  state: GateState,
+  pack: Pack,
+): Promise<TopUpObstacle | undefined> {
+  const shopper = await readShopper(ctx, state, await listPlans(ctx));
+  if (stepToPack(shopper, pack).kind !== "checkout") return shopper.obstacle ?? "not_for_sale";
+  return (await activeGrants(state, pack.feature)).length >= OPEN_GRANTS_MAX ? "too_many_grants" : undefined;
+}
+
+/** A query of its own, so that the screens' modules load the rules of selling only for an active top-up. */
+export const ofRule = internalQuery({
+  args: { accountId: v.id("accounts"), rule: autoTopUpValidator, nowMs: v.number() },
+  returns: v.union(topUpObstacleValidator, v.null()),
+  handler: async (ctx, { accountId, rule, nowMs }): Promise<TopUpObstacle | null> => {
+    const { pack: key, feature, units, amount, currency } = rule;
+    const state = new GateState(
+      ctx,
+      must(await ctx.db.get(accountId), `account ${accountId} is missing`),
+      nowMs,
+    );
+    return (await obstacleToPack(ctx, state, { key, name: key, feature, units, amount, currency })) ?? null;
+  },
+});
