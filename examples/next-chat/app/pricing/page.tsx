@@ -20,7 +20,18 @@ export default async function PricingPage(): Promise<ReactNode> {
       <h1>Pricing</h1>
       <form action={choose} className="row">
         {plans.map(
-          ({ key, name, description, terms, relation, startsAt, unavailable, estimatedCharge, currency }) => (
+          ({
+            key,
+            name,
+            description,
+            terms,
+            relation,
+            startsAt,
+            wouldStartAt,
+            unavailable,
+            estimatedCharge,
+            currency,
+          }) => (
             <section key={key} aria-label={name}>
               <h2>{name}</h2>
               <p>
@@ -28,6 +39,7 @@ export default async function PricingPage(): Promise<ReactNode> {
               </p>
               {relation === "current" && <p>Your plan</p>}
               {startsAt && <p>Starts on {startsAt.slice(0, 10)}</p>}
+              {wouldStartAt && <p>This plan would start on {wouldStartAt.slice(0, 10)}.</p>}
               {estimatedCharge && (
                 <p>
                   Your card is charged about {estimatedCharge} {currency} now.
