@@ -37,7 +37,8 @@ export function CorrectionNotes({ correction }: { correction: Correction }): Rea
 /** A warning's message without the sentences that tell a developer what to send. */
 export function withoutRequestAdvice(message: string): string {
   const sentences = message
+    .replace(/\.$/, "")
     .split(". ")
-    .filter((each) => !/"(?:effective|correct|correctFee)"|, send /.test(each));
+    .filter((each) => !/"(?:effective|correct|correctFee|at)"|, send /.test(each));
   return `${sentences.join(". ")}.`;
 }

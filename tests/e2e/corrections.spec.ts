@@ -70,6 +70,14 @@ test("an operator sees what a change costs, and undoes each mistake", async ({ p
     await press("Correct fee");
     await confirm("Confirm", "$20.00", "20.00");
 
+    await operator("/plans/year", { ...paid("Year", "200"), fee: { amount: "200", per: "year" } }, "PUT");
+    await service("/customers/acme", { plan: "year" }, "PUT");
+    await press("Change plan");
+    await press("Switch to Starter");
+    await expect(dialog.getByRole("status")).toHaveText(/runs until .* without a yearly fee\.$/);
+    await page.getByLabel("was a mistake").check();
+    await confirm("Confirm", "$20.00", "20.00");
+
     await page.goto(editor);
     await page.getByLabel("Monthly fee").fill("30");
     await press("Save");

@@ -27,14 +27,15 @@ interface ChangeRequest {
 }
 
 interface Previewed extends ChangeRequest {
-  readonly result: ChangedCustomer;
+  /** The result, or why the change is refused unless it is a correction. */
+  readonly result: ChangedCustomer | string;
   /** The result with `correct`, or why that would be refused. Null if the request is a correction already. */
   readonly corrected: ChangedCustomer | string | null;
 }
 
-/** Changes a local plan or seats. If that changes the total or has a warning, `confirmation` asks first. */
+/** Changes a local plan or seats. If that changes the total or has a warning, `confirmation` asks first. `request` returns a refusal's message. */
 export function usePlanChange(): {
-  request: (request: ChangeRequest) => Promise<null>;
+  request: (request: ChangeRequest) => Promise<string | null>;
   confirmation: ReactNode;
 } {
   const send = useMutation(api.dashboard.customer.changeLocalPlan);
@@ -47,19 +48,21 @@ export function usePlanChange(): {
     return null;
   }
 
-  async function request(wanted: ChangeRequest): Promise<null> {
+  async function request(wanted: ChangeRequest): Promise<string | null> {
     const { change } = wanted;
-    const result = await send({ ...change, dryRun: true });
-    const { totalBefore, totalAfter } = result.preview ?? {};
-    const isSameTotal = totalBefore && totalAfter && Number(totalBefore) === Number(totalAfter);
     const isCorrection = change.correct ?? change.correctFee;
-    if (isSameTotal && result.warnings.length === 0 && !isCorrection) return await apply(wanted, false);
+    const result = await send({ ...change, dryRun: true }).catch(refusalMessage);
+    if (typeof result !== "string" && isUneventful(result) && !isCorrection)
+      return await apply(wanted, false);
+    const corrected = isCorrection
+      ? null
+      : await send({ ...change, correct: true, dryRun: true }).catch(refusalMessage);
+    // A correction can do what a change cannot, such as ending a yearly plan that was chosen by mistake.
+    if (typeof result === "string" && (corrected === null || typeof corrected === "string")) return result;
     setPending({
       ...wanted,
-      result,
-      corrected: isCorrection
-        ? null
-        : await send({ ...change, correct: true, dryRun: true }).catch(refusalMessage),
+      result: typeof result === "string" ? withoutRequestAdvice(result) : result,
+      corrected,
     });
     return null;
   }
@@ -76,6 +79,13 @@ export function usePlanChange(): {
     </FormDialog>
   );
   return { request, confirmation };
+}
+
+function isUneventful({ preview, warnings }: ChangedCustomer): boolean {
+  const { totalBefore, totalAfter } = preview ?? {};
+  return (
+    Boolean(totalBefore && totalAfter) && Number(totalBefore) === Number(totalAfter) && warnings.length === 0
+  );
 }
 
 function Effects({ result, corrected }: Previewed): ReactNode {

@@ -63,13 +63,11 @@ export function PlanDetails({
   }
 
   function correct(option: { correct: true } | { correctFee: true }, question: string): void {
-    request({ change: { accountId, ...option }, question, done: "Customer corrected" }).catch(
-      (error: unknown) =>
-        toast.failed(
-          "Not corrected",
-          error instanceof ConvexError ? refusalMessage(error) : "The request failed. Try again.",
-        ),
-    );
+    void request({ change: { accountId, ...option }, question, done: "Customer corrected" })
+      .catch((error: unknown) =>
+        error instanceof ConvexError ? refusalMessage(error) : "The request failed. Try again.",
+      )
+      .then((fault) => fault !== null && toast.failed("Not corrected", fault));
   }
 
   return (
