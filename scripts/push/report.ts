@@ -50,7 +50,7 @@ function linesOf({ type, key, action, fields, correctsFee, correction, preview }
   if (preview?.currency && Number(preview.maxAdditionalFee) > 0) {
     const { customers, hasMoreCustomers, maxAdditionalFee, currency } = preview;
     // An older server does not count the affected customers.
-    const { affectedCustomers = customers }: { affectedCustomers?: number } = preview;
+    const affectedCustomers = (preview as Partial<typeof preview>).affectedCustomers ?? customers;
     const count = `${hasMoreCustomers ? "at least " : ""}${affectedCustomers}`;
     lines.push(
       `    Customers affected: ${count}. Each would owe up to ${formatMoney(maxAdditionalFee, currency)} more for its open cycle.`,
