@@ -1,7 +1,7 @@
 import { createElement } from "react";
 import { renderToStaticMarkup } from "react-dom/server";
 import { expect, test } from "vitest";
-import { StatementLines, totalText } from "../../app/app/statement/statement-lines.tsx";
+import { noChargesText, StatementLines, totalText } from "../../app/app/statement/statement-lines.tsx";
 import { capTermsText } from "../../app/ops/accounts/[accountId]/caps-detail.tsx";
 import { gaugeText } from "../../app/ops/accounts/customer-cells.tsx";
 import { includedTexts, limitTexts } from "../../app/ops/product/plan-terms.tsx";
@@ -32,6 +32,16 @@ test.each([
 ])("the total of a statement with %s", (_, fields, text) => {
   const statement = { total: null, amount: null, currency: null, fees: [], adjustments: [], ...fields };
   expect(totalText(statement as unknown as Statement)).toBe(text);
+});
+
+test.each([
+  ["free usage", { plan: "Free" }, "No charges on Free"],
+  ["only included usage", { plan: "Free", units: 0, reconciliation: "empty" }, "No charges on Free"],
+  ["usage that Stripe prices", { plan: "Free", reconciliation: "proven" }, null],
+  ["no usage yet on a plan of Kinde", { plan: null, units: 0, reconciliation: "empty" }, null],
+])("a statement without a currency, with %s", (_, fields, text) => {
+  const statement = { total: "0", currency: null, lines: [line(null, null, fields)] };
+  expect(noChargesText(statement as unknown as Statement, String)).toBe(text);
 });
 
 test.each([

@@ -65,8 +65,9 @@ export function noChargesText(
   { total, currency, lines }: Statement,
   nameOfPlan: (planKey: string) => string,
 ): string | null {
-  if (total === null || currency !== null || lines.some((line) => line.reconciliation !== "kept_here"))
-    return null;
+  const isFree = ({ reconciliation, plan }: Line): boolean =>
+    reconciliation === "kept_here" || (reconciliation === "empty" && plan !== null);
+  if (total === null || currency !== null || !lines.every(isFree)) return null;
   const names = [...new Set(lines.flatMap(({ plan }) => (plan === null ? [] : nameOfPlan(plan))))];
   return names.length === 0 ? "No charges" : `No charges on ${names.join(" and ")}`;
 }
