@@ -2,6 +2,7 @@ import { createElement } from "react";
 import { renderToStaticMarkup } from "react-dom/server";
 import { expect, test } from "vitest";
 import { noChargesText, StatementLines, totalText } from "../../app/app/statement/statement-lines.tsx";
+import { KindePlans } from "../../app/components/kinde-plans.tsx";
 import { capTermsText } from "../../app/ops/accounts/[accountId]/caps-detail.tsx";
 import { gaugeText } from "../../app/ops/accounts/customer-cells.tsx";
 import { includedTexts, limitTexts } from "../../app/ops/product/plan-terms.tsx";
@@ -52,7 +53,7 @@ test.each([
   const fees = [{ ...fee, monthlyAmount, amount }];
   const statement = { total: amount, amount: "0", currency: "USD", lines: [], adjustments: [], fees };
   const lines = createElement(StatementLines, { statement: statement as unknown as Statement });
-  expect(renderToStaticMarkup(lines)).toMatch(price);
+  expect(renderToStaticMarkup(createElement(KindePlans, { plans: [] } as never, lines))).toMatch(price);
 });
 
 test.each([
