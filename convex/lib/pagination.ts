@@ -4,6 +4,8 @@ import { checkUnits } from "../../lib/shared/units";
 import { refuse } from "./functions";
 import { nextCursor } from "./lookups";
 
+export const INVALID_CURSOR = "Invalid cursor. Use a cursor returned by the same query";
+
 interface PageOptions {
   readonly cursor: string | null;
   readonly numItems: number;
@@ -36,7 +38,7 @@ function keyOf(rows: QueryStream<object>, cursor: string): string {
   const isOfList =
     key?.length === rows.getIndexFields().length &&
     fixed.every((value, index) => typeof value !== "string" || value === key[index]);
-  return isOfList ? text : refuse("invalid", "Invalid cursor. Use a cursor returned by the same query");
+  return isOfList ? text : refuse("invalid", INVALID_CURSOR);
 }
 
 function decoded(cursor: string): [text: string, key: readonly unknown[] | null] {

@@ -42,16 +42,21 @@ export async function freeCode(ctx: Reader): Promise<string> {
   throw new Error(`${CODE_TRIES_MAX} random codes were all taken`);
 }
 
-/** Links with this code in any case, including deleted ones. The default count shows every owner and any ambiguity. */
-export async function findSpellings(ctx: Reader, code: string, count = 2): Promise<Doc<"links">[]> {
+/** Links with this code in any case that sort after `after`, including deleted ones. The default count shows every owner and any ambiguity. */
+export async function findSpellings(
+  ctx: Reader,
+  code: string,
+  count = 2,
+  after = "",
+): Promise<Doc<"links">[]> {
   const folded = code.toLowerCase();
   // Links that share a folded code have one owner.
   const found = await ctx.db
     .query("links")
-    .withIndex("by_folded_code", (q) => q.eq("foldedCode", folded))
+    .withIndex("by_folded_code", (q) => q.eq("foldedCode", folded).gt("code", after))
     .take(count);
   // Links without a folded code need no migration: a skip scan jumps from one possible spelling to the next.
-  for (let next = nextSpelling(code, ""); next !== null;) {
+  for (let next = nextSpelling(code, after); next !== null;) {
     const from: string = next;
     const link = await ctx.db
       .query("links")

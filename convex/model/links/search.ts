@@ -3,7 +3,7 @@ import { type LinkSearch, matchesPrefix } from "../../../lib/links/search";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
-import { livePage } from "../../lib/pagination";
+import { INVALID_CURSOR, livePage } from "../../lib/pagination";
 import schema from "../../schema";
 import { findSpellings } from "./codes";
 import { findLinkByCode } from "./counters";
@@ -39,15 +39,25 @@ export async function searchLinks(
   search: Exclude<LinkSearch, { kind: "invalid" }>,
   request: PageRequest,
 ): Promise<Page> {
-  if (search.kind === "code") {
-    const exact = await findLinkByCode(ctx, search.code);
-    const spellings = await findSpellings(ctx, search.code, request.limit);
-    const others = spellings.filter(({ _id }) => _id !== exact?._id);
-    return { rows: (exact === null ? others : [exact, ...others]).slice(0, request.limit), cursor: null };
-  }
+  if (search.kind === "code") return await pageOfCode(ctx, search.code, request);
   const ranges = rangesOf(search.prefixes);
   const isWider = search.widerPrefixes.length > 0 && !(await hasMatch(ctx, ranges));
   return await pageOf(ctx, isWider ? rangesOf(search.widerPrefixes) : ranges, request);
+}
+
+/** The exact code, then its other spellings in their order. A cursor has the last of those that was returned. */
+async function pageOfCode(ctx: QueryCtx, code: string, { cursor, limit }: PageRequest): Promise<Page> {
+  const after = /^code\.(.*)$/.exec(cursor ?? "code.")?.[1];
+  if (after === undefined || (after !== "" && after.toLowerCase() !== code.toLowerCase()))
+    refuse("invalid", INVALID_CURSOR);
+  const exact = cursor === null ? await findLinkByCode(ctx, code) : null;
+  const others = (await findSpellings(ctx, code, limit + 2, after))
+    .filter((link) => link.code !== code)
+    .toSorted((one, other) => (one.code < other.code ? -1 : 1));
+  const found = exact === null ? others : [exact, ...others];
+  const rows = found.slice(0, limit);
+  const last = rows.findLast((link) => link !== exact)?.code ?? "";
+  return { rows, cursor: found.length > limit ? `code.${last}` : null };
 }
 
 function rangesOf(prefixes: readonly string[]): Range[] {
@@ -77,8 +87,7 @@ async function pageOf(
   { cursor, limit }: PageRequest,
 ): Promise<Page> {
   const [, first, place] = /^(\d+)\.(.*)$/.exec(cursor ?? "0.") ?? [];
-  if (!(Number(first) < ranges.length))
-    refuse("invalid", "Invalid cursor. Use a cursor returned by the same query");
+  if (!(Number(first) < ranges.length)) refuse("invalid", INVALID_CURSOR);
   const rows: Doc<"links">[] = [];
   for (const [index, range] of ranges.entries()) {
     if (index < Number(first)) continue;

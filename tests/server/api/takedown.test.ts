@@ -213,19 +213,26 @@ test("the search finds codes, targets and fallbacks, also of a link from the fir
     [`${TARGET}/2?forwarded=1`]: ["both"],
   }))
     expect(codesOf(await search(query)), `${query}`).toEqual(codes);
-  for (const limit of [1, 2, 3]) {
-    const found = [];
-    for (let cursor = ""; cursor !== null;) {
-      const page = await search("evil.example", `&limit=${limit}${cursor && `&cursor=${cursor}`}`);
-      expect(page.links.length).toBeLessThanOrEqual(limit);
-      found.push(...codesOf(page));
-      cursor = page.cursor;
+  for (const code of ["old", "OLD", "oLd", "olD"]) await owner("POST /links", { code, target: safe });
+  for (const [query, codes] of Object.entries({
+    "evil.example": evil,
+    oLd: ["oLd", "OLD", "Old", "olD", "old"],
+    OLd: ["OLD", "Old", "oLd", "olD", "old"],
+  }))
+    for (const limit of [1, 2, 3]) {
+      const found = [];
+      for (let cursor = ""; cursor !== null;) {
+        const page = await search(query, `&limit=${limit}${cursor && `&cursor=${cursor}`}`);
+        expect(page.links.length).toBeLessThanOrEqual(limit);
+        found.push(...codesOf(page));
+        cursor = page.cursor;
+      }
+      expect(found).toEqual(codes);
     }
-    expect(found).toEqual(evil);
-  }
   expect(await search("two words")).toMatchObject({ status: 400, errors: [{ path: "query" }] });
-  for (const cursor of ["x", "99.", "0.x"])
-    expect((await search("evil.example", `&cursor=${cursor}`)).status).toBe(400);
+  for (const cursor of ["x", "99.", "0.x", "code.sale"])
+    for (const query of ["evil.example", "old"])
+      expect((await search(query, `&cursor=${cursor}`)).status).toBe(400);
 });
 
 test("a search pages through hosts that only start alike", async () => {
