@@ -38,8 +38,11 @@ const catalogue = z
     path: ["signUpPlan"],
   });
 
-export type Catalogue = z.output<typeof catalogue>;
-export type Plan = Catalogue["plans"][number];
+export type Plan = z.output<typeof plan>;
+export interface Catalogue extends z.output<typeof catalogue> {
+  /** Not on offer, but customers who have one keep its terms. */
+  readonly retiredPlans?: readonly Plan[];
+}
 export type Feature = Plan["features"][number];
 
 export const DEFAULT_CATALOGUE_FILE = join(import.meta.dirname, "catalogue.json");
@@ -67,8 +70,9 @@ export function chooseCatalogue(
   env: Readonly<Record<string, string | undefined>>,
 ): Catalogue {
   const offered = configuredKindePlans(env)?.map(planOf) ?? [];
-  if (!file && offered[0] !== undefined) return { signUpPlan: offered[0].key, plans: offered };
   const chosen = readCatalogue(file || DEFAULT_CATALOGUE_FILE);
+  if (!file && offered[0] !== undefined)
+    return { signUpPlan: offered[0].key, plans: offered, retiredPlans: chosen.plans };
   for (const each of offered) {
     const own = findPlan(chosen, each.key);
     if (own === null || termsOf(own) !== termsOf(each))
@@ -97,7 +101,7 @@ function termsOf({ monthlyPriceCents, features }: Plan): string {
 }
 
 export function findPlan(catalogue: Catalogue, planKey: string): Plan | null {
-  return catalogue.plans.find((plan) => plan.key === planKey) ?? null;
+  return [...catalogue.plans, ...(catalogue.retiredPlans ?? [])].find((plan) => plan.key === planKey) ?? null;
 }
 
 function hasUniqueKeys(items: readonly { key: string }[]): boolean {

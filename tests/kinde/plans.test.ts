@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import {
   chooseCatalogue,
   DEFAULT_CATALOGUE_FILE,
+  findPlan,
   readCatalogue,
 } from "../../lib/kinde-emulator/catalogue.ts";
 import { configuredKindePlans, DEFAULT_KINDE_PLANS } from "../../lib/kinde/plans.ts";
@@ -44,7 +45,9 @@ test.each([
 });
 
 test("the default plans are those of the emulator's own catalogue", () => {
-  expect(chooseCatalogue(undefined, setting(DEFAULT_KINDE_PLANS))).toEqual(chooseCatalogue(undefined, {}));
+  expect(chooseCatalogue(undefined, setting(DEFAULT_KINDE_PLANS))).toMatchObject(
+    chooseCatalogue(undefined, {}),
+  );
 });
 
 test("the emulator sells the configured plans, and gives the first at sign-up", () => {
@@ -52,6 +55,13 @@ test("the emulator sells the configured plans, and gives the first at sign-up", 
     signUpPlan: "own",
     plans: [{ name: "Own", monthlyPriceCents: 1999, features: [{ limit: 500 }, { unitAmountCents: 0.7 }] }],
   });
+});
+
+test("customers who signed up before the plans were configured keep their built-in plans", () => {
+  const catalogue = chooseCatalogue(undefined, setting([{ ...OWN, key: "customer_pro_plan" }]));
+  const limits = DEFAULT_KINDE_PLANS.map(({ key }) => findPlan(catalogue, key)?.features[0]?.limit);
+  expect(limits).toEqual([10_000, 30_000, 500]);
+  expect(catalogue.plans).toHaveLength(1);
 });
 
 test("a catalogue keeps the plans that are no longer listed", () => {
