@@ -72,7 +72,7 @@ function selfHostedSteps(env: Environment): Step[] {
   return [{ name, ...ok("run npx convex with CONVEX_SELF_HOSTED_ADMIN_KEY and without --prod") }];
 }
 
-/** Read by the functions alone. With a deployment they are in its environment, and a value here reaches nobody. */
+/** Read by the functions, which a value here does not reach. The web server needs the customer type and the currency too. */
 const OF_DEPLOYMENT = [
   "HOLDFAST_ALERT_URL",
   "HOLDFAST_ALERT_SECRET",
@@ -90,7 +90,7 @@ function deploymentSteps(env: Environment): Step[] {
   return given.map((name) => ({
     name,
     ...skipped(
-      "it only takes effect on the Convex deployment",
+      "the functions read it from the Convex deployment",
       `to set it on the deployment, run: ${setVariable(name, "…")}`,
     ),
   }));
