@@ -1,13 +1,12 @@
 "use client";
 
 import { useMutation, useQuery } from "convex/react";
-import { ConvexError } from "convex/values";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
 import { SEATS_MAX } from "../../../../lib/pricing/seats.ts";
 import { Button } from "../../../components/button.tsx";
 import { SelectField, TextField } from "../../../components/field.tsx";
-import { FormDialog, formText, refusalMessage } from "../../../components/form-dialog.tsx";
+import { FormDialog, formText } from "../../../components/form-dialog.tsx";
 import { countOf, formatInstant, formatUnits } from "../../../components/format.ts";
 import { unitsOf } from "../../../components/parse-units.ts";
 import { Instant } from "../../../components/time.tsx";
@@ -64,9 +63,7 @@ export function PlanDetails({
 
   function correct(option: { correct: true } | { correctFee: true }, question: string): void {
     void request({ change: { accountId, ...option }, question, done: "Customer corrected" })
-      .catch((error: unknown) =>
-        error instanceof ConvexError ? refusalMessage(error) : "The request failed. Try again.",
-      )
+      .catch(() => "The request failed. Try again.")
       .then((fault) => fault !== null && toast.failed("Not corrected", fault));
   }
 
