@@ -202,7 +202,10 @@ export function createClickWriter(options: ClickWriterOptions): ClickWriter {
     });
   }
 
-  /** A flood on one link must not delay the others, so links with a short queue share some extra memory. */
+  /**
+   * A flood on one link must not delay the others. Its backlog waits on disk, while links with a short queue share some extra
+   * memory and go ahead. A flood over more than about 60 links fills that memory too, and can still delay them.
+   */
   function maySkipBacklog({ linkId }: Click): boolean {
     return lanes.queuedOf(linkId) < queuedMax * QUIET_SHARE && counts.queued < queuedMax * (1 + EXTRA_SHARE);
   }
