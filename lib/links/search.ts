@@ -16,12 +16,15 @@ export type LinkSearch =
 /** A reported URL can be longer than any target, because of a forwarded query. */
 export const SEARCH_CHARS_MAX = 2 * TARGET_CHARS_MAX;
 
+/** What surrounds a URL that is copied out of a sentence. */
+const SENTENCE_PUNCTUATION = /^[<("'“‘«]+|[>)"'”’».,;:!?]+$/g;
+
 export function parseLinkSearch(typed: string, ownHosts: readonly string[]): LinkSearch {
   if (typed.length > SEARCH_CHARS_MAX) return invalid(`must have at most ${SEARCH_CHARS_MAX} characters`);
   // Abuse reports write hxxps://example[.]com, so that nobody opens the URL by accident.
   const text = typed
     .trim()
-    .replace(/^<(.*)>$/, "$1")
+    .replace(SENTENCE_PUNCTUATION, "")
     .replace(/^hxxp(?=s?(?::|\[:\]))/i, "http")
     .replaceAll(/\[([.:])\]/g, "$1");
   const bare = text.replace(/[?#].*$/s, "");
@@ -43,9 +46,11 @@ export function parseLinkSearch(typed: string, ownHosts: readonly string[]): Lin
   return own === null ? invalid("is a URL of this site without a link's code") : { kind: "code", code: own };
 }
 
-/** Whether a target is this URL or lies below it. `https://example.co` does not match `https://example.com`. */
+/** Whether a target is this URL or lies below it. `https://example.co` does not match `https://example.com`. It may end in punctuation that the search removed. */
 export function matchesPrefix(location: string | null | undefined, prefix: string): boolean {
-  return location?.startsWith(prefix) === true && /^\.*(?:$|[/?#:&])/.test(location.slice(prefix.length));
+  return (
+    location?.startsWith(prefix) === true && /^[)'.,;!]*(?:$|[/?#:&])/.test(location.slice(prefix.length))
+  );
 }
 
 function prefixesOf(location: string): string[] {

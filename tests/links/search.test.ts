@@ -14,6 +14,8 @@ test.each([
   "<https://sho.rt/Sale>",
   "hxxps://sho[.]rt/Sale",
   "localhost:3000/Sale",
+  '"http://localhost:3000/Sale",',
+  "(Sale)",
 ])("%j is a search for the code", (text) => {
   expect(parse(text)).toEqual({ kind: "code", code: "Sale" });
 });
@@ -26,6 +28,10 @@ test.each([
   ["example.com/a/", "https://example.com/a/b", true],
   ["example.com/a?v=1", "https://example.com/a?v=1&t=2", true],
   ["bücher.example/ü", "https://xn--bcher-kva.example/%C3%BC", true],
+  ...[".", ",", ";", ":", "!"].map((end) => [`example.com${end}`, "https://example.com/a", true] as const),
+  ["(example.com).", "https://example.com/a", true],
+  ["“https://example.com/a?v=1”", "https://example.com/a?v=1", true],
+  ["example.com/Mercury_(planet)", "https://example.com/Mercury_(planet)", true],
   ["example.co", "https://example.com", false],
   ["example.com", "https://example.com.au", false],
   ["example.com", "https://login.example.com", false],

@@ -42,7 +42,9 @@ export function LinkSearchScreen(): ReactNode {
             loading="links"
             noneFits={
               <Empty icon={SearchX} title="No matching links">
-                {error === undefined ? "Enter the whole code or host, including any subdomain." : `${error}.`}
+                {error === undefined
+                  ? "Enter the whole code or host, including any subdomain. Paths are case-sensitive, so also try the host alone."
+                  : `${error}.`}
                 {list.hasMore && " The next page may have some."}
               </Empty>
             }
