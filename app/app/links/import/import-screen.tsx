@@ -15,6 +15,7 @@ import {
 import { fileWarnings, readRows } from "../../../../lib/links/import/rows.ts";
 import { type ImportResult, runImport } from "../../../../lib/links/import/run.ts";
 import { IMPORT_BYTES_MAX, readSheet, type Sheet } from "../../../../lib/links/import/sheet.ts";
+import type { ContractError } from "../../../../lib/shared/errors.ts";
 import { BackLink } from "../../../components/back-link.tsx";
 import { Button } from "../../../components/button.tsx";
 import { FormError, SelectField } from "../../../components/field.tsx";
@@ -99,10 +100,9 @@ export function ImportScreen(): ReactNode {
       );
       setStatus({ kind: "done", result, dryRun });
     } catch (error) {
-      setStatus({
-        kind: "failed",
-        message: `The import stopped. Run it again to continue. ${messageOf(error)}`,
-      });
+      const isBlocked = error instanceof ConvexError && (error.data as ContractError).code === "link_blocked";
+      const advice = isBlocked ? "" : "Run it again to continue. ";
+      setStatus({ kind: "failed", message: `The import stopped. ${advice}${messageOf(error)}` });
     }
   }
 
