@@ -71,8 +71,14 @@ export function chooseCatalogue(
 ): Catalogue {
   const offered = configuredKindePlans(env)?.map(planOf) ?? [];
   const chosen = readCatalogue(file || DEFAULT_CATALOGUE_FILE);
-  if (!file && offered[0] !== undefined)
-    return { signUpPlan: offered[0].key, plans: offered, retiredPlans: chosen.plans };
+  const [first] = offered;
+  if (!file && first !== undefined) {
+    if (first.monthlyPriceCents > 0)
+      throw new ConfigError(
+        `New users get the first plan of HOLDFAST_KINDE_PLANS, but ${first.key} has a fee. List a free plan first.`,
+      );
+    return { signUpPlan: first.key, plans: offered, retiredPlans: chosen.plans };
+  }
   for (const each of offered) {
     const own = findPlan(chosen, each.key);
     if (own === null || termsOf(own) !== termsOf(each))

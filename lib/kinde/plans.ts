@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { PRICE_PATTERN, PRICE_RULE, priceFromNumber } from "../billing/money.ts";
-import { parseJson } from "../shared/json.ts";
+import { DEFAULT_ALLOWANCES, parseAllowances } from "../inbox/allowance.ts";
 
 /* HOLDFAST_KINDE_PLANS: the plans that the customer app offers. Limits and invoices follow Kinde's own plans. */
 
@@ -64,7 +64,7 @@ type Environment = Readonly<Record<string, string | undefined>>;
 export function configuredKindePlans(env: Environment): readonly KindePlan[] | null {
   const setting = env["HOLDFAST_KINDE_PLANS"]?.trim() ?? "";
   if (setting === "") return null;
-  const parsed = list.safeParse(parseJson(setting));
+  const parsed = list.safeParse(parseSetting(setting));
   if (!parsed.success) {
     const { path, message } = parsed.error.issues[0]!;
     const [index, field] = path;
@@ -77,4 +77,30 @@ export function configuredKindePlans(env: Environment): readonly KindePlan[] | n
   const repeated = keys.find((key, index) => keys.indexOf(key) < index);
   if (repeated !== undefined) throw new RangeError(`HOLDFAST_KINDE_PLANS lists the key ${repeated} twice`);
   return parsed.data;
+}
+
+function parseSetting(setting: string): unknown {
+  try {
+    return JSON.parse(setting);
+  } catch (cause) {
+    throw new RangeError(`HOLDFAST_KINDE_PLANS is not valid JSON: ${(cause as Error).message}`, { cause });
+  }
+}
+
+/**
+ * Why HOLDFAST_ALLOWANCES does not fit the listed plans, or null. A plan that it lacks opens a review, and only a customer
+ * on its first plan can delete the account. Both settings must be valid.
+ */
+export function allowancesMismatch(env: Environment): string | null {
+  const plans = configuredKindePlans(env) ?? [];
+  const setting = env["HOLDFAST_ALLOWANCES"] ?? "";
+  const { freePlanKey, unitsByPlan } = setting === "" ? DEFAULT_ALLOWANCES : parseAllowances(setting);
+  const free = plans.filter(({ fee }) => Number(fee) === 0).map(({ key }) => key);
+  const freeKey = free.length === 0 || free.includes(freePlanKey) ? freePlanKey : free[0]!;
+  const listed = plans.map(({ key }) => key);
+  if (freeKey === freePlanKey && listed.every((key) => Object.hasOwn(unitsByPlan, key))) return null;
+  const units = new Map(Object.entries(unitsByPlan));
+  const keys = new Set([freeKey, ...listed, ...(setting === "" ? [] : units.keys())]);
+  const example = [...keys].map((key) => `${key}=${units.get(key) ?? 0}`).join(",");
+  return `each plan of HOLDFAST_KINDE_PLANS needs its monthly reminder credits, with the free plan first; set HOLDFAST_ALLOWANCES=${example}`;
 }

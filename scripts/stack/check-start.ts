@@ -2,6 +2,7 @@
 import { chooseCatalogue } from "../../lib/kinde-emulator/catalogue.ts";
 import { readConfig } from "../../lib/kinde-emulator/config.ts";
 import { isLoopbackHost } from "../../lib/kinde-emulator/loopback.ts";
+import { allowancesMismatch } from "../../lib/kinde/plans.ts";
 import { proxyFaults } from "../../lib/server/rate-limit/client-address.ts";
 import { webProcessFaults } from "../../lib/server/start-check.ts";
 import type { LockOwner } from "../../lib/shared/file-lock.ts";
@@ -53,10 +54,14 @@ function checkSettings(options: SupervisorOptions): KindeStack {
   const web = stackWebSpec(options, { secrets, kinde, clockFile: null });
   const faults = [...webProcessFaults({ ...env, ...web.env }), ...proxyFaults(env), ...stripeFaults(env)];
   if (faults.length > 0) throw new CliError(faults.map(({ message }) => message).join("; "));
+  // A Convex deployment has its own HOLDFAST_ALLOWANCES, which `holdfast doctor` checks. The demo lists its own plans.
+  const mismatch = options.convexUrl === null && !options.demo ? allowancesMismatch(env) : null;
+  if (mismatch !== null) throw new CliError(mismatch);
   if (kinde.emulator === null) return kinde;
   try {
     readConfig({ ...env, ...kinde.emulator.env });
-    if (env["KINDE_EMULATOR_CATALOGUE"]) chooseCatalogue(env["KINDE_EMULATOR_CATALOGUE"], env);
+    if (env["KINDE_EMULATOR_CATALOGUE"] || env["HOLDFAST_KINDE_PLANS"])
+      chooseCatalogue(env["KINDE_EMULATOR_CATALOGUE"], env);
   } catch (cause) {
     throw new CliError(`the Kinde emulator cannot start: ${(cause as Error).message}`, { cause });
   }

@@ -23,7 +23,7 @@ test("the customer app offers the configured plans, and a customer keeps one tha
   const folder = mkdtempSync(join(tmpdir(), "plans-"));
   const env = {
     HOLDFAST_KINDE_PLANS: JSON.stringify([TRIAL, MAX]),
-    HOLDFAST_ALLOWANCES: "trial=3",
+    HOLDFAST_ALLOWANCES: "trial=3,max=0",
     HOLDFAST_CURRENCY: "EUR",
   };
   let stack = await startTempStack(join(folder, "data"), { env });

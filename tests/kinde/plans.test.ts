@@ -9,6 +9,7 @@ import { configuredKindePlans, DEFAULT_KINDE_PLANS } from "../../lib/kinde/plans
 import { serverFaults } from "../../lib/server/web-environment.ts";
 
 const OWN = { key: "own", name: "Own", fee: "19.99", tokens: 500 };
+const FREE = { key: "free", name: "Free", fee: "0", tokens: 5 };
 const setting = (plans: unknown) => ({
   HOLDFAST_KINDE_PLANS: typeof plans === "string" ? plans : JSON.stringify(plans),
 });
@@ -26,7 +27,9 @@ test.each([
 });
 
 test.each([
-  ["own=10", /must be a JSON array/],
+  ["own=10", /is not valid JSON/],
+  ['[{"key":"own",}]', /is not valid JSON: .*position 14/],
+  [OWN, /must be a JSON array/],
   [[], /1 to 20 plans/],
   [Array.from({ length: 21 }, (_, index) => ({ ...OWN, key: `p${index}` })), /1 to 20 plans/],
   [[OWN, OWN], /key own twice/],
@@ -51,17 +54,20 @@ test("the default plans are those of the emulator's own catalogue", () => {
 });
 
 test("the emulator sells the configured plans, and gives the first at sign-up", () => {
-  expect(chooseCatalogue(undefined, setting([{ ...OWN, clickPrice: "0.007" }]))).toMatchObject({
-    signUpPlan: "own",
-    plans: [{ name: "Own", monthlyPriceCents: 1999, features: [{ limit: 500 }, { unitAmountCents: 0.7 }] }],
+  expect(chooseCatalogue(undefined, setting([FREE, { ...OWN, clickPrice: "0.007" }]))).toMatchObject({
+    signUpPlan: "free",
+    plans: [
+      { name: "Free" },
+      { name: "Own", monthlyPriceCents: 1999, features: [{ limit: 500 }, { unitAmountCents: 0.7 }] },
+    ],
   });
 });
 
 test("customers who signed up before the plans were configured keep their built-in plans", () => {
-  const catalogue = chooseCatalogue(undefined, setting([{ ...OWN, key: "customer_pro_plan" }]));
+  const catalogue = chooseCatalogue(undefined, setting([FREE, { ...OWN, key: "customer_pro_plan" }]));
   const limits = DEFAULT_KINDE_PLANS.map(({ key }) => findPlan(catalogue, key)?.features[0]?.limit);
   expect(limits).toEqual([10_000, 30_000, 500]);
-  expect(catalogue.plans).toHaveLength(1);
+  expect(catalogue.plans).toHaveLength(2);
 });
 
 test("a catalogue keeps the plans that are no longer listed", () => {

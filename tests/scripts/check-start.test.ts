@@ -66,6 +66,24 @@ test.each([
   await expect(checkStart(options, {})).rejects.toThrow(named);
 });
 
+const listed = (...plans: [key: string, fee: string][]) =>
+  JSON.stringify(plans.map(([key, fee]) => ({ key, name: key, fee, tokens: 1 })));
+
+test.each([
+  [listed(["free", "0"], ["gold", "9"]), "", "HOLDFAST_ALLOWANCES=free=0,gold=0"],
+  [listed(["free", "0"], ["gold", "9"]), "free=5", "HOLDFAST_ALLOWANCES=free=5,gold=0"],
+  [listed(["free", "0"], ["gold", "9"]), "gold=50,free=5", "HOLDFAST_ALLOWANCES=free=5,gold=50"],
+  [listed(["gold", "9"], ["free", "0"]), "free=5,gold=50", "gold has a fee"],
+])("the plans %s are refused with the allowances %j", async (plans, allowances, cause) => {
+  const options = await optionsWith();
+  vi.stubEnv("HOLDFAST_KINDE_PLANS", plans);
+  vi.stubEnv("HOLDFAST_ALLOWANCES", allowances);
+  await expect(checkStart(options, {})).rejects.toThrow(cause);
+  vi.stubEnv("HOLDFAST_KINDE_PLANS", listed(["free", "0"], ["gold", "9"]));
+  vi.stubEnv("HOLDFAST_ALLOWANCES", "free=5,gold=50,old=1");
+  await checkStart(options, {});
+});
+
 test("a forgotten --test-clock is found", async () => {
   const options = await optionsWith();
   prepareClock(options.dataDir, true, 0);
