@@ -115,7 +115,6 @@ import type * as model_catalog_recentFees from "../model/catalog/recentFees.js";
 import type * as model_catalog_yearlyPlans from "../model/catalog/yearlyPlans.js";
 import type * as model_customers_changeEffects from "../model/customers/changeEffects.js";
 import type * as model_customers_changeWarnings from "../model/customers/changeWarnings.js";
-import type * as model_customers_collector from "../model/customers/collector.js";
 import type * as model_customers_customerLink from "../model/customers/customerLink.js";
 import type * as model_customers_customers from "../model/customers/customers.js";
 import type * as model_customers_deletion from "../model/customers/deletion.js";
@@ -261,6 +260,7 @@ import type * as model_operations_retention from "../model/operations/retention.
 import type * as model_operations_retryRules from "../model/operations/retryRules.js";
 import type * as model_operations_scheduleScan from "../model/operations/scheduleScan.js";
 import type * as model_operations_wakeUps from "../model/operations/wakeUps.js";
+import type * as model_providers_collector from "../model/providers/collector.js";
 import type * as model_providers_directory from "../model/providers/directory.js";
 import type * as model_providers_events from "../model/providers/events.js";
 import type * as model_providers_fixed from "../model/providers/fixed.js";
@@ -537,7 +537,6 @@ declare const fullApi: ApiFromModules<{
   "model/catalog/yearlyPlans": typeof model_catalog_yearlyPlans;
   "model/customers/changeEffects": typeof model_customers_changeEffects;
   "model/customers/changeWarnings": typeof model_customers_changeWarnings;
-  "model/customers/collector": typeof model_customers_collector;
   "model/customers/customerLink": typeof model_customers_customerLink;
   "model/customers/customers": typeof model_customers_customers;
   "model/customers/deletion": typeof model_customers_deletion;
@@ -683,6 +682,7 @@ declare const fullApi: ApiFromModules<{
   "model/operations/retryRules": typeof model_operations_retryRules;
   "model/operations/scheduleScan": typeof model_operations_scheduleScan;
   "model/operations/wakeUps": typeof model_operations_wakeUps;
+  "model/providers/collector": typeof model_providers_collector;
   "model/providers/directory": typeof model_providers_directory;
   "model/providers/events": typeof model_providers_events;
   "model/providers/fixed": typeof model_providers_fixed;

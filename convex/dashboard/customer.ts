@@ -18,7 +18,7 @@ import {
   type ChangedCustomer,
   changedCustomerValidator,
 } from "../model/customers/changeEffects";
-import { collectorOf, collectorValidator, lacksSubscription } from "../model/customers/collector";
+import { collectorOf, collectorValidator, lacksSubscription } from "../model/providers/collector";
 import { customerArgs, customerValidator, saveCustomer, viewCustomer } from "../model/customers/customers";
 import { requireAccount, requireExternalId, requireOpenAccount } from "../model/customers/openAccount";
 import { setPaused } from "../model/customers/pause";

@@ -17,7 +17,7 @@ import { adjustmentsOf } from "../statements/adjustments";
 import { priceTimeline } from "../terms/history";
 import type { AccountReader } from "../terms/reader";
 import { ownMaxOverageApplies, termsAt } from "../terms/terms";
-import { lacksSubscription } from "./collector";
+import { lacksSubscription } from "../providers/collector";
 import { type CustomerChange, type SavedCustomer, viewCustomer } from "./customers";
 import { describeChanges, isPlainUndo, type LatestChange, latestChangeOf, settingsOf } from "./latestChange";
 import { yearlyCorrectionWarning } from "./yearlyTerm";

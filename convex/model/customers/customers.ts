@@ -29,7 +29,7 @@ import { ownRateOf } from "../terms/rate";
 import { recordAct } from "../records/auditLog";
 import { insertAccount } from "../accounts/accounts";
 import { readAccount } from "../terms/reader";
-import { collectorOf, collectorValidator } from "./collector";
+import { collectorOf, collectorValidator } from "../providers/collector";
 import { obstaclesOf } from "./deletion";
 import { type KindeOwner, linkOwner } from "./linkOwner";
 import {

@@ -8,7 +8,7 @@ import { GateState } from "../gate/state";
 import { debtsOf } from "../providers/stripe/debts";
 import { queueWebhook } from "../records/webhooks/queue";
 import { accountAt } from "../terms/nextPlan";
-import { collectorOf, collectorValidator } from "./collector";
+import { collectorOf, collectorValidator } from "../providers/collector";
 import { planOf } from "./customers";
 import { decidingSubscription } from "./stripeRules";
 import { viewNextPlan } from "./subscription";

@@ -4,7 +4,7 @@ import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import schema from "../../schema";
 import { listPlans } from "../catalog/plans";
-import { collectorOf } from "./collector";
+import { collectorOf } from "../providers/collector";
 
 /* Apart from collector.ts, because a stream loads the whole schema, and most modules that show a customer need none. */
 
