@@ -1141,7 +1141,7 @@ export interface Operations {
       };
       created: boolean;
       /**
-       * Effects that may be unintended. `total_negative`: after this credit, the statement's total is below 0
+       * Effects that may be unintended. `not_sent_to_stripe`: Stripe invoices the customer, but this adjustment will not reach an invoice. `total_negative`: after this credit, the statement's total is below 0
        */
       warnings: {
         code: string;

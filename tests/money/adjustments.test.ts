@@ -188,6 +188,48 @@ test("a former subscriber is refused only for the cycles that Stripe billed", as
   ]);
 });
 
+test.each(["-3", "3"])(
+  "a subscriber's adjustment of %s on a cycle before its subscription warns, and names the cycle that Stripe invoices",
+  async (amount) => {
+    const shop = await openStripeShop();
+    const buyer = await shop.signUp();
+    const send = async (key: string, fields: object = {}) => {
+      const body = { ...CREDIT, cycle, amount, ...fields };
+      const { adjustment, warnings } = await shop.service(
+        `PUT /accounts/${buyer.accountId}/adjustments/${key}`,
+        body,
+      );
+      return [
+        adjustment.collector,
+        warnings.filter(({ code }: { code: string }) => code !== "total_negative"),
+      ];
+    };
+    expect(await send("before", { amount: "1" })).toEqual([undefined, []]);
+    await shop.days(2);
+    await buyer.subscribe("pro");
+    await shop.deliver();
+    const warned = [
+      undefined,
+      [{ code: "not_sent_to_stripe", message: expect.stringContaining("2026-10.2") }],
+    ];
+    expect([await send("a"), await send("a")]).toEqual([warned, warned]);
+    expect(await send("undo", { amount: String(-Number(amount)) })).toEqual([undefined, []]);
+    expect(await send("a")).toEqual([undefined, []]);
+    expect(await send("b", { cycle: "2026-10.2" })).toEqual(["stripe", []]);
+  },
+);
+
+test("a customer that is only linked to Stripe is warned too, and no other cycle is named", async () => {
+  const shop = await openStripeShop({ HOLDFAST_STRIPE_WEBHOOK_SECRET: "" });
+  const buyer = await shop.signUp();
+  await shop.days(35);
+  await buyer.put({ stripeCustomerId: shop.stripe.addCustomer() });
+  const charge = { ...CREDIT, cycle, amount: "3" };
+  expect(await shop.service(`PUT /accounts/${buyer.accountId}/adjustments/a`, charge)).toMatchObject({
+    warnings: [{ code: "not_sent_to_stripe", message: expect.not.stringContaining("2026-11") }],
+  });
+});
+
 test.each([
   ["yen", ["-5"], ["total_unknown"]],
   ["yen", ["-5", "2"], ["total_unknown"]],

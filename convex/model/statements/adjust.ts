@@ -1,3 +1,4 @@
+import { literals } from "convex-helpers/validators";
 import { type Infer, type ObjectType, v } from "convex/values";
 import {
   type Adjustment,
@@ -7,6 +8,7 @@ import {
   isReversal,
   netAdjustments,
 } from "../../../lib/billing/adjustments";
+import { cycleAt } from "../../../lib/billing/cycle";
 import { formatMoney, rounded, times } from "../../../lib/billing/money";
 import { isAtProvider } from "../../../lib/billing/provider";
 import { isEmptyStatement } from "../../../lib/billing/statement";
@@ -17,13 +19,14 @@ import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import { freezeAnchor } from "../ledger/cycleAnchor";
+import { collectorOf } from "../providers/collector";
 import { isSettledByHand, itemsOfCycle, requestInvoiceItem } from "../providers/stripe/invoiceItems";
 import { recordAct } from "../records/auditLog";
 import { markChanged } from "../records/customerIndex";
 import { withdrawReview } from "../reviews/findings";
 import { currentSubscriberPrices } from "../terms/history";
 import { AccountReader } from "../terms/reader";
-import { viewAdjustment } from "./adjustments";
+import { adjustmentsOf, viewAdjustment } from "./adjustments";
 import { announceStatement } from "./closing";
 import { withOwnerId } from "./customerStatements";
 import { watchFees } from "./feeStatements";
@@ -43,7 +46,9 @@ type AdjustmentRequest = ObjectType<typeof adjustmentArgs>;
 export const savedAdjustmentValidator = v.object({
   adjustment: adjustmentValidator,
   created: v.boolean(),
-  warnings: v.array(v.object({ code: v.literal("total_negative"), message: v.string() })),
+  warnings: v.array(
+    v.object({ code: literals("not_sent_to_stripe", "total_negative"), message: v.string() }),
+  ),
 });
 type SavedAdjustment = Infer<typeof savedAdjustmentValidator>;
 
@@ -95,8 +100,40 @@ export async function saveAdjustment(
   return { adjustment, created: true, warnings: await warningsOf(ctx, adjusted, adjustment, nowMs) };
 }
 
-/** A credit above the charges is often a slip, such as 1740 for 17.40. A repeat warns too, because the first response may be lost. */
+/** A repeat warns too, because the first response may be lost. */
 async function warningsOf(
+  ctx: MutationCtx,
+  account: Doc<"accounts">,
+  adjustment: Adjustment,
+  nowMs: number,
+): Promise<SavedAdjustment["warnings"]> {
+  return [
+    ...(await notSentToStripe(ctx, account, adjustment, nowMs)),
+    ...(await negativeTotal(ctx, account, adjustment, nowMs)),
+  ];
+}
+
+/** Checkout starts a second cycle in the same month, so the month's name can be that of the cycle before the subscription. */
+async function notSentToStripe(
+  ctx: MutationCtx,
+  account: Doc<"accounts">,
+  { cycle, amount, currency, collector }: Adjustment,
+  nowMs: number,
+): Promise<SavedAdjustment["warnings"]> {
+  if (collector !== undefined || collectorOf(account) !== "stripe") return [];
+  const unsent = (await adjustmentsOf(ctx, account, cycle)).filter((each) => !each.collector);
+  // An adjustment and its reversal leave nothing to collect.
+  if (!isReversal(unsent, { amount: times(amount, -1), currency })) return [];
+  const remedy =
+    account.stripeSubscription === undefined
+      ? "Credit or charge the customer in Stripe, or settle the amount yourself"
+      : `To put the amount on the next invoice, reverse the adjustment and add a new one to the open cycle, ${cycleAt(account, nowMs).name}. Otherwise, collect or pay it yourself`;
+  const message = `Stripe invoices this customer, but this adjustment of the cycle ${cycle} will not reach a Stripe invoice. ${remedy}`;
+  return [{ code: "not_sent_to_stripe", message }];
+}
+
+/** A credit above the charges is often a slip, such as 1740 for 17.40. */
+async function negativeTotal(
   ctx: MutationCtx,
   account: Doc<"accounts">,
   { cycle, amount, currency, collector }: Adjustment,
