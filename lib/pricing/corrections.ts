@@ -1,5 +1,5 @@
 import { HOUR_MS } from "../shared/durations.ts";
-import { hasHigherFee } from "./fees.ts";
+import { hasHigherFee, isLoweredFee } from "./fees.ts";
 import type { Change, Period, PlanEdit, Purchase } from "./timeline.ts";
 
 /* `correctFee` restates what earlier periods of the cycle are billed as. It never raises a fee, and no usage is repriced. */
@@ -63,10 +63,10 @@ export function lowersEarlierFee(before: readonly Period[], after: readonly Peri
   });
 }
 
-/** Whether the cycle owes a higher monthly fee than its last period has. */
+/** Whether the cycle owes a fee that has been lowered since. */
 export function owesHigherFee(periods: readonly Period[]): boolean {
   const last = periods.at(-1);
-  return last !== undefined && periods.some(({ billed }) => hasHigherFee(billed, last));
+  return last !== undefined && periods.some(({ billed }) => isLoweredFee(billed, last));
 }
 
 /**

@@ -41,3 +41,8 @@ export function hasHigherFee(one: Priced | null, other: Priced): boolean {
     one?.terms?.currency === other.terms?.currency && isYearly(one?.terms) === isYearly(other.terms);
   return toScaled(feeFor(one)) > (isComparable ? toScaled(feeFor(other)) : 0n);
 }
+
+/** Whether a move lowers the fee. A move from a monthly to a yearly fee owes both by design, so it lowers nothing. */
+export function isLoweredFee(before: Priced | null, after: Priced): boolean {
+  return (isYearly(before?.terms) || !isYearly(after.terms)) && hasHigherFee(before, after);
+}

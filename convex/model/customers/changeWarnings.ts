@@ -2,7 +2,7 @@ import { literals } from "convex-helpers/validators";
 import { type Infer, v } from "convex/values";
 import { netAdjustments } from "../../../lib/billing/adjustments";
 import { lowersEarlierFee, owesHigherFee } from "../../../lib/pricing/corrections";
-import { hasHigherFee } from "../../../lib/pricing/fees";
+import { isLoweredFee } from "../../../lib/pricing/fees";
 import { differences } from "../../../lib/pricing/edit";
 import { CUSTOMER_FIELDS, pickFields } from "../../../lib/pricing/fields";
 import type { CustomerSettings } from "../../../lib/pricing/requests";
@@ -188,7 +188,7 @@ async function feeWarnings(
   }
   if (before.timeline === undefined) {
     const message = `${owed}. If that fee came from a mistake in the previous change, send this change with "correct": true instead. If you have already saved it, send it again with "correctFee": true`;
-    return hasHigherFee(timeline.at(-2)?.billed ?? null, periodAt(timeline))
+    return isLoweredFee(timeline.at(-2)?.billed ?? null, periodAt(timeline))
       ? [{ code: "fee_still_owed", message }]
       : [];
   }

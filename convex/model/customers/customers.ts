@@ -203,7 +203,7 @@ export async function saveCustomer(
     nowMs,
   );
   const stored = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
-  if (change.fromStripe === undefined) await checkTerm(ctx, termStart, stored, nowMs);
+  if (change.fromStripe === undefined) await checkTerm(ctx, termStart, stored, nowMs, { correct });
   const { name = (known ?? stored).name, email = known?.email ?? stored.email } = change;
   const models = await changedModels(ctx, stored.models, change.models);
   const overrides = { ...changedFields(ACCOUNT_FIELDS, stored, change), models };

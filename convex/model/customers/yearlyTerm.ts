@@ -14,7 +14,10 @@ import { decidingSubscription } from "./stripeRules";
 type Account = Doc<"accounts">;
 type Reader = Pick<QueryCtx, "db">;
 
-const SCHEDULE = 'Schedule the change with nextPlan and "at": "term_end"';
+const CHANGE_ADVICE =
+  'Schedule the change with nextPlan and "at": "term_end". If the fee was a mistake, send "correct": true to replace the change that set it, or else "correctFee": true';
+const CORRECTION_ADVICE =
+  'The customer had this fee before its latest change, which is all that "correct" replaces. If the fee was a mistake, send "correctFee": true instead. Otherwise, omit "correct" and schedule the change with nextPlan and "at": "term_end"';
 
 /** When the customer's yearly fee renews. Undefined without one. `account` has no scheduled change that is due. */
 export async function termEndOf(ctx: Reader, account: Account, nowMs: number): Promise<number | undefined> {
@@ -61,6 +64,7 @@ export async function checkTerm(
   start: TermStart | null,
   after: Account,
   nowMs: number,
+  { correct }: { readonly correct?: boolean } = {},
 ): Promise<void> {
   if (!after.hadYearlyFee || after.stripeSubscription !== undefined) return;
   const terms = await new AccountReader(ctx, after, nowMs).plan();
@@ -72,11 +76,7 @@ export async function checkTerm(
   if (start !== null) {
     const { account } = start;
     const obstacle = termObstacle(start, { terms, seats: after.seats ?? 1 });
-    if (obstacle !== null)
-      conflict(
-        account,
-        `${obstacle}. ${SCHEDULE}. If the fee was a mistake, send "correct": true to replace the change that set it, or else "correctFee": true`,
-      );
+    if (obstacle !== null) conflict(account, `${obstacle}. ${correct ? CORRECTION_ADVICE : CHANGE_ADVICE}`);
     const isRestarted = after.cycleRestarts?.length !== account.cycleRestarts?.length;
     if (isRestarted || after.cycleAnchorMs !== account.cycleAnchorMs)
       conflict(

@@ -54,6 +54,12 @@ const fees =
     expect(found).toEqual(expected);
   };
 const next = (plan: string | null, fields = {}) => ({ nextPlan: { plan, at: "term_end", ...fields } });
+const offersCorrection =
+  (owesHigherFee: boolean): Step =>
+  async ({ shop, accountId }) => {
+    const args = { serverSecret: SERVER_SECRET, keyHash: hashApiKey(OPERATOR), accountId };
+    expect(await shop.backend().query("dashboard/customer:details", args)).toMatchObject({ owesHigherFee });
+  };
 const YEAR = { plan: "year" };
 const FIRST = { "2026-11": ["250.00"] };
 
@@ -120,6 +126,23 @@ const STORIES: Story[] = [
     "a move from a monthly plan owes both fees",
     { plan: "starter" },
     [day(219), move("year"), total("125.00", "2027-06"), day(250), total("0", "2027-07")],
+  ],
+  [
+    "a move from a monthly plan is not a lowered fee, also when it replaces a mistake",
+    { plan: "starter" },
+    [
+      day(219),
+      change({ plan: "large" }, warns()),
+      offersCorrection(false),
+      change({ plan: "year", ...REPLACE }, warns()),
+      offersCorrection(false),
+      total("125.00", "2027-06"),
+    ],
+  ],
+  [
+    "a move to a lower monthly plan is a lowered fee",
+    { plan: "big" },
+    [day(3), change({ plan: "starter" }, warns("fee_still_owed")), offersCorrection(true)],
   ],
   [
     "an upgrade at the first instant of a cycle pays only the rise",
@@ -366,6 +389,35 @@ test.each([
 ])("%s with %j is refused", (request, body, cause) =>
   runStory(["", { ...YEAR, ...next("starter") }, [operator(request, body, refused(cause))], plans]),
 );
+
+test("a correction that cannot reach the yearly fee advises only correctFee", () =>
+  runStory([
+    "",
+    YEAR,
+    [
+      day(1),
+      change({ limits: tokens(5000) }),
+      change({ plan: "starter" }, refused(/"correct": true/, 409)),
+      change({ plan: "starter", ...REPLACE }, refused(/^(?!.*"correct": true).*"correctFee": true/, 409)),
+      move("starter", CORRECT),
+      total("25.00"),
+    ],
+    plans,
+  ]));
+
+test("correcting a mistaken restart leaves the fee of the cycle that it ended", () =>
+  runStory([
+    "",
+    { plan: "starter" },
+    [
+      day(3),
+      move("year", { restartCycle: true }),
+      move("starter", REPLACE),
+      total("25.00"),
+      total("25.00", "2026-11.2"),
+    ],
+    plans,
+  ]));
 
 test("an operator cannot move the anchor within a term either", () =>
   runStory([
