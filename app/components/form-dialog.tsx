@@ -6,6 +6,7 @@ import type { ContractError } from "../../lib/shared/errors.ts";
 import { Button } from "./button.tsx";
 import { Dialog, DialogActions } from "./dialog.tsx";
 import { FormError } from "./field.tsx";
+import { withFormattedInstants } from "./format.ts";
 import { toast } from "./toast.tsx";
 import { useSending } from "./use-sending.ts";
 
@@ -59,6 +60,6 @@ export const formText = (form: FormData, name: string): string => (form.get(name
 
 export function refusalMessage(error: unknown): string {
   if (!(error instanceof ConvexError)) throw error;
-  const { message } = error.data as ContractError;
+  const message = withFormattedInstants((error.data as ContractError).message);
   return `${message.charAt(0).toUpperCase()}${message.slice(1)}${/[.!?]$/.test(message) ? "" : "."}`;
 }

@@ -12,6 +12,15 @@ const DAY_AND_TIME: Intl.DateTimeFormatOptions = { dateStyle: "medium", timeStyl
 export const formatInstant = (instantMs: number): string =>
   new Date(instantMs).toLocaleString(undefined, DAY_AND_TIME);
 
+const QUOTED_OR_INSTANT = /"[^"]*"|\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z/g;
+
+/** A message from the backend, with its ISO instants formatted. Quoted text is a user's, and stays as it is. */
+export const withFormattedInstants = (message: string): string =>
+  message.replaceAll(QUOTED_OR_INSTANT, (found) => {
+    const instantMs = found.startsWith('"') ? NaN : Date.parse(found);
+    return Number.isNaN(instantMs) ? found : formatInstant(instantMs);
+  });
+
 const TO_THE_SECOND: Intl.DateTimeFormatOptions = { dateStyle: "medium", timeStyle: "medium" };
 
 /** As formatInstant, with the seconds: rows of one minute are told apart. */

@@ -2,7 +2,7 @@ import Link from "next/link";
 import type { ReactNode } from "react";
 import type { Correction } from "../../convex/model/statements/misstated.ts";
 import { remedyText } from "../../lib/business/misstated.ts";
-import { countOf, formatInstant } from "../components/format.ts";
+import { countOf, formatInstant, withFormattedInstants } from "../components/format.ts";
 
 /** The change that a correction replaces, and the closed statements that it leaves wrong. */
 export function CorrectionNotes({ correction }: { correction: Correction }): ReactNode {
@@ -34,11 +34,11 @@ export function CorrectionNotes({ correction }: { correction: Correction }): Rea
   );
 }
 
-/** A warning's message without the sentences that tell a developer what to send. */
+/** A warning's message without the sentences that tell a developer what to send, and with formatted dates. */
 export function withoutRequestAdvice(message: string): string {
   const sentences = message
     .replace(/\.$/, "")
     .split(". ")
     .filter((each) => !/"(?:effective|correct|correctFee|at)"|, send /.test(each));
-  return `${sentences.join(". ")}.`;
+  return `${withFormattedInstants(sentences.join(". "))}.`;
 }

@@ -74,7 +74,9 @@ test("an operator sees what a change costs, and undoes each mistake", async ({ p
     await service("/customers/acme", { plan: "year" }, "PUT");
     await press("Change plan");
     await press("Switch to Starter");
-    await expect(dialog.getByRole("status")).toHaveText(/runs until .* without a yearly fee\.$/);
+    await expect(dialog.getByRole("status")).toHaveText(
+      /runs until \d+ \w+ \d{4}\b.* without a yearly fee\.$/,
+    );
     await page.getByLabel("was a mistake").check();
     await confirm("Confirm", "$20.00", "20.00");
 
