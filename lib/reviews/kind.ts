@@ -10,12 +10,15 @@ export interface Withdrawal {
   readonly note: string;
 }
 
-export interface ReviewKind<Facts> {
+export interface Title {
   readonly name: string;
   /** What the problem means, and what an operator can do about it. */
   readonly about: string;
+}
+
+export interface ReviewKind<Facts> extends Title {
   /** Another name and explanation, for some of the facts. */
-  variant?(facts: Facts): { readonly name: string; readonly about: string } | undefined;
+  variant?(facts: Facts): Title | undefined;
   /** The review's `detail`. If the facts have a `url`, it is appended. */
   describe(facts: Facts): string;
   /**

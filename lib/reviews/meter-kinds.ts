@@ -1,4 +1,4 @@
-import { kind, ONCE } from "./kind.ts";
+import { kind, ONCE, type Title } from "./kind.ts";
 
 /* Reviews about the ledger and its meters. */
 
@@ -36,6 +36,33 @@ function describeLate({ meter, hasAgreement, late, overbilledUnits, refundKeys }
   return totals + moved + earlier + mixed + refunds;
 }
 
+/** Undefined if no units were overbilled. */
+function overbilledTitle({ late, overbilledUnits, refundKeys }: LateFacts): Title | undefined {
+  const name = "Refund not credited yet";
+  if (refundKeys && late.lateUnits < 0)
+    return {
+      name,
+      about: `Stripe had already received the usage of ${refundKeys.map((key) => JSON.stringify(key)).join(", ")} when it was refunded. Credit it on the next invoice, or issue a credit note in Stripe.`,
+    };
+  if (overbilledUnits > Math.max(0, -late.lateUnits))
+    return {
+      name: "Late usage and a refund",
+      about:
+        "Some usage was recorded late, and reported usage at another price was refunded. Check the net amount before you resolve this review.",
+    };
+  if (late.lateUnits >= 0) return undefined;
+  const remedy = "Carry the credit over, or accept the difference and pay it back yourself.";
+  return late.ledgerUnits < 0
+    ? {
+        name: "Overbilled usage",
+        about: `Usage that was already settled now belongs to another meter. ${remedy}`,
+      }
+    : {
+        name,
+        about: `This usage was refunded, or moved to another agreement, after it was reported. ${remedy}`,
+      };
+}
+
 type FailureFacts =
   | { cause: "report"; meter: string; provider?: string; attempts: number; error: string | null }
   | { cause: "reconciliation"; error: string }
@@ -54,13 +81,7 @@ export const METER_KINDS = {
     name: "Unbilled usage",
     about:
       "This usage was recorded after its meter closed, or under no known agreement. Carry it over, write it off or accept the difference. For a Stripe subscriber, you can also put it on the next invoice.",
-    variant: ({ refundKeys, late }) =>
-      refundKeys && late.lateUnits < 0
-        ? {
-            name: "Refund not credited yet",
-            about: `Stripe had already received the usage of ${refundKeys.map((key) => JSON.stringify(key)).join(", ")} when it was refunded. Credit it on the next invoice, or issue a credit note in Stripe.`,
-          }
-        : undefined,
+    variant: overbilledTitle,
     describe: describeLate,
     decisions: ["correct", "carry_over", "write_off", "accept"],
     evidence: "meter",

@@ -1,5 +1,5 @@
 import { isSameValue } from "../shared/same-value.ts";
-import type { ReviewKind } from "./kind.ts";
+import type { ReviewKind, Title } from "./kind.ts";
 import { detailOf, type FactsOf, type KindName, KINDS } from "./kinds.ts";
 
 /* Reads stored reviews. Those of version 0.3 and earlier have no facts, so this is the only code that parses a review's text. */
@@ -8,6 +8,7 @@ export interface StoredReview {
   readonly kind: KindName;
   readonly detail: string;
   readonly facts?: Readonly<Record<string, unknown>>;
+  readonly late?: { readonly lateUnits: number } | null;
 }
 
 /** Other kinds can end with a customer's text, which must not become a link. */
@@ -46,8 +47,9 @@ export function isSameProblem<Name extends KindName>(
 }
 
 /** The review's heading, and what an operator can do about it. */
-export function titleOf({ kind, facts }: StoredReview): { name: string; about: string } {
+export function titleOf({ kind, facts, late }: StoredReview): Title {
   const declared: ReviewKind<never> = KINDS[kind];
-  const { name, about } = (facts && declared.variant?.(facts as never)) ?? declared;
+  const known = facts ?? (late && { late, overbilledUnits: Math.max(0, -late.lateUnits) });
+  const { name, about } = (known && declared.variant?.(known as never)) ?? declared;
   return { name, about };
 }

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { factOf, isSameProblem } from "../../lib/reviews/stored.ts";
+import { factOf, isSameProblem, titleOf } from "../../lib/reviews/stored.ts";
 
 /* Reviews from version 0.3 and earlier have only their text. */
 
@@ -44,4 +44,31 @@ test.each([
   ["dead_event", "user.created: failed", { type: "user.created", reason: "failed" }, false],
 ] as const)("an older %s review (%s) is the same problem as %j: %s", (kind, detail, facts, isSame) => {
   expect(isSameProblem({ kind, detail }, kind, facts as never)).toBe(isSame);
+});
+
+const REFUND = "Refund not credited yet";
+const late = (ledgerUnits: number) => ({
+  ledgerUnits,
+  sentUnits: 10,
+  lateUnits: ledgerUnits - 10,
+  maybeSentUnits: null,
+});
+
+test.each([
+  ["late usage", { late: late(15), overbilledUnits: 0 }, "Unbilled usage"],
+  ["a refund without Stripe", { late: late(0), overbilledUnits: 10 }, REFUND],
+  ["a refund at Stripe", { late: late(4), overbilledUnits: 6, refundKeys: ["a"] }, REFUND],
+  ["a refund and more late usage", { late: late(15), overbilledUnits: 2 }, "Late usage and a refund"],
+  ["a refund and as much late usage", { late: late(10), overbilledUnits: 2 }, "Late usage and a refund"],
+  ["a refund and less late usage", { late: late(9), overbilledUnits: 2 }, "Late usage and a refund"],
+  ["settled usage that has moved", { late: late(-5), overbilledUnits: 15 }, "Overbilled usage"],
+])("the title of a review of %s", (_title, facts, name) => {
+  expect(titleOf({ kind: "late_usage", detail: "", facts }).name).toBe(name);
+});
+
+test.each([
+  [15, "Unbilled usage"],
+  [0, REFUND],
+])("an older review of %i units, of which 10 were reported, has the title %s", (units, name) => {
+  expect(titleOf({ kind: "late_usage", detail: "", late: late(units) }).name).toBe(name);
 });

@@ -62,7 +62,9 @@ export function ReviewItem({ review, onDecide }: { review: ReviewView; onDecide:
           {review.late.acceptedUnits !== undefined && (
             <Fact name="Accepted earlier">{formatUnits(review.late.acceptedUnits)}</Fact>
           )}
-          <Fact name="Late">{formatUnits(review.late.lateUnits)}</Fact>
+          <Fact name={review.late.lateUnits < 0 ? "Difference" : "Late"}>
+            {formatUnits(review.late.lateUnits)}
+          </Fact>
         </dl>
       )}
       {isOpen ? (
