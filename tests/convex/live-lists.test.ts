@@ -46,6 +46,7 @@ describe("a page that a screen watches does not grow with the list", () => {
       cycle: "2026-10",
       month: "2026-10",
       endpointId,
+      query: "example.com",
       ...customer.ids,
       accountId: customer.accountId,
     };
