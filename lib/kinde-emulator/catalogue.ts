@@ -71,14 +71,8 @@ export function chooseCatalogue(
 ): Catalogue {
   const offered = configuredKindePlans(env)?.map(planOf) ?? [];
   const chosen = readCatalogue(file || DEFAULT_CATALOGUE_FILE);
-  const [first] = offered;
-  if (!file && first !== undefined) {
-    if (first.monthlyPriceCents > 0)
-      throw new ConfigError(
-        `New users get the first plan of HOLDFAST_KINDE_PLANS, but ${first.key} has a fee. List a free plan first.`,
-      );
-    return { signUpPlan: first.key, plans: offered, retiredPlans: chosen.plans };
-  }
+  const signUpPlan = file ? undefined : configuredSignUpPlan(env);
+  if (signUpPlan !== undefined) return { signUpPlan, plans: offered, retiredPlans: chosen.plans };
   for (const each of offered) {
     const own = findPlan(chosen, each.key);
     if (own === null || termsOf(own) !== termsOf(each))
@@ -87,6 +81,16 @@ export function chooseCatalogue(
       );
   }
   return chosen;
+}
+
+/** The key of the first plan of HOLDFAST_KINDE_PLANS, if that is set. Throws ConfigError unless the plan is free. */
+export function configuredSignUpPlan(env: Readonly<Record<string, string | undefined>>): string | undefined {
+  const first = configuredKindePlans(env)?.[0];
+  if (first !== undefined && Number(first.fee) > 0)
+    throw new ConfigError(
+      `New users get the first plan of HOLDFAST_KINDE_PLANS, but ${first.key} has a fee. List a free plan first.`,
+    );
+  return first?.key;
 }
 
 function planOf({ key, name, fee, tokens, clickPrice = "0" }: KindePlan): Plan {

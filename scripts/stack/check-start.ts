@@ -1,5 +1,5 @@
 // The one list of checks before a start. They change nothing, so a handover runs them while the old server is serving.
-import { chooseCatalogue } from "../../lib/kinde-emulator/catalogue.ts";
+import { chooseCatalogue, configuredSignUpPlan } from "../../lib/kinde-emulator/catalogue.ts";
 import { readConfig } from "../../lib/kinde-emulator/config.ts";
 import { isLoopbackHost } from "../../lib/kinde-emulator/loopback.ts";
 import { allowancesMismatch } from "../../lib/kinde/plans.ts";
@@ -60,8 +60,8 @@ function checkSettings(options: SupervisorOptions): KindeStack {
   if (kinde.emulator === null) return kinde;
   try {
     readConfig({ ...env, ...kinde.emulator.env });
-    if (env["KINDE_EMULATOR_CATALOGUE"] || env["HOLDFAST_KINDE_PLANS"])
-      chooseCatalogue(env["KINDE_EMULATOR_CATALOGUE"], env);
+    if (env["KINDE_EMULATOR_CATALOGUE"]) chooseCatalogue(env["KINDE_EMULATOR_CATALOGUE"], env);
+    else configuredSignUpPlan(env);
   } catch (cause) {
     throw new CliError(`the Kinde emulator cannot start: ${(cause as Error).message}`, { cause });
   }
