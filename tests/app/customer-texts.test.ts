@@ -38,6 +38,7 @@ test.each([
 test.each([
   ["free usage", { plan: "Free" }, "No charges on Free"],
   ["only included usage", { plan: "Free", units: 0, reconciliation: "empty" }, "No charges on Free"],
+  ["only prepaid usage", { plan: null, units: 0, prepaidUnits: 5, reconciliation: "empty" }, "No charges"],
   ["usage that Stripe prices", { plan: "Free", reconciliation: "proven" }, null],
   ["no usage yet on a plan of Kinde", { plan: null, units: 0, reconciliation: "empty" }, null],
 ])("a statement without a currency, with %s", (_, fields, text) => {

@@ -65,8 +65,8 @@ export function noChargesText(
   { total, currency, lines }: Statement,
   nameOfPlan: (planKey: string) => string,
 ): string | null {
-  const isFree = ({ reconciliation, plan }: Line): boolean =>
-    reconciliation === "kept_here" || (reconciliation === "empty" && plan !== null);
+  const isFree = ({ reconciliation, plan, prepaidUnits }: Line): boolean =>
+    reconciliation === "kept_here" || (reconciliation === "empty" && (plan !== null || prepaidUnits > 0));
   if (total === null || currency !== null || !lines.every(isFree)) return null;
   const names = [...new Set(lines.flatMap(({ plan }) => (plan === null ? [] : nameOfPlan(plan))))];
   return names.length === 0 ? "No charges" : `No charges on ${names.join(" and ")}`;
