@@ -2,7 +2,6 @@
 import { chooseCatalogue, configuredSignUpPlan } from "../../lib/kinde-emulator/catalogue.ts";
 import { readConfig } from "../../lib/kinde-emulator/config.ts";
 import { isLoopbackHost } from "../../lib/kinde-emulator/loopback.ts";
-import { allowancesMismatch } from "../../lib/kinde/plans.ts";
 import { proxyFaults } from "../../lib/server/rate-limit/client-address.ts";
 import { webProcessFaults } from "../../lib/server/start-check.ts";
 import type { LockOwner } from "../../lib/shared/file-lock.ts";
@@ -10,6 +9,7 @@ import { stripeFaults } from "../../lib/stripe/settings.ts";
 import { isHalfExchanged } from "../backup/replace-data.ts";
 import { checkReplica } from "../backup/replica.ts";
 import { CliError } from "../support/cli.mjs";
+import { allowancesMismatch } from "./allowances.ts";
 import { needsNewDatabase } from "./data-dir.ts";
 import { type KindeStack, planKinde } from "./kinde.ts";
 import type { SupervisorOptions } from "./options.ts";

@@ -1,0 +1,20 @@
+import { DEFAULT_ALLOWANCES, parseAllowances } from "../../lib/inbox/allowance.ts";
+import { configuredKindePlans } from "../../lib/kinde/plans.ts";
+
+/**
+ * Why HOLDFAST_ALLOWANCES does not fit the listed plans, or null. A plan that it lacks opens a review, and only a customer
+ * on its first plan can delete the account. Both settings must be valid.
+ */
+export function allowancesMismatch(env: NodeJS.ProcessEnv): string | null {
+  const plans = configuredKindePlans(env) ?? [];
+  const setting = env["HOLDFAST_ALLOWANCES"] ?? "";
+  const { freePlanKey, unitsByPlan } = setting === "" ? DEFAULT_ALLOWANCES : parseAllowances(setting);
+  const free = plans.filter(({ fee }) => Number(fee) === 0).map(({ key }) => key);
+  const freeKey = free.length === 0 || free.includes(freePlanKey) ? freePlanKey : free[0]!;
+  const listed = plans.map(({ key }) => key);
+  if (freeKey === freePlanKey && listed.every((key) => Object.hasOwn(unitsByPlan, key))) return null;
+  const units = new Map(Object.entries(unitsByPlan));
+  const keys = new Set([freeKey, ...listed, ...(setting === "" ? [] : units.keys())]);
+  const example = [...keys].map((key) => `${key}=${units.get(key) ?? 0}`).join(",");
+  return `each plan of HOLDFAST_KINDE_PLANS needs its monthly reminder credits, with the free plan first; set HOLDFAST_ALLOWANCES=${example}`;
+}
