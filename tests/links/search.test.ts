@@ -20,7 +20,7 @@ test.each([
   expect(parse(text)).toEqual({ kind: "code", code: "Sale" });
 });
 
-test.each([
+test.each<[string, string, boolean]>([
   ["example.com", "https://example.com", true],
   ["EXAMPLE.com/", "http://www.example.com/a?b", true],
   ["https://www.example.com", "http://example.com:8080/a", true],
@@ -28,7 +28,9 @@ test.each([
   ["example.com/a/", "https://example.com/a/b", true],
   ["example.com/a?v=1", "https://example.com/a?v=1&t=2", true],
   ["bücher.example/ü", "https://xn--bcher-kva.example/%C3%BC", true],
-  ...[".", ",", ";", ":", "!"].map((end) => [`example.com${end}`, "https://example.com/a", true] as const),
+  ...[".", ",", ";", ":", "!"].map(
+    (end) => [`example.com${end}`, "https://example.com/a", true] as [string, string, boolean],
+  ),
   ["(example.com).", "https://example.com/a", true],
   ["“https://example.com/a?v=1”", "https://example.com/a?v=1", true],
   ["example.com/Mercury_(planet)", "https://example.com/Mercury_(planet)", true],

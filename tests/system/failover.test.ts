@@ -36,7 +36,7 @@ test.skipIf(!hasReplicaTools)(
     expect(logHeader()).toEqual(header);
     const { account } = (await next.operator("/accounts", { name: "kept", limitUnits: 1 })).json;
     expect(await old.ended).toBe(1);
-    expect(await next.stop(), next.output()).toBe(0);
+    expect(await next.stop(), `the log:\n${next.output()}`).toBe(0);
 
     // The data of an earlier generation is not needed.
     for (const level of readdirSync(folder).filter((name) => /^\d/.test(name)))

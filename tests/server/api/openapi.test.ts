@@ -117,7 +117,9 @@ test("every route but the description asks for a key, operator routes for the op
       path === "/openapi.json"
         ? []
         : /^\/(?:statements|accounts\/.*\/(?:statement|summary))$/.test(path) ||
-            /^(?:getPlan|listPlans|listPacks|listInvoices|putAdjustment|stopAutoTopUp)$/.test(operation.operationId)
+            /^(?:getPlan|listPlans|listPacks|listInvoices|putAdjustment|stopAutoTopUp)$/.test(
+              operation.operationId,
+            )
           ? ["operatorKey", "serviceKey"]
           : isOperators
             ? ["operatorKey"]

@@ -212,7 +212,7 @@ test("the search finds codes, targets and fallbacks, also of a link from the fir
     [`${safe}/watch?v=1`]: ["SALE"],
     [`${TARGET}/2?forwarded=1`]: ["both"],
   }))
-    expect(codesOf(await search(query)), `${query}`).toEqual(codes);
+    expect(codesOf(await search(query)), `search for ${query}`).toEqual(codes);
   for (const code of ["old", "OLD", "oLd", "olD"]) await owner("POST /links", { code, target: safe });
   for (const [query, codes] of Object.entries({
     "evil.example": evil,
