@@ -25,6 +25,17 @@ export function correctionsIn(changes: readonly Change[]): Set<Change> {
   return corrections;
 }
 
+/** Whether the period began with a customer's correction that was soon replaced by another plan or other seats. A repeat replaces nothing. */
+export function isMistypedAt(periods: readonly Period[], index: number): boolean {
+  const [first, ...later] = periods.slice(index).filter(({ cause }) => cause?.kind === "customer");
+  if (!first?.cause?.correctsFee) return false;
+  for (const { cause, fromMs, planKey, seats } of later) {
+    if (!cause?.correctsFee || fromMs - first.fromMs > REPLACEABLE_MS) return false;
+    if (planKey !== first.planKey || seats !== first.seats) return true;
+  }
+  return false;
+}
+
 /** No period on the edited plan owes a higher fee than the edit leaves. */
 export function correctPlanFee(
   periods: readonly Period[],

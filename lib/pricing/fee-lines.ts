@@ -1,6 +1,6 @@
 import { type Infer, v } from "convex/values";
 import { fromScaled, rounded, sum, times, toScaled } from "../billing/money.ts";
-import { correctionsIn } from "./corrections.ts";
+import { isMistypedAt } from "./corrections.ts";
 import { feeFor, isYearly, twelfthOf, yearlyFee } from "./fees.ts";
 import type { Span } from "./term.ts";
 import type { Period, Purchase } from "./timeline.ts";
@@ -58,12 +58,11 @@ export function yearlyFeeLines(periods: readonly Period[], term: Span): FeeLine[
   const [first] = periods;
   const isRenewal = first?.fromMs === term.startMs;
   let paid: Purchase | undefined = isRenewal ? undefined : first;
-  const corrections = correctionsIn(periods.flatMap(({ cause }) => cause ?? []));
   let isMistyped = false;
-  const rises = periods.flatMap((period) => {
+  const rises = periods.flatMap((period, index) => {
     const { billed, cause } = period;
     // A mistyped correction has charged and credited nothing, so what is paid stays until its replacement.
-    if (cause?.kind === "customer") isMistyped = cause.correctsFee === true && !corrections.has(cause);
+    if (cause?.kind === "customer") isMistyped = isMistypedAt(periods, index);
     if (isMistyped) return [];
     const before = paid;
     // A change at the first instant of a term replaces the renewal.

@@ -309,6 +309,30 @@ const STORIES: Story[] = [
     ],
   ],
   [
+    "repeating a correction that adds seats does not delay their charge",
+    { plan: "seats", seats: 1 },
+    [
+      day(219),
+      change({ seats: 3, ...CORRECT }),
+      edit("seats", { prices: tokens("0.04") }),
+      day(219, 3000),
+      change({ seats: 3, ...CORRECT }),
+      fees({ "2026-11": ["120.00"], "2027-06": ["96.00"] }),
+    ],
+  ],
+  [
+    "a mistyped correction that was repeated is still replaced",
+    { plan: "seats", seats: 5 },
+    [
+      day(3),
+      change({ seats: 1, ...CORRECT }),
+      edit("seats", { prices: tokens("0.04") }),
+      change({ seats: 1, ...CORRECT }),
+      change({ seats: 4, ...CORRECT }),
+      total("480.00"),
+    ],
+  ],
+  [
     "leaving early keeps the earlier statement, and says so",
     YEAR,
     [
