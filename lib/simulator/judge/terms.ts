@@ -38,6 +38,8 @@ export interface Line {
   readonly step: number;
   /** A correction does not move usage into or out of a link. */
   readonly link?: string | null;
+  /** The plan as a deferred correction listed it. It applies if the customer turns out never to have had the plan. */
+  readonly listedPlan?: Plan;
 }
 
 type Step =
@@ -144,6 +146,14 @@ export class Timeline {
       const isCarriedLater =
         isCarried && (this.log[position]!.atMs >= line.span.startMs || !priceIn(terms.plan, line.feature));
       const isFixed = isCarriedLater || link !== line.stripeCustomerId || timeline.closed.has(cycle);
+      const { listedPlan } = line;
+      if (
+        listedPlan &&
+        key === undefined &&
+        !isFixed &&
+        timeline.counterpartOf(terms).plan?.key !== listedPlan.key
+      )
+        return { link, terms: { ...terms, plan: listedPlan } };
       if (isFixed || terms.plan?.key !== key || key === undefined || step <= position) return {};
       // The customer had this plan only by a mistake that has been corrected.
       if (this.counterpartOf(terms).plan?.key !== key) {
@@ -154,7 +164,10 @@ export class Timeline {
       const right = timeline.versions.findLast(
         (each) => each.plan?.key === key && each.step < step && each.fromMs <= Math.max(atMs, terms.fromMs),
       )!;
-      return { link, terms: { ...right, own: terms.own } };
+      const wasUnderMistake = terms.step >= position || listedPlan !== undefined;
+      const isDeferred = correction.kind === "plan" && correction.request.effective !== undefined;
+      const listed = wasUnderMistake && isDeferred ? timeline.plans.get(key) : undefined;
+      return { link, terms: { ...right, own: terms.own }, listedPlan: listed };
     };
     return { timeline, follow };
   }
