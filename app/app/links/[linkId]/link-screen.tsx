@@ -9,7 +9,6 @@ import type { LinkView } from "../../../../convex/model/links/links.ts";
 import { BackLink } from "../../../components/back-link.tsx";
 import { Button, ButtonLink, buttonClass, linkClass } from "../../../components/button.tsx";
 import { CopyButton } from "../../../components/copy-button.tsx";
-import { ConfirmDialog } from "../../../components/dialog.tsx";
 import { formatUnits } from "../../../components/format.ts";
 import { MeterBar, usedLook } from "../../../components/meter-bar.tsx";
 import { Fact } from "../../../components/fact.tsx";
@@ -24,8 +23,11 @@ import { ClickSources } from "./click-sources.tsx";
 import { ClickChart } from "./click-chart.tsx";
 import { QrCode } from "./qr-code.tsx";
 
-/** Downloaded at the first edit, which keeps the form out of the screen's first load. */
+/** Downloaded when the first dialog opens, which keeps them out of the screen's first load. */
 const LinkForm = lazy(async () => ({ default: (await import("../link-form.tsx")).LinkForm }));
+const ConfirmDialog = lazy(async () => ({
+  default: (await import("../../../components/dialog.tsx")).ConfirmDialog,
+}));
 
 /** One link: its clicks by class over time, the newest of them with the reason, its QR code, and what can be done. */
 export function LinkScreen({ linkId }: { linkId: string }) {
@@ -113,7 +115,11 @@ function Acts({ link }: { link: LinkView }) {
   const update = useMutation(api.links.update);
   const remove = useMutation(api.links.remove);
   const router = useRouter();
-  const [hasForm, setHasForm] = useState(false);
+  const [hasDialogs, setHasDialogs] = useState(false);
+  const show = (dialog: typeof open): void => {
+    setHasDialogs(true);
+    setOpen(dialog);
+  };
   const [open, setOpen] = useState<"edit" | "disable" | "delete" | null>(null);
   const close = () => setOpen(null);
   const { id: linkId, code, isActive } = link;
@@ -150,13 +156,7 @@ function Acts({ link }: { link: LinkView }) {
         <ExternalLink aria-hidden className="size-4" />
         Open
       </a>
-      <Button
-        disabled={isBlocked}
-        onClick={() => {
-          setHasForm(true);
-          setOpen("edit");
-        }}
-      >
+      <Button disabled={isBlocked} onClick={() => show("edit")}>
         <Pencil aria-hidden className="size-4" />
         Edit
       </Button>
@@ -164,37 +164,41 @@ function Acts({ link }: { link: LinkView }) {
         disabled={isBlocked && !isActive}
         onClick={() =>
           isActive
-            ? setOpen("disable")
+            ? show("disable")
             : void turn(true).catch(() => toast.failed("Action failed", "The server did not respond."))
         }
       >
         <Power aria-hidden className="size-4" />
         {isActive ? "Disable" : "Enable"}
       </Button>
-      <Button look="danger" disabled={isBlocked} onClick={() => setOpen("delete")}>
+      <Button look="danger" disabled={isBlocked} onClick={() => show("delete")}>
         <Trash2 aria-hidden className="size-4" />
         Delete
       </Button>
-      <Suspense>{hasForm && <LinkForm isOpen={open === "edit"} onClose={close} link={link} />}</Suspense>
-      <ConfirmDialog
-        isOpen={open === "disable"}
-        onClose={close}
-        title={`Disable /${code}?`}
-        confirm="Disable"
-        act={() => turn(false)}
-      >
-        <p>Visitors will see a 410 Gone page. You can enable the link again later.</p>
-      </ConfirmDialog>
-      <ConfirmDialog
-        isOpen={open === "delete"}
-        onClose={close}
-        title={`Delete /${code}?`}
-        confirm="Delete permanently"
-        act={onDelete}
-      >
-        <p>This cannot be undone, and the code cannot be reused.</p>
-        <p>Its {formatUnits(link.billedUnits)} billed clicks remain in the ledger.</p>
-      </ConfirmDialog>
+      {hasDialogs && (
+        <Suspense>
+          <LinkForm isOpen={open === "edit"} onClose={close} link={link} />
+          <ConfirmDialog
+            isOpen={open === "disable"}
+            onClose={close}
+            title={`Disable /${code}?`}
+            confirm="Disable"
+            act={() => turn(false)}
+          >
+            <p>Visitors will see a 410 Gone page. You can enable the link again later.</p>
+          </ConfirmDialog>
+          <ConfirmDialog
+            isOpen={open === "delete"}
+            onClose={close}
+            title={`Delete /${code}?`}
+            confirm="Delete permanently"
+            act={onDelete}
+          >
+            <p>This cannot be undone, and the code cannot be reused.</p>
+            <p>Its {formatUnits(link.billedUnits)} billed clicks remain in the ledger.</p>
+          </ConfirmDialog>
+        </Suspense>
+      )}
     </div>
   );
 }
