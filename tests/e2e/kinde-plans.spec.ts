@@ -37,7 +37,8 @@ test("the customer app offers the configured plans, and a customer keeps one tha
 
     await stack.stop();
     const file = join(folder, "catalogue.json");
-    writeFileSync(file, JSON.stringify(chooseCatalogue(undefined, env)));
+    const { signUpPlan, plans } = chooseCatalogue(undefined, env);
+    writeFileSync(file, JSON.stringify({ signUpPlan, plans }));
     const unlisted = { ...env, HOLDFAST_KINDE_PLANS: JSON.stringify([MAX]), KINDE_EMULATOR_CATALOGUE: file };
     stack = await startTempStack(join(folder, "data"), { env: unlisted, ports: stack.ports });
     await page.reload();
