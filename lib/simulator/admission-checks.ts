@@ -19,6 +19,8 @@ export interface Admission {
   readonly metadata: Metadata | undefined;
   /** Null for an extension, which does not store its time. */
   readonly atMs: number | null;
+  /** When an event was stored. An enforced event meets the caps of that time, whatever its date. */
+  readonly storedAtMs?: number;
   /** A hold only reserves room, while an event is paid at once. Only the service backdates into earlier windows. */
   readonly kind: "hold" | "enforced" | "unenforced" | "backdated";
   readonly units: number;
@@ -41,7 +43,8 @@ export function checkAdmission(mirror: Mirror, admission: Admission, later: Sums
   const { id, accountId, feature, metadata, atMs, kind, units, budget, taken } = admission;
   // A scheduled change can be in effect before the account's row shows it. The judge covers those moments.
   const nextPlanAtMs = mirror.rows("accounts").get(accountId)!["nextPlanAtMs"] as number | undefined;
-  if (nextPlanAtMs !== undefined && nextPlanAtMs <= (atMs ?? Infinity) + DELIVERY_MS_MAX) return;
+  const latestMs = Math.max((atMs ?? Infinity) + DELIVERY_MS_MAX, admission.storedAtMs ?? 0);
+  if (nextPlanAtMs !== undefined && nextPlanAtMs <= latestMs) return;
   const isChecked = kind === "hold" || kind === "enforced";
   const fits = (row: BalanceRow, size: number | null, rule: string, countsHolds = kind === "hold"): void => {
     const sum = row.usedUnits + (countsHolds ? row.heldUnits : 0) - later.of(row._id);

@@ -133,6 +133,7 @@ export class GateChecks {
       feature,
       metadata,
       atMs,
+      storedAtMs: entry["_creationTime"] as number,
       kind,
       units,
       budget: this.rowOf(budgetNameOf(entry))!,
