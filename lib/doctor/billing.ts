@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { type AllowanceCatalogue, allowanceOf } from "../inbox/allowance.ts";
 import { HANDLED_TYPES } from "../inbox/kinde-events.ts";
-import { isLoopback } from "../kinde/settings.ts";
+import { isLoopback } from "../shared/loopback.ts";
 import { readErrorCode, entitlementsAnswer, webhooksAnswer } from "../kinde/schemas.ts";
 import { PAGE_SIZE, PAGES_MAX } from "../kinde/paging.ts";
 import { type WebhookEndpoint, WEBHOOKS_PATH } from "../kinde/webhooks.ts";

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { isLoopback } from "../kinde/settings.ts";
+import { isLoopback } from "../shared/loopback.ts";
 import { installationId, type ServerSetup } from "../server/observability/server-setup.ts";
 import { OPERATOR_SIGN_IN_PATH } from "../server/site.ts";
 import type { SecretPlaces } from "./convex-commands.ts";

@@ -1,6 +1,6 @@
 import { inboxFaults } from "../inbox/environment.ts";
 import { CONVEX_AUDIENCE, readKindeEnvironment, type SettingsFault } from "../kinde/environment.ts";
-import { isLoopback } from "../kinde/settings.ts";
+import { isLoopback } from "../shared/loopback.ts";
 import { proxyFaults } from "../server/rate-limit/client-address.ts";
 import { setVariable } from "./convex-commands.ts";
 import { failed, type FaultCode, ok, skipped, type Step } from "./report.ts";

@@ -2,7 +2,8 @@
  * The settings of a tenant, real or emulated, as environment variables. They are judged once at start, because the
  * sign-in library finds a wrong one late: as a redirect loop, or as an error page that shows the secret.
  */
-import { isLoopback, normalizeOrigin } from "./settings.ts";
+import { isLoopback } from "../shared/loopback.ts";
+import { normalizeOrigin } from "./settings.ts";
 
 export interface KindeEnvironment {
   readonly issuerUrl: string;

@@ -1,3 +1,5 @@
+import { isLoopback } from "../shared/loopback.ts";
+
 /** A setting of the client is unusable. Names the setting, never its value. */
 export class KindeSettingsError extends Error {
   readonly code = "kinde_settings_invalid";
@@ -48,9 +50,4 @@ function parseUrl(text: string): URL | null {
   } catch {
     return null;
   }
-}
-
-/** Whether the host of a URL is this machine. */
-export function isLoopback(hostname: string): boolean {
-  return hostname === "localhost" || hostname === "[::1]" || /^127(?:\.\d{1,3}){3}$/.test(hostname);
 }

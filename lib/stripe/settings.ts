@@ -1,5 +1,5 @@
 import { parseAnchor } from "../billing/cycle.ts";
-import { isLoopback } from "../kinde/settings.ts";
+import { isLoopback } from "../shared/loopback.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 

@@ -1,4 +1,4 @@
-import { isLoopback } from "../kinde/settings.ts";
+import { isLoopback } from "../shared/loopback.ts";
 import { SECOND_MS } from "../shared/durations.ts";
 
 /** The URL, secret and signed request of an outgoing webhook, as Standard Webhooks specifies them. */

@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { isLoopbackHost } from "../../lib/kinde-emulator/loopback.ts";
-import { isLoopback } from "../../lib/kinde/settings.ts";
+import { isLoopback } from "../../lib/shared/loopback.ts";
 import { PRIVATE_FOLDER_MODE } from "../../lib/shared/private-files.ts";
 import { contentsOf } from "../backup/replace-data.ts";
 import { openDataDir } from "../stack/data-dir.ts";

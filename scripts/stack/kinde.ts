@@ -8,7 +8,7 @@ import {
   readKindeEnvironment,
   signInVariables,
 } from "../../lib/kinde/environment.ts";
-import { isLoopback } from "../../lib/kinde/settings.ts";
+import { isLoopback } from "../../lib/shared/loopback.ts";
 import { shortLinksFrom } from "../../lib/links/short-links.ts";
 import { CliError } from "../support/cli.mjs";
 import type { Secrets } from "./secrets.ts";

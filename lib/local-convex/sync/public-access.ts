@@ -1,8 +1,5 @@
 /** The rules for browsers that the web server relays from the internet. Direct clients are on this machine. */
 
-/** The web server connects here. It never relays a path that the client chose. */
-export const PUBLIC_SYNC_PATH = "/public/sync";
-
 /** For each connection. The busiest screen stays far below all of them. */
 export const PUBLIC_LIMITS = {
   messageBytes: 256 * 1024,

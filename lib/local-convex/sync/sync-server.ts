@@ -12,7 +12,8 @@ import { Connection, type SyncHost } from "./connection.ts";
 import { HEARTBEAT, heartbeatOf, type HeartbeatTimes } from "./heartbeat.ts";
 import { LiveQueries } from "./live-queries.ts";
 import { MutationRecords } from "./mutation-records.ts";
-import { PUBLIC_LIMITS, PUBLIC_SYNC_PATH } from "./public-access.ts";
+import { PUBLIC_SYNC_PATH } from "../../shared/public-sync.ts";
+import { PUBLIC_LIMITS } from "./public-access.ts";
 
 export interface SyncOptions {
   authenticate: Authenticate;

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { isLoopback } from "../../kinde/settings.ts";
+import { isLoopback } from "../../shared/loopback.ts";
 import { faultBody } from "../../kinde/fault-offers.ts";
 import { exchange } from "../../kinde/http.ts";
 

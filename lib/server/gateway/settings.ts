@@ -1,5 +1,5 @@
 import { KEY_PATTERN, KEY_RULE } from "../../billing/features.ts";
-import { isLoopback } from "../../kinde/settings.ts";
+import { isLoopback } from "../../shared/loopback.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 

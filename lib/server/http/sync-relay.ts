@@ -4,7 +4,7 @@
  */
 import { type IncomingMessage, request, STATUS_CODES } from "node:http";
 import type { Duplex } from "node:stream";
-import { PUBLIC_SYNC_PATH } from "../../local-convex/sync/public-access.ts";
+import { PUBLIC_SYNC_PATH } from "../../shared/public-sync.ts";
 import { CALL_TIMEOUT_MS } from "../backend/convex.ts";
 import { clientOf } from "../rate-limit/client-address.ts";
 import { ClientLimits, SYNC_CONNECTS } from "../rate-limit/client-limits.ts";
