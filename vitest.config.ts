@@ -5,7 +5,7 @@ import { ENGINE_ONLY } from "./tests/helpers/engine-only.ts";
 const isMock = process.env["HOLDFAST_TEST_BACKEND"] === "convex-test";
 
 /** Pure rules, which need no engine. */
-export const UNIT = "tests/{billing,gate,inbox,lab,ledger,links,pricing,retention,webhooks}/**/*.test.ts";
+export const UNIT = "tests/features/*/rules/*.test.ts";
 /** Tests that need the Next.js build, start the stack or spend their time in child processes. */
 const SYSTEM = "tests/system/**/*.test.ts";
 /**
@@ -13,11 +13,12 @@ const SYSTEM = "tests/system/**/*.test.ts";
  * `npm test` share workers, so code is imported and optimized once.
  */
 const ISOLATED = `tests/{${[
-  "server/auth/**/*",
   "app/{live-connection,reminders-screen,use-admission}",
-  "attack/{bodies,requests,cookie-routes}",
-  "server/{next-only,request-ids,model-jobs,http/small-body,observability/health,redirect/spool-sync}",
-  "{shared/file-lock-ps,scripts/restart}",
+  "features/links/redirect/spool-sync",
+  "lib/server/{auth/*,next-only,request-ids,model-jobs,http/small-body,observability/health}",
+  "lib/shared/file-lock-ps",
+  "scripts/restart",
+  "security/{bodies,requests,cookie-routes}",
 ].join(",")}}.test.ts`;
 
 /** Short files that run for long. Vitest would start them last, by size, and the other workers would be idle. */

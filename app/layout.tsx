@@ -2,7 +2,7 @@ import type { Metadata, Viewport } from "next";
 import localFont from "next/font/local";
 import { cookies } from "next/headers";
 import type { ReactNode } from "react";
-import { configuredKindePlans, DEFAULT_KINDE_PLANS } from "../lib/kinde/plans.ts";
+import { configuredKindePlans, DEFAULT_KINDE_PLANS } from "../lib/providers/kinde/plans.ts";
 import { clockAheadMs, demoUrl } from "../lib/server/demo.ts";
 import { DemoBanner } from "./components/demo-banner.tsx";
 import { KindePlans } from "./components/kinde-plans.tsx";

@@ -1,6 +1,6 @@
 import { v } from "convex/values";
 
-import { isConfirmed } from "../lib/inbox/deletion";
+import { isConfirmed } from "../lib/rules/inbox/deletion";
 import { obstaclesOf, obstaclesValidator } from "./model/customers/deletion";
 import { recordAct } from "./model/records/auditLog";
 import { accountMutation, accountQuery } from "./lib/functions";

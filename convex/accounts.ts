@@ -1,12 +1,12 @@
 import { v } from "convex/values";
-import { JOBS_PER_MINUTE_DEFAULT } from "../lib/gate/rate";
+import { JOBS_PER_MINUTE_DEFAULT } from "../lib/rules/gate/rate";
 import { internalQuery } from "./_generated/server";
 import { checkPageSize } from "./lib/pagination";
 import { requireFeature } from "./model/catalog/features";
-import { readRate } from "./model/terms/rate";
+import { readRate } from "./model/pricing/rate";
 import { recordAct } from "./model/records/auditLog";
-import { ownLimitUnits } from "./model/terms/limits";
-import { ownRateOf } from "./model/terms/rate";
+import { ownLimitUnits } from "./model/pricing/limits";
+import { ownRateOf } from "./model/pricing/rate";
 import { recordOwnChange } from "./model/customers/latestChange";
 import { reviewOverrides } from "./model/customers/overrideReviews";
 import { moveFees, moveNextPlan } from "./model/customers/subscription";
@@ -15,10 +15,10 @@ import { setAnchor } from "./model/ledger/cycleAnchor";
 import { operatorMutation, operatorQuery, refuse, sessionOwner } from "./lib/functions";
 import { findAccount, findBilling, findFixedLimit, findLimit, findSurvivor, nextCursor } from "./lib/lookups";
 import { anchorSourceValidator } from "./tables/inboxValidators";
-import { providerValidator } from "../lib/gate/validators";
+import { providerValidator } from "../lib/rules/gate/validators";
 import { limitUnitsValidator, notFoundValidator } from "./tables/validators";
 import { insertAccount, anchorFrom, checkLimit, checkRate, viewAccount } from "./model/accounts/accounts";
-import { isAtProvider } from "../lib/billing/provider";
+import { isAtProvider } from "../lib/rules/billing/provider";
 
 export const experimental_reuseContext = true;
 

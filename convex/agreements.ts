@@ -1,6 +1,6 @@
 import { v } from "convex/values";
-import { learnSpans } from "../lib/ledger/learn-agreements";
-import { movableFromMs } from "../lib/ledger/meter";
+import { learnSpans } from "../lib/rules/ledger/learn-agreements";
+import { movableFromMs } from "../lib/rules/ledger/meter";
 import { must } from "../lib/shared/assert";
 import { internal } from "./_generated/api";
 import { internalMutation, internalQuery } from "./_generated/server";

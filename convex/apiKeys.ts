@@ -1,5 +1,5 @@
 import { v } from "convex/values";
-import { metadataValidator } from "../lib/gate/validators";
+import { metadataValidator } from "../lib/rules/gate/validators";
 import { internalQuery } from "./_generated/server";
 import {
   accountArgs,

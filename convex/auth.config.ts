@@ -1,5 +1,5 @@
 import type { AuthConfig } from "convex/server";
-import { normalizeOrigin } from "../lib/kinde/settings";
+import { normalizeOrigin } from "../lib/providers/kinde/settings";
 import { OPERATOR_AUDIENCE, OPERATOR_ISSUER } from "../lib/shared/operator-token";
 
 /** During a push, Convex throws when this file reads an unset variable. Both providers are optional. */

@@ -1,11 +1,11 @@
 import { v } from "convex/values";
-import { FEATURE_CLICKS } from "../lib/billing/features";
-import { type CheckedClick, CLICKS_MAX, checkClick } from "../lib/links/click";
+import { FEATURE_CLICKS } from "../lib/rules/billing/features";
+import { type CheckedClick, CLICKS_MAX, checkClick } from "../lib/rules/links/click";
 import { serverMutation } from "./lib/functions";
 import { withNewKeys } from "./model/ledger/entries";
 import { recordUsage } from "./model/ledger/ledger";
 import { meteredAccount } from "./model/ledger/meters";
-import { AccountReader } from "./model/terms/reader";
+import { AccountReader } from "./model/pricing/reader";
 import { survivorOf } from "./lib/lookups";
 import { refused, findLink, headOf, countClicks } from "./model/links/clicks";
 import { randomShard } from "./model/links/counters";
@@ -16,7 +16,7 @@ export const experimental_reuseContext = true;
 
 /** Clicks on their way into the ledger. */
 
-/** Only that it is an object of the right fields; lib/links/click.ts judges them, so that a bad one is refused for good. */
+/** Only that it is an object of the right fields; lib/rules/links/click.ts judges them, so that a bad one is refused for good. */
 const sentClick = v.object({
   key: v.string(),
   linkId: v.string(),

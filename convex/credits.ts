@@ -1,8 +1,8 @@
 import { v } from "convex/values";
 
-import { periodAt } from "../lib/inbox/allowance";
-import { consequencesOf } from "../lib/inbox/consequences";
-import { type CreditBalance, creditBalance } from "../lib/inbox/reminders";
+import { periodAt } from "../lib/rules/inbox/allowance";
+import { consequencesOf } from "../lib/rules/inbox/consequences";
+import { type CreditBalance, creditBalance } from "../lib/rules/inbox/reminders";
 import { allowances } from "./model/accounts/allowances";
 import { creditsOfPeriod } from "./model/accounts/credits";
 import { customerState, settleFacts } from "./model/inbox/customerState";

@@ -1,7 +1,7 @@
 import { v } from "convex/values";
 
-import { FEATURE_TOKENS } from "../lib/billing/features";
-import { limitStateOf } from "../lib/gate/limit-state";
+import { FEATURE_TOKENS } from "../lib/rules/billing/features";
+import { limitStateOf } from "../lib/rules/gate/limit-state";
 import type { Doc } from "./_generated/dataModel";
 import { grantValidator, listGrants } from "./model/gate/grants";
 import { currentLimit } from "./model/gate/state";
@@ -11,7 +11,7 @@ import { eventViewValidator, findEvent, viewEvent } from "./model/inbox/eventVie
 import { creditReasonValidator, planFactKindValidator } from "./tables/inboxValidators";
 import { linkValidator, view as viewLink } from "./model/links/links";
 import { nextCursor } from "./lib/lookups";
-import { refusalValidator } from "../lib/gate/validators";
+import { refusalValidator } from "../lib/rules/gate/validators";
 import { limitStateValidator, limitUnitsValidator, unbilledFields } from "./tables/validators";
 import { archivedBeforeMs, cutFields } from "./model/records/archiveCut";
 

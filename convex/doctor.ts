@@ -1,7 +1,7 @@
 import { v } from "convex/values";
 
 import { sharedSettings } from "../lib/doctor/shared-settings";
-import { inboxFaults } from "../lib/inbox/environment";
+import { inboxFaults } from "../lib/providers/kinde/inbox/environment";
 import { refuse, serverQuery } from "./lib/functions";
 import { meteredFeatures } from "./model/catalog/features";
 

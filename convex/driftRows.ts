@@ -1,6 +1,6 @@
 import { v } from "convex/values";
-import { decideDrift, isGoneForGood, READS_APART_MS, repairEffects } from "../lib/inbox/drift";
-import { isSilent, parseSilenceHours, SILENCE_HOURS_DEFAULT } from "../lib/inbox/silence";
+import { decideDrift, isGoneForGood, READS_APART_MS, repairEffects } from "../lib/rules/inbox/drift";
+import { isSilent, parseSilenceHours, SILENCE_HOURS_DEFAULT } from "../lib/rules/inbox/silence";
 import { checkUnits } from "../lib/shared/units";
 import { allowances } from "./model/accounts/allowances";
 import { internal } from "./_generated/api";
@@ -27,7 +27,7 @@ import {
   lastArrivalMs,
 } from "./model/inbox/driftFindings";
 import { setFinding } from "./model/reviews/findings";
-import { recordProviderPrices } from "./model/terms/providerPrices";
+import { recordProviderPrices } from "./model/pricing/providerPrices";
 import { entitlementsValidator } from "./tables/validators";
 
 export const experimental_reuseContext = true;

@@ -1,5 +1,5 @@
 import { v } from "convex/values";
-import { changeInstant, DELIVERIES, shuffled, stepsOf } from "../lib/inbox/scenario";
+import { changeInstant, DELIVERIES, shuffled, stepsOf } from "../lib/rules/inbox/scenario";
 import { checkUnits } from "../lib/shared/units";
 import { internal } from "./_generated/api";
 import { allowances } from "./model/accounts/allowances";

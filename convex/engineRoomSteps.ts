@@ -1,7 +1,7 @@
 import { v } from "convex/values";
-import { parseBody } from "../lib/inbox/event";
+import { parseBody } from "../lib/rules/inbox/event";
 import { parseJson } from "../lib/shared/json";
-import { holdsLease } from "../lib/inbox/worker";
+import { holdsLease } from "../lib/rules/inbox/worker";
 import { assert } from "../lib/shared/assert";
 import { internal } from "./_generated/api";
 import { internalMutation, internalQuery } from "./_generated/server";

@@ -56,7 +56,7 @@ export const exportPage = accountQuery({
 
 const whyReturns = v.union(v.object({ entry: entryViewValidator, facts: whyFactsValidator }), v.null());
 
-/** The facts behind one entry of the account, for lib/ledger/why.ts. Null when the account has no such entry. */
+/** The facts behind one entry of the account, for lib/rules/statements/why.ts. Null when the account has no such entry. */
 export const why = accountQuery({
   scope: "usage:read",
   args: { entryId: v.string() },

@@ -1,9 +1,9 @@
 import { type QueryStream, stream } from "convex-helpers/server/stream";
 import { v } from "convex/values";
 
-import { estimateKinds, ESTIMATE_JOBS_MAX, ESTIMATE_SPAN_MS } from "../lib/gate/estimates";
-import { viewJob } from "../lib/gate/job-view";
-import { leaseHasEnded } from "../lib/gate/lease";
+import { estimateKinds, ESTIMATE_JOBS_MAX, ESTIMATE_SPAN_MS } from "../lib/rules/gate/estimates";
+import { viewJob } from "../lib/rules/gate/job-view";
+import { leaseHasEnded } from "../lib/rules/gate/lease";
 import { requireFeature } from "./model/catalog/features";
 import { previewJob } from "./model/gate/preview";
 import { accountMutation, accountQuery, withKeyMetadata } from "./lib/functions";
@@ -15,13 +15,13 @@ import { featureUsage, featureUsageValidator } from "./model/usage/featureUsage"
 import schema from "./schema";
 import * as calls from "./model/gate/calls";
 import { findJobsThatTellCost, findOwnJob, runningJobs } from "./lib/lookups";
-import { jobStatusValidator, jobViewValidator, requestArgs } from "../lib/gate/validators";
+import { jobStatusValidator, jobViewValidator, requestArgs } from "../lib/rules/gate/validators";
 import { afterArgs } from "./tables/validators";
 import { archivedBeforeMs, cutFields } from "./model/records/archiveCut";
 
 export const experimental_reuseContext = true;
 
-/** The gate as an account sees it: arguments and identity here, rules in lib/gate, writes beside this file. */
+/** The gate as an account sees it: arguments and identity here, rules in lib/rules/gate, writes beside this file. */
 
 /** A listing with a filter looks through this many rows at most before it hands back what it has and a cursor. */
 const LIST_ROWS_READ_MAX = 1_000;

@@ -1,5 +1,5 @@
 import { v } from "convex/values";
-import { modelValidator, storedModelValidator, withDefaults } from "../lib/gateway/model";
+import { modelValidator, storedModelValidator, withDefaults } from "../lib/rules/gateway/model";
 import {
   accountMutation,
   accountQuery,
@@ -16,8 +16,8 @@ import { findLocalPlan } from "./model/catalog/plans";
 import { allModels, deleteModel, saveModel, viewModel } from "./model/catalog/models";
 import { settleArgs, transaction } from "./model/gate/calls";
 import { payerValidator, readPayer } from "./model/gate/gatewayPayer";
-import { allowedModels } from "./model/terms/models";
-import { AccountReader } from "./model/terms/reader";
+import { allowedModels } from "./model/pricing/models";
+import { AccountReader } from "./model/pricing/reader";
 import { settleOrRecord } from "./model/usage/lateUsage";
 import { afterArgs } from "./tables/validators";
 

@@ -1,5 +1,5 @@
 import { v } from "convex/values";
-import { followsStripe } from "../lib/stripe/settings";
+import { followsStripe } from "../lib/providers/stripe/settings";
 import { internal } from "./_generated/api";
 import { refuse, serverMutation } from "./lib/functions";
 import { deliveryFlagValidator, parsedBodyValidator } from "./tables/inboxValidators";

@@ -1,8 +1,8 @@
 import { stream } from "convex-helpers/server/stream";
 import { v } from "convex/values";
 
-import { JOBS_PER_MINUTE_DEFAULT } from "../lib/gate/rate";
-import { checkLab, LAB_JOBS_MAX, LAB_STEPS_OF_ALL_MAX } from "../lib/lab/bounds";
+import { JOBS_PER_MINUTE_DEFAULT } from "../lib/rules/gate/rate";
+import { checkLab, LAB_JOBS_MAX, LAB_STEPS_OF_ALL_MAX } from "../lib/rules/labs/bounds";
 import { internal } from "./_generated/api";
 import { insertAccount } from "./model/accounts/accounts";
 import { createKey } from "./model/accounts/apiKeys";

@@ -1,6 +1,6 @@
 import { v } from "convex/values";
 
-import { parseRequest } from "../lib/gate/request";
+import { parseRequest } from "../lib/rules/gate/request";
 import { assert, must } from "../lib/shared/assert";
 import { internal } from "./_generated/api";
 import type { Doc } from "./_generated/dataModel";

@@ -1,5 +1,5 @@
 import { v } from "convex/values";
-import { FEATURE_TOKENS } from "../lib/billing/features";
+import { FEATURE_TOKENS } from "../lib/rules/billing/features";
 import {
   applyFailedRead,
   applyRead,
@@ -8,14 +8,14 @@ import {
   judgeLimit,
   refreshLeaseLeftMs,
   requireRefresh,
-} from "../lib/gate/limit-cache";
-import { parseRefreshLease } from "../lib/gate/refresh-lease";
+} from "../lib/rules/gate/limit-cache";
+import { parseRefreshLease } from "../lib/rules/gate/refresh-lease";
 import { must } from "../lib/shared/assert";
 import { internal } from "./_generated/api";
 import { internalMutation } from "./_generated/server";
 import { requireLimited } from "./model/catalog/features";
 import { currentLimit } from "./model/gate/state";
-import { invalidateLimits, storeOtherLimits } from "./model/terms/limits";
+import { invalidateLimits, storeOtherLimits } from "./model/pricing/limits";
 import { learnAnchor } from "./model/ledger/cycleAnchor";
 import { accountAction } from "./lib/functions";
 import { internalAction } from "./lib/conflictRetry";
@@ -29,8 +29,8 @@ import {
   readAndStore,
   writeOwnLease,
 } from "./model/providers/limitRefresh";
-import { isAtProvider } from "../lib/billing/provider";
-import { recordProviderPrices } from "./model/terms/providerPrices";
+import { isAtProvider } from "../lib/rules/billing/provider";
+import { recordProviderPrices } from "./model/pricing/providerPrices";
 
 export const experimental_reuseContext = true;
 

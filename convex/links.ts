@@ -1,7 +1,7 @@
 import { stream } from "convex-helpers/server/stream";
 import { v } from "convex/values";
-import { IMPORT_BATCH_MAX, type ImportOutcome } from "../lib/links/import/run";
-import { checkLinkFields, hasTag } from "../lib/links/link-fields";
+import { IMPORT_BATCH_MAX, type ImportOutcome } from "../lib/rules/links/import/run";
+import { checkLinkFields, hasTag } from "../lib/rules/links/link-fields";
 import { HOUR_MS } from "../lib/shared/durations";
 import { accountMutation, accountQuery, refuse, serverQuery } from "./lib/functions";
 import { livePage } from "./lib/pagination";

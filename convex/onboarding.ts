@@ -1,6 +1,6 @@
 import { v } from "convex/values";
 
-import { FEATURE_TOKENS } from "../lib/billing/features";
+import { FEATURE_TOKENS } from "../lib/rules/billing/features";
 import { FIRST_CUSTOMER_ID } from "../lib/shared/onboarding";
 import { operatorQuery } from "./lib/functions";
 import { findCustomerAccount } from "./lib/lookups";

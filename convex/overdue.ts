@@ -1,7 +1,7 @@
 import { v } from "convex/values";
 
-import { SETTLE_NOTE_LENGTH_MAX } from "../lib/gate/overdue";
-import { settledFact } from "../lib/inbox/facts";
+import { SETTLE_NOTE_LENGTH_MAX } from "../lib/rules/gate/overdue";
+import { settledFact } from "../lib/rules/inbox/facts";
 import { settleDebts } from "./model/providers/stripe/debts";
 import { recordAct } from "./model/records/auditLog";
 import { customerState, settleFacts } from "./model/inbox/customerState";

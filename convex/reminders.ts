@@ -1,6 +1,6 @@
 import { type Infer, v } from "convex/values";
-import { periodAt, takeCredit } from "../lib/inbox/allowance";
-import { checkReminder, isSameRequest, judgeCancel, roomFor } from "../lib/inbox/reminders";
+import { periodAt, takeCredit } from "../lib/rules/inbox/allowance";
+import { checkReminder, isSameRequest, judgeCancel, roomFor } from "../lib/rules/inbox/reminders";
 import { assert, must } from "../lib/shared/assert";
 import { internal } from "./_generated/api";
 import { internalMutation } from "./_generated/server";

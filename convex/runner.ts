@@ -1,7 +1,7 @@
 import { v } from "convex/values";
 
-import { phaseOf, reactionTo } from "../lib/gate/job-state";
-import { viewJob } from "../lib/gate/job-view";
+import { phaseOf, reactionTo } from "../lib/rules/gate/job-state";
+import { viewJob } from "../lib/rules/gate/job-view";
 import { must } from "../lib/shared/assert";
 import { internal } from "./_generated/api";
 import type { Doc } from "./_generated/dataModel";
@@ -12,7 +12,7 @@ import { expireNow } from "./model/gate/jobEnds";
 import { chargeJob, settleJob } from "./model/gate/jobEvents";
 import { inUnitOfWork } from "./model/gate/unitOfWork";
 import { requireWritable } from "./model/gate/requests";
-import { jobViewValidator } from "../lib/gate/validators";
+import { jobViewValidator } from "../lib/rules/gate/validators";
 import { notFoundValidator, notRunningValidator } from "./tables/validators";
 
 export const experimental_reuseContext = true;

@@ -1,11 +1,11 @@
 import { stream } from "convex-helpers/server/stream";
 import { v } from "convex/values";
-import { FEATURE_TOKENS } from "../lib/billing/features";
-import { freeUnitsOf } from "../lib/gate/quota";
+import { FEATURE_TOKENS } from "../lib/rules/billing/features";
+import { freeUnitsOf } from "../lib/rules/gate/quota";
 import { currentLimit, GateState } from "./model/gate/state";
 import { featureUsage, featureUsageValidator } from "./model/usage/featureUsage";
-import { readRate } from "./model/terms/rate";
-import { cycleAt, extraCyclesOf } from "../lib/billing/cycle";
+import { readRate } from "./model/pricing/rate";
+import { cycleAt, extraCyclesOf } from "../lib/rules/billing/cycle";
 import { internal } from "./_generated/api";
 import type { Doc, Id } from "./_generated/dataModel";
 import { accountsNamed } from "./model/records/idSearch";
@@ -15,7 +15,7 @@ import { accountSourceValidator, anchorSourceValidator } from "./tables/inboxVal
 import { refreshLimit } from "./model/providers/limitRefresh";
 import { findAccount, hasPart, runningJobs } from "./lib/lookups";
 import schema from "./schema";
-import { jobViewValidator, providerValidator } from "../lib/gate/validators";
+import { jobViewValidator, providerValidator } from "../lib/rules/gate/validators";
 import { afterArgs, limitUnitsValidator, notFoundValidator } from "./tables/validators";
 import { isWanted, namesOf, summaryOf } from "./model/accounts/summaries";
 

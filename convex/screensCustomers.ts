@@ -1,13 +1,13 @@
 import { stream } from "convex-helpers/server/stream";
 import { v } from "convex/values";
-import { gaugeValidator, statusValidator } from "../lib/business/limit-status";
-import { saleValidator } from "../lib/stripe/purchases";
+import { gaugeValidator, statusValidator } from "../lib/rules/dashboard/limit-status";
+import { saleValidator } from "../lib/providers/stripe/purchases";
 import { operatorMutation, operatorQuery, refuse } from "./lib/functions";
 import { findAccount, findCustomerAccount } from "./lib/lookups";
 import { livePage } from "./lib/pagination";
 import { planOf, saveCustomer } from "./model/customers/customers";
 import { requireAccount, requireExternalId, requireOpenAccount } from "./model/customers/openAccount";
-import { newCustomerErrors } from "../lib/business/new-customer";
+import { newCustomerErrors } from "../lib/rules/dashboard/new-customer";
 import { internal } from "./_generated/api";
 import {
   exemptGrantsFromCaps,
@@ -17,7 +17,7 @@ import {
   resetOverride,
 } from "./model/customers/overrides";
 import { listRefundable, refundableValidator } from "./model/statements/refundable";
-import { AccountReader } from "./model/terms/reader";
+import { AccountReader } from "./model/pricing/reader";
 import { customerRowValidator, listArgs, listCustomers } from "./model/dashboard/customerList";
 import { readStanding } from "./model/dashboard/figures";
 import {

@@ -1,7 +1,7 @@
 import { v } from "convex/values";
 
-import { FEATURE_TOKENS } from "../lib/billing/features";
-import { ESTIMATE_SPAN_MS } from "../lib/gate/estimates";
+import { FEATURE_TOKENS } from "../lib/rules/billing/features";
+import { ESTIMATE_SPAN_MS } from "../lib/rules/gate/estimates";
 import { must } from "../lib/shared/assert";
 import { accountQuery } from "./lib/functions";
 import { findJobsThatTellCost } from "./lib/lookups";

@@ -1,12 +1,12 @@
 import { v } from "convex/values";
 
-import { viewJob } from "../lib/gate/job-view";
-import { isCode, shortUrl } from "../lib/links/code";
+import { viewJob } from "../lib/rules/gate/job-view";
+import { isCode, shortUrl } from "../lib/rules/links/code";
 import { accountQuery } from "./lib/functions";
 import { findLinkByCode, shortLinks } from "./model/links/counters";
 import { linkValidator, type LinkView, view as viewLink } from "./model/links/links";
 import { hasPart } from "./lib/lookups";
-import { jobViewValidator } from "../lib/gate/validators";
+import { jobViewValidator } from "../lib/rules/gate/validators";
 import { archivedBeforeMs, cutFields } from "./model/records/archiveCut";
 
 export const experimental_reuseContext = true;

@@ -1,8 +1,8 @@
 import { mergedStream, type QueryStream, stream } from "convex-helpers/server/stream";
 import { type Infer, v } from "convex/values";
 
-import { agreementAt } from "../lib/ledger/meter";
-import { factOf, titleOf } from "../lib/reviews/stored";
+import { agreementAt } from "../lib/rules/ledger/meter";
+import { factOf, titleOf } from "../lib/rules/reviews/stored";
 import type { Doc } from "./_generated/dataModel";
 import type { QueryCtx } from "./_generated/server";
 import { accountsNamed, eventsNamed } from "./model/records/idSearch";

@@ -1,8 +1,8 @@
 import { type QueryStream, stream } from "convex-helpers/server/stream";
 import { type Infer, v } from "convex/values";
 
-import { BUILT_IN_FEATURES } from "../lib/billing/features";
-import { isTrouble } from "../lib/ledger/standing";
+import { BUILT_IN_FEATURES } from "../lib/rules/billing/features";
+import { isTrouble } from "../lib/rules/metering/standing";
 import type { Doc, Id } from "./_generated/dataModel";
 import type { QueryCtx } from "./_generated/server";
 import { listFeatures } from "./model/catalog/features";

@@ -7,7 +7,7 @@ import { accountQuery, operatorQuery } from "./lib/functions";
 import { livePage } from "./lib/pagination";
 import schema from "./schema";
 import { findAccount, hidesLabels } from "./lib/lookups";
-import { refusalValidator } from "../lib/gate/validators";
+import { refusalValidator } from "../lib/rules/gate/validators";
 
 export const experimental_reuseContext = true;
 
@@ -22,7 +22,7 @@ const refusedValidator = v.object({
   /** An enforced usage event instead of a job. */
   isEvent: v.optional(v.boolean()),
   requestedUnits: v.number(),
-  /** With the numbers of that moment, for lib/gate/refusal-text.ts. */
+  /** With the numbers of that moment, for lib/rules/gate/refusal-text.ts. */
   refusal: refusalValidator,
   /** Of the last one, when the row stands for several. */
   atMs: v.number(),

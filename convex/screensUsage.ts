@@ -1,10 +1,10 @@
 import { type Infer, type ObjectType, v } from "convex/values";
 
-import { FEATURE_TOKENS } from "../lib/billing/features";
-import { cycleAt } from "../lib/billing/cycle";
-import { usageOf } from "../lib/ledger/parts";
-import { lastSent } from "../lib/ledger/report-state";
-import { unitsByDay } from "../lib/ledger/units-by-day";
+import { FEATURE_TOKENS } from "../lib/rules/billing/features";
+import { cycleAt } from "../lib/rules/billing/cycle";
+import { usageOf } from "../lib/rules/ledger/parts";
+import { lastSent } from "../lib/rules/metering/report-state";
+import { unitsByDay } from "../lib/rules/ledger/units-by-day";
 import type { Id } from "./_generated/dataModel";
 import type { QueryCtx } from "./_generated/server";
 import { accountQuery, operatorQuery } from "./lib/functions";

@@ -1,6 +1,6 @@
 import { v } from "convex/values";
 
-import { isOrgCode } from "../lib/kinde/owner";
+import { isOrgCode } from "../lib/rules/accounts/owner";
 import { internal } from "./_generated/api";
 import type { Id } from "./_generated/dataModel";
 import { internalMutation } from "./_generated/server";
@@ -9,7 +9,7 @@ import { kindeOwnerValidator, linkOwner } from "./model/customers/linkOwner";
 import { checkOrganization } from "./model/accounts/organizations";
 import { ownerDirectory } from "./model/providers/providers";
 import { refreshLimit } from "./model/providers/limitRefresh";
-import { providerValidator } from "../lib/gate/validators";
+import { providerValidator } from "../lib/rules/gate/validators";
 
 export const experimental_reuseContext = true;
 

@@ -1,10 +1,16 @@
 import { v } from "convex/values";
-import type { TotalRead } from "../lib/billing/provider";
+import type { TotalRead } from "../lib/rules/billing/provider";
 import type { Step } from "../lib/doctor/report";
-import { connectStripe, failureOf, findMeterId, isMissing, readSummary } from "../lib/stripe/client";
+import {
+  connectStripe,
+  failureOf,
+  findMeterId,
+  isMissing,
+  readSummary,
+} from "../lib/providers/stripe/client";
 import { checkStripe } from "../lib/doctor/stripe";
-import { stripeSettings } from "../lib/stripe/settings";
-import { type Delivery, deliveryValidator, meterEventValidator } from "../lib/stripe/validators";
+import { stripeSettings } from "../lib/providers/stripe/settings";
+import { type Delivery, deliveryValidator, meterEventValidator } from "../lib/providers/stripe/validators";
 import { internal } from "./_generated/api";
 import { internalAction } from "./lib/conflictRetry";
 import { operatorAction } from "./lib/functions";

@@ -1,5 +1,5 @@
 import { v } from "convex/values";
-import { EXPIRE_BATCH_MAX } from "../lib/gate/expire";
+import { EXPIRE_BATCH_MAX } from "../lib/rules/gate/expire";
 import { internalMutation, internalQuery } from "./_generated/server";
 import { scheduledAction } from "./lib/background";
 import { nextCursor } from "./lib/lookups";

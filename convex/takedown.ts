@@ -1,6 +1,6 @@
 import { stream } from "convex-helpers/server/stream";
 import { type Infer, v } from "convex/values";
-import { parseLinkSearch } from "../lib/links/search";
+import { parseLinkSearch } from "../lib/rules/links/search";
 import { must } from "../lib/shared/assert";
 import type { Doc } from "./_generated/dataModel";
 import type { QueryCtx } from "./_generated/server";

@@ -1,6 +1,6 @@
 import { v } from "convex/values";
 import { must } from "../lib/shared/assert";
-import { EMPTY_BREAKDOWN } from "../lib/usage/summary";
+import { EMPTY_BREAKDOWN } from "../lib/rules/usage/summary";
 import { forEachRow, pagedMutation } from "./lib/background";
 import { liveKeysOf } from "./lib/lookups";
 import { accountSubject } from "./model/catalog/history";

@@ -1,10 +1,10 @@
 // `npm run archive -- --to DIR --keep-days N`: moves a running server's old entries and jobs to files.
 import { accessSync, constants, existsSync, readdirSync, realpathSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import { apiServer } from "../lib/archive/api-server.ts";
-import { ArchiveFolder } from "../lib/archive/folder.ts";
-import { ArchiveError, dayName, KEEP_DAYS_MIN } from "../lib/archive/rules.ts";
-import { type ArchiveServer, runArchive, type RunOptions } from "../lib/archive/run.ts";
+import { apiServer } from "../lib/rules/archive/api-server.ts";
+import { ArchiveFolder } from "../lib/rules/archive/folder.ts";
+import { ArchiveError, dayName, KEEP_DAYS_MIN } from "../lib/rules/archive/rules.ts";
+import { type ArchiveServer, runArchive, type RunOptions } from "../lib/rules/archive/run.ts";
 import { type Clock, fileClock } from "../lib/shared/clock.ts";
 import { lockOwner } from "../lib/shared/file-lock.ts";
 import { ENGINE_FILE } from "./backup/files.ts";

@@ -8,7 +8,7 @@ import {
   LAB_STEP_MS_MAX,
   LAB_STEP_MS_MIN,
   LAB_STEPS_MAX,
-} from "../lib/lab/bounds.ts";
+} from "../lib/rules/labs/bounds.ts";
 import { CliError, type Parsed, runCommand, usageError } from "./support/cli.mjs";
 import { columns } from "./support/progress.mjs";
 import { openEngine, withTempFolder, type LocalEngine } from "./support/temp/engine.ts";

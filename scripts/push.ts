@@ -1,6 +1,6 @@
 // `npm run push -- FILE`: applies a file of features, plans and models to a running server.
 import { HoldfastConnectionError } from "../lib/sdk/errors.ts";
-import type { PushResult } from "../lib/server/api/price-list-routes.ts";
+import type { PushResult } from "../lib/server/api/catalog/price-list-routes.ts";
 import type { FieldError } from "../lib/shared/problem.ts";
 import { askInTerminal, confirmEffective, type Effective } from "./push/confirm.ts";
 import { readPriceList } from "./push/file.ts";

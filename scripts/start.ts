@@ -14,7 +14,7 @@ import { watchNpmParent } from "./stack/npm-parent.ts";
 import { ROOT } from "./support/root.ts";
 import { onStopSignal } from "./stack/stop-signals.ts";
 import { supervise } from "./stack/supervisor.ts";
-import { normalizedOrigins } from "../lib/kinde/environment.ts";
+import { normalizedOrigins } from "../lib/providers/kinde/environment.ts";
 import { DRAIN_SECONDS_DEFAULT } from "../lib/server/drain.ts";
 
 const OPTIONS = {

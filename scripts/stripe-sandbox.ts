@@ -2,7 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { stepText } from "../lib/doctor/report.ts";
-import { connectStripe, failureOf } from "../lib/stripe/client.ts";
+import { connectStripe, failureOf } from "../lib/providers/stripe/client.ts";
 import { checkSandbox } from "../lib/doctor/sandbox.ts";
 import { checkCheckout } from "../lib/doctor/sandbox-checkout.ts";
 import { checkInvoicing } from "../lib/doctor/sandbox-invoices.ts";
@@ -10,7 +10,7 @@ import { checkItems } from "../lib/doctor/sandbox-items.ts";
 import { checkSubscriptions } from "../lib/doctor/sandbox-subscriptions.ts";
 import { checkTopUps } from "../lib/doctor/sandbox-top-ups.ts";
 import { checkYearly } from "../lib/doctor/sandbox-yearly.ts";
-import { isSandboxKey, stripeSettings } from "../lib/stripe/settings.ts";
+import { isSandboxKey, stripeSettings } from "../lib/providers/stripe/settings.ts";
 import { readEnvFile } from "./stack/env-file.ts";
 import { CliError, runCommand } from "./support/cli.mjs";
 

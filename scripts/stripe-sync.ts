@@ -1,6 +1,6 @@
 // `npm run stripe-sync`: has a running server create its plans' products, meters and prices in Stripe.
-import type { MovedPage, SyncResult } from "../lib/server/api/stripe-catalog-routes.ts";
-import { SUBSCRIBERS_COUNTED_MAX } from "../lib/stripe/subscriptions.ts";
+import type { MovedPage, SyncResult } from "../lib/server/api/subscriptions/stripe-catalog-routes.ts";
+import { SUBSCRIBERS_COUNTED_MAX } from "../lib/providers/stripe/subscriptions.ts";
 import { createApiClient, mustCall } from "./support/api-client.mjs";
 import { runCommand } from "./support/cli.mjs";
 import { operatorKey, SERVER_OPTIONS, serverUrl } from "./support/server-options.ts";

@@ -3,8 +3,8 @@
 import { useConvex } from "convex/react";
 import { type ReactNode, useEffect, useRef, useState } from "react";
 import { api } from "../../convex/_generated/api.js";
-import { sumUnits } from "../../lib/gate/audit.ts";
-import { type Group, readSummary, type UsageSummary } from "../../lib/usage/summary.ts";
+import { sumUnits } from "../../lib/rules/gate/audit.ts";
+import { type Group, readSummary, type UsageSummary } from "../../lib/rules/usage/summary.ts";
 import { CycleDifference } from "../components/cycle-difference.tsx";
 import { FormError } from "../components/field.tsx";
 import { formatUnits } from "../components/format.ts";

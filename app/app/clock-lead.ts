@@ -1,4 +1,4 @@
-import type { JobView } from "../../lib/gate/job-view.ts";
+import type { JobView } from "../../lib/rules/gate/job-view.ts";
 
 type Leased = Pick<JobView, "id" | "leaseMs" | "leaseExpiresAtMs">;
 

@@ -1,7 +1,7 @@
 "use client";
 
-import type { JobView } from "../../lib/gate/job-view.ts";
-import { countRunning, RUNNING_LISTED_MAX } from "../../lib/gate/running.ts";
+import type { JobView } from "../../lib/rules/gate/job-view.ts";
+import { countRunning, RUNNING_LISTED_MAX } from "../../lib/rules/gate/running.ts";
 import { formatUnits } from "../components/format.ts";
 import { MeterBar } from "../components/meter-bar.tsx";
 import { Panel } from "../components/panel.tsx";

@@ -1,4 +1,4 @@
-import { LIMIT_FRESH_MS } from "../../lib/gate/limit-cache.ts";
+import { LIMIT_FRESH_MS } from "../../lib/rules/gate/limit-cache.ts";
 
 /** A limit as a screen sees it. */
 export interface SeenLimit {

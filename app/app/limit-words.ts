@@ -1,11 +1,11 @@
 import type { FunctionReturnType } from "convex/server";
 import type { api } from "../../convex/_generated/api";
-import { FEATURE_TOKENS } from "../../lib/billing/features.ts";
-import { limitStateOf } from "../../lib/gate/limit-state.ts";
-import { countRunning, RUNNING_LISTED_MAX } from "../../lib/gate/running.ts";
+import { FEATURE_TOKENS } from "../../lib/rules/billing/features.ts";
+import { limitStateOf } from "../../lib/rules/gate/limit-state.ts";
+import { countRunning, RUNNING_LISTED_MAX } from "../../lib/rules/gate/running.ts";
 import { formatUnits } from "../components/format.ts";
 import { limitFigure } from "../components/limit-text.ts";
-import { isAtProvider } from "../../lib/billing/provider.ts";
+import { isAtProvider } from "../../lib/rules/billing/provider.ts";
 import { formatAmount, unitAfter } from "../../lib/shared/unit-text.ts";
 
 export type Usage = FunctionReturnType<typeof api.gate.usage>;

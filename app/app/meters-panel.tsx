@@ -2,9 +2,9 @@
 
 import type { FunctionReturnType } from "convex/server";
 import { api } from "../../convex/_generated/api";
-import { FEATURE_CLICKS, FEATURE_TOKENS } from "../../lib/billing/features.ts";
-import { proofText, wasMerelyDue } from "../../lib/ledger/proof.ts";
-import type { Standing } from "../../lib/ledger/standing.ts";
+import { FEATURE_CLICKS, FEATURE_TOKENS } from "../../lib/rules/billing/features.ts";
+import { proofText, wasMerelyDue } from "../../lib/rules/metering/proof.ts";
+import type { Standing } from "../../lib/rules/metering/standing.ts";
 import { Badge, type Tone } from "../components/badge.tsx";
 import { formatInstant, formatUnits } from "../components/format.ts";
 import { Figure, Figures, Panel } from "../components/panel.tsx";

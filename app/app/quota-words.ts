@@ -1,4 +1,4 @@
-import { describeCap } from "../../lib/gate/refusal-text.ts";
+import { describeCap } from "../../lib/rules/gate/refusal-text.ts";
 import { formatAmount } from "../../lib/shared/unit-text.ts";
 import { formatUnits } from "../components/format.ts";
 import { totalsOf, usageOfToday } from "../components/usage-totals.ts";

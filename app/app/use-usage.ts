@@ -3,7 +3,7 @@
 import { useAction, useQuery } from "convex/react";
 import { useEffect } from "react";
 import { api } from "../../convex/_generated/api";
-import { LIMIT_FRESH_MS } from "../../lib/gate/limit-cache.ts";
+import { LIMIT_FRESH_MS } from "../../lib/rules/gate/limit-cache.ts";
 import { correctNow } from "../components/use-now.ts";
 import { useUntilEnd } from "../components/use-until-end.ts";
 import { nextChangeMs } from "../components/usage-totals.ts";

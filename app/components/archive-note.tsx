@@ -1,5 +1,5 @@
 import type { ReactNode } from "react";
-import { dayName } from "../../lib/archive/rules.ts";
+import { dayName } from "../../lib/rules/archive/rules.ts";
 
 /** Says why a list lacks its older rows. */
 export function ArchiveNote({ what, beforeMs }: { what: string; beforeMs: number | undefined }): ReactNode {

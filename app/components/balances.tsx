@@ -1,6 +1,6 @@
 import type { ReactNode } from "react";
-import { describeCap } from "../../lib/gate/refusal-text.ts";
-import type { CapView } from "../../lib/gate/types.ts";
+import { describeCap } from "../../lib/rules/gate/refusal-text.ts";
+import type { CapView } from "../../lib/rules/gate/types.ts";
 import { formatUnits } from "./format.ts";
 import { MeterBar } from "./meter-bar.tsx";
 import { Instant } from "./time.tsx";

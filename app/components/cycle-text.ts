@@ -1,5 +1,5 @@
-import type { Cycle } from "../../lib/billing/cycle.ts";
-import { monthName, monthOf } from "../../lib/business/months.ts";
+import type { Cycle } from "../../lib/rules/billing/cycle.ts";
+import { monthName, monthOf } from "../../lib/rules/dashboard/months.ts";
 
 /** A cycle's first and last day, such as "Jan 1 – 31, 2027". They are in UTC, like the month that it belongs to. */
 export function cycleDates({ startMs, endMs }: Omit<Cycle, "name">): string {

@@ -1,5 +1,5 @@
-import { formatMoney } from "../../lib/billing/money.ts";
-import type { PeriodFee } from "../../lib/business/period-fee.ts";
+import { formatMoney } from "../../lib/rules/billing/money.ts";
+import type { PeriodFee } from "../../lib/rules/dashboard/period-fee.ts";
 
 const PERIODS: Readonly<Record<number, string>> = { 1: "a month", 12: "a year" };
 

@@ -1,8 +1,8 @@
 "use client";
 
 import { type ReactNode, useState } from "react";
-import { formatMoney } from "../../lib/billing/money.ts";
-import type { InvoiceView } from "../../lib/stripe/invoices.ts";
+import { formatMoney } from "../../lib/rules/billing/money.ts";
+import type { InvoiceView } from "../../lib/providers/stripe/invoices.ts";
 import { Badge, type Tone } from "./badge.tsx";
 import { Button } from "./button.tsx";
 import { ExternalLink } from "./external-link.tsx";

@@ -1,7 +1,7 @@
 "use client";
 
 import { createContext, type ReactNode, useContext } from "react";
-import type { KindePlan } from "../../lib/kinde/plans.ts";
+import type { KindePlan } from "../../lib/providers/kinde/plans.ts";
 import { must } from "../../lib/shared/assert.ts";
 import { type NameOfPlan, namesOf } from "../app/plan/plans.ts";
 

@@ -1,4 +1,4 @@
-import { limitStateOf } from "../../lib/gate/limit-state.ts";
+import { limitStateOf } from "../../lib/rules/gate/limit-state.ts";
 import { formatUnits } from "./format.ts";
 
 /** How a limit is said on every screen: the words of `limitState` in the API. */

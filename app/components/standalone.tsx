@@ -1,7 +1,7 @@
 "use client";
 
 import { createContext, type ReactNode, useContext } from "react";
-import { FEATURE_CLICKS } from "../../lib/billing/features.ts";
+import { FEATURE_CLICKS } from "../../lib/rules/billing/features.ts";
 
 const IsStandalone = createContext(false);
 

@@ -3,7 +3,7 @@
 import { useQuery } from "convex/react";
 import { usePathname } from "next/navigation";
 import { api } from "../../convex/_generated/api.js";
-import { BUILT_IN_FEATURES, type Feature } from "../../lib/billing/features.ts";
+import { BUILT_IN_FEATURES, type Feature } from "../../lib/rules/billing/features.ts";
 
 /** The metered features. Only the built-in ones until the list has loaded. */
 export function useFeatures(): readonly Feature[] {

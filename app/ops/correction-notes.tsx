@@ -1,7 +1,7 @@
 import Link from "next/link";
 import type { ReactNode } from "react";
 import type { Correction } from "../../convex/model/statements/misstated.ts";
-import { remedyText } from "../../lib/business/misstated.ts";
+import { remedyText } from "../../lib/rules/dashboard/misstated.ts";
 import { countOf, formatInstant, withFormattedInstants } from "../components/format.ts";
 
 /** The change that a correction replaces, and the closed statements that it leaves wrong. */

@@ -2,7 +2,7 @@ import type { Metadata } from "next";
 import { notFound, redirect } from "next/navigation";
 import type { ReactNode } from "react";
 import { browserConvexUrl, isStandalone } from "../../lib/server/site.ts";
-import { webhookSecrets } from "../../lib/stripe/settings.ts";
+import { webhookSecrets } from "../../lib/providers/stripe/settings.ts";
 import { AccountGate, OperatorGate } from "../components/account-gate.tsx";
 import { AppShell } from "../components/app-shell.tsx";
 import { Live } from "../components/live.tsx";

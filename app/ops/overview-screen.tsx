@@ -5,7 +5,7 @@ import type { FunctionReturnType } from "convex/server";
 import Link from "next/link";
 import type { ReactNode } from "react";
 import { api } from "../../convex/_generated/api";
-import { STATUS_GROUPS, type StatusGroup } from "../../lib/business/limit-status.ts";
+import { STATUS_GROUPS, type StatusGroup } from "../../lib/rules/dashboard/limit-status.ts";
 import { unitAfter } from "../../lib/shared/unit-text.ts";
 import { countOf, formatUnits } from "../components/format.ts";
 import { ScreenHead } from "../components/panel.tsx";

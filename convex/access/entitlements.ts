@@ -1,6 +1,6 @@
 import { accountQuery } from "../lib/functions";
 import { entitlementsReadValidator, readEntitlements } from "../model/customers/entitlements";
-import { AccountReader } from "../model/terms/reader";
+import { AccountReader } from "../model/pricing/reader";
 import { afterArgs } from "../tables/validators";
 
 export const experimental_reuseContext = true;

@@ -1,6 +1,6 @@
 import { v } from "convex/values";
 import { requireCustomer, serviceMutation, serviceQuery } from "../lib/functions";
-import { AccountReader } from "../model/terms/reader";
+import { AccountReader } from "../model/pricing/reader";
 import { addedValidator, addItem, itemValidator, listItems, removeItem } from "../model/usage/quantities";
 
 export const experimental_reuseContext = true;

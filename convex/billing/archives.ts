@@ -6,7 +6,7 @@ import {
   linePageValidator,
   pageRequestValidator,
   recordingValidator,
-} from "../../lib/archive/rules";
+} from "../../lib/rules/archive/rules";
 import { operatorAction, operatorMutation, operatorQuery } from "../lib/functions";
 import { listDays, recordDay } from "../model/archive/days";
 import { firstRowTime, readLines } from "../model/archive/lines";
@@ -16,7 +16,7 @@ import { afterArgs } from "../tables/validators";
 
 export const experimental_reuseContext = true;
 
-/** The server's side of `holdfast archive` (lib/archive/run.ts). */
+/** The server's side of `holdfast archive` (lib/rules/archive/run.ts). */
 
 export const list = operatorQuery({
   allowReadOnly: true,

@@ -1,6 +1,6 @@
 import { v } from "convex/values";
-import type { Session } from "../../lib/stripe/checkout";
-import { checked } from "../../lib/stripe/client";
+import type { Session } from "../../lib/providers/stripe/checkout";
+import { checked } from "../../lib/providers/stripe/client";
 import { refuse, serviceAction } from "../lib/functions";
 import { customerValidator } from "../model/customers/customers";
 import { attachChoice, type Attached, attachedValidator, saleArgs } from "../model/subscriptions/attach";

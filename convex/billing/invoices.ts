@@ -1,6 +1,6 @@
 import { v } from "convex/values";
-import { itemViewValidator } from "../../lib/stripe/invoice-items";
-import { invoiceViewValidator } from "../../lib/stripe/invoices";
+import { itemViewValidator } from "../../lib/providers/stripe/invoice-items";
+import { invoiceViewValidator } from "../../lib/providers/stripe/invoices";
 import { operatorOrServiceQuery, operatorQuery, requireCustomer } from "../lib/functions";
 import { listInvoices } from "../model/invoices/store";
 import { listWaived, waivedValidator } from "../model/invoices/waived";

@@ -1,6 +1,6 @@
 import { v } from "convex/values";
-import { packError } from "../../lib/stripe/limits";
-import { packValidator } from "../../lib/stripe/purchases";
+import { packError } from "../../lib/providers/stripe/limits";
+import { packValidator } from "../../lib/providers/stripe/purchases";
 import { operatorMutation, operatorOrServiceQuery } from "../lib/functions";
 import { deletePack, listPacks, packArgs, savePack, topUpWarning } from "../model/catalog/packs";
 

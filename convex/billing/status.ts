@@ -1,5 +1,5 @@
 import { v } from "convex/values";
-import { isSandboxKey, stripeSettings, webhookSecrets } from "../../lib/stripe/settings";
+import { isSandboxKey, stripeSettings, webhookSecrets } from "../../lib/providers/stripe/settings";
 import { operatorQuery } from "../lib/functions";
 import { lastStripeDeliveryMs } from "../model/inbox/stripeIntake";
 

@@ -1,6 +1,6 @@
 import { v } from "convex/values";
-import { connectStripe, failureOf } from "../../lib/stripe/client";
-import { followsStripe } from "../../lib/stripe/settings";
+import { connectStripe, failureOf } from "../../lib/providers/stripe/client";
+import { followsStripe } from "../../lib/providers/stripe/settings";
 import { forEachRow, pagedAction, scheduledAction, scheduledMutation } from "../lib/background";
 import { internalAction } from "../lib/conflictRetry";
 import { queueStripeCheck } from "../model/inbox/stripeIntake";

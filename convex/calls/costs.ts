@@ -1,5 +1,5 @@
 import { v } from "convex/values";
-import { marginOf, marginValidator } from "../../lib/business/margin";
+import { marginOf, marginValidator } from "../../lib/rules/dashboard/margin";
 import { operatorQuery } from "../lib/functions";
 import { findAccount } from "../lib/lookups";
 import { readRevenue } from "../model/dashboard/figures";

@@ -1,5 +1,5 @@
 import { v } from "convex/values";
-import { foldText, searchTermsOf } from "../../lib/business/search-terms";
+import { foldText, searchTermsOf } from "../../lib/rules/dashboard/search-terms";
 import { operatorQuery } from "../lib/functions";
 import { findAccount, findJobByKey } from "../lib/lookups";
 import { matchingAccounts } from "../model/dashboard/customerList";

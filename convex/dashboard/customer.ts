@@ -1,14 +1,19 @@
 import { type Infer, v } from "convex/values";
-import { cycleAt } from "../../lib/billing/cycle";
-import { PRICE_PATTERN, PRICE_RULE } from "../../lib/billing/money";
-import { isWebUrl } from "../../lib/business/hosted-page";
-import { owesHigherFee } from "../../lib/pricing/corrections";
-import { SEATS_MAX } from "../../lib/pricing/seats";
-import { subscriberPricesValidator } from "../../lib/pricing/subscriber";
+import { cycleAt } from "../../lib/rules/billing/cycle";
+import { PRICE_PATTERN, PRICE_RULE } from "../../lib/rules/billing/money";
+import { isWebUrl } from "../../lib/rules/dashboard/hosted-page";
+import { owesHigherFee } from "../../lib/rules/pricing/corrections";
+import { SEATS_MAX } from "../../lib/rules/pricing/seats";
+import { subscriberPricesValidator } from "../../lib/rules/pricing/subscriber";
 import { checkUnits } from "../../lib/shared/units";
-import { topUpObstacleValidator } from "../../lib/stripe/auto-top-up";
-import { invoiceViewValidator } from "../../lib/stripe/invoices";
-import { dashboardUrl, followsStripe, STRIPE_CUSTOMER_ID, stripeSettings } from "../../lib/stripe/settings";
+import { topUpObstacleValidator } from "../../lib/providers/stripe/auto-top-up";
+import { invoiceViewValidator } from "../../lib/providers/stripe/invoices";
+import {
+  dashboardUrl,
+  followsStripe,
+  STRIPE_CUSTOMER_ID,
+  stripeSettings,
+} from "../../lib/providers/stripe/settings";
 import { internal } from "../_generated/api";
 import { operatorAction, operatorMutation, operatorQuery, refuse } from "../lib/functions";
 import { findAccount } from "../lib/lookups";
@@ -27,9 +32,9 @@ import { listInvoices } from "../model/invoices/store";
 import { recordAct } from "../model/records/auditLog";
 import { changedValidator, changeOptionArgs } from "../model/subscriptions/requests";
 import { obstacleToRule } from "../model/subscriptions/topUps/ruleObstacle";
-import { mayOweFees } from "../model/terms/fees";
-import { currentSubscriberPrices, priceTimeline } from "../model/terms/history";
-import { AccountReader } from "../model/terms/reader";
+import { mayOweFees } from "../model/pricing/fees";
+import { currentSubscriberPrices, priceTimeline } from "../model/pricing/history";
+import { AccountReader } from "../model/pricing/reader";
 import { afterArgs } from "../tables/validators";
 
 export const experimental_reuseContext = true;

@@ -1,5 +1,5 @@
 import { v } from "convex/values";
-import { hostedPageValidator } from "../../lib/business/hosted-page";
+import { hostedPageValidator } from "../../lib/rules/dashboard/hosted-page";
 import { operatorMutation, operatorQuery } from "../lib/functions";
 import { readHostedPage, saveHostedPage } from "../model/catalog/hostedPage";
 import { requirePack } from "../model/catalog/packs";

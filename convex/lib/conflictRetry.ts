@@ -1,6 +1,6 @@
 import { customAction, customCtx } from "convex-helpers/server/customFunctions";
 
-import { isLostConflict, retryConflicts } from "../../lib/gate/conflict-retry";
+import { isLostConflict, retryConflicts } from "../../lib/rules/gate/conflict-retry";
 import { type ActionCtx, internalAction as bareInternalAction } from "../_generated/server";
 
 /**
@@ -12,7 +12,7 @@ import { type ActionCtx, internalAction as bareInternalAction } from "../_genera
 
 type RunsMutations = Pick<ActionCtx, "runMutation">;
 
-/** The same context; `runMutation` throws a conflict only after the last try of `lib/gate/conflict-retry`. */
+/** The same context; `runMutation` throws a conflict only after the last try of `lib/rules/gate/conflict-retry.ts`. */
 export function withConflictRetry(ctx: RunsMutations): RunsMutations {
   return {
     runMutation: (mutation, ...args) =>

@@ -13,18 +13,18 @@ import {
   v,
 } from "convex/values";
 
-import { billsOrganizations, isOrgCode } from "../../lib/kinde/owner";
+import { billsOrganizations, isOrgCode } from "../../lib/rules/accounts/owner";
 import { type ContractCode, contractError } from "../../lib/shared/errors";
 import {
   BILLING_PERMISSION,
   grantsBilling,
   grantsOperator,
   OPERATOR_PERMISSION,
-} from "../../lib/kinde/permissions";
+} from "../../lib/providers/kinde/permissions";
 import { MINUTE_MS } from "../../lib/shared/durations";
 import { OPERATOR_ISSUER } from "../../lib/shared/operator-token";
 import { equalInConstantTime } from "../../lib/shared/secrets";
-import type { Metadata } from "../../lib/usage/metadata";
+import type { Metadata } from "../../lib/rules/usage/metadata";
 
 import { internal } from "../_generated/api";
 import type { Doc, Id } from "../_generated/dataModel";

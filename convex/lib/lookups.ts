@@ -1,7 +1,7 @@
 import type { NamedTableInfo, Query } from "convex/server";
-import { STATUSES_THAT_TELL_COST } from "../../lib/gate/estimates";
-import { type JobView, viewJob } from "../../lib/gate/job-view";
-import { RUNNING_LISTED_MAX } from "../../lib/gate/running";
+import { STATUSES_THAT_TELL_COST } from "../../lib/rules/gate/estimates";
+import { type JobView, viewJob } from "../../lib/rules/gate/job-view";
+import { RUNNING_LISTED_MAX } from "../../lib/rules/gate/running";
 import type { DataModel, Doc, Id } from "../_generated/dataModel";
 import type { QueryCtx } from "../_generated/server";
 

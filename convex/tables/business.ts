@@ -1,8 +1,8 @@
 import { defineTable } from "convex/server";
 import { v } from "convex/values";
-import { gaugeValidator, statusValidator } from "../../lib/business/limit-status";
-import { callCountValidator } from "../../lib/business/margin";
-import { totalsValidator, usageDayValidator } from "../../lib/business/totals";
+import { gaugeValidator, statusValidator } from "../../lib/rules/dashboard/limit-status";
+import { callCountValidator } from "../../lib/rules/dashboard/margin";
+import { totalsValidator, usageDayValidator } from "../../lib/rules/dashboard/totals";
 
 const nullableNumber = v.union(v.number(), v.null());
 const nullableString = v.union(v.string(), v.null());

@@ -1,15 +1,15 @@
 import { defineTable } from "convex/server";
 import { v } from "convex/values";
-import { adjustmentValidator } from "../../lib/billing/adjustments";
-import { hostedPageValidator } from "../../lib/business/hosted-page";
-import { planTermsFields, storedFields } from "../../lib/pricing/fields";
-import { subscriberPricesValidator } from "../../lib/pricing/subscriber";
-import { replacedValidator } from "../../lib/pricing/substitution";
-import { RULESET } from "../../lib/pricing/timeline";
-import { packValidator } from "../../lib/stripe/purchases";
+import { adjustmentValidator } from "../../lib/rules/billing/adjustments";
+import { hostedPageValidator } from "../../lib/rules/dashboard/hosted-page";
+import { planTermsFields, storedFields } from "../../lib/rules/pricing/fields";
+import { subscriberPricesValidator } from "../../lib/rules/pricing/subscriber";
+import { replacedValidator } from "../../lib/rules/pricing/substitution";
+import { RULESET } from "../../lib/rules/pricing/timeline";
+import { packValidator } from "../../lib/providers/stripe/purchases";
 
-import { feeLineValidator } from "../../lib/pricing/fee-lines";
-import { storedModelValidator } from "../../lib/gateway/model";
+import { feeLineValidator } from "../../lib/rules/pricing/fee-lines";
+import { storedModelValidator } from "../../lib/rules/gateway/model";
 import {
   billedLineFields,
   endpointDisabledValidator,
@@ -21,7 +21,7 @@ import {
   webhookEventValidator,
 } from "./validators";
 
-/** `RULESET` of lib/pricing/timeline.ts when the row was written. A release refuses the data of a later ruleset. */
+/** `RULESET` of lib/rules/pricing/timeline.ts when the row was written. A release refuses the data of a later ruleset. */
 const ruleset = v.optional(v.union(...Array.from({ length: RULESET }, (_, index) => v.literal(index + 1))));
 /** The change was sent with `correctFee`. */
 const correctsFee = v.optional(v.literal(true));

@@ -6,9 +6,9 @@ import {
   jobFields,
   providerValidator,
   refusalValidator,
-} from "../../lib/gate/validators";
-import { dayUsageValidator } from "../../lib/ledger/days";
-import { saleValidator } from "../../lib/stripe/purchases";
+} from "../../lib/rules/gate/validators";
+import { dayUsageValidator } from "../../lib/rules/ledger/days";
+import { saleValidator } from "../../lib/providers/stripe/purchases";
 import { lineKeyFields, unbilledFields, labStepFields, limitUnitsValidator } from "./validators";
 
 /** Tables of the gate: limits, budgets, jobs and the labs that show them. */
@@ -97,7 +97,7 @@ export const gateTables = {
     originalUnits: v.optional(v.number()),
     /** After its end: unspent units that have been matched by jobs left without a payer. */
     shortfallUnits: v.optional(v.number()),
-    /** Derived by `grantIndexFields` of lib/gate/grants.ts. */
+    /** Derived by `grantIndexFields` of lib/rules/gate/grants.ts. */
     isUsedUp: v.boolean(),
     endsAtMs: v.number(),
     notified: v.optional(v.array(v.string())),
@@ -110,7 +110,7 @@ export const gateTables = {
   capWindows: defineTable({
     accountId: v.id("accounts"),
     feature: v.string(),
-    /** `capIdentity` of lib/gate/caps.ts. */
+    /** `capIdentity` of lib/rules/gate/caps.ts. */
     cap: v.string(),
     value: v.union(v.string(), v.null()),
     startMs: v.number(),
@@ -165,9 +165,9 @@ export const gateTables = {
     .index("by_status_lease", ["status", "leaseExpiresAtMs"]),
 
   /**
-   * Refused jobs and enforced events, with the numbers at that moment. Written by the gate; removed after 30 days (lib/retention).
+   * Refused jobs and enforced events, with the numbers at that moment. Written by the gate; removed after 30 days (lib/rules/operations/retention.ts).
    * A key or a number that was never acceptable is not recorded, nor is more than one rate refusal a window. Past 20 of
-   * an account in a minute one more row counts the rest, with the numbers of the last (lib/gate/refusal-rows.ts).
+   * an account in a minute one more row counts the rest, with the numbers of the last (lib/rules/gate/refusal-rows.ts).
    */
   refusals: defineTable({
     accountId: v.id("accounts"),

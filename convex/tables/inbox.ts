@@ -1,7 +1,7 @@
 import { defineTable } from "convex/server";
 import { v } from "convex/values";
 
-import { displacedMoveValidator, subscriptionValidator } from "../../lib/stripe/subscriptions";
+import { displacedMoveValidator, subscriptionValidator } from "../../lib/providers/stripe/subscriptions";
 import {
   creditReasonValidator,
   deliveryFlagValidator,
@@ -15,8 +15,8 @@ import {
 /** Tables of the inbox: billing events and what they come to, reminders, and the drift check. */
 export const inboxTables = {
   /**
-   * A billing event as it was signed, and how far it is on its way (lib/inbox/worker.ts). Identity and body never
-   * change. Written by inbox.ts and inboxWorker.ts; a done one is removed after 90 days (lib/retention).
+   * A billing event as it was signed, and how far it is on its way (lib/rules/inbox/worker.ts). Identity and body never
+   * change. Written by inbox.ts and inboxWorker.ts; a done one is removed after 90 days (lib/rules/operations/retention.ts).
    */
   inboxEvents: defineTable({
     /** The signed event id, or the hash of a body that has none. Unique. */
@@ -54,7 +54,7 @@ export const inboxTables = {
 
   /**
    * One row for every delivery: the evidence of what arrived and when. Written by inbox.ts, removed after 90 days
-   * (lib/retention).
+   * (lib/rules/operations/retention.ts).
    */
   receipts: defineTable({
     inboxEventId: v.id("inboxEvents"),

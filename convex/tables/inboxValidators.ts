@@ -1,6 +1,6 @@
 import { type Infer, v } from "convex/values";
 
-/** Validators of the inbox that tables and answers share. Their TypeScript twins live in lib/inbox. */
+/** Validators of the inbox that tables and answers share. Their TypeScript twins live in lib/rules/inbox. */
 
 /** "lab" accounts belong to no customer and never reach a meter; "event" ones were named by a billing event first. */
 export const accountSourceValidator = v.union(
@@ -29,7 +29,7 @@ export const eventStatusValidator = v.union(
 );
 export type EventStatusName = Infer<typeof eventStatusValidator>;
 
-/** lib/inbox/worker.ts. */
+/** lib/rules/inbox/worker.ts. */
 export const progressFields = {
   status: eventStatusValidator,
   attempts: v.number(),
@@ -57,7 +57,7 @@ export const creditReasonValidator = v.union(
   v.literal("reminder_returned"),
 );
 
-/** lib/inbox/event.ts: what a verified body is. */
+/** lib/rules/inbox/event.ts: what a verified body is. */
 export const parsedBodyValidator = v.union(
   v.object({
     kind: v.literal("event"),
@@ -70,7 +70,7 @@ export const parsedBodyValidator = v.union(
 
 export const planAndBalanceValidator = v.object({ planKey: v.string(), balanceUnits: v.number() });
 
-/** lib/inbox/scenario.ts. */
+/** lib/rules/inbox/scenario.ts. */
 export const scenarioStepFields = {
   event: v.union(v.literal("payment"), v.literal("plan_changed"), v.literal("cancellation")),
   /** The worker stops between its two writes. */

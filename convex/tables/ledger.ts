@@ -1,11 +1,11 @@
 import { defineTable } from "convex/server";
 import { v } from "convex/values";
-import { dayUsageValidator } from "../../lib/ledger/days";
+import { dayUsageValidator } from "../../lib/rules/ledger/days";
 
-import { archiveFields } from "../../lib/archive/rules";
-import { blocksValidator } from "../../lib/links/blocks";
-import { outboxValidator } from "../../lib/stripe/validators";
-import { storedUseFields } from "../../lib/usage/model-use";
+import { archiveFields } from "../../lib/rules/archive/rules";
+import { blocksValidator } from "../../lib/rules/links/blocks";
+import { outboxValidator } from "../../lib/providers/stripe/validators";
+import { storedUseFields } from "../../lib/rules/usage/model-use";
 import {
   clickClassValidator,
   entryOriginValidator,
@@ -30,7 +30,7 @@ export const ledgerTables = {
     fromMs: v.number(),
     /** Null while it is in force. */
     untilMs: v.union(v.number(), v.null()),
-    /** Set where `fromMs` follows from the last read that found no agreement in force (lib/ledger/meter.ts). */
+    /** Set where `fromMs` follows from the last read that found no agreement in force (lib/rules/ledger/meter.ts). */
     isStartRead: v.optional(v.literal(true)),
     /** Omitted where it is the account's provider. Written by model/providers/stripe/links.ts. */
     provider: v.optional(v.literal("stripe")),
@@ -151,7 +151,7 @@ export const ledgerTables = {
     .index("by_queue", ["isOwnCopy"])
     .index("by_queue_due", ["isOwnCopy", "dueAtMs"]),
 
-  /** How far a meter at the provider follows the ledger (lib/ledger/report-state.ts). Written by the reporter. */
+  /** How far a meter at the provider follows the ledger (lib/rules/metering/report-state.ts). Written by the reporter. */
   reports: defineTable({
     meterId: v.id("meters"),
     state: reportStateValidator,
@@ -207,7 +207,7 @@ export const ledgerTables = {
     atMs: v.number(),
     /** When a later run last found just this again; left out while none did. */
     seenAtMs: v.optional(v.number()),
-    /** Of a match: when a newer result of its meter took its place. From then on it is kept for 90 days (lib/retention). */
+    /** Of a match: when a newer result of its meter took its place. From then on it is kept for 90 days (lib/rules/operations/retention.ts). */
     supersededAtMs: v.optional(v.number()),
   })
     .index("by_superseded", ["supersededAtMs"])
@@ -221,7 +221,7 @@ export const ledgerTables = {
     code: v.string(),
     /** The code in lower case. Absent on links from release 89bf7d2. */
     foldedCode: v.optional(v.string()),
-    /** The exact `Location`, and the host as it is shown (lib/links/target.ts). */
+    /** The exact `Location`, and the host as it is shown (lib/rules/links/target.ts). */
     location: v.string(),
     displayHost: v.string(),
     title: v.string(),

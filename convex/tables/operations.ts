@@ -1,15 +1,15 @@
 import { literals } from "convex-helpers/validators";
 import { defineTable } from "convex/server";
 import { v } from "convex/values";
-import { blocksValidator } from "../../lib/links/blocks";
-import { KIND_NAMES } from "../../lib/reviews/kinds";
+import { blocksValidator } from "../../lib/rules/links/blocks";
+import { KIND_NAMES } from "../../lib/rules/reviews/kinds";
 
-import { ACCOUNT_FIELDS, storedFields } from "../../lib/pricing/fields";
-import { customerSettingsValidator } from "../../lib/pricing/requests";
-import { replacedValidator } from "../../lib/pricing/substitution";
-import { checkoutSettingsValidator } from "../../lib/stripe/checkout-settings";
+import { ACCOUNT_FIELDS, storedFields } from "../../lib/rules/pricing/fields";
+import { customerSettingsValidator } from "../../lib/rules/pricing/requests";
+import { replacedValidator } from "../../lib/rules/pricing/substitution";
+import { checkoutSettingsValidator } from "../../lib/providers/stripe/checkout-settings";
 import { accountSourceValidator, anchorSourceValidator } from "./inboxValidators";
-import { metadataValidator, providerValidator } from "../../lib/gate/validators";
+import { metadataValidator, providerValidator } from "../../lib/rules/gate/validators";
 import {
   lateUsageValidator,
   providerActValidator,
@@ -108,14 +108,14 @@ export const operationTables = {
     latestChange: v.optional(replacedValidator.extend({ before: customerSettingsValidator })),
     /** How often the history of its terms was restated. Stored rolled units are valid for one count. */
     correctionCount: v.optional(v.number()),
-    /** A scheduled change to this plan, or to none. Read the plan through model/terms/nextPlan.ts. */
+    /** A scheduled change to this plan, or to none. Read the plan through model/pricing/nextPlan.ts. */
     nextPlanKey: v.optional(v.string()),
     nextPlanAtMs: v.optional(v.number()),
     /** The seats from then on, if they change. */
     nextSeats: v.optional(v.number()),
     nextPlanJobId: v.optional(v.id("_scheduled_functions")),
     ...seatFields,
-    /** Its included units by feature after its last change. A cache of model/terms/allowance.ts, valid while `basis` matches. */
+    /** Its included units by feature after its last change. A cache of model/pricing/allowance.ts, valid while `basis` matches. */
     allowance: v.optional(
       v.object({
         basis: v.string(),
@@ -144,7 +144,7 @@ export const operationTables = {
     muteWebhooks: v.optional(v.boolean()),
     /** Left out of the dashboard's customer list and business figures. */
     isLoadTest: v.optional(v.boolean()),
-    /** The owner: a Kinde user id or organization code (lib/kinde/owner.ts). Unique. */
+    /** The owner: a Kinde user id or organization code (lib/rules/accounts/owner.ts). Unique. */
     kindeUserId: v.union(v.string(), v.null()),
     /** The billing customer of that user, once the provider told it. Unique among the accounts that have one. */
     customerId: v.union(v.string(), v.null()),
@@ -152,7 +152,7 @@ export const operationTables = {
     mergedIntoAccountId: v.union(v.id("accounts"), v.null()),
     cycleAnchorMs: v.number(),
     cycleAnchorSource: anchorSourceValidator,
-    /** `Restart` of lib/billing/cycle.ts, oldest first. */
+    /** `Restart` of lib/rules/billing/cycle.ts, oldest first. */
     cycleRestarts: v.optional(
       v.array(v.object({ atMs: v.number(), anchorMs: v.number(), isAtBorder: v.optional(v.literal(true)) })),
     ),
@@ -252,7 +252,7 @@ export const operationTables = {
     subject: v.string(),
     accountId: v.union(v.id("accounts"), v.null()),
     detail: v.string(),
-    /** What `detail` describes. Each kind declares its facts in lib/reviews. Absent before version 0.4. */
+    /** What `detail` describes. Each kind declares its facts in lib/rules/reviews. Absent before version 0.4. */
     facts: v.optional(v.record(v.string(), v.any())),
     /** When the problem of a resolved review was found repaired. */
     repairedAtMs: v.optional(v.number()),

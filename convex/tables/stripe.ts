@@ -1,10 +1,10 @@
 import { literals } from "convex-helpers/validators";
 import { defineTable } from "convex/server";
 import { v } from "convex/values";
-import { consentValidator, STOP_REASONS, UNPAID_REASONS } from "../../lib/stripe/auto-top-up";
-import { itemViewValidator } from "../../lib/stripe/invoice-items";
-import { invoiceValidator, invoicingValidator, OBSTACLES } from "../../lib/stripe/invoices";
-import { priceFactsValidator } from "../../lib/stripe/price-facts";
+import { consentValidator, STOP_REASONS, UNPAID_REASONS } from "../../lib/providers/stripe/auto-top-up";
+import { itemViewValidator } from "../../lib/providers/stripe/invoice-items";
+import { invoiceValidator, invoicingValidator, OBSTACLES } from "../../lib/providers/stripe/invoices";
+import { priceFactsValidator } from "../../lib/providers/stripe/price-facts";
 
 export const stripeTables = {
   /** Each price is read once, because Stripe rations reads. Written by model/stripe/prices.ts. */

@@ -1,10 +1,10 @@
 import { type Infer, v } from "convex/values";
-import { breakdownFields } from "../../lib/billing/prices";
-import { jobViewValidator, metadataValidator, refusalValidator } from "../../lib/gate/validators";
-import { tokensValidator } from "../../lib/usage/model-use";
-import { WEBHOOK_EVENTS } from "../../lib/webhooks/events";
+import { breakdownFields } from "../../lib/rules/billing/prices";
+import { jobViewValidator, metadataValidator, refusalValidator } from "../../lib/rules/gate/validators";
+import { tokensValidator } from "../../lib/rules/usage/model-use";
+import { WEBHOOK_EVENTS } from "../../lib/rules/webhooks/events";
 
-/** Validators that tables and answers share. The gate's own are in lib/gate/validators.ts. */
+/** Validators that tables and answers share. The gate's own are in lib/rules/gate/validators.ts. */
 
 export const scopeValidator = v.union(
   v.literal("jobs:read"),
@@ -18,11 +18,11 @@ export const scopeValidator = v.union(
 );
 export type Scope = Infer<typeof scopeValidator>;
 
-/** `UnbilledParts` of lib/ledger/parts.ts. */
+/** `UnbilledParts` of lib/rules/ledger/parts.ts. */
 export const unbilledFields = { includedUnits: v.optional(v.number()), prepaidUnits: v.optional(v.number()) };
 const nullableString = v.union(v.string(), v.null());
 const partsFields = { units: v.number(), includedUnits: v.number(), prepaidUnits: v.number() };
-/** `BilledLine` of lib/statements/changes.ts. */
+/** `BilledLine` of lib/rules/statements/changes.ts. */
 export const billedLineFields = {
   feature: v.string(),
   plan: nullableString,
@@ -41,7 +41,7 @@ export const planShareValidator = v.object({
   lateUnits: v.number(),
   correctionUnits: v.number(),
 });
-/** `MeterLine` of lib/ledger/lines.ts. */
+/** `MeterLine` of lib/rules/ledger/lines.ts. */
 export const lineKeyFields = {
   planKey: nullableString,
   priceRevision: v.number(),
@@ -123,7 +123,7 @@ export const seatFields = {
   ),
 };
 
-/** The words of lib/gate/limit-state.ts. */
+/** The words of lib/rules/gate/limit-state.ts. */
 export const limitStateValidator = v.union(v.literal("known"), v.literal("unlimited"), v.literal("unknown"));
 
 export const clickClassValidator = v.union(
@@ -135,7 +135,7 @@ export const clickClassValidator = v.union(
   v.literal("over_cap"),
 );
 
-/** What a ledger entry came from; the words of lib/ledger/why.ts. */
+/** What a ledger entry came from; the words of lib/rules/statements/why.ts. */
 export const entryOriginValidator = v.union(
   v.object({
     kind: v.literal("click"),
@@ -158,7 +158,7 @@ export const entryOriginValidator = v.union(
   v.object({ kind: v.literal("write_off"), reviewId: v.id("reviews") }),
 );
 
-/** lib/ledger/report-state.ts. */
+/** lib/rules/metering/report-state.ts. */
 export const reportStateValidator = v.object({
   version: v.number(),
   confirmed: v.union(v.object({ totalUnits: v.number(), atMs: v.number() }), v.null()),
@@ -229,7 +229,7 @@ export const notFoundValidator = v.object({ kind: v.literal("not_found") });
 export const leaseLostValidator = v.object({ kind: v.literal("lease_lost"), job: jobViewValidator });
 export const notRunningValidator = v.object({ kind: v.literal("not_running"), job: jobViewValidator });
 
-/** One line in the record of a Concurrency Lab run; its twin is `LabStep` in lib/lab/replay.ts. */
+/** One line in the record of a Concurrency Lab run; its twin is `LabStep` in lib/rules/labs/replay.ts. */
 export const labStepFields = {
   side: v.union(v.literal("plain"), v.literal("held")),
   lane: v.number(),

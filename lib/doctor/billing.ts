@@ -1,10 +1,10 @@
 import { z } from "zod";
-import { type AllowanceCatalogue, allowanceOf } from "../inbox/allowance.ts";
-import { HANDLED_TYPES } from "../inbox/kinde-events.ts";
+import { type AllowanceCatalogue, allowanceOf } from "../rules/inbox/allowance.ts";
+import { HANDLED_TYPES } from "../rules/inbox/kinde-events.ts";
 import { isLoopback } from "../shared/loopback.ts";
-import { readErrorCode, entitlementsAnswer, webhooksAnswer } from "../kinde/schemas.ts";
-import { PAGE_SIZE, PAGES_MAX } from "../kinde/paging.ts";
-import { type WebhookEndpoint, WEBHOOKS_PATH } from "../kinde/webhooks.ts";
+import { readErrorCode, entitlementsAnswer, webhooksAnswer } from "../providers/kinde/schemas.ts";
+import { PAGE_SIZE, PAGES_MAX } from "../providers/kinde/paging.ts";
+import { type WebhookEndpoint, WEBHOOKS_PATH } from "../providers/kinde/webhooks.ts";
 import { scopesMissing } from "./machine.ts";
 import { type Answered, hostOf, type NoAnswer, type Probe, unreachable } from "./probe.ts";
 import { failed, type Finding, ok, skipped } from "./report.ts";

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { CONVEX_AUDIENCE } from "../kinde/environment.ts";
+import { CONVEX_AUDIENCE } from "../providers/kinde/environment.ts";
 import { operatorJwks, signOperatorToken } from "../server/auth/operator-token.ts";
 import {
   acceptOperatorKey,

@@ -1,4 +1,4 @@
-import { readErrorCode } from "../kinde/schemas.ts";
+import { readErrorCode } from "../providers/kinde/schemas.ts";
 import { type Answered, type Probe, unreachable } from "./probe.ts";
 import { failed, type Finding, ok, skipped } from "./report.ts";
 

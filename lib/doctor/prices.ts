@@ -1,6 +1,6 @@
-import { sum } from "../billing/money.ts";
-import { type Cost, type Prices, pricesAt } from "../gateway/cost.ts";
-import type { Model } from "../gateway/model.ts";
+import { sum } from "../rules/billing/money.ts";
+import { type Cost, type Prices, pricesAt } from "../rules/gateway/cost.ts";
+import type { Model } from "../rules/gateway/model.ts";
 import { catalogCost } from "../server/gateway/price-catalog.ts";
 import { failed, ok, type Step } from "./report.ts";
 

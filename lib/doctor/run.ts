@@ -1,6 +1,6 @@
-import { DEFAULT_ALLOWANCES, parseAllowances } from "../inbox/allowance.ts";
-import { billsOrganizations } from "../kinde/owner.ts";
-import { BILLING_PERMISSION } from "../kinde/permissions.ts";
+import { DEFAULT_ALLOWANCES, parseAllowances } from "../rules/inbox/allowance.ts";
+import { billsOrganizations } from "../rules/accounts/owner.ts";
+import { BILLING_PERMISSION } from "../providers/kinde/permissions.ts";
 import { hashApiKey } from "../server/auth/api-keys.ts";
 import { checkPlans, checkWebhook, type Management } from "./billing.ts";
 import {
@@ -22,7 +22,7 @@ import { sharedSettings } from "./shared-settings.ts";
 import { checkSignIn, checkWebClient } from "./sign-in.ts";
 import { checkSite } from "./site.ts";
 import { type Environment, isUsable, variableSteps } from "./variables.ts";
-import { normalizedOrigins } from "../kinde/environment.ts";
+import { normalizedOrigins } from "../providers/kinde/environment.ts";
 
 const NO_SETTINGS = "the deployment's settings could not be read";
 

@@ -1,7 +1,7 @@
 import { Stripe } from "stripe";
-import { type Session, sellPack, sellPlan } from "../stripe/checkout.ts";
-import { CHECKOUT_DEFAULTS } from "../stripe/checkout-settings.ts";
-import { failureOf } from "../stripe/client.ts";
+import { type Session, sellPack, sellPlan } from "../providers/stripe/checkout.ts";
+import { CHECKOUT_DEFAULTS } from "../providers/stripe/checkout-settings.ts";
+import { failureOf } from "../providers/stripe/client.ts";
 import { failed, type Finding, ok } from "./report.ts";
 import { assumption, createPrice, type SandboxRun } from "./sandbox-run.ts";
 

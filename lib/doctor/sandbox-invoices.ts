@@ -7,10 +7,10 @@ import {
   lowerFee,
   paidUntil,
   raiseFee,
-} from "../stripe/changes.ts";
-import { failureOf, readSummary } from "../stripe/client.ts";
-import { readInvoices } from "../stripe/invoice-reads.ts";
-import type { ReadLine } from "../stripe/invoices.ts";
+} from "../providers/stripe/changes.ts";
+import { failureOf, readSummary } from "../providers/stripe/client.ts";
+import { readInvoices } from "../providers/stripe/invoice-reads.ts";
+import type { ReadLine } from "../providers/stripe/invoices.ts";
 import { type Finding, skipped } from "./report.ts";
 import {
   assumption,

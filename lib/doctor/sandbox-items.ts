@@ -1,12 +1,12 @@
 import { Stripe } from "stripe";
 import { DAY_MS, HOUR_MS, SECOND_MS } from "../shared/durations.ts";
-import { addMeteredItems, paidUntil, raiseFee } from "../stripe/changes.ts";
-import { failureOf, readSummary } from "../stripe/client.ts";
-import { ITEM_MARK } from "../stripe/invoice-items.ts";
-import { listItems } from "../stripe/invoice-reads.ts";
-import { CYCLE_MARK } from "../stripe/invoices.ts";
-import { createItem } from "../stripe/item-sends.ts";
-import { idOf } from "../stripe/reads.ts";
+import { addMeteredItems, paidUntil, raiseFee } from "../providers/stripe/changes.ts";
+import { failureOf, readSummary } from "../providers/stripe/client.ts";
+import { ITEM_MARK } from "../providers/stripe/invoice-items.ts";
+import { listItems } from "../providers/stripe/invoice-reads.ts";
+import { CYCLE_MARK } from "../providers/stripe/invoices.ts";
+import { createItem } from "../providers/stripe/item-sends.ts";
+import { idOf } from "../providers/stripe/reads.ts";
 import { type Finding, ok, skipped } from "./report.ts";
 import {
   assumption,

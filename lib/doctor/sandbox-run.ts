@@ -1,8 +1,8 @@
 import type { Stripe } from "stripe";
 import { failed, type Finding, ok, type Step } from "./report.ts";
 import { DAY_MS, MINUTE_MS, SECOND_MS } from "../shared/durations.ts";
-import { deliver } from "../stripe/client.ts";
-import type { MeterEvent } from "../stripe/validators.ts";
+import { deliver } from "../providers/stripe/client.ts";
+import type { MeterEvent } from "../providers/stripe/validators.ts";
 
 /* What the checks of a sandbox share. */
 

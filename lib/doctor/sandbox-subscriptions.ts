@@ -1,8 +1,14 @@
 import { ok } from "./report.ts";
 import { HOUR_MS, MINUTE_MS, SECOND_MS } from "../shared/durations.ts";
-import { cancelAtPeriodEnd, changeAtPeriodEnd, partOf, raiseFee, swapItems } from "../stripe/changes.ts";
-import { failureOf, isMissing, readSummary } from "../stripe/client.ts";
-import { readCustomer } from "../stripe/reads.ts";
+import {
+  cancelAtPeriodEnd,
+  changeAtPeriodEnd,
+  partOf,
+  raiseFee,
+  swapItems,
+} from "../providers/stripe/changes.ts";
+import { failureOf, isMissing, readSummary } from "../providers/stripe/client.ts";
+import { readCustomer } from "../providers/stripe/reads.ts";
 import {
   assumption,
   createPrice,
@@ -15,7 +21,7 @@ import {
   waitFor,
   withTestClock,
 } from "./sandbox-run.ts";
-import type { Subscription } from "../stripe/subscriptions.ts";
+import type { Subscription } from "../providers/stripe/subscriptions.ts";
 
 /* Runs Holdfast's own changes and reads of subscriptions against a sandbox. */
 

@@ -1,8 +1,8 @@
 import { Stripe } from "stripe";
-import { sellPack } from "../stripe/checkout.ts";
-import { CHECKOUT_DEFAULTS } from "../stripe/checkout-settings.ts";
-import { failureOf } from "../stripe/client.ts";
-import { listItems } from "../stripe/invoice-reads.ts";
+import { sellPack } from "../providers/stripe/checkout.ts";
+import { CHECKOUT_DEFAULTS } from "../providers/stripe/checkout-settings.ts";
+import { failureOf } from "../providers/stripe/client.ts";
+import { listItems } from "../providers/stripe/invoice-reads.ts";
 import {
   discardDraft,
   draftTopUp,
@@ -13,7 +13,7 @@ import {
   readTopUp,
   shareDecision,
   voidTopUp,
-} from "../stripe/top-up-calls.ts";
+} from "../providers/stripe/top-up-calls.ts";
 import { type Finding, ok } from "./report.ts";
 import { assumption, type SandboxRun } from "./sandbox-run.ts";
 

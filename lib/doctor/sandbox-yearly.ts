@@ -1,7 +1,7 @@
 import type { Stripe } from "stripe";
 import { DAY_MS, HOUR_MS, SECOND_MS } from "../shared/durations.ts";
-import { addMeteredItems, changeAtPeriodEnd, paidUntil } from "../stripe/changes.ts";
-import { readSummary } from "../stripe/client.ts";
+import { addMeteredItems, changeAtPeriodEnd, paidUntil } from "../providers/stripe/changes.ts";
+import { readSummary } from "../providers/stripe/client.ts";
 import {
   assumption,
   createPrice,

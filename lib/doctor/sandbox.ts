@@ -1,6 +1,6 @@
 import { ok } from "./report.ts";
 import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from "../shared/durations.ts";
-import { createMeterEvent, isDuplicate, readSummary } from "../stripe/client.ts";
+import { createMeterEvent, isDuplicate, readSummary } from "../providers/stripe/client.ts";
 import {
   assumption,
   createPrice,
@@ -13,7 +13,7 @@ import {
   waitFor,
   withTestClock,
 } from "./sandbox-run.ts";
-import type { MeterEvent } from "../stripe/validators.ts";
+import type { MeterEvent } from "../providers/stripe/validators.ts";
 
 /*
  * Tests what Holdfast assumes about Stripe, in a sandbox. Each event has a different power of ten as its value, so a

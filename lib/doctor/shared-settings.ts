@@ -1,5 +1,5 @@
-import { billsOrganizations } from "../kinde/owner.ts";
-import { normalizeOrigin } from "../kinde/settings.ts";
+import { billsOrganizations } from "../rules/accounts/owner.ts";
+import { normalizeOrigin } from "../providers/kinde/settings.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 

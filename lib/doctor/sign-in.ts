@@ -1,5 +1,5 @@
-import { CONVEX_AUDIENCE } from "../kinde/environment.ts";
-import { readErrorCode } from "../kinde/schemas.ts";
+import { CONVEX_AUDIENCE } from "../providers/kinde/environment.ts";
+import { readErrorCode } from "../providers/kinde/schemas.ts";
 import { type Answered, hostOf, type Probe, unreachable } from "./probe.ts";
 import { failed, type Finding, ok, skipped } from "./report.ts";
 

@@ -1,6 +1,6 @@
 import { Stripe } from "stripe";
-import { dataOf, failureOf } from "../stripe/client.ts";
-import { EVENT_TYPES } from "../stripe/events.ts";
+import { dataOf, failureOf } from "../providers/stripe/client.ts";
+import { EVENT_TYPES } from "../providers/stripe/events.ts";
 import { failed, type Finding, ok, skipped, type Step } from "./report.ts";
 
 /* Checks what a seller sets up by hand in Stripe's Dashboard, once in each mode. */

@@ -1,11 +1,11 @@
 import type { Stripe } from "stripe";
-import { isFreePlan } from "../billing/prices.ts";
-import type { MeteredFeature, PlanPrice, PricedPlan } from "../stripe/plan-prices.ts";
+import { isFreePlan } from "../rules/billing/prices.ts";
+import type { MeteredFeature, PlanPrice, PricedPlan } from "../providers/stripe/plan-prices.ts";
 import { failed, type Finding, ok, skipped, type Step } from "./report.ts";
 import { checkDashboard } from "./stripe-dashboard.ts";
-import { checked, connectStripe, failureOf, listActiveMeters } from "../stripe/client.ts";
-import { matchPrices, unmatchedIn } from "../stripe/prices.ts";
-import { followsStripe } from "../stripe/settings.ts";
+import { checked, connectStripe, failureOf, listActiveMeters } from "../providers/stripe/client.ts";
+import { matchPrices, unmatchedIn } from "../providers/stripe/prices.ts";
+import { followsStripe } from "../providers/stripe/settings.ts";
 
 /**
  * Checks the key, each feature's meter, each plan's prices, the webhook endpoint and the portal. It only reads.

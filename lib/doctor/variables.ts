@@ -1,5 +1,5 @@
-import { inboxFaults } from "../inbox/environment.ts";
-import { CONVEX_AUDIENCE, readKindeEnvironment, type SettingsFault } from "../kinde/environment.ts";
+import { inboxFaults } from "../providers/kinde/inbox/environment.ts";
+import { CONVEX_AUDIENCE, readKindeEnvironment, type SettingsFault } from "../providers/kinde/environment.ts";
 import { isLoopback } from "../shared/loopback.ts";
 import { proxyFaults } from "../server/rate-limit/client-address.ts";
 import { setVariable } from "./convex-commands.ts";

@@ -1,5 +1,5 @@
-import { inboxFaults } from "../inbox/environment.ts";
-import { type SettingsFault, webFaults } from "../kinde/environment.ts";
+import { inboxFaults } from "../providers/kinde/inbox/environment.ts";
+import { type SettingsFault, webFaults } from "../providers/kinde/environment.ts";
 import { isStandalone } from "./site.ts";
 import { serverFaults } from "./web-environment.ts";
 

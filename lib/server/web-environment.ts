@@ -1,6 +1,6 @@
-import type { SettingsFault } from "../kinde/environment.ts";
-import { configuredKindePlans } from "../kinde/plans.ts";
-import { shortLinksFrom } from "../links/short-links.ts";
+import type { SettingsFault } from "../providers/kinde/environment.ts";
+import { configuredKindePlans } from "../providers/kinde/plans.ts";
+import { shortLinksFrom } from "../rules/links/short-links.ts";
 import { gatewaySettingsOf } from "./gateway/settings.ts";
 import { modelProblems } from "./model-jobs/settings.ts";
 import { readThrottleSettings } from "./redirect/throttle-settings.ts";

@@ -8,7 +8,7 @@ import { createCall } from "../sdk/api.ts";
 import { requireInteger } from "../sdk/errors.ts";
 import { GATEWAY_PREFIX } from "../server/gateway/handler.ts";
 import { MINUTE_MS } from "../shared/durations.ts";
-import { serveStripe } from "../stripe-emulator/server.ts";
+import { serveStripe } from "../emulators/stripe/server.ts";
 import { startInstance } from "./instance.ts";
 import type { TestHoldfast, TestHoldfastOptions, TestStripe } from "./public.d.ts";
 import { advanceWithStripe, connectTestStripe, refuseRealStripe } from "./stripe.ts";

@@ -1,8 +1,8 @@
 import type { createCall } from "../sdk/api.ts";
 import { SECOND_MS } from "../shared/durations.ts";
-import type { StripeServer } from "../stripe-emulator/server.ts";
-import { nextTask } from "../stripe-emulator/time.ts";
-import { GATHER_MS } from "../stripe/events.ts";
+import type { StripeServer } from "../emulators/stripe/server.ts";
+import { nextTask } from "../emulators/stripe/time.ts";
+import { GATHER_MS } from "../providers/stripe/events.ts";
 import type { TestStripe } from "./public.d.ts";
 
 type Advance = (ms: number) => Promise<void>;

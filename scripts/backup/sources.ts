@@ -4,7 +4,7 @@ import { existsSync, rmSync, statSync } from "node:fs";
 import { type IncomingMessage, request } from "node:http";
 import { join } from "node:path";
 import { text as textOf } from "node:stream/consumers";
-import { StateFileError, Storage as EmulatorStorage } from "../../lib/kinde-emulator/storage.ts";
+import { StateFileError, Storage as EmulatorStorage } from "../../lib/emulators/kinde/storage.ts";
 import { StorageError } from "../../lib/local-convex/errors.ts";
 import { checkFile } from "../../lib/local-convex/database-file.ts";
 import { flushRecordPath } from "../../lib/local-convex/flush-record.ts";

@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { fileClock } from "../../lib/shared/clock.ts";
-import type { StripeServer } from "../../lib/stripe-emulator/server.ts";
+import type { StripeServer } from "../../lib/emulators/stripe/server.ts";
 import { ENGINE_FILE } from "../backup/files.ts";
 import type { DemoHooks, Running, SupervisorOptions } from "../stack/options.ts";
 import { requireSqlite } from "../stack/preflight.ts";

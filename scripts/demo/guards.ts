@@ -1,7 +1,7 @@
 // Keeps the demo apart from real data, real providers and other people.
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { isLoopbackHost } from "../../lib/kinde-emulator/loopback.ts";
+import { isLoopbackHost } from "../../lib/emulators/kinde/loopback.ts";
 import { isLoopback } from "../../lib/shared/loopback.ts";
 import { PRIVATE_FOLDER_MODE } from "../../lib/shared/private-files.ts";
 import { contentsOf } from "../backup/replace-data.ts";

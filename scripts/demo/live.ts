@@ -5,7 +5,7 @@ import { type Call, createCall } from "../../lib/sdk/api.ts";
 import { HoldfastApiError } from "../../lib/sdk/errors.ts";
 import { moveClock, parseClockState, virtualNowMs } from "../../lib/shared/clock.ts";
 import { MINUTE_MS, SECOND_MS } from "../../lib/shared/durations.ts";
-import type { StripeServer } from "../../lib/stripe-emulator/server.ts";
+import type { StripeServer } from "../../lib/emulators/stripe/server.ts";
 import type { Running } from "../stack/options.ts";
 import { clockFile, replaceClock } from "../stack/test-clock.ts";
 import { CliError } from "../support/cli.mjs";

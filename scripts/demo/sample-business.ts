@@ -1,5 +1,5 @@
 // The business in the demo and the screenshots. Its keys start with `demo_`, so that a pushed price list replaces none of it.
-import { DEFAULT_KINDE_PLANS, type KindePlan } from "../../lib/kinde/plans.ts";
+import { DEFAULT_KINDE_PLANS, type KindePlan } from "../../lib/providers/kinde/plans.ts";
 import type { Input, PriceList } from "../../lib/sdk/api.ts";
 import { DAY_MS, MINUTE_MS } from "../../lib/shared/durations.ts";
 

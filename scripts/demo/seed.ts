@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { ManualClock } from "../../lib/local-convex/clock.ts";
 import { createCall } from "../../lib/sdk/api.ts";
 import { DAY_MS, HOUR_MS, MINUTE_MS } from "../../lib/shared/durations.ts";
-import { serveStripe } from "../../lib/stripe-emulator/server.ts";
+import { serveStripe } from "../../lib/emulators/stripe/server.ts";
 import { startInstance } from "../../lib/testing/instance.ts";
 import { ENGINE_FILE } from "../backup/files.ts";
 import { demoFolder } from "./guards.ts";

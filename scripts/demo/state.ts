@@ -2,7 +2,7 @@
 import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { PRIVATE_FILE_MODE } from "../../lib/shared/private-files.ts";
-import { serveStripe, type StripeServer } from "../../lib/stripe-emulator/server.ts";
+import { serveStripe, type StripeServer } from "../../lib/emulators/stripe/server.ts";
 import { reasonOf } from "../stack/data-dir.ts";
 import { freePort, probePort } from "../stack/ports.ts";
 import { CliError } from "../support/cli.mjs";

@@ -1,9 +1,9 @@
 // Moves the sample business through time, both to create its history and when a visitor moves the clock.
 import type { Call } from "../../lib/sdk/api.ts";
 import { HOUR_MS, MINUTE_MS, SECOND_MS } from "../../lib/shared/durations.ts";
-import type { StripeServer } from "../../lib/stripe-emulator/server.ts";
-import { nextTask } from "../../lib/stripe-emulator/time.ts";
-import { GATHER_MS } from "../../lib/stripe/events.ts";
+import type { StripeServer } from "../../lib/emulators/stripe/server.ts";
+import { nextTask } from "../../lib/emulators/stripe/time.ts";
+import { GATHER_MS } from "../../lib/providers/stripe/events.ts";
 import { CUSTOMERS, idOf, usageBetween } from "./sample-business.ts";
 
 /** Usage is reported this long before a renewal, so that it is on the invoice. */

@@ -1,6 +1,6 @@
 // The steps of the page /ops/demo. Apart from the clock, they use only what a seller's backend can call.
-import { cycleAt, CYCLES_PER_MONTH_MAX } from "../../lib/billing/cycle.ts";
-import { FEATURE_TOKENS } from "../../lib/billing/features.ts";
+import { cycleAt, CYCLES_PER_MONTH_MAX } from "../../lib/rules/billing/cycle.ts";
+import { FEATURE_TOKENS } from "../../lib/rules/billing/features.ts";
 import { tourStep, type TourView } from "../../lib/server/demo.ts";
 import { DAY_MS, MINUTE_MS } from "../../lib/shared/durations.ts";
 import { ownValue } from "../../lib/shared/own-value.ts";

@@ -1,6 +1,6 @@
-import { formatMoney } from "../../lib/billing/money.ts";
-import { remedyText } from "../../lib/business/misstated.ts";
-import type { PushResult } from "../../lib/server/api/price-list-routes.ts";
+import { formatMoney } from "../../lib/rules/billing/money.ts";
+import { remedyText } from "../../lib/rules/dashboard/misstated.ts";
+import type { PushResult } from "../../lib/server/api/catalog/price-list-routes.ts";
 
 type Change = PushResult["changes"][number];
 type Correction = NonNullable<Change["correction"]>;

@@ -1,5 +1,5 @@
-import { DEFAULT_ALLOWANCES, parseAllowances } from "../../lib/inbox/allowance.ts";
-import { configuredKindePlans } from "../../lib/kinde/plans.ts";
+import { DEFAULT_ALLOWANCES, parseAllowances } from "../../lib/rules/inbox/allowance.ts";
+import { configuredKindePlans } from "../../lib/providers/kinde/plans.ts";
 
 /**
  * Why HOLDFAST_ALLOWANCES does not fit the listed plans, or null. A plan that it lacks opens a review, and only a customer

@@ -1,11 +1,11 @@
 // The one list of checks before a start. They change nothing, so a handover runs them while the old server is serving.
-import { chooseCatalogue, configuredSignUpPlan } from "../../lib/kinde-emulator/catalogue.ts";
-import { readConfig } from "../../lib/kinde-emulator/config.ts";
-import { isLoopbackHost } from "../../lib/kinde-emulator/loopback.ts";
+import { chooseCatalogue, configuredSignUpPlan } from "../../lib/emulators/kinde/catalogue.ts";
+import { readConfig } from "../../lib/emulators/kinde/config.ts";
+import { isLoopbackHost } from "../../lib/emulators/kinde/loopback.ts";
 import { proxyFaults } from "../../lib/server/rate-limit/client-address.ts";
 import { webProcessFaults } from "../../lib/server/start-check.ts";
 import type { LockOwner } from "../../lib/shared/file-lock.ts";
-import { stripeFaults } from "../../lib/stripe/settings.ts";
+import { stripeFaults } from "../../lib/providers/stripe/settings.ts";
 import { isHalfExchanged } from "../backup/replace-data.ts";
 import { checkReplica } from "../backup/replica.ts";
 import { CliError } from "../support/cli.mjs";

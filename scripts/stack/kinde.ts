@@ -1,5 +1,5 @@
 // Which sign-in and billing provider a stack runs with: the tenant that the environment names, or the emulator here.
-import { isLoopbackHost } from "../../lib/kinde-emulator/loopback.ts";
+import { isLoopbackHost } from "../../lib/emulators/kinde/loopback.ts";
 import { browserFaults } from "../../lib/doctor/variables.ts";
 import { operatorJwks } from "../../lib/server/auth/operator-token.ts";
 import {
@@ -7,9 +7,9 @@ import {
   type KindeEnvironment,
   readKindeEnvironment,
   signInVariables,
-} from "../../lib/kinde/environment.ts";
+} from "../../lib/providers/kinde/environment.ts";
 import { isLoopback } from "../../lib/shared/loopback.ts";
-import { shortLinksFrom } from "../../lib/links/short-links.ts";
+import { shortLinksFrom } from "../../lib/rules/links/short-links.ts";
 import { CliError } from "../support/cli.mjs";
 import type { Secrets } from "./secrets.ts";
 import { localUrl } from "./processes.ts";

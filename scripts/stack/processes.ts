@@ -91,7 +91,7 @@ export function emulatorSpec(options: {
     args: [
       "--import",
       "tsx",
-      "lib/kinde-emulator/main.ts",
+      "lib/emulators/kinde/main.ts",
       ...flags({ "data-file": options.dataFile, port: options.port }),
       ...(process.env.KINDE_EMULATOR_CATALOGUE
         ? flags({ catalogue: resolve(process.env.KINDE_EMULATOR_CATALOGUE) })

@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { formatInstant } from "../../app/components/format.ts";
 import { detailsText } from "../../app/ops/audit/details.ts";
 import { namesOf } from "../../app/app/plan/plans.ts";
-import { DEFAULT_KINDE_PLANS } from "../../lib/kinde/plans.ts";
+import { DEFAULT_KINDE_PLANS } from "../../lib/providers/kinde/plans.ts";
 
 const names = namesOf(DEFAULT_KINDE_PLANS);
 

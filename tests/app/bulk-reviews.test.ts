@@ -4,7 +4,7 @@ import { decideAll, readBatch } from "../../app/ops/reviews/bulk.ts";
 import { hashApiKey } from "../../lib/server/auth/api-keys.ts";
 import { MINUTE_MS } from "../../lib/shared/durations.ts";
 import { SERVER_SECRET } from "../helpers/backend.ts";
-import { screensOf } from "../helpers/business.ts";
+import { screensOf } from "../helpers/dashboard.ts";
 import { openPriced } from "../helpers/pricing.ts";
 import { OPERATOR } from "../helpers/product.ts";
 

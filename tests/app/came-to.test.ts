@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { cameTo, type EventView } from "../../app/app/events/came-to.ts";
 import { namesOf } from "../../app/app/plan/plans.ts";
-import { DEFAULT_KINDE_PLANS } from "../../lib/kinde/plans.ts";
+import { DEFAULT_KINDE_PLANS } from "../../lib/providers/kinde/plans.ts";
 
 const names = namesOf(DEFAULT_KINDE_PLANS);
 

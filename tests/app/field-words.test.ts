@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { faultsOf, OF_FORM } from "../../app/components/field-words.ts";
-import { checkReminder } from "../../lib/inbox/reminders.ts";
-import { checkTarget } from "../../lib/links/target.ts";
+import { checkReminder } from "../../lib/rules/inbox/reminders.ts";
+import { checkTarget } from "../../lib/rules/links/target.ts";
 import { checkUnits, UNITS_MAX } from "../../lib/shared/units.ts";
 
 test("a form names a field by its label, and writes amounts as the screens do", () => {

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { cycleDates, cycleMonth } from "../../app/components/cycle-text.ts";
 import { countOf, formatInstant, formatInstantSeconds } from "../../app/components/format.ts";
-import { formatTotal } from "../../lib/billing/money.ts";
+import { formatTotal } from "../../lib/rules/billing/money.ts";
 
 test("one is not many", () => {
   expect(countOf(1, "meter")).toBe("1 meter");

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
 import { feedLines } from "../../app/app/jobs/job-feed.ts";
-import { viewJob } from "../../lib/gate/job-view.ts";
-import type { Job } from "../../lib/gate/types.ts";
-import { makeJob } from "../gate/fixtures.ts";
+import { viewJob } from "../../lib/rules/gate/job-view.ts";
+import type { Job } from "../../lib/rules/gate/types.ts";
+import { makeJob } from "../features/gate/rules/fixtures.ts";
 
 const RUNNER = { steps: 40, stepUnits: 30, stepMs: 1_000, endAs: "completed" } as const;
 const job = (fields: Partial<Job>) => viewJob("j", makeJob({ heldUnits: 1_000, runner: RUNNER, ...fields }));

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
 
 import { limitWords, newLimitWords, seePlan, spentWords } from "../../app/app/limit-words.ts";
-import { viewJob } from "../../lib/gate/job-view.ts";
-import { makeJob } from "../gate/fixtures.ts";
+import { viewJob } from "../../lib/rules/gate/job-view.ts";
+import { makeJob } from "../features/gate/rules/fixtures.ts";
 
 const CYCLE = { name: "2026-10", startMs: 0, endMs: 1 };
 

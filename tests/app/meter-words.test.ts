@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { agreementMark, describeFailed, nextOfFailed } from "../../app/ops/reconciliation/words.ts";
 import { namesOf } from "../../app/app/plan/plans.ts";
-import { DEFAULT_KINDE_PLANS } from "../../lib/kinde/plans.ts";
+import { DEFAULT_KINDE_PLANS } from "../../lib/providers/kinde/plans.ts";
 
 const names = namesOf(DEFAULT_KINDE_PLANS);
 

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, test } from "vitest";
 
 import { NEXT_STEPS } from "../../app/ops/faults/next-steps.ts";
-import { FAULT_OFFERS } from "../../lib/kinde/fault-offers.ts";
+import { FAULT_OFFERS } from "../../lib/providers/kinde/fault-offers.ts";
 
 test("every fault that is offered says what to do next, with a link to a screen", () => {
   expect(Object.keys(NEXT_STEPS)).toEqual(FAULT_OFFERS.map(({ id }) => id));

@@ -3,8 +3,8 @@ import { renamed } from "../../app/ops/product/key-errors.ts";
 import { type Draft, draftOf, type FeatureDraft, NEW_PLAN } from "../../app/ops/product/plan/draft.ts";
 import { readDraft } from "../../app/ops/product/plan/read-draft.ts";
 import type { LocalPlan } from "../../convex/model/catalog/plans.ts";
-import { previewOf } from "../../lib/business/price-sentence.ts";
-import type { FieldName } from "../../lib/pricing/fields.ts";
+import { previewOf } from "../../lib/rules/dashboard/price-sentence.ts";
+import type { FieldName } from "../../lib/rules/pricing/fields.ts";
 
 const FEATURES = ["tokens", "emails", "constructor"].map((key) => ({ key, name: key }));
 

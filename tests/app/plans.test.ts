@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { hasLargerPlan } from "../../app/app/plan/plans.ts";
-import { DEFAULT_KINDE_PLANS } from "../../lib/kinde/plans.ts";
+import { DEFAULT_KINDE_PLANS } from "../../lib/providers/kinde/plans.ts";
 
 test.each([
   ["tokens", 10_000, "kinde", true],

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { DUE_CHOICES } from "../../app/app/reminders/due-choices.ts";
 import { reminderFaults } from "../../app/app/reminders/reminder-faults.ts";
 import { OF_FORM } from "../../app/components/field-words.ts";
-import { checkReminder } from "../../lib/inbox/reminders.ts";
+import { checkReminder } from "../../lib/rules/inbox/reminders.ts";
 
 test.each(DUE_CHOICES)("each fault of a reminder is said when it was to come $label", ({ value }) => {
   const errors = checkReminder({ key: "", text: " ", dueAtMs: 0 }, 60_000);

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { consequenceOf, notSignedText } from "../../app/ops/reviews/words.ts";
-import { decideLateUsage, type LateDecision } from "../../lib/ledger/late-usage.ts";
+import { decideLateUsage, type LateDecision } from "../../lib/rules/metering/late-usage.ts";
 
 test.each(
   (["carry_over", "write_off", "accept"] as const).flatMap((decision) =>

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { signInHref } from "../../app/components/sign-in-href.ts";
-import { signInVariables } from "../../lib/kinde/environment.ts";
+import { signInVariables } from "../../lib/providers/kinde/environment.ts";
 
 const SITE = "https://app.example";
 const { KINDE_POST_LOGIN_ALLOWED_URL_REGEX: allowed } = signInVariables({ KINDE_SITE_URL: SITE });

@@ -8,7 +8,7 @@ import {
   SERVER_SECRET_BEFORE,
   type StoredRow,
 } from "../helpers/backend.ts";
-import type { JobView } from "../../lib/gate/job-view.ts";
+import type { JobView } from "../../lib/rules/gate/job-view.ts";
 import { createTenant, operatorOf, type Tenant } from "../helpers/tenant.ts";
 
 interface KeyView {

@@ -2,9 +2,9 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 
-import { webhookSecret } from "../../lib/webhooks/events.ts";
-import { argumentsFor, listFunctions } from "../attack/function-list.ts";
-import { createCustomer, type Customer, OPERATOR_KEYS, openWorld, type World } from "../attack/world.ts";
+import { webhookSecret } from "../../lib/rules/webhooks/events.ts";
+import { argumentsFor, listFunctions } from "../security/function-list.ts";
+import { createCustomer, type Customer, OPERATOR_KEYS, openWorld, type World } from "../security/world.ts";
 import { subscribed, wireClient } from "../helpers/sync-wire.ts";
 
 const APP = join(import.meta.dirname, "../../app");

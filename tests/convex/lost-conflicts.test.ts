@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 
-import { CONFLICT_TRIES_MAX } from "../../lib/gate/conflict-retry.ts";
+import { CONFLICT_TRIES_MAX } from "../../lib/rules/gate/conflict-retry.ts";
 import { ConflictError } from "../../lib/local-convex/errors.ts";
 import { type Backend, createBackend } from "../helpers/backend.ts";
 import { ledgerOf } from "../helpers/ledger.ts";

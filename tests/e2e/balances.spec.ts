@@ -1,4 +1,4 @@
-import { bearer } from "../kinde-emulator/calls.ts";
+import { bearer } from "../lib/emulators/kinde/calls.ts";
 import { expectAccessible } from "./screen-checks.ts";
 import { expect, figure, open, rowsOf, signIn, signUp, test } from "./stack.ts";
 

@@ -1,5 +1,5 @@
 import { readFile } from "node:fs/promises";
-import { bearer } from "../kinde-emulator/calls.ts";
+import { bearer } from "../lib/emulators/kinde/calls.ts";
 import { expectAccessible, scrollWidth } from "./screen-checks.ts";
 import { collectErrors, expect, figure, open, openTab, rowsOf, signUp, test } from "./stack.ts";
 

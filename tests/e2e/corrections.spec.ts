@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "@playwright/test";
 import { startTempStack } from "../../scripts/support/temp/stack.ts";
-import { bearer } from "../kinde-emulator/calls.ts";
+import { bearer } from "../lib/emulators/kinde/calls.ts";
 import { expectAccessible } from "./screen-checks.ts";
 import { openTab, rowsOf } from "./stack.ts";
 

@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "@playwright/test";
 import { startTempStack } from "../../scripts/support/temp/stack.ts";
-import { serveStripe } from "../../lib/stripe-emulator/server.ts";
-import { bearer } from "../kinde-emulator/calls.ts";
+import { serveStripe } from "../../lib/emulators/stripe/server.ts";
+import { bearer } from "../lib/emulators/kinde/calls.ts";
 import { expectAccessible, scrollWidth } from "./screen-checks.ts";
 import { open, openTab, rowsOf } from "./stack.ts";
 

@@ -4,10 +4,10 @@ import { join } from "node:path";
 import { expect, test } from "@playwright/test";
 import { fileClock, moveClock, parseClockState } from "../../lib/shared/clock.ts";
 import { HOUR_MS } from "../../lib/shared/durations.ts";
-import { serveStripe } from "../../lib/stripe-emulator/server.ts";
+import { serveStripe } from "../../lib/emulators/stripe/server.ts";
 import { clockFile, replaceClock } from "../../scripts/stack/test-clock.ts";
 import { startTempStack } from "../../scripts/support/temp/stack.ts";
-import { bearer } from "../kinde-emulator/calls.ts";
+import { bearer } from "../lib/emulators/kinde/calls.ts";
 import { expectAccessible, scrollWidth } from "./screen-checks.ts";
 import { open, rowsOf } from "./stack.ts";
 

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "@playwright/test";
-import { chooseCatalogue } from "../../lib/kinde-emulator/catalogue.ts";
+import { chooseCatalogue } from "../../lib/emulators/kinde/catalogue.ts";
 import { startTempStack } from "../../scripts/support/temp/stack.ts";
 import { signUp, startJob } from "./stack.ts";
 

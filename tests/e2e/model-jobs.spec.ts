@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Locator, Page } from "@playwright/test";
 import { startTempStack } from "../../scripts/support/temp/stack.ts";
-import { type ModelServer, startModel, WORD } from "../sdk/model-server.ts";
+import { type ModelServer, startModel, WORD } from "../lib/sdk/model-server.ts";
 import { expectAccessible, scrollWidth } from "./screen-checks.ts";
 import { test as base, expect, liveJob, signUp } from "./stack.ts";
 

@@ -1,6 +1,6 @@
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { bearer } from "../kinde-emulator/calls.ts";
+import { bearer } from "../lib/emulators/kinde/calls.ts";
 import { expectAccessible } from "./screen-checks.ts";
 import { expect, figure, open, openTab, rowsOf, signIn, signUp, test } from "./stack.ts";
 

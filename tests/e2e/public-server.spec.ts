@@ -13,8 +13,8 @@ import { withServers } from "../../scripts/stack/servers.ts";
 import { ROOT } from "../../scripts/support/root.ts";
 import { withTempFolder } from "../../scripts/support/temp/engine.ts";
 import { freePorts, startTempStack } from "../../scripts/support/temp/stack.ts";
-import { startProcess } from "../kinde-emulator/emulator-process.ts";
-import { EMULATOR_ENV } from "../kinde-emulator/emulator-server.ts";
+import { startProcess } from "../lib/emulators/kinde/emulator-process.ts";
+import { EMULATOR_ENV } from "../lib/emulators/kinde/emulator-server.ts";
 import { expectAccessible, scrollWidth } from "./screen-checks.ts";
 import { collectErrors, figure, open, openTab, signUp, startJob } from "./stack.ts";
 

@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "@playwright/test";
-import { serveStripe } from "../../lib/stripe-emulator/server.ts";
+import { serveStripe } from "../../lib/emulators/stripe/server.ts";
 import { startTempStack } from "../../scripts/support/temp/stack.ts";
-import { bearer } from "../kinde-emulator/calls.ts";
+import { bearer } from "../lib/emulators/kinde/calls.ts";
 import { expectAccessible, scrollWidth } from "./screen-checks.ts";
 import { rowsOf } from "./stack.ts";
 

@@ -32,4 +32,4 @@ export const ENGINE_ONLY = [
   "customer",
   "wake",
   "webhook-alarm",
-].map((name) => `tests/convex/**/${name}.test.ts`);
+].map((name) => `tests/{convex,features/*/model}/${name}.test.ts`);

@@ -2,7 +2,7 @@ import { spawn, type ChildProcess } from "node:child_process";
 import { join } from "node:path";
 import { bundle } from "../../scripts/build/bundle.mjs";
 
-const REPOSITORY = join(import.meta.dirname, "..", "..");
+const REPOSITORY = join(import.meta.dirname, "../..");
 const READY_WITHIN_MS = 30_000;
 /** Outside `.next`, which another test may be rebuilding. */
 const ENGINE = "node_modules/.cache/holdfast/local-convex.mjs";

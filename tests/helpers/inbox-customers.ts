@@ -1,4 +1,4 @@
-import type { KnownAgreement } from "../../lib/inbox/agreements.ts";
+import type { KnownAgreement } from "../../lib/rules/inbox/agreements.ts";
 import type { Backend, StoredRow } from "./backend.ts";
 
 export type Body = Readonly<Record<string, unknown>>;
@@ -16,7 +16,7 @@ interface AccountRow extends StoredRow {
   readonly deletedAtMs: number | null;
 }
 
-/** What every customer has come to, by user id, in the shape of `settled` in tests/inbox/model.ts. */
+/** What every customer has come to, by user id, in the shape of `settled` in tests/features/inbox/rules/model.ts. */
 export async function readCustomers(backend: Backend): Promise<Map<string, unknown>> {
   const accounts = await backend.readAll<AccountRow>("accounts");
   const planFacts = byAccount(await backend.readAll<Owned<{ eventId: string }>>("planChanges"));

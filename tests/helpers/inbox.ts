@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 
-import { parseBody } from "../../lib/inbox/event.ts";
+import { parseBody } from "../../lib/rules/inbox/event.ts";
 import { parseJson } from "../../lib/shared/json.ts";
 import { type Backend, SERVER_SECRET, type StoredRow } from "./backend.ts";
 

@@ -1,5 +1,5 @@
-import { control, addCustomer, machine, type Customer } from "../kinde-emulator/calls.ts";
-import { EMULATOR_ENV, openEmulator } from "../kinde-emulator/emulator-server.ts";
+import { control, addCustomer, machine, type Customer } from "../lib/emulators/kinde/calls.ts";
+import { EMULATOR_ENV, openEmulator } from "../lib/emulators/kinde/emulator-server.ts";
 import { createBackend } from "./backend.ts";
 import { ledgerOf } from "./ledger.ts";
 

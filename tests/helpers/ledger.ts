@@ -1,4 +1,4 @@
-import { NEVER_REPORTED, type ReportState, SEND_LEASE_MS } from "../../lib/ledger/report-state.ts";
+import { NEVER_REPORTED, type ReportState, SEND_LEASE_MS } from "../../lib/rules/metering/report-state.ts";
 import type { Backend, StoredRow } from "./backend.ts";
 import { operatorOf } from "./tenant.ts";
 

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
 import { startTempStack } from "../../scripts/support/temp/stack.ts";
-import { bearer, send } from "../kinde-emulator/calls.ts";
+import { bearer, send } from "../lib/emulators/kinde/calls.ts";
 
 export function tempFolder(): string {
   const folder = mkdtempSync(join(tmpdir(), "holdfast-stack-"));

@@ -7,7 +7,7 @@ import OpenAI from "openai";
 import { expect, onTestFinished } from "vitest";
 import { Holdfast } from "../../lib/sdk/index.ts";
 import { freePort } from "../../scripts/stack/ports.ts";
-import { bearer } from "../kinde-emulator/calls.ts";
+import { bearer } from "../lib/emulators/kinde/calls.ts";
 import { runNginx } from "./nginx.ts";
 import type { RunningStack } from "./running-stack.ts";
 

@@ -7,9 +7,9 @@ import { toResponse } from "../../lib/server/http/messages.ts";
 import { handleStripeWebhook } from "../../lib/server/webhooks/stripe.ts";
 import { DAY_MS, SECOND_MS } from "../../lib/shared/durations.ts";
 import { openProduct } from "./product.ts";
-import { STRIPE_KEY, STRIPE_LIVE_KEY } from "../../lib/stripe-emulator/api.ts";
-import type { Event } from "../../lib/stripe-emulator/objects.ts";
-import { StripeEmulator } from "../../lib/stripe-emulator/emulator.ts";
+import { STRIPE_KEY, STRIPE_LIVE_KEY } from "../../lib/emulators/stripe/api.ts";
+import type { Event } from "../../lib/emulators/stripe/objects.ts";
+import { StripeEmulator } from "../../lib/emulators/stripe/emulator.ts";
 import { STRIPE_ENV } from "./stripe.ts";
 
 export const WEBHOOK_SECRET = "whsec_double";

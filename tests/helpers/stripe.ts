@@ -2,10 +2,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, inject, onTestFinished } from "vitest";
 import { systemHost } from "../../lib/local-convex/host.ts";
-import { screensOf } from "./business.ts";
+import { screensOf } from "./dashboard.ts";
 import { openProduct } from "./product.ts";
-import { STRIPE_KEY } from "../../lib/stripe-emulator/api.ts";
-import { StripeEmulator } from "../../lib/stripe-emulator/emulator.ts";
+import { STRIPE_KEY } from "../../lib/emulators/stripe/api.ts";
+import { StripeEmulator } from "../../lib/emulators/stripe/emulator.ts";
 
 export const STRIPE_ENV = { HOLDFAST_STRIPE_KEY: STRIPE_KEY, HOLDFAST_STRIPE_URL: "http://127.0.0.1:9" };
 

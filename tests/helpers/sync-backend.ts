@@ -19,7 +19,7 @@ export interface SyncBackend {
   close(): Promise<void>;
 }
 
-const FUNCTIONS = join(import.meta.dirname, "..", "local-convex", "functions");
+const FUNCTIONS = join(import.meta.dirname, "../lib/local-convex/functions");
 
 export async function syncBackend(
   options: Partial<LocalBackendOptions> = {},

@@ -1,9 +1,9 @@
 import type { AdmitAnswer } from "../../convex/model/gate/admission";
 import type { ExtendAnswer } from "../../convex/model/gate/extension";
 import type { ChargeAnswer, HeartbeatAnswer, SettleAnswer } from "../../convex/model/gate/jobEvents";
-import { runAdmission } from "../../lib/gate/admission-loop.ts";
-import type { JobView } from "../../lib/gate/job-view.ts";
-import type { LimitUnknown, LimitView, Refusal } from "../../lib/gate/types.ts";
+import { runAdmission } from "../../lib/rules/gate/admission-loop.ts";
+import type { JobView } from "../../lib/rules/gate/job-view.ts";
+import type { LimitUnknown, LimitView, Refusal } from "../../lib/rules/gate/types.ts";
 import { scope } from "../../lib/server/api/answer-schemas.ts";
 import { must } from "../../lib/shared/assert.ts";
 import { type Backend, OPERATOR_KEY_HASH, SERVER_SECRET } from "./backend.ts";

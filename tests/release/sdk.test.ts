@@ -6,8 +6,8 @@ import { expect, onTestFinished, test } from "vitest";
 import type * as AiSdk from "../../lib/sdk/ai/index.ts";
 import type * as Sdk from "../../lib/sdk/index.ts";
 import { openReceiver, statuses } from "../helpers/product.ts";
-import { startProxiedHoldfast } from "../sdk/holdfast-server.ts";
-import { startModel, WORD } from "../sdk/model-server.ts";
+import { startProxiedHoldfast } from "../lib/sdk/holdfast-server.ts";
+import { startModel, WORD } from "../lib/sdk/model-server.ts";
 import { unpack } from "./releases.ts";
 
 test.each(["dd609f6e", "99a81782", "5cf0195e", "6b028155"])(

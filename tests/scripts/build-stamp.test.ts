@@ -8,7 +8,7 @@ let root = "";
 beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), "holdfast-stamp-"));
   write("app/page.tsx", "page");
-  write("lib/gate/settle.ts", "settle");
+  write("lib/rules/gate/settle.ts", "settle");
   write("package-lock.json", "{}");
 });
 afterEach(() => rmSync(root, { recursive: true, force: true }));
@@ -22,7 +22,7 @@ describe("the hash of the sources", () => {
   test.each([
     "app/page.tsx",
     "app/new.tsx",
-    "lib/gate/settle.ts",
+    "lib/rules/gate/settle.ts",
     "package-lock.json",
     "next.config.ts",
     "public/x.svg",
@@ -38,7 +38,7 @@ describe("the hash of the sources", () => {
     "lib/local-convex/engine.ts",
     "convex/gate.ts",
     "README.md",
-    "lib/gate/README.md",
+    "lib/rules/gate/README.md",
   ])("does not change with %s, which runs from source or not at all", (path) => {
     const before = hashSources(root);
     write(path, "changed");

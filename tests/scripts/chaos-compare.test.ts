@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { compare } from "../../scripts/chaos/compare.ts";
-import { whatWaits } from "../../scripts/chaos/settle.ts";
+import { compare } from "../../scripts/dev/chaos/compare.ts";
+import { whatWaits } from "../../scripts/dev/chaos/settle.ts";
 import { remainsOf, smallWorld, type SmallWorld } from "./chaos-world.ts";
 
 /** A world with a fault in it. */

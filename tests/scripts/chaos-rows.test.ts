@@ -1,8 +1,8 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { Storage } from "../../lib/kinde-emulator/storage.ts";
-import { readRemains } from "../../scripts/chaos/rows.ts";
+import { Storage } from "../../lib/emulators/kinde/storage.ts";
+import { readRemains } from "../../scripts/dev/chaos/rows.ts";
 import { openEngine, withTempFolder } from "../../scripts/support/temp/engine.ts";
 
 test("reads every row that the engine wrote, past the engine", { timeout: 60_000 }, async () => {

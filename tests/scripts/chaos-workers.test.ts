@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import type { JobNote } from "../../scripts/chaos/journal.ts";
-import { newNote, readLine } from "../../scripts/chaos/workers.ts";
+import type { JobNote } from "../../scripts/dev/chaos/journal.ts";
+import { newNote, readLine } from "../../scripts/dev/chaos/workers.ts";
 
 function read(...lines: string[]): JobNote {
   const note = newNote("account1", "worker-0-1", 35);

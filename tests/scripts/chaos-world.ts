@@ -1,6 +1,6 @@
-import { emptyJournal, type Journal, type JobNote } from "../../scripts/chaos/journal.ts";
-import type { ProviderRows, Remains, Row } from "../../scripts/chaos/rows.ts";
-import type { LastWords } from "../../scripts/chaos/settle.ts";
+import { emptyJournal, type Journal, type JobNote } from "../../scripts/dev/chaos/journal.ts";
+import type { ProviderRows, Remains, Row } from "../../scripts/dev/chaos/rows.ts";
+import type { LastWords } from "../../scripts/dev/chaos/settle.ts";
 
 type Mutable<T> = T extends readonly (infer Item)[]
   ? Mutable<Item>[]

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
 import { hashApiKey } from "../../lib/server/auth/api-keys.ts";
 import { runAudit } from "../../scripts/support/convex-call.ts";
-import { answerJson, standIn, type StandIn } from "../doctor/stand-in-server.ts";
+import { answerJson, standIn, type StandIn } from "../lib/doctor/stand-in-server.ts";
 
 const SECRETS = {
   serverSecret: "5e".repeat(32),

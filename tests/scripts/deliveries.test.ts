@@ -1,7 +1,7 @@
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { deliverAll, deliverEach, requireApplied } from "../../scripts/bench/deliveries.ts";
+import { deliverAll, deliverEach, requireApplied } from "../../scripts/dev/bench/deliveries.ts";
 import type { Call } from "../../scripts/support/temp/engine.ts";
 
 let server: Server;

@@ -2,11 +2,11 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { Storage } from "../../lib/local-convex/storage.ts";
-import { RULESET } from "../../lib/pricing/timeline.ts";
+import { RULESET } from "../../lib/rules/pricing/timeline.ts";
 import { MINUTE_MS } from "../../lib/shared/durations.ts";
 import { DROPPABLE, DROPPABLE_PATHS, thisRelease } from "../../scripts/stack/release.ts";
 import { ROOT } from "../../scripts/support/root.ts";
-import { screensOf } from "../helpers/business.ts";
+import { screensOf } from "../helpers/dashboard.ts";
 import { openProduct } from "../helpers/product.ts";
 import { tempFolder } from "../helpers/running-stack.ts";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { compareSoak } from "../../scripts/soak/compare.ts";
+import { compareSoak } from "../../scripts/dev/soak/compare.ts";
 import { remainsOf, type SmallWorld, smallWorld } from "./chaos-world.ts";
 
 /** 10 of the 30 tokens were not sent. */

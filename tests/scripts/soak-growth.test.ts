@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 
-import { growthOf, type Growth, type Sample, unboundedTables } from "../../scripts/soak/growth.ts";
+import { growthOf, type Growth, type Sample, unboundedTables } from "../../scripts/dev/soak/growth.ts";
 
 const MEMORY = "memory of web, MB";
 

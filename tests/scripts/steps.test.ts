@@ -1,6 +1,6 @@
 import { execFileSync } from "node:child_process";
 import { expect, test, vi } from "vitest";
-import { firstFreshSeed } from "../../scripts/simulate/fresh-seeds.ts";
+import { firstFreshSeed } from "../../scripts/dev/simulate/fresh-seeds.ts";
 import { runSteps, selectSteps, type Step } from "../../scripts/support/steps.ts";
 import { withTempFolder } from "../../scripts/support/temp/engine.ts";
 

@@ -2,7 +2,7 @@ import { spawnSync } from "node:child_process";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { expect, test } from "vitest";
-import { processTree } from "../../scripts/bench/peak-memory.ts";
+import { processTree } from "../../scripts/dev/bench/peak-memory.ts";
 import { ROOT } from "../../scripts/support/root.ts";
 import { runStack, tempFolder } from "../helpers/running-stack.ts";
 

@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { REQUEST_TIMES } from "../../lib/server/http/node-http.ts";
 import { freePort } from "../../scripts/stack/ports.ts";
 import { runStack, tempFolder } from "../helpers/running-stack.ts";
-import { send } from "../kinde-emulator/calls.ts";
+import { send } from "../lib/emulators/kinde/calls.ts";
 import { runScript } from "../scripts/run-script.ts";
 
 /** CI provides Caddy, so there a missing one fails instead of skipping. */

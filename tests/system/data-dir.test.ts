@@ -11,7 +11,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { Storage as EmulatorStorage } from "../../lib/kinde-emulator/storage.ts";
+import { Storage as EmulatorStorage } from "../../lib/emulators/kinde/storage.ts";
 import { Storage as EngineStorage } from "../../lib/local-convex/storage.ts";
 import { openDataDir } from "../../scripts/stack/data-dir.ts";
 import { runScript } from "../scripts/run-script.ts";

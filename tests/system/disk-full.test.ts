@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { samplesOf } from "../helpers/prometheus.ts";
 import { type RunningStack, runStack, tempFolder } from "../helpers/running-stack.ts";
-import { bearer, send } from "../kinde-emulator/calls.ts";
+import { bearer, send } from "../lib/emulators/kinde/calls.ts";
 
 const DISK_BYTES = 96 * 1024 * 1024;
 const WAIT = { timeout: 60_000 };

@@ -5,11 +5,11 @@ import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest";
 import { DEPLOY } from "../../lib/doctor/convex-commands.ts";
 import { operatorJwks } from "../../lib/server/auth/operator-token.ts";
-import { addCustomer } from "../kinde-emulator/calls.ts";
+import { addCustomer } from "../lib/emulators/kinde/calls.ts";
 import { type EngineProcess, startEngineProcess } from "../helpers/engine-process.ts";
-import { openEmulator, type TestEmulator } from "../kinde-emulator/emulator-server.ts";
-import { examine, type ExamineOptions, SERVER_SECRET } from "../doctor/doctor-run.ts";
-import { answerJson, healthySite, standIn } from "../doctor/stand-in-server.ts";
+import { openEmulator, type TestEmulator } from "../lib/emulators/kinde/emulator-server.ts";
+import { examine, type ExamineOptions, SERVER_SECRET } from "../lib/doctor/doctor-run.ts";
+import { answerJson, healthySite, standIn } from "../lib/doctor/stand-in-server.ts";
 
 const OPERATOR_KEY = `hf_op_${"k".repeat(43)}`;
 
@@ -194,7 +194,7 @@ test("a production deployment, which gives no reasons", async () => {
 });
 
 test("functions of another version, something that is no deployment, and nothing at all", async () => {
-  const old = await deployment({}, "tests/contract/functions");
+  const old = await deployment({}, "tests/lib/local-convex/contract/functions");
   expect((await examineConvex(old)).brief).toContain("server secret: functions_missing");
 
   const page = await standIn((_request, response) => answerJson(response, {}, 404));

@@ -2,7 +2,7 @@ import { request } from "node:http";
 import { expect, onTestFinished, test } from "vitest";
 import type { Step } from "../../lib/doctor/report.ts";
 import { openSecrets } from "../../scripts/stack/secrets.ts";
-import { standIn } from "../doctor/stand-in-server.ts";
+import { standIn } from "../lib/doctor/stand-in-server.ts";
 import { runStack, tempFolder } from "../helpers/running-stack.ts";
 import { runScript } from "../scripts/run-script.ts";
 

@@ -3,7 +3,7 @@ import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import { runStack, tempFolder } from "../helpers/running-stack.ts";
-import { bearer } from "../kinde-emulator/calls.ts";
+import { bearer } from "../lib/emulators/kinde/calls.ts";
 
 /** Longer than the five seconds that other processes get to stop. */
 const DRAIN_SECONDS = 6;

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { Storage as EmulatorStorage } from "../../lib/kinde-emulator/storage.ts";
+import { Storage as EmulatorStorage } from "../../lib/emulators/kinde/storage.ts";
 import { Storage as EngineStorage } from "../../lib/local-convex/storage.ts";
 
 let folder = "";
@@ -15,7 +15,7 @@ afterEach(() => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-// The engine flushes its log itself (tests/local-convex/flush.test.ts), and leaves only checkpoints to SQLite.
+// The engine flushes its log itself (tests/lib/local-convex/flush.test.ts), and leaves only checkpoints to SQLite.
 test.each([
   { name: "local-convex", storage: EngineStorage, synchronous: 1 },
   { name: "the emulator", storage: EmulatorStorage, synchronous: 2 },

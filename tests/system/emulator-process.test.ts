@@ -15,8 +15,8 @@ import {
   send,
   signIn,
   signInForCode,
-} from "../kinde-emulator/calls.ts";
-import { runToEnd, startProcess, type EmulatorProcess } from "../kinde-emulator/emulator-process.ts";
+} from "../lib/emulators/kinde/calls.ts";
+import { runToEnd, startProcess, type EmulatorProcess } from "../lib/emulators/kinde/emulator-process.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "holdfast-kinde-process-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));

@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { afterAll, afterEach, beforeEach, describe, expect, test } from "vitest";
-import { addCustomer, control, machine } from "../kinde-emulator/calls.ts";
-import { startProcess, type EmulatorProcess } from "../kinde-emulator/emulator-process.ts";
+import { addCustomer, control, machine } from "../lib/emulators/kinde/calls.ts";
+import { startProcess, type EmulatorProcess } from "../lib/emulators/kinde/emulator-process.ts";
 import {
   claimsOf,
   deliveriesOf,
@@ -12,7 +12,7 @@ import {
   tell,
   verified,
   type Receiver,
-} from "../kinde-emulator/webhook-receiver.ts";
+} from "../lib/emulators/kinde/webhook-receiver.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "holdfast-webhooks-"));
 afterAll(() => rmSync(folder, { recursive: true, force: true }));

@@ -11,7 +11,7 @@ import { startEngineProcess, type EngineProcess } from "../helpers/engine-proces
 import { localBackend } from "../helpers/local-backend.ts";
 import { sized } from "../helpers/size.ts";
 
-const FUNCTIONS = join(import.meta.dirname, "../local-convex/functions");
+const FUNCTIONS = join(import.meta.dirname, "../lib/local-convex/functions");
 const addNote = makeFunctionReference<"mutation">("faults:addNote");
 const notes = makeFunctionReference<"query">("faults:notes");
 const schedule = makeFunctionReference<"mutation">("faults:schedule");

@@ -21,7 +21,7 @@ test.each([
 test.each(["figures", "screenshots"])(
   "%s has a help text and refuses what it does not know, and writes nothing",
   async (name) => {
-    const script = ["--import", "tsx", `scripts/${name}.ts`];
+    const script = ["--import", "tsx", `scripts/dev/${name}.ts`];
     const help = await runScript([...script, "--help"]);
     expect(help).toMatchObject({ status: 0, stderr: "" });
     expect(help.stdout).toMatch(new RegExp(`^npm run ${name}: `));

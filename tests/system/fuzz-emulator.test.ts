@@ -4,14 +4,14 @@ import { join } from "node:path";
 
 import { afterAll, beforeAll, expect, test } from "vitest";
 
-import { controlRoutes } from "../../lib/kinde-emulator/control.ts";
-import { Faults } from "../../lib/kinde-emulator/faults.ts";
-import { RequestLog } from "../../lib/kinde-emulator/request-log.ts";
-import { PUBLIC_ROUTES } from "../../lib/kinde-emulator/server.ts";
-import { addCustomer, authUrl, machineToken, signIn } from "../kinde-emulator/calls.ts";
-import { CONTROL_KEY, EMULATOR_ENV } from "../kinde-emulator/emulator-server.ts";
-import { type EmulatorProcess, startProcess } from "../kinde-emulator/emulator-process.ts";
-import { fuzz, type FuzzSeed } from "../attack/fuzz.ts";
+import { controlRoutes } from "../../lib/emulators/kinde/control.ts";
+import { Faults } from "../../lib/emulators/kinde/faults.ts";
+import { RequestLog } from "../../lib/emulators/kinde/request-log.ts";
+import { PUBLIC_ROUTES } from "../../lib/emulators/kinde/server.ts";
+import { addCustomer, authUrl, machineToken, signIn } from "../lib/emulators/kinde/calls.ts";
+import { CONTROL_KEY, EMULATOR_ENV } from "../lib/emulators/kinde/emulator-server.ts";
+import { type EmulatorProcess, startProcess } from "../lib/emulators/kinde/emulator-process.ts";
+import { fuzz, type FuzzSeed } from "../security/fuzz.ts";
 import { sized } from "../helpers/size.ts";
 
 /** The emulator as a process of its own, under requests that make no sense: it answers each, and goes on being right. */

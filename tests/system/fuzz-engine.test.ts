@@ -8,8 +8,8 @@ import { BACKEND_ENV } from "../helpers/backend.ts";
 import { type EngineProcess, startEngineProcess } from "../helpers/engine-process.ts";
 import { RandomValues, seededRandom } from "../helpers/random-values.ts";
 import { connect, mutation, querySet, subscribed, wireClient } from "../helpers/sync-wire.ts";
-import { fuzz } from "../attack/fuzz.ts";
-import { listFunctions } from "../attack/function-list.ts";
+import { fuzz } from "../security/fuzz.ts";
+import { listFunctions } from "../security/function-list.ts";
 import { sized } from "../helpers/size.ts";
 
 /** The engine as a process of its own, under requests that make no sense: it answers each, and goes on being right. */

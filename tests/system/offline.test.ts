@@ -1,8 +1,8 @@
 import { expect, onTestFinished, test } from "vitest";
-import { answerJson, standIn } from "../doctor/stand-in-server.ts";
+import { answerJson, standIn } from "../lib/doctor/stand-in-server.ts";
 import { samplesOf } from "../helpers/prometheus.ts";
 import { type RunningStack, runStack, tempFolder } from "../helpers/running-stack.ts";
-import { bearer } from "../kinde-emulator/calls.ts";
+import { bearer } from "../lib/emulators/kinde/calls.ts";
 import { runScript } from "../scripts/run-script.ts";
 
 const WAIT = { timeout: 60_000, interval: 500 };

@@ -2,7 +2,7 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { runStack, tempFolder } from "../helpers/running-stack.ts";
-import { bearer } from "../kinde-emulator/calls.ts";
+import { bearer } from "../lib/emulators/kinde/calls.ts";
 
 test("deleting the operator key's file rotates that key and no other", { timeout: 180_000 }, async () => {
   const dataDir = tempFolder();

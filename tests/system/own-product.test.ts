@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { startTempStack } from "../../scripts/support/temp/stack.ts";
 import { openReceiver, statuses } from "../helpers/product.ts";
-import { bearer } from "../kinde-emulator/calls.ts";
+import { bearer } from "../lib/emulators/kinde/calls.ts";
 
 const FEATURES = ["images", "searches", "tokens"];
 

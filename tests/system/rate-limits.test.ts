@@ -19,8 +19,8 @@ import { processRedirects } from "../../lib/server/redirect/deps.ts";
 import { customerEvent } from "../helpers/inbox.ts";
 import { makeKey } from "../helpers/test-issuer.ts";
 import { readAnswers, sendRaw } from "../scripts/raw-http.ts";
-import { type Door, openDoor } from "../attack/door.ts";
-import { createCustomer, type Customer, openWorld, OPERATOR_KEY, type World } from "../attack/world.ts";
+import { type Door, openDoor } from "../security/door.ts";
+import { createCustomer, type Customer, openWorld, OPERATOR_KEY, type World } from "../security/world.ts";
 
 /** What a client without a sign-in may ask for without end, and what not: on the routes of the front door as they are. */
 

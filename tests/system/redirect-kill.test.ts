@@ -10,10 +10,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { ClickBatch } from "../../lib/server/redirect/click.ts";
 import { decodeRecords, encodeRecord } from "../../lib/server/redirect/spool-records.ts";
-import { makeClick, makeLink } from "../server/redirect/helpers.ts";
+import { makeClick, makeLink } from "../features/links/redirect/helpers.ts";
 import { sized } from "../helpers/size.ts";
 
-const REPOSITORY = join(import.meta.dirname, "..", "..");
+const REPOSITORY = join(import.meta.dirname, "../..");
 const AT_A_TIME = 50;
 
 /** Links and ledger, outside of the processes that are killed. Rows are told apart by the agent, one a request. */
@@ -81,7 +81,7 @@ async function startProcess(fsync = false) {
   const args = [
     "--import",
     "tsx",
-    join(import.meta.dirname, "../server/redirect/redirect-process.ts"),
+    join(import.meta.dirname, "../features/links/redirect/redirect-process.ts"),
     ledger.url,
     folder,
   ];

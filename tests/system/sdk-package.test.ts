@@ -8,7 +8,7 @@ import { bundleProcesses } from "../../scripts/build/serve-bundle.ts";
 import { ROOT } from "../../scripts/support/root.ts";
 import { startHoldfast } from "../../lib/testing/start-holdfast.ts";
 import { addChatExample, installSdk, link } from "../helpers/packages.ts";
-import { startModel, WORD } from "../sdk/model-server.ts";
+import { startModel, WORD } from "../lib/sdk/model-server.ts";
 
 const exec = promisify(execFile);
 const EXAMPLE = readFileSync(join(ROOT, "examples/quickstart.mjs"), "utf8");

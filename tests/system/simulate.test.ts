@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 
-import { numbersOf, stepNumbers } from "../../scripts/simulate/numbers.ts";
-import { writeReport } from "../../scripts/simulate/report.ts";
+import { numbersOf, stepNumbers } from "../../scripts/dev/simulate/numbers.ts";
+import { writeReport } from "../../scripts/dev/simulate/report.ts";
 import { ROOT } from "../../scripts/support/root.ts";
 
 let folder: string;
@@ -28,29 +28,32 @@ const digests = (lines: readonly string[]): string[] =>
 test("two workers run each seed once, and the same way as one process does", () => {
   const report = join(folder, "report.json");
   const args = ["--seeds", "1..3", "--steps", "15"];
-  const alone = run("scripts/simulate.ts", ...args);
-  const shared = run("scripts/simulate.ts", ...args, "--workers", "2", "--report", report);
+  const alone = run("scripts/dev/simulate.ts", ...args);
+  const shared = run("scripts/dev/simulate.ts", ...args, "--workers", "2", "--report", report);
   expect([alone.status, shared.status]).toEqual([0, 0]);
   expect(digests(shared.lines).toSorted()).toEqual(digests(alone.lines));
   expect(shared.lines.at(-1)).toBe("3 seeds clean, 45 steps");
-  expect(run("scripts/count-tests.mjs", report)).toMatchObject({ status: 0, lines: ["3 passed, 0 failed"] });
+  expect(run("scripts/dev/count-tests.mjs", report)).toMatchObject({
+    status: 0,
+    lines: ["3 passed, 0 failed"],
+  });
 }, 300_000);
 
 test("fresh seeds are run until the time is up, and one command repeats them", () => {
   const report = join(folder, "report.json");
   const args = ["--seeds", "1..1", "--steps", "5", "--for-seconds", "4", "--report", report];
-  const { status, lines } = run("scripts/simulate.ts", ...args);
+  const { status, lines } = run("scripts/dev/simulate.ts", ...args);
   expect(status).toBe(0);
   expect(lines.at(-2)).toMatch(/: npm run simulate -- --seeds \d+\.\.\d+ --steps 5$/);
   const [first, last] = /(\d+)\.\.(\d+)/.exec(lines.at(-2)!)!.slice(1).map(Number);
   const clean = 1 + last! - first! + 1;
   expect(lines.at(-1)).toBe(`${clean} seeds clean, ${clean * 5} steps`);
   // However many there were: they are one test.
-  expect(run("scripts/count-tests.mjs", report).lines).toEqual(["2 passed, 0 failed"]);
+  expect(run("scripts/dev/count-tests.mjs", report).lines).toEqual(["2 passed, 0 failed"]);
 }, 300_000);
 
 test("of a range one in so many can be run", () => {
-  const { lines } = run("scripts/simulate.ts", "--seeds", "5..12", "--every", "5", "--steps", "5");
+  const { lines } = run("scripts/dev/simulate.ts", "--seeds", "5..12", "--every", "5", "--steps", "5");
   expect(digests(lines).map((line) => line.slice(0, -13))).toEqual(["seed 5 clean", "seed 10 clean"]);
 }, 300_000);
 
@@ -65,7 +68,10 @@ test("a failed seed is a failed test", () => {
     [{ isClean: true }, { isClean: false }],
   );
   expect(readFileSync(report, "utf8")).toContain("seed 2 is clean");
-  expect(run("scripts/count-tests.mjs", report)).toMatchObject({ status: 1, lines: ["1 passed, 2 failed"] });
+  expect(run("scripts/dev/count-tests.mjs", report)).toMatchObject({
+    status: 1,
+    lines: ["1 passed, 2 failed"],
+  });
 });
 
 test("ranges of seeds and of steps have something in them", () => {
@@ -91,7 +97,7 @@ test.each([
 ])(
   "%s is told apart from a seed that fails, and from one that is clean",
   (args) => {
-    const { status, lines, errors } = run("scripts/simulate.ts", ...args.split(" "));
+    const { status, lines, errors } = run("scripts/dev/simulate.ts", ...args.split(" "));
     expect({ status, lines }).toEqual({ status: 2, lines: [""] });
     expect(errors).toMatch(/^simulate: [^\n]+\n$/);
   },

@@ -1,9 +1,9 @@
 import { beforeAll, expect, test } from "vitest";
 
-import { simulate } from "../../lib/simulator/run.ts";
-import type { Step, StepKind } from "../../lib/simulator/steps.ts";
-import type { Functions } from "../../lib/simulator/world.ts";
-import { builtFunctions, sabotaged } from "../simulator/functions.ts";
+import { simulate } from "../../scripts/dev/simulator/run.ts";
+import type { Step, StepKind } from "../../scripts/dev/simulator/steps.ts";
+import type { Functions } from "../../scripts/dev/simulator/world.ts";
+import { builtFunctions, sabotaged } from "../scripts/simulator/functions.ts";
 import { everyNth } from "../helpers/size.ts";
 
 /* Each row puts one bug into the gate and names the invariant that finds it. */

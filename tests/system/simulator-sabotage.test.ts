@@ -1,11 +1,11 @@
 import { afterEach, beforeAll, expect, test, vi } from "vitest";
 
 import { Transaction } from "../../lib/local-convex/transaction.ts";
-import { shrink } from "../../lib/simulator/shrink.ts";
-import { ruleOf, simulate } from "../../lib/simulator/run.ts";
-import { makeSteps, type Step } from "../../lib/simulator/steps.ts";
-import type { Functions } from "../../lib/simulator/world.ts";
-import { builtFunctions, firstViolation, run, sabotaged } from "../simulator/functions.ts";
+import { shrink } from "../../scripts/dev/simulator/shrink.ts";
+import { ruleOf, simulate } from "../../scripts/dev/simulator/run.ts";
+import { makeSteps, type Step } from "../../scripts/dev/simulator/steps.ts";
+import type { Functions } from "../../scripts/dev/simulator/world.ts";
+import { builtFunctions, firstViolation, run, sabotaged } from "../scripts/simulator/functions.ts";
 import { IS_LONG_RUN, sized } from "../helpers/size.ts";
 
 /* The simulator can fail: each of these faults is put into the product, and found. Those that show only at the end of a run are in the long run. */

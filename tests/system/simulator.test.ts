@@ -1,7 +1,7 @@
 import { beforeAll, expect, test } from "vitest";
 
-import type { Functions } from "../../lib/simulator/world.ts";
-import { builtFunctions, run } from "../simulator/functions.ts";
+import type { Functions } from "../../scripts/dev/simulator/world.ts";
+import { builtFunctions, run } from "../scripts/simulator/functions.ts";
 import { sized } from "../helpers/size.ts";
 
 const STEPS = 300;

@@ -11,7 +11,7 @@ import { createApiClient, mustCall } from "../../scripts/support/api-client.mjs"
 import { openSecrets } from "../../scripts/stack/secrets.ts";
 import { backupKeyOf } from "../../scripts/stack/processes.ts";
 import { startTempStack, type TempStack } from "../../scripts/support/temp/stack.ts";
-import { Browser, signUpOverHttp } from "../attack/browser.ts";
+import { Browser, signUpOverHttp } from "../security/browser.ts";
 
 /** The processes of `npm start` as an attacker on the network, or a page in somebody's browser, meets them. */
 const TIMEOUT_MS = 10 * 60_000;

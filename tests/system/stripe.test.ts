@@ -3,7 +3,7 @@ import { pathToFileURL } from "node:url";
 import { transform } from "esbuild";
 import { expect, onTestFinished, test } from "vitest";
 import { runStack, tempFolder } from "../helpers/running-stack.ts";
-import { serveStripe } from "../../lib/stripe-emulator/server.ts";
+import { serveStripe } from "../../lib/emulators/stripe/server.ts";
 import { PLANS } from "../helpers/stripe-shop.ts";
 import { runScript } from "../scripts/run-script.ts";
 import { sized } from "../helpers/size.ts";

@@ -10,7 +10,7 @@ import { freePort } from "../../scripts/stack/ports.ts";
 import { openSecrets } from "../../scripts/stack/secrets.ts";
 import { ROOT } from "../../scripts/support/root.ts";
 import { type Ports, startTempStack, type TempStack } from "../../scripts/support/temp/stack.ts";
-import { standIn } from "../doctor/stand-in-server.ts";
+import { standIn } from "../lib/doctor/stand-in-server.ts";
 import { startEngineProcess } from "../helpers/engine-process.ts";
 import { hasNginx, runNginx } from "../helpers/nginx.ts";
 import { tempFolder } from "../helpers/running-stack.ts";

@@ -1,7 +1,7 @@
 import type { ConvexReactClient } from "convex/react";
 import type { FunctionArgs } from "convex/server";
 import { api } from "../../../convex/_generated/api";
-import { type Feature, FEATURE_CLICKS, FEATURE_TOKENS } from "../../../lib/billing/features.ts";
+import { type Feature, FEATURE_CLICKS, FEATURE_TOKENS } from "../../../lib/rules/billing/features.ts";
 import type { ExportPage, ExportPart } from "./gather-export.ts";
 
 /** What the lists of the API take at once. */

@@ -1,6 +1,6 @@
 "use client";
 
-import { CYCLE_NAME_PATTERN } from "../../../lib/billing/cycle.ts";
+import { CYCLE_NAME_PATTERN } from "../../../lib/rules/billing/cycle.ts";
 import { cycleMonth } from "../../components/cycle-text.ts";
 import { CheckField } from "../../components/field.tsx";
 import { FilterField, ListControls, SearchField } from "../../components/list-controls.tsx";

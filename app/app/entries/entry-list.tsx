@@ -5,7 +5,7 @@ import { ReceiptText } from "lucide-react";
 import { lazy, type ReactNode, Suspense, useState } from "react";
 import { api } from "../../../convex/_generated/api";
 import type { EntryView } from "../../../convex/model/statements/entryViews.ts";
-import { usageOf } from "../../../lib/ledger/parts.ts";
+import { usageOf } from "../../../lib/rules/ledger/parts.ts";
 import { formatAmount } from "../../../lib/shared/unit-text.ts";
 import { Badge } from "../../components/badge.tsx";
 import { Button } from "../../components/button.tsx";

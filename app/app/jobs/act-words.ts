@@ -1,4 +1,4 @@
-import type { JobView } from "../../../lib/gate/job-view.ts";
+import type { JobView } from "../../../lib/rules/gate/job-view.ts";
 
 /** The answers of a job's mutations that mean: nothing was done. */
 export type NotDone =

@@ -1,4 +1,4 @@
-import type { Refusal } from "../../../lib/gate/types.ts";
+import type { Refusal } from "../../../lib/rules/gate/types.ts";
 import { lookAgainAtMs } from "../../components/look-again.ts";
 
 const EVERY_MS = 10_000;

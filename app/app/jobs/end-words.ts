@@ -1,4 +1,4 @@
-import type { JobView } from "../../../lib/gate/job-view.ts";
+import type { JobView } from "../../../lib/rules/gate/job-view.ts";
 import { formatUnits } from "../../components/format.ts";
 
 /** Why a job ended before its work was done; null for one that runs, is completed or was cancelled. */

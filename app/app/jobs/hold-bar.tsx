@@ -1,5 +1,5 @@
 import type { ReactNode } from "react";
-import type { JobView } from "../../../lib/gate/job-view.ts";
+import type { JobView } from "../../../lib/rules/gate/job-view.ts";
 import { formatUnits } from "../../components/format.ts";
 import { MeterBar } from "../../components/meter-bar.tsx";
 

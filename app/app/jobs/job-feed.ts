@@ -1,4 +1,4 @@
-import type { JobView } from "../../../lib/gate/job-view.ts";
+import type { JobView } from "../../../lib/rules/gate/job-view.ts";
 import { formatDuration, formatUnits } from "../../components/format.ts";
 import { endReason } from "./end-words.ts";
 

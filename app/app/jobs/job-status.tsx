@@ -1,4 +1,4 @@
-import type { JobView } from "../../../lib/gate/job-view.ts";
+import type { JobView } from "../../../lib/rules/gate/job-view.ts";
 import { Badge, type Tone } from "../../components/badge.tsx";
 
 export const JOB_TONES: Record<JobView["status"], Tone> = {

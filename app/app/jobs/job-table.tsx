@@ -2,7 +2,7 @@
 
 import { Inbox, SearchX } from "lucide-react";
 import { api } from "../../../convex/_generated/api";
-import type { JobView } from "../../../lib/gate/job-view.ts";
+import type { JobView } from "../../../lib/rules/gate/job-view.ts";
 import { formatUnits } from "../../components/format.ts";
 import { filterBy, FilteredList } from "../../components/filtered-list.tsx";
 import { Panel } from "../../components/panel.tsx";

@@ -4,8 +4,8 @@ import { useMutation } from "convex/react";
 import { HeartPulse, Plus, Skull, X } from "lucide-react";
 import { lazy, Suspense, useEffect, useRef, useState } from "react";
 import { api } from "../../../convex/_generated/api";
-import type { JobView } from "../../../lib/gate/job-view.ts";
-import type { Refusal } from "../../../lib/gate/types.ts";
+import type { JobView } from "../../../lib/rules/gate/job-view.ts";
+import type { Refusal } from "../../../lib/rules/gate/types.ts";
 import { formatAmount } from "../../../lib/shared/unit-text.ts";
 import { Badge } from "../../components/badge.tsx";
 import { Button } from "../../components/button.tsx";
@@ -18,7 +18,7 @@ import { HoldBar } from "./hold-bar.tsx";
 import { feedLines } from "./job-feed.ts";
 import { JobStatus } from "./job-status.tsx";
 import { useAdmission } from "./use-admission.ts";
-import type { KindePlan } from "../../../lib/kinde/plans.ts";
+import type { KindePlan } from "../../../lib/providers/kinde/plans.ts";
 import { useKindePlans } from "../../components/kinde-plans.tsx";
 
 /** Downloaded once a job is running, which keeps the dialog library out of the screen's first load. */

@@ -3,8 +3,8 @@
 import { useQuery } from "convex/react";
 import { useState } from "react";
 import { api } from "../../../convex/_generated/api";
-import type { JobView } from "../../../lib/gate/job-view.ts";
-import { RUNNING_LISTED_MAX } from "../../../lib/gate/running.ts";
+import type { JobView } from "../../../lib/rules/gate/job-view.ts";
+import { RUNNING_LISTED_MAX } from "../../../lib/rules/gate/running.ts";
 import { Panel } from "../../components/panel.tsx";
 import { useNow } from "../../components/use-now.ts";
 import { LiveJob } from "./live-job.tsx";

@@ -1,7 +1,7 @@
 import type { ModelJobEvent, ModelJobRequest } from "../../../lib/server/model-jobs/protocol.ts";
 import { formatAmount } from "../../../lib/shared/unit-text.ts";
 import { refusalWords } from "../refusal-words.ts";
-import type { KindePlan } from "../../../lib/kinde/plans.ts";
+import type { KindePlan } from "../../../lib/providers/kinde/plans.ts";
 
 export interface PromptState {
   readonly status: "running" | "completed" | "capped" | "cancelled" | "refused" | "failed";

@@ -1,4 +1,4 @@
-import type { JobView } from "../../../lib/gate/job-view.ts";
+import type { JobView } from "../../../lib/rules/gate/job-view.ts";
 
 /** A search finds the first jobs by key, and their status is looked at after that: it says nothing of the others. */
 export interface Searched {

@@ -4,7 +4,7 @@ import { useQuery } from "convex/react";
 import { Play } from "lucide-react";
 import { useState } from "react";
 import { api } from "../../../convex/_generated/api";
-import { parseRequest } from "../../../lib/gate/request.ts";
+import { parseRequest } from "../../../lib/rules/gate/request.ts";
 import { Button } from "../../components/button.tsx";
 import { SelectField, TextField } from "../../components/field.tsx";
 import { faultsOf } from "../../components/field-words.ts";

@@ -3,7 +3,7 @@
 import { useQueries } from "convex/react";
 import { useMemo } from "react";
 import { api } from "../../../convex/_generated/api";
-import type { JobView } from "../../../lib/gate/job-view.ts";
+import type { JobView } from "../../../lib/rules/gate/job-view.ts";
 import { ButtonLink } from "../../components/button.tsx";
 import { Notice } from "../../components/notice.tsx";
 import { largestUnitsOf } from "../plan/plans.ts";

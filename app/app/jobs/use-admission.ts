@@ -3,7 +3,7 @@
 import { useAction, useMutation } from "convex/react";
 import type { FunctionArgs, FunctionReturnType } from "convex/server";
 import { api } from "../../../convex/_generated/api";
-import { runAdmission } from "../../../lib/gate/admission-loop.ts";
+import { runAdmission } from "../../../lib/rules/gate/admission-loop.ts";
 
 export type AdmissionArgs = FunctionArgs<typeof api.gate.admit>;
 type ExtensionArgs = FunctionArgs<typeof api.gate.extend>;

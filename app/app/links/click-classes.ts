@@ -1,4 +1,4 @@
-import type { StatsClass } from "../../../lib/links/classify.ts";
+import type { StatsClass } from "../../../lib/rules/links/classify.ts";
 import type { Tone } from "../../components/badge.tsx";
 import type { Series } from "../../components/chart.tsx";
 

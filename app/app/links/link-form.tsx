@@ -15,7 +15,7 @@ import { changesOf } from "./link-changes.ts";
 import { parseUnits } from "../../components/parse-units.ts";
 import { UnitsField } from "../../components/units-field.tsx";
 import { hasRepeatedScheme, withScheme } from "./typed-target.ts";
-import { splitTags } from "../../../lib/links/link-fields.ts";
+import { splitTags } from "../../../lib/rules/links/link-fields.ts";
 
 const LABELS = {
   target: "Target",

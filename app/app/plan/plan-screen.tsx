@@ -15,10 +15,10 @@ import { UsageBar } from "../usage-bar.tsx";
 import { CHANGE_PLAN_HREF } from "./portal-page.ts";
 import { namesOf } from "./plans.ts";
 import { useUsage } from "../use-usage.ts";
-import { isAtProvider } from "../../../lib/billing/provider.ts";
+import { isAtProvider } from "../../../lib/rules/billing/provider.ts";
 import { useKindePlans } from "../../components/kinde-plans.tsx";
-import type { KindePlan } from "../../../lib/kinde/plans.ts";
-import { formatMoney } from "../../../lib/billing/money.ts";
+import type { KindePlan } from "../../../lib/providers/kinde/plans.ts";
+import { formatMoney } from "../../../lib/rules/billing/money.ts";
 import { ownValue } from "../../../lib/shared/own-value.ts";
 
 /** The plan of the account, and the others. */

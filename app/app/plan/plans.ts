@@ -1,6 +1,6 @@
-import { FEATURE_TOKENS } from "../../../lib/billing/features.ts";
-import { isAtProvider, type ProviderName } from "../../../lib/billing/provider.ts";
-import type { KindePlan } from "../../../lib/kinde/plans.ts";
+import { FEATURE_TOKENS } from "../../../lib/rules/billing/features.ts";
+import { isAtProvider, type ProviderName } from "../../../lib/rules/billing/provider.ts";
+import type { KindePlan } from "../../../lib/providers/kinde/plans.ts";
 
 export type NameOfPlan = (planKey: string) => string;
 

@@ -5,7 +5,7 @@ import type { FunctionReturnType } from "convex/server";
 import { BellPlus } from "lucide-react";
 import { type FormEvent, useState } from "react";
 import { api } from "../../../convex/_generated/api";
-import { REMINDER_TEXT_MAX } from "../../../lib/inbox/reminders.ts";
+import { REMINDER_TEXT_MAX } from "../../../lib/rules/inbox/reminders.ts";
 import { Button, ButtonLink } from "../../components/button.tsx";
 import { ChoiceField, FormError, TextAreaField, TextField } from "../../components/field.tsx";
 import { type Faults, OF_FORM } from "../../components/field-words.ts";

@@ -5,7 +5,7 @@ import type { FunctionReturnType } from "convex/server";
 import { Bell } from "lucide-react";
 import { useState } from "react";
 import { api } from "../../../convex/_generated/api";
-import { periodAt } from "../../../lib/inbox/allowance.ts";
+import { periodAt } from "../../../lib/rules/inbox/allowance.ts";
 import { must } from "../../../lib/shared/assert.ts";
 import { Badge } from "../../components/badge.tsx";
 import { Button } from "../../components/button.tsx";

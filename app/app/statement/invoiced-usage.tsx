@@ -1,7 +1,7 @@
 import type { ReactNode } from "react";
 import type { Statement } from "../../../convex/model/statements/statement.ts";
-import { formatMoney } from "../../../lib/billing/money.ts";
-import type { Invoicing } from "../../../lib/stripe/invoices.ts";
+import { formatMoney } from "../../../lib/rules/billing/money.ts";
+import type { Invoicing } from "../../../lib/providers/stripe/invoices.ts";
 import { Badge, type Tone } from "../../components/badge.tsx";
 import { formatInstant } from "../../components/format.ts";
 

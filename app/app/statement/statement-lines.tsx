@@ -3,12 +3,12 @@
 import Link from "next/link";
 import type { ReactNode } from "react";
 import type { Statement } from "../../../convex/model/statements/statement.ts";
-import type { Adjustment } from "../../../lib/billing/adjustments.ts";
-import type { FeeLine } from "../../../lib/pricing/fee-lines.ts";
-import { formatMoney, formatTotal, rounded, times } from "../../../lib/billing/money.ts";
-import { quotedPrice } from "../../../lib/business/price-per.ts";
-import { largestFirst, sumByKey } from "../../../lib/business/totals.ts";
-import type { Standing } from "../../../lib/ledger/standing.ts";
+import type { Adjustment } from "../../../lib/rules/billing/adjustments.ts";
+import type { FeeLine } from "../../../lib/rules/pricing/fee-lines.ts";
+import { formatMoney, formatTotal, rounded, times } from "../../../lib/rules/billing/money.ts";
+import { quotedPrice } from "../../../lib/rules/dashboard/price-per.ts";
+import { largestFirst, sumByKey } from "../../../lib/rules/dashboard/totals.ts";
+import type { Standing } from "../../../lib/rules/metering/standing.ts";
 import { formatAmount } from "../../../lib/shared/unit-text.ts";
 import { Badge, type Tone } from "../../components/badge.tsx";
 import { linkClass } from "../../components/button.tsx";

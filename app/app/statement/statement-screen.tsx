@@ -4,7 +4,7 @@ import { useQuery } from "convex/react";
 import { ReceiptText } from "lucide-react";
 import type { ReactNode } from "react";
 import { api } from "../../../convex/_generated/api";
-import { isAtProvider } from "../../../lib/billing/provider.ts";
+import { isAtProvider } from "../../../lib/rules/billing/provider.ts";
 import { Button, buttonClass } from "../../components/button.tsx";
 import { CycleDifference } from "../../components/cycle-difference.tsx";
 import { cycleDates, cycleMonth } from "../../components/cycle-text.ts";

@@ -1,10 +1,10 @@
 "use client";
 
 import { type ReactNode, useState } from "react";
-import { formatMoney } from "../../../lib/billing/money.ts";
+import { formatMoney } from "../../../lib/rules/billing/money.ts";
 import { formatAmount } from "../../../lib/shared/unit-text.ts";
-import { PER_MONTH_MAX, termsText, type Trigger } from "../../../lib/stripe/auto-top-up.ts";
-import type { Pack } from "../../../lib/stripe/purchases.ts";
+import { PER_MONTH_MAX, termsText, type Trigger } from "../../../lib/providers/stripe/auto-top-up.ts";
+import type { Pack } from "../../../lib/providers/stripe/purchases.ts";
 import { CheckField } from "../../components/field.tsx";
 import { parseUnits } from "../../components/parse-units.ts";
 import { UnitsField } from "../../components/units-field.tsx";

@@ -2,8 +2,13 @@
 
 import { type ReactNode, useState } from "react";
 import { unitName } from "../../../lib/shared/unit-text.ts";
-import { type AutoTopUp, OBSTACLE_TEXTS, reasonText, termsText } from "../../../lib/stripe/auto-top-up.ts";
-import type { PortalUsage } from "../../../lib/server/api/portal-routes.ts";
+import {
+  type AutoTopUp,
+  OBSTACLE_TEXTS,
+  reasonText,
+  termsText,
+} from "../../../lib/providers/stripe/auto-top-up.ts";
+import type { PortalUsage } from "../../../lib/server/api/subscriptions/portal-routes.ts";
 import { Button } from "../../components/button.tsx";
 import { ExternalLink } from "../../components/external-link.tsx";
 import { FormError } from "../../components/field.tsx";

@@ -1,7 +1,7 @@
 "use client";
 
 import { type ReactNode, useState } from "react";
-import type { PortalInvoices } from "../../../lib/server/api/portal-billing-routes.ts";
+import type { PortalInvoices } from "../../../lib/server/api/subscriptions/portal-billing-routes.ts";
 import { Button } from "../../components/button.tsx";
 import { ExternalLink } from "../../components/external-link.tsx";
 import { FormError } from "../../components/field.tsx";

@@ -1,6 +1,6 @@
 import type { ReactNode } from "react";
-import { planLimitOf, prepaidLeftOf } from "../../../lib/business/blocks.ts";
-import type { PortalUsage } from "../../../lib/server/api/portal-routes.ts";
+import { planLimitOf, prepaidLeftOf } from "../../../lib/rules/dashboard/blocks.ts";
+import type { PortalUsage } from "../../../lib/server/api/subscriptions/portal-routes.ts";
 import { Balances } from "../../components/balances.tsx";
 import { formatUnits } from "../../components/format.ts";
 import { MeterBar, usedLook } from "../../components/meter-bar.tsx";

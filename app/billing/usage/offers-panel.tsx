@@ -3,11 +3,11 @@
 import type { FunctionReturnType } from "convex/server";
 import { type ReactNode, useState } from "react";
 import type { api } from "../../../convex/_generated/api";
-import { formatMoney } from "../../../lib/billing/money.ts";
-import { type FeatureState } from "../../../lib/business/blocks.ts";
+import { formatMoney } from "../../../lib/rules/billing/money.ts";
+import { type FeatureState } from "../../../lib/rules/dashboard/blocks.ts";
 import { ownValue } from "../../../lib/shared/own-value.ts";
 import { unitName } from "../../../lib/shared/unit-text.ts";
-import { packText, planText, unbilledText } from "../../../lib/stripe/offer-text.ts";
+import { packText, planText, unbilledText } from "../../../lib/providers/stripe/offer-text.ts";
 import { Button } from "../../components/button.tsx";
 import { formatInstant } from "../../components/format.ts";
 import { Panel } from "../../components/panel.tsx";

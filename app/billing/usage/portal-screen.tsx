@@ -2,8 +2,8 @@
 
 import { ArrowLeft } from "lucide-react";
 import { type ReactNode, useState } from "react";
-import type { Seller } from "../../../lib/business/hosted-page.ts";
-import type { PortalUsage } from "../../../lib/server/api/portal-routes.ts";
+import type { Seller } from "../../../lib/rules/dashboard/hosted-page.ts";
+import type { PortalUsage } from "../../../lib/server/api/subscriptions/portal-routes.ts";
 import { cyclesBefore } from "../../app/entries/cycles-before.ts";
 import { linkClass } from "../../components/button.tsx";
 import { cycleMonth } from "../../components/cycle-text.ts";

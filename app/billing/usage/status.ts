@@ -1,7 +1,7 @@
-import { formatMoney } from "../../../lib/billing/money.ts";
-import { blockOf, type FeatureBlock, isOfMember } from "../../../lib/business/blocks.ts";
-import { describeCap } from "../../../lib/gate/refusal-text.ts";
-import type { PortalUsage } from "../../../lib/server/api/portal-routes.ts";
+import { formatMoney } from "../../../lib/rules/billing/money.ts";
+import { blockOf, type FeatureBlock, isOfMember } from "../../../lib/rules/dashboard/blocks.ts";
+import { describeCap } from "../../../lib/rules/gate/refusal-text.ts";
+import type { PortalUsage } from "../../../lib/server/api/subscriptions/portal-routes.ts";
 import { feeText } from "../../components/fee-text.ts";
 
 export interface Status {

@@ -2,7 +2,7 @@
 
 import type { ReactNode } from "react";
 import type { Statement } from "../../../convex/model/statements/statement.ts";
-import type { PortalUsage } from "../../../lib/server/api/portal-routes.ts";
+import type { PortalUsage } from "../../../lib/server/api/subscriptions/portal-routes.ts";
 import { noChargesText, totalText } from "../../app/statement/statement-lines.tsx";
 import { formatInstant } from "../../components/format.ts";
 import { Notice } from "../../components/notice.tsx";

@@ -3,7 +3,7 @@
 import { useQuery } from "convex/react";
 import type { ReactNode } from "react";
 import { api } from "../../../convex/_generated/api";
-import { capText } from "../../../lib/business/price-sentence.ts";
+import { capText } from "../../../lib/rules/dashboard/price-sentence.ts";
 import { Badge } from "../../components/badge.tsx";
 import { Button } from "../../components/button.tsx";
 import { Dialog } from "../../components/dialog.tsx";

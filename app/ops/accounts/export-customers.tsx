@@ -6,7 +6,7 @@ import { type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api";
 import type { CustomerRow } from "../../../convex/model/dashboard/customerList.ts";
 import { type Cell, csvRow } from "../../../lib/shared/csv.ts";
-import { allowanceOf } from "../../../lib/business/limit-status.ts";
+import { allowanceOf } from "../../../lib/rules/dashboard/limit-status.ts";
 import { Button } from "../../components/button.tsx";
 import { saveCsv } from "../../components/save-csv.ts";
 import { toast } from "../../components/toast.tsx";

@@ -1,5 +1,5 @@
-import { describeCap } from "../../../lib/gate/refusal-text.ts";
-import type { Refusal } from "../../../lib/gate/types.ts";
+import { describeCap } from "../../../lib/rules/gate/refusal-text.ts";
+import type { Refusal } from "../../../lib/rules/gate/types.ts";
 import { formatAmount } from "../../../lib/shared/unit-text.ts";
 import { formatUnits } from "../../components/format.ts";
 

@@ -4,7 +4,7 @@ import { useMutation } from "convex/react";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api";
 import type { ChangedCustomer } from "../../../convex/model/customers/changeEffects.ts";
-import { formatMoney, sum, times } from "../../../lib/billing/money.ts";
+import { formatMoney, sum, times } from "../../../lib/rules/billing/money.ts";
 import { CheckField } from "../../components/field.tsx";
 import { FormDialog, refusalMessage } from "../../components/form-dialog.tsx";
 import { formatInstant } from "../../components/format.ts";

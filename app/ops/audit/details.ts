@@ -1,4 +1,4 @@
-import { RECORD_FIELDS } from "../../../lib/pricing/fields.ts";
+import { RECORD_FIELDS } from "../../../lib/rules/pricing/fields.ts";
 import { parseJson } from "../../../lib/shared/json.ts";
 import type { NameOfPlan } from "../../app/plan/plans.ts";
 import { formatInstant, formatUnits } from "../../components/format.ts";

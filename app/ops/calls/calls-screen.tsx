@@ -4,7 +4,7 @@ import { MessagesSquare, X } from "lucide-react";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api";
 import type { Call } from "../../../convex/model/statements/callLog.ts";
-import { formatMoney } from "../../../lib/billing/money.ts";
+import { formatMoney } from "../../../lib/rules/billing/money.ts";
 import { formatAmount } from "../../../lib/shared/unit-text.ts";
 import { JobStatus } from "../../app/jobs/job-status.tsx";
 import { Button, ButtonLink } from "../../components/button.tsx";

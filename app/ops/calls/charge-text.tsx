@@ -1,6 +1,6 @@
 import type { ReactNode } from "react";
 import type { Call } from "../../../convex/model/statements/callLog.ts";
-import { formatMoney } from "../../../lib/billing/money.ts";
+import { formatMoney } from "../../../lib/rules/billing/money.ts";
 
 const CHARGE_NAMES: Readonly<Record<Exclude<Call["charge"]["kind"], "amount">, string>> = {
   pending: "Pending",

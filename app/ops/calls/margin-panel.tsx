@@ -3,7 +3,7 @@
 import { useQuery } from "convex/react";
 import type { ReactNode } from "react";
 import { api } from "../../../convex/_generated/api";
-import { COST_CURRENCY, type Exclusion, type Margin } from "../../../lib/business/margin.ts";
+import { COST_CURRENCY, type Exclusion, type Margin } from "../../../lib/rules/dashboard/margin.ts";
 import { ButtonLink } from "../../components/button.tsx";
 import { countOf, formatUnits } from "../../components/format.ts";
 import { Figure, Figures, Panel } from "../../components/panel.tsx";

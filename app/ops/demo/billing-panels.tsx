@@ -1,7 +1,7 @@
 "use client";
 
 import { type ReactNode, useState } from "react";
-import { formatMoney } from "../../../lib/billing/money.ts";
+import { formatMoney } from "../../../lib/rules/billing/money.ts";
 import type { TourStep, TourView } from "../../../lib/server/demo.ts";
 import { Badge } from "../../components/badge.tsx";
 import { linkClass } from "../../components/button.tsx";

@@ -1,7 +1,7 @@
 "use client";
 
 import { RefreshCw, ZapOff } from "lucide-react";
-import { FAULT_OFFERS, offerOf } from "../../../lib/kinde/fault-offers.ts";
+import { FAULT_OFFERS, offerOf } from "../../../lib/providers/kinde/fault-offers.ts";
 import type { ActiveFault, StruckFault } from "../../../lib/server/backend/emulator-control.ts";
 import { Button } from "../../components/button.tsx";
 import { countOf, formatDuration, formatUnits } from "../../components/format.ts";

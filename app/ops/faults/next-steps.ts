@@ -19,7 +19,7 @@ const DRIFT = { href: "/ops/drift", name: "Check plan drift" };
 /** Totals are sent every minute. A run before that writes the total itself, and meets the fault in place of the report. */
 const SENT = `Complete a job and wait until its meter shows "${STANDING_NAMES.confirmed.name}" (up to two minutes, unless the fault lasts longer).`;
 
-/** By the id of the offer (lib/kinde/fault-offers.ts). */
+/** By the id of the offer (lib/providers/kinde/fault-offers.ts). */
 export const NEXT_STEPS: Readonly<Record<string, NextStep>> = {
   second_writer: {
     text: `${SENT} Reconciliation then finds 7 extra units and repairs the meter. An active fault also affects the repair, so run it again afterwards.`,

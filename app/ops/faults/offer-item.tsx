@@ -1,7 +1,7 @@
 "use client";
 
 import { useState } from "react";
-import { FAULT_SPANS, type FaultOffer, type FaultSpanId } from "../../../lib/kinde/fault-offers.ts";
+import { FAULT_SPANS, type FaultOffer, type FaultSpanId } from "../../../lib/providers/kinde/fault-offers.ts";
 import { Badge } from "../../components/badge.tsx";
 import { Button } from "../../components/button.tsx";
 import { FilterField } from "../../components/list-controls.tsx";

@@ -4,7 +4,7 @@ import { useMutation } from "convex/react";
 import { Play } from "lucide-react";
 import { type FormEvent, useState } from "react";
 import { api } from "../../../convex/_generated/api";
-import { checkLab, type LabForm as LabNumbers } from "../../../lib/lab/bounds.ts";
+import { checkLab, type LabForm as LabNumbers } from "../../../lib/rules/labs/bounds.ts";
 import { Button } from "../../components/button.tsx";
 import { formatUnits } from "../../components/format.ts";
 import { Notice } from "../../components/notice.tsx";

@@ -1,6 +1,6 @@
 "use client";
 
-import type { LabSide, LabStep, LaneState, SideState } from "../../../lib/lab/replay.ts";
+import type { LabSide, LabStep, LaneState, SideState } from "../../../lib/rules/labs/replay.ts";
 import { Badge, type Tone } from "../../components/badge.tsx";
 import { formatUnits } from "../../components/format.ts";
 import { MeterBar, MeterMark } from "../../components/meter-bar.tsx";

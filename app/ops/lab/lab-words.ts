@@ -1,4 +1,4 @@
-import type { LabSide, LabStep, LaneState, SideState } from "../../../lib/lab/replay.ts";
+import type { LabSide, LabStep, LaneState, SideState } from "../../../lib/rules/labs/replay.ts";
 import { formatUnits } from "../../components/format.ts";
 
 /** What happens in the lab, in words. */

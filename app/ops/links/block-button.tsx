@@ -1,7 +1,7 @@
 "use client";
 
 import { type ReactNode, useState } from "react";
-import { REASON_CHARS_MAX } from "../../../lib/links/blocks.ts";
+import { REASON_CHARS_MAX } from "../../../lib/rules/links/blocks.ts";
 import { Button } from "../../components/button.tsx";
 import { ConfirmDialog } from "../../components/dialog.tsx";
 import { TextField } from "../../components/field.tsx";

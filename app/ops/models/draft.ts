@@ -1,6 +1,6 @@
-import { FEATURE_TOKENS } from "../../../lib/billing/features.ts";
-import { defaultCapField, type Model, type Weights } from "../../../lib/gateway/model.ts";
-import { RESULT_TOKENS_DEFAULT } from "../../../lib/gateway/provider-tools.ts";
+import { FEATURE_TOKENS } from "../../../lib/rules/billing/features.ts";
+import { defaultCapField, type Model, type Weights } from "../../../lib/rules/gateway/model.ts";
+import { RESULT_TOKENS_DEFAULT } from "../../../lib/rules/gateway/provider-tools.ts";
 import { MAX_INPUT_TOKENS_DEFAULT } from "../../../lib/sdk/metering/estimate.ts";
 import type { FieldErrors } from "../../components/fields-dialog.tsx";
 import { unitsOf } from "../../components/parse-units.ts";

@@ -1,8 +1,8 @@
 "use client";
 
 import { type ChangeEvent, type ReactNode, useState } from "react";
-import { FEATURE_CLICKS } from "../../../lib/billing/features.ts";
-import type { Model } from "../../../lib/gateway/model.ts";
+import { FEATURE_CLICKS } from "../../../lib/rules/billing/features.ts";
+import type { Model } from "../../../lib/rules/gateway/model.ts";
 import type { CatalogProvider } from "../../../lib/server/gateway/catalog-models.ts";
 import { ChoiceField, FormError, SelectField, TextField } from "../../components/field.tsx";
 import { type FieldErrors, FieldsDialog } from "../../components/fields-dialog.tsx";

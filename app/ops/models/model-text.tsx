@@ -1,6 +1,6 @@
 import type { ReactNode } from "react";
-import { formatMoney } from "../../../lib/billing/money.ts";
-import type { Cost } from "../../../lib/gateway/cost.ts";
+import { formatMoney } from "../../../lib/rules/billing/money.ts";
+import type { Cost } from "../../../lib/rules/gateway/cost.ts";
 import { Snippet } from "../../components/snippet.tsx";
 
 /** Such as "$3.00 input, $15.00 output". */

@@ -4,7 +4,7 @@ import { useMutation, useQuery } from "convex/react";
 import { Boxes } from "lucide-react";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api";
-import type { Model } from "../../../lib/gateway/model.ts";
+import type { Model } from "../../../lib/rules/gateway/model.ts";
 import type { CatalogProvider } from "../../../lib/server/gateway/catalog-models.ts";
 import type { TestResult } from "../../../lib/server/gateway/test-call.ts";
 import { Button } from "../../components/button.tsx";

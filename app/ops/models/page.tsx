@@ -1,7 +1,7 @@
 import type { Metadata } from "next";
 import { notFound } from "next/navigation";
 import type { ReactNode } from "react";
-import { dayStartMs } from "../../../lib/business/totals.ts";
+import { dayStartMs } from "../../../lib/rules/dashboard/totals.ts";
 import { catalogModels, type CatalogProvider } from "../../../lib/server/gateway/catalog-models.ts";
 import { gatewaySettingsOf } from "../../../lib/server/gateway/settings.ts";
 import { processDeps } from "../../../lib/server/process-deps.ts";

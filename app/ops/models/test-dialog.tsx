@@ -1,8 +1,8 @@
 "use client";
 
 import type { ReactNode } from "react";
-import { formatMoney } from "../../../lib/billing/money.ts";
-import type { Model } from "../../../lib/gateway/model.ts";
+import { formatMoney } from "../../../lib/rules/billing/money.ts";
+import type { Model } from "../../../lib/rules/gateway/model.ts";
 import type { TestResult } from "../../../lib/server/gateway/test-call.ts";
 import { formatAmount } from "../../../lib/shared/unit-text.ts";
 import { Dialog } from "../../components/dialog.tsx";

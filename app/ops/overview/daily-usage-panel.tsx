@@ -8,7 +8,7 @@ import {
   largestFirst,
   sumByKey,
   type UsageDay,
-} from "../../../lib/business/totals.ts";
+} from "../../../lib/rules/dashboard/totals.ts";
 import { DAY_MS } from "../../../lib/shared/durations.ts";
 import { Chart, type ChartData } from "../../components/chart.tsx";
 import { Panel } from "../../components/panel.tsx";

@@ -3,7 +3,7 @@
 import { useMutation } from "convex/react";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api.js";
-import { type Feature, FEATURES_MAX } from "../../../lib/billing/features.ts";
+import { type Feature, FEATURES_MAX } from "../../../lib/rules/billing/features.ts";
 import { Button } from "../../components/button.tsx";
 import { type FieldErrors, FieldsDialog } from "../../components/fields-dialog.tsx";
 import { formText } from "../../components/form-dialog.tsx";

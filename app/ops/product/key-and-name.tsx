@@ -1,5 +1,5 @@
 import { type ReactNode, useState } from "react";
-import type { Feature } from "../../../lib/billing/features.ts";
+import type { Feature } from "../../../lib/rules/billing/features.ts";
 import { Button } from "../../components/button.tsx";
 import { TextField } from "../../components/field.tsx";
 import type { Column } from "../../components/table.tsx";

@@ -1,4 +1,4 @@
-import { type Feature, KEY_PATTERN, KEY_RULE } from "../../../lib/billing/features.ts";
+import { type Feature, KEY_PATTERN, KEY_RULE } from "../../../lib/rules/billing/features.ts";
 
 /** Messages by the name of their field. */
 export type Errors = Record<string, string>;

@@ -1,11 +1,11 @@
 import type { ReactNode } from "react";
 import type { LocalPlan } from "../../../convex/model/catalog/plans.ts";
-import { formatMoney } from "../../../lib/billing/money.ts";
-import type { PriceRule } from "../../../lib/billing/prices.ts";
-import { quotedPrice } from "../../../lib/business/price-per.ts";
-import { capText } from "../../../lib/business/price-sentence.ts";
-import { isProrated } from "../../../lib/pricing/allowance.ts";
-import { isYearly } from "../../../lib/pricing/fees.ts";
+import { formatMoney } from "../../../lib/rules/billing/money.ts";
+import type { PriceRule } from "../../../lib/rules/billing/prices.ts";
+import { quotedPrice } from "../../../lib/rules/dashboard/price-per.ts";
+import { capText } from "../../../lib/rules/dashboard/price-sentence.ts";
+import { isProrated } from "../../../lib/rules/pricing/allowance.ts";
+import { isYearly } from "../../../lib/rules/pricing/fees.ts";
 import { ownValue } from "../../../lib/shared/own-value.ts";
 import { formatAmount, unitAfter } from "../../../lib/shared/unit-text.ts";
 import { countOf, formatUnits } from "../../components/format.ts";

@@ -18,7 +18,7 @@ import {
   STANDING_REASONS,
   STATUS_TITLES,
 } from "./words.ts";
-import { formatTotal, times } from "../../../lib/billing/money.ts";
+import { formatTotal, times } from "../../../lib/rules/billing/money.ts";
 import { useKindePlanName } from "../../components/kinde-plans.tsx";
 
 export type MeterAccount = FunctionReturnType<typeof api.screensReconciliation.accounts>["accounts"][number];

@@ -1,5 +1,5 @@
-import type { EvidenceStatus, Verdict } from "../../../lib/ledger/reconcile.ts";
-import { isTrouble, type Standing } from "../../../lib/ledger/standing.ts";
+import type { EvidenceStatus, Verdict } from "../../../lib/rules/metering/reconcile.ts";
+import { isTrouble, type Standing } from "../../../lib/rules/metering/standing.ts";
 import type { Tone } from "../../components/badge.tsx";
 import type { NameOfPlan } from "../../app/plan/plans.ts";
 import { countOf, formatUnits } from "../../components/format.ts";

@@ -1,6 +1,6 @@
 import type { Difference } from "../../../convex/model/metering/reviewAmounts.ts";
-import { formatMoney, formatTotal, times } from "../../../lib/billing/money.ts";
-import { type Amounts, largestFirst } from "../../../lib/business/totals.ts";
+import { formatMoney, formatTotal, times } from "../../../lib/rules/billing/money.ts";
+import { type Amounts, largestFirst } from "../../../lib/rules/dashboard/totals.ts";
 import { formatAmount } from "../../../lib/shared/unit-text.ts";
 import { cycleMonth } from "../../components/cycle-text.ts";
 import { formatUnits } from "../../components/format.ts";

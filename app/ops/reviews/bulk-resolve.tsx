@@ -3,7 +3,7 @@
 import { useAction, useConvex, useMutation, useQuery } from "convex/react";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api";
-import { type Amounts, sumByKey } from "../../../lib/business/totals.ts";
+import { type Amounts, sumByKey } from "../../../lib/rules/dashboard/totals.ts";
 import { Button } from "../../components/button.tsx";
 import { Dialog, DialogActions } from "../../components/dialog.tsx";
 import { CheckField, FormError, TextField } from "../../components/field.tsx";

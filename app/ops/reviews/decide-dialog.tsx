@@ -3,7 +3,7 @@
 import { useAction, useMutation } from "convex/react";
 import { useState } from "react";
 import { api } from "../../../convex/_generated/api";
-import type { Decision } from "../../../lib/reviews/kind.ts";
+import type { Decision } from "../../../lib/rules/reviews/kind.ts";
 import { Button } from "../../components/button.tsx";
 import { Dialog, DialogActions } from "../../components/dialog.tsx";
 import { FormError, SelectField, TextField } from "../../components/field.tsx";

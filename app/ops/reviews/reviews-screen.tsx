@@ -4,7 +4,7 @@ import { Stamp } from "lucide-react";
 
 import { useState } from "react";
 import { api } from "../../../convex/_generated/api";
-import { KINDS } from "../../../lib/reviews/kinds.ts";
+import { KINDS } from "../../../lib/rules/reviews/kinds.ts";
 
 import { filterBy, FilteredList } from "../../components/filtered-list.tsx";
 import { optionsOf } from "../../components/list-controls.tsx";

@@ -3,7 +3,7 @@
 import { useQuery } from "convex/react";
 import type { ReactNode } from "react";
 import { api } from "../../../convex/_generated/api";
-import { formatMoney } from "../../../lib/billing/money.ts";
+import { formatMoney } from "../../../lib/rules/billing/money.ts";
 import { cycleMonth } from "../../components/cycle-text.ts";
 import { countOf } from "../../components/format.ts";
 import { Panel } from "../../components/panel.tsx";

@@ -1,7 +1,7 @@
 import type { FunctionReturnType } from "convex/server";
 import type { api } from "../../../convex/_generated/api";
-import type { Decision as AnyDecision, ReviewKind } from "../../../lib/reviews/kind.ts";
-import { type KindName, KINDS } from "../../../lib/reviews/kinds.ts";
+import type { Decision as AnyDecision, ReviewKind } from "../../../lib/rules/reviews/kind.ts";
+import { type KindName, KINDS } from "../../../lib/rules/reviews/kinds.ts";
 import { formatUnits } from "../../components/format.ts";
 
 export type ReviewView = FunctionReturnType<typeof api.screensOperators.reviews>["reviews"][number];

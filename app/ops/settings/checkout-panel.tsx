@@ -4,7 +4,7 @@ import { useMutation, useQuery } from "convex/react";
 import { ConvexError } from "convex/values";
 import { type FormEvent, type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api";
-import type { CheckoutSettings } from "../../../lib/stripe/checkout-settings.ts";
+import type { CheckoutSettings } from "../../../lib/providers/stripe/checkout-settings.ts";
 import { Button } from "../../components/button.tsx";
 import { CheckField } from "../../components/field.tsx";
 import { refusalMessage } from "../../components/form-dialog.tsx";

@@ -3,15 +3,15 @@
 import { useMutation, useQuery } from "convex/react";
 import { type FormEvent, type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api";
-import { formatMoney } from "../../../lib/billing/money.ts";
-import { isFreePlan } from "../../../lib/billing/prices.ts";
+import { formatMoney } from "../../../lib/rules/billing/money.ts";
+import { isFreePlan } from "../../../lib/rules/billing/prices.ts";
 import {
   type HostedPage,
   RETURN_URL_LENGTH_MAX,
   SELLER_NAME_LENGTH_MAX,
-} from "../../../lib/business/hosted-page.ts";
-import { isProrated } from "../../../lib/pricing/allowance.ts";
-import type { PlanTerms } from "../../../lib/pricing/fields.ts";
+} from "../../../lib/rules/dashboard/hosted-page.ts";
+import { isProrated } from "../../../lib/rules/pricing/allowance.ts";
+import type { PlanTerms } from "../../../lib/rules/pricing/fields.ts";
 import { Button } from "../../components/button.tsx";
 import { CheckField, FormError, TextField } from "../../components/field.tsx";
 import { formText, refusalMessage } from "../../components/form-dialog.tsx";

@@ -3,7 +3,7 @@
 import { useMutation, useQuery } from "convex/react";
 import { type FormEvent, useState } from "react";
 import { api } from "../../../convex/_generated/api";
-import { OVERDUE_BLOCK_DAYS_MAX } from "../../../lib/gate/overdue.ts";
+import { OVERDUE_BLOCK_DAYS_MAX } from "../../../lib/rules/gate/overdue.ts";
 import { Button } from "../../components/button.tsx";
 import { ConfirmDialog } from "../../components/dialog.tsx";
 import { CheckField } from "../../components/field.tsx";

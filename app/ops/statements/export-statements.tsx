@@ -4,7 +4,7 @@ import { useConvex } from "convex/react";
 import type { FunctionReturnType } from "convex/server";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api";
-import { CUSTOMER_HEADER, customerRows } from "../../../lib/statements/csv.ts";
+import { CUSTOMER_HEADER, customerRows } from "../../../lib/rules/statements/csv.ts";
 import { Button } from "../../components/button.tsx";
 import { formatUnits } from "../../components/format.ts";
 import { saveCsv } from "../../components/save-csv.ts";

@@ -4,7 +4,7 @@ import { useAction, useQuery } from "convex/react";
 import { ConvexError } from "convex/values";
 import { type ReactNode, useEffect, useState } from "react";
 import { api } from "../../../convex/_generated/api";
-import { isFreePlan } from "../../../lib/billing/prices.ts";
+import { isFreePlan } from "../../../lib/rules/billing/prices.ts";
 import { Badge, type Tone } from "../../components/badge.tsx";
 import { Button } from "../../components/button.tsx";
 import { FormError } from "../../components/field.tsx";

@@ -4,7 +4,7 @@ import {
   THRESHOLDS_DEFAULT,
   WEBHOOK_EVENTS,
   type WebhookEvent,
-} from "../../../lib/webhooks/events.ts";
+} from "../../../lib/rules/webhooks/events.ts";
 import { CheckField, TextField } from "../../components/field.tsx";
 import { formText } from "../../components/form-dialog.tsx";
 import { useIsOffered } from "../../components/standalone.tsx";

@@ -5,7 +5,7 @@ import type { FunctionReturnType } from "convex/server";
 import { BellRing } from "lucide-react";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api.js";
-import { WEBHOOK_EVENTS, webhookSecret } from "../../../lib/webhooks/events.ts";
+import { WEBHOOK_EVENTS, webhookSecret } from "../../../lib/rules/webhooks/events.ts";
 import { type MadeKey, SecretDialog } from "../../app/keys/secret-dialog.tsx";
 import { Badge } from "../../components/badge.tsx";
 import { Button } from "../../components/button.tsx";

@@ -1,13 +1,13 @@
-import { FEATURE_TOKENS } from "../../../lib/billing/features";
-import { emptyLimitRow } from "../../../lib/gate/limit-cache";
-import { JOBS_PER_MINUTE_DEFAULT, JOBS_PER_MINUTE_MAX } from "../../../lib/gate/rate";
-import { parseAnchor } from "../../../lib/billing/cycle";
+import { FEATURE_TOKENS } from "../../../lib/rules/billing/features";
+import { emptyLimitRow } from "../../../lib/rules/gate/limit-cache";
+import { JOBS_PER_MINUTE_DEFAULT, JOBS_PER_MINUTE_MAX } from "../../../lib/rules/gate/rate";
+import { parseAnchor } from "../../../lib/rules/billing/cycle";
 import { checkUnits } from "../../../lib/shared/units";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { allowances } from "./allowances";
 import { refuse } from "../../lib/functions";
-import { fixedAgreement } from "../../../lib/billing/provider";
+import { fixedAgreement } from "../../../lib/rules/billing/provider";
 import { indexCustomer } from "../records/customerIndex";
 
 /**

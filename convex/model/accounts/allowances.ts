@@ -1,4 +1,8 @@
-import { type AllowanceCatalogue, DEFAULT_ALLOWANCES, parseAllowances } from "../../../lib/inbox/allowance";
+import {
+  type AllowanceCatalogue,
+  DEFAULT_ALLOWANCES,
+  parseAllowances,
+} from "../../../lib/rules/inbox/allowance";
 
 /** What the plans of this deployment are worth: HOLDFAST_ALLOWANCES, else those of the built-in plans. */
 export function allowances(): AllowanceCatalogue {

@@ -1,4 +1,4 @@
-import { type Metadata, metadataError } from "../../../lib/usage/metadata";
+import { type Metadata, metadataError } from "../../../lib/rules/usage/metadata";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { recordAct } from "../records/auditLog";

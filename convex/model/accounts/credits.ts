@@ -1,4 +1,4 @@
-import { balanceOf, type CreditRow } from "../../../lib/inbox/allowance";
+import { balanceOf, type CreditRow } from "../../../lib/rules/inbox/allowance";
 import { assert } from "../../../lib/shared/assert";
 import type { Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";

@@ -1,10 +1,10 @@
-import { ACCOUNT_FIELDS } from "../../../lib/pricing/fields";
-import { changedFields } from "../../../lib/pricing/requests";
+import { ACCOUNT_FIELDS } from "../../../lib/rules/pricing/fields";
+import { changedFields } from "../../../lib/rules/pricing/requests";
 import { assert } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
-import { ownLimits } from "../terms/limits";
-import { ownRateOf } from "../terms/rate";
+import { ownLimits } from "../pricing/limits";
+import { ownRateOf } from "../pricing/rate";
 import { moveQuantities } from "../usage/quantities";
 import { recordAct } from "../records/auditLog";
 import { findBilling } from "../../lib/lookups";

@@ -1,5 +1,5 @@
 import { type Infer, v } from "convex/values";
-import { returnCredit } from "../../../lib/inbox/allowance";
+import { returnCredit } from "../../../lib/rules/inbox/allowance";
 import { assert, must } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";

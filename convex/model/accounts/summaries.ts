@@ -1,6 +1,6 @@
-import { FEATURE_TOKENS } from "../../../lib/billing/features";
-import type { LimitRow } from "../../../lib/gate/limit-cache";
-import { cycleAt } from "../../../lib/billing/cycle";
+import { FEATURE_TOKENS } from "../../../lib/rules/billing/features";
+import type { LimitRow } from "../../../lib/rules/gate/limit-cache";
+import { cycleAt } from "../../../lib/rules/billing/cycle";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { findBudget } from "../../lib/lookups";

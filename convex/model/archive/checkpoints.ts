@@ -1,6 +1,6 @@
 import { type Infer, v } from "convex/values";
-import { recomputeBudget } from "../../../lib/gate/audit";
-import type { Parts } from "../../../lib/ledger/parts";
+import { recomputeBudget } from "../../../lib/rules/gate/audit";
+import type { Parts } from "../../../lib/rules/ledger/parts";
 import { SECOND_MS } from "../../../lib/shared/durations";
 import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";

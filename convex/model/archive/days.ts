@@ -5,7 +5,7 @@ import {
   endOf,
   KEEP_DAYS_MIN,
   type Recording,
-} from "../../../lib/archive/rules";
+} from "../../../lib/rules/archive/rules";
 import { DAY_MS } from "../../../lib/shared/durations";
 import { checkUnits } from "../../../lib/shared/units";
 import type { Doc } from "../../_generated/dataModel";

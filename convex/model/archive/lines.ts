@@ -1,8 +1,8 @@
-import { BATCH_LINES_MAX, endOf, type LinePage, type PageRequest } from "../../../lib/archive/rules";
-import { dayStartMs } from "../../../lib/business/totals";
+import { BATCH_LINES_MAX, endOf, type LinePage, type PageRequest } from "../../../lib/rules/archive/rules";
+import { dayStartMs } from "../../../lib/rules/dashboard/totals";
 import { DAY_MS } from "../../../lib/shared/durations";
 import { isSameValue } from "../../../lib/shared/same-value";
-import { eventEntryKey, lateEventKey } from "../../../lib/usage/event";
+import { eventEntryKey, lateEventKey } from "../../../lib/rules/usage/event";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";

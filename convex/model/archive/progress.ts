@@ -1,6 +1,6 @@
 import { type Infer, v } from "convex/values";
-import { endOf } from "../../../lib/archive/rules";
-import { dayStartMs } from "../../../lib/business/totals";
+import { endOf } from "../../../lib/rules/archive/rules";
+import { dayStartMs } from "../../../lib/rules/dashboard/totals";
 import type { QueryCtx } from "../../_generated/server";
 import { firstRowTime } from "./lines";
 

@@ -5,8 +5,8 @@ import {
   type Batch,
   batchValidator,
   endOf,
-} from "../../../lib/archive/rules";
-import { eventEntryKey } from "../../../lib/usage/event";
+} from "../../../lib/rules/archive/rules";
+import { eventEntryKey } from "../../../lib/rules/usage/event";
 import { internal } from "../../_generated/api";
 import {
   type ActionCtx,

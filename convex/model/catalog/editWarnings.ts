@@ -1,8 +1,8 @@
-import { monthlyAllowance } from "../../../lib/pricing/allowance";
-import { describeDifference, type Difference, differences } from "../../../lib/pricing/edit";
-import { hasHigherFee, isYearly } from "../../../lib/pricing/fees";
-import type { FieldName, FieldValues, PlanTerms } from "../../../lib/pricing/fields";
-import { SEATS_MAX } from "../../../lib/pricing/seats";
+import { monthlyAllowance } from "../../../lib/rules/pricing/allowance";
+import { describeDifference, type Difference, differences } from "../../../lib/rules/pricing/edit";
+import { hasHigherFee, isYearly } from "../../../lib/rules/pricing/fees";
+import type { FieldName, FieldValues, PlanTerms } from "../../../lib/rules/pricing/fields";
+import { SEATS_MAX } from "../../../lib/rules/pricing/seats";
 import { ownValue } from "../../../lib/shared/own-value";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";

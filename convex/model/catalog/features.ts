@@ -6,7 +6,7 @@ import {
   FEATURES_MAX,
   KEY_PATTERN,
   KEY_RULE,
-} from "../../../lib/billing/features";
+} from "../../../lib/rules/billing/features";
 import { checkUnits } from "../../../lib/shared/units";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";

@@ -1,7 +1,7 @@
-import { isZeroPrice } from "../../../lib/billing/prices";
-import { DATED_FIELDS, pickFields, type PlanTerms, planTermsOf } from "../../../lib/pricing/fields";
-import type { Replaced } from "../../../lib/pricing/substitution";
-import { type PlanEdit, RULESET } from "../../../lib/pricing/timeline";
+import { isZeroPrice } from "../../../lib/rules/billing/prices";
+import { DATED_FIELDS, pickFields, type PlanTerms, planTermsOf } from "../../../lib/rules/pricing/fields";
+import type { Replaced } from "../../../lib/rules/pricing/substitution";
+import { type PlanEdit, RULESET } from "../../../lib/rules/pricing/timeline";
 import { isSameValue } from "../../../lib/shared/same-value";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";

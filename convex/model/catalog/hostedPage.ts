@@ -1,4 +1,4 @@
-import { type HostedPage, sellerError } from "../../../lib/business/hosted-page";
+import { type HostedPage, sellerError } from "../../../lib/rules/dashboard/hosted-page";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import { recordAct } from "../records/auditLog";

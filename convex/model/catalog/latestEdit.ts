@@ -1,8 +1,8 @@
 import { literals } from "convex-helpers/validators";
 import { type Infer, v } from "convex/values";
-import { describeDifference, differences } from "../../../lib/pricing/edit";
-import { planTermsOf } from "../../../lib/pricing/fields";
-import type { Replaced } from "../../../lib/pricing/substitution";
+import { describeDifference, differences } from "../../../lib/rules/pricing/edit";
+import { planTermsOf } from "../../../lib/rules/pricing/fields";
+import type { Replaced } from "../../../lib/rules/pricing/substitution";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { lastRowBefore, planSubject, replacedAfter, replacedBy } from "./history";

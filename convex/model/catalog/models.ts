@@ -1,9 +1,9 @@
-import { PRICE_PATTERN, PRICE_RULE } from "../../../lib/billing/money";
-import { costError, MARKUP_PATTERN, MARKUP_RULE } from "../../../lib/gateway/cost";
-import { type Model, MODELS_MAX, withDefaults } from "../../../lib/gateway/model";
-import { ROUNDS_MAX } from "../../../lib/gateway/provider-tools";
+import { PRICE_PATTERN, PRICE_RULE } from "../../../lib/rules/billing/money";
+import { costError, MARKUP_PATTERN, MARKUP_RULE } from "../../../lib/rules/gateway/cost";
+import { type Model, MODELS_MAX, withDefaults } from "../../../lib/rules/gateway/model";
+import { ROUNDS_MAX } from "../../../lib/rules/gateway/provider-tools";
 import { checkUnits } from "../../../lib/shared/units";
-import { METADATA_VALUE_LENGTH_MAX } from "../../../lib/usage/metadata";
+import { METADATA_VALUE_LENGTH_MAX } from "../../../lib/rules/usage/metadata";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";

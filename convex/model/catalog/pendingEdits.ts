@@ -1,7 +1,7 @@
-import { cycleAt } from "../../../lib/billing/cycle";
-import { type Edit, inseparablePath } from "../../../lib/pricing/edit";
-import type { PlanTerms } from "../../../lib/pricing/fields";
-import { periodAt, timelineOf } from "../../../lib/pricing/timeline";
+import { cycleAt } from "../../../lib/rules/billing/cycle";
+import { type Edit, inseparablePath } from "../../../lib/rules/pricing/edit";
+import type { PlanTerms } from "../../../lib/rules/pricing/fields";
+import { periodAt, timelineOf } from "../../../lib/rules/pricing/timeline";
 import { DAY_MS } from "../../../lib/shared/durations";
 import { isSameValue } from "../../../lib/shared/same-value";
 import type { Doc } from "../../_generated/dataModel";

@@ -1,4 +1,4 @@
-import type { PlanTerms } from "../../../lib/pricing/fields";
+import type { PlanTerms } from "../../../lib/rules/pricing/fields";
 import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";

@@ -1,7 +1,7 @@
 import { omit } from "convex-helpers";
 import { type ObjectType, v } from "convex/values";
-import { type Fee, feeValidator, limitsValidator, RECORD_FIELDS } from "../../../lib/pricing/fields";
-import { patchedRecords, recordPatchArgs } from "../../../lib/pricing/requests";
+import { type Fee, feeValidator, limitsValidator, RECORD_FIELDS } from "../../../lib/rules/pricing/fields";
+import { patchedRecords, recordPatchArgs } from "../../../lib/rules/pricing/requests";
 import type { QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import { latestEditOf } from "./latestEdit";

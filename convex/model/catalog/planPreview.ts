@@ -1,8 +1,8 @@
 import { type Infer, v } from "convex/values";
-import { cycleAt, periodOf } from "../../../lib/billing/cycle";
-import { fromScaled, rounded, toScaled } from "../../../lib/billing/money";
-import { feeFor, isYearly } from "../../../lib/pricing/fees";
-import type { PlanTerms } from "../../../lib/pricing/fields";
+import { cycleAt, periodOf } from "../../../lib/rules/billing/cycle";
+import { fromScaled, rounded, toScaled } from "../../../lib/rules/billing/money";
+import { feeFor, isYearly } from "../../../lib/rules/pricing/fees";
+import type { PlanTerms } from "../../../lib/rules/pricing/fields";
 import { isSameValue } from "../../../lib/shared/same-value";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";

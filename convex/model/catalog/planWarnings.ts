@@ -1,11 +1,11 @@
 import { literals } from "convex-helpers/validators";
 import { type Infer, v } from "convex/values";
-import { FEATURE_CLICKS } from "../../../lib/billing/features";
-import { priceKey } from "../../../lib/billing/prices";
-import { monthlyAllowance } from "../../../lib/pricing/allowance";
-import type { PlanTerms } from "../../../lib/pricing/fields";
+import { FEATURE_CLICKS } from "../../../lib/rules/billing/features";
+import { priceKey } from "../../../lib/rules/billing/prices";
+import { monthlyAllowance } from "../../../lib/rules/pricing/allowance";
+import type { PlanTerms } from "../../../lib/rules/pricing/fields";
 import { ownValue } from "../../../lib/shared/own-value";
-import { priceErrors } from "../../../lib/stripe/limits";
+import { priceErrors } from "../../../lib/providers/stripe/limits";
 
 export const warningValidator = v.object({
   code: literals(

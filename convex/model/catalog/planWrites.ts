@@ -1,5 +1,5 @@
 import type { WithoutSystemFields } from "convex/server";
-import { planTermsOf } from "../../../lib/pricing/fields";
+import { planTermsOf } from "../../../lib/rules/pricing/fields";
 import { isSameValue } from "../../../lib/shared/same-value";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";

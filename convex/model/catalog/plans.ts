@@ -1,13 +1,13 @@
 import { type Infer, type ObjectType, v } from "convex/values";
-import { isAtProvider } from "../../../lib/billing/provider";
+import { isAtProvider } from "../../../lib/rules/billing/provider";
 import {
   FIELD_NAMES,
   limitsValidator,
   pickFields,
   planTermsFields,
   storedFields,
-} from "../../../lib/pricing/fields";
-import { changeArgs, changed, changedFields, describeFields } from "../../../lib/pricing/requests";
+} from "../../../lib/rules/pricing/fields";
+import { changeArgs, changed, changedFields, describeFields } from "../../../lib/rules/pricing/requests";
 import { isSameValue } from "../../../lib/shared/same-value";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
@@ -25,7 +25,7 @@ import { planPreviewValidator, previewEdit } from "./planPreview";
 import { planWarnings, warningValidator } from "./planWarnings";
 import { checkPricing } from "./pricing";
 import { checkYearlyPlan } from "./yearlyPlans";
-import { CURRENCY_RULE, isCurrency } from "../../../lib/billing/money";
+import { CURRENCY_RULE, isCurrency } from "../../../lib/rules/billing/money";
 import { lastRowBefore, planSubject, recordPlanEdit } from "./history";
 
 const PLANS_MAX = 200;

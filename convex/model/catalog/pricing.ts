@@ -1,5 +1,5 @@
-import { FIELD_NAMES, FIELDS } from "../../../lib/pricing/fields";
-import type { FieldChanges } from "../../../lib/pricing/requests";
+import { FIELD_NAMES, FIELDS } from "../../../lib/rules/pricing/fields";
+import type { FieldChanges } from "../../../lib/rules/pricing/requests";
 import type { QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import { checkLimits, featureError, meteredFeatures } from "./features";

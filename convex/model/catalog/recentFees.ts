@@ -1,5 +1,5 @@
 import { type Infer, v } from "convex/values";
-import { storedFields } from "../../../lib/pricing/fields";
+import { storedFields } from "../../../lib/rules/pricing/fields";
 import type { QueryCtx } from "../../_generated/server";
 import { planSubject } from "./history";
 import { CYCLE_MS_MAX } from "./pendingEdits";

@@ -1,4 +1,4 @@
-import { isYearly } from "../../../lib/pricing/fees";
+import { isYearly } from "../../../lib/rules/pricing/fees";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";

@@ -7,8 +7,8 @@ import { rollBack, rolledBack } from "../../lib/dryRun";
 import { findCustomerAccount } from "../../lib/lookups";
 import { correctionValidator, describeCorrection } from "../statements/misstated";
 import { readStatement } from "../statements/statement";
-import { priceTimeline } from "../terms/history";
-import { readAccount } from "../terms/reader";
+import { priceTimeline } from "../pricing/history";
+import { readAccount } from "../pricing/reader";
 import {
   ignoredMaxOverage,
   missingSubscription,

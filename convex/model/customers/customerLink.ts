@@ -1,5 +1,5 @@
 import { v } from "convex/values";
-import { isOrgCode } from "../../../lib/kinde/owner";
+import { isOrgCode } from "../../../lib/rules/accounts/owner";
 import { internal } from "../../_generated/api";
 import type { Id } from "../../_generated/dataModel";
 import { type ActionCtx, internalMutation, internalQuery } from "../../_generated/server";

@@ -1,34 +1,39 @@
 import { type Infer, type ObjectType, v } from "convex/values";
-import { FEATURE_TOKENS } from "../../../lib/billing/features";
-import { isAtProvider } from "../../../lib/billing/provider";
-import { JOBS_PER_MINUTE_DEFAULT } from "../../../lib/gate/rate";
-import { viewOwner } from "../../../lib/kinde/owner";
+import { FEATURE_TOKENS } from "../../../lib/rules/billing/features";
+import { isAtProvider } from "../../../lib/rules/billing/provider";
+import { JOBS_PER_MINUTE_DEFAULT } from "../../../lib/rules/gate/rate";
+import { viewOwner } from "../../../lib/rules/accounts/owner";
 import {
   ACCOUNT_FIELDS,
   CUSTOMER_FIELDS,
   limitsValidator,
   pickFields,
   storedFields,
-} from "../../../lib/pricing/fields";
-import { changeArgs, changedFields, describeFields, nextPlanValidator } from "../../../lib/pricing/requests";
+} from "../../../lib/rules/pricing/fields";
+import {
+  changeArgs,
+  changedFields,
+  describeFields,
+  nextPlanValidator,
+} from "../../../lib/rules/pricing/requests";
 import { must } from "../../../lib/shared/assert";
 import { isSameValue } from "../../../lib/shared/same-value";
-import { autoTopUpValidator } from "../../../lib/stripe/auto-top-up";
-import { followsStripe } from "../../../lib/stripe/settings";
+import { autoTopUpValidator } from "../../../lib/providers/stripe/auto-top-up";
+import { followsStripe } from "../../../lib/providers/stripe/settings";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import { agreementsOf, findBilling, findCustomerAccount, findLimit } from "../../lib/lookups";
-import { providerValidator } from "../../../lib/gate/validators";
+import { providerValidator } from "../../../lib/rules/gate/validators";
 import { changedModels } from "../catalog/models";
 import type { LocalPlan } from "../catalog/plans";
 import { checkPricing } from "../catalog/pricing";
-import { storeAllowance } from "../terms/allowance";
-import { ownLimits, ownLimitUnits } from "../terms/limits";
-import { ownRateOf } from "../terms/rate";
+import { storeAllowance } from "../pricing/allowance";
+import { ownLimits, ownLimitUnits } from "../pricing/limits";
+import { ownRateOf } from "../pricing/rate";
 import { recordAct } from "../records/auditLog";
 import { insertAccount } from "../accounts/accounts";
-import { readAccount } from "../terms/reader";
+import { readAccount } from "../pricing/reader";
 import { collectorOf, collectorValidator } from "../providers/collector";
 import { obstaclesOf } from "./deletion";
 import { type KindeOwner, linkOwner } from "./linkOwner";
@@ -47,7 +52,7 @@ import { accountSubject, recordOwnEdit } from "../catalog/history";
 import { linkStripeCustomer, requestEmailCopy } from "../providers/stripe/links";
 import { viewAutoTopUp } from "../providers/stripe/topUpRules";
 import { indexCustomer } from "../records/customerIndex";
-import { accountAt } from "../terms/nextPlan";
+import { accountAt } from "../pricing/nextPlan";
 import { queueStripeCheck } from "../inbox/stripeIntake";
 import { decidingSubscription, underStripeRules } from "./stripeRules";
 import { applyDuePlan, endSubscription } from "./planChanges";

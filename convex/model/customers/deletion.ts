@@ -1,8 +1,8 @@
 import { type Infer, v } from "convex/values";
-import { FEATURE_TOKENS } from "../../../lib/billing/features";
-import { RUNNING_LISTED_MAX } from "../../../lib/gate/running";
-import { consequencesOf } from "../../../lib/inbox/consequences";
-import { deletionObstacles } from "../../../lib/inbox/deletion";
+import { FEATURE_TOKENS } from "../../../lib/rules/billing/features";
+import { RUNNING_LISTED_MAX } from "../../../lib/rules/gate/running";
+import { consequencesOf } from "../../../lib/rules/inbox/consequences";
+import { deletionObstacles } from "../../../lib/rules/inbox/deletion";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { findLimit } from "../../lib/lookups";

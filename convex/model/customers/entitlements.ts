@@ -1,12 +1,12 @@
 import { type Infer, v } from "convex/values";
-import { isAtProvider, NO_PLAN } from "../../../lib/billing/provider";
-import { judgeLimit } from "../../../lib/gate/limit-cache";
-import { nextPlanValidator } from "../../../lib/pricing/requests";
+import { isAtProvider, NO_PLAN } from "../../../lib/rules/billing/provider";
+import { judgeLimit } from "../../../lib/rules/gate/limit-cache";
+import { nextPlanValidator } from "../../../lib/rules/pricing/requests";
 import { quantityFeatures } from "../catalog/features";
 import { listNames } from "../catalog/modelAccess";
-import { lastKnownUnits } from "../terms/limits";
-import type { AccountReader } from "../terms/reader";
-import { termsAt } from "../terms/terms";
+import { lastKnownUnits } from "../pricing/limits";
+import type { AccountReader } from "../pricing/reader";
+import { termsAt } from "../pricing/terms";
 import { quantitiesOf, quantityValidator } from "../usage/quantities";
 import { planOf } from "./customers";
 import { viewNextPlan } from "./subscription";

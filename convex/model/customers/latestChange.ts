@@ -1,7 +1,7 @@
-import { describeDifference, differences } from "../../../lib/pricing/edit";
-import { CUSTOMER_FIELDS, type FieldValues, mapFields } from "../../../lib/pricing/fields";
-import { changedFields, type CustomerSettings } from "../../../lib/pricing/requests";
-import type { Replaced } from "../../../lib/pricing/substitution";
+import { describeDifference, differences } from "../../../lib/rules/pricing/edit";
+import { CUSTOMER_FIELDS, type FieldValues, mapFields } from "../../../lib/rules/pricing/fields";
+import { changedFields, type CustomerSettings } from "../../../lib/rules/pricing/requests";
+import type { Replaced } from "../../../lib/rules/pricing/substitution";
 import { isSameValue } from "../../../lib/shared/same-value";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";

@@ -1,5 +1,5 @@
 import { type Infer, v } from "convex/values";
-import { JOBS_PER_MINUTE_DEFAULT } from "../../../lib/gate/rate";
+import { JOBS_PER_MINUTE_DEFAULT } from "../../../lib/rules/gate/rate";
 import type { Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { findAccountOfCustomer, findAccountOfUser } from "../../lib/lookups";

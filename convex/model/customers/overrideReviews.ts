@@ -1,7 +1,7 @@
-import { isFreePlan } from "../../../lib/billing/prices";
-import { isAtProvider } from "../../../lib/billing/provider";
-import { describeValue, type Difference, differences } from "../../../lib/pricing/edit";
-import { ACCOUNT_FIELDS, pickFields } from "../../../lib/pricing/fields";
+import { isFreePlan } from "../../../lib/rules/billing/prices";
+import { isAtProvider } from "../../../lib/rules/billing/provider";
+import { describeValue, type Difference, differences } from "../../../lib/rules/pricing/edit";
+import { ACCOUNT_FIELDS, pickFields } from "../../../lib/rules/pricing/fields";
 import { must } from "../../../lib/shared/assert";
 import { ownValue } from "../../../lib/shared/own-value";
 import type { Doc, Id } from "../../_generated/dataModel";
@@ -11,9 +11,9 @@ import { findPlanOf } from "../catalog/plans";
 import { closedStatusOf } from "../records/customerIndex";
 import { setFinding } from "../reviews/findings";
 import { newestReview, reviewsWithStatus } from "../reviews/reads";
-import { ownLimitUnits } from "../terms/limits";
-import { accountAt } from "../terms/nextPlan";
-import { ownRateOf } from "../terms/rate";
+import { ownLimitUnits } from "../pricing/limits";
+import { accountAt } from "../pricing/nextPlan";
+import { ownRateOf } from "../pricing/rate";
 
 /**
  * A customer's own settings outlast its plan. An operator decides whether it keeps them when it stops paying, and after any

@@ -1,24 +1,24 @@
 import { type Infer, v } from "convex/values";
-import { withoutPart } from "../../../lib/pricing/edit";
+import { withoutPart } from "../../../lib/rules/pricing/edit";
 import {
   ACCOUNT_FIELDS,
   type FieldValues,
   limitsValidator,
   pickFields,
   unitsValidator,
-} from "../../../lib/pricing/fields";
+} from "../../../lib/rules/pricing/fields";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { findBilling } from "../../lib/lookups";
-import { ownLimitUnits } from "../terms/limits";
-import { ownRateOf } from "../terms/rate";
-import { AccountReader } from "../terms/reader";
-import { termsAt } from "../terms/terms";
+import { ownLimitUnits } from "../pricing/limits";
+import { ownRateOf } from "../pricing/rate";
+import { AccountReader } from "../pricing/reader";
+import { termsAt } from "../pricing/terms";
 import { requireExternalId, requireOpenAccount } from "./openAccount";
 import { reviewedOverrides } from "./overrideReviews";
 import { recordAct } from "../records/auditLog";
 import { type CustomerChange, saveCustomer, setOwnRate } from "./customers";
-import { capValidator } from "../../../lib/gate/validators";
+import { capValidator } from "../../../lib/rules/gate/validators";
 
 /** A customer's own settings, which replace those of its plan. */
 

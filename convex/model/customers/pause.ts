@@ -1,10 +1,10 @@
-import { JOBS_PER_MINUTE_DEFAULT } from "../../../lib/gate/rate";
+import { JOBS_PER_MINUTE_DEFAULT } from "../../../lib/rules/gate/rate";
 import { must } from "../../../lib/shared/assert";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { recordAct } from "../records/auditLog";
-import { ownRateOf, rateOf } from "../terms/rate";
-import { AccountReader } from "../terms/reader";
+import { ownRateOf, rateOf } from "../pricing/rate";
+import { AccountReader } from "../pricing/reader";
 import { setOwnRate } from "./customers";
 
 /** A pause is a job rate of 0. Resuming restores the customer's own rate, if it had one. */

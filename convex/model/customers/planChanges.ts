@@ -1,6 +1,6 @@
 import { v } from "convex/values";
-import { type Cycle, cycleAt, CYCLES_PER_MONTH_MAX, cyclesOfMonth } from "../../../lib/billing/cycle";
-import { isYearly } from "../../../lib/pricing/fees";
+import { type Cycle, cycleAt, CYCLES_PER_MONTH_MAX, cyclesOfMonth } from "../../../lib/rules/billing/cycle";
+import { isYearly } from "../../../lib/rules/pricing/fees";
 import { must } from "../../../lib/shared/assert";
 import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
@@ -21,10 +21,10 @@ import { recordAct } from "../records/auditLog";
 import { indexCustomer } from "../records/customerIndex";
 import { queueWebhook } from "../records/webhooks/queue";
 import { watchFees } from "../statements/feeStatements";
-import { storeAllowance } from "../terms/allowance";
-import { choiceOf } from "../terms/history";
-import { accountAt, isNextPlanDue, NO_NEXT_PLAN } from "../terms/nextPlan";
-import { readAccount } from "../terms/reader";
+import { storeAllowance } from "../pricing/allowance";
+import { choiceOf } from "../pricing/history";
+import { accountAt, isNextPlanDue, NO_NEXT_PLAN } from "../pricing/nextPlan";
+import { readAccount } from "../pricing/reader";
 import { reviewOverrides } from "./overrideReviews";
 
 export const experimental_reuseContext = true;

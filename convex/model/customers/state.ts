@@ -1,13 +1,13 @@
 import { type Infer, v } from "convex/values";
-import { grantEndMs } from "../../../lib/gate/grants";
-import { nextPlanValidator } from "../../../lib/pricing/requests";
+import { grantEndMs } from "../../../lib/rules/gate/grants";
+import { nextPlanValidator } from "../../../lib/rules/pricing/requests";
 import { DAY_MS } from "../../../lib/shared/durations";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { GateState } from "../gate/state";
 import { debtsOf } from "../providers/stripe/debts";
 import { queueWebhook } from "../records/webhooks/queue";
-import { accountAt } from "../terms/nextPlan";
+import { accountAt } from "../pricing/nextPlan";
 import { collectorOf, collectorValidator } from "../providers/collector";
 import { planOf } from "./customers";
 import { decidingSubscription } from "./stripeRules";

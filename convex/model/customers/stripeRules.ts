@@ -1,5 +1,5 @@
-import { followsStripe } from "../../../lib/stripe/settings";
-import { isSameRhythm } from "../../../lib/stripe/subscriptions";
+import { followsStripe } from "../../../lib/providers/stripe/settings";
+import { isSameRhythm } from "../../../lib/providers/stripe/subscriptions";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";

@@ -1,9 +1,9 @@
-import { cycleAt } from "../../../lib/billing/cycle";
+import { cycleAt } from "../../../lib/rules/billing/cycle";
 import { must } from "../../../lib/shared/assert";
 import { SECOND_MS } from "../../../lib/shared/durations";
 import { isSameValue } from "../../../lib/shared/same-value";
-import { type PricedItem, subscriberPricesOf } from "../../../lib/stripe/price-facts";
-import { isSameRhythm, itemsAt, type Subscription } from "../../../lib/stripe/subscriptions";
+import { type PricedItem, subscriberPricesOf } from "../../../lib/providers/stripe/price-facts";
+import { isSameRhythm, itemsAt, type Subscription } from "../../../lib/providers/stripe/subscriptions";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { lastRowBefore, subscriberSubject } from "../catalog/history";

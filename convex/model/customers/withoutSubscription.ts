@@ -1,5 +1,5 @@
 import { mergedStream, type QueryStream, stream } from "convex-helpers/server/stream";
-import { isFreePlan } from "../../../lib/billing/prices";
+import { isFreePlan } from "../../../lib/rules/billing/prices";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import schema from "../../schema";

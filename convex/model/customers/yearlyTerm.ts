@@ -1,12 +1,12 @@
-import { hasHigherFee, isYearly } from "../../../lib/pricing/fees";
-import { feePeriodAt, termAt, termObstacle } from "../../../lib/pricing/term";
-import { periodAt, type Timeline } from "../../../lib/pricing/timeline";
+import { hasHigherFee, isYearly } from "../../../lib/rules/pricing/fees";
+import { feePeriodAt, termAt, termObstacle } from "../../../lib/rules/pricing/term";
+import { periodAt, type Timeline } from "../../../lib/rules/pricing/timeline";
 import { must } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import { findLocalPlan, findPlanOf } from "../catalog/plans";
-import { AccountReader } from "../terms/reader";
+import { AccountReader } from "../pricing/reader";
 import { decidingSubscription } from "./stripeRules";
 
 /** What a customer that is invoiced from its statements can change within the term of a yearly fee. */

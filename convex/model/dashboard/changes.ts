@@ -5,8 +5,8 @@ import {
   mergeDays,
   type UsageDay,
   usageDayValidator,
-} from "../../../lib/business/totals";
-import { usageOf } from "../../../lib/ledger/parts";
+} from "../../../lib/rules/dashboard/totals";
+import { usageOf } from "../../../lib/rules/ledger/parts";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { cursorsValidator } from "../../tables/business";

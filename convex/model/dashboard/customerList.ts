@@ -1,14 +1,14 @@
 import { mergedStream, type QueryStream, stream } from "convex-helpers/server/stream";
 import { type Infer, type ObjectType, v } from "convex/values";
-import { isAtProvider } from "../../../lib/billing/provider";
+import { isAtProvider } from "../../../lib/rules/billing/provider";
 import {
   type CustomerStatus,
   gaugeValidator,
   STATUS_GROUPS,
   statusValidator,
-} from "../../../lib/business/limit-status";
-import { foldText, indexedPart, searchTermsOf } from "../../../lib/business/search-terms";
-import { amountsValidator } from "../../../lib/business/totals";
+} from "../../../lib/rules/dashboard/limit-status";
+import { foldText, indexedPart, searchTermsOf } from "../../../lib/rules/dashboard/search-terms";
+import { amountsValidator } from "../../../lib/rules/dashboard/totals";
 import { must } from "../../../lib/shared/assert";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";

@@ -1,6 +1,6 @@
 import type { ObjectType } from "convex/values";
-import { NO_PLAN } from "../../../lib/billing/provider";
-import { isEmptyStatement } from "../../../lib/billing/statement";
+import { NO_PLAN } from "../../../lib/rules/billing/provider";
+import { isEmptyStatement } from "../../../lib/rules/billing/statement";
 import {
   type CustomerStatus,
   type FeatureBalance,
@@ -9,17 +9,17 @@ import {
   nearestGauge,
   shareOf,
   todayAgainst,
-} from "../../../lib/business/limit-status";
+} from "../../../lib/rules/dashboard/limit-status";
 import {
   largestFirst,
   sumByCurrency,
   sumByKey,
   type Totals,
   withoutEmpty,
-} from "../../../lib/business/totals";
-import { sumUnits } from "../../../lib/gate/audit";
-import type { LimitRow } from "../../../lib/gate/limit-cache";
-import { usageOf } from "../../../lib/ledger/parts";
+} from "../../../lib/rules/dashboard/totals";
+import { sumUnits } from "../../../lib/rules/gate/audit";
+import type { LimitRow } from "../../../lib/rules/gate/limit-cache";
+import { usageOf } from "../../../lib/rules/ledger/parts";
 import type { figureFields } from "../../tables/business";
 import type { BilledStatement } from "../statements/statement";
 import { gatedFeatures } from "../catalog/features";

@@ -1,14 +1,14 @@
 import type { Infer } from "convex/values";
-import { addCalls, type CallCount, NO_CALLS, withCalls } from "../../../lib/business/margin";
-import type { Totals } from "../../../lib/business/totals";
+import { addCalls, type CallCount, NO_CALLS, withCalls } from "../../../lib/rules/dashboard/margin";
+import type { Totals } from "../../../lib/rules/dashboard/totals";
 import { ownValue } from "../../../lib/shared/own-value";
-import { MODEL_JOB_KIND } from "../../../lib/usage/model-use";
+import { MODEL_JOB_KIND } from "../../../lib/rules/usage/model-use";
 import type { Doc } from "../../_generated/dataModel";
 import type { callTallyValidator } from "../../tables/business";
 import type { Statement } from "../statements/statement";
 import { gatedFeatures } from "../catalog/features";
 import { SETTLED_AGE_MS } from "../ledger/entrySums";
-import type { AccountReader } from "../terms/reader";
+import type { AccountReader } from "../pricing/reader";
 
 /** Counts a customer's model calls in the current cycle. A stored tally covers the older entries, so each is read once. */
 

@@ -1,7 +1,7 @@
 import { stream } from "convex-helpers/server/stream";
 import { type Infer, v } from "convex/values";
-import { MONTH_PATTERN } from "../../../lib/business/months";
-import { amountsValidator, totalsValidator } from "../../../lib/business/totals";
+import { MONTH_PATTERN } from "../../../lib/rules/dashboard/months";
+import { amountsValidator, totalsValidator } from "../../../lib/rules/dashboard/totals";
 import { must } from "../../../lib/shared/assert";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";

@@ -1,5 +1,5 @@
 import { type Infer, v } from "convex/values";
-import { STATUS_GROUPS } from "../../../lib/business/limit-status";
+import { STATUS_GROUPS } from "../../../lib/rules/dashboard/limit-status";
 import {
   DAYS_SHOWN,
   firstDayMs,
@@ -8,8 +8,8 @@ import {
   NO_TOTALS,
   totalsValidator,
   usageDayValidator,
-} from "../../../lib/business/totals";
-import { refusalValidator } from "../../../lib/gate/validators";
+} from "../../../lib/rules/dashboard/totals";
+import { refusalValidator } from "../../../lib/rules/gate/validators";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { accountName } from "../records/displayNames";

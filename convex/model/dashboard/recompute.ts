@@ -1,5 +1,5 @@
 import { type Infer, v } from "convex/values";
-import { replacePart } from "../../../lib/business/totals";
+import { replacePart } from "../../../lib/rules/dashboard/totals";
 import { must } from "../../../lib/shared/assert";
 import { MINUTE_MS } from "../../../lib/shared/durations";
 import type { Doc } from "../../_generated/dataModel";
@@ -11,7 +11,7 @@ import { listFeatures } from "../catalog/features";
 import { GateState } from "../gate/state";
 import { isStateWanted, requestStateCheck } from "../records/webhooks/stateChecks";
 import { readBilledStatement } from "../statements/statement";
-import { accountAt } from "../terms/nextPlan";
+import { accountAt } from "../pricing/nextPlan";
 import { readFigures } from "./figures";
 import { countCalls, totalsWithCalls } from "./modelCosts";
 import { storeSummaries, summariesValidator, summarizeStatements } from "./statementRollups";

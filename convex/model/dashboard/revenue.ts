@@ -1,14 +1,14 @@
-import { isAtProvider } from "../../../lib/billing/provider";
-import { planPart, type Recurring } from "../../../lib/business/revenue";
-import { type Amounts, sumByCurrency, type Totals, withoutEmpty } from "../../../lib/business/totals";
-import { monthlyFee } from "../../../lib/pricing/fees";
+import { isAtProvider } from "../../../lib/rules/billing/provider";
+import { planPart, type Recurring } from "../../../lib/rules/dashboard/revenue";
+import { type Amounts, sumByCurrency, type Totals, withoutEmpty } from "../../../lib/rules/dashboard/totals";
+import { monthlyFee } from "../../../lib/rules/pricing/fees";
 import type { Doc } from "../../_generated/dataModel";
 import { planOf } from "../customers/customers";
 import { decidingSubscription } from "../customers/stripeRules";
 import { closedStatusOf } from "../records/customerIndex";
 import type { Statement } from "../statements/statement";
-import { currentSubscriberPrices } from "../terms/history";
-import type { AccountReader } from "../terms/reader";
+import { currentSubscriberPrices } from "../pricing/history";
+import type { AccountReader } from "../pricing/reader";
 
 /** One customer's part of the revenue figures. */
 

@@ -1,4 +1,4 @@
-import { NO_TOTALS } from "../../../lib/business/totals";
+import { NO_TOTALS } from "../../../lib/rules/dashboard/totals";
 import { must } from "../../../lib/shared/assert";
 import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";

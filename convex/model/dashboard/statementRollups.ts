@@ -1,13 +1,13 @@
 import { type Infer, v } from "convex/values";
-import { cycleByName } from "../../../lib/billing/cycle";
-import { isEmptyStatement } from "../../../lib/billing/statement";
-import { cyclesBetween, monthOf } from "../../../lib/business/months";
-import { largestFirst, NO_TOTALS, replacePart, sumByCurrency } from "../../../lib/business/totals";
+import { cycleByName } from "../../../lib/rules/billing/cycle";
+import { isEmptyStatement } from "../../../lib/rules/billing/statement";
+import { cyclesBetween, monthOf } from "../../../lib/rules/dashboard/months";
+import { largestFirst, NO_TOTALS, replacePart, sumByCurrency } from "../../../lib/rules/dashboard/totals";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { cycleProgressValidator, statementFigureFields } from "../../tables/business";
 import { type BilledStatement, readBilledStatement } from "../statements/statement";
-import type { AccountReader } from "../terms/reader";
+import type { AccountReader } from "../pricing/reader";
 import { revenuePartsOf } from "./revenue";
 
 /**

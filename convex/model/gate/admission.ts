@@ -1,16 +1,21 @@
 import type { Infer } from "convex/values";
-import { isAtProvider, NO_PLAN } from "../../../lib/billing/provider";
-import { type AdmissionDecision, decideAdmission, decideReplay, type NoHold } from "../../../lib/gate/admit";
-import { viewJob } from "../../../lib/gate/job-view";
-import { usableLimit } from "../../../lib/gate/limit-cache";
-import type { AdmissionRequest } from "../../../lib/gate/request";
-import { waitsForJobs } from "../../../lib/gate/running-jobs";
-import { packSlices } from "../../../lib/gate/slices";
-import type { LimitView, Refusal } from "../../../lib/gate/types";
+import { isAtProvider, NO_PLAN } from "../../../lib/rules/billing/provider";
+import {
+  type AdmissionDecision,
+  decideAdmission,
+  decideReplay,
+  type NoHold,
+} from "../../../lib/rules/gate/admit";
+import { viewJob } from "../../../lib/rules/gate/job-view";
+import { usableLimit } from "../../../lib/rules/gate/limit-cache";
+import type { AdmissionRequest } from "../../../lib/rules/gate/request";
+import { waitsForJobs } from "../../../lib/rules/gate/running-jobs";
+import { packSlices } from "../../../lib/rules/gate/slices";
+import type { LimitView, Refusal } from "../../../lib/rules/gate/types";
 import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import { isAnchorOpen } from "../ledger/cycleAnchor";
-import { choiceOf } from "../terms/history";
+import { choiceOf } from "../pricing/history";
 import { expireLapsedJobs } from "./jobEnds";
 import type { RefreshAnswer } from "./refreshLease";
 import { completeRefusal, type RefusedRequest } from "./refusals";

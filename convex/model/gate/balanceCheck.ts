@@ -1,14 +1,14 @@
 import { type Infer, v } from "convex/values";
-import { capIdentity } from "../../../lib/gate/caps";
-import { grantEndMs, grantIndexFields } from "../../../lib/gate/grants";
-import { slicesOf, sumSlices } from "../../../lib/gate/slices";
-import type { Balance, BalanceId } from "../../../lib/gate/types";
-import { balanceIdValidator } from "../../../lib/gate/validators";
+import { capIdentity } from "../../../lib/rules/gate/caps";
+import { grantEndMs, grantIndexFields } from "../../../lib/rules/gate/grants";
+import { slicesOf, sumSlices } from "../../../lib/rules/gate/slices";
+import type { Balance, BalanceId } from "../../../lib/rules/gate/types";
+import { balanceIdValidator } from "../../../lib/rules/gate/validators";
 import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import { type ActionCtx, internalMutation, internalQuery, type QueryCtx } from "../../_generated/server";
 import { findRunningJobs, nextCursor } from "../../lib/lookups";
-import { AccountReader } from "../terms/reader";
+import { AccountReader } from "../pricing/reader";
 import {
   catchUpSum,
   ENTRIES_MAX,

@@ -1,7 +1,7 @@
 import { type Infer, v } from "convex/values";
-import { cycleAt } from "../../../lib/billing/cycle";
-import { FEATURE_TOKENS } from "../../../lib/billing/features";
-import { budgetDiffers, recomputeBudget } from "../../../lib/gate/audit";
+import { cycleAt } from "../../../lib/rules/billing/cycle";
+import { FEATURE_TOKENS } from "../../../lib/rules/billing/features";
+import { budgetDiffers, recomputeBudget } from "../../../lib/rules/gate/audit";
 import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import { type ActionCtx, internalMutation, internalQuery, type QueryCtx } from "../../_generated/server";

@@ -1,7 +1,7 @@
 import { type ObjectType, v } from "convex/values";
-import { requestArgs, settleOutcomeValidator, waitArgs } from "../../../lib/gate/validators";
+import { requestArgs, settleOutcomeValidator, waitArgs } from "../../../lib/rules/gate/validators";
 import { checkUnits } from "../../../lib/shared/units";
-import { modelUseError, modelUseValidator, storeUse } from "../../../lib/usage/model-use";
+import { modelUseError, modelUseValidator, storeUse } from "../../../lib/rules/usage/model-use";
 import type { MutationCtx } from "../../_generated/server";
 import { type Principal, withKeyMetadata } from "../../lib/functions";
 import { type AdmitAnswer, admitJob } from "./admission";

@@ -1,13 +1,13 @@
-import { cycleByName } from "../../../lib/billing/cycle";
-import { cyclesBetween } from "../../../lib/business/months";
-import { dayStartMs } from "../../../lib/business/totals";
-import { cycleGiven, dailyGiven, type DayUsage } from "../../../lib/ledger/days";
-import { agreementAt } from "../../../lib/ledger/meter";
-import type { Parts } from "../../../lib/ledger/parts";
+import { cycleByName } from "../../../lib/rules/billing/cycle";
+import { cyclesBetween } from "../../../lib/rules/dashboard/months";
+import { dayStartMs } from "../../../lib/rules/dashboard/totals";
+import { cycleGiven, dailyGiven, type DayUsage } from "../../../lib/rules/ledger/days";
+import { agreementAt } from "../../../lib/rules/ledger/meter";
+import type { Parts } from "../../../lib/rules/ledger/parts";
 import { DAY_MS } from "../../../lib/shared/durations";
 import { UNITS_MAX } from "../../../lib/shared/units";
-import { lastKnownUnits } from "../terms/limits";
-import { maxOverageOf, type Terms, termsAt } from "../terms/terms";
+import { lastKnownUnits } from "../pricing/limits";
+import { maxOverageOf, type Terms, termsAt } from "../pricing/terms";
 import type { GateState } from "./state";
 
 /**

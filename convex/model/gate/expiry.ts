@@ -1,4 +1,4 @@
-import { lastLeaseEndMs, leaseHasEnded, renewedLeaseEndMs } from "../../../lib/gate/lease";
+import { lastLeaseEndMs, leaseHasEnded, renewedLeaseEndMs } from "../../../lib/rules/gate/lease";
 import { must } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";

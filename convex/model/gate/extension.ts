@@ -1,8 +1,8 @@
 import type { Infer } from "convex/values";
-import { decideExtend, type ExtendRequest, permitExtend } from "../../../lib/gate/extend";
-import { viewJob } from "../../../lib/gate/job-view";
-import { sumUnits } from "../../../lib/gate/audit";
-import { packSlices, slicesOf } from "../../../lib/gate/slices";
+import { decideExtend, type ExtendRequest, permitExtend } from "../../../lib/rules/gate/extend";
+import { viewJob } from "../../../lib/rules/gate/job-view";
+import { sumUnits } from "../../../lib/rules/gate/audit";
+import { packSlices, slicesOf } from "../../../lib/rules/gate/slices";
 import type { Doc } from "../../_generated/dataModel";
 import { decline } from "./admission";
 import { expireLapsedJobs, expireNow } from "./jobEnds";

@@ -1,11 +1,11 @@
 import { ConvexError, type Infer, v } from "convex/values";
-import { metadataValidator } from "../../../lib/gate/validators";
-import { modelValidator } from "../../../lib/gateway/model";
+import { metadataValidator } from "../../../lib/rules/gate/validators";
+import { modelValidator } from "../../../lib/rules/gateway/model";
 import { authorizeNamed, namedKeyValidator, type Principal } from "../../lib/functions";
 import { findAllowedModel } from "../catalog/modelAccess";
 import { viewModel } from "../catalog/models";
-import { modelsOf } from "../terms/models";
-import type { AccountReader } from "../terms/reader";
+import { modelsOf } from "../pricing/models";
+import type { AccountReader } from "../pricing/reader";
 import { refuseCall } from "./callError";
 import type { UnitOfWork } from "./unitOfWork";
 

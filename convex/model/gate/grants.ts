@@ -5,8 +5,8 @@ import {
   grantIndexFields,
   grantStatus,
   OPEN_GRANTS_MAX,
-} from "../../../lib/gate/grants";
-import { remainingUnits } from "../../../lib/gate/quota";
+} from "../../../lib/rules/gate/grants";
+import { remainingUnits } from "../../../lib/rules/gate/quota";
 import { checkUnits } from "../../../lib/shared/units";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";

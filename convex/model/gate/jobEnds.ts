@@ -1,12 +1,12 @@
-import type { EndedStatus } from "../../../lib/billing/job-status";
-import { sumUnits } from "../../../lib/gate/audit";
-import { viewJob } from "../../../lib/gate/job-view";
-import { decideEnd } from "../../../lib/gate/settle";
+import type { EndedStatus } from "../../../lib/rules/billing/job-status";
+import { sumUnits } from "../../../lib/rules/gate/audit";
+import { viewJob } from "../../../lib/rules/gate/job-view";
+import { decideEnd } from "../../../lib/rules/gate/settle";
 import { UNITS_MAX } from "../../../lib/shared/units";
 import type { Doc } from "../../_generated/dataModel";
 import { queueWebhook } from "../records/webhooks/queue";
 import { setFinding } from "../reviews/findings";
-import { endedPlanOf } from "../terms/jobTerms";
+import { endedPlanOf } from "../pricing/jobTerms";
 import { recordUnbilledUse } from "./modelUse";
 import { damageOf, releaseAndCharge } from "./payment";
 import { rollForward } from "./rollover";

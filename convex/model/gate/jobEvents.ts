@@ -1,11 +1,11 @@
 import type { Infer } from "convex/values";
-import { type ChargeRequest, decideCharge } from "../../../lib/gate/charge";
-import { decideHeartbeat } from "../../../lib/gate/heartbeat";
-import { phaseOf, reactionTo } from "../../../lib/gate/job-state";
-import { type JobView, viewJob } from "../../../lib/gate/job-view";
-import { newLateUnits, wasSettledByWorker } from "../../../lib/gate/settle";
-import type { SettleOutcome } from "../../../lib/gate/types";
-import type { StoredUse } from "../../../lib/usage/model-use";
+import { type ChargeRequest, decideCharge } from "../../../lib/rules/gate/charge";
+import { decideHeartbeat } from "../../../lib/rules/gate/heartbeat";
+import { phaseOf, reactionTo } from "../../../lib/rules/gate/job-state";
+import { type JobView, viewJob } from "../../../lib/rules/gate/job-view";
+import { newLateUnits, wasSettledByWorker } from "../../../lib/rules/gate/settle";
+import type { SettleOutcome } from "../../../lib/rules/gate/types";
+import type { StoredUse } from "../../../lib/rules/usage/model-use";
 import type { Doc } from "../../_generated/dataModel";
 import { addLateUnits, endJob, expireNow } from "./jobEnds";
 import { addLateUse } from "./modelUse";

@@ -1,5 +1,5 @@
 import type { WithoutSystemFields } from "convex/server";
-import { EXPIRE_BATCH_MAX } from "../../../lib/gate/expire";
+import { EXPIRE_BATCH_MAX } from "../../../lib/rules/gate/expire";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { findJobByKey, findLapsedJobs, findOwnJob } from "../../lib/lookups";

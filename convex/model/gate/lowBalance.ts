@@ -1,5 +1,5 @@
-import { grantEndMs } from "../../../lib/gate/grants";
-import { unspentUnits } from "../../../lib/gate/quota";
+import { grantEndMs } from "../../../lib/rules/gate/grants";
+import { unspentUnits } from "../../../lib/rules/gate/quota";
 import { DAY_MS } from "../../../lib/shared/durations";
 import { ownValue } from "../../../lib/shared/own-value";
 import { internal } from "../../_generated/api";

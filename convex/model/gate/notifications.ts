@@ -1,13 +1,13 @@
-import { hoursOf } from "../../../lib/gate/caps";
-import { grantEndMs } from "../../../lib/gate/grants";
-import { cycleGiven, dailyGiven } from "../../../lib/ledger/days";
-import { hasReached, type WebhookEvent } from "../../../lib/webhooks/events";
+import { hoursOf } from "../../../lib/rules/gate/caps";
+import { grantEndMs } from "../../../lib/rules/gate/grants";
+import { cycleGiven, dailyGiven } from "../../../lib/rules/ledger/days";
+import { hasReached, type WebhookEvent } from "../../../lib/rules/webhooks/events";
 import type { Doc } from "../../_generated/dataModel";
 import { endpointsOf, queueWebhook } from "../records/webhooks/queue";
 import type { RefusedRequest } from "./refusals";
 import { includedWithRollover, rolledUnder } from "./rollover";
 import { type BudgetRow, type GateState, grantCountOf } from "./state";
-import { maxOverageOf, termsAt } from "../terms/terms";
+import { maxOverageOf, termsAt } from "../pricing/terms";
 import type { UnitOfWork } from "./unitOfWork";
 
 /** The webhooks that follow from usage and refusals. Each row remembers which of its events were queued. */

@@ -1,35 +1,35 @@
-import { capIdentity, capUnits, capValue } from "../../../lib/gate/caps";
-import { EXPIRE_BATCH_MAX } from "../../../lib/gate/expire";
-import { grantEndMs } from "../../../lib/gate/grants";
-import { sumUnits } from "../../../lib/gate/audit";
+import { capIdentity, capUnits, capValue } from "../../../lib/rules/gate/caps";
+import { EXPIRE_BATCH_MAX } from "../../../lib/rules/gate/expire";
+import { grantEndMs } from "../../../lib/rules/gate/grants";
+import { sumUnits } from "../../../lib/rules/gate/audit";
 import {
   choosePayers,
   type Payers,
   type Payment,
   splitPayment,
   unitsBeyondLimit,
-} from "../../../lib/gate/payers";
-import { type CapWindow, remainingUnits, takeInOrder, unspentUnits } from "../../../lib/gate/quota";
-import { findDamage } from "../../../lib/gate/settle";
-import { slicesOf, sumSlices } from "../../../lib/gate/slices";
-import type { BalanceId, Job } from "../../../lib/gate/types";
-import type { DayUsage } from "../../../lib/ledger/days";
-import type { Parts } from "../../../lib/ledger/parts";
+} from "../../../lib/rules/gate/payers";
+import { type CapWindow, remainingUnits, takeInOrder, unspentUnits } from "../../../lib/rules/gate/quota";
+import { findDamage } from "../../../lib/rules/gate/settle";
+import { slicesOf, sumSlices } from "../../../lib/rules/gate/slices";
+import type { BalanceId, Job } from "../../../lib/rules/gate/types";
+import type { DayUsage } from "../../../lib/rules/ledger/days";
+import type { Parts } from "../../../lib/rules/ledger/parts";
 import { must } from "../../../lib/shared/assert";
 import { DAY_MS, SECOND_MS } from "../../../lib/shared/durations";
-import { BACKDATE_DAYS_MAX } from "../../../lib/usage/event";
-import type { Metadata } from "../../../lib/usage/metadata";
+import { BACKDATE_DAYS_MAX } from "../../../lib/rules/usage/event";
+import type { Metadata } from "../../../lib/rules/usage/metadata";
 import type { Doc } from "../../_generated/dataModel";
 import { findLapsedJobs } from "../../lib/lookups";
-import { termsOfJob } from "../terms/jobTerms";
-import { lastKnownUnits } from "../terms/limits";
-import { type Terms, termsAt } from "../terms/terms";
+import { termsOfJob } from "../pricing/jobTerms";
+import { lastKnownUnits } from "../pricing/limits";
+import { type Terms, termsAt } from "../pricing/terms";
 import { dayOf, dayUsageOf } from "./dailyUnits";
 import { countGiven, rollForward } from "./rollover";
 import { type BalanceRow, type BudgetRow, type GateState, inOrderOfPayment, isGrant } from "./state";
 import { countUnpriced } from "./unpricedUsage";
 
-/** Chooses who pays for an event or a settled job, and counts it in their rows. The rules are in lib/gate/payers.ts. */
+/** Chooses who pays for an event or a settled job, and counts it in their rows. The rules are in lib/rules/gate/payers.ts. */
 
 /** Units that one entry took from a grant or counted against a cap window. */
 export type Draw = Pick<Doc<"draws">, "balanceId" | "units">;

@@ -1,7 +1,7 @@
 import type { Infer } from "convex/values";
-import { decideAdmission } from "../../../lib/gate/admit";
-import { freeUnitsOf } from "../../../lib/gate/quota";
-import type { RequestInput } from "../../../lib/gate/types";
+import { decideAdmission } from "../../../lib/rules/gate/admit";
+import { freeUnitsOf } from "../../../lib/rules/gate/quota";
+import type { RequestInput } from "../../../lib/rules/gate/types";
 import { findBlock } from "../records/settings";
 import { assumeExpiries } from "./payment";
 import { completeRefusal } from "./refusals";

@@ -1,5 +1,5 @@
-import type { LimitRow } from "../../../lib/gate/limit-cache";
-import { formatRefreshLease } from "../../../lib/gate/refresh-lease";
+import type { LimitRow } from "../../../lib/rules/gate/limit-cache";
+import { formatRefreshLease } from "../../../lib/rules/gate/refresh-lease";
 import type { Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { findLimit } from "../../lib/lookups";
@@ -9,7 +9,7 @@ export type RefreshAnswer =
   | { kind: "refresh_needed"; accountId: string; feature: string; refreshLease: string }
   | { kind: "refresh_pending"; retryAfterMs: number };
 
-/** Writes the lease that `lib/gate/limit-cache.ts` granted and tells it to its holder. */
+/** Writes the lease that `lib/rules/gate/limit-cache.ts` granted and tells it to its holder. */
 export async function grantRefreshLease(
   ctx: MutationCtx,
   accountId: Id<"accounts">,

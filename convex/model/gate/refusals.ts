@@ -1,7 +1,7 @@
-import { EXPIRE_BATCH_MAX } from "../../../lib/gate/expire";
-import type { QuotaRefusal } from "../../../lib/gate/quota";
-import { decideRefusalRow } from "../../../lib/gate/refusal-rows";
-import type { Refusal } from "../../../lib/gate/types";
+import { EXPIRE_BATCH_MAX } from "../../../lib/rules/gate/expire";
+import type { QuotaRefusal } from "../../../lib/rules/gate/quota";
+import { decideRefusalRow } from "../../../lib/rules/gate/refusal-rows";
+import type { Refusal } from "../../../lib/rules/gate/types";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { findBilling } from "../../lib/lookups";

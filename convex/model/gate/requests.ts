@@ -1,8 +1,8 @@
-import { ESTIMATE_SPAN_MS, estimateKinds } from "../../../lib/gate/estimates";
-import { type AdmissionRequest, parseRequest } from "../../../lib/gate/request";
-import type { RequestInput } from "../../../lib/gate/types";
+import { ESTIMATE_SPAN_MS, estimateKinds } from "../../../lib/rules/gate/estimates";
+import { type AdmissionRequest, parseRequest } from "../../../lib/rules/gate/request";
+import type { RequestInput } from "../../../lib/rules/gate/types";
 import type { OutOfRange } from "../../../lib/shared/units";
-import { metadataError } from "../../../lib/usage/metadata";
+import { metadataError } from "../../../lib/rules/usage/metadata";
 import type { Doc } from "../../_generated/dataModel";
 import { type Principal } from "../../lib/functions";
 import { findJobsThatTellCost } from "../../lib/lookups";

@@ -1,5 +1,5 @@
 import { v } from "convex/values";
-import { jobViewValidator, limitViewValidator, refusalValidator } from "../../../lib/gate/validators";
+import { jobViewValidator, limitViewValidator, refusalValidator } from "../../../lib/rules/gate/validators";
 import {
   leaseLostValidator,
   notFoundValidator,

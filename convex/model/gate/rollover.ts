@@ -1,17 +1,17 @@
-import { type Cycle, cycleByName, periodOf } from "../../../lib/billing/cycle";
-import { cyclesBetween } from "../../../lib/business/months";
-import { cycleGiven } from "../../../lib/ledger/days";
-import type { LineKey } from "../../../lib/ledger/lines";
-import { monthlyAllowance, rolloverCycles } from "../../../lib/pricing/allowance";
-import { ROLLOVER_CYCLES_MAX } from "../../../lib/pricing/fields";
-import { periodAt, type Purchase } from "../../../lib/pricing/timeline";
+import { type Cycle, cycleByName, periodOf } from "../../../lib/rules/billing/cycle";
+import { cyclesBetween } from "../../../lib/rules/dashboard/months";
+import { cycleGiven } from "../../../lib/rules/ledger/days";
+import type { LineKey } from "../../../lib/rules/ledger/lines";
+import { monthlyAllowance, rolloverCycles } from "../../../lib/rules/pricing/allowance";
+import { ROLLOVER_CYCLES_MAX } from "../../../lib/rules/pricing/fields";
+import { periodAt, type Purchase } from "../../../lib/rules/pricing/timeline";
 import { must } from "../../../lib/shared/assert";
 import { ownValue } from "../../../lib/shared/own-value";
 import { UNITS_MAX } from "../../../lib/shared/units";
 import { CYCLE_MS_MAX } from "../catalog/pendingEdits";
-import { allowanceIn, rollableAllowance } from "../terms/allowance";
-import { CLOCK_ERROR_MS, earlierOwnTerms, hasLocalPlans, termsTimeline } from "../terms/history";
-import type { Terms } from "../terms/terms";
+import { allowanceIn, rollableAllowance } from "../pricing/allowance";
+import { CLOCK_ERROR_MS, earlierOwnTerms, hasLocalPlans, termsTimeline } from "../pricing/history";
+import type { Terms } from "../pricing/terms";
 import type { BudgetRow, GateState } from "./state";
 
 /**

@@ -1,5 +1,5 @@
-import { isLostConflict } from "../../../lib/gate/conflict-retry";
-import { lastLeaseEndMs } from "../../../lib/gate/lease";
+import { isLostConflict } from "../../../lib/rules/gate/conflict-retry";
+import { lastLeaseEndMs } from "../../../lib/rules/gate/lease";
 import { internal } from "../../_generated/api";
 import type { Id } from "../../_generated/dataModel";
 import type { ActionCtx, QueryCtx } from "../../_generated/server";

@@ -1,13 +1,13 @@
-import { remainingUnits } from "../../../lib/gate/quota";
+import { remainingUnits } from "../../../lib/rules/gate/quota";
 import { must } from "../../../lib/shared/assert";
 import { MINUTE_MS } from "../../../lib/shared/durations";
-import { monthStartMs } from "../../../lib/stripe/top-up-invoices";
+import { monthStartMs } from "../../../lib/providers/stripe/top-up-invoices";
 import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import type { UsageEntry } from "../ledger/ledger";
-import { lastKnownUnits } from "../terms/limits";
-import { termsAt } from "../terms/terms";
+import { lastKnownUnits } from "../pricing/limits";
+import { termsAt } from "../pricing/terms";
 import { prepaidBalance } from "./lowBalance";
 import type { RefusedRequest } from "./refusals";
 import type { BudgetRow, GateState } from "./state";

@@ -1,18 +1,18 @@
 import { omit } from "convex-helpers";
-import { capValue } from "../../../lib/gate/caps";
-import { grantIndexFields } from "../../../lib/gate/grants";
-import { emptyLimitRow, grantRefresh } from "../../../lib/gate/limit-cache";
-import { capCounts, type Portion } from "../../../lib/gate/quota";
-import { JOBS_PER_MINUTE_DEFAULT, type RateWindow } from "../../../lib/gate/rate";
-import { sumSlices } from "../../../lib/gate/slices";
-import type { PaymentOverdue, Slice, WindowId } from "../../../lib/gate/types";
-import type { DayUsage } from "../../../lib/ledger/days";
-import type { LineKey } from "../../../lib/ledger/lines";
-import type { Parts } from "../../../lib/ledger/parts";
-import { shardInTurn } from "../../../lib/ledger/shard";
+import { capValue } from "../../../lib/rules/gate/caps";
+import { grantIndexFields } from "../../../lib/rules/gate/grants";
+import { emptyLimitRow, grantRefresh } from "../../../lib/rules/gate/limit-cache";
+import { capCounts, type Portion } from "../../../lib/rules/gate/quota";
+import { JOBS_PER_MINUTE_DEFAULT, type RateWindow } from "../../../lib/rules/gate/rate";
+import { sumSlices } from "../../../lib/rules/gate/slices";
+import type { PaymentOverdue, Slice, WindowId } from "../../../lib/rules/gate/types";
+import type { DayUsage } from "../../../lib/rules/ledger/days";
+import type { LineKey } from "../../../lib/rules/ledger/lines";
+import type { Parts } from "../../../lib/rules/ledger/parts";
+import { shardInTurn } from "../../../lib/rules/ledger/shard";
 import { UNITS_MAX } from "../../../lib/shared/units";
-import type { UsageEvent } from "../../../lib/usage/event";
-import type { Metadata } from "../../../lib/usage/metadata";
+import type { UsageEvent } from "../../../lib/rules/usage/event";
+import type { Metadata } from "../../../lib/rules/usage/metadata";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { freezeAnchor } from "../ledger/cycleAnchor";
@@ -29,8 +29,8 @@ import { countReturned, rollForward } from "./rollover";
 import { type BudgetRow, GateState, isGrant, type NewWindow } from "./state";
 import { triggerTopUp } from "./topUpTrigger";
 import { addUnpriced } from "./unpricedUsage";
-import { cachedLimitName } from "../terms/limits";
-import { termsAt } from "../terms/terms";
+import { cachedLimitName } from "../pricing/limits";
+import { termsAt } from "../pricing/terms";
 
 /** Runs `work` and then writes what it changed. Every write of the gate goes through here. */
 export async function inUnitOfWork<Result>(

@@ -1,9 +1,9 @@
-import { isZeroPrice } from "../../../lib/billing/prices";
-import { indexOfLine, type LineKey, lineKeyOf } from "../../../lib/ledger/lines";
-import { hasLocalPlans } from "../terms/history";
-import { priceOfLine } from "../terms/prices";
-import type { AccountReader } from "../terms/reader";
-import type { Terms } from "../terms/terms";
+import { isZeroPrice } from "../../../lib/rules/billing/prices";
+import { indexOfLine, type LineKey, lineKeyOf } from "../../../lib/rules/ledger/lines";
+import { hasLocalPlans } from "../pricing/history";
+import { priceOfLine } from "../pricing/prices";
+import type { AccountReader } from "../pricing/reader";
+import type { Terms } from "../pricing/terms";
 import type { BudgetRow } from "./state";
 
 /**

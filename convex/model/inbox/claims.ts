@@ -4,7 +4,7 @@ import {
   holdsLease,
   renew as renewEvent,
   suspicionOf,
-} from "../../../lib/inbox/worker";
+} from "../../../lib/rules/inbox/worker";
 import { must } from "../../../lib/shared/assert";
 import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";

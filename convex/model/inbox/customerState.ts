@@ -1,21 +1,21 @@
-import type { CreditRow } from "../../../lib/inbox/allowance";
+import type { CreditRow } from "../../../lib/rules/inbox/allowance";
 import {
   type CustomerAccount,
   type CustomerState,
   consequencesOf,
   type Effect,
   UNKNOWN_CUSTOMER,
-} from "../../../lib/inbox/consequences";
-import type { PaymentFact } from "../../../lib/inbox/facts";
-import type { ReadEvent } from "../../../lib/inbox/read-event";
+} from "../../../lib/rules/inbox/consequences";
+import type { PaymentFact } from "../../../lib/rules/inbox/facts";
+import type { ReadEvent } from "../../../lib/rules/inbox/read-event";
 import { allowances } from "../accounts/allowances";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { writeEffects } from "./effects";
 import { decidingPayments } from "./payments";
-import { FACTS_MAX, planHistory } from "../terms/planHistory";
+import { FACTS_MAX, planHistory } from "../pricing/planHistory";
 
-/** What is known of a customer, as lib/inbox decides over it. */
+/** What is known of a customer, as lib/rules/inbox decides over it. */
 
 type Reader = Pick<QueryCtx, "db">;
 

@@ -1,12 +1,12 @@
 import { type Infer, v } from "convex/values";
-import { providerValidator } from "../../../lib/gate/validators";
-import type { DriftDecision, Sighting } from "../../../lib/inbox/drift";
-import { RETENTION } from "../../../lib/retention/rules";
+import { providerValidator } from "../../../lib/rules/gate/validators";
+import type { DriftDecision, Sighting } from "../../../lib/rules/inbox/drift";
+import { RETENTION } from "../../../lib/rules/operations/retention";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { recordAct } from "../records/auditLog";
-import { PROVIDERS } from "../../../lib/billing/provider";
-import type { FactsOf } from "../../../lib/reviews/kinds";
+import { PROVIDERS } from "../../../lib/rules/billing/provider";
+import type { FactsOf } from "../../../lib/rules/reviews/kinds";
 import { setFinding } from "../reviews/findings";
 import { newestReview } from "../reviews/reads";
 

@@ -1,6 +1,6 @@
 import { type Infer, v } from "convex/values";
-import type { ProviderName } from "../../../lib/billing/provider";
-import { READS_APART_MS } from "../../../lib/inbox/drift";
+import type { ProviderName } from "../../../lib/rules/billing/provider";
+import { READS_APART_MS } from "../../../lib/rules/inbox/drift";
 import { MINUTE_MS } from "../../../lib/shared/durations";
 import { internal } from "../../_generated/api";
 import type { Id } from "../../_generated/dataModel";

@@ -1,7 +1,7 @@
-import { decideEvent } from "../../../lib/inbox/handlers";
-import type { ReadEvent } from "../../../lib/inbox/read-event";
+import { decideEvent } from "../../../lib/rules/inbox/handlers";
+import type { ReadEvent } from "../../../lib/rules/inbox/read-event";
 import { parseEvent } from "../providers/events";
-import { withOutcome } from "../../../lib/inbox/worker";
+import { withOutcome } from "../../../lib/rules/inbox/worker";
 import type { Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { allowances } from "../accounts/allowances";

@@ -1,24 +1,24 @@
-import { JOBS_PER_MINUTE_DEFAULT } from "../../../lib/gate/rate";
-import type { KnownAgreement } from "../../../lib/inbox/agreements";
-import type { Effect } from "../../../lib/inbox/consequences";
+import { JOBS_PER_MINUTE_DEFAULT } from "../../../lib/rules/gate/rate";
+import type { KnownAgreement } from "../../../lib/rules/inbox/agreements";
+import type { Effect } from "../../../lib/rules/inbox/consequences";
 import { must } from "../../../lib/shared/assert";
 import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { insertAccount } from "../accounts/accounts";
 import { queueWebhook } from "../records/webhooks/queue";
-import { invalidateLimits } from "../terms/limits";
+import { invalidateLimits } from "../pricing/limits";
 import { rebookFrom } from "../ledger/agreements";
 import { insertCredit } from "../accounts/credits";
 import { markReopened } from "../ledger/meters";
 import { findAgreement } from "../ledger/meterState";
 import { findAccountOfUser } from "../../lib/lookups";
 import { buryAccount } from "../accounts/softDelete";
-import { isAtProvider } from "../../../lib/billing/provider";
+import { isAtProvider } from "../../../lib/rules/billing/provider";
 import { indexCustomer } from "../records/customerIndex";
 import { setFinding } from "../reviews/findings";
 
-/** Writes what lib/inbox decided. The only writer of plan facts, payments, plans and grants. */
+/** Writes what lib/rules/inbox decided. The only writer of plan facts, payments, plans and grants. */
 
 /**
  * Writes effects in their order, in the transaction of the caller, and returns the account as it is then stored; null

@@ -1,7 +1,7 @@
 import { v } from "convex/values";
 
-import { isForgettable } from "../../../lib/inbox/forget";
-import { RETENTION } from "../../../lib/retention/rules";
+import { isForgettable } from "../../../lib/rules/inbox/forget";
+import { RETENTION } from "../../../lib/rules/operations/retention";
 import type { Doc } from "../../_generated/dataModel";
 import { internalMutation, type MutationCtx } from "../../_generated/server";
 

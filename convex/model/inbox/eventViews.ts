@@ -1,7 +1,7 @@
 import { type Infer, v } from "convex/values";
 import { parseJson } from "../../../lib/shared/json";
-import { msOfNs } from "../../../lib/inbox/event-time";
-import { replay as replayEvent } from "../../../lib/inbox/worker";
+import { msOfNs } from "../../../lib/rules/inbox/event-time";
+import { replay as replayEvent } from "../../../lib/rules/inbox/worker";
 import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";

@@ -1,6 +1,6 @@
-import { decideIntake, eventKeyOf, type StoredIdentity } from "../../../lib/inbox/intake";
+import { decideIntake, eventKeyOf, type StoredIdentity } from "../../../lib/rules/inbox/intake";
 import { parseEvent } from "../providers/events";
-import { newProgress, withCopy } from "../../../lib/inbox/worker";
+import { newProgress, withCopy } from "../../../lib/rules/inbox/worker";
 import { must } from "../../../lib/shared/assert";
 import { SECOND_MS } from "../../../lib/shared/durations";
 import type { Doc, Id } from "../../_generated/dataModel";

@@ -1,6 +1,6 @@
-import { msOfNs, nsOfMs } from "../../../lib/inbox/event-time";
-import { paidUntilNs, type PaymentFact } from "../../../lib/inbox/facts";
-import { cycleAt } from "../../../lib/billing/cycle";
+import { msOfNs, nsOfMs } from "../../../lib/rules/inbox/event-time";
+import { paidUntilNs, type PaymentFact } from "../../../lib/rules/inbox/facts";
+import { cycleAt } from "../../../lib/rules/billing/cycle";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 

@@ -1,4 +1,4 @@
-import type { EventProgress } from "../../../lib/inbox/worker";
+import type { EventProgress } from "../../../lib/rules/inbox/worker";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { setFinding } from "../reviews/findings";

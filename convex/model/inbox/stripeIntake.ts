@@ -1,5 +1,10 @@
-import { checkEvent, GATHER_MS, parseStripeEvent, type StripeEvent } from "../../../lib/stripe/events";
-import { stripeMode } from "../../../lib/stripe/settings";
+import {
+  checkEvent,
+  GATHER_MS,
+  parseStripeEvent,
+  type StripeEvent,
+} from "../../../lib/providers/stripe/events";
+import { stripeMode } from "../../../lib/providers/stripe/settings";
 import { internal } from "../../_generated/api";
 import type { Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";

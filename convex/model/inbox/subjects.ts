@@ -1,6 +1,6 @@
-import type { Subject } from "../../../lib/inbox/read-event";
-import { type Match, matchSubject } from "../../../lib/inbox/subject";
-import { billsOrganizations } from "../../../lib/kinde/owner";
+import type { Subject } from "../../../lib/rules/inbox/read-event";
+import { type Match, matchSubject } from "../../../lib/rules/inbox/subject";
+import { billsOrganizations } from "../../../lib/rules/accounts/owner";
 import { must } from "../../../lib/shared/assert";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";

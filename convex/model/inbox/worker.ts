@@ -1,7 +1,7 @@
 import { type Infer, v } from "convex/values";
-import { type Decision, decideEvent } from "../../../lib/inbox/handlers";
+import { type Decision, decideEvent } from "../../../lib/rules/inbox/handlers";
 import { parseEvent } from "../providers/events";
-import { claim as claimEvent, CLAIM_BATCH_MAX, finish, LEASE_MS } from "../../../lib/inbox/worker";
+import { claim as claimEvent, CLAIM_BATCH_MAX, finish, LEASE_MS } from "../../../lib/rules/inbox/worker";
 import { isDue, lastDueMs } from "../../../lib/shared/due";
 import { SECOND_MS } from "../../../lib/shared/durations";
 import { must } from "../../../lib/shared/assert";

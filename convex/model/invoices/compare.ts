@@ -1,5 +1,5 @@
 import { v } from "convex/values";
-import { formatMoney, rounded, sum, times } from "../../../lib/billing/money";
+import { formatMoney, rounded, sum, times } from "../../../lib/rules/billing/money";
 import {
   compareInvoices,
   describeDifference,
@@ -8,14 +8,14 @@ import {
   isCharged,
   obstacleOf,
   unexplainedAmount,
-} from "../../../lib/stripe/invoice-comparison";
-import { type Invoicing, readLineValidator } from "../../../lib/stripe/invoices";
-import { dashboardUrl } from "../../../lib/stripe/settings";
+} from "../../../lib/providers/stripe/invoice-comparison";
+import { type Invoicing, readLineValidator } from "../../../lib/providers/stripe/invoices";
+import { dashboardUrl } from "../../../lib/providers/stripe/settings";
 import type { Doc } from "../../_generated/dataModel";
 import { internalMutation, type MutationCtx } from "../../_generated/server";
 import { findInvoiceCheck } from "../providers/stripe/invoiceQueue";
 import { saveDecision, setFinding, withdrawReview } from "../reviews/findings";
-import { type AccountReader, readAccount } from "../terms/reader";
+import { type AccountReader, readAccount } from "../pricing/reader";
 import { settleLateUsage } from "./corrections";
 import { gather, type Gathered } from "./evidence";
 import { describeFailure } from "./items";
@@ -25,7 +25,7 @@ import { countWaived } from "./waived";
 
 export const experimental_reuseContext = true;
 
-/* Compares one ended cycle with the stored invoices. The rules are in lib/stripe/invoice-comparison.ts. */
+/* Compares one ended cycle with the stored invoices. The rules are in lib/providers/stripe/invoice-comparison.ts. */
 
 const kind = "stripe_invoice_differs";
 

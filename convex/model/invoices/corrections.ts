@@ -1,8 +1,8 @@
 import { type Infer, v } from "convex/values";
-import { cycleByName } from "../../../lib/billing/cycle";
-import { formatMoney, rounded, sum } from "../../../lib/billing/money";
+import { cycleByName } from "../../../lib/rules/billing/cycle";
+import { formatMoney, rounded, sum } from "../../../lib/rules/billing/money";
 import { must } from "../../../lib/shared/assert";
-import { OBSTACLE_TEXTS } from "../../../lib/stripe/invoice-comparison";
+import { OBSTACLE_TEXTS } from "../../../lib/providers/stripe/invoice-comparison";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { saveAcceptance } from "../ledger/unreported";
@@ -11,7 +11,7 @@ import { requestInvoiceItem } from "../providers/stripe/invoiceItems";
 import { findInvoiceCheck } from "../providers/stripe/invoiceQueue";
 import { undecidedWorth } from "../providers/stripe/unsentUsage";
 import type { Review } from "../reviews/reads";
-import { AccountReader } from "../terms/reader";
+import { AccountReader } from "../pricing/reader";
 
 /* The decision `correct` puts a review's difference on the subscriber's next invoice. The statement does not change. */
 

@@ -1,8 +1,8 @@
-import { sum, times } from "../../../lib/billing/money";
+import { sum, times } from "../../../lib/rules/billing/money";
 import { must } from "../../../lib/shared/assert";
-import { factOf } from "../../../lib/reviews/stored";
-import type { Evidence } from "../../../lib/stripe/invoice-comparison";
-import type { UsageLine } from "../../../lib/stripe/invoices";
+import { factOf } from "../../../lib/rules/reviews/stored";
+import type { Evidence } from "../../../lib/providers/stripe/invoice-comparison";
+import type { UsageLine } from "../../../lib/providers/stripe/invoices";
 import { findMark } from "../ledger/marks";
 import { unreportedLinesOf } from "../ledger/unreported";
 import { worthOf } from "../ledger/worth";
@@ -14,8 +14,8 @@ import { type Review, reviewsOfAccount } from "../reviews/reads";
 import { isLinked } from "../statements/invoicing";
 import { readBilledStatement } from "../statements/statement";
 import { listSentFeatures } from "../stripe/eventNames";
-import { subscriberChanges } from "../terms/history";
-import type { AccountReader } from "../terms/reader";
+import { subscriberChanges } from "../pricing/history";
+import type { AccountReader } from "../pricing/reader";
 import { invoicesSince } from "./queue";
 
 /* Reads what the comparison of one ended cycle needs. */

@@ -1,7 +1,7 @@
 import { v } from "convex/values";
-import { formatMoney } from "../../../lib/billing/money";
+import { formatMoney } from "../../../lib/rules/billing/money";
 import { must } from "../../../lib/shared/assert";
-import { FAILURE_TEXTS, itemReadValidator, stateOf } from "../../../lib/stripe/invoice-items";
+import { FAILURE_TEXTS, itemReadValidator, stateOf } from "../../../lib/providers/stripe/invoice-items";
 import { internalMutation } from "../../_generated/server";
 import { findInvoice } from "../providers/stripe/debts";
 import { type InvoiceItem, isSettledByHand } from "../providers/stripe/invoiceItems";

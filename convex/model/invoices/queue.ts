@@ -1,11 +1,11 @@
 import { type Infer, v } from "convex/values";
-import { cycleAt, cycleByName } from "../../../lib/billing/cycle";
-import { cyclesBetween } from "../../../lib/business/months";
+import { cycleAt, cycleByName } from "../../../lib/rules/billing/cycle";
+import { cyclesBetween } from "../../../lib/rules/dashboard/months";
 import { must } from "../../../lib/shared/assert";
 import { backoffMs } from "../../../lib/shared/backoff";
 import { DAY_MS, HOUR_MS, MINUTE_MS } from "../../../lib/shared/durations";
-import { invoicesOfCycle } from "../../../lib/stripe/invoice-comparison";
-import { itemRequestValidator } from "../../../lib/stripe/invoice-items";
+import { invoicesOfCycle } from "../../../lib/providers/stripe/invoice-comparison";
+import { itemRequestValidator } from "../../../lib/providers/stripe/invoice-items";
 import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import { internalMutation, type MutationCtx, type QueryCtx } from "../../_generated/server";

@@ -1,10 +1,10 @@
 import type { Stripe } from "stripe";
 import { groupBy } from "../../../lib/shared/group-by";
-import { connectStripe, failureOf, isMissing } from "../../../lib/stripe/client";
-import { listItems, readInvoices, readPendingItems } from "../../../lib/stripe/invoice-reads";
-import type { ReadLine } from "../../../lib/stripe/invoices";
-import { findOrSendItem } from "../../../lib/stripe/item-sends";
-import { readPrice } from "../../../lib/stripe/price-reads";
+import { connectStripe, failureOf, isMissing } from "../../../lib/providers/stripe/client";
+import { listItems, readInvoices, readPendingItems } from "../../../lib/providers/stripe/invoice-reads";
+import type { ReadLine } from "../../../lib/providers/stripe/invoices";
+import { findOrSendItem } from "../../../lib/providers/stripe/item-sends";
+import { readPrice } from "../../../lib/providers/stripe/price-reads";
 import { internal } from "../../_generated/api";
 import type { ActionCtx } from "../../_generated/server";
 import { storeNewPrices } from "../stripe/prices";

@@ -1,14 +1,14 @@
 import { v } from "convex/values";
-import { formatMoney } from "../../../lib/billing/money";
+import { formatMoney } from "../../../lib/rules/billing/money";
 import { must } from "../../../lib/shared/assert";
-import { FINAL_AFTER_MS } from "../../../lib/stripe/invoice-comparison";
+import { FINAL_AFTER_MS } from "../../../lib/providers/stripe/invoice-comparison";
 import {
   type InvoiceView,
   readInvoiceValidator,
   type ReadLine,
   type UsageLine,
-} from "../../../lib/stripe/invoices";
-import { dashboardUrl } from "../../../lib/stripe/settings";
+} from "../../../lib/providers/stripe/invoices";
+import { dashboardUrl } from "../../../lib/providers/stripe/settings";
 import type { Doc } from "../../_generated/dataModel";
 import { internalMutation, type MutationCtx, type QueryCtx } from "../../_generated/server";
 import { listPlans } from "../catalog/plans";

@@ -1,5 +1,5 @@
 import { type Infer, v } from "convex/values";
-import { sum, times } from "../../../lib/billing/money";
+import { sum, times } from "../../../lib/rules/billing/money";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 
 /* The monthly sums of shortfalls that were accepted without a review, because Stripe could not have collected them. */

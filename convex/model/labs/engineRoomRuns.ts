@@ -1,6 +1,6 @@
 import { type Infer, v } from "convex/values";
-import { JOBS_PER_MINUTE_DEFAULT } from "../../../lib/gate/rate";
-import { type AllowanceCatalogue, periodAt } from "../../../lib/inbox/allowance";
+import { JOBS_PER_MINUTE_DEFAULT } from "../../../lib/rules/gate/rate";
+import { type AllowanceCatalogue, periodAt } from "../../../lib/rules/inbox/allowance";
 import { must } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";

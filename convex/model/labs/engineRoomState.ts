@@ -1,9 +1,9 @@
 import { type Infer, v } from "convex/values";
 
-import { parseBody } from "../../../lib/inbox/event";
-import { periodAt } from "../../../lib/inbox/allowance";
-import { eventKeyOf } from "../../../lib/inbox/intake";
-import { type ScenarioBody, scenarioBodies, type StepKind } from "../../../lib/inbox/scenario";
+import { parseBody } from "../../../lib/rules/inbox/event";
+import { periodAt } from "../../../lib/rules/inbox/allowance";
+import { eventKeyOf } from "../../../lib/rules/inbox/intake";
+import { type ScenarioBody, scenarioBodies, type StepKind } from "../../../lib/rules/inbox/scenario";
 import { must } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";

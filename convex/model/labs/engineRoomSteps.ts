@@ -1,5 +1,5 @@
 import { type Infer, v } from "convex/values";
-import { applyNaively } from "../../../lib/inbox/naive";
+import { applyNaively } from "../../../lib/rules/inbox/naive";
 import { must } from "../../../lib/shared/assert";
 import { SECOND_MS } from "../../../lib/shared/durations";
 import { internal } from "../../_generated/api";

@@ -1,14 +1,14 @@
 import { type Infer, v } from "convex/values";
 
-import { FEATURE_TOKENS } from "../../../lib/billing/features";
-import { viewJob } from "../../../lib/gate/job-view";
-import { LAB_JOBS_MAX } from "../../../lib/lab/bounds";
-import { cycleAt } from "../../../lib/billing/cycle";
+import { FEATURE_TOKENS } from "../../../lib/rules/billing/features";
+import { viewJob } from "../../../lib/rules/gate/job-view";
+import { LAB_JOBS_MAX } from "../../../lib/rules/labs/bounds";
+import { cycleAt } from "../../../lib/rules/billing/cycle";
 import { must } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { findBudget } from "../../lib/lookups";
-import { jobViewValidator, refusalValidator } from "../../../lib/gate/validators";
+import { jobViewValidator, refusalValidator } from "../../../lib/rules/gate/validators";
 import { type labStepFields } from "../../tables/validators";
 
 /** The rows of a Concurrency Lab run: its lanes, their record, and what they come to. */

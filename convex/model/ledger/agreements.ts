@@ -1,18 +1,18 @@
 import { type Infer, v } from "convex/values";
-import { dayName } from "../../../lib/archive/rules";
-import { JOB_MS_MAX } from "../../../lib/gate/lease";
-import { FACT_FRESH_MS } from "../../../lib/inbox/facts";
-import { msOfNs } from "../../../lib/inbox/event-time";
-import type { Told } from "../../../lib/ledger/learn-agreements";
-import { movableFromMs } from "../../../lib/ledger/meter";
+import { dayName } from "../../../lib/rules/archive/rules";
+import { JOB_MS_MAX } from "../../../lib/rules/gate/lease";
+import { FACT_FRESH_MS } from "../../../lib/rules/inbox/facts";
+import { msOfNs } from "../../../lib/rules/inbox/event-time";
+import type { Told } from "../../../lib/rules/ledger/learn-agreements";
+import { movableFromMs } from "../../../lib/rules/ledger/meter";
 import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { moveFamilies } from "./entryMoves";
 import { metersOfAccount } from "./meterState";
 import { nextCursor } from "../../lib/lookups";
-import { providerValidator } from "../../../lib/gate/validators";
-import { planHistory } from "../terms/planHistory";
+import { providerValidator } from "../../../lib/rules/gate/validators";
+import { planHistory } from "../pricing/planHistory";
 import { archivedBeforeMs } from "../records/archiveCut";
 import { setFinding } from "../reviews/findings";
 

@@ -1,9 +1,9 @@
-import { cycleAt } from "../../../lib/billing/cycle";
+import { cycleAt } from "../../../lib/rules/billing/cycle";
 import { DAY_MS } from "../../../lib/shared/durations";
 import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
-import { isAtProvider } from "../../../lib/billing/provider";
+import { isAtProvider } from "../../../lib/rules/billing/provider";
 import { setFinding } from "../reviews/findings";
 
 /**

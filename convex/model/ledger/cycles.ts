@@ -5,7 +5,7 @@ import {
   cycleAt,
   cycleByName,
   followsRestart,
-} from "../../../lib/billing/cycle";
+} from "../../../lib/rules/billing/cycle";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";

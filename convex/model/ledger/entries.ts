@@ -1,4 +1,4 @@
-import { correctionKeyPrefix } from "../../../lib/ledger/corrections";
+import { correctionKeyPrefix } from "../../../lib/rules/ledger/corrections";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 

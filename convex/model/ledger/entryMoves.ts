@@ -1,7 +1,7 @@
-import { type EntryRow, pairsThatMove } from "../../../lib/ledger/corrections";
-import { settlesClosedMeter } from "../../../lib/ledger/late-usage";
-import { NO_LOCAL_PLAN } from "../../../lib/ledger/lines";
-import { meterFinder } from "../../../lib/ledger/meter";
+import { type EntryRow, pairsThatMove } from "../../../lib/rules/ledger/corrections";
+import { settlesClosedMeter } from "../../../lib/rules/metering/late-usage";
+import { NO_LOCAL_PLAN } from "../../../lib/rules/ledger/lines";
+import { meterFinder } from "../../../lib/rules/ledger/meter";
 import { must } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";

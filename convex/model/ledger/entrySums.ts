@@ -1,8 +1,8 @@
 import { type Infer, v } from "convex/values";
-import { FEATURE_TOKENS } from "../../../lib/billing/features";
-import { balanceIdValidator } from "../../../lib/gate/validators";
-import { type DayUsage, sumDays } from "../../../lib/ledger/days";
-import { makeParts, type Parts, sumParts } from "../../../lib/ledger/parts";
+import { FEATURE_TOKENS } from "../../../lib/rules/billing/features";
+import { balanceIdValidator } from "../../../lib/rules/gate/validators";
+import { type DayUsage, sumDays } from "../../../lib/rules/ledger/days";
+import { makeParts, type Parts, sumParts } from "../../../lib/rules/ledger/parts";
 import { MINUTE_MS } from "../../../lib/shared/durations";
 import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";

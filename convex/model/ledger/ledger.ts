@@ -5,17 +5,17 @@ import {
   newLine,
   withEntry,
   withOpenLine,
-} from "../../../lib/ledger/lines";
-import type { Meter } from "../../../lib/ledger/meter";
-import { isEmpty, type Parts, sumParts } from "../../../lib/ledger/parts";
-import { closesAtMs } from "../../../lib/ledger/report";
-import { addToShard, chooseShard } from "../../../lib/ledger/shard";
+} from "../../../lib/rules/ledger/lines";
+import type { Meter } from "../../../lib/rules/ledger/meter";
+import { isEmpty, type Parts, sumParts } from "../../../lib/rules/ledger/parts";
+import { closesAtMs } from "../../../lib/rules/metering/report";
+import { addToShard, chooseShard } from "../../../lib/rules/ledger/shard";
 import { must } from "../../../lib/shared/assert";
-import type { StoredUse } from "../../../lib/usage/model-use";
+import type { StoredUse } from "../../../lib/rules/usage/model-use";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
-import type { AccountReader } from "../terms/reader";
-import { type Terms, termsAt } from "../terms/terms";
+import type { AccountReader } from "../pricing/reader";
+import { type Terms, termsAt } from "../pricing/terms";
 import { findEntryByKey } from "./entries";
 import { linesOf } from "./lines";
 import { meterFinderOf, openMeter } from "./meters";

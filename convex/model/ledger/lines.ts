@@ -1,15 +1,15 @@
-import { chargeFor, isZeroPrice, priceKey } from "../../../lib/billing/prices";
-import { type CountedLine, countLines, type LineKey, type MeterLine } from "../../../lib/ledger/lines";
+import { chargeFor, isZeroPrice, priceKey } from "../../../lib/rules/billing/prices";
+import { type CountedLine, countLines, type LineKey, type MeterLine } from "../../../lib/rules/ledger/lines";
 import { must } from "../../../lib/shared/assert";
 import { groupBy } from "../../../lib/shared/group-by";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
-import { type LinePrice, priceOfLine } from "../terms/prices";
-import type { AccountReader } from "../terms/reader";
+import { type LinePrice, priceOfLine } from "../pricing/prices";
+import type { AccountReader } from "../pricing/reader";
 import { ledgerPartsOf } from "./meterState";
 import { olderLineOf, olderLinesOf } from "./olderLines";
 
-/** Reads the lines of a meter. The rules are in lib/ledger/lines.ts. */
+/** Reads the lines of a meter. The rules are in lib/rules/ledger/lines.ts. */
 
 type Reader = Pick<QueryCtx, "db">;
 

@@ -1,4 +1,4 @@
-import { isFixedAgreement } from "../../../lib/billing/provider";
+import { isFixedAgreement } from "../../../lib/rules/billing/provider";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { findFeature } from "../catalog/features";

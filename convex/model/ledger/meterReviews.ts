@@ -1,12 +1,12 @@
-import { sumUnits } from "../../../lib/gate/audit";
-import type { LateUsage } from "../../../lib/ledger/report";
-import { netByPrice } from "../../../lib/ledger/unreported";
-import type { Withdrawal } from "../../../lib/reviews/kind";
+import { sumUnits } from "../../../lib/rules/gate/audit";
+import type { LateUsage } from "../../../lib/rules/metering/report";
+import { netByPrice } from "../../../lib/rules/ledger/unreported";
+import type { Withdrawal } from "../../../lib/rules/reviews/kind";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { aboutMeter, setFinding, withdrawReview } from "../reviews/findings";
 import { newestReview } from "../reviews/reads";
-import type { AccountReader } from "../terms/reader";
+import type { AccountReader } from "../pricing/reader";
 import { findAgreement } from "./meterState";
 import { undecidedLinesOf } from "./unreported";
 

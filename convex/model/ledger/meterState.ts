@@ -1,7 +1,7 @@
-import { type Parts, sumParts } from "../../../lib/ledger/parts";
-import { closesAtMs } from "../../../lib/ledger/report";
-import { NEVER_REPORTED, type ReportState } from "../../../lib/ledger/report-state";
-import { SHARDS, sumOfShards, totalOfShards } from "../../../lib/ledger/shard";
+import { type Parts, sumParts } from "../../../lib/rules/ledger/parts";
+import { closesAtMs } from "../../../lib/rules/metering/report";
+import { NEVER_REPORTED, type ReportState } from "../../../lib/rules/metering/report-state";
+import { SHARDS, sumOfShards, totalOfShards } from "../../../lib/rules/ledger/shard";
 import { must } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";

@@ -1,11 +1,11 @@
-import { cycleByName } from "../../../lib/billing/cycle";
-import { type Meter, meterFinder, type MeteredAccount } from "../../../lib/ledger/meter";
+import { cycleByName } from "../../../lib/rules/billing/cycle";
+import { type Meter, meterFinder, type MeteredAccount } from "../../../lib/rules/ledger/meter";
 import { must } from "../../../lib/shared/assert";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { agreementsOf } from "../../lib/lookups";
-import type { AccountReader } from "../terms/reader";
-import type { Terms } from "../terms/terms";
+import type { AccountReader } from "../pricing/reader";
+import type { Terms } from "../pricing/terms";
 import { freezeAnchor, isAnchorOpen } from "./cycleAnchor";
 import { markMeter } from "./marks";
 import { metersOfAccount } from "./meterState";

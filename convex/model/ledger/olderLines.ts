@@ -1,7 +1,7 @@
-import { JOB_MS_MAX } from "../../../lib/gate/lease";
-import { carriedKey, closingKey } from "../../../lib/ledger/late-usage";
-import { type LineKey, type MeterLine, newLine } from "../../../lib/ledger/lines";
-import { sumParts } from "../../../lib/ledger/parts";
+import { JOB_MS_MAX } from "../../../lib/rules/gate/lease";
+import { carriedKey, closingKey } from "../../../lib/rules/metering/late-usage";
+import { type LineKey, type MeterLine, newLine } from "../../../lib/rules/ledger/lines";
+import { sumParts } from "../../../lib/rules/ledger/parts";
 import { MINUTE_MS } from "../../../lib/shared/durations";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";

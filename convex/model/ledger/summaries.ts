@@ -1,10 +1,10 @@
 import { type Infer, v } from "convex/values";
-import { sumUnits } from "../../../lib/gate/audit";
-import { usageOf } from "../../../lib/ledger/parts";
+import { sumUnits } from "../../../lib/rules/gate/audit";
+import { usageOf } from "../../../lib/rules/ledger/parts";
 import { assert } from "../../../lib/shared/assert";
 import { SECOND_MS } from "../../../lib/shared/durations";
-import { eventEntryKey, lateEventKey } from "../../../lib/usage/event";
-import { type CostReader, hasUse, sumUse, type UseTotals } from "../../../lib/usage/model-use";
+import { eventEntryKey, lateEventKey } from "../../../lib/rules/usage/event";
+import { type CostReader, hasUse, sumUse, type UseTotals } from "../../../lib/rules/usage/model-use";
 import {
   addGroups,
   type Breakdown,
@@ -14,7 +14,7 @@ import {
   GROUP_BY_RULE,
   keepLargest,
   labelsOf,
-} from "../../../lib/usage/summary";
+} from "../../../lib/rules/usage/summary";
 import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";

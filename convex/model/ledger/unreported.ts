@@ -1,9 +1,9 @@
-import { isZeroPrice } from "../../../lib/billing/prices";
-import { netByPrice, reportedByLine, type UnreportedLine } from "../../../lib/ledger/unreported";
+import { isZeroPrice } from "../../../lib/rules/billing/prices";
+import { netByPrice, reportedByLine, type UnreportedLine } from "../../../lib/rules/ledger/unreported";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { reviewsAbout } from "../reviews/reads";
-import type { AccountReader } from "../terms/reader";
+import type { AccountReader } from "../pricing/reader";
 import { type PricedLine, pricedLinesOf } from "./lines";
 import { closingOf, reportStateOf } from "./meterState";
 

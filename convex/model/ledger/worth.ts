@@ -1,5 +1,5 @@
-import { times } from "../../../lib/billing/money";
-import { type Amounts, sumByKey } from "../../../lib/business/totals";
+import { times } from "../../../lib/rules/billing/money";
+import { type Amounts, sumByKey } from "../../../lib/rules/dashboard/totals";
 import { chargeOfGroup, groupsOf, type PricedLine } from "./lines";
 
 /** Some of the units of one of a meter's lines. Negative for units that the line no longer has. */

@@ -1,5 +1,5 @@
 import { type Infer, v } from "convex/values";
-import { type Block, currentBlock, reasonError, withBlock } from "../../../lib/links/blocks";
+import { type Block, currentBlock, reasonError, withBlock } from "../../../lib/rules/links/blocks";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";

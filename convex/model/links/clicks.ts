@@ -1,8 +1,8 @@
-import { FEATURE_CLICKS } from "../../../lib/billing/features";
-import { classifyClick, unitsOf } from "../../../lib/links/classify";
-import type { CheckedClick } from "../../../lib/links/click";
-import { type MeteredAccount, meterFinder, meterKey } from "../../../lib/ledger/meter";
-import { breakdownOf } from "../../../lib/links/breakdown";
+import { FEATURE_CLICKS } from "../../../lib/rules/billing/features";
+import { classifyClick, unitsOf } from "../../../lib/rules/links/classify";
+import type { CheckedClick } from "../../../lib/rules/links/click";
+import { type MeteredAccount, meterFinder, meterKey } from "../../../lib/rules/ledger/meter";
+import { breakdownOf } from "../../../lib/rules/links/breakdown";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import type { EntryInput } from "../ledger/ledger";

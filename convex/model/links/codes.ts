@@ -1,4 +1,4 @@
-import { nextSpelling, randomCode } from "../../../lib/links/code";
+import { nextSpelling, randomCode } from "../../../lib/rules/links/code";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { findLinkByCode } from "./counters";

@@ -1,4 +1,4 @@
-import { shortLinksFrom, type ShortLinks } from "../../../lib/links/short-links";
+import { shortLinksFrom, type ShortLinks } from "../../../lib/rules/links/short-links";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";

@@ -1,8 +1,8 @@
 import { v } from "convex/values";
-import { derivedCode } from "../../../lib/links/code";
-import type { ImportedLink, ImportOutcome } from "../../../lib/links/import/run";
-import { checkLinkFields } from "../../../lib/links/link-fields";
-import type { ShortLinks } from "../../../lib/links/short-links";
+import { derivedCode } from "../../../lib/rules/links/code";
+import type { ImportedLink, ImportOutcome } from "../../../lib/rules/links/import/run";
+import { checkLinkFields } from "../../../lib/rules/links/link-fields";
+import type { ShortLinks } from "../../../lib/rules/links/short-links";
 import type { Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { findConflict } from "./codes";

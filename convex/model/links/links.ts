@@ -1,11 +1,11 @@
 import { type Infer, v } from "convex/values";
-import { checkCustomCode, shortUrl } from "../../../lib/links/code";
+import { checkCustomCode, shortUrl } from "../../../lib/rules/links/code";
 import type { FieldError } from "../../../lib/shared/problem";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { blockOf, blockValidator } from "./blocks";
 import { billedUnitsOf, shortLinks } from "./counters";
-import type { StoredLinkFields } from "../../../lib/links/link-fields";
+import type { StoredLinkFields } from "../../../lib/rules/links/link-fields";
 
 export const optionalFields = {
   title: v.optional(v.string()),

@@ -1,5 +1,5 @@
 import { type QueryStream, stream } from "convex-helpers/server/stream";
-import { type LinkSearch, matchesPrefix } from "../../../lib/links/search";
+import { type LinkSearch, matchesPrefix } from "../../../lib/rules/links/search";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";

@@ -1,5 +1,5 @@
-import { type Breakdown, mergeBreakdowns } from "../../../lib/links/breakdown";
-import type { StatsClass } from "../../../lib/links/classify";
+import { type Breakdown, mergeBreakdowns } from "../../../lib/rules/links/breakdown";
+import type { StatsClass } from "../../../lib/rules/links/classify";
 import { HOUR_MS } from "../../../lib/shared/durations";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";

@@ -1,5 +1,5 @@
 import { v } from "convex/values";
-import { MARKS_PER_ROUND } from "../../../lib/ledger/report-state";
+import { MARKS_PER_ROUND } from "../../../lib/rules/metering/report-state";
 import { isDue, lastDueMs } from "../../../lib/shared/due";
 import type { Id } from "../../_generated/dataModel";
 import { internalQuery, type QueryCtx } from "../../_generated/server";

@@ -1,11 +1,11 @@
 import { type Infer, v } from "convex/values";
-import { type Evidence, isRepeat, staysProven } from "../../../lib/ledger/reconcile";
+import { type Evidence, isRepeat, staysProven } from "../../../lib/rules/metering/reconcile";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { lastEvidence } from "../../lib/lookups";
 import { evidenceStatusValidator, verdictValidator } from "../../tables/validators";
 import { reviewClosedDrift } from "../ledger/meterReviews";
-import { AccountReader } from "../terms/reader";
+import { AccountReader } from "../pricing/reader";
 import { type Finding, isMeterAtProvider } from "../providers/meters";
 
 /** Stores what reconciliation found. A finding that repeats the last one only updates when it was seen. */

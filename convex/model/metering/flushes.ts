@@ -1,4 +1,4 @@
-import { FLUSH_SPAN_MS, nextFlushMs } from "../../../lib/ledger/report-state";
+import { FLUSH_SPAN_MS, nextFlushMs } from "../../../lib/rules/metering/report-state";
 import { SECOND_MS } from "../../../lib/shared/durations";
 import { internal } from "../../_generated/api";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";

@@ -1,8 +1,8 @@
 import { type Infer, v } from "convex/values";
-import { unitPriceIn } from "../../../lib/billing/prices";
+import { unitPriceIn } from "../../../lib/rules/billing/prices";
 
-import { lastSent } from "../../../lib/ledger/report-state";
-import { type LastReading, STANDINGS, standingOf } from "../../../lib/ledger/standing";
+import { lastSent } from "../../../lib/rules/metering/report-state";
+import { type LastReading, STANDINGS, standingOf } from "../../../lib/rules/metering/standing";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { lastEvidence } from "../../lib/lookups";
@@ -11,18 +11,18 @@ import { findAgreement, ledgerUnitsOf, reportStateOf } from "../ledger/meterStat
 import { evidenceStatusValidator, verdictValidator } from "../../tables/validators";
 import { pricedLinesOf } from "../ledger/lines";
 import { RECONCILED_FOR_MS } from "./reconcileScope";
-import { AccountReader } from "../terms/reader";
+import { AccountReader } from "../pricing/reader";
 import { isMeterAtProvider, isShortfallWaived, PROVIDER_REVIEW_KINDS } from "../providers/meters";
 import { newestReview } from "../reviews/reads";
 
-/** A meter with its three numbers and what can be said of it now (lib/ledger/standing.ts), for operators. */
+/** A meter with its three numbers and what can be said of it now (lib/rules/metering/standing.ts), for operators. */
 
 type Reader = Pick<QueryCtx, "db">;
 
 /** Newest first, of each feature: the cycle under way, those that may still be late, and plan changes between. */
 const METERS_OF_FEATURE_MAX = 6;
 
-/** The total that was sent last (lib/ledger/report-state.ts), and when the provider confirmed it, if it did. */
+/** The total that was sent last (lib/rules/metering/report-state.ts), and when the provider confirmed it, if it did. */
 export const lastSentValidator = v.union(
   v.object({ totalUnits: v.number(), confirmedAtMs: v.union(v.number(), v.null()) }),
   v.null(),
@@ -60,7 +60,7 @@ export const meterStandingValidator = v.object({
 });
 export type MeterStanding = Infer<typeof meterStandingValidator>;
 
-/** What the account itself is told of one of its meters, for lib/ledger/proof.ts. Errors of the provider are for operators. */
+/** What the account itself is told of one of its meters, for lib/rules/metering/proof.ts. Errors of the provider are for operators. */
 export const meterProofValidator = v.object({
   isAtProvider: v.boolean(),
   standing: standingValidator,

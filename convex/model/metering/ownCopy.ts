@@ -1,7 +1,7 @@
-import { isAtProvider } from "../../../lib/billing/provider";
-import { reportableUnits } from "../../../lib/ledger/lines";
-import { closedAs } from "../../../lib/ledger/report-outcome";
-import { lapsed } from "../../../lib/ledger/report-state";
+import { isAtProvider } from "../../../lib/rules/billing/provider";
+import { reportableUnits } from "../../../lib/rules/ledger/lines";
+import { closedAs } from "../../../lib/rules/metering/report-outcome";
+import { lapsed } from "../../../lib/rules/metering/report-state";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { pricedLinesOf } from "../ledger/lines";
@@ -10,7 +10,7 @@ import { closingOf, ledgerUnitsOf, reportStateOf, saveReportState } from "../led
 import { unitsWithoutReview } from "../ledger/unreported";
 import { findOwnCopy, saveOwnCopy } from "../providers/fixed";
 import { withdrawReview } from "../reviews/findings";
-import { AccountReader } from "../terms/reader";
+import { AccountReader } from "../pricing/reader";
 
 /**
  * Brings Holdfast's own copy of a meter up to date, and returns its new total, or null if it has not changed. The copy is in

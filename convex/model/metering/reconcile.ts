@@ -1,5 +1,5 @@
 import { type Infer, v } from "convex/values";
-import { isAtProvider } from "../../../lib/billing/provider";
+import { isAtProvider } from "../../../lib/rules/billing/provider";
 import {
   CAUSES,
   decide,
@@ -7,9 +7,9 @@ import {
   statusOf,
   statusOfRepair,
   waitText,
-} from "../../../lib/ledger/reconcile";
-import { reportableUnits } from "../../../lib/ledger/lines";
-import { nextStep } from "../../../lib/ledger/report";
+} from "../../../lib/rules/metering/reconcile";
+import { reportableUnits } from "../../../lib/rules/ledger/lines";
+import { nextStep } from "../../../lib/rules/metering/report";
 import {
   afterReadBack,
   afterSend,
@@ -17,14 +17,14 @@ import {
   confirmedBy,
   type Reading,
   type SendOutcome,
-} from "../../../lib/ledger/report-outcome";
-import { lapsed, withResend } from "../../../lib/ledger/report-state";
+} from "../../../lib/rules/metering/report-outcome";
+import { lapsed, withResend } from "../../../lib/rules/metering/report-state";
 import { HOUR_MS } from "../../../lib/shared/durations";
 import { internalMutation, internalQuery } from "../../_generated/server";
 import { lastEvidence } from "../../lib/lookups";
 import { reviewLateUsage, WITHDRAWALS } from "../ledger/meterReviews";
 import { removeAcceptance } from "../ledger/unreported";
-import { AccountReader } from "../terms/reader";
+import { AccountReader } from "../pricing/reader";
 import {
   closingOf,
   ledgerUnitsOf,
@@ -48,7 +48,7 @@ import {
 
 export const experimental_reuseContext = true;
 
-/** The reconciler's transactions for one meter, before and after the provider is read. The rules are in lib/ledger/reconcile.ts. */
+/** The reconciler's transactions for one meter, before and after the provider is read. The rules are in lib/rules/metering/reconcile.ts. */
 
 /** A write that was in flight when its meter closed has arrived by then. */
 const FINAL_AFTER_MS = HOUR_MS;

@@ -1,6 +1,6 @@
 import { type Infer, v } from "convex/values";
-import { isAtProvider } from "../../../lib/billing/provider";
-import { SEND_LEASE_MS } from "../../../lib/ledger/report-state";
+import { isAtProvider } from "../../../lib/rules/billing/provider";
+import { SEND_LEASE_MS } from "../../../lib/rules/metering/report-state";
 import { internal } from "../../_generated/api";
 import type { Id } from "../../_generated/dataModel";
 import type { ActionCtx } from "../../_generated/server";

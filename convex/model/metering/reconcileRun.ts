@@ -1,5 +1,5 @@
 import { type Infer, v } from "convex/values";
-import { isLostConflict } from "../../../lib/gate/conflict-retry";
+import { isLostConflict } from "../../../lib/rules/gate/conflict-retry";
 import { MINUTE_MS, SECOND_MS } from "../../../lib/shared/durations";
 import { internal } from "../../_generated/api";
 import type { Id } from "../../_generated/dataModel";

@@ -1,5 +1,5 @@
 import { type Infer, v } from "convex/values";
-import { MARKS_PER_ROUND } from "../../../lib/ledger/report-state";
+import { MARKS_PER_ROUND } from "../../../lib/rules/metering/report-state";
 import type { Id } from "../../_generated/dataModel";
 import { internalMutation, type MutationCtx } from "../../_generated/server";
 import { findRun, markFinished, markRunning, type RunCounts, updateRun } from "../../lib/runs";

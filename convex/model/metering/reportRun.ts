@@ -1,5 +1,5 @@
-import { outcomeOf, type SendOutcome } from "../../../lib/ledger/report-outcome";
-import { RUN_MS, SENDS_AT_ONCE } from "../../../lib/ledger/report-state";
+import { outcomeOf, type SendOutcome } from "../../../lib/rules/metering/report-outcome";
+import { RUN_MS, SENDS_AT_ONCE } from "../../../lib/rules/metering/report-state";
 import { atOnce } from "../../../lib/shared/at-once";
 import { internal } from "../../_generated/api";
 import type { Id } from "../../_generated/dataModel";

@@ -1,16 +1,16 @@
 import { v } from "convex/values";
-import { cycleByName, nextCycle } from "../../../lib/billing/cycle";
-import { isAtProvider } from "../../../lib/billing/provider";
-import type { Step } from "../../../lib/ledger/report";
-import type { Settled } from "../../../lib/ledger/report-outcome";
+import { cycleByName, nextCycle } from "../../../lib/rules/billing/cycle";
+import { isAtProvider } from "../../../lib/rules/billing/provider";
+import type { Step } from "../../../lib/rules/metering/report";
+import type { Settled } from "../../../lib/rules/metering/report-outcome";
 import {
   lapsed,
   type ReportState,
   REVIEW_AFTER_ATTEMPTS,
   withoutAttempt,
   withStraddler,
-} from "../../../lib/ledger/report-state";
-import type { Withdrawal } from "../../../lib/reviews/kind";
+} from "../../../lib/rules/metering/report-state";
+import type { Withdrawal } from "../../../lib/rules/reviews/kind";
 import { must } from "../../../lib/shared/assert";
 import { WAIT_MS_MAX } from "../../../lib/shared/due";
 import type { Doc } from "../../_generated/dataModel";
@@ -22,10 +22,10 @@ import { findMark, markMeter, setMark } from "../ledger/marks";
 import { closingOf, reportStateOf, saveReportState } from "../ledger/meterState";
 import { saveSnapshot } from "../ledger/unreported";
 import { aboutMeter, setFinding, withdrawReview } from "../reviews/findings";
-import { AccountReader } from "../terms/reader";
+import { AccountReader } from "../pricing/reader";
 import { refreshUnbilledReview } from "./unbilledUsage";
 
-/** Stores the steps and outcomes of reporting a total, for the reporter and the reconciler. The rules are in lib/ledger. */
+/** Stores the steps and outcomes of reporting a total, for the reporter and the reconciler. The rules are in lib/rules/metering. */
 
 export const outcomeValidator = v.union(
   v.object({ kind: v.literal("confirmed") }),

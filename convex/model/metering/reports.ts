@@ -1,8 +1,8 @@
 import { type Infer, v } from "convex/values";
-import { isAtProvider } from "../../../lib/billing/provider";
-import { reportableUnits } from "../../../lib/ledger/lines";
-import { nextStep } from "../../../lib/ledger/report";
-import { afterReadBack, afterSend } from "../../../lib/ledger/report-outcome";
+import { isAtProvider } from "../../../lib/rules/billing/provider";
+import { reportableUnits } from "../../../lib/rules/ledger/lines";
+import { nextStep } from "../../../lib/rules/metering/report";
+import { afterReadBack, afterSend } from "../../../lib/rules/metering/report-outcome";
 import { MINUTE_MS } from "../../../lib/shared/durations";
 import type { Doc } from "../../_generated/dataModel";
 import { internalMutation, type MutationCtx } from "../../_generated/server";

@@ -1,6 +1,6 @@
 import { type Infer, v } from "convex/values";
-import { amountsValidator } from "../../../lib/business/totals";
-import { netByPrice } from "../../../lib/ledger/unreported";
+import { amountsValidator } from "../../../lib/rules/dashboard/totals";
+import { netByPrice } from "../../../lib/rules/ledger/unreported";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { pricedLinesOf } from "../ledger/lines";
@@ -8,7 +8,7 @@ import { meterAndAccount } from "../ledger/meterState";
 import { undecidedLinesOf } from "../ledger/unreported";
 import { type LinePart, worthOf } from "../ledger/worth";
 import { isMeterAtProvider, providerGapOf } from "../providers/meters";
-import { AccountReader } from "../terms/reader";
+import { AccountReader } from "../pricing/reader";
 
 /** What an open review about a meter is worth. */
 

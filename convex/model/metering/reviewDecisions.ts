@@ -7,10 +7,10 @@ import {
   type LateDecision,
   type LateOutcome,
   type LateState,
-} from "../../../lib/ledger/late-usage";
-import type { LineKey } from "../../../lib/ledger/lines";
-import type { ReportState } from "../../../lib/ledger/report-state";
-import { DECISIONS } from "../../../lib/reviews/kind";
+} from "../../../lib/rules/metering/late-usage";
+import type { LineKey } from "../../../lib/rules/ledger/lines";
+import type { ReportState } from "../../../lib/rules/metering/report-state";
+import { DECISIONS } from "../../../lib/rules/reviews/kind";
 import { must } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
@@ -27,11 +27,11 @@ import {
 import { acceptedBeforeMs, reportedBeforeMs, saveAcceptance, undecidedLinesOf } from "../ledger/unreported";
 import { decideProviderReview, isMeterAtProvider } from "../providers/meters";
 import { saveRemovedUsage } from "../reviews/findings";
-import { priceOfLine } from "../terms/prices";
-import { AccountReader } from "../terms/reader";
-import { termsAt } from "../terms/terms";
+import { priceOfLine } from "../pricing/prices";
+import { AccountReader } from "../pricing/reader";
+import { termsAt } from "../pricing/terms";
 
-/** Applies an operator's decision about a review. The rules for late usage are in lib/ledger/late-usage.ts. */
+/** Applies an operator's decision about a review. The rules for late usage are in lib/rules/metering/late-usage.ts. */
 
 export const decisionArgs = {
   decision: literals(...DECISIONS),

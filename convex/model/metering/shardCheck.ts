@@ -1,6 +1,6 @@
 import { type Infer, v } from "convex/values";
-import { sumUnits } from "../../../lib/gate/audit";
-import { SHARDS } from "../../../lib/ledger/shard";
+import { sumUnits } from "../../../lib/rules/gate/audit";
+import { SHARDS } from "../../../lib/rules/ledger/shard";
 import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import { type ActionCtx, internalMutation, internalQuery, type QueryCtx } from "../../_generated/server";

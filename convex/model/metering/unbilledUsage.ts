@@ -1,6 +1,6 @@
 import { v } from "convex/values";
 
-import { agreementAt } from "../../../lib/ledger/meter";
+import { agreementAt } from "../../../lib/rules/ledger/meter";
 import { must } from "../../../lib/shared/assert";
 import type { Doc } from "../../_generated/dataModel";
 import { internalMutation, type MutationCtx } from "../../_generated/server";
@@ -9,7 +9,7 @@ import { reviewLateUsage, WITHDRAWALS } from "../ledger/meterReviews";
 import { ledgerUnitsOf, meterAndAccount } from "../ledger/meterState";
 import { withdrawReview } from "../reviews/findings";
 import { newestReview } from "../reviews/reads";
-import { AccountReader } from "../terms/reader";
+import { AccountReader } from "../pricing/reader";
 
 export const experimental_reuseContext = true;
 

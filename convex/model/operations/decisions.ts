@@ -1,8 +1,8 @@
 import { type Infer, type ObjectType, v } from "convex/values";
-import { formatMoney, toScaled } from "../../../lib/billing/money";
-import { decisionsOf } from "../../../lib/reviews/kinds";
+import { formatMoney, toScaled } from "../../../lib/rules/billing/money";
+import { decisionsOf } from "../../../lib/rules/reviews/kinds";
 import { must } from "../../../lib/shared/assert";
-import { OBSTACLE_TEXTS } from "../../../lib/stripe/invoice-comparison";
+import { OBSTACLE_TEXTS } from "../../../lib/providers/stripe/invoice-comparison";
 import { internalMutation, internalQuery, type MutationCtx, type QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import { notFoundValidator } from "../../tables/validators";
@@ -15,7 +15,7 @@ import { applyInvoiceDecision } from "../providers/stripe/invoiceQueue";
 import { saveDecision } from "../reviews/findings";
 import { findReview, type Review } from "../reviews/reads";
 import { reviewValidator, viewReview } from "../reviews/views";
-import { readAccount } from "../terms/reader";
+import { readAccount } from "../pricing/reader";
 
 export const experimental_reuseContext = true;
 

@@ -4,7 +4,7 @@ import { customersOfPlan } from "../catalog/pendingEdits";
 import type { LocalPlan } from "../catalog/plans";
 import { decidingSubscription } from "../customers/stripeRules";
 import { GateState } from "../gate/state";
-import { subscriberChanges } from "../terms/history";
+import { subscriberChanges } from "../pricing/history";
 
 /** Each subscriber costs two queries. A plan with more customers is assumed to have one that pays its listed prices. */
 const SUBSCRIBERS_READ_MAX = 250;

@@ -1,6 +1,6 @@
 import { type Infer, v } from "convex/values";
 
-import { RUN_MS } from "../../../lib/ledger/report-state";
+import { RUN_MS } from "../../../lib/rules/metering/report-state";
 import type { AuditAction } from "../../../lib/shared/audit-actions";
 import type { WorkerName } from "../../../lib/shared/periodic-workers";
 import { internal } from "../../_generated/api";

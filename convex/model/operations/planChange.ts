@@ -1,5 +1,5 @@
 import { type Infer, type ObjectType, v } from "convex/values";
-import { changesIncluded } from "../../../lib/pricing/allowance";
+import { changesIncluded } from "../../../lib/rules/pricing/allowance";
 import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
 import { internalMutation, type MutationCtx } from "../../_generated/server";

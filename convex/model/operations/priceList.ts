@@ -1,9 +1,9 @@
 import { ConvexError, type Infer, type ObjectType, v, type Validator } from "convex/values";
-import { BUILT_IN_FEATURES } from "../../../lib/billing/features";
-import { modelValidator } from "../../../lib/gateway/model";
+import { BUILT_IN_FEATURES } from "../../../lib/rules/billing/features";
+import { modelValidator } from "../../../lib/rules/gateway/model";
 import type { ContractError } from "../../../lib/shared/errors";
 import { isSameValue } from "../../../lib/shared/same-value";
-import { packValidator } from "../../../lib/stripe/purchases";
+import { packValidator } from "../../../lib/providers/stripe/purchases";
 import { internal } from "../../_generated/api";
 import { internalMutation, type MutationCtx } from "../../_generated/server";
 import { rollBack, rolledBack } from "../../lib/dryRun";

@@ -1,6 +1,6 @@
 import { type Infer, v } from "convex/values";
-import { DONE_STATUSES } from "../../../lib/inbox/forget";
-import { RETENTION } from "../../../lib/retention/rules";
+import { DONE_STATUSES } from "../../../lib/rules/inbox/forget";
+import { RETENTION } from "../../../lib/rules/operations/retention";
 import { internal } from "../../_generated/api";
 import type { ActionCtx, MutationCtx } from "../../_generated/server";
 

@@ -1,8 +1,8 @@
 import { literals } from "convex-helpers/validators";
 import type { Infer } from "convex/values";
-import { isFreePlan } from "../../../lib/billing/prices";
-import { isAtProvider } from "../../../lib/billing/provider";
-import { followsStripe, stripeSettings } from "../../../lib/stripe/settings";
+import { isFreePlan } from "../../../lib/rules/billing/prices";
+import { isAtProvider } from "../../../lib/rules/billing/provider";
+import { followsStripe, stripeSettings } from "../../../lib/providers/stripe/settings";
 import type { Doc } from "../../_generated/dataModel";
 import type { LocalPlan } from "../catalog/plans";
 

@@ -1,5 +1,5 @@
-import type { Entitlement } from "../../../lib/billing/entitlements";
-import type { DriftReading } from "../../../lib/inbox/drift";
+import type { Entitlement } from "../../../lib/rules/billing/entitlements";
+import type { DriftReading } from "../../../lib/rules/inbox/drift";
 import type { Id } from "../../_generated/dataModel";
 import type { ActionCtx } from "../../_generated/server";
 

@@ -1,5 +1,5 @@
-import type { ReadEvent } from "../../../lib/inbox/read-event";
-import { readEvent } from "../../../lib/inbox/kinde-events";
+import type { ReadEvent } from "../../../lib/rules/inbox/read-event";
+import { readEvent } from "../../../lib/rules/inbox/kinde-events";
 import { parseJson } from "../../../lib/shared/json";
 
 /**

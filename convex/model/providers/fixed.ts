@@ -1,5 +1,5 @@
 import { v } from "convex/values";
-import { fixedProvider, type LimitProvider } from "../../../lib/billing/provider";
+import { fixedProvider, type LimitProvider } from "../../../lib/rules/billing/provider";
 import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import {

@@ -1,6 +1,6 @@
-import type { LimitRow } from "../../../lib/gate/limit-cache";
-import { formatRefreshLease, parseRefreshLease } from "../../../lib/gate/refresh-lease";
-import type { LimitRead } from "../../../lib/billing/provider";
+import type { LimitRow } from "../../../lib/rules/gate/limit-cache";
+import { formatRefreshLease, parseRefreshLease } from "../../../lib/rules/gate/refresh-lease";
+import type { LimitRead } from "../../../lib/rules/billing/provider";
 import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { ActionCtx, MutationCtx } from "../../_generated/server";

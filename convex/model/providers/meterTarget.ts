@@ -1,10 +1,10 @@
 import { type Infer, v } from "convex/values";
 
-import { isAtProvider } from "../../../lib/billing/provider";
-import { opensAtMs, type Place } from "../../../lib/ledger/report";
+import { isAtProvider } from "../../../lib/rules/billing/provider";
+import { opensAtMs, type Place } from "../../../lib/rules/metering/report";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
-import { providerValidator } from "../../../lib/gate/validators";
+import { providerValidator } from "../../../lib/rules/gate/validators";
 import { closingOf, findAgreement, reportStateOf } from "../ledger/meterState";
 import { providerOfMeter } from "./meters";
 

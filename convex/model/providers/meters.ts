@@ -1,7 +1,7 @@
 import type { Infer } from "convex/values";
-import { isAtProvider, type MeterProviderName } from "../../../lib/billing/provider";
-import type { LateOutcome } from "../../../lib/ledger/late-usage";
-import type { Reading } from "../../../lib/ledger/report-outcome";
+import { isAtProvider, type MeterProviderName } from "../../../lib/rules/billing/provider";
+import type { LateOutcome } from "../../../lib/rules/metering/late-usage";
+import type { Reading } from "../../../lib/rules/metering/report-outcome";
 import type { Doc } from "../../_generated/dataModel";
 import type { ActionCtx, MutationCtx, QueryCtx } from "../../_generated/server";
 import { applyStripeDecision, STRIPE_REVIEW_KINDS, stripeGapOf } from "./stripe/decisions";

@@ -1,7 +1,7 @@
 import { type Infer, v } from "convex/values";
 import type { Id } from "../../_generated/dataModel";
 import type { ActionCtx, QueryCtx } from "../../_generated/server";
-import { providerValidator } from "../../../lib/gate/validators";
+import { providerValidator } from "../../../lib/rules/gate/validators";
 
 /* A mutation that precedes a request to the provider returns what that request needs. Each field saves a billed query. */
 

@@ -6,8 +6,8 @@ import {
   type AgreementsRead,
   fixedAgreement,
   type ProviderName,
-} from "../../../lib/billing/provider";
-import type { Reading } from "../../../lib/ledger/report-outcome";
+} from "../../../lib/rules/billing/provider";
+import type { Reading } from "../../../lib/rules/metering/report-outcome";
 import { must } from "../../../lib/shared/assert";
 import { internal } from "../../_generated/api";
 import type { Id } from "../../_generated/dataModel";
@@ -16,7 +16,7 @@ import type { CustomerDirectory } from "./directory";
 import { kindeOf, readKindeAgreements } from "./kinde/billing";
 import { kindeDirectory } from "./kinde/directory";
 import type { MeterTarget } from "./meterTarget";
-import { providerValidator } from "../../../lib/gate/validators";
+import { providerValidator } from "../../../lib/rules/gate/validators";
 import { fixedOf } from "./fixed";
 import { prefetchedAccount } from "./prefetch";
 import { stripeMeter } from "./stripe/adapter";

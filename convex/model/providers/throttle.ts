@@ -1,6 +1,6 @@
 import { v } from "convex/values";
 
-import { decideRate } from "../../../lib/gate/rate";
+import { decideRate } from "../../../lib/rules/gate/rate";
 import { internalMutation } from "../../_generated/server";
 import { providerActValidator } from "../../tables/validators";
 

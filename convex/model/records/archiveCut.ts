@@ -1,5 +1,5 @@
 import { v } from "convex/values";
-import { dayName, endOf, KEEP_DAYS_MIN } from "../../../lib/archive/rules";
+import { dayName, endOf, KEEP_DAYS_MIN } from "../../../lib/rules/archive/rules";
 import { DAY_MS, HOUR_MS } from "../../../lib/shared/durations";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";

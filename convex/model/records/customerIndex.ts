@@ -1,6 +1,6 @@
-import { isAtProvider } from "../../../lib/billing/provider";
-import { foldText, indexedPart, searchTermsOf } from "../../../lib/business/search-terms";
-import { NO_TOTALS } from "../../../lib/business/totals";
+import { isAtProvider } from "../../../lib/rules/billing/provider";
+import { foldText, indexedPart, searchTermsOf } from "../../../lib/rules/dashboard/search-terms";
+import { NO_TOTALS } from "../../../lib/rules/dashboard/totals";
 import { must } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";

@@ -1,8 +1,11 @@
 import { type Infer, type ObjectType, v } from "convex/values";
-import { OVERDUE_BLOCK_DAYS_MAX, overdueBlock } from "../../../lib/gate/overdue";
-import type { PaymentOverdue } from "../../../lib/gate/types";
+import { OVERDUE_BLOCK_DAYS_MAX, overdueBlock } from "../../../lib/rules/gate/overdue";
+import type { PaymentOverdue } from "../../../lib/rules/gate/types";
 import { checkUnits } from "../../../lib/shared/units";
-import { CHECKOUT_DEFAULTS, checkoutSettingsValidator } from "../../../lib/stripe/checkout-settings";
+import {
+  CHECKOUT_DEFAULTS,
+  checkoutSettingsValidator,
+} from "../../../lib/providers/stripe/checkout-settings";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";

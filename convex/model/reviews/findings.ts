@@ -1,7 +1,7 @@
 import type { Value } from "convex/values";
-import type { Decision, Withdrawal } from "../../../lib/reviews/kind";
-import { detailOf, type FactsOf, type KindName, KINDS } from "../../../lib/reviews/kinds";
-import { isSameProblem } from "../../../lib/reviews/stored";
+import type { Decision, Withdrawal } from "../../../lib/rules/reviews/kind";
+import { detailOf, type FactsOf, type KindName, KINDS } from "../../../lib/rules/reviews/kinds";
+import { isSameProblem } from "../../../lib/rules/reviews/stored";
 import { isSameValue } from "../../../lib/shared/same-value";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
@@ -9,7 +9,7 @@ import { recordAct } from "../records/auditLog";
 import { queueWebhook, raiseAlert } from "../records/webhooks/queue";
 import { newestReview, type Review } from "./reads";
 
-/* Every write to the reviews table. Each kind's text and rules are in lib/reviews. */
+/* Every write to the reviews table. Each kind's text and rules are in lib/rules/reviews. */
 
 interface About {
   /** With the kind, it is unique among open reviews. */

@@ -1,5 +1,5 @@
 import type { NamedTableInfo, Query } from "convex/server";
-import type { KindName } from "../../../lib/reviews/kinds";
+import type { KindName } from "../../../lib/rules/reviews/kinds";
 import type { DataModel, Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 

@@ -1,6 +1,6 @@
 import { mergedStream, type QueryStream, stream } from "convex-helpers/server/stream";
 import { type Infer, v } from "convex/values";
-import type { KindName } from "../../../lib/reviews/kinds";
+import type { KindName } from "../../../lib/rules/reviews/kinds";
 import type { QueryCtx } from "../../_generated/server";
 import { hasPart } from "../../lib/lookups";
 import { livePage } from "../../lib/pagination";

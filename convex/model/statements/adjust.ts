@@ -7,14 +7,14 @@ import {
   adjustmentValidator,
   isReversal,
   netAdjustments,
-} from "../../../lib/billing/adjustments";
-import { cycleAt } from "../../../lib/billing/cycle";
-import { formatMoney, rounded, times } from "../../../lib/billing/money";
-import { isAtProvider } from "../../../lib/billing/provider";
-import { isEmptyStatement } from "../../../lib/billing/statement";
-import { KEY_LENGTH_MAX } from "../../../lib/gate/request";
+} from "../../../lib/rules/billing/adjustments";
+import { cycleAt } from "../../../lib/rules/billing/cycle";
+import { formatMoney, rounded, times } from "../../../lib/rules/billing/money";
+import { isAtProvider } from "../../../lib/rules/billing/provider";
+import { isEmptyStatement } from "../../../lib/rules/billing/statement";
+import { KEY_LENGTH_MAX } from "../../../lib/rules/gate/request";
 import { DAY_MS } from "../../../lib/shared/durations";
-import { isWholeMinor } from "../../../lib/stripe/amounts";
+import { isWholeMinor } from "../../../lib/providers/stripe/amounts";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
@@ -24,8 +24,8 @@ import { isSettledByHand, itemsOfCycle, requestInvoiceItem } from "../providers/
 import { recordAct } from "../records/auditLog";
 import { markChanged } from "../records/customerIndex";
 import { withdrawReview } from "../reviews/findings";
-import { currentSubscriberPrices } from "../terms/history";
-import { AccountReader } from "../terms/reader";
+import { currentSubscriberPrices } from "../pricing/history";
+import { AccountReader } from "../pricing/reader";
 import { adjustmentsOf, viewAdjustment } from "./adjustments";
 import { announceStatement } from "./closing";
 import { withOwnerId } from "./customerStatements";

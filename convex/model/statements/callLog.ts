@@ -1,12 +1,12 @@
 import { mergedStream, type QueryStream, stream } from "convex-helpers/server/stream";
 import { type Infer, v } from "convex/values";
-import { sum, times } from "../../../lib/billing/money";
-import { isZeroPrice, unitPriceIn } from "../../../lib/billing/prices";
-import { jobStatusValidator } from "../../../lib/gate/validators";
-import { sumParts } from "../../../lib/ledger/parts";
+import { sum, times } from "../../../lib/rules/billing/money";
+import { isZeroPrice, unitPriceIn } from "../../../lib/rules/billing/prices";
+import { jobStatusValidator } from "../../../lib/rules/gate/validators";
+import { sumParts } from "../../../lib/rules/ledger/parts";
 import { must } from "../../../lib/shared/assert";
-import { eventEntryKey, lateEventKey } from "../../../lib/usage/event";
-import { MODEL_JOB_KIND, modelUseValidator, viewUse } from "../../../lib/usage/model-use";
+import { eventEntryKey, lateEventKey } from "../../../lib/rules/usage/event";
+import { MODEL_JOB_KIND, modelUseValidator, viewUse } from "../../../lib/rules/usage/model-use";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { livePage } from "../../lib/pagination";
@@ -15,8 +15,8 @@ import { correctionsOf, findEntryByKey, findLastMove } from "../ledger/entries";
 import { lineOfEntry } from "../ledger/lines";
 import { isMeterAtProvider } from "../providers/meters";
 import { accountName } from "../records/displayNames";
-import { priceOfLine } from "../terms/prices";
-import { AccountReader } from "../terms/reader";
+import { priceOfLine } from "../pricing/prices";
+import { AccountReader } from "../pricing/reader";
 
 /** The operator's log of model calls. It filters the jobs, because an index for it would slow every admission. */
 

@@ -4,9 +4,9 @@ import {
   type EntryPosition,
   inEntryOrder,
   parseEntryCursor,
-} from "../../../lib/ledger/entry-order";
-import { isEmpty } from "../../../lib/ledger/parts";
-import type { CostReader } from "../../../lib/usage/model-use";
+} from "../../../lib/rules/ledger/entry-order";
+import { isEmpty } from "../../../lib/rules/ledger/parts";
+import type { CostReader } from "../../../lib/rules/usage/model-use";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { requireCycle } from "../ledger/cycles";

@@ -1,7 +1,7 @@
-import { isEmpty } from "../../../lib/ledger/parts";
+import { isEmpty } from "../../../lib/rules/ledger/parts";
 import { mergedStream, stream } from "convex-helpers/server/stream";
 import { type ObjectType, v } from "convex/values";
-import { cycleAt } from "../../../lib/billing/cycle";
+import { cycleAt } from "../../../lib/rules/billing/cycle";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { requireCycle } from "../ledger/cycles";

@@ -1,9 +1,9 @@
 import { type Infer, v } from "convex/values";
 
-import { makeParts } from "../../../lib/ledger/parts";
+import { makeParts } from "../../../lib/rules/ledger/parts";
 import { AssertionError, must } from "../../../lib/shared/assert";
-import { eventKeyOf } from "../../../lib/usage/event";
-import { type CostReader, modelUseValidator, viewUse } from "../../../lib/usage/model-use";
+import { eventKeyOf } from "../../../lib/rules/usage/event";
+import { type CostReader, modelUseValidator, viewUse } from "../../../lib/rules/usage/model-use";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { hidesLabels } from "../../lib/lookups";
@@ -12,7 +12,7 @@ import { findLastMove } from "../ledger/entries";
 import { lineOfEntry } from "../ledger/lines";
 import { findAgreement, ledgerSumOf, reportStateOf } from "../ledger/meterState";
 import { meterProofValidator, proofOf } from "../metering/meterStatus";
-import { endedStatusValidator, metadataValidator } from "../../../lib/gate/validators";
+import { endedStatusValidator, metadataValidator } from "../../../lib/rules/gate/validators";
 import { unbilledFields, clickClassValidator } from "../../tables/validators";
 
 /** Entries with the names of what they point at, as their account is shown them. */
@@ -22,7 +22,7 @@ type Reader = Pick<QueryCtx, "db">;
 /** Shards of a link's counter, as many as a meter has. */
 const LINK_SHARDS_MAX = 64;
 
-/** The words of lib/ledger/why.ts, and what else a click tells. */
+/** The words of lib/rules/statements/why.ts, and what else a click tells. */
 const originViewValidator = v.union(
   v.object({
     kind: v.literal("click"),
@@ -64,7 +64,7 @@ export const entryViewValidator = v.object({
 });
 export type EntryView = Infer<typeof entryViewValidator>;
 
-/** What of `WhyFacts` (lib/ledger/why.ts) the entry itself does not say. */
+/** What of `WhyFacts` (lib/rules/statements/why.ts) the entry itself does not say. */
 export const whyFactsValidator = v.object({
   cycle: v.object({ name: v.string(), startMs: v.number(), endMs: v.number() }),
   agreement: v.union(v.object({ planKey: v.union(v.string(), v.null()), fromMs: v.number() }), v.null()),

@@ -1,12 +1,12 @@
 import type { OrderedQuery, NamedTableInfo } from "convex/server";
-import { type Cycle, cycleAt, cyclesOfMonth } from "../../../lib/billing/cycle";
+import { type Cycle, cycleAt, cyclesOfMonth } from "../../../lib/rules/billing/cycle";
 import { must } from "../../../lib/shared/assert";
 import type { DataModel, Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { findPlanOf } from "../catalog/plans";
 import { SETTLED_AGE_MS } from "../ledger/entrySums";
-import { feesOf } from "../terms/fees";
-import { AccountReader } from "../terms/reader";
+import { feesOf } from "../pricing/fees";
+import { AccountReader } from "../pricing/reader";
 import { adjustmentsOf } from "./adjustments";
 import { announceStatement } from "./closing";
 import { withOwnerId } from "./customerStatements";

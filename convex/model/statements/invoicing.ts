@@ -1,9 +1,9 @@
-import type { Cycle } from "../../../lib/billing/cycle";
-import { type Charged, invoiceTotal } from "../../../lib/billing/statement";
-import type { Invoicing } from "../../../lib/stripe/invoices";
+import type { Cycle } from "../../../lib/rules/billing/cycle";
+import { type Charged, invoiceTotal } from "../../../lib/rules/billing/statement";
+import type { Invoicing } from "../../../lib/providers/stripe/invoices";
 import { findInvoiceCheck } from "../providers/stripe/invoiceQueue";
-import { subscriberChanges } from "../terms/history";
-import type { AccountReader } from "../terms/reader";
+import { subscriberChanges } from "../pricing/history";
+import type { AccountReader } from "../pricing/reader";
 
 /** The `invoicing` of a statement. model/invoices/compare.ts makes the comparison. */
 

@@ -1,8 +1,8 @@
 import { type Infer, v } from "convex/values";
-import { type Cycle, cycleAt, cycleByName } from "../../../lib/billing/cycle";
-import { rounded, sum, times } from "../../../lib/billing/money";
-import { cyclesBetween } from "../../../lib/business/months";
-import { cycleGiven, dailyGiven } from "../../../lib/ledger/days";
+import { type Cycle, cycleAt, cycleByName } from "../../../lib/rules/billing/cycle";
+import { rounded, sum, times } from "../../../lib/rules/billing/money";
+import { cyclesBetween } from "../../../lib/rules/dashboard/months";
+import { cycleGiven, dailyGiven } from "../../../lib/rules/ledger/days";
 import { DAY_MS } from "../../../lib/shared/durations";
 import { ownValue } from "../../../lib/shared/own-value";
 import type { Doc } from "../../_generated/dataModel";
@@ -11,9 +11,9 @@ import { replacedChangeValidator } from "../catalog/latestEdit";
 import { readDay } from "../gate/dailyUnits";
 import { rolledUnitsOf } from "../gate/rollover";
 import { GateState } from "../gate/state";
-import { allowanceIn } from "../terms/allowance";
-import { termsTimeline } from "../terms/history";
-import { termsAt } from "../terms/terms";
+import { allowanceIn } from "../pricing/allowance";
+import { termsTimeline } from "../pricing/history";
+import { termsAt } from "../pricing/terms";
 import { readBilledStatement, type Statement } from "./statement";
 
 /** A correction leaves closed statements as they are. This finds those that it would have changed. */

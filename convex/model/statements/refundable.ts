@@ -1,12 +1,12 @@
 import { type Infer, v } from "convex/values";
-import { usageOf } from "../../../lib/ledger/parts";
-import { eventEntryKey, eventKeyOf } from "../../../lib/usage/event";
+import { usageOf } from "../../../lib/rules/ledger/parts";
+import { eventEntryKey, eventKeyOf } from "../../../lib/rules/usage/event";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { findJobByKey } from "../../lib/lookups";
 import { gatedFeatures } from "../catalog/features";
 import { findEntryByKey } from "../ledger/entries";
-import type { AccountReader } from "../terms/reader";
+import type { AccountReader } from "../pricing/reader";
 import { chargeOf, chargeValidator } from "./callLog";
 
 /** The jobs and events that an operator can choose from for a refund. */

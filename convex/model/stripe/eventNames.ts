@@ -1,5 +1,5 @@
 import { v } from "convex/values";
-import { FEATURES_MAX } from "../../../lib/billing/features";
+import { FEATURES_MAX } from "../../../lib/rules/billing/features";
 import { must } from "../../../lib/shared/assert";
 import { internal } from "../../_generated/api";
 import { type MutationCtx, type QueryCtx } from "../../_generated/server";

@@ -1,5 +1,5 @@
 import { type Infer, type ObjectType, v } from "convex/values";
-import { type Feature, FEATURE_KINDS } from "../../../lib/billing/features";
+import { type Feature, FEATURE_KINDS } from "../../../lib/rules/billing/features";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
 import { allFeatures, saveFeature } from "../catalog/features";

@@ -1,6 +1,6 @@
 import { v } from "convex/values";
-import { type PriceFacts, priceFactsValidator } from "../../../lib/stripe/price-facts";
-import { coversPlan, type PricedPlan } from "../../../lib/stripe/plan-prices";
+import { type PriceFacts, priceFactsValidator } from "../../../lib/providers/stripe/price-facts";
+import { coversPlan, type PricedPlan } from "../../../lib/providers/stripe/plan-prices";
 import { internal } from "../../_generated/api";
 import { type ActionCtx, internalMutation, internalQuery, type QueryCtx } from "../../_generated/server";
 

@@ -1,4 +1,4 @@
-import { isKeyRefused } from "../../../lib/stripe/client";
+import { isKeyRefused } from "../../../lib/providers/stripe/client";
 import { refuse } from "../../lib/functions";
 
 /** Fails an API request with an `error` of `failureOf`. The SDK retries `unavailable`, but not `invalid`. */

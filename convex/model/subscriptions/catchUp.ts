@@ -1,11 +1,11 @@
 import { type Infer, v } from "convex/values";
-import { isAtProvider } from "../../../lib/billing/provider";
-import { eventKeyOf } from "../../../lib/inbox/intake";
+import { isAtProvider } from "../../../lib/rules/billing/provider";
+import { eventKeyOf } from "../../../lib/rules/inbox/intake";
 import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from "../../../lib/shared/durations";
 import { isSameValue } from "../../../lib/shared/same-value";
-import { stripeMode } from "../../../lib/stripe/settings";
-import { isLive, subscribedPlans, subscriptionValidator } from "../../../lib/stripe/subscriptions";
-import { BACKDATE_DAYS_MAX } from "../../../lib/usage/event";
+import { stripeMode } from "../../../lib/providers/stripe/settings";
+import { isLive, subscribedPlans, subscriptionValidator } from "../../../lib/providers/stripe/subscriptions";
+import { BACKDATE_DAYS_MAX } from "../../../lib/rules/usage/event";
 import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
 import { internalMutation, internalQuery, type MutationCtx } from "../../_generated/server";

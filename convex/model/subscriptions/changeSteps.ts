@@ -16,10 +16,10 @@ import {
   swapItems,
   updatesOf,
   withdrawUnpaidChange,
-} from "../../../lib/stripe/changes";
-import { isPaymentReturned } from "../../../lib/stripe/invoice-reads";
-import { feeOf, paidFee } from "../../../lib/stripe/offers";
-import { withSeats } from "../../../lib/stripe/schedules";
+} from "../../../lib/providers/stripe/changes";
+import { isPaymentReturned } from "../../../lib/providers/stripe/invoice-reads";
+import { feeOf, paidFee } from "../../../lib/providers/stripe/offers";
+import { withSeats } from "../../../lib/providers/stripe/schedules";
 import { internal } from "../../_generated/api";
 import { refuse } from "../../lib/functions";
 import type { LocalPlan } from "../catalog/plans";

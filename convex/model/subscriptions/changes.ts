@@ -1,6 +1,6 @@
 import type { Infer } from "convex/values";
 import type { Stripe } from "stripe";
-import { feeMonthsOf, isYearly } from "../../../lib/pricing/fees";
+import { feeMonthsOf, isYearly } from "../../../lib/rules/pricing/fees";
 import { must } from "../../../lib/shared/assert";
 import {
   cancelAtPeriodEnd,
@@ -9,9 +9,9 @@ import {
   changeTo,
   hasListedInterval,
   type Item,
-} from "../../../lib/stripe/changes";
-import { checked } from "../../../lib/stripe/client";
-import { readScheduled } from "../../../lib/stripe/schedules";
+} from "../../../lib/providers/stripe/changes";
+import { checked } from "../../../lib/providers/stripe/client";
+import { readScheduled } from "../../../lib/providers/stripe/schedules";
 import { internal } from "../../_generated/api";
 import { refuse } from "../../lib/functions";
 import type { LocalPlan } from "../catalog/plans";

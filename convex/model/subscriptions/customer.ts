@@ -1,5 +1,5 @@
-import { cycleAt, CYCLES_PER_MONTH_MAX, cyclesOfMonth } from "../../../lib/billing/cycle";
-import { isYearly } from "../../../lib/pricing/fees";
+import { cycleAt, CYCLES_PER_MONTH_MAX, cyclesOfMonth } from "../../../lib/rules/billing/cycle";
+import { isYearly } from "../../../lib/rules/pricing/fees";
 import { must } from "../../../lib/shared/assert";
 import { DAY_MS, MINUTE_MS, SECOND_MS } from "../../../lib/shared/durations";
 import { isSameValue } from "../../../lib/shared/same-value";
@@ -13,7 +13,7 @@ import {
   type Subscribed,
   subscribedPlans,
   type Subscription,
-} from "../../../lib/stripe/subscriptions";
+} from "../../../lib/providers/stripe/subscriptions";
 import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";

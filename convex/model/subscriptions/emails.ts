@@ -1,8 +1,14 @@
 import { type Infer, v } from "convex/values";
 import type { Stripe } from "stripe";
 import { HOUR_MS, MINUTE_MS } from "../../../lib/shared/durations";
-import { checked, connectStripe, failureOf, isKeyRefused, isMissing } from "../../../lib/stripe/client";
-import { followsStripe } from "../../../lib/stripe/settings";
+import {
+  checked,
+  connectStripe,
+  failureOf,
+  isKeyRefused,
+  isMissing,
+} from "../../../lib/providers/stripe/client";
+import { followsStripe } from "../../../lib/providers/stripe/settings";
 import { internal } from "../../_generated/api";
 import type { Id } from "../../_generated/dataModel";
 import { type ActionCtx, internalMutation, internalQuery } from "../../_generated/server";

@@ -7,12 +7,12 @@ import {
   partOf,
   resume,
   swapItems,
-} from "../../../lib/stripe/changes";
-import { checked, listActiveMeters } from "../../../lib/stripe/client";
-import { itemsOf, matchPrices } from "../../../lib/stripe/prices";
-import { expanded, isSpent } from "../../../lib/stripe/reads";
-import { withSeats } from "../../../lib/stripe/schedules";
-import { UPGRADE_MARK } from "../../../lib/stripe/subscriptions";
+} from "../../../lib/providers/stripe/changes";
+import { checked, listActiveMeters } from "../../../lib/providers/stripe/client";
+import { itemsOf, matchPrices } from "../../../lib/providers/stripe/prices";
+import { expanded, isSpent } from "../../../lib/providers/stripe/reads";
+import { withSeats } from "../../../lib/providers/stripe/schedules";
+import { UPGRADE_MARK } from "../../../lib/providers/stripe/subscriptions";
 import { internal } from "../../_generated/api";
 import type { ActionCtx } from "../../_generated/server";
 import type { LocalPlan } from "../catalog/plans";

@@ -1,6 +1,6 @@
 import { ConvexError, v } from "convex/values";
 import type { ContractError } from "../../../lib/shared/errors";
-import { checked } from "../../../lib/stripe/client";
+import { checked } from "../../../lib/providers/stripe/client";
 import { internal } from "../../_generated/api";
 import { type ActionCtx, internalMutation } from "../../_generated/server";
 import { internalAction } from "../../lib/conflictRetry";

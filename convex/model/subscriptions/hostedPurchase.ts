@@ -1,9 +1,9 @@
 import { ConvexError, type Infer, v } from "convex/values";
-import { decideRate } from "../../../lib/gate/rate";
+import { decideRate } from "../../../lib/rules/gate/rate";
 import { must } from "../../../lib/shared/assert";
 import { MINUTE_MS, SECOND_MS } from "../../../lib/shared/durations";
 import type { ContractError } from "../../../lib/shared/errors";
-import { offerId, offerPack, offerPlan } from "../../../lib/stripe/offers";
+import { offerId, offerPack, offerPlan } from "../../../lib/providers/stripe/offers";
 import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
 import { type ActionCtx, internalMutation } from "../../_generated/server";

@@ -1,7 +1,7 @@
 import { type Infer, v } from "convex/values";
-import { periodFeeOf, periodFeeValidator } from "../../../lib/business/period-fee";
-import { invoiceViewValidator } from "../../../lib/stripe/invoices";
-import { stripeSettings } from "../../../lib/stripe/settings";
+import { periodFeeOf, periodFeeValidator } from "../../../lib/rules/dashboard/period-fee";
+import { invoiceViewValidator } from "../../../lib/providers/stripe/invoices";
+import { stripeSettings } from "../../../lib/providers/stripe/settings";
 import type { Doc } from "../../_generated/dataModel";
 import { type QueryCtx } from "../../_generated/server";
 import { findLocalPlan } from "../catalog/plans";
@@ -9,8 +9,8 @@ import { decidingSubscription } from "../customers/stripeRules";
 import { termEndOf } from "../customers/yearlyTerm";
 import { listInvoices } from "../invoices/store";
 import { debtsOf } from "../providers/stripe/debts";
-import { currentSubscriberPrices } from "../terms/history";
-import type { AccountReader } from "../terms/reader";
+import { currentSubscriberPrices } from "../pricing/history";
+import type { AccountReader } from "../pricing/reader";
 
 /** The subscription and invoices on the hosted page, as last read from Stripe. */
 

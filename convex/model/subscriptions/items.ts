@@ -1,9 +1,9 @@
 import type { Stripe } from "stripe";
-import { toScaled } from "../../../lib/billing/money";
-import type { Item } from "../../../lib/stripe/changes";
-import { listActiveMeters } from "../../../lib/stripe/client";
-import type { MeteredFeature } from "../../../lib/stripe/plan-prices";
-import { itemsOf, matchPrices } from "../../../lib/stripe/prices";
+import { toScaled } from "../../../lib/rules/billing/money";
+import type { Item } from "../../../lib/providers/stripe/changes";
+import { listActiveMeters } from "../../../lib/providers/stripe/client";
+import type { MeteredFeature } from "../../../lib/providers/stripe/plan-prices";
+import { itemsOf, matchPrices } from "../../../lib/providers/stripe/prices";
 import { refuse } from "../../lib/functions";
 import type { LocalPlan } from "../catalog/plans";
 

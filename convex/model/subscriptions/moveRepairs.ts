@@ -7,11 +7,11 @@ import {
   type Item,
   itemOf,
   paidUntil,
-} from "../../../lib/stripe/changes";
-import { checked, listActiveMeters } from "../../../lib/stripe/client";
-import { monthsOf } from "../../../lib/stripe/price-reads";
-import { expanded, idOf } from "../../../lib/stripe/reads";
-import { withSeats } from "../../../lib/stripe/schedules";
+} from "../../../lib/providers/stripe/changes";
+import { checked, listActiveMeters } from "../../../lib/providers/stripe/client";
+import { monthsOf } from "../../../lib/providers/stripe/price-reads";
+import { expanded, idOf } from "../../../lib/providers/stripe/reads";
+import { withSeats } from "../../../lib/providers/stripe/schedules";
 import { internal } from "../../_generated/api";
 import { changeToPlan, checkChangeable, type Current, readCurrent } from "./changes";
 import { itemsFor } from "./items";

@@ -1,7 +1,7 @@
 import { type Infer, v } from "convex/values";
-import { rounded } from "../../../lib/billing/money";
-import { isProrated } from "../../../lib/pricing/allowance";
-import { triggerValidator } from "../../../lib/stripe/auto-top-up";
+import { rounded } from "../../../lib/rules/billing/money";
+import { isProrated } from "../../../lib/rules/pricing/allowance";
+import { triggerValidator } from "../../../lib/providers/stripe/auto-top-up";
 import {
   hasOtherInterval,
   inOfferOrder,
@@ -11,7 +11,7 @@ import {
   packOfferValidator,
   planOfferValidator,
   type Shopper,
-} from "../../../lib/stripe/offers";
+} from "../../../lib/providers/stripe/offers";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";
@@ -24,7 +24,7 @@ import { isCycleOfStripe } from "../customers/stripeRules";
 import { GateState } from "../gate/state";
 import { listSentFeatures } from "../stripe/eventNames";
 import { needsSync } from "../stripe/prices";
-import { allowanceAfterMove } from "../terms/allowance";
+import { allowanceAfterMove } from "../pricing/allowance";
 import { estimateChange, scheduledStartOf, unbilledUsageOf } from "./quotes";
 import { readShopper } from "./requests";
 

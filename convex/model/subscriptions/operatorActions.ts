@@ -1,6 +1,6 @@
 import { v } from "convex/values";
 import { Stripe } from "stripe";
-import { readCustomerState } from "../../../lib/stripe/reads";
+import { readCustomerState } from "../../../lib/providers/stripe/reads";
 import { internalAction } from "../../lib/conflictRetry";
 import { refuse } from "../../lib/functions";
 import { cancel } from "./changes";

@@ -1,10 +1,10 @@
 import type { ObjectType } from "convex/values";
 import type { Stripe } from "stripe";
-import { formatMoney, fromScaled, rounded, times, toScaled } from "../../../lib/billing/money";
-import { yearlyFee } from "../../../lib/pricing/fees";
-import { subscribedFee } from "../../../lib/pricing/subscriber";
+import { formatMoney, fromScaled, rounded, times, toScaled } from "../../../lib/rules/billing/money";
+import { yearlyFee } from "../../../lib/rules/pricing/fees";
+import { subscribedFee } from "../../../lib/rules/pricing/subscriber";
 import { must } from "../../../lib/shared/assert";
-import { feeOf, paidFee } from "../../../lib/stripe/offers";
+import { feeOf, paidFee } from "../../../lib/providers/stripe/offers";
 import { internal } from "../../_generated/api";
 import { refuse } from "../../lib/functions";
 import { type Changed, checkChangeable, type Current, readCurrent } from "./changes";

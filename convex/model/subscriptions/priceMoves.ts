@@ -10,8 +10,8 @@ import {
   resume,
   swapItems,
   updatesOf,
-} from "../../../lib/stripe/changes";
-import { withSeats } from "../../../lib/stripe/schedules";
+} from "../../../lib/providers/stripe/changes";
+import { withSeats } from "../../../lib/providers/stripe/schedules";
 import { internal } from "../../_generated/api";
 import { refuse } from "../../lib/functions";
 import { type Changed, changeToPlan, checkChangeable, type Current, readCurrent, storeMove } from "./changes";

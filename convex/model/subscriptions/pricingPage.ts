@@ -1,6 +1,6 @@
 import { type Infer, type ObjectType, v } from "convex/values";
-import { fromScaled } from "../../../lib/billing/money";
-import { yearlyFee } from "../../../lib/pricing/fees";
+import { fromScaled } from "../../../lib/rules/billing/money";
+import { yearlyFee } from "../../../lib/rules/pricing/fees";
 import { unitName } from "../../../lib/shared/unit-text";
 import {
   type Chooser,
@@ -10,11 +10,17 @@ import {
   type Step,
   stepToPack,
   stepToPlan,
-} from "../../../lib/stripe/attach";
-import { packText, planText } from "../../../lib/stripe/offer-text";
-import { feeOf, hasOtherInterval, inOfferOrder, ownPlan, shownPlan } from "../../../lib/stripe/offers";
-import { packValidator } from "../../../lib/stripe/purchases";
-import { followsStripe } from "../../../lib/stripe/settings";
+} from "../../../lib/providers/stripe/attach";
+import { packText, planText } from "../../../lib/providers/stripe/offer-text";
+import {
+  feeOf,
+  hasOtherInterval,
+  inOfferOrder,
+  ownPlan,
+  shownPlan,
+} from "../../../lib/providers/stripe/offers";
+import { packValidator } from "../../../lib/providers/stripe/purchases";
+import { followsStripe } from "../../../lib/providers/stripe/settings";
 import type { QueryCtx } from "../../_generated/server";
 import { findCustomerAccount } from "../../lib/lookups";
 import { listFeatures } from "../catalog/features";

@@ -1,9 +1,9 @@
-import { cycleAt } from "../../../lib/billing/cycle";
-import { formatMoney } from "../../../lib/billing/money";
+import { cycleAt } from "../../../lib/rules/billing/cycle";
+import { formatMoney } from "../../../lib/rules/billing/money";
 import { DAY_MS } from "../../../lib/shared/durations";
 import { isSameValue } from "../../../lib/shared/same-value";
-import { fromMinor } from "../../../lib/stripe/amounts";
-import { keptUnitsOf, type Purchase, saleOf, shareOf } from "../../../lib/stripe/purchases";
+import { fromMinor } from "../../../lib/providers/stripe/amounts";
+import { keptUnitsOf, type Purchase, saleOf, shareOf } from "../../../lib/providers/stripe/purchases";
 import { formatAmount } from "../../../lib/shared/unit-text";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";

@@ -1,12 +1,12 @@
 import { v } from "convex/values";
-import type { Outcome } from "../../../lib/inbox/handlers";
-import { finish } from "../../../lib/inbox/worker";
+import type { Outcome } from "../../../lib/rules/inbox/handlers";
+import { finish } from "../../../lib/rules/inbox/worker";
 import { must } from "../../../lib/shared/assert";
 import { isSameValue } from "../../../lib/shared/same-value";
-import { purchaseReadValidator } from "../../../lib/stripe/auto-top-up";
-import { kindOfSubject } from "../../../lib/stripe/events";
-import { chargebackValidator } from "../../../lib/stripe/invoices";
-import { customerReadValidator, hasEnded } from "../../../lib/stripe/subscriptions";
+import { purchaseReadValidator } from "../../../lib/providers/stripe/auto-top-up";
+import { kindOfSubject } from "../../../lib/providers/stripe/events";
+import { chargebackValidator } from "../../../lib/providers/stripe/invoices";
+import { customerReadValidator, hasEnded } from "../../../lib/providers/stripe/subscriptions";
 import type { Doc, Id } from "../../_generated/dataModel";
 import { internalMutation, type MutationCtx } from "../../_generated/server";
 import { findStripeAccount } from "../../lib/lookups";

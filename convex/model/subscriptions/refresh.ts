@@ -1,11 +1,11 @@
 import { Stripe } from "stripe";
-import { connectStripe, failureOf, StripeSetupError } from "../../../lib/stripe/client";
-import { kindOfSubject } from "../../../lib/stripe/events";
-import { readChargeback } from "../../../lib/stripe/invoice-reads";
-import { readPrice } from "../../../lib/stripe/price-reads";
-import { findSessionId, readCustomer, readPurchase } from "../../../lib/stripe/reads";
-import { hasEnded } from "../../../lib/stripe/subscriptions";
-import { findTopUpId, readTopUp } from "../../../lib/stripe/top-up-calls";
+import { connectStripe, failureOf, StripeSetupError } from "../../../lib/providers/stripe/client";
+import { kindOfSubject } from "../../../lib/providers/stripe/events";
+import { readChargeback } from "../../../lib/providers/stripe/invoice-reads";
+import { readPrice } from "../../../lib/providers/stripe/price-reads";
+import { findSessionId, readCustomer, readPurchase } from "../../../lib/providers/stripe/reads";
+import { hasEnded } from "../../../lib/providers/stripe/subscriptions";
+import { findTopUpId, readTopUp } from "../../../lib/providers/stripe/top-up-calls";
 import { internal } from "../../_generated/api";
 import type { ActionCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";

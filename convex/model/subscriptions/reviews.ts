@@ -1,19 +1,23 @@
 import { v } from "convex/values";
-import { cycleAt } from "../../../lib/billing/cycle";
-import { formatMoney, sum } from "../../../lib/billing/money";
-import { isZeroPrice } from "../../../lib/billing/prices";
-import { invoiceTotal } from "../../../lib/billing/statement";
+import { cycleAt } from "../../../lib/rules/billing/cycle";
+import { formatMoney, sum } from "../../../lib/rules/billing/money";
+import { isZeroPrice } from "../../../lib/rules/billing/prices";
+import { invoiceTotal } from "../../../lib/rules/billing/statement";
 import { DAY_MS } from "../../../lib/shared/durations";
-import { invoicesOfCycle, isCharged } from "../../../lib/stripe/invoice-comparison";
-import type { Chargeback } from "../../../lib/stripe/invoices";
-import { dashboardUrl } from "../../../lib/stripe/settings";
-import { type Subscribed, subscribedPlans, type Subscription } from "../../../lib/stripe/subscriptions";
-import { BACKDATE_DAYS_MAX } from "../../../lib/usage/event";
+import { invoicesOfCycle, isCharged } from "../../../lib/providers/stripe/invoice-comparison";
+import type { Chargeback } from "../../../lib/providers/stripe/invoices";
+import { dashboardUrl } from "../../../lib/providers/stripe/settings";
+import {
+  type Subscribed,
+  subscribedPlans,
+  type Subscription,
+} from "../../../lib/providers/stripe/subscriptions";
+import { BACKDATE_DAYS_MAX } from "../../../lib/rules/usage/event";
 import type { Doc, Id } from "../../_generated/dataModel";
 import { internalMutation, type MutationCtx } from "../../_generated/server";
 import { agreementsOf } from "../../lib/lookups";
 import { formatAmount } from "../../../lib/shared/unit-text";
-import { isBelowMinimum } from "../../../lib/stripe/limits";
+import { isBelowMinimum } from "../../../lib/providers/stripe/limits";
 import { listPlans, type LocalPlan } from "../catalog/plans";
 import { invoicesSince } from "../invoices/queue";
 import { setFinding } from "../reviews/findings";

@@ -1,9 +1,9 @@
 import { type Infer, v } from "convex/values";
 import { HOUR_MS } from "../../../lib/shared/durations";
 import { msUntilDailyRun, WORKER_BY_NAME } from "../../../lib/shared/periodic-workers";
-import { connectStripe, failureOf } from "../../../lib/stripe/client";
-import { listEvents, listSubscriptions } from "../../../lib/stripe/reads";
-import { followsStripe } from "../../../lib/stripe/settings";
+import { connectStripe, failureOf } from "../../../lib/providers/stripe/client";
+import { listEvents, listSubscriptions } from "../../../lib/providers/stripe/reads";
+import { followsStripe } from "../../../lib/providers/stripe/settings";
 import { internal } from "../../_generated/api";
 import type { ActionCtx } from "../../_generated/server";
 import { beginRun, finishRun } from "../../lib/runs";

@@ -1,12 +1,12 @@
 import type { Stripe } from "stripe";
-import { previewOf } from "../../../lib/business/price-sentence";
-import { isYearly } from "../../../lib/pricing/fees";
+import { previewOf } from "../../../lib/rules/dashboard/price-sentence";
+import { isYearly } from "../../../lib/rules/pricing/fees";
 import { must } from "../../../lib/shared/assert";
 import { MINUTE_MS } from "../../../lib/shared/durations";
 import { unitName } from "../../../lib/shared/unit-text";
-import type { Trigger } from "../../../lib/stripe/auto-top-up";
-import { createCustomer, sellPack, sellPlan, type Session } from "../../../lib/stripe/checkout";
-import { checked } from "../../../lib/stripe/client";
+import type { Trigger } from "../../../lib/providers/stripe/auto-top-up";
+import { createCustomer, sellPack, sellPlan, type Session } from "../../../lib/providers/stripe/checkout";
+import { checked } from "../../../lib/providers/stripe/client";
 import { internal } from "../../_generated/api";
 import type { ActionCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";

@@ -1,9 +1,9 @@
 import { type Infer, v } from "convex/values";
 import type { Stripe } from "stripe";
-import { checked, listActiveMeters } from "../../../lib/stripe/client";
-import { readPrice } from "../../../lib/stripe/price-reads";
-import { matchPrices, syncPrice, syncProductName } from "../../../lib/stripe/prices";
-import { followsStripe, stripeMode } from "../../../lib/stripe/settings";
+import { checked, listActiveMeters } from "../../../lib/providers/stripe/client";
+import { readPrice } from "../../../lib/providers/stripe/price-reads";
+import { matchPrices, syncPrice, syncProductName } from "../../../lib/providers/stripe/prices";
+import { followsStripe, stripeMode } from "../../../lib/providers/stripe/settings";
 import { internal } from "../../_generated/api";
 import type { ActionCtx } from "../../_generated/server";
 import { refuse } from "../../lib/functions";

@@ -1,7 +1,7 @@
-import { closedAs } from "../../../lib/ledger/report-outcome";
-import { NEVER_REPORTED } from "../../../lib/ledger/report-state";
-import { stripeMode } from "../../../lib/stripe/settings";
-import type { CustomerRead } from "../../../lib/stripe/subscriptions";
+import { closedAs } from "../../../lib/rules/metering/report-outcome";
+import { NEVER_REPORTED } from "../../../lib/rules/metering/report-state";
+import { stripeMode } from "../../../lib/providers/stripe/settings";
+import type { CustomerRead } from "../../../lib/providers/stripe/subscriptions";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { agreementsOf } from "../../lib/lookups";
@@ -13,7 +13,7 @@ import { saveOwnCopy } from "../providers/fixed";
 import { findOutbox } from "../providers/stripe/destination";
 import { withdrawReview } from "../reviews/findings";
 import { reviewsOfAccount } from "../reviews/reads";
-import { readAccount } from "../terms/reader";
+import { readAccount } from "../pricing/reader";
 import { applyCustomerRead } from "./customer";
 
 /** Ends the links of test mode once the key is live. A test key never ends a live link. */

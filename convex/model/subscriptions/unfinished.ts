@@ -1,15 +1,15 @@
 import { type Infer, v } from "convex/values";
-import { isYearly } from "../../../lib/pricing/fees";
+import { isYearly } from "../../../lib/rules/pricing/fees";
 import { MINUTE_MS } from "../../../lib/shared/durations";
 import { ownValue } from "../../../lib/shared/own-value";
 import { isSameValue } from "../../../lib/shared/same-value";
-import { timestampIn } from "../../../lib/stripe/span";
+import { timestampIn } from "../../../lib/providers/stripe/span";
 import {
   displacedMoveValidator,
   itemValidator,
   subscribedPlans,
   type Subscription,
-} from "../../../lib/stripe/subscriptions";
+} from "../../../lib/providers/stripe/subscriptions";
 import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
 import { internalMutation, internalQuery, type MutationCtx } from "../../_generated/server";
@@ -18,7 +18,7 @@ import { metersOfAccount } from "../ledger/meterState";
 import { findStripeMeter } from "../providers/stripe/destination";
 import { setFinding } from "../reviews/findings";
 import { listSentFeatures } from "../stripe/eventNames";
-import { readAccount } from "../terms/reader";
+import { readAccount } from "../pricing/reader";
 import { saveReads } from "./readState";
 
 export const experimental_reuseContext = true;

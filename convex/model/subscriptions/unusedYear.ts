@@ -1,8 +1,8 @@
-import { formatMoney, rounded, sum, times } from "../../../lib/billing/money";
-import { feePeriodAt } from "../../../lib/pricing/term";
+import { formatMoney, rounded, sum, times } from "../../../lib/rules/billing/money";
+import { feePeriodAt } from "../../../lib/rules/pricing/term";
 import { MINUTE_MS } from "../../../lib/shared/durations";
-import { isBelowMinimum } from "../../../lib/stripe/limits";
-import type { Subscription } from "../../../lib/stripe/subscriptions";
+import { isBelowMinimum } from "../../../lib/providers/stripe/limits";
+import type { Subscription } from "../../../lib/providers/stripe/subscriptions";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { invoicesSince } from "../invoices/queue";

@@ -1,6 +1,6 @@
 import { type Infer, type ObjectType, v } from "convex/values";
-import { GATE_BATCH_MAX } from "../../../lib/gate/batch";
-import { EVENTS_MAX } from "../../../lib/usage/event";
+import { GATE_BATCH_MAX } from "../../../lib/rules/gate/batch";
+import { EVENTS_MAX } from "../../../lib/rules/usage/event";
 import type { MutationCtx } from "../../_generated/server";
 import { authorizeNamed, namedCallerValidator, type Principal, refuse } from "../../lib/functions";
 import { findEvent, recordArgs, recordReturns } from "./events";

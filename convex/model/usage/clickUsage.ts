@@ -1,6 +1,6 @@
 import type { Infer } from "convex/values";
-import { cycleAt } from "../../../lib/billing/cycle";
-import { FEATURE_CLICKS } from "../../../lib/billing/features";
+import { cycleAt } from "../../../lib/rules/billing/cycle";
+import { FEATURE_CLICKS } from "../../../lib/rules/billing/features";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { countedLinesOf } from "../ledger/lines";

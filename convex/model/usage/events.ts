@@ -1,12 +1,12 @@
 import { type Infer, v } from "convex/values";
-import { isAtProvider } from "../../../lib/billing/provider";
-import { decideHold } from "../../../lib/gate/admit";
-import { decideQuota, type QuotaRefusal } from "../../../lib/gate/quota";
-import { decideRate } from "../../../lib/gate/rate";
-import { sumUnits } from "../../../lib/gate/audit";
-import type { Refusal } from "../../../lib/gate/types";
-import { metadataValidator, refusalValidator } from "../../../lib/gate/validators";
-import { usageOf } from "../../../lib/ledger/parts";
+import { isAtProvider } from "../../../lib/rules/billing/provider";
+import { decideHold } from "../../../lib/rules/gate/admit";
+import { decideQuota, type QuotaRefusal } from "../../../lib/rules/gate/quota";
+import { decideRate } from "../../../lib/rules/gate/rate";
+import { sumUnits } from "../../../lib/rules/gate/audit";
+import type { Refusal } from "../../../lib/rules/gate/types";
+import { metadataValidator, refusalValidator } from "../../../lib/rules/gate/validators";
+import { usageOf } from "../../../lib/rules/ledger/parts";
 import { assert } from "../../../lib/shared/assert";
 import { SECOND_MS } from "../../../lib/shared/durations";
 import {
@@ -16,8 +16,8 @@ import {
   EVENTS_MAX,
   eventTimeMs,
   type UsageEvent,
-} from "../../../lib/usage/event";
-import { modelUseValidator, storeUse, viewUse } from "../../../lib/usage/model-use";
+} from "../../../lib/rules/usage/event";
+import { modelUseValidator, storeUse, viewUse } from "../../../lib/rules/usage/model-use";
 import { type Principal, refuse, withKeyMetadata } from "../../lib/functions";
 import { refreshNeededValidator, refreshPendingValidator } from "../../tables/validators";
 import { expireLapsedJobs } from "../gate/jobEnds";
@@ -28,7 +28,7 @@ import { completeRefusal } from "../gate/refusals";
 import { readFeatureError } from "../gate/requests";
 import type { UnitOfWork } from "../gate/unitOfWork";
 import { findEntryByKey } from "../ledger/entries";
-import { type Terms, termsAt } from "../terms/terms";
+import { type Terms, termsAt } from "../pricing/terms";
 
 /** Usage without a job. */
 

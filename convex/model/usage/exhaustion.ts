@@ -1,9 +1,9 @@
 import { type Infer, v } from "convex/values";
-import { FEATURE_TOKENS } from "../../../lib/billing/features";
-import { markExhausted } from "../../../lib/business/standing-refusals";
-import { REFUSALS_PER_MINUTE_MAX } from "../../../lib/gate/refusal-rows";
-import { MODEL_JOB_KIND } from "../../../lib/usage/model-use";
-import type { AccountReader } from "../terms/reader";
+import { FEATURE_TOKENS } from "../../../lib/rules/billing/features";
+import { markExhausted } from "../../../lib/rules/dashboard/standing-refusals";
+import { REFUSALS_PER_MINUTE_MAX } from "../../../lib/rules/gate/refusal-rows";
+import { MODEL_JOB_KIND } from "../../../lib/rules/usage/model-use";
+import type { AccountReader } from "../pricing/reader";
 import { featureUsageValidator } from "./featureUsage";
 
 const isExhausted = v.optional(v.literal(true));

@@ -1,15 +1,15 @@
 import { type Infer, v } from "convex/values";
-import { capIdentity, hoursOf } from "../../../lib/gate/caps";
-import { limitStateOf } from "../../../lib/gate/limit-state";
+import { capIdentity, hoursOf } from "../../../lib/rules/gate/caps";
+import { limitStateOf } from "../../../lib/rules/gate/limit-state";
 import {
   type CapWindow,
   freeUnitsOf,
   prepaidUnitsOf,
   remainingUnits,
   viewCap,
-} from "../../../lib/gate/quota";
-import { capViewValidator, limitViewValidator } from "../../../lib/gate/validators";
-import { cycleGiven } from "../../../lib/ledger/days";
+} from "../../../lib/rules/gate/quota";
+import { capViewValidator, limitViewValidator } from "../../../lib/rules/gate/validators";
+import { cycleGiven } from "../../../lib/rules/ledger/days";
 import { DAY_MS } from "../../../lib/shared/durations";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
@@ -20,7 +20,7 @@ import { activeGrants, grantValidator } from "../gate/grants";
 import { assumeExpiries } from "../gate/payment";
 import { includedWithRollover, rolledUnder } from "../gate/rollover";
 import { GateState } from "../gate/state";
-import { termsAt } from "../terms/terms";
+import { termsAt } from "../pricing/terms";
 
 const nullableNumber = v.union(v.number(), v.null());
 

@@ -1,12 +1,12 @@
 import type { ObjectType } from "convex/values";
 import { must } from "../../../lib/shared/assert";
-import { lateEventKey } from "../../../lib/usage/event";
+import { lateEventKey } from "../../../lib/rules/usage/event";
 import { type Principal, refuse } from "../../lib/functions";
 import { findOwnJob } from "../../lib/lookups";
 import { settle, type settleArgs } from "../gate/calls";
 import { addLateUnits } from "../gate/jobEnds";
 import type { UnitOfWork } from "../gate/unitOfWork";
-import { termsOfJob } from "../terms/jobTerms";
+import { termsOfJob } from "../pricing/jobTerms";
 import { recordEvents } from "./events";
 
 /**

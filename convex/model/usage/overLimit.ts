@@ -1,18 +1,18 @@
 import { ConvexError } from "convex/values";
-import { cycleAt } from "../../../lib/billing/cycle";
+import { cycleAt } from "../../../lib/rules/billing/cycle";
 import { must } from "../../../lib/shared/assert";
 import { contractError } from "../../../lib/shared/errors";
-import { eventTimeMs, type UsageEvent } from "../../../lib/usage/event";
+import { eventTimeMs, type UsageEvent } from "../../../lib/rules/usage/event";
 import {
   countOverLimit,
   decideOverLimit,
   OVER_LIMIT_EVENTS_DEFAULT,
   parseOverLimitEvents,
-} from "../../../lib/gate/over-limit";
+} from "../../../lib/rules/gate/over-limit";
 import type { Principal } from "../../lib/functions";
 import type { BudgetRow } from "../gate/state";
 import type { UnitOfWork } from "../gate/unitOfWork";
-import { lastKnownUnits } from "../terms/limits";
+import { lastKnownUnits } from "../pricing/limits";
 import { recordEvents } from "./events";
 
 /** The usage of the budgets that earlier calls of the transaction have changed. */

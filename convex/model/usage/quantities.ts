@@ -1,13 +1,13 @@
 import { type Infer, v } from "convex/values";
-import { FEATURES_MAX } from "../../../lib/billing/features";
-import { judgeLimit } from "../../../lib/gate/limit-cache";
+import { FEATURES_MAX } from "../../../lib/rules/billing/features";
+import { judgeLimit } from "../../../lib/rules/gate/limit-cache";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { nextCursor } from "../../lib/lookups";
 import { limitUnitsValidator } from "../../tables/validators";
 import { requireQuantity } from "../catalog/features";
-import type { AccountReader } from "../terms/reader";
-import { termsAt } from "../terms/terms";
+import type { AccountReader } from "../pricing/reader";
+import { termsAt } from "../pricing/terms";
 
 /** Items of quantity features. Every change writes the feature's count, so concurrent ones conflict and cannot overfill it. */
 

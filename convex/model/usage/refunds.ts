@@ -1,9 +1,9 @@
 import { literals } from "convex-helpers/validators";
 import { type Infer, type ObjectType, v } from "convex/values";
-import { correctionKeyPrefix } from "../../../lib/ledger/corrections";
-import { negateParts, type Parts, sumParts, usageOf } from "../../../lib/ledger/parts";
+import { correctionKeyPrefix } from "../../../lib/rules/ledger/corrections";
+import { negateParts, type Parts, sumParts, usageOf } from "../../../lib/rules/ledger/parts";
 import { must } from "../../../lib/shared/assert";
-import { eventEntryKey, eventKeyOf, lateEventKey } from "../../../lib/usage/event";
+import { eventEntryKey, eventKeyOf, lateEventKey } from "../../../lib/rules/usage/event";
 import type { Doc } from "../../_generated/dataModel";
 import { type Principal, refuse } from "../../lib/functions";
 import { findOwnJob } from "../../lib/lookups";

@@ -1,7 +1,7 @@
 import { z } from "zod";
-import { GRANT_STATUSES } from "../../gate/grants.ts";
-import { LIMIT_STATES } from "../../gate/limit-state.ts";
-import { modelUse } from "./model-use-schemas.ts";
+import { GRANT_STATUSES } from "../../rules/gate/grants.ts";
+import { LIMIT_STATES } from "../../rules/gate/limit-state.ts";
+import { modelUse } from "./usage/model-use-schemas.ts";
 
 /**
  * What the API answers, as zod schemas: the source of the OpenAPI document, and what the tests hold the answers

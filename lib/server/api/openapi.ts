@@ -1,16 +1,16 @@
 import { z } from "zod";
 import { PROBLEMS, problemType, type ProblemCode } from "../../shared/problem.ts";
 import { CUSTOMER_HEADER } from "./caller.ts";
-import { customerSchema } from "./customer-routes.ts";
+import { customerSchema } from "./customers/customer-routes.ts";
 import { PROBLEM_FIELDS, PROBLEM_SCHEMAS, problemSchemaName } from "./problem-schemas.ts";
 import type { Route } from "./route.ts";
 import * as answers from "./answer-schemas.ts";
-import { entry } from "./entry-schemas.ts";
-import { link } from "./link-schemas.ts";
-import { modelUse } from "./model-use-schemas.ts";
-import { billingEvent } from "./event-schemas.ts";
-import { customerStatement } from "./statement-routes.ts";
-import { reminder } from "./reminder-schemas.ts";
+import { entry } from "./statements/entry-schemas.ts";
+import { link } from "./links/link-schemas.ts";
+import { modelUse } from "./usage/model-use-schemas.ts";
+import { billingEvent } from "./inbox/event-schemas.ts";
+import { customerStatement } from "./statements/statement-routes.ts";
+import { reminder } from "./accounts/reminder-schemas.ts";
 
 const OPENAPI_VERSION = "3.1.0";
 const API_VERSION = "1.0.0";

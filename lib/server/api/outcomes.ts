@@ -1,4 +1,4 @@
-import { refusalText } from "../../gate/refusal-text.ts";
+import { refusalText } from "../../rules/gate/refusal-text.ts";
 import { unreachable } from "../../shared/assert.ts";
 import type { z } from "zod";
 import { formatAmount } from "../../shared/unit-text.ts";

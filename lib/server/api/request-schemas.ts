@@ -1,8 +1,8 @@
 import { z } from "zod";
-import { CYCLE_NAME_PATTERN } from "../../billing/cycle.ts";
-import { KEY_PATTERN, KEY_RULE } from "../../billing/features.ts";
-import { LEASE_MS_MAX, LEASE_MS_MIN } from "../../gate/lease.ts";
-import { JOBS_PER_MINUTE_MAX } from "../../gate/rate.ts";
+import { CYCLE_NAME_PATTERN } from "../../rules/billing/cycle.ts";
+import { KEY_PATTERN, KEY_RULE } from "../../rules/billing/features.ts";
+import { LEASE_MS_MAX, LEASE_MS_MIN } from "../../rules/gate/lease.ts";
+import { JOBS_PER_MINUTE_MAX } from "../../rules/gate/rate.ts";
 import {
   KEY_LENGTH_MAX,
   KIND_LENGTH_MAX,
@@ -11,14 +11,14 @@ import {
   RUNNER_STEP_UNITS_MIN,
   RUNNER_STEPS_MAX,
   WORKER_ID_LENGTH_MAX,
-} from "../../gate/request.ts";
-import { ENTRY_CURSOR } from "../../ledger/entry-order.ts";
+} from "../../rules/gate/request.ts";
+import { ENTRY_CURSOR } from "../../rules/ledger/entry-order.ts";
 import { EMAIL_LENGTH_MAX, EMAIL_PATTERN } from "../../shared/email.ts";
 import { UNITS_MAX } from "../../shared/units.ts";
-import { type Metadata, METADATA_KEYS_MAX, METADATA_VALUE_LENGTH_MAX } from "../../usage/metadata.ts";
+import { type Metadata, METADATA_KEYS_MAX, METADATA_VALUE_LENGTH_MAX } from "../../rules/usage/metadata.ts";
 import { jobStatus, outcome, scope } from "./answer-schemas.ts";
-import { modelUseInput } from "./model-use-schemas.ts";
-import { TAG_CHARS_MAX, TAGS_MAX } from "../../links/link-fields.ts";
+import { modelUseInput } from "./usage/model-use-schemas.ts";
+import { TAG_CHARS_MAX, TAGS_MAX } from "../../rules/links/link-fields.ts";
 
 /**
  * What the API takes, as zod schemas: the source of validation and of the OpenAPI document. They are strict: a field
@@ -28,7 +28,7 @@ import { TAG_CHARS_MAX, TAGS_MAX } from "../../links/link-fields.ts";
 export const NAME_LENGTH_MAX = 200;
 const PAGE_LIMIT_MAX = 100;
 export const PAGE_LIMIT_DEFAULT = 50;
-/** Only keeps nonsense small: the rules of a link, which name what is wrong, are in lib/ledger. */
+/** Only keeps nonsense small: the rules of a link, which name what is wrong, are in lib/rules/links. */
 const LINK_TEXT_MAX = 8_192;
 
 export const units = (minimum: number, description: string) =>
@@ -314,7 +314,7 @@ export const linkChanges = z.strictObject({
   isActive: z.boolean().optional(),
   ...linkFields,
 });
-/** Judged by lib/server/api/qr.ts. */
+/** Judged by lib/server/api/links/qr.ts. */
 export const qrQuery = z.strictObject({
   size: z.string().optional().describe("Width and height in pixels, 64 to 2048; default 256"),
   margin: z.string().optional().describe("Quiet zone in modules, 0 to 16; default 4"),

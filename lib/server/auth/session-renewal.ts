@@ -1,6 +1,6 @@
 import { decodeJwt } from "jose";
 import { z } from "zod";
-import { exchange } from "../../kinde/http.ts";
+import { exchange } from "../../providers/kinde/http.ts";
 import type { LogEvent } from "../deps.ts";
 
 /** What the provider gives for a refresh token. What it leaves out stays as it was. */

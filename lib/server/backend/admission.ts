@@ -1,5 +1,5 @@
-import { LIMIT_WAIT_MS_MAX, runAdmission, type RefreshAnswer } from "../../gate/admission-loop.ts";
-import type { LimitUnknown } from "../../gate/types.ts";
+import { LIMIT_WAIT_MS_MAX, runAdmission, type RefreshAnswer } from "../../rules/gate/admission-loop.ts";
+import type { LimitUnknown } from "../../rules/gate/types.ts";
 import type { CallerBackend } from "../api/route.ts";
 import { BackendError } from "./convex.ts";
 import { convexApi } from "./convex-functions.ts";

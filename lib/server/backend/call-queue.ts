@@ -1,4 +1,4 @@
-import { EVENTS_MAX } from "../../usage/event.ts";
+import { EVENTS_MAX } from "../../rules/usage/event.ts";
 import type { convexApi, Sent } from "./convex-functions.ts";
 import type { Caller } from "./convex.ts";
 

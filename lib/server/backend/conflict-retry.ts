@@ -1,4 +1,4 @@
-import { retryConflicts } from "../../gate/conflict-retry.ts";
+import { retryConflicts } from "../../rules/gate/conflict-retry.ts";
 import { BackendError, CALL_TIMEOUT_MS, QUEUE_WAIT_MS_MAX } from "./convex.ts";
 import type { ServerDeps } from "../deps.ts";
 

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { isLoopback } from "../../shared/loopback.ts";
-import { faultBody } from "../../kinde/fault-offers.ts";
-import { exchange } from "../../kinde/http.ts";
+import { faultBody } from "../../providers/kinde/fault-offers.ts";
+import { exchange } from "../../providers/kinde/http.ts";
 
 /**
  * The faults of the Kinde emulator, for the operators' screen. `npm start` tells this process where the control API is
@@ -43,7 +43,7 @@ export interface EmulatorControl {
   /** Creates a user on the last plan of the catalogue and returns the id. Null if the emulator fails. */
   createUser(email: string): Promise<string | null>;
   list(): Promise<FaultsOutcome>;
-  /** Switches on an offer of lib/kinde/fault-offers.ts for one of its spans. */
+  /** Switches on an offer of lib/providers/kinde/fault-offers.ts for one of its spans. */
   add(offerId: unknown, spanId: unknown): Promise<FaultsOutcome>;
   /** Switches off one fault, or all. */
   remove(id: string | null): Promise<FaultsOutcome>;

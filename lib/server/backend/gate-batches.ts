@@ -1,6 +1,6 @@
 import { getFunctionName } from "convex/server";
 import { LRUCache } from "lru-cache";
-import { GATE_BATCH_MAX } from "../../gate/batch.ts";
+import { GATE_BATCH_MAX } from "../../rules/gate/batch.ts";
 import { processValue } from "../process-value.ts";
 import { CallQueue, type GateCall, type QueuedCall, WAITING_MAX } from "./call-queue.ts";
 import { type Answered, convexApi } from "./convex-functions.ts";

@@ -1,11 +1,11 @@
-import { costOf } from "../../gateway/cost.ts";
-import { type Model, unitPricing } from "../../gateway/model.ts";
-import { dearest, type Premiums } from "../../gateway/premiums.ts";
+import { costOf } from "../../rules/gateway/cost.ts";
+import { type Model, unitPricing } from "../../rules/gateway/model.ts";
+import { dearest, type Premiums } from "../../rules/gateway/premiums.ts";
 import { HoldfastError, isOutage } from "../../sdk/errors.ts";
 import type { Outcome } from "../../sdk/job.ts";
 import type { MeteringOptions, ModelCall } from "../../sdk/metering/model-call.ts";
 import type { ReportedUsage } from "../../sdk/metering/usage.ts";
-import type { Metadata } from "../../usage/metadata.ts";
+import type { Metadata } from "../../rules/usage/metadata.ts";
 import type { ServerDeps } from "../deps.ts";
 import { jobClient } from "./job-client.ts";
 import type { Settlements } from "./settlements.ts";

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { parseJson } from "../../shared/json.ts";
-import type { Metadata } from "../../usage/metadata.ts";
+import type { Metadata } from "../../rules/usage/metadata.ts";
 import { ApiProblem } from "../api/answers.ts";
 import { readCustomer, readKeyCaller } from "../api/caller.ts";
 import { spoilRoundedNumbers } from "../api/exact-numbers.ts";

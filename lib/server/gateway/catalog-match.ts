@@ -1,5 +1,5 @@
 import type { MatchLogic, ModelInfo, Provider } from "@pydantic/genai-prices";
-import type { Model } from "../../gateway/model.ts";
+import type { Model } from "../../rules/gateway/model.ts";
 
 /** The catalog matches loosely, because it is meant for estimates. A bill needs this seller's price of this model. */
 

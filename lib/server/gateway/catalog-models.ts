@@ -1,6 +1,6 @@
 import { setImmediate } from "node:timers/promises";
-import type { Cost } from "../../gateway/cost.ts";
-import type { Model } from "../../gateway/model.ts";
+import type { Cost } from "../../rules/gateway/cost.ts";
+import type { Model } from "../../rules/gateway/model.ts";
 import { catalogCost } from "./price-catalog.ts";
 
 /** The catalog's models that can be added without typing an address. */

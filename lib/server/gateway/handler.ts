@@ -1,5 +1,5 @@
-import { type Api } from "../../gateway/request.ts";
-import { UnsupportedRequest } from "../../gateway/supported.ts";
+import { type Api } from "../../rules/gateway/request.ts";
+import { UnsupportedRequest } from "../../rules/gateway/supported.ts";
 import { HoldfastApiError } from "../../sdk/errors.ts";
 import { ApiProblem, problemResponse } from "../api/answers.ts";
 import { errorResponse } from "../api/error-response.ts";

@@ -1,5 +1,5 @@
 import { getFunctionName } from "convex/server";
-import { waitsForJobs } from "../../gate/running-jobs.ts";
+import { waitsForJobs } from "../../rules/gate/running-jobs.ts";
 import { holdModelCall, type HoldSizes, holdSizes, type ModelRequest } from "../../sdk/metering/hold.ts";
 import { admitWithRefresh } from "../backend/admission.ts";
 import { retryForCaller } from "../backend/conflict-retry.ts";

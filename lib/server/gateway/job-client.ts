@@ -4,7 +4,7 @@ import { startJob } from "../../sdk/start-job.ts";
 import { type HttpResponse, parseResponse, send } from "../../sdk/transport.ts";
 import { must } from "../../shared/assert.ts";
 import { errorResponse } from "../api/error-response.ts";
-import { jobRoutes } from "../api/job-routes.ts";
+import { jobRoutes } from "../api/gate/job-routes.ts";
 import type { Route } from "../api/route.ts";
 import { callerBackend } from "../api/router.ts";
 import { validate } from "../api/validate.ts";

@@ -2,7 +2,7 @@ import { z } from "zod";
 import { ApiProblem, jsonResponse } from "../api/answers.ts";
 import { readJsonBody } from "../api/body.ts";
 import { errorResponse } from "../api/error-response.ts";
-import { modelBody, readModel } from "../api/model-routes.ts";
+import { modelBody, readModel } from "../api/catalog/model-routes.ts";
 import { invalidField, validate } from "../api/validate.ts";
 import { isOwnAct } from "../auth/session-token.ts";
 import { retryForCaller } from "../backend/conflict-retry.ts";

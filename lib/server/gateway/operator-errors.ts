@@ -1,6 +1,6 @@
-import { dataOf } from "../../gateway/events.ts";
-import { objectOf, parseResponse, textOf } from "../../gateway/fields.ts";
-import { hasNoAnswer } from "../../gateway/no-answer.ts";
+import { dataOf } from "../../rules/gateway/events.ts";
+import { objectOf, parseResponse, textOf } from "../../rules/gateway/fields.ts";
+import { hasNoAnswer } from "../../rules/gateway/no-answer.ts";
 import type { GatewayError } from "./errors.ts";
 
 /** These replace the model server's errors about the operator's setup, which a customer would take for its own. */

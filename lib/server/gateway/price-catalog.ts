@@ -1,6 +1,6 @@
 import type { ModelPrice } from "@pydantic/genai-prices";
-import { type Cost, costError, type Prices } from "../../gateway/cost.ts";
-import type { Model } from "../../gateway/model.ts";
+import { type Cost, costError, type Prices } from "../../rules/gateway/cost.ts";
+import type { Model } from "../../rules/gateway/model.ts";
 import { DAY_MS, MINUTE_MS } from "../../shared/durations.ts";
 import { checkMatch } from "./catalog-match.ts";
 

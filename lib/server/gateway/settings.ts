@@ -1,4 +1,4 @@
-import { KEY_PATTERN, KEY_RULE } from "../../billing/features.ts";
+import { KEY_PATTERN, KEY_RULE } from "../../rules/billing/features.ts";
 import { isLoopback } from "../../shared/loopback.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;

@@ -1,9 +1,9 @@
-import { costOf } from "../../gateway/cost.ts";
-import { objectOf, objectsOf, parseResponse, textOf } from "../../gateway/fields.ts";
-import { type Model, unitPricing } from "../../gateway/model.ts";
-import type { Api } from "../../gateway/request.ts";
-import { ResponseReader } from "../../gateway/response.ts";
-import { sampleRequest } from "../../gateway/sample-request.ts";
+import { costOf } from "../../rules/gateway/cost.ts";
+import { objectOf, objectsOf, parseResponse, textOf } from "../../rules/gateway/fields.ts";
+import { type Model, unitPricing } from "../../rules/gateway/model.ts";
+import type { Api } from "../../rules/gateway/request.ts";
+import { ResponseReader } from "../../rules/gateway/response.ts";
+import { sampleRequest } from "../../rules/gateway/sample-request.ts";
 import { OutputEstimate } from "../../sdk/metering/estimate.ts";
 import { billableUsage } from "../../sdk/metering/usage.ts";
 import { SECOND_MS } from "../../shared/durations.ts";

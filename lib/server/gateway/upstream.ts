@@ -2,7 +2,7 @@ import http from "node:http";
 import https from "node:https";
 import { pipeline, Readable } from "node:stream";
 import { createBrotliDecompress, createUnzip } from "node:zlib";
-import type { Model } from "../../gateway/model.ts";
+import type { Model } from "../../rules/gateway/model.ts";
 import type { PlainRequest } from "../http/messages.ts";
 import { errorBody, type GatewayError } from "./errors.ts";
 import { withResend } from "./resend.ts";

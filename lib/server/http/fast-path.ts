@@ -1,8 +1,8 @@
 import { randomUUID } from "node:crypto";
 import type { IncomingMessage, RequestListener, ServerResponse } from "node:http";
 import { finished } from "node:stream";
-import { codeInSegment } from "../../links/code.ts";
-import { BODY_BYTES_MAX as WEBHOOK_BYTES_MAX } from "../../inbox/verify.ts";
+import { codeInSegment } from "../../rules/links/code.ts";
+import { BODY_BYTES_MAX as WEBHOOK_BYTES_MAX } from "../../providers/kinde/inbox/verify.ts";
 import { ApiProblem, problemResponse } from "../api/answers.ts";
 import { API_PREFIX, bodyBytesMaxOf, handleApi, openPaths } from "../api/router.ts";
 import { BodyRoom } from "../rate-limit/buffer-budget.ts";

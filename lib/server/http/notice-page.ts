@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { CONVEX_AUDIENCE } from "../../kinde/environment.ts";
+import { CONVEX_AUDIENCE } from "../../providers/kinde/environment.ts";
 import type { PlainResponse } from "./messages.ts";
 
 /** A small page of words for answers that are no screen of the app: no script, nothing loaded, light and dark. */

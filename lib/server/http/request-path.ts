@@ -1,4 +1,4 @@
-import { codeInSegment } from "../../links/code.ts";
+import { codeInSegment } from "../../rules/links/code.ts";
 
 /** What a request asks for, as both the routes of the front door and Next take it. */
 export type RequestPath =

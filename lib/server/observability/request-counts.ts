@@ -1,5 +1,5 @@
 import { Counter, Histogram, Registry } from "prom-client";
-import type { Refusal } from "../../gate/types.ts";
+import type { Refusal } from "../../rules/gate/types.ts";
 import type { LogEvent } from "../deps.ts";
 import { processValue } from "../process-value.ts";
 

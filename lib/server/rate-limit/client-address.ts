@@ -1,5 +1,5 @@
 import { isIP } from "node:net";
-import type { SettingsFault } from "../../kinde/environment.ts";
+import type { SettingsFault } from "../../providers/kinde/environment.ts";
 import type { LogEvent } from "../deps.ts";
 
 const TRUSTED_PROXIES = "HOLDFAST_TRUSTED_PROXIES";

@@ -1,8 +1,8 @@
 import { randomFillSync } from "node:crypto";
 import { isbotMatch } from "isbot";
 import { LRUCache } from "lru-cache";
-import { classifyRequest } from "../../links/classify.ts";
-import { isTargetStill, type ShortLinks, shortLinksFrom } from "../../links/short-links.ts";
+import { classifyRequest } from "../../rules/links/classify.ts";
+import { isTargetStill, type ShortLinks, shortLinksFrom } from "../../rules/links/short-links.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import { logLine, processDeps } from "../process-deps.ts";
 import { processClock } from "../process-clock.ts";

@@ -1,5 +1,5 @@
-import { codeInSegment } from "../../links/code.ts";
-import { withQuery } from "../../links/forward-query.ts";
+import { codeInSegment } from "../../rules/links/code.ts";
+import { withQuery } from "../../rules/links/forward-query.ts";
 import type { LogEvent } from "../deps.ts";
 import type { Click, RequestFacts } from "./click.ts";
 import { LinksUnavailableError } from "./link-cache.ts";

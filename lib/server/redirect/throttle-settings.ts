@@ -1,5 +1,5 @@
 import { BlockList, isIP } from "node:net";
-import type { SettingsFault } from "../../kinde/environment.ts";
+import type { SettingsFault } from "../../providers/kinde/environment.ts";
 
 const LIMIT = "HOLDFAST_CLIENT_CLICKS_PER_HOUR";
 const EXEMPT = "HOLDFAST_CLICK_EXEMPT_ADDRESSES";

@@ -1,5 +1,10 @@
-import { BODY_BYTES_MAX, type RefusalCode, type Verdict, verifyDelivery } from "../../inbox/verify.ts";
-import type { KeySource } from "../../inbox/keys.ts";
+import {
+  BODY_BYTES_MAX,
+  type RefusalCode,
+  type Verdict,
+  verifyDelivery,
+} from "../../providers/kinde/inbox/verify.ts";
+import type { KeySource } from "../../providers/kinde/inbox/keys.ts";
 import { jsonResponse, problemResponse } from "../api/answers.ts";
 import type { Answered, Sent } from "../backend/convex-functions.ts";
 import { convexApi } from "../backend/convex-functions.ts";

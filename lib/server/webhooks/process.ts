@@ -1,4 +1,4 @@
-import { cachedKeys } from "../../inbox/keys.ts";
+import { cachedKeys } from "../../providers/kinde/inbox/keys.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import type { PlainRequest, PlainResponse } from "../http/messages.ts";
 import { ConfigurationError, logLine, processDeps } from "../process-deps.ts";

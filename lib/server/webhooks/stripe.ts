@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { webhookSecrets } from "../../stripe/settings.ts";
+import { webhookSecrets } from "../../providers/stripe/settings.ts";
 import { jsonResponse, problemResponse } from "../api/answers.ts";
 import { convexApi } from "../backend/convex-functions.ts";
 import { BackendError } from "../backend/convex.ts";

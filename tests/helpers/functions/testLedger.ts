@@ -4,7 +4,7 @@ import { internalMutation } from "../../../convex/_generated/server";
 import { withNewKeys } from "../../../convex/model/ledger/entries";
 import { recordUsage } from "../../../convex/model/ledger/ledger";
 import { ledgerPartsOf } from "../../../convex/model/ledger/meterState";
-import { AccountReader } from "../../../convex/model/terms/reader";
+import { AccountReader } from "../../../convex/model/pricing/reader";
 import { must } from "../../../lib/shared/assert.ts";
 
 /** Books clicks as the click writer does, and faults that no function of ours can make. Deployed by tests only. */

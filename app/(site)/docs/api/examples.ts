@@ -2,7 +2,7 @@ import type { Route } from "../../../../lib/server/api/route.ts";
 import { DAY_MS } from "../../../../lib/shared/durations.ts";
 
 /**
- * The reference's example requests. tests/server/api/examples.test.ts runs each one in a shell, and can record the responses
+ * The reference's example requests. tests/lib/server/api/examples.test.ts runs each one in a shell, and can record the responses
  * in sample-responses.json. Keys and ids are shell variables.
  */
 

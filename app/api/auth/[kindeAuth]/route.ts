@@ -1,6 +1,6 @@
 import "../../../../lib/server/auth/sign-in-environment.ts";
 import { NextRequest, NextResponse } from "next/server";
-import { createsOrganization } from "../../../../lib/kinde/owner.ts";
+import { createsOrganization } from "../../../../lib/rules/accounts/owner.ts";
 import { signInUnfinished } from "../../../../lib/server/http/notice-page.ts";
 import { isOwnRequest } from "../../../../lib/server/auth/session-token.ts";
 import { answerStandalone } from "../../../../lib/server/http/standalone-routes.ts";

@@ -3,7 +3,7 @@
 import { useQuery } from "convex/react";
 import type { ReactNode } from "react";
 import { api } from "../../../../convex/_generated/api";
-import type { Share } from "../../../../lib/links/breakdown.ts";
+import type { Share } from "../../../../lib/rules/links/breakdown.ts";
 import { countOf, formatUnits } from "../../../components/format.ts";
 import { Panel } from "../../../components/panel.tsx";
 

@@ -11,10 +11,10 @@ import {
   hasCodes,
   type Mapping,
   mappingError,
-} from "../../../../lib/links/import/columns.ts";
-import { fileWarnings, readRows } from "../../../../lib/links/import/rows.ts";
-import { type ImportResult, runImport } from "../../../../lib/links/import/run.ts";
-import { IMPORT_BYTES_MAX, readSheet, type Sheet } from "../../../../lib/links/import/sheet.ts";
+} from "../../../../lib/rules/links/import/columns.ts";
+import { fileWarnings, readRows } from "../../../../lib/rules/links/import/rows.ts";
+import { type ImportResult, runImport } from "../../../../lib/rules/links/import/run.ts";
+import { IMPORT_BYTES_MAX, readSheet, type Sheet } from "../../../../lib/rules/links/import/sheet.ts";
 import type { ContractError } from "../../../../lib/shared/errors.ts";
 import { BackLink } from "../../../components/back-link.tsx";
 import { Button } from "../../../components/button.tsx";

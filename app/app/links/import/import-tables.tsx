@@ -1,16 +1,16 @@
 "use client";
 
 import type { ReactNode } from "react";
-import type { Mapping } from "../../../../lib/links/import/columns.ts";
-import { fileWarnings, readRows } from "../../../../lib/links/import/rows.ts";
-import type { ImportResult, ImportRow, RowError } from "../../../../lib/links/import/run.ts";
-import type { Sheet } from "../../../../lib/links/import/sheet.ts";
+import type { Mapping } from "../../../../lib/rules/links/import/columns.ts";
+import { fileWarnings, readRows } from "../../../../lib/rules/links/import/rows.ts";
+import type { ImportResult, ImportRow, RowError } from "../../../../lib/rules/links/import/run.ts";
+import type { Sheet } from "../../../../lib/rules/links/import/sheet.ts";
 import { csvRow } from "../../../../lib/shared/csv.ts";
 import { linkClass } from "../../../components/button.tsx";
 import { countOf, formatUnits } from "../../../components/format.ts";
 import { Notice } from "../../../components/notice.tsx";
 import { type Column, Table } from "../../../components/table.tsx";
-import { checkTarget } from "../../../../lib/links/target.ts";
+import { checkTarget } from "../../../../lib/rules/links/target.ts";
 
 const PREVIEW_ROWS = 5;
 const ISSUES_SHOWN = 50;

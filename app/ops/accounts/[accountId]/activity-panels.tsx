@@ -2,7 +2,7 @@
 
 import { useQuery } from "convex/react";
 import { api } from "../../../../convex/_generated/api";
-import type { JobView } from "../../../../lib/gate/job-view.ts";
+import type { JobView } from "../../../../lib/rules/gate/job-view.ts";
 import { EntryFilters, useEntryFilter } from "../../../app/entries/entry-filters.tsx";
 import { EntryTable } from "../../../app/entries/entry-list.tsx";
 import { HoldList } from "../../../app/hold-list.tsx";

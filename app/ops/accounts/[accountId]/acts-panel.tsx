@@ -3,10 +3,10 @@
 import { useAction, useMutation, useQuery } from "convex/react";
 import { type FormEvent, type ReactNode, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
-import { FEATURE_CLICKS, FEATURE_TOKENS } from "../../../../lib/billing/features.ts";
-import { PROVIDERS } from "../../../../lib/billing/provider.ts";
-import { SETTLE_NOTE_LENGTH_MAX } from "../../../../lib/gate/overdue.ts";
-import { JOBS_PER_MINUTE_MAX } from "../../../../lib/gate/rate.ts";
+import { FEATURE_CLICKS, FEATURE_TOKENS } from "../../../../lib/rules/billing/features.ts";
+import { PROVIDERS } from "../../../../lib/rules/billing/provider.ts";
+import { SETTLE_NOTE_LENGTH_MAX } from "../../../../lib/rules/gate/overdue.ts";
+import { JOBS_PER_MINUTE_MAX } from "../../../../lib/rules/gate/rate.ts";
 import { ownValue } from "../../../../lib/shared/own-value.ts";
 import { UNITS_MAX } from "../../../../lib/shared/units.ts";
 import { Button } from "../../../components/button.tsx";

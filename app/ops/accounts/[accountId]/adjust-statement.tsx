@@ -3,9 +3,9 @@
 import { useMutation, useQuery } from "convex/react";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
-import { type Adjustment, isReversal, REASON_LENGTH_MAX } from "../../../../lib/billing/adjustments.ts";
-import { formatMoney, times } from "../../../../lib/billing/money.ts";
-import { readTypedPrice } from "../../../../lib/business/typed-price.ts";
+import { type Adjustment, isReversal, REASON_LENGTH_MAX } from "../../../../lib/rules/billing/adjustments.ts";
+import { formatMoney, times } from "../../../../lib/rules/billing/money.ts";
+import { readTypedPrice } from "../../../../lib/rules/dashboard/typed-price.ts";
 import { cyclesBefore } from "../../../app/entries/cycles-before.ts";
 import { totalText } from "../../../app/statement/statement-lines.tsx";
 import { Button } from "../../../components/button.tsx";

@@ -8,7 +8,7 @@ import {
   reasonText,
   termsText,
   type TopUpObstacle,
-} from "../../../../lib/stripe/auto-top-up.ts";
+} from "../../../../lib/providers/stripe/auto-top-up.ts";
 import { ExternalLink } from "../../../components/external-link.tsx";
 import { FormDialog } from "../../../components/form-dialog.tsx";
 import { toast } from "../../../components/toast.tsx";

@@ -3,9 +3,9 @@
 import { useMutation } from "convex/react";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
-import { FEATURE_CLICKS } from "../../../../lib/billing/features.ts";
-import { capText } from "../../../../lib/business/price-sentence.ts";
-import type { Cap } from "../../../../lib/gate/types.ts";
+import { FEATURE_CLICKS } from "../../../../lib/rules/billing/features.ts";
+import { capText } from "../../../../lib/rules/dashboard/price-sentence.ts";
+import type { Cap } from "../../../../lib/rules/gate/types.ts";
 import { Button } from "../../../components/button.tsx";
 import { FieldsDialog } from "../../../components/fields-dialog.tsx";
 import { toast } from "../../../components/toast.tsx";

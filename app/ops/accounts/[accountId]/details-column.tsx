@@ -3,7 +3,7 @@
 import { useAction, useMutation } from "convex/react";
 import type { ReactNode } from "react";
 import { api } from "../../../../convex/_generated/api";
-import { isAtProvider } from "../../../../lib/billing/provider.ts";
+import { isAtProvider } from "../../../../lib/rules/billing/provider.ts";
 import { ExternalLink } from "../../../components/external-link.tsx";
 import { TextField } from "../../../components/field.tsx";
 import { FormDialog, formText } from "../../../components/form-dialog.tsx";

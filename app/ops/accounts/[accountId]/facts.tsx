@@ -1,7 +1,7 @@
 import type { ReactNode } from "react";
-import { nextCycle } from "../../../../lib/billing/cycle.ts";
-import { isAtProvider } from "../../../../lib/billing/provider.ts";
-import { isOrgCode } from "../../../../lib/kinde/owner.ts";
+import { nextCycle } from "../../../../lib/rules/billing/cycle.ts";
+import { isAtProvider } from "../../../../lib/rules/billing/provider.ts";
+import { isOrgCode } from "../../../../lib/rules/accounts/owner.ts";
 import { ButtonLink } from "../../../components/button.tsx";
 import { Instant, ZoneName } from "../../../components/time.tsx";
 import type { AccountView } from "./detail-screen.tsx";

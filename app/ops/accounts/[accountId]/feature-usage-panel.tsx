@@ -3,7 +3,7 @@
 import type { FunctionReturnType } from "convex/server";
 import type { ReactNode } from "react";
 import type { api } from "../../../../convex/_generated/api.js";
-import { FEATURE_TOKENS } from "../../../../lib/billing/features.ts";
+import { FEATURE_TOKENS } from "../../../../lib/rules/billing/features.ts";
 import { UsageBar } from "../../../app/usage-bar.tsx";
 import { UsageChart, useUsageByDay } from "../../../app/usage-chart.tsx";
 import { Badge } from "../../../components/badge.tsx";

@@ -3,7 +3,7 @@
 import { useMutation } from "convex/react";
 import type { FunctionReturnType } from "convex/server";
 import { type ReactNode, useState } from "react";
-import { formatMoney } from "../../../../lib/billing/money.ts";
+import { formatMoney } from "../../../../lib/rules/billing/money.ts";
 import { formatAmount, unitAfter } from "../../../../lib/shared/unit-text.ts";
 import { api } from "../../../../convex/_generated/api";
 import { Badge } from "../../../components/badge.tsx";

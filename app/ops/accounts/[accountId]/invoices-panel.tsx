@@ -3,9 +3,9 @@
 import { useQuery } from "convex/react";
 import type { ReactNode } from "react";
 import { api } from "../../../../convex/_generated/api";
-import { formatMoney } from "../../../../lib/billing/money.ts";
-import { FAILURE_TEXTS, type ItemView } from "../../../../lib/stripe/invoice-items.ts";
-import type { InvoiceView } from "../../../../lib/stripe/invoices.ts";
+import { formatMoney } from "../../../../lib/rules/billing/money.ts";
+import { FAILURE_TEXTS, type ItemView } from "../../../../lib/providers/stripe/invoice-items.ts";
+import type { InvoiceView } from "../../../../lib/providers/stripe/invoices.ts";
 import { InvoiceList } from "../../../components/invoice-list.tsx";
 import { Panel } from "../../../components/panel.tsx";
 import { Loading } from "../../../components/states.tsx";

@@ -5,7 +5,7 @@ import { type ReactNode, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
 import type { Override } from "../../../../convex/model/customers/overrides.ts";
 import type { LocalPlan } from "../../../../convex/model/catalog/plans.ts";
-import { JOBS_PER_MINUTE_DEFAULT } from "../../../../lib/gate/rate.ts";
+import { JOBS_PER_MINUTE_DEFAULT } from "../../../../lib/rules/gate/rate.ts";
 import { Button } from "../../../components/button.tsx";
 import { ConfirmDialog } from "../../../components/dialog.tsx";
 import { formatUnits } from "../../../components/format.ts";

@@ -3,7 +3,7 @@
 import { useMutation, useQuery } from "convex/react";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
-import { SEATS_MAX } from "../../../../lib/pricing/seats.ts";
+import { SEATS_MAX } from "../../../../lib/rules/pricing/seats.ts";
 import { Button } from "../../../components/button.tsx";
 import { SelectField, TextField } from "../../../components/field.tsx";
 import { FormDialog, formText } from "../../../components/form-dialog.tsx";

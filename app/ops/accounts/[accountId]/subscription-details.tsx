@@ -3,7 +3,7 @@
 import { useAction } from "convex/react";
 import type { ReactNode } from "react";
 import { api } from "../../../../convex/_generated/api";
-import { periodFeeOf } from "../../../../lib/business/period-fee.ts";
+import { periodFeeOf } from "../../../../lib/rules/dashboard/period-fee.ts";
 import { ExternalLink } from "../../../components/external-link.tsx";
 import { feeText } from "../../../components/fee-text.ts";
 import { FormDialog } from "../../../components/form-dialog.tsx";

@@ -1,8 +1,8 @@
 "use client";
 
 import type { ReactNode } from "react";
-import { type Feature, FEATURE_CLICKS, FEATURE_TOKENS } from "../../../../lib/billing/features.ts";
-import { hoursOf } from "../../../../lib/gate/caps.ts";
+import { type Feature, FEATURE_CLICKS, FEATURE_TOKENS } from "../../../../lib/rules/billing/features.ts";
+import { hoursOf } from "../../../../lib/rules/gate/caps.ts";
 import { Button } from "../../../components/button.tsx";
 import { CheckField, SelectField, TextField } from "../../../components/field.tsx";
 import { countOf } from "../../../components/format.ts";

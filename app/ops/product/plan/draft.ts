@@ -1,10 +1,10 @@
 import type { LocalPlan } from "../../../../convex/model/catalog/plans.ts";
-import type { Feature } from "../../../../lib/billing/features.ts";
-import { times } from "../../../../lib/billing/money.ts";
-import type { PriceRule } from "../../../../lib/billing/prices.ts";
-import { type PricePer, quotedPrice } from "../../../../lib/business/price-per.ts";
-import type { Cap } from "../../../../lib/gate/types.ts";
-import type { FieldName, FieldValue } from "../../../../lib/pricing/fields.ts";
+import type { Feature } from "../../../../lib/rules/billing/features.ts";
+import { times } from "../../../../lib/rules/billing/money.ts";
+import type { PriceRule } from "../../../../lib/rules/billing/prices.ts";
+import { type PricePer, quotedPrice } from "../../../../lib/rules/dashboard/price-per.ts";
+import type { Cap } from "../../../../lib/rules/gate/types.ts";
+import type { FieldName, FieldValue } from "../../../../lib/rules/pricing/fields.ts";
 import { ownValue } from "../../../../lib/shared/own-value.ts";
 
 /** A plan as it is typed in the editor. `read-draft.ts` turns it back into a plan. */

@@ -1,8 +1,8 @@
 "use client";
 
 import type { ReactNode } from "react";
-import { FEATURE_CLICKS } from "../../../../lib/billing/features.ts";
-import { TIERS_MAX } from "../../../../lib/billing/prices.ts";
+import { FEATURE_CLICKS } from "../../../../lib/rules/billing/features.ts";
+import { TIERS_MAX } from "../../../../lib/rules/billing/prices.ts";
 import { Button } from "../../../components/button.tsx";
 import { CheckField, SelectField, TextField } from "../../../components/field.tsx";
 import { Panel } from "../../../components/panel.tsx";

@@ -22,7 +22,7 @@ import {
   STATUS_TITLES,
   VERDICTS,
 } from "../words.ts";
-import { formatTotal, times } from "../../../../lib/billing/money.ts";
+import { formatTotal, times } from "../../../../lib/rules/billing/money.ts";
 import { useKindePlanName } from "../../../components/kinde-plans.tsx";
 
 type Evidence = FunctionReturnType<typeof api.evidence.list>["evidence"][number];

@@ -2,7 +2,7 @@
 
 import { CircleAlert, CircleCheck, CircleDashed, type LucideIcon } from "lucide-react";
 import type { ReactNode } from "react";
-import { isTrouble, type Standing } from "../../../../lib/ledger/standing.ts";
+import { isTrouble, type Standing } from "../../../../lib/rules/metering/standing.ts";
 import { Badge } from "../../../components/badge.tsx";
 import { ButtonLink } from "../../../components/button.tsx";
 import { cycleMonth } from "../../../components/cycle-text.ts";

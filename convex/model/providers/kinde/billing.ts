@@ -1,8 +1,8 @@
-import { anchorOfPeriod } from "../../../../lib/billing/cycle";
-import type { AgreementsRead, LimitProvider } from "../../../../lib/billing/provider";
-import { newestPeriodStartMs } from "../../../../lib/kinde/agreements";
-import { firstSubscribedMs } from "../../../../lib/kinde/entitlements";
-import { kindeProvider } from "../../../../lib/kinde/provider";
+import { anchorOfPeriod } from "../../../../lib/rules/billing/cycle";
+import type { AgreementsRead, LimitProvider } from "../../../../lib/rules/billing/provider";
+import { newestPeriodStartMs } from "../../../../lib/providers/kinde/agreements";
+import { firstSubscribedMs } from "../../../../lib/providers/kinde/entitlements";
+import { kindeProvider } from "../../../../lib/providers/kinde/provider";
 import type { Id } from "../../../_generated/dataModel";
 import type { ActionCtx } from "../../../_generated/server";
 import { customerIdOf, kindeClient } from "./client";

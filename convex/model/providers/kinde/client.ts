@@ -1,7 +1,7 @@
 import { v } from "convex/values";
 
-import { createKindeClient, type KindeClient } from "../../../../lib/kinde/client";
-import type { CustomerLookup } from "../../../../lib/kinde/customers";
+import { createKindeClient, type KindeClient } from "../../../../lib/providers/kinde/client";
+import type { CustomerLookup } from "../../../../lib/providers/kinde/customers";
 import { must } from "../../../../lib/shared/assert";
 import { HOUR_MS } from "../../../../lib/shared/durations";
 import { internal } from "../../../_generated/api";

@@ -1,6 +1,6 @@
-import { readingOf } from "../../../../lib/inbox/drift";
-import { newestPeriodStartMs } from "../../../../lib/kinde/agreements";
-import { isNotFound } from "../../../../lib/kinde/customers";
+import { readingOf } from "../../../../lib/rules/inbox/drift";
+import { newestPeriodStartMs } from "../../../../lib/providers/kinde/agreements";
+import { isNotFound } from "../../../../lib/providers/kinde/customers";
 import { internal } from "../../../_generated/api";
 import type { Id } from "../../../_generated/dataModel";
 import type { ActionCtx } from "../../../_generated/server";

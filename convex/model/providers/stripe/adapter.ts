@@ -1,5 +1,5 @@
-import type { LimitProvider, TotalRead } from "../../../../lib/billing/provider";
-import type { Delivery, MeterEvent } from "../../../../lib/stripe/validators";
+import type { LimitProvider, TotalRead } from "../../../../lib/rules/billing/provider";
+import type { Delivery, MeterEvent } from "../../../../lib/providers/stripe/validators";
 import { internal } from "../../../_generated/api";
 import type { Id } from "../../../_generated/dataModel";
 import type { ActionCtx } from "../../../_generated/server";

@@ -1,10 +1,10 @@
-import type { LateOutcome } from "../../../../lib/ledger/late-usage";
+import type { LateOutcome } from "../../../../lib/rules/metering/late-usage";
 import { must } from "../../../../lib/shared/assert";
 import { checkUnits } from "../../../../lib/shared/units";
-import { lastingGap, withGapAdopted } from "../../../../lib/stripe/comparison";
-import { resumed } from "../../../../lib/stripe/outbox";
-import { lastDeltaMs } from "../../../../lib/stripe/span";
-import type { Outbox } from "../../../../lib/stripe/validators";
+import { lastingGap, withGapAdopted } from "../../../../lib/providers/stripe/comparison";
+import { resumed } from "../../../../lib/providers/stripe/outbox";
+import { lastDeltaMs } from "../../../../lib/providers/stripe/span";
+import type { Outbox } from "../../../../lib/providers/stripe/validators";
 import type { Doc } from "../../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../../_generated/server";
 import { refuse } from "../../../lib/functions";

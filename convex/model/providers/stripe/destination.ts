@@ -1,7 +1,7 @@
 import { must } from "../../../../lib/shared/assert";
-import { type Destination, newOutbox } from "../../../../lib/stripe/outbox";
-import { restoredAtMs } from "../../../../lib/stripe/settings";
-import type { Outbox } from "../../../../lib/stripe/validators";
+import { type Destination, newOutbox } from "../../../../lib/providers/stripe/outbox";
+import { restoredAtMs } from "../../../../lib/providers/stripe/settings";
+import type { Outbox } from "../../../../lib/providers/stripe/validators";
 import type { Doc, Id } from "../../../_generated/dataModel";
 import type { QueryCtx } from "../../../_generated/server";
 import { findFeature } from "../../catalog/features";

@@ -1,4 +1,4 @@
-import type { ItemView } from "../../../../lib/stripe/invoice-items";
+import type { ItemView } from "../../../../lib/providers/stripe/invoice-items";
 import type { Doc, Id } from "../../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../../_generated/server";
 import { refuse } from "../../../lib/functions";

@@ -1,10 +1,10 @@
-import { followsStripe, stripeMode, stripeSettings } from "../../../../lib/stripe/settings";
+import { followsStripe, stripeMode, stripeSettings } from "../../../../lib/providers/stripe/settings";
 import { internal } from "../../../_generated/api";
 import type { Doc, Id } from "../../../_generated/dataModel";
 import type { MutationCtx } from "../../../_generated/server";
 import { refuse } from "../../../lib/functions";
 import { agreementsOf, findStripeAccount } from "../../../lib/lookups";
-import { isAtProvider } from "../../../../lib/billing/provider";
+import { isAtProvider } from "../../../../lib/rules/billing/provider";
 import { setFinding } from "../../reviews/findings";
 import { stopForUnlink } from "./topUpRules";
 

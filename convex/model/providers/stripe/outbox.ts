@@ -1,11 +1,19 @@
 import { type Infer, v } from "convex/values";
-import { NEVER_REPORTED, REVIEW_AFTER_ATTEMPTS, type ReportState } from "../../../../lib/ledger/report-state";
-import { netByPrice } from "../../../../lib/ledger/unreported";
-import type { FactsOf } from "../../../../lib/reviews/kinds";
+import {
+  NEVER_REPORTED,
+  REVIEW_AFTER_ATTEMPTS,
+  type ReportState,
+} from "../../../../lib/rules/metering/report-state";
+import { netByPrice } from "../../../../lib/rules/ledger/unreported";
+import type { FactsOf } from "../../../../lib/rules/reviews/kinds";
 import { WAIT_MS_MAX } from "../../../../lib/shared/due";
-import { afterDelivery, nextDelta } from "../../../../lib/stripe/outbox";
-import { lastDeltaMs } from "../../../../lib/stripe/span";
-import { deliveryValidator, meterEventValidator, type Outbox } from "../../../../lib/stripe/validators";
+import { afterDelivery, nextDelta } from "../../../../lib/providers/stripe/outbox";
+import { lastDeltaMs } from "../../../../lib/providers/stripe/span";
+import {
+  deliveryValidator,
+  meterEventValidator,
+  type Outbox,
+} from "../../../../lib/providers/stripe/validators";
 import type { Doc } from "../../../_generated/dataModel";
 import { internalMutation, type MutationCtx } from "../../../_generated/server";
 import { nameOfMeter, WITHDRAWALS } from "../../ledger/meterReviews";
@@ -13,13 +21,13 @@ import { setMark } from "../../ledger/marks";
 import { saveReportState } from "../../ledger/meterState";
 import { saveSnapshot, unreportedLinesOf } from "../../ledger/unreported";
 import { aboutMeter, setFinding, withdrawReview } from "../../reviews/findings";
-import { type AccountReader, readAccount } from "../../terms/reader";
+import { type AccountReader, readAccount } from "../../pricing/reader";
 import { findOutbox, loadStripeMeter, type StripeMeter } from "./destination";
 import { isWaitingForItem, reviewUnsentUsage, wouldBeRepriced } from "./unsentUsage";
 
 export const experimental_reuseContext = true;
 
-/* The reporter's transactions for a Stripe meter. The rules are in lib/stripe/outbox.ts. */
+/* The reporter's transactions for a Stripe meter. The rules are in lib/providers/stripe/outbox.ts. */
 
 export const deltaClaimValidator = v.object({
   kind: v.literal("send_delta"),

@@ -1,9 +1,14 @@
 import { v } from "convex/values";
-import { afterReading, lastingGap, mayRead, planComparison } from "../../../../lib/stripe/comparison";
-import { lastDeltaMs } from "../../../../lib/stripe/span";
-import { comparisonValidator } from "../../../../lib/stripe/validators";
+import {
+  afterReading,
+  lastingGap,
+  mayRead,
+  planComparison,
+} from "../../../../lib/providers/stripe/comparison";
+import { lastDeltaMs } from "../../../../lib/providers/stripe/span";
+import { comparisonValidator } from "../../../../lib/providers/stripe/validators";
 import { must } from "../../../../lib/shared/assert";
-import type { Reading } from "../../../../lib/ledger/report-outcome";
+import type { Reading } from "../../../../lib/rules/metering/report-outcome";
 import type { Doc } from "../../../_generated/dataModel";
 import { internalMutation, type MutationCtx } from "../../../_generated/server";
 import { nameOfMeter } from "../../ledger/meterReviews";
@@ -16,7 +21,7 @@ import { saveOutbox } from "./outbox";
 
 export const experimental_reuseContext = true;
 
-/* The reconciler's transactions for a Stripe meter. The rules are in lib/stripe/comparison.ts. */
+/* The reconciler's transactions for a Stripe meter. The rules are in lib/providers/stripe/comparison.ts. */
 
 /** Takes one read from the meter's allowance. If none is left, the last reading stands. */
 export const startRead = internalMutation({

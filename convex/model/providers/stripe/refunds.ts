@@ -1,12 +1,12 @@
 import { type Infer, v } from "convex/values";
-import { formatMoney, rounded, times } from "../../../../lib/billing/money";
-import { netByPrice } from "../../../../lib/ledger/unreported";
-import { lastDeltaMs } from "../../../../lib/stripe/span";
+import { formatMoney, rounded, times } from "../../../../lib/rules/billing/money";
+import { netByPrice } from "../../../../lib/rules/ledger/unreported";
+import { lastDeltaMs } from "../../../../lib/providers/stripe/span";
 import type { Doc } from "../../../_generated/dataModel";
 import type { MutationCtx } from "../../../_generated/server";
 import { undecidedLinesOf } from "../../ledger/unreported";
 import { worthOf } from "../../ledger/worth";
-import type { AccountReader } from "../../terms/reader";
+import type { AccountReader } from "../../pricing/reader";
 import { findOutbox, findStripeMeter } from "./destination";
 
 /* A meter event cannot be taken back, so Stripe still bills refunded usage that it has received. */

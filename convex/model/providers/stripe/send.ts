@@ -1,5 +1,5 @@
 import type { Stripe } from "stripe";
-import { connectStripe, deliver } from "../../../../lib/stripe/client";
+import { connectStripe, deliver } from "../../../../lib/providers/stripe/client";
 import { internal } from "../../../_generated/api";
 import type { ActionCtx } from "../../../_generated/server";
 import type { EventSender } from "./adapter";

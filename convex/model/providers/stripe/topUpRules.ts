@@ -1,7 +1,7 @@
 import { SECOND_MS } from "../../../../lib/shared/durations";
-import type { AutoTopUp, StopReason } from "../../../../lib/stripe/auto-top-up";
-import { followsStripe } from "../../../../lib/stripe/settings";
-import { monthStartMs } from "../../../../lib/stripe/top-up-invoices";
+import type { AutoTopUp, StopReason } from "../../../../lib/providers/stripe/auto-top-up";
+import { followsStripe } from "../../../../lib/providers/stripe/settings";
+import { monthStartMs } from "../../../../lib/providers/stripe/top-up-invoices";
 import type { Doc } from "../../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../../_generated/server";
 import { findRule, requestRun, type TopUpRule } from "../../gate/topUpTrigger";

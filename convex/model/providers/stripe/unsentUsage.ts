@@ -1,8 +1,8 @@
-import { priceKey } from "../../../../lib/billing/prices";
-import { type Amounts, sumByKey } from "../../../../lib/business/totals";
-import { netByPrice } from "../../../../lib/ledger/unreported";
+import { priceKey } from "../../../../lib/rules/billing/prices";
+import { type Amounts, sumByKey } from "../../../../lib/rules/dashboard/totals";
+import { netByPrice } from "../../../../lib/rules/ledger/unreported";
 import { ownValue } from "../../../../lib/shared/own-value";
-import { isBelowMinimum } from "../../../../lib/stripe/limits";
+import { isBelowMinimum } from "../../../../lib/providers/stripe/limits";
 import type { Id } from "../../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../../_generated/server";
 import { meteredFeatures } from "../../catalog/features";
@@ -12,8 +12,8 @@ import { metersOfCycle } from "../../ledger/meterState";
 import { undecidedLinesOf, unreportedLinesOf } from "../../ledger/unreported";
 import { worthOf } from "../../ledger/worth";
 import { withdrawReview } from "../../reviews/findings";
-import { subscriberChanges } from "../../terms/history";
-import type { AccountReader } from "../../terms/reader";
+import { subscriberChanges } from "../../pricing/history";
+import type { AccountReader } from "../../pricing/reader";
 import { findOutbox, findStripeMeter, type StripeMeter } from "./destination";
 
 /* Usage that Stripe's meter does not have: it waits for a subscription item, or it arrived after the cycle had closed. */

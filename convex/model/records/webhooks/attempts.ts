@@ -1,7 +1,7 @@
 import { type Infer, type ObjectType, v } from "convex/values";
 import { lastDueMs } from "../../../../lib/shared/due";
 import { MINUTE_MS, SECOND_MS } from "../../../../lib/shared/durations";
-import { endAttempt, giveUp, policyOf, startAttempt } from "../../../../lib/webhooks/delivery";
+import { endAttempt, giveUp, policyOf, startAttempt } from "../../../../lib/rules/webhooks/delivery";
 import { internal } from "../../../_generated/api";
 import type { Doc, Id } from "../../../_generated/dataModel";
 import type { MutationCtx } from "../../../_generated/server";

@@ -1,15 +1,15 @@
 import { type Infer, type ObjectType, v } from "convex/values";
 import { must } from "../../../../lib/shared/assert";
 import { checkUnits } from "../../../../lib/shared/units";
-import { newDelivery } from "../../../../lib/webhooks/delivery";
+import { newDelivery } from "../../../../lib/rules/webhooks/delivery";
 import {
   EVENTS_DEFAULT,
   TEST_EVENT,
   THRESHOLD_PERCENT_MAX,
   THRESHOLDS_DEFAULT,
   THRESHOLDS_MAX,
-} from "../../../../lib/webhooks/events";
-import { parseWebhookSecret, webhookUrlError } from "../../../../lib/webhooks/request";
+} from "../../../../lib/rules/webhooks/events";
+import { parseWebhookSecret, webhookUrlError } from "../../../../lib/rules/webhooks/request";
 import type { Doc } from "../../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../../_generated/server";
 import { refuse } from "../../../lib/functions";

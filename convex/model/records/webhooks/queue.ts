@@ -1,5 +1,5 @@
-import { newDelivery } from "../../../../lib/webhooks/delivery";
-import type { TEST_EVENT, WebhookEvent } from "../../../../lib/webhooks/events";
+import { newDelivery } from "../../../../lib/rules/webhooks/delivery";
+import type { TEST_EVENT, WebhookEvent } from "../../../../lib/rules/webhooks/events";
 import { internal } from "../../../_generated/api";
 import type { Doc, Id } from "../../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../../_generated/server";

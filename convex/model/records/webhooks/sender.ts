@@ -1,12 +1,12 @@
-import { exchange } from "../../../../lib/kinde/http";
+import { exchange } from "../../../../lib/providers/kinde/http";
 import { SECOND_MS } from "../../../../lib/shared/durations";
-import { policyOf } from "../../../../lib/webhooks/delivery";
+import { policyOf } from "../../../../lib/rules/webhooks/delivery";
 import {
   alertBody,
   parseWebhookSecret,
   signedHeaders,
   webhookUrlError,
-} from "../../../../lib/webhooks/request";
+} from "../../../../lib/rules/webhooks/request";
 import { internal } from "../../../_generated/api";
 import type { ActionCtx } from "../../../_generated/server";
 import type { Attempt, AttemptResult, PollResult } from "./attempts";

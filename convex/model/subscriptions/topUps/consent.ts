@@ -7,8 +7,8 @@ import {
   type PurchaseRead,
   type Trigger,
   triggerError,
-} from "../../../../lib/stripe/auto-top-up";
-import type { Pack } from "../../../../lib/stripe/purchases";
+} from "../../../../lib/providers/stripe/auto-top-up";
+import type { Pack } from "../../../../lib/providers/stripe/purchases";
 import { must } from "../../../../lib/shared/assert";
 import { internal } from "../../../_generated/api";
 import type { Doc } from "../../../_generated/dataModel";

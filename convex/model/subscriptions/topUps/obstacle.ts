@@ -1,13 +1,13 @@
 import { v } from "convex/values";
-import { OPEN_GRANTS_MAX } from "../../../../lib/gate/grants";
+import { OPEN_GRANTS_MAX } from "../../../../lib/rules/gate/grants";
 import { must } from "../../../../lib/shared/assert";
-import { stepToPack } from "../../../../lib/stripe/attach";
+import { stepToPack } from "../../../../lib/providers/stripe/attach";
 import {
   autoTopUpValidator,
   type TopUpObstacle,
   topUpObstacleValidator,
-} from "../../../../lib/stripe/auto-top-up";
-import type { Pack } from "../../../../lib/stripe/purchases";
+} from "../../../../lib/providers/stripe/auto-top-up";
+import type { Pack } from "../../../../lib/providers/stripe/purchases";
 import { internalQuery, type QueryCtx } from "../../../_generated/server";
 import { listPlans } from "../../catalog/plans";
 import { activeGrants } from "../../gate/grants";

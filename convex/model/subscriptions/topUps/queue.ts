@@ -2,7 +2,7 @@ import { type Infer, v } from "convex/values";
 import { backoffMs } from "../../../../lib/shared/backoff";
 import { WAIT_MS_MAX } from "../../../../lib/shared/due";
 import { HOUR_MS, MINUTE_MS } from "../../../../lib/shared/durations";
-import { monthStartMs } from "../../../../lib/stripe/top-up-invoices";
+import { monthStartMs } from "../../../../lib/providers/stripe/top-up-invoices";
 import { internal } from "../../../_generated/api";
 import { internalMutation, type MutationCtx } from "../../../_generated/server";
 import { nextDue } from "../../../lib/leases";

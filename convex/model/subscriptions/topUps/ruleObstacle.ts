@@ -1,4 +1,4 @@
-import type { AutoTopUp, TopUpObstacle } from "../../../../lib/stripe/auto-top-up";
+import type { AutoTopUp, TopUpObstacle } from "../../../../lib/providers/stripe/auto-top-up";
 import { internal } from "../../../_generated/api";
 import type { Doc } from "../../../_generated/dataModel";
 import type { QueryCtx } from "../../../_generated/server";

@@ -1,6 +1,11 @@
 import type { Stripe } from "stripe";
 import { unreachable } from "../../../../lib/shared/assert";
-import { connectStripe, failureOf, isKeyRefused, StripeSetupError } from "../../../../lib/stripe/client";
+import {
+  connectStripe,
+  failureOf,
+  isKeyRefused,
+  StripeSetupError,
+} from "../../../../lib/providers/stripe/client";
 import {
   discardDraft,
   draftTopUp,
@@ -10,8 +15,8 @@ import {
   payTopUp,
   shareDecision,
   voidTopUp,
-} from "../../../../lib/stripe/top-up-calls";
-import { hasAgreedPrice, type TopUpInvoice } from "../../../../lib/stripe/top-up-invoices";
+} from "../../../../lib/providers/stripe/top-up-calls";
+import { hasAgreedPrice, type TopUpInvoice } from "../../../../lib/providers/stripe/top-up-invoices";
 import { internal } from "../../../_generated/api";
 import type { ActionCtx } from "../../../_generated/server";
 import { refresh } from "../refresh";

@@ -2,8 +2,8 @@ import { literals } from "convex-helpers/validators";
 import { type Infer, v } from "convex/values";
 import { assert, must } from "../../../../lib/shared/assert";
 import { HOUR_MS, MINUTE_MS, SECOND_MS } from "../../../../lib/shared/durations";
-import type { Consent } from "../../../../lib/stripe/auto-top-up";
-import { type Pack, packValidator } from "../../../../lib/stripe/purchases";
+import type { Consent } from "../../../../lib/providers/stripe/auto-top-up";
+import { type Pack, packValidator } from "../../../../lib/providers/stripe/purchases";
 import {
   isPayable,
   monthStartMs,
@@ -11,7 +11,7 @@ import {
   type TopUpInvoice,
   topUpInvoiceValidator,
   unpaidReason,
-} from "../../../../lib/stripe/top-up-invoices";
+} from "../../../../lib/providers/stripe/top-up-invoices";
 import { internalMutation, type MutationCtx } from "../../../_generated/server";
 import { requirePack } from "../../catalog/packs";
 import { findGrant } from "../../gate/grants";

@@ -1,0 +1,103 @@
+import { anchorAt, type Cycle, periodOf } from "../../../lib/rules/billing/cycle";
+import { allowanceOf, isProrated, monthlyAllowance, type Scope } from "../../../lib/rules/pricing/allowance";
+import { type Period, periodAt, type Purchase, RULESET } from "../../../lib/rules/pricing/timeline";
+import { ownValue } from "../../../lib/shared/own-value";
+import type { Doc } from "../../_generated/dataModel";
+import type { MutationCtx } from "../../_generated/server";
+import { changedAtMs, earlierOwnTerms, termsTimeline } from "./history";
+import type { AccountReader } from "./reader";
+
+/** Reads a customer's included units. The rules are in lib/rules/pricing/allowance.ts. */
+
+/** The included units of now. They need the history only in a cycle with a downgrade or an edit of the plan. */
+export async function currentAllowance(reader: AccountReader, feature: string): Promise<number | null> {
+  const { account } = reader;
+  const plan = await reader.plan();
+  const ownUnits = ownValue(account.included, feature);
+  if (plan === null || !dependsOnHistory(reader, plan))
+    return monthlyAllowance({ terms: plan, seats: account.seats ?? 1 }, feature, ownUnits);
+  const { basis, units, planCorrectionCount: count } = account.allowance ?? {};
+  if (
+    basis === basisOf(reader, plan) &&
+    (count === undefined || count === (await reader.planCorrectionCount()))
+  )
+    return ownValue(units, feature) ?? ownUnits ?? null;
+  return await allowanceIn(reader, reader.cycle, feature);
+}
+
+/** Call it after each change of a customer, so that admissions do not replay a cycle with hundreds of seat changes. */
+export async function storeAllowance(reader: AccountReader<MutationCtx>): Promise<void> {
+  const { ctx, account, cycle } = reader;
+  const plan = await reader.plan();
+  let allowance: Doc<"accounts">["allowance"];
+  const timeline = plan !== null && dependsOnHistory(reader, plan) ? await termsTimeline(reader, cycle) : [];
+  if (plan !== null && timeline.length > 0) {
+    const hasOtherPlan = timeline.some(({ planKey }) => planKey !== null && planKey !== plan.key);
+    const planCorrectionCount = hasOtherPlan ? await reader.planCorrectionCount() : undefined;
+    allowance = { basis: basisOf(reader, plan), units: {}, planCorrectionCount };
+    for (const feature of new Set(
+      timeline.flatMap(({ terms }) => Object.keys({ ...terms?.included, ...terms?.includedPerSeat })),
+    ))
+      allowance.units[feature] = await allowanceIn(reader, cycle, feature);
+  }
+  if (allowance ?? account.allowance) await ctx.db.patch(account._id, { allowance, seatUse: undefined });
+}
+
+/** The included units in a period of a cycle, by default the last, with the customer's own settings of `atMs`. */
+export async function allowanceIn(
+  reader: AccountReader,
+  cycle: Cycle,
+  feature: string,
+  period?: Period,
+  atMs: number = cycle.endMs - 1,
+): Promise<number | null> {
+  const timeline = await termsTimeline(reader, cycle);
+  const count = period === undefined ? timeline.length : timeline.indexOf(period) + 1;
+  const scope = await scopeOf(reader, cycle, feature, atMs);
+  return await reader.once(`allowance ${feature} ${cycle.name} ${count} ${scope.ownUnits}`, () =>
+    Promise.resolve(allowanceOf(timeline.slice(0, count), scope)),
+  );
+}
+
+/** The part of a cycle's included units that can roll over. A day on a plan without proration must not bank its whole month. */
+export function rollableAllowance(reader: AccountReader, cycle: Cycle, feature: string): Promise<number> {
+  return reader.once(`rollable ${feature} ${cycle.name}`, async () => {
+    const scope = await scopeOf(reader, cycle, feature, cycle.endMs - 1);
+    return allowanceOf(await termsTimeline(reader, cycle), { ...scope, proratesAll: true }) ?? 0;
+  });
+}
+
+/** The included units that a cycle would have if the customer moved to a plan, with the seats that it has. */
+export async function allowanceAfterMove(
+  reader: AccountReader,
+  feature: string,
+  { planKey, terms }: Pick<Purchase, "planKey" | "terms">,
+): Promise<number | null> {
+  const { cycle, nowMs: fromMs } = reader;
+  const timeline = await termsTimeline(reader, cycle);
+  const billed = { planKey, terms, seats: periodAt(timeline).seats };
+  const cause = { ...billed, kind: "customer", fromMs, order: Infinity, ruleset: RULESET } as const;
+  return allowanceOf(
+    [...timeline, { ...billed, fromMs, cause, billed }],
+    await scopeOf(reader, cycle, feature, reader.nowMs),
+  );
+}
+
+async function scopeOf(reader: AccountReader, cycle: Cycle, feature: string, atMs: number): Promise<Scope> {
+  const { account } = reader;
+  const { included } = (await earlierOwnTerms(reader, atMs)) ?? account;
+  const isAnchorPast = (anchorAt(account, cycle.startMs) ?? 0) <= cycle.startMs;
+  return { feature, month: periodOf(account, cycle), isAnchorPast, ownUnits: ownValue(included, feature) };
+}
+
+function dependsOnHistory({ account, stored, cycle }: AccountReader, plan: Doc<"plans">): boolean {
+  if ((plan.feeEditedAtMs ?? 0) >= cycle.startMs) return true;
+  if (changedAtMs(account) < cycle.startMs) return false;
+  const hasMoved = (account.planChangedAtMs ?? 0) > account.createdAtMs || account !== stored;
+  return hasMoved || account.hadFee === true || plan.includedPerSeat !== undefined || isProrated(plan);
+}
+
+/** Everything but the customer's history that the stored units follow from. It covers every field of the plan's terms. */
+function basisOf({ account, cycle }: AccountReader, { termsRevision }: Doc<"plans">): string {
+  return JSON.stringify([cycle.startMs, changedAtMs(account), account.included, termsRevision ?? 0]);
+}

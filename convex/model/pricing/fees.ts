@@ -1,0 +1,45 @@
+import { type Cycle, periodOf } from "../../../lib/rules/billing/cycle";
+import { type FeeLine, feeLines, yearlyFeeLines } from "../../../lib/rules/pricing/fee-lines";
+import { isYearly } from "../../../lib/rules/pricing/fees";
+import { withSubscriberFees } from "../../../lib/rules/pricing/subscriber";
+import { termAt } from "../../../lib/rules/pricing/term";
+import type { Timeline } from "../../../lib/rules/pricing/timeline";
+import { customerChanges, priceTimeline, subscriberChanges } from "./history";
+import { isNextPlanDue } from "./nextPlan";
+import type { AccountReader } from "./reader";
+
+/** The fees that a customer owes for a cycle, from the history of its plans and seats and of their edits. */
+
+/** False for a customer that was never on a plan with a fee, whose history need not be read. */
+export async function mayOweFees(reader: AccountReader): Promise<boolean> {
+  const { stored, nowMs } = reader;
+  // A correction can give a fee to a plan that the customer has left.
+  const hasMoved = (stored.planChangedAtMs ?? 0) > stored.createdAtMs || isNextPlanDue(stored, nowMs);
+  return stored.hadFee ?? (hasMoved || (await reader.plan())?.hadFee === true);
+}
+
+export async function feesOf(reader: AccountReader, cycle: Cycle): Promise<FeeLine[]> {
+  const { account, nowMs } = reader;
+  if (cycle.startMs > Math.min(nowMs, account.deletedAtMs ?? Infinity) || !(await mayOweFees(reader)))
+    return [];
+  const timeline = await priceTimeline(reader, cycle);
+  const periods = withSubscriberFees(timeline, await subscriberChanges(reader, cycle));
+  return [...feeLines(periods, periodOf(account, cycle)), ...(await yearlyFeesOf(reader, cycle, timeline))];
+}
+
+async function yearlyFeesOf(reader: AccountReader, cycle: Cycle, timeline: Timeline): Promise<FeeLine[]> {
+  if (!timeline.some(({ billed }) => isYearly(billed?.terms))) return [];
+  // Unlike the timeline, these include the change that ended the cycle with a restart.
+  const changes = (await customerChanges(reader, cycle, false)).filter(({ fromMs }) => fromMs <= cycle.endMs);
+  // A customer can get its yearly plan before its subscription to that plan is read. Stripe has then collected the year.
+  const isSubscribed = ({ plan, fromMs }: FeeLine): boolean =>
+    changes.some((each) => each.subscribedMeters && each.planKey === plan && each.fromMs >= fromMs);
+  return yearlyFeeLines(timeline, termAt(reader.account, cycle.startMs)).filter(
+    (line) => !isSubscribed(line),
+  );
+}
+
+/** Whether a subscription charged a fee that Holdfast cannot express, such as a weekly one. */
+export async function hasUnknownFee(reader: AccountReader, cycle: Cycle): Promise<boolean> {
+  return (await subscriberChanges(reader, cycle)).some(({ subscriber }) => subscriber?.fee === null);
+}

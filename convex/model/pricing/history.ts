@@ -1,0 +1,215 @@
+import type { Cycle } from "../../../lib/rules/billing/cycle";
+import { isAtProvider } from "../../../lib/rules/billing/provider";
+import { JOB_MS_MAX } from "../../../lib/rules/gate/lease";
+import { inForce, type SubscriberChange, type SubscriberPrices } from "../../../lib/rules/pricing/subscriber";
+import {
+  type Choice,
+  correctedChanges,
+  type CustomerChange,
+  type PlanEdit,
+  RULESET,
+  type Timeline,
+  timelineOf,
+} from "../../../lib/rules/pricing/timeline";
+import { MINUTE_MS } from "../../../lib/shared/durations";
+import type { Doc } from "../../_generated/dataModel";
+import {
+  accountSubject,
+  type OwnTerms,
+  planEdits,
+  planSubject,
+  type PriceRow,
+  replacedTerms,
+  subscriberSubject,
+} from "../catalog/history";
+import { isNextPlanDue } from "./nextPlan";
+import type { AccountReader } from "./reader";
+
+/** Loads the stored history as the changes of lib/rules/pricing/timeline.ts. A transaction reads each cycle once. */
+
+/** A change that is dated this long before a cycle can have been written in it, if the clock was set back. */
+export const CLOCK_ERROR_MS = MINUTE_MS;
+
+/** For amounts. The terms of its periods have only the currency, the prices and the fee, whose history never expires. */
+export function priceTimeline(reader: AccountReader, cycle: Cycle): Promise<Timeline> {
+  return loadTimeline(reader, "prices", cycle, reader.asCorrected, (key) => priceEdits(reader, key, cycle));
+}
+
+/**
+ * With every field of the terms. The open cycle takes all changes, also those from a clock that was ahead. A closed one takes
+ * later corrections, because its terms decide only late usage and what rolls over.
+ */
+export function termsTimeline(reader: AccountReader, cycle: Cycle): Promise<Timeline> {
+  const span = cycle.name === reader.cycle.name ? { ...cycle, endMs: Infinity } : cycle;
+  return loadTimeline(reader, "terms", span, true, async (key) =>
+    planEdits(reader.ctx, key, await reader.storedPlan(key), span),
+  );
+}
+
+/**
+ * The revisions that the lines of a cycle can have, oldest first and as stored. A job can keep a plan from before its cycle.
+ * Corrections that were made after the cycle follow, up to `revisionMax`.
+ */
+export async function priceEdits(
+  reader: AccountReader,
+  planKey: string,
+  cycle: Cycle,
+  revisionMax: number = 0,
+): Promise<PlanEdit[]> {
+  const subject = planSubject(planKey);
+  const editOf = (row: PriceRow): PlanEdit => {
+    const { _creationTime: order, currency, prices, fee, revision: priceRevision } = row;
+    return {
+      ...row,
+      kind: "edit",
+      order,
+      planKey,
+      terms: { limits: {}, currency, prices, fee, priceRevision },
+    };
+  };
+  // A statement can have hundreds of lines, each of which needs these.
+  const edits = await reader.once(`price edits ${planKey} ${cycle.startMs} ${cycle.endMs}`, async () =>
+    (await rowsBetween(reader, subject, cycle.startMs - JOB_MS_MAX, cycle.endMs)).map(editOf),
+  );
+  const lastRevision = reader.asCorrected ? Infinity : revisionMax;
+  if (lastRevision <= (edits.at(-1)?.revision ?? 0)) return edits;
+  const later = await correctionsAfter(reader, subject, cycle.endMs);
+  return [...edits, ...later.filter(({ revision = 0 }) => revision <= lastRevision).map(editOf)];
+}
+
+/** The prices of the customer's Stripe subscriptions during a cycle, oldest first. */
+export async function subscriberChanges(
+  reader: AccountReader,
+  { startMs, endMs }: Cycle,
+): Promise<SubscriberChange[]> {
+  const { _id, subscribedSinceMs = Infinity } = reader.account;
+  if (subscribedSinceMs >= endMs) return [];
+  return inForce(await rowsBetween(reader, subscriberSubject(_id), startMs, endMs), startMs, endMs);
+}
+
+/** What the customer's subscription charges now. Undefined if none sets its plan, or its prices have not been read. */
+export async function currentSubscriberPrices(reader: AccountReader): Promise<SubscriberPrices | undefined> {
+  const last = (await subscriberChanges(reader, reader.cycle)).at(-1);
+  return last?.planKey === reader.account.localPlanKey ? last?.subscriber : undefined;
+}
+
+/** The customer's own terms at an instant, if they have been edited since. */
+export async function earlierOwnTerms(reader: AccountReader, atMs: number): Promise<OwnTerms | null> {
+  const { _id, termsSinceMs = 0 } = reader.account;
+  if (atMs >= Math.min(termsSinceMs, reader.nowMs)) return null;
+  const cycle = reader.cycleAt(atMs);
+  const rows = await reader.once(`own terms ${cycle.name}`, () =>
+    replacedTerms(reader.ctx, accountSubject(_id), cycle),
+  );
+  return rows.find(({ untilMs }) => untilMs > atMs) ?? null;
+}
+
+export function hasLocalPlans(account: Doc<"accounts">): boolean {
+  return account.source === "service" && !isAtProvider(account);
+}
+
+/** What an account's row says at an instant. A scheduled cancellation counts before it is read from Stripe. */
+export function choiceOf(account: Doc<"accounts">, atMs: number): Choice {
+  const { localPlanKey: planKey = null, seats = 1, isTrial, stripeSubscription: subscription } = account;
+  const isSubscribed =
+    planKey !== null && subscription?.planKey && atMs < (subscription.cancelAtMs ?? Infinity);
+  return { planKey, seats, isTrial, subscribedMeters: isSubscribed ? subscription.eventNames : undefined };
+}
+
+/** When the customer's plan, seats or own terms last changed. */
+export function changedAtMs({
+  planChangedAtMs = 0,
+  revisedAtMs = 0,
+  termsSinceMs = 0,
+}: Doc<"accounts">): number {
+  return Math.max(planChangedAtMs, revisedAtMs, termsSinceMs);
+}
+
+function loadTimeline(
+  reader: AccountReader,
+  name: string,
+  cycle: Cycle,
+  asCorrected: boolean,
+  editsOf: (planKey: string) => Promise<PlanEdit[]>,
+): Promise<Timeline> {
+  return reader.once(`${name} timeline ${cycle.name} ${cycle.endMs}`, async () => {
+    const changes = await customerChanges(reader, cycle, asCorrected);
+    const planKeys = new Set(changes.flatMap(({ planKey }) => planKey ?? []));
+    const edits = await Promise.all([...planKeys].map(editsOf));
+    return timelineOf(
+      correctedChanges([...changes, ...edits.flat()], cycle, asCorrected),
+      cycle,
+      reader.account,
+    );
+  });
+}
+
+export async function customerChanges(
+  reader: AccountReader,
+  { startMs, endMs }: Cycle,
+  asCorrected: boolean,
+): Promise<CustomerChange[]> {
+  const { stored, account, nowMs } = reader;
+  if (!hasLocalPlans(account)) return [];
+  const subject = accountSubject(stored._id);
+  const rows = await rowsBetween(reader, subject, startMs - CLOCK_ERROR_MS, endMs);
+  const later = asCorrected && stored.correctionCount ? await correctionsAfter(reader, subject, endMs) : [];
+  const changes = [...rows, ...later].map((row): CustomerChange => ({
+    seats: 1,
+    // Earlier versions did not record the subscription, so today's is the best evidence.
+    ...(row.ruleset === undefined &&
+      row.planKey !== null && { subscribedMeters: choiceOf(stored, row.fromMs).subscribedMeters }),
+    ...row,
+    kind: "customer",
+    order: row._creationTime,
+  }));
+  if (isNextPlanDue(stored, nowMs)) {
+    const fromMs = stored.nextPlanAtMs;
+    changes.push({
+      ...choiceOf(account, fromMs),
+      kind: "customer",
+      fromMs,
+      order: Infinity,
+      isScheduled: true,
+      ruleset: RULESET,
+    });
+  }
+  return changes;
+}
+
+/** The corrections that directly follow an instant. They replace the last change before it. */
+function correctionsAfter(reader: AccountReader, subject: string, afterMs: number): Promise<PriceRow[]> {
+  return reader.once(`corrections of ${subject} ${afterMs}`, async () => {
+    const rows: PriceRow[] = [];
+    if (afterMs === Infinity) return rows;
+    const oldestFirst = reader.ctx.db
+      .query("priceTerms")
+      .withIndex("by_subject", (q) => q.eq("subject", subject).gt("fromMs", afterMs));
+    for await (const row of oldestFirst) {
+      if (row.replaces === undefined) break;
+      rows.push(row);
+    }
+    return rows;
+  });
+}
+
+/** Oldest first, starting with the last row before `fromMs`. */
+function rowsBetween(
+  reader: AccountReader,
+  subject: string,
+  fromMs: number,
+  untilMs: number,
+): Promise<PriceRow[]> {
+  return reader.once(`rows of ${subject} ${fromMs} ${untilMs}`, async () => {
+    const rows: PriceRow[] = [];
+    const newestFirst = reader.ctx.db
+      .query("priceTerms")
+      .withIndex("by_subject", (q) => q.eq("subject", subject).lte("fromMs", untilMs))
+      .order("desc");
+    for await (const row of newestFirst) {
+      rows.push(row);
+      if (row.fromMs < fromMs) break;
+    }
+    return rows.toReversed();
+  });
+}

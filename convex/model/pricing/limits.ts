@@ -1,0 +1,115 @@
+import { FEATURE_TOKENS, FEATURES_MAX } from "../../../lib/rules/billing/features";
+import { isAtProvider, NO_PLAN } from "../../../lib/rules/billing/provider";
+import { applyRead, emptyLimitRow, type LimitRow } from "../../../lib/rules/gate/limit-cache";
+import { type Entitlement, limitOf } from "../../../lib/rules/billing/entitlements";
+import { ownValue } from "../../../lib/shared/own-value";
+import type { Doc, Id } from "../../_generated/dataModel";
+import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import { findFixedLimit, findLimit } from "../../lib/lookups";
+import { limitedFeatures } from "../catalog/features";
+import type { OwnTerms } from "../catalog/history";
+import type { AccountReader } from "./reader";
+
+/** The name under which a transaction remembers a cached limit. */
+export const cachedLimitName = (feature: string): string => `limit ${feature}`;
+
+/**
+ * The customer's own limit, else the cached one from the provider, else the local plan's. Local limits are read in the
+ * caller's transaction, so they are never stale. `earlier` is the customer's own terms, if they have been edited since.
+ */
+export async function limitUnder(
+  reader: AccountReader,
+  feature: string,
+  planKey: string | null,
+  plan: Pick<OwnTerms, "limits"> | null,
+  earlier: OwnTerms | null,
+): Promise<LimitRow | null> {
+  const { ctx, account, nowMs } = reader;
+  // The token limit of an operator-created account is cached too: the API promises that it outlives its removal.
+  const isCached = account.externalId === undefined && (isAtProvider(account) || feature === FEATURE_TOKENS);
+  if (!isCached) {
+    const ownUnits =
+      earlier === null
+        ? (await reader.once(`own limit ${feature}`, () => findFixedLimit(ctx, account._id, feature)))
+            ?.limitUnits
+        : ownValue(earlier.limits, feature);
+    if (ownUnits !== undefined) return localLimit(ownUnits, null, nowMs);
+  }
+  if (isCached || isAtProvider(account))
+    return await reader.once(cachedLimitName(feature), () => findLimit(ctx, account._id, feature));
+  if (plan === null) return { ...emptyLimitRow("fixed"), refreshFailedAtMs: nowMs, refreshFailure: NO_PLAN };
+  // As with Kinde, a plan that omits a feature does not include it.
+  const planUnits = ownValue(plan.limits, feature);
+  return localLimit(planUnits === undefined ? 0 : planUnits, planKey, nowMs);
+}
+
+function localLimit(limitUnits: number | null, planKey: string | null, nowMs: number): LimitRow {
+  return { ...emptyLimitRow("fixed"), limitUnits, planKey, readAtMs: nowMs };
+}
+
+/** After a plan change, every cached limit of the account must be read again. */
+export async function invalidateLimits(
+  ctx: MutationCtx,
+  accountId: Id<"accounts">,
+  nowMs: number,
+): Promise<void> {
+  const rows = await ctx.db
+    .query("limits")
+    .withIndex("by_account_feature", (q) => q.eq("accountId", accountId))
+    .take(FEATURES_MAX);
+  for (const row of rows) await ctx.db.patch(row._id, { refreshRequiredAtMs: nowMs });
+}
+
+/** One response from the provider has the limits and prices of all features, so one refresh updates them all. */
+export async function storeOtherLimits(
+  ctx: MutationCtx,
+  account: Doc<"accounts">,
+  read: { feature: string; sentAtMs: number; planKey: string | null; entitlements: readonly Entitlement[] },
+  nowMs: number,
+): Promise<void> {
+  for (const feature of await limitedFeatures(ctx)) {
+    const isPriced = read.entitlements.some(
+      ({ featureKey, unitCents = 0 }) => featureKey === feature && unitCents > 0,
+    );
+    const stored = await findLimit(ctx, account._id, feature);
+    if (feature === read.feature) {
+      // The caller has stored this read, unless a newer one was there.
+      if (stored?.readAtMs === read.sentAtMs && stored.isPriced !== isPriced)
+        await ctx.db.patch(stored._id, { isPriced });
+      continue;
+    }
+    const limit = limitOf(read.entitlements, feature);
+    const row = stored ?? emptyLimitRow(account.provider);
+    // No lease has fence -1, so a refresh of this feature that is in progress keeps its lease.
+    const change = applyRead(
+      row,
+      { ...read, fence: -1, limitUnits: limit.kind === "none" ? 0 : limit.limitUnits },
+      nowMs,
+    );
+    if (stored === null)
+      await ctx.db.insert("limits", { accountId: account._id, feature, ...row, ...change, isPriced });
+    else if (change.readAtMs !== undefined) await ctx.db.patch(stored._id, { ...change, isPriced });
+  }
+}
+
+export function ownLimits(
+  ctx: Pick<QueryCtx, "db">,
+  accountId: Id<"accounts">,
+): Promise<Doc<"fixedLimits">[]> {
+  return ctx.db
+    .query("fixedLimits")
+    .withIndex("by_account_feature", (q) => q.eq("accountId", accountId))
+    .take(FEATURES_MAX);
+}
+
+export async function ownLimitUnits(
+  ctx: Pick<QueryCtx, "db">,
+  accountId: Id<"accounts">,
+): Promise<OwnTerms["limits"]> {
+  return Object.fromEntries((await ownLimits(ctx, accountId)).map((row) => [row.feature, row.limitUnits]));
+}
+
+/** The limit as last read, however long ago. It is 0 without a plan, and null if unlimited or never read. */
+export function lastKnownUnits(row: LimitRow | null): number | null {
+  return row?.limitUnits ?? (row?.refreshFailure === NO_PLAN ? 0 : null);
+}

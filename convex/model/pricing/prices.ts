@@ -1,0 +1,93 @@
+import type { Cycle } from "../../../lib/rules/billing/cycle";
+import type { Price } from "../../../lib/rules/billing/prices";
+import { isAtProvider } from "../../../lib/rules/billing/provider";
+import type { LineKey } from "../../../lib/rules/ledger/lines";
+import { baseRevisionOf, editsOfFixedLine, linePrice, priceIn } from "../../../lib/rules/pricing/line-price";
+import { inForce, subscriberPrice } from "../../../lib/rules/pricing/subscriber";
+import { correctedChanges, type PlanEdit } from "../../../lib/rules/pricing/timeline";
+import type { Doc } from "../../_generated/dataModel";
+import { lastUnnumberedRow, planSubject, type PriceRow } from "../catalog/history";
+import { customerChanges, priceEdits, priceTimeline, subscriberChanges } from "./history";
+import { providerSubject } from "./providerPrices";
+import type { AccountReader } from "./reader";
+
+export interface LinePrice {
+  /** The local plan, or the plan of the provider's agreement. */
+  readonly plan: string | null;
+  readonly price: Price | null;
+  /** There was no local plan, one without any prices, or the units are waived. */
+  readonly isFree: boolean;
+  /** Of a subscriber: lines count their tiers and packages together only if this is the same. */
+  readonly item?: number;
+}
+
+/** The price of a meter's line. Edits reprice it until its cycle or agreement ends, or the customer is deleted. */
+export async function priceOfLine(
+  reader: AccountReader,
+  meter: Pick<Doc<"meters">, "feature" | "agreementId" | "cycle" | "cycleStartMs" | "cycleEndMs">,
+  line: LineKey,
+): Promise<LinePrice> {
+  const { ctx, account } = reader;
+  const { feature, cycleEndMs } = meter;
+  const agreement = (await reader.agreements()).find((each) => each.agreementId === meter.agreementId);
+  const endMs = Math.min(cycleEndMs, agreement?.untilMs ?? Infinity);
+  if (isAtProvider(account)) {
+    const plan = agreement?.planKey ?? null;
+    const row = plan === null ? null : await lastUnnumberedRow(ctx, providerSubject(account, plan), endMs);
+    return { plan, price: priceIn(row, feature), isFree: false };
+  }
+  const { planKey, priceRevision } = line;
+  if (planKey === null) return { plan: null, price: null, isFree: true };
+
+  const cycle = { name: meter.cycle, startMs: meter.cycleStartMs, endMs: cycleEndMs };
+  if (agreement?.provider === "stripe" && !line.isWaived) {
+    const changes = inForce(await subscriberChanges(reader, cycle), agreement.fromMs, endMs);
+    const found = subscriberPrice(changes, line, feature);
+    if (found !== undefined) return { plan: planKey, ...found, isFree: false };
+  }
+  const stored = await priceEdits(reader, planKey, cycle, priceRevision);
+  const isEdited = (stored.at(-1)?.revision ?? 0) > priceRevision && !line.isPriceFixed;
+  const untilMs = Math.min(endMs, account.deletedAtMs ?? Infinity);
+  const periods = isEdited
+    ? (await priceTimeline(reader, cycle)).filter(({ cause }) => cause && cause.fromMs < untilMs)
+    : [];
+  const baseRevision = baseRevisionOf(line, periods);
+  const reachable = line.isPriceFixed ? editsOfFixedLine(stored, line, feature, cycle.startMs) : stored;
+  const edits = await withCorrections(reader, reachable, cycle, priceRevision);
+  const base =
+    edits.findLast(({ revision = 0 }) => revision === baseRevision)?.terms ??
+    (await rowOfRevision(reader, planKey, baseRevision, cycleEndMs));
+  return { plan: planKey, ...linePrice(line, feature, { base, edits, periods }) };
+}
+
+/** Late usage can have the revision of a correction that was made after its cycle. That correction then applies to its line. */
+async function withCorrections(
+  reader: AccountReader,
+  edits: PlanEdit[],
+  cycle: Cycle,
+  priceRevision: number,
+): Promise<PlanEdit[]> {
+  if (!edits.some(({ replaces }) => replaces)) return edits;
+  const { planKey, revision } = edits.at(-1) ?? {};
+  const asCorrected = reader.asCorrected || revision === priceRevision;
+  return await reader.once(`corrected ${planKey} ${revision} ${cycle.name} ${asCorrected}`, async () => {
+    // A cycle restart decides which changes of its millisecond belong to the cycle.
+    const changes = [...(await customerChanges(reader, cycle, false)), ...edits];
+    return correctedChanges(changes, cycle, asCorrected).filter((change) => change.kind === "edit");
+  });
+}
+
+/** Revision 0 is the last row from version 0.2 or earlier. */
+async function rowOfRevision(
+  { ctx }: AccountReader,
+  planKey: string,
+  revision: number,
+  cycleEndMs: number,
+): Promise<PriceRow | null> {
+  const subject = planSubject(planKey);
+  if (revision === 0) return await lastUnnumberedRow(ctx, subject, cycleEndMs);
+  return await ctx.db
+    .query("priceTerms")
+    .withIndex("by_revision", (q) => q.eq("subject", subject).eq("revision", revision))
+    .first();
+}

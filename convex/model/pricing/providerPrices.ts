@@ -1,0 +1,37 @@
+import type { Infer } from "convex/values";
+import { KEY_PATTERN } from "../../../lib/rules/billing/features";
+import { hasCents, priceFromNumber } from "../../../lib/rules/billing/money";
+import type { Doc } from "../../_generated/dataModel";
+import type { MutationCtx } from "../../_generated/server";
+import type { entitlementsValidator } from "../../tables/validators";
+import { hasSamePrices, lastRowBefore } from "../catalog/history";
+import { markChanged } from "../records/customerIndex";
+
+/** What the provider charges one customer under one plan. It may report that before the agreement. */
+export const providerSubject = (account: Doc<"accounts">, planKey: string): string =>
+  `customer ${account.customerId} ${planKey}`;
+
+/** Kinde states prices in cents and names no currency, so without `HOLDFAST_CURRENCY` they are unknown. */
+export async function recordProviderPrices(
+  ctx: MutationCtx,
+  account: Doc<"accounts">,
+  { planKey, entitlements }: { planKey: string | null; entitlements: Infer<typeof entitlementsValidator> },
+  nowMs: number,
+): Promise<void> {
+  const currency = process.env.HOLDFAST_CURRENCY ?? "";
+  if (planKey === null || account.customerId === null || !hasCents(currency)) return;
+  const prices = entitlements.flatMap(({ featureKey, unitCents }) => {
+    // Several prices for one feature mean tiers, or two overlapping plans.
+    const isAmbiguous = entitlements.some(
+      (other) => other.featureKey === featureKey && other.unitCents !== unitCents,
+    );
+    const price = unitCents === undefined || isAmbiguous ? null : priceFromNumber(unitCents, 2);
+    return price === null || !KEY_PATTERN.test(featureKey) ? [] : [[featureKey, price] as const];
+  });
+  const terms = { planKey, currency, prices: Object.fromEntries(prices) };
+  const subject = providerSubject(account, planKey);
+  const newest = await lastRowBefore(ctx, subject, Number.MAX_SAFE_INTEGER);
+  if (newest !== null && hasSamePrices(newest, terms)) return;
+  await ctx.db.insert("priceTerms", { subject, fromMs: Math.max(nowMs, newest?.fromMs ?? 0), ...terms });
+  await markChanged(ctx, account._id);
+}

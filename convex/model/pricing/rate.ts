@@ -1,0 +1,23 @@
+import { JOBS_PER_MINUTE_DEFAULT } from "../../../lib/rules/gate/rate";
+import type { Doc } from "../../_generated/dataModel";
+import type { QueryCtx } from "../../_generated/server";
+import { AccountReader } from "./reader";
+
+/** The job rate restricts only new requests, so it has no history. */
+
+/** The rate that was set for the account itself. Older rows show it only by differing from the default. */
+export function ownRateOf(billing: Doc<"billing"> | null): number | undefined {
+  if (billing === null) return undefined;
+  return billing.isOwnRate || billing.limitPerMinute !== JOBS_PER_MINUTE_DEFAULT
+    ? billing.limitPerMinute
+    : undefined;
+}
+
+export function rateOf(billing: Doc<"billing"> | null, plan: Doc<"plans"> | null): number {
+  return ownRateOf(billing) ?? plan?.jobsPerMinute ?? JOBS_PER_MINUTE_DEFAULT;
+}
+
+export async function readRate(ctx: Pick<QueryCtx, "db">, account: Doc<"accounts">): Promise<number> {
+  const reader = new AccountReader(ctx, account, Date.now());
+  return rateOf(await reader.billing(), await reader.plan());
+}

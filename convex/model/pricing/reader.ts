@@ -1,0 +1,98 @@
+import { type Cycle, cycleAt } from "../../../lib/rules/billing/cycle";
+import { isAtProvider } from "../../../lib/rules/billing/provider";
+import { type EffectiveTerms, periodAt } from "../../../lib/rules/pricing/timeline";
+import { must } from "../../../lib/shared/assert";
+import type { Doc, Id } from "../../_generated/dataModel";
+import type { QueryCtx } from "../../_generated/server";
+import { agreementsOf, findBilling } from "../../lib/lookups";
+import { findLocalPlan } from "../catalog/plans";
+import { findSettings } from "../records/settings";
+import { termsTimeline } from "./history";
+import { accountAt } from "./nextPlan";
+
+/** One account as one transaction sees it. Each row is read once, however many requests of a batch need it. */
+export class AccountReader<Ctx extends Pick<QueryCtx, "db"> = Pick<QueryCtx, "db">> {
+  private readonly reads = new Map<string, Promise<unknown>>();
+  private currentCycle: Cycle | undefined;
+
+  /** The account as it is now, which `stored` is not if a scheduled plan change is due. */
+  readonly account: Doc<"accounts">;
+
+  /** Shows what closed cycles would owe if later corrections applied to them. Set it before the first read. */
+  asCorrected = false;
+
+  constructor(
+    readonly ctx: Ctx,
+    readonly stored: Doc<"accounts">,
+    readonly nowMs: number,
+  ) {
+    this.account = accountAt(stored, nowMs);
+  }
+
+  /** Computed on first use, because a charge or a heartbeat does not need it. */
+  get cycle(): Cycle {
+    return (this.currentCycle ??= cycleAt(this.account, this.nowMs));
+  }
+
+  /** About as many as the reads that the transaction has made, plus the rows that it may write back. */
+  get readCount(): number {
+    return this.reads.size;
+  }
+
+  cycleAt(atMs: number): Cycle {
+    const { cycle } = this;
+    return atMs >= cycle.startMs && atMs < cycle.endMs ? cycle : cycleAt(this.account, atMs);
+  }
+
+  /** Runs `read` once per transaction and name. */
+  once<Value>(name: string, read: () => Promise<Value>): Promise<Value> {
+    let known = this.reads.get(name);
+    if (known === undefined) this.reads.set(name, (known = read()));
+    return known as Promise<Value>;
+  }
+
+  /** Replaces what `once` returns, after the transaction has written that row. */
+  remember(name: string, value: unknown): void {
+    this.reads.set(name, Promise.resolve(value));
+  }
+
+  /** The customer's plan as it applies now, without edits that wait for its next cycle. */
+  plan(): Promise<(Doc<"plans"> & EffectiveTerms) | null> {
+    return this.once("plan", async () => {
+      const { localPlanKey } = this.account;
+      const plan =
+        localPlanKey === undefined || isAtProvider(this.account) ? null : await this.storedPlan(localPlanKey);
+      if (plan?.deferredAtMs === undefined || plan.deferredAtMs < this.cycle.startMs) return plan;
+      return { ...plan, ...periodAt(await termsTimeline(this, this.cycle)).terms };
+    });
+  }
+
+  /** The newest version of any plan. */
+  storedPlan(key: string): Promise<Doc<"plans"> | null> {
+    return this.once(`plan ${key}`, () => findLocalPlan(this.ctx, key));
+  }
+
+  planCorrectionCount(): Promise<number> {
+    return this.once(
+      "plan corrections",
+      async () => (await findSettings(this.ctx))?.planCorrectionCount ?? 0,
+    );
+  }
+
+  billing(): Promise<Doc<"billing"> | null> {
+    return this.once("billing", () => findBilling(this.ctx, this.account._id));
+  }
+
+  agreements(): Promise<Doc<"agreements">[]> {
+    return this.once("agreements", () => agreementsOf(this.ctx, this.account._id));
+  }
+}
+
+/** A reader that sees what the transaction has written so far. */
+export async function readAccount<Ctx extends Pick<QueryCtx, "db">>(
+  ctx: Ctx,
+  accountId: Id<"accounts">,
+  nowMs: number,
+): Promise<AccountReader<Ctx>> {
+  return new AccountReader(ctx, must(await ctx.db.get(accountId), `account ${accountId} is missing`), nowMs);
+}

@@ -1,0 +1,189 @@
+import type { Cycle } from "../../../lib/rules/billing/cycle";
+import { isZeroPrice } from "../../../lib/rules/billing/prices";
+import { isAtProvider } from "../../../lib/rules/billing/provider";
+import { monthlyAllowance, rolloverCycles } from "../../../lib/rules/pricing/allowance";
+import type { PlanTerms } from "../../../lib/rules/pricing/fields";
+import { effectiveCaps } from "../../../lib/rules/gate/caps";
+import type { LimitRow } from "../../../lib/rules/gate/limit-cache";
+import type { Cap } from "../../../lib/rules/gate/types";
+import type { LineKey } from "../../../lib/rules/ledger/lines";
+import { agreementAt } from "../../../lib/rules/ledger/meter";
+import { periodAt, type Purchase } from "../../../lib/rules/pricing/timeline";
+import { ownValue } from "../../../lib/shared/own-value";
+import { findLimit } from "../../lib/lookups";
+import { findFeature } from "../catalog/features";
+import type { OwnTerms } from "../catalog/history";
+import { allowanceIn, currentAllowance } from "./allowance";
+import { changedAtMs, choiceOf, earlierOwnTerms, hasLocalPlans, termsTimeline } from "./history";
+import { limitUnder } from "./limits";
+import type { AccountReader } from "./reader";
+
+/**
+ * What a customer may use of one feature at one instant, and what that costs. One instant decides everything about a
+ * unit. A customer's own settings override its plan's.
+ */
+export interface Terms extends LineKey {
+  readonly feature: string;
+  readonly atMs: number;
+  /** Whether the plan and its prices are still those of today. */
+  readonly isCurrent: boolean;
+  /** The cycle whose budget pays. A job draws on the cycle in which it started. */
+  readonly budgetCycle: Cycle;
+  /** Without units that rolled over, which `GateState.includedUnder` adds. */
+  readonly includedUnits: number | null;
+  /** The plan's included units per day. `GateState.includedUnder` adds what the day has left. */
+  readonly dailyUnits: number | undefined;
+  /** False if neither the plan nor the customer lists included units. A downgrade or rollover can still have left some. */
+  readonly listsIncluded: boolean;
+  readonly hasRollover: boolean;
+  /** Read these two through `maxOverageOf`. */
+  readonly planMaxOverageUnits: number | undefined;
+  readonly ownMaxOverageUnits: number | undefined;
+  readonly caps: readonly Cap[];
+  /** The local plan's price is 0 or waived, so the usage is sent to no provider. */
+  readonly isZeroPriced: boolean;
+  /** These two can cost a read, which most settlements do not need. A provider's limit has no history. */
+  limit(): Promise<LimitRow | null>;
+  /** Whether usage costs money. Until a provider's prices have been read, it is assumed to. */
+  isPriced(): Promise<boolean>;
+}
+
+/** The terms of now need no history. */
+export function termsAt(reader: AccountReader, feature: string, atMs: number = reader.nowMs): Promise<Terms> {
+  if (atMs < reader.nowMs) return earlierTerms(reader, feature, atMs);
+  return reader.once(
+    `terms ${feature}`,
+    async () =>
+      await readTerms(reader, await currentPurchase(reader), {
+        feature,
+        atMs: reader.nowMs,
+        budgetCycle: reader.cycle,
+        includedUnits: await currentAllowance(reader, feature),
+      }),
+  );
+}
+
+export async function maxOverageOf(reader: AccountReader, terms: Terms): Promise<number | undefined> {
+  const { planMaxOverageUnits, ownMaxOverageUnits } = terms;
+  const isOwn = ownMaxOverageUnits !== undefined && (await ownMaxOverageApplies(reader, terms));
+  return isOwn ? ownMaxOverageUnits : planMaxOverageUnits;
+}
+
+/**
+ * A customer's own `maxOverage` is a spending cap, so its plan's applies where usage costs nothing. Otherwise a cap of 10,000
+ * would give 10,000 free units on a plan without overage, and a cap of 0 would block a plan that has only a limit.
+ */
+export async function ownMaxOverageApplies({ account }: AccountReader, terms: Terms): Promise<boolean> {
+  const hasNoPlan = terms.planKey === null && !isAtProvider(account);
+  return hasNoPlan || (await terms.isPriced());
+}
+
+export async function currentPurchase(reader: AccountReader): Promise<Purchase> {
+  if (!hasLocalPlans(reader.account)) return { planKey: null, seats: 1, terms: null };
+  return Object.assign(choiceOf(reader.account, reader.nowMs), { terms: await reader.plan() });
+}
+
+async function earlierTerms(reader: AccountReader, feature: string, atMs: number): Promise<Terms> {
+  const { account, cycle } = reader;
+  const sinceMs = Math.max(cycle.startMs, changedAtMs(account), (await reader.plan())?.termsSinceMs ?? 0);
+  // Most dated usage is seconds old, and needs no history either.
+  if (atMs >= sinceMs && (account.planChangedAtMs !== undefined || !hasLocalPlans(account))) {
+    const now = await termsAt(reader, feature);
+    // A Stripe link can begin or end without a change to the terms.
+    const wasPriced = async (): Promise<boolean> =>
+      !now.isZeroPriced && (await isPriced(reader, feature, atMs, await reader.plan()));
+    return { ...now, atMs, isPriced: wasPriced };
+  }
+  const budgetCycle = reader.cycleAt(atMs);
+  // Usage that is imported into the customer's first cycle has the plan as it was when the customer was created.
+  const period = periodAt(await termsTimeline(reader, budgetCycle), Math.max(atMs, account.createdAtMs));
+  const includedUnits = await allowanceIn(reader, budgetCycle, feature, period, atMs);
+  return await readTerms(reader, period, { feature, atMs, budgetCycle, includedUnits });
+}
+
+export async function readTerms(
+  reader: AccountReader,
+  { planKey, seats, isTrial, subscribedMeters, terms: plan }: Purchase,
+  {
+    feature,
+    atMs,
+    budgetCycle,
+    includedUnits,
+  }: Pick<Terms, "feature" | "atMs" | "budgetCycle" | "includedUnits">,
+): Promise<Terms> {
+  const { account } = reader;
+  const earlier = await earlierOwnTerms(reader, atMs);
+  const own: Omit<OwnTerms, "limits"> = earlier ?? account;
+  const price = ownValue(plan?.prices, feature);
+  const priceRevision = plan?.priceRevision ?? 0;
+  const current = await reader.plan();
+  // Neither the plan nor its subscription charges for the feature.
+  const isUncharged =
+    price === undefined && subscribedMeters?.includes((await eventNameOf(reader, feature)) ?? "") === false;
+  const isWaived = isTrial ?? (isUncharged || undefined);
+  const isZeroPriced = isWaived ?? (price !== undefined && isZeroPrice(price));
+  const limit = (): Promise<LimitRow | null> => limitUnder(reader, feature, planKey, plan, earlier);
+  const dailyUnits = ownValue(plan?.includedPerDay, feature);
+  // A trial stops at its included units. Daily ones depend on the budget, as the limit under a `maxOverage` does.
+  const isDailyTrial = isTrial && dailyUnits !== undefined;
+  return {
+    feature,
+    atMs,
+    planKey,
+    priceRevision,
+    baseRevision: plan?.baseRevision,
+    isWaived,
+    subscriberRevision: account.subscriberRevision,
+    isCurrent:
+      isTrial === account.isTrial &&
+      planKey === (current?.key ?? null) &&
+      priceRevision === (current?.priceRevision ?? 0) &&
+      plan?.baseRevision === current?.baseRevision,
+    budgetCycle,
+    includedUnits,
+    dailyUnits,
+    listsIncluded:
+      dailyUnits !== undefined ||
+      monthlyAllowance({ terms: plan, seats }, feature, ownValue(own.included, feature)) !== null,
+    hasRollover: rolloverCycles({ terms: plan, isTrial }, feature) > 0,
+    planMaxOverageUnits: isDailyTrial ? 0 : ownValue(plan?.maxOverage, feature),
+    ownMaxOverageUnits: ownValue(own.maxOverage, feature),
+    caps: effectiveCaps(feature, plan?.caps, own.caps),
+    isZeroPriced,
+    limit: isTrial && !isDailyTrial && includedUnits !== null ? () => atMost(limit(), includedUnits) : limit,
+    isPriced: async () => !isZeroPriced && (await isPriced(reader, feature, atMs, plan)),
+  };
+}
+
+export async function eventNameOf(reader: AccountReader, feature: string): Promise<string | undefined> {
+  return (await reader.once(`feature ${feature}`, () => findFeature(reader.ctx, feature)))?.stripe?.eventName;
+}
+
+async function atMost(limit: Promise<LimitRow | null>, units: number): Promise<LimitRow | null> {
+  const row = await limit;
+  return row && { ...row, limitUnits: Math.min(row.limitUnits ?? units, units) };
+}
+
+async function isPriced(
+  reader: AccountReader,
+  feature: string,
+  atMs: number,
+  plan: PlanTerms | null,
+): Promise<boolean> {
+  const { ctx, account } = reader;
+  if (isAtProvider(account))
+    return (
+      (await reader.once(`price ${feature}`, () => findLimit(ctx, account._id, feature)))?.isPriced ?? true
+    );
+  if (ownValue(plan?.prices, feature) !== undefined) return true;
+  // Without a price here, usage that is sent to a provider's meter has one there.
+  if (!(await isLinkedAt(reader, atMs))) return false;
+  return (await eventNameOf(reader, feature)) !== undefined;
+}
+
+async function isLinkedAt(reader: AccountReader, atMs: number): Promise<boolean> {
+  if (atMs >= reader.nowMs)
+    return reader.account.stripeCustomerId !== undefined && !reader.account.isStripeIdle;
+  const links = (await reader.agreements()).filter(({ provider }) => provider !== undefined);
+  return agreementAt(links, atMs) !== null;
+}

@@ -1,0 +1,119 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { z } from "zod";
+import { FEATURE_CLICKS, FEATURE_TOKENS } from "../../rules/billing/features.ts";
+import { times } from "../../rules/billing/money.ts";
+import { configuredKindePlans, type KindePlan } from "../../providers/kinde/plans.ts";
+import { ConfigError } from "./config.ts";
+
+/** The keys an admin chooses in Kinde. */
+const key = z.string().regex(/^[A-Za-z0-9_-]{1,100}$/, "must be letters, digits, _ and -");
+
+const feature = z.strictObject({
+  key,
+  name: z.string().min(1),
+  /** The most units of a cycle; null means no maximum. */
+  limit: z.int().min(0).nullable(),
+  /** Usage is reported to a meter. Features that are only on or off have none. */
+  metered: z.boolean().default(true),
+  /** Price of one unit, in cents. */
+  unitAmountCents: z.number().min(0).default(0),
+});
+
+const plan = z.strictObject({
+  key,
+  name: z.string().min(1),
+  monthlyPriceCents: z.int().min(0),
+  features: z.array(feature).refine(hasUniqueKeys, "two features have the same key"),
+});
+
+const catalogue = z
+  .strictObject({
+    /** The plan of a new user who asked for no other. */
+    signUpPlan: key,
+    plans: z.array(plan).min(1).refine(hasUniqueKeys, "two plans have the same key"),
+  })
+  .refine(({ signUpPlan, plans }) => plans.some((plan) => plan.key === signUpPlan), {
+    error: "must match a plan in the catalogue",
+    path: ["signUpPlan"],
+  });
+
+export type Plan = z.output<typeof plan>;
+export interface Catalogue extends z.output<typeof catalogue> {
+  /** Not on offer, but customers who have one keep its terms. */
+  readonly retiredPlans?: readonly Plan[];
+}
+export type Feature = Plan["features"][number];
+
+export const DEFAULT_CATALOGUE_FILE = join(import.meta.dirname, "catalogue.json");
+
+/** Reads the plans on offer. Throws ConfigError, one line with file and field, when the file is no catalogue. */
+export function readCatalogue(file: string): Catalogue {
+  let content: unknown;
+  try {
+    content = JSON.parse(readFileSync(file, "utf8"));
+  } catch (cause) {
+    throw new ConfigError(`The catalogue ${file} cannot be read as JSON.`, { cause });
+  }
+  const parsed = catalogue.safeParse(content);
+  if (parsed.success) return parsed.data;
+  const issue = parsed.error.issues[0]!;
+  throw new ConfigError(`The catalogue ${file} is invalid at ${issue.path.join(".")}: ${issue.message}.`);
+}
+
+/**
+ * The plans of `file`, or else those of HOLDFAST_KINDE_PLANS, whose first is given at sign-up. A file can have more plans than
+ * the customer app offers, but it cannot sell an offered plan on other terms.
+ */
+export function chooseCatalogue(
+  file: string | undefined,
+  env: Readonly<Record<string, string | undefined>>,
+): Catalogue {
+  const offered = configuredKindePlans(env)?.map(planOf) ?? [];
+  const chosen = readCatalogue(file || DEFAULT_CATALOGUE_FILE);
+  const signUpPlan = file ? undefined : configuredSignUpPlan(env);
+  if (signUpPlan !== undefined) return { signUpPlan, plans: offered, retiredPlans: chosen.plans };
+  for (const each of offered) {
+    const own = findPlan(chosen, each.key);
+    if (own === null || termsOf(own) !== termsOf(each))
+      throw new ConfigError(
+        `HOLDFAST_KINDE_PLANS offers ${each.key} with ${termsOf(each)}, but the catalogue ${file} has ${own === null ? "no such plan" : termsOf(own)}.`,
+      );
+  }
+  return chosen;
+}
+
+/** The key of the first plan of HOLDFAST_KINDE_PLANS, if that is set. Throws ConfigError unless the plan is free. */
+export function configuredSignUpPlan(env: Readonly<Record<string, string | undefined>>): string | undefined {
+  const first = configuredKindePlans(env)?.[0];
+  if (first !== undefined && Number(first.fee) > 0)
+    throw new ConfigError(
+      `New users get the first plan of HOLDFAST_KINDE_PLANS, but ${first.key} has a fee. List a free plan first.`,
+    );
+  return first?.key;
+}
+
+function planOf({ key, name, fee, tokens, clickPrice = "0" }: KindePlan): Plan {
+  const cents = (amount: string): number => Number(times(amount, 100));
+  const features = [
+    { key: FEATURE_TOKENS, name: "Tokens", limit: tokens, metered: true, unitAmountCents: 0 },
+    { key: FEATURE_CLICKS, name: "Clicks", limit: null, metered: true, unitAmountCents: cents(clickPrice) },
+  ];
+  return { key, name, monthlyPriceCents: cents(fee), features };
+}
+
+function termsOf({ monthlyPriceCents, features }: Plan): string {
+  const [tokens, clicks] = [FEATURE_TOKENS, FEATURE_CLICKS].map((wanted) =>
+    features.find(({ key }) => key === wanted),
+  );
+  const limit = tokens === undefined ? 0 : (tokens.limit ?? "unlimited");
+  return `${limit} tokens for ${monthlyPriceCents} cents, and clicks at ${clicks?.unitAmountCents ?? 0} cents`;
+}
+
+export function findPlan(catalogue: Catalogue, planKey: string): Plan | null {
+  return [...catalogue.plans, ...(catalogue.retiredPlans ?? [])].find((plan) => plan.key === planKey) ?? null;
+}
+
+function hasUniqueKeys(items: readonly { key: string }[]): boolean {
+  return new Set(items.map((item) => item.key)).size === items.length;
+}

@@ -1,0 +1,210 @@
+import type { Stripe } from "stripe";
+import { must } from "../../shared/assert.ts";
+import { Account } from "./account.ts";
+import { StripeApi } from "./api.ts";
+import { completeSession, settleSession } from "./checkout.ts";
+import { createCreditNote, type Credit, disputePayment } from "./corrections.ts";
+import { close, collect, draftInvoice, finalize, paymentOf } from "./invoices.ts";
+import { addPendingItem, type OneOff, oneOffLine } from "./lines.ts";
+import { createMeter, unitsOf } from "./meters.ts";
+import type {
+  CreditNote,
+  Dispute,
+  Event,
+  Invoice,
+  InvoiceItem,
+  ItemChange,
+  PaymentIntent,
+  Price,
+  Subscription,
+} from "./objects.ts";
+import type { PriceParams, UpdateParams } from "./params.ts";
+import { createPrice } from "./prices.ts";
+import { createSchedule, updateSchedule } from "./schedules.ts";
+import {
+  createSubscription,
+  deleteCustomer,
+  endSubscription,
+  type SubscribeOptions,
+  updateSubscription,
+} from "./subscriptions.ts";
+import { found } from "./wire.ts";
+
+/**
+ * Stripe as its documentation and types describe it, as far as Holdfast uses it. These methods act as the buyer, the bank
+ * or the Dashboard. Amounts are in minor units. After moving the clock, call `catchUp` before any of them.
+ */
+export class StripeEmulator extends StripeApi {
+  /** Becomes the empty account of the other mode. A separate sandbox and the live account know nothing of each other. */
+  switchMode({ isSeparateSandbox = false } = {}): void {
+    const otherCustomerIds = isSeparateSandbox ? [] : this.customers.map(({ id }) => id);
+    const lists = Object.entries(new Account(this.nowMs)).filter(([, value]) => Array.isArray(value));
+    Object.assign(this, Object.fromEntries(lists), {
+      emitted: this.emitted,
+      isLive: !this.isLive,
+      otherCustomerIds,
+    });
+  }
+
+  addMeter(eventName: string, fields?: Partial<Stripe.Billing.Meter>): Stripe.Billing.Meter {
+    return createMeter(this, eventName, fields);
+  }
+
+  /** A customer's units on all meters. */
+  total(customer: string, startMs = 0, endMs = Infinity): number {
+    return unitsOf(
+      this.events.filter(
+        (event) => event.customer === customer && event.timestampMs >= startMs && event.timestampMs < endMs,
+      ),
+    );
+  }
+
+  /** Monthly and licensed, unless `recurring` says otherwise. */
+  addPrice(params: PriceParams): Price {
+    return createPrice(this, params);
+  }
+
+  deleteCustomer(id: string): void {
+    deleteCustomer(this, id);
+  }
+
+  subscribe(customer: string, items: readonly ItemChange[], options?: SubscribeOptions): Subscription {
+    return createSubscription(this, customer, items, options);
+  }
+
+  /** Cancels at once. */
+  cancel(subscription: Subscription, { invoiceNow = false } = {}): Event {
+    return endSubscription(this, subscription, invoiceNow);
+  }
+
+  /** Replaces the price `from` with `to` now, and keeps the quantity. */
+  swapPrice(
+    subscription: Subscription,
+    from: string,
+    to: string,
+    proration?: UpdateParams["proration_behavior"],
+  ): void {
+    const { id, quantity } = must(
+      subscription.items.data.find(({ price }) => price.id === from),
+      `${subscription.id} does not have ${from}`,
+    );
+    updateSubscription(this, subscription, {
+      items: [{ id, price: to, quantity }],
+      proration_behavior: proration,
+    });
+  }
+
+  /** Replaces the price `from` with `to` at the period's end, or at the time `at` in seconds. */
+  schedulePrice(subscription: Subscription, from: string, to: string, at?: number): void {
+    const schedule = createSchedule(this, subscription);
+    const {
+      start_date: start,
+      end_date: end,
+      ...phase
+    } = must(schedule.phases[0], `${schedule.id} has no phase`);
+    const items = phase.items.map((item) => (item.price === from ? { ...item, price: to } : item));
+    updateSchedule(this, schedule, {
+      phases: [
+        { ...phase, start_date: start, end_date: at ?? end },
+        { ...phase, items },
+      ],
+    });
+  }
+
+  applyCoupon(subscription: Subscription, percentOff: number): Event {
+    return this.update(subscription, { discounts: [this.addDiscount(percentOff)] });
+  }
+
+  /** Null resumes collection. */
+  pauseCollection(
+    subscription: Subscription,
+    behavior: "void" | "keep_as_draft" | "mark_uncollectible" | null = "void",
+  ): Event {
+    return this.update(subscription, { pause_collection: behavior && { behavior, resumes_at: null } });
+  }
+
+  /** The customer's payments succeed again, and it pays the subscription's latest invoice. */
+  recover({ customer, latest_invoice: invoice }: Subscription): void {
+    this.declining.delete(customer);
+    if (invoice?.status === "open") this.pay(invoice);
+  }
+
+  pay(invoice: Invoice): void {
+    collect(this, invoice, "paid");
+  }
+
+  /** Starts a bank debit, which `pay` or `decline` ends. */
+  startDebit(invoice: Invoice): void {
+    collect(this, invoice, "processing");
+  }
+
+  decline(invoice: Invoice): void {
+    collect(this, invoice, "declined");
+  }
+
+  voidInvoice(invoice: Invoice): void {
+    close(this, invoice, "void");
+  }
+
+  markUncollectible(invoice: Invoice): void {
+    close(this, invoice, "uncollectible");
+  }
+
+  addCreditNote(invoice: Invoice, credit: Credit): CreditNote {
+    return createCreditNote(this, invoice, credit);
+  }
+
+  /** The item waits for the next invoice. With `invoiceNow` it gets its own, which is collected at once. */
+  addInvoiceItem(
+    customer: string,
+    { invoiceNow, ...fields }: OneOff & { invoiceNow?: boolean },
+  ): InvoiceItem {
+    const item = addPendingItem(this, customer, oneOffLine(this, fields));
+    if (invoiceNow)
+      finalize(this, draftInvoice(this, { customer, currency: item.currency }, "manual", [], [item]));
+    return item;
+  }
+
+  disputeInvoice(invoice: Invoice, status: Dispute["status"] = "needs_response"): void {
+    disputePayment(
+      this,
+      must(paymentOf(this, invoice), `${invoice.id} has no payment`).payment.payment_intent,
+      status,
+    );
+  }
+
+  /**
+   * The buyer completes Checkout. With `debit`, the payment is not yet known to succeed. `percentOff` is a promotion code.
+   * Use the result only if the session sells a subscription.
+   */
+  complete(sessionId: string, method: "card" | "debit" = "card", { percentOff = 0 } = {}): Subscription {
+    const session = found(this.sessions, "checkout.session", sessionId);
+    completeSession(this, session, method, percentOff);
+    return session.subscription as Subscription;
+  }
+
+  settleDebit(sessionId: string, isPaid: boolean): void {
+    settleSession(this, found(this.sessions, "checkout.session", sessionId), isPaid);
+  }
+
+  /** Refunds the payment of a Checkout Session or an invoice. A negative amount is a refund that has failed. */
+  refund(paidId: string, amount: number): void {
+    const { id, latest_charge: charge } =
+      this.invoicePayments.find(({ invoice }) => invoice.id === paidId)?.payment.payment_intent ??
+      this.paymentIn(paidId);
+    charge.amount_refunded += amount;
+    if (amount > 0) this.emit("charge.refunded", { ...charge, payment_intent: id });
+    else this.emit("refund.failed", { object: "refund", amount: -amount, payment_intent: id });
+  }
+
+  dispute(sessionId: string, status: Dispute["status"]): void {
+    disputePayment(this, this.paymentIn(sessionId), status);
+  }
+
+  private paymentIn(sessionId: string): PaymentIntent {
+    return must(
+      found(this.sessions, "checkout.session", sessionId).payment_intent,
+      `${sessionId} has no payment`,
+    );
+  }
+}

@@ -1,0 +1,73 @@
+import type { ManagementApi } from "./api.ts";
+import { failure, type Failure } from "./failure.ts";
+import { isOrgCode } from "../../rules/accounts/owner.ts";
+import { personName } from "../../rules/accounts/person-name.ts";
+import { organizationAnswer, userAnswer } from "./schemas.ts";
+
+const PATH = "/api/v1/user";
+
+export type CustomerLookup =
+  | {
+      readonly kind: "found";
+      /** Null while the user has no billing customer. */
+      readonly customerId: string | null;
+      readonly email: string | null;
+      readonly name: string | null;
+      /** Set for the tenant's default organization, which Kinde fills with unrelated users. */
+      readonly isDefaultOrganization?: true;
+    }
+  | { readonly kind: "not_found" };
+
+/** The billing customer of a user, or of an organization if `userId` is its code. */
+export async function findCustomer(
+  api: ManagementApi,
+  { userId }: { readonly userId: string },
+): Promise<CustomerLookup | Failure> {
+  if (isOrgCode(userId)) return await findOrganization(api, userId);
+  const answer = await api.read(PATH, { id: userId, expand: "billing" }, userAnswer, api.startBudget());
+  if (answer.kind === "failed") return isNotFound(answer) ? { kind: "not_found" } : answer;
+  const { id, billing, preferred_email, email, first_name, last_name } = answer.value;
+  if (id !== userId) {
+    return failure({ code: "bad_answer", status: 200, message: `GET ${PATH} returned a different user` });
+  }
+  return {
+    kind: "found",
+    customerId: textOrNull(billing?.customer_id),
+    email: textOrNull(preferred_email ?? email),
+    name: personName(first_name, last_name),
+  };
+}
+
+async function findOrganization(api: ManagementApi, code: string): Promise<CustomerLookup | Failure> {
+  const path = "/api/v1/organization";
+  const answer = await api.read(path, { code, expand: "billing" }, organizationAnswer, api.startBudget());
+  if (answer.kind === "failed") return isNotFound(answer) ? { kind: "not_found" } : answer;
+  if (answer.value.code !== code)
+    return failure({
+      code: "bad_answer",
+      status: 200,
+      message: `GET ${path} returned a different organization`,
+    });
+  const { billing, name, is_default } = answer.value;
+  return {
+    kind: "found",
+    customerId: textOrNull(billing?.billing_customer_id),
+    email: null,
+    name: textOrNull(name),
+    ...(is_default === true ? { isDefaultOrganization: true } : {}),
+  };
+}
+
+/**
+ * Whether Kinde says that it does not have whom was asked about. It documents no error for that, so a 404 and a code that
+ * says so both count. A 404 without a code of Kinde's, or about the route, comes from a wrong address, and to take it for
+ * a missing user would lose a customer.
+ */
+export function isNotFound({ code, errorCode }: Failure): boolean {
+  if (errorCode === null || /route/i.test(errorCode)) return false;
+  return code === "not_found" || (code === "rejected" && /(^|_)not_found$/i.test(errorCode));
+}
+
+function textOrNull(text: string | null | undefined): string | null {
+  return text === undefined || text === null || text === "" ? null : text;
+}

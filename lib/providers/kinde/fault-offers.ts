@@ -1,0 +1,185 @@
+/**
+ * The faults of the local stand-in for Kinde that an operator can switch on, each with the settings it stands for
+ * (lib/emulators/kinde/fault-kinds.ts). A browser names an offer and how long; the settings never come from it.
+ */
+
+export interface FaultOffer {
+  readonly id: string;
+  readonly group: "Meters" | "Limits and plans" | "Webhooks";
+  readonly title: string;
+  /** What it does, and what Holdfast makes of it. */
+  readonly about: string;
+  /** How long it stays unless somebody chooses; once, where it is left out. */
+  readonly spanId?: FaultSpanId;
+  readonly settings: {
+    readonly endpoint: string;
+    readonly fault: string;
+    readonly deltaUnits?: number;
+    readonly lateMs?: number;
+    readonly delayMs?: number;
+    readonly copies?: number;
+  };
+}
+
+/*
+ * A read that fails once is tried again at once, and a change of the plan sends several events: what takes one of them
+ * alone shows nothing, so such faults last a minute.
+ */
+
+const METER_WRITE = "POST /api/v1/billing/meter_usage";
+const METER_READ = "GET /api/v1/billing/meter_usage";
+const LIMITS = "GET /api/v1/billing/entitlements";
+const WEBHOOK = "/api/webhooks/kinde";
+
+export const FAULT_OFFERS: readonly FaultOffer[] = [
+  {
+    id: "second_writer",
+    group: "Meters",
+    title: "Second writer",
+    about:
+      "Another client adds 7 units to the meter right after a Holdfast " +
+      "write. The next reconciliation corrects the total.",
+    settings: { endpoint: METER_WRITE, fault: "second_writer", deltaUnits: 7 },
+  },
+  {
+    id: "lost_reply",
+    group: "Meters",
+    title: "Lost response",
+    about: "A meter write succeeds, but its response is lost. Totals are absolute, so the retry is safe.",
+    settings: { endpoint: METER_WRITE, fault: "lost_reply" },
+  },
+  {
+    id: "late_write",
+    group: "Meters",
+    title: "Delayed write",
+    about:
+      "The connection drops, and the write is applied 20 seconds later. " +
+      "Holdfast rechecks the meter until it is correct.",
+    settings: { endpoint: METER_WRITE, fault: "late_write", lateMs: 20_000 },
+  },
+  {
+    id: "write_refused",
+    group: "Meters",
+    title: "Writes fail (503)",
+    about: "Meter writes are rejected. Retries start after 5 seconds, and the delay doubles each time.",
+    settings: { endpoint: METER_WRITE, fault: "status_503" },
+  },
+  {
+    id: "write_limited",
+    group: "Meters",
+    title: "Too many requests (429)",
+    about: "Kinde rate-limits meter writes. Holdfast waits as long as Kinde requests.",
+    settings: { endpoint: METER_WRITE, fault: "rate_limited" },
+  },
+  {
+    id: "read_refused",
+    group: "Meters",
+    title: "Meters cannot be read",
+    about: "Reconciliation reports the meter as unreadable and does not repair it.",
+    spanId: "minute",
+    settings: { endpoint: METER_READ, fault: "status_503" },
+  },
+  {
+    id: "limits_down",
+    group: "Limits and plans",
+    title: "Limits cannot be read",
+    about: "The cached limit applies until it is ten minutes old. After that, new jobs are refused.",
+    spanId: "minute",
+    settings: { endpoint: LIMITS, fault: "status_503" },
+  },
+  {
+    id: "limits_slow",
+    group: "Limits and plans",
+    title: "Slow limit responses",
+    about:
+      "Each response is delayed by 3 seconds. One job waits 1.5 " +
+      "seconds, then uses the cached limit like the others.",
+    settings: { endpoint: LIMITS, fault: "slow", delayMs: 3_000 },
+  },
+  {
+    id: "limits_cut",
+    group: "Limits and plans",
+    title: "Truncated responses",
+    about: "Responses contain incomplete JSON and are treated as failures.",
+    settings: { endpoint: LIMITS, fault: "malformed_json" },
+  },
+  {
+    id: "webhook_loss",
+    group: "Webhooks",
+    title: "Webhooks are lost",
+    about: "Webhooks are never sent. The hourly drift check detects missed plan changes.",
+    spanId: "minute",
+    settings: { endpoint: WEBHOOK, fault: "webhook_loss" },
+  },
+  {
+    id: "webhook_duplicate",
+    group: "Webhooks",
+    title: "Duplicate webhooks",
+    about: "Each webhook is delivered three times and applied once.",
+    settings: { endpoint: WEBHOOK, fault: "webhook_duplicate", copies: 2 },
+  },
+  {
+    id: "webhook_reorder",
+    group: "Webhooks",
+    title: "Out-of-order webhooks",
+    about:
+      "Each webhook is delayed by up to 15 seconds. The event time determines the result, not the delivery order.",
+    spanId: "minute",
+    settings: { endpoint: WEBHOOK, fault: "webhook_reorder", delayMs: 15_000 },
+  },
+  {
+    id: "webhook_delay",
+    group: "Webhooks",
+    title: "Delayed webhooks",
+    about: "The first delivery of each webhook is delayed by 15 seconds.",
+    settings: { endpoint: WEBHOOK, fault: "webhook_delay", delayMs: 15_000 },
+  },
+  {
+    id: "webhook_outage",
+    group: "Webhooks",
+    title: "Endpoint unreachable",
+    about: "Deliveries fail, and Kinde retries them for a day and a half.",
+    settings: { endpoint: WEBHOOK, fault: "webhook_outage" },
+  },
+  {
+    id: "webhook_bad_signature",
+    group: "Webhooks",
+    title: "Invalid signatures",
+    about: "Deliveries have invalid signatures. Holdfast rejects them and stores nothing.",
+    settings: { endpoint: WEBHOOK, fault: "webhook_bad_signature" },
+  },
+  {
+    id: "webhook_key_rotation",
+    group: "Webhooks",
+    title: "Signing key rotation",
+    about: "Kinde signs with a new key. Holdfast fetches the key and accepts the delivery.",
+    settings: { endpoint: WEBHOOK, fault: "webhook_key_rotation" },
+  },
+];
+
+/** How long a fault stays: so many times, or so long. */
+export const FAULT_SPANS = [
+  { id: "1", name: "once", span: { count: 1 } },
+  { id: "5", name: "5 times", span: { count: 5 } },
+  { id: "minute", name: "for a minute", span: { durationMs: 60_000 } },
+  { id: "minutes", name: "for 10 minutes", span: { durationMs: 600_000 } },
+  { id: "hour", name: "for an hour", span: { durationMs: 3_600_000 } },
+] as const;
+
+export type FaultSpanId = (typeof FAULT_SPANS)[number]["id"];
+
+/** The body that the control API takes; null for an offer or a span that there is not. */
+export function faultBody(offerId: unknown, spanId: unknown): Record<string, unknown> | null {
+  const offer = FAULT_OFFERS.find(({ id }) => id === offerId);
+  const span = FAULT_SPANS.find(({ id }) => id === spanId);
+  return offer === undefined || span === undefined ? null : { ...offer.settings, ...span.span };
+}
+
+/** The offer that active settings came from; null for those that were set past the screen. */
+export function offerOf(settings: { readonly endpoint: string; readonly fault: string }): FaultOffer | null {
+  return (
+    FAULT_OFFERS.find(
+      (offer) => offer.settings.fault === settings.fault && offer.settings.endpoint === settings.endpoint,
+    ) ?? null
+  );
+}

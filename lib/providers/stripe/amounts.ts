@@ -1,0 +1,31 @@
+import { fromScaled, SCALE, times, toScaled } from "../../rules/billing/money.ts";
+
+/* Stripe counts in minor units, which are not always those of ISO 4217: it gives ISK and UGX two decimal places. */
+
+const NO_DECIMALS = "BIF CLP DJF GNF JPY KMF KRW MGA PYG RWF VND VUV XAF XOF XPF".split(" ");
+const THREE_DECIMALS = "BHD JOD KWD OMR TND".split(" ");
+
+function minorUnitsOf(currency: string): number {
+  const code = currency.toUpperCase();
+  if (NO_DECIMALS.includes(code)) return 1;
+  return THREE_DECIMALS.includes(code) ? 1000 : 100;
+}
+
+/** A decimal without trailing zeros. */
+export function toMinor(amount: string, currency: string): string {
+  return times(amount, minorUnitsOf(currency));
+}
+
+export function fromMinor(minor: number, currency: string): string {
+  return fromScaled((BigInt(minor) * SCALE) / BigInt(minorUnitsOf(currency)));
+}
+
+/** For a price, which can have a fraction of the minor unit. Null if that has more digits than an amount can. */
+export function fromMinorDecimal(minor: string, currency: string): string | null {
+  const [scaled, divisor] = [toScaled(minor), BigInt(minorUnitsOf(currency))];
+  return scaled % divisor === 0n ? fromScaled(scaled / divisor) : null;
+}
+
+export function isWholeMinor(amount: string, currency: string): boolean {
+  return toScaled(toMinor(amount, currency)) % SCALE === 0n;
+}

@@ -1,0 +1,129 @@
+import { isFreePlan } from "../../rules/billing/prices.ts";
+import { isYearly } from "../../rules/pricing/fees.ts";
+import {
+  feeOf,
+  hasCurrency,
+  hasOtherInterval,
+  hasOwnTerms,
+  makesUsageFree,
+  offerPack,
+  paidFee,
+  type Plan,
+  type Shopper,
+} from "./offers.ts";
+import type { Pack } from "./purchases.ts";
+
+/* What happens when a customer chooses a plan or a pack. GET /offers predicts it with the same rules. */
+
+/** Buyers can read these, so they name no route. */
+export const OBSTACLES = {
+  not_for_sale: "This is not for sale to this account.",
+  paused: "This account is paused.",
+  payment_overdue: "Pay the open invoice first.",
+  custom_terms: "This account has its own terms. Contact the seller to change its plan.",
+  on_trial: "This change is available when the trial ends.",
+  change_scheduled: "A change or cancellation is scheduled. Choose the current plan first to undo it.",
+} as const;
+export type Obstacle = keyof typeof OBSTACLES;
+
+export interface Chooser extends Shopper {
+  /** Why the customer can buy nothing. It can still downgrade or cancel. */
+  readonly obstacle: Obstacle | null;
+  /** Those of `dormantIds` that are paused, and not unpaid. */
+  readonly pausedIds: readonly string[];
+  /** An increase was declined, and would still apply if its invoice were paid. */
+  readonly hasUnpaidChange?: boolean;
+}
+
+export type Step =
+  | { readonly kind: "none" | "assign" | "checkout" | "change" | "cancel" }
+  | { readonly kind: "refuse"; readonly obstacle: Obstacle };
+
+const refuse = (obstacle: Obstacle): Step => ({ kind: "refuse", obstacle });
+
+/** The seats that the customer gets unless it asks for others. */
+export function seatsOn({ currentPlan, customer }: Shopper, plan: Plan): number {
+  const { seats, nextPlan } = customer;
+  if (plan.key === currentPlan?.key) return seats;
+  if (feeOf(plan, 2) <= feeOf(plan, 1)) return 1;
+  // A downgrade keeps a reduction of seats that is already scheduled.
+  return nextPlan && (nextPlan.plan === plan.key || nextPlan.plan === currentPlan?.key)
+    ? (nextPlan.seats ?? seats)
+    : seats;
+}
+
+export function relationOf(shopper: Shopper, plan: Plan, seats: number): "current" | "upgrade" | "downgrade" {
+  const { currentPlan, customer } = shopper;
+  // A customer can be on a priced default plan without having given a card.
+  if (currentPlan === null || (plan.isDefault && !isFreePlan(plan) && customer.subscription === undefined))
+    return "upgrade";
+  if (plan.key !== currentPlan.key)
+    return isFreePlan(plan) || feeOf(plan, seats) < paidFee(shopper) ? "downgrade" : "upgrade";
+  if (seats === customer.seats) return "current";
+  return seats < customer.seats ? "downgrade" : "upgrade";
+}
+
+export function stepToPack(chooser: Chooser, pack: Pack): Step {
+  if (chooser.obstacle !== null) return refuse(chooser.obstacle);
+  return offerPack(chooser, pack) === null ? refuse("not_for_sale") : { kind: "checkout" };
+}
+
+/** `allowsTrial` means that the seller gives a trial of this plan with these seats. */
+export function stepToPlan(chooser: Chooser, plan: Plan, seats: number, allowsTrial: boolean): Step {
+  const { currentPlan, customer, dormantIds, obstacle } = chooser;
+  const { subscription, nextPlan } = customer;
+  const isEnding = subscription !== undefined && subscription.cancelAtMs !== null;
+  const isScheduled = subscription !== undefined && (isEnding || nextPlan !== null);
+  const relation = relationOf(chooser, plan, seats);
+  // A paused subscription can resume and charge. An unpaid one stays, because it blocks new plans until it is paid.
+  const endsPaused =
+    plan.isDefault && isFreePlan(plan) && subscription === undefined && chooser.pausedIds.length > 0;
+  if (relation === "current" && endsPaused) return { kind: "assign" };
+  if (relation === "current") return { kind: isScheduled || chooser.hasUnpaidChange ? "change" : "none" };
+  if (obstacle === "not_for_sale") return refuse(obstacle);
+  // A paid plan without a subscription is invoiced elsewhere.
+  if (
+    subscription === undefined &&
+    currentPlan !== null &&
+    !isFreePlan(currentPlan) &&
+    !currentPlan.isDefault
+  )
+    return refuse("custom_terms");
+
+  if (isFreePlan(plan)) {
+    // Any other plan without a price can be one for staff, or be paid under a contract.
+    if (!plan.isDefault) return refuse("not_for_sale");
+    if (subscription === undefined) return currentPlan === null ? { kind: "assign" } : refuse("custom_terms");
+    return { kind: isEnding ? "none" : "cancel" };
+  }
+
+  const isSamePlan = plan.key === currentPlan?.key;
+  const mismatch = isSamePlan ? null : mismatchOf(chooser, plan);
+  if (mismatch !== null) return refuse(mismatch);
+  const isPurchase = subscription === undefined || relation === "upgrade";
+  if (isPurchase && obstacle !== null) return refuse(obstacle);
+  if (isPurchase && dormantIds.length > 0) return refuse("payment_overdue");
+  if (subscription === undefined) return { kind: "checkout" };
+
+  if (!isEnding && nextPlan?.plan === plan.key && (nextPlan.seats ?? customer.seats) === seats)
+    return { kind: "none" };
+  if (hasOtherInterval(chooser, plan)) {
+    if (subscription.status === "trialing") return refuse("on_trial");
+    return obstacle !== null && isYearly(plan) ? refuse(obstacle) : { kind: "change" };
+  }
+  // A change during a trial is immediate and free, and even a plan with a lower fee can allow more usage.
+  if (subscription.status === "trialing" && !allowsTrial && (isPurchase || !isSamePlan))
+    return refuse("on_trial");
+  // A change at the same fee is immediate and costs nothing, so a customer could switch before each use.
+  if (!isSamePlan && feeOf(plan, seats) === paidFee(chooser) && makesUsageFree(chooser, plan, seats))
+    return refuse("not_for_sale");
+  // An upgrade would undo what is scheduled even if its payment failed. Fewer seats would never apply to an ending subscription.
+  if (isPurchase ? isScheduled : isSamePlan && isEnding) return refuse("change_scheduled");
+  return { kind: "change" };
+}
+
+function mismatchOf(shopper: Shopper, { currency, stripePriceIds = [] }: Plan): Obstacle | null {
+  if (currency === undefined || stripePriceIds.length === 0 || !hasCurrency(shopper, currency))
+    return "not_for_sale";
+  return hasOwnTerms(shopper) ? "custom_terms" : null;
+}

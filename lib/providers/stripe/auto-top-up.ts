@@ -1,0 +1,166 @@
+import { literals } from "convex-helpers/validators";
+import { type Infer, v } from "convex/values";
+import { formatMoney } from "../../rules/billing/money.ts";
+import { checkUnits } from "../../shared/units.ts";
+import { formatAmount } from "../../shared/unit-text.ts";
+import { type Pack, packValidator, purchaseValidator } from "./purchases.ts";
+
+/* The terms of automatic top-up, and the customer's consent to them: a paid Checkout Session that has them in its metadata. */
+
+/** On a top-up's invoice: the id of the Checkout Session in which the customer agreed to it. */
+export const CONSENT_MARK = "holdfast_top_up";
+/** On the Stripe customer: the time of its last consent or stop. An earlier consent is void, also after a restore. */
+export const DECISION_MARK = "holdfast_top_up_decided";
+
+export const PER_MONTH_MAX = 100;
+
+export const triggerValidator = v.object({ belowUnits: v.number(), maxPerMonth: v.number() });
+export type Trigger = Infer<typeof triggerValidator>;
+
+/** What a Checkout Session asks for. `unit` is the feature's name after a number. */
+export const consentRequestValidator = triggerValidator.extend({ unit: v.string(), openedAtMs: v.number() });
+export type ConsentRequest = Infer<typeof consentRequestValidator>;
+
+export const consentValidator = triggerValidator.extend({
+  sessionId: v.string(),
+  atMs: v.number(),
+  paymentMethod: v.string(),
+  pack: packValidator.omit("name"),
+});
+export type Consent = Infer<typeof consentValidator>;
+
+/** `topUp` is set for an automatic pack, and for the pack that was bought with a consent. */
+export const purchaseReadValidator = purchaseValidator.extend({
+  topUp: v.optional(
+    v.object({
+      customer: v.string(),
+      consentId: v.string(),
+      /** Refunded or disputed, which includes an inquiry that withdraws no funds. */
+      isContested: v.boolean(),
+      consent: v.optional(consentValidator),
+    }),
+  ),
+});
+export type PurchaseRead = Infer<typeof purchaseReadValidator>;
+
+export const UNPAID_REASONS = ["payment_failed", "amount_differs"] as const;
+export const STOP_REASONS = [
+  "requested",
+  "payment_returned",
+  "invoice_voided",
+  "pack_changed",
+  "unlinked",
+] as const;
+export type StopReason = (typeof STOP_REASONS)[number];
+export const REASONS = [...UNPAID_REASONS, "maximum_reached", ...STOP_REASONS] as const;
+
+export const autoTopUpValidator = triggerValidator.extend({
+  status: literals("active", "paused", "stopped"),
+  reason: v.union(literals(...REASONS), v.null()),
+  paymentUrl: v.union(v.string(), v.null()),
+  pack: v.string(),
+  feature: v.string(),
+  units: v.number(),
+  amount: v.string(),
+  currency: v.string(),
+  boughtThisMonth: v.number(),
+  agreedAtMs: v.number(),
+});
+export type AutoTopUp = Infer<typeof autoTopUpValidator>;
+
+/** Why a rule is not active, for the customer and the seller alike. */
+export function reasonText({ status, reason }: Pick<AutoTopUp, "status" | "reason">): string | null {
+  const texts: Record<(typeof REASONS)[number], string> = {
+    payment_failed:
+      "The card was declined, or the bank asked for confirmation. Paying the invoice adds the units and resumes top-ups.",
+    amount_differs:
+      "The invoice asks for more than the agreed price, so the card was not charged. Paying it adds the units and resumes top-ups.",
+    maximum_reached: "This month's maximum is reached. Top-ups resume on the first of next month (UTC).",
+    requested: "It was stopped on request.",
+    payment_returned: "A payment was refunded or disputed.",
+    invoice_voided: "Its unpaid invoice was voided.",
+    pack_changed: `The pack ${status === "paused" ? "is not" : "is no longer"} sold on the agreed terms.`,
+    unlinked: "The billing details were removed.",
+  };
+  return reason && texts[reason];
+}
+
+/** What keeps an active rule from buying. The rule resumes by itself, so this is read when needed and never stored. */
+export const TOP_UP_OBSTACLES = ["not_for_sale", "payment_overdue", "paused", "too_many_grants"] as const;
+export const topUpObstacleValidator = literals(...TOP_UP_OBSTACLES);
+export type TopUpObstacle = Infer<typeof topUpObstacleValidator>;
+
+export const OBSTACLE_TEXTS: Readonly<Record<TopUpObstacle, string>> = {
+  not_for_sale: "The pack is not sold with the current plan, for example because their currencies differ.",
+  payment_overdue: "Nothing is bought while an invoice is overdue.",
+  paused: "Nothing is bought while access is paused.",
+  too_many_grants: "Too many prepaid balances are open. Top-ups resume when one is used up or expires.",
+};
+
+/** Why a pack cannot be topped up on these terms, or null. */
+export function triggerError({ belowUnits, maxPerMonth }: Trigger, pack: Pack | null): string | null {
+  if (pack === null)
+    return "autoTopUp needs a pack. Subscribe to the plan first, then send pack with autoTopUp";
+  const error =
+    checkUnits("autoTopUp.belowUnits", belowUnits, { minimum: 1 }) ??
+    checkUnits("autoTopUp.maxPerMonth", maxPerMonth, { minimum: 1, maximum: PER_MONTH_MAX });
+  if (error !== null) return error.message;
+  // One pack must lift the balance over the threshold, or every request would buy another.
+  return belowUnits > pack.units
+    ? `autoTopUp.belowUnits can be at most the pack's ${pack.units} units. Lower it, or choose a larger pack`
+    : null;
+}
+
+/** A new name changes nothing that the customer agreed to. */
+export function isAgreedPack(agreed: Consent["pack"], pack: Pack | null): pack is Pack {
+  const fields = ["feature", "units", "currency", "expiresAfterDays"] as const;
+  return (
+    pack !== null &&
+    fields.every((field) => pack[field] === agreed[field]) &&
+    Number(pack.amount) === Number(agreed.amount)
+  );
+}
+
+type Terms = Trigger & Pick<Pack, "units" | "amount" | "currency">;
+
+export function termsText({ units, amount, currency, belowUnits, maxPerMonth }: Terms, unit: string): string {
+  return `Automatic top-up buys ${formatAmount(units, unit)} for ${formatMoney(amount, currency)} plus any tax when the prepaid balance is below ${formatAmount(belowUnits, unit)} or too low for a request, at most ${maxPerMonth === 1 ? "once" : `${maxPerMonth} times`} per calendar month (UTC).`;
+}
+
+/** What Checkout shows above its button. */
+export function consentText(pack: Pack, request: ConsentRequest): string {
+  const expiry =
+    pack.expiresAfterDays === undefined
+      ? ""
+      : ` Each pack expires after ${formatAmount(pack.expiresAfterDays, "days")}.`;
+  return `By paying, you also turn on automatic top-up, and allow us to charge this card for it. ${termsText({ ...pack, ...request }, request.unit)}${expiry} You can stop it at any time on your usage page, or by contacting us.`;
+}
+
+/** Added to the pack's own metadata. */
+export function consentMetadata(pack: Pack, request: ConsentRequest): Record<string, string> {
+  return {
+    holdfast_amount: pack.amount,
+    holdfast_currency: pack.currency,
+    holdfast_below_units: String(request.belowUnits),
+    holdfast_max_per_month: String(request.maxPerMonth),
+    holdfast_opened_at: String(request.openedAtMs),
+  };
+}
+
+/** Undefined unless the session asked for consent. */
+export function consentIn(
+  metadata: Readonly<Record<string, string>> | null,
+  { feature, units, expiresAfterDays }: Pick<Pack, "feature" | "units" | "expiresAfterDays">,
+  payment: { readonly sessionId: string; readonly paymentMethod: string; readonly paidAtMs: number },
+): Consent | undefined {
+  const { holdfast_pack: key, holdfast_amount: amount, holdfast_currency: currency } = metadata ?? {};
+  const numberOf = (name: string): number => Number(metadata?.[`holdfast_${name}`]);
+  const trigger = { belowUnits: numberOf("below_units"), maxPerMonth: numberOf("max_per_month") };
+  // Stripe's times are whole seconds, so a payment can seem older than a stop that preceded its session.
+  const atMs = Math.max(payment.paidAtMs, numberOf("opened_at"));
+  if (key === undefined || amount === undefined || currency === undefined || Number.isNaN(atMs))
+    return undefined;
+  const pack = { key, feature, units, amount, currency, expiresAfterDays };
+  if (triggerError(trigger, { ...pack, name: key }) !== null) return undefined;
+  return { ...trigger, sessionId: payment.sessionId, paymentMethod: payment.paymentMethod, atMs, pack };
+}

@@ -1,0 +1,152 @@
+import { Stripe } from "stripe";
+import { must } from "../../shared/assert.ts";
+import { toMinor } from "./amounts.ts";
+import { consentMetadata, type ConsentRequest, consentText } from "./auto-top-up.ts";
+import { type Item, withoutMeter } from "./changes.ts";
+import type { CheckoutSettings } from "./checkout-settings.ts";
+import { checked, dataOf } from "./client.ts";
+import { metadataOf, type Pack } from "./purchases.ts";
+import { UPGRADE_MARK } from "./subscriptions.ts";
+
+/* Creates customers and Checkout Sessions at Stripe. */
+
+const BUSY_WAITS_MS = [100, 200, 400, 800, 1600];
+/** Stripe's limit. */
+const CUSTOM_TEXT_MAX = 1200;
+
+export interface Checkout {
+  readonly accountId: string;
+  readonly customer: string;
+  readonly successUrl: string;
+  readonly cancelUrl?: string;
+  readonly settings: CheckoutSettings;
+}
+
+export interface Session {
+  readonly id: string;
+  readonly url: string;
+}
+
+/** Concurrent calls with one key get the same customer. Stripe answers 409 while the first is in progress. */
+export async function createCustomer(
+  stripe: Stripe,
+  params: Stripe.CustomerCreateParams,
+  idempotencyKey: string,
+  sleep: (ms: number) => Promise<void>,
+): Promise<string> {
+  for (let tries = 0; ; tries += 1) {
+    try {
+      return (await checked(stripe.customers.create(params, { idempotencyKey }))).id;
+    } catch (thrown) {
+      const waitMs = BUSY_WAITS_MS[tries];
+      if (waitMs === undefined || !(thrown instanceof Stripe.errors.StripeError && thrown.statusCode === 409))
+        throw thrown;
+      await sleep(waitMs);
+    }
+  }
+}
+
+interface PlanSale {
+  readonly items: readonly Item[];
+  readonly trialDays?: number;
+  /** For a plan with a yearly fee. `terms` is the sentence with its usage prices. */
+  readonly yearly?: { readonly planKey: string; readonly terms: string };
+}
+
+/** Only the newest session stays open, so that two browser tabs cannot buy two subscriptions. */
+export async function sellPlan(
+  stripe: Stripe,
+  checkout: Checkout,
+  { items, trialDays, yearly }: PlanSale,
+): Promise<Session> {
+  // Checkout cannot mix intervals. It sells a yearly fee alone, and the mark makes the next read add the monthly items.
+  const sold = yearly ? items.filter(({ meterId }) => meterId === undefined) : items;
+  const later = sold.length < items.length ? yearly : undefined;
+  const message = `Usage is invoiced each month to the same payment method. ${later?.terms}`;
+  const session = await createSession(stripe, checkout, {
+    mode: "subscription",
+    line_items: sold.map(withoutMeter),
+    ...(later && { custom_text: { submit: { message: shortened(message) } } }),
+    subscription_data: {
+      // In classic mode, a change of a metered price drops the usage before it.
+      billing_mode: { type: "flexible" },
+      trial_period_days: trialDays,
+      metadata: { holdfast_account: checkout.accountId, ...(later && { [UPGRADE_MARK]: later.planKey }) },
+    },
+  });
+  const newestFirst = dataOf(
+    await stripe.checkout.sessions.list({ customer: checkout.customer, status: "open", limit: 100 }),
+  );
+  for (const { id } of newestFirst.filter(({ mode }) => mode === "subscription").slice(1)) {
+    try {
+      await checked(stripe.checkout.sessions.expire(id));
+    } catch (thrown) {
+      // A concurrent call can have expired it.
+      if ((await checked(stripe.checkout.sessions.retrieve(id))).status !== "expired") throw thrown;
+    }
+  }
+  return session;
+}
+
+function shortened(text: string): string {
+  return text.length > CUSTOM_TEXT_MAX
+    ? `${text.slice(0, text.lastIndexOf(" ", CUSTOM_TEXT_MAX - 1))}…`
+    : text;
+}
+
+/** With `consent`, the session also saves the card for automatic top-ups. */
+export function sellPack(
+  stripe: Stripe,
+  checkout: Checkout,
+  pack: Pack,
+  consent?: ConsentRequest,
+): Promise<Session> {
+  const { name, amount, currency } = pack;
+  const price = {
+    currency: currency.toLowerCase(),
+    unit_amount: Number(toMinor(amount, currency)),
+    product_data: { name },
+  };
+  // A promotion code could make it free, which saves no card, and later packs would cost more than the first.
+  const settings = { ...checkout.settings, ...(consent && { allowPromotionCodes: false }) };
+  return createSession(
+    stripe,
+    { ...checkout, settings },
+    {
+      mode: "payment",
+      line_items: [{ price_data: price, quantity: 1 }],
+      metadata: { ...metadataOf(checkout.accountId, pack), ...(consent && consentMetadata(pack, consent)) },
+      ...(consent && {
+        allowed_payment_method_types: ["card"],
+        payment_intent_data: { setup_future_usage: "off_session" },
+        custom_text: { submit: { message: consentText(pack, consent) } },
+      }),
+      ...(checkout.settings.invoicePacks && { invoice_creation: { enabled: true } }),
+    },
+  );
+}
+
+async function createSession(
+  stripe: Stripe,
+  { customer, successUrl, cancelUrl, settings }: Checkout,
+  params: Stripe.Checkout.SessionCreateParams,
+): Promise<Session> {
+  const { id, url } = await checked(
+    stripe.checkout.sessions.create({
+      ...params,
+      customer,
+      success_url: successUrl,
+      cancel_url: cancelUrl,
+      // A new account can have Managed Payments on by default. It refuses products without a tax code, and our tax options.
+      managed_payments: { enabled: false },
+      ...(settings.automaticTax && { automatic_tax: { enabled: true } }),
+      ...(settings.collectTaxIds && { tax_id_collection: { enabled: true } }),
+      // Stripe needs to store what the buyer enters, because the customer already exists.
+      ...((settings.automaticTax || settings.collectTaxIds) && {
+        customer_update: { address: "auto", name: "auto" },
+      }),
+      ...(settings.allowPromotionCodes && { allow_promotion_codes: true }),
+    }),
+  );
+  return { id, url: must(url, `the Checkout Session ${id} has no URL`) };
+}

@@ -1,0 +1,162 @@
+import { Stripe } from "stripe";
+import { SECOND_MS } from "../../shared/durations.ts";
+import { stripeFaults, stripeSettings } from "./settings.ts";
+import type { Delivery, MeterEvent } from "./validators.ts";
+
+/* The connection to Stripe, and its meters. */
+
+const TIMEOUT_MS = 10 * SECOND_MS;
+/** Ten pages of Stripe's meter list. */
+const METERS_MAX = 1_000;
+/** Stripe names a missing permission at the end of about 300 characters. */
+const ERROR_LENGTH_MAX = 500;
+/** With these statuses, Stripe has not recorded the request. */
+const REJECTED_STATUSES: ReadonlySet<number> = new Set([400, 401, 403, 404, 429]);
+
+/** The request cannot succeed until a setting changes, here or in Stripe. */
+export class StripeSetupError extends Error {}
+
+/** Throws `StripeSetupError` if the settings are missing or invalid. */
+export function connectStripe(env: Readonly<Record<string, string | undefined>>): Stripe {
+  const settings = stripeSettings(env);
+  if (settings === null) throw new StripeSetupError("HOLDFAST_STRIPE_KEY is not set");
+  const [fault] = stripeFaults(env);
+  if (fault !== undefined) throw new StripeSetupError(fault.message);
+  const { protocol, hostname, port } = new URL(settings.url);
+  return new Stripe(settings.key, {
+    host: hostname,
+    port: port || (protocol === "http:" ? 80 : 443),
+    protocol: protocol === "http:" ? "http" : "https",
+    httpClient: Stripe.createFetchHttpClient(fetchOnce),
+    maxNetworkRetries: 0,
+    timeout: TIMEOUT_MS,
+    telemetry: false,
+  });
+}
+
+/** The SDK repeats a request after some error codes even with retries off. The outbox must see every attempt. */
+const fetchOnce: typeof fetch = (url, init) =>
+  fetch(url, { ...init, redirect: "manual" }).catch((cause: unknown) => {
+    throw new Error("Stripe did not respond", { cause });
+  });
+
+export function createMeterEvent(
+  stripe: Stripe,
+  { identifier, eventName, customerId, units, timestampMs }: MeterEvent,
+): Promise<Stripe.Response<Stripe.Billing.MeterEvent>> {
+  const payload = { stripe_customer_id: customerId, value: String(units) };
+  return stripe.billing.meterEvents.create(
+    { event_name: eventName, identifier, timestamp: timestampMs / SECOND_MS, payload },
+    // Stripe replays the first response to an idempotency key, even an error. The identifier prevents duplicates.
+    { idempotencyKey: crypto.randomUUID() },
+  );
+}
+
+/** One attempt. Never throws. */
+export async function deliver(connect: () => Stripe, event: MeterEvent): Promise<Delivery> {
+  try {
+    const { identifier, lastResponse } = await createMeterEvent(connect(), event);
+    if (lastResponse.statusCode === 200 && identifier === event.identifier) return { kind: "accepted" };
+    const error = `Stripe responded with status ${lastResponse.statusCode} and did not confirm the event`;
+    return { kind: "unknown", error, retryAfterMs: null };
+  } catch (error) {
+    return isDuplicate(error, event.identifier) ? { kind: "accepted" } : failureOf(error);
+  }
+}
+
+/** Stripe gives this rejection no error code. */
+export function isDuplicate(error: unknown, identifier: string): boolean {
+  if (!(error instanceof Stripe.errors.StripeError) || error.statusCode !== 400) return false;
+  return error.message.replace(/\.$/, "").endsWith(`already exists with identifier ${identifier}`);
+}
+
+export function failureOf(thrown: unknown): Exclude<Delivery, { kind: "accepted" }> {
+  const { statusCode = 0, headers = {} } = thrown instanceof Stripe.errors.StripeError ? thrown : {};
+  const message = thrown instanceof Error ? thrown.message : String(thrown);
+  // Stripe quotes part of an invalid key.
+  const safe = message.replaceAll(/\b[sr]k_[\w*]+/g, "(key)").slice(0, ERROR_LENGTH_MAX);
+  const retryAfterSeconds = Number(headers["retry-after"]);
+  const failure = {
+    error: statusCode === 0 ? safe : `Stripe responded with status ${statusCode}: ${safe}`,
+    retryAfterMs: retryAfterSeconds > 0 ? retryAfterSeconds * SECOND_MS : null,
+  };
+  return thrown instanceof StripeSetupError || REJECTED_STATUSES.has(statusCode)
+    ? { kind: "rejected", ...failure, isInvalid: statusCode === 400 }
+    : { kind: "unknown", ...failure };
+}
+
+/** Whether an `error` of `failureOf` is about an invalid key, or a permission that it lacks. No retry can help with those. */
+export const isKeyRefused = (error: string): boolean => /^Stripe responded with status 40[13]\b/.test(error);
+
+/** Makes `read` run once for each client and id, unless it fails. A client lasts for one request or one attempt of a worker. */
+export function oncePerClient<Value>(
+  read: (stripe: Stripe, id: string) => Promise<Value>,
+): (stripe: Stripe, id?: string) => Promise<Value> {
+  const clients = new WeakMap<Stripe, Map<string, Value>>();
+  return async (stripe, id = "") => {
+    const values = clients.get(stripe) ?? new Map<string, Value>();
+    clients.set(stripe, values);
+    const value = values.get(id) ?? (await read(stripe, id));
+    values.set(id, value);
+    return value;
+  };
+}
+
+/** It does not show a meter that the same client has created since its first call. */
+export const listActiveMeters: (stripe: Stripe) => Promise<readonly Stripe.Billing.Meter[]> =
+  oncePerClient(readActiveMeters);
+
+async function readActiveMeters(stripe: Stripe): Promise<Stripe.Billing.Meter[]> {
+  const meters: Stripe.Billing.Meter[] = [];
+  for (let hasMore = true; hasMore && meters.length < METERS_MAX;) {
+    const after = meters.length === 0 ? {} : { starting_after: meters.at(-1)?.id };
+    const page = await stripe.billing.meters.list({ status: "active", limit: 100, ...after });
+    meters.push(...dataOf(page));
+    hasMore = page.has_more && page.data.length > 0;
+  }
+  return meters;
+}
+
+export async function findMeterId(stripe: Stripe, eventName: string): Promise<string> {
+  const meter = (await listActiveMeters(stripe)).find((each) => each.event_name === eventName);
+  if (meter === undefined)
+    throw new StripeSetupError(`Stripe has no active meter for the event ${eventName}`);
+  return meter.id;
+}
+
+/** A customer's total on a meter. The range is in whole minutes and excludes its end. */
+export async function readSummary(
+  stripe: Stripe,
+  meterId: string,
+  customer: string,
+  { startMs, endMs }: { readonly startMs: number; readonly endMs: number },
+): Promise<number> {
+  const range = { start_time: startMs / SECOND_MS, end_time: endMs / SECOND_MS };
+  const summaries = dataOf(await stripe.billing.meters.listEventSummaries(meterId, { customer, ...range }));
+  const totalUnits = summaries.reduce((sum, summary) => sum + summary.aggregated_value, 0);
+  if (!Number.isSafeInteger(totalUnits))
+    throw new StripeSetupError(`Stripe's summary is not a whole number: ${totalUnits}`);
+  return totalUnits;
+}
+
+/** The SDK treats any JSON without an `error` field as a success, whatever the status. */
+export async function checked<Result>(request: Promise<Stripe.Response<Result>>): Promise<Result> {
+  const response = await request;
+  const { statusCode } = response.lastResponse;
+  if (statusCode !== 200) throw new Error(`Stripe responded with status ${statusCode}`);
+  return response;
+}
+
+/** Whether Stripe rejected a request because it has no such customer or price. */
+export function isMissing(thrown: unknown, name: "customer" | "price"): boolean {
+  return (
+    thrown instanceof Stripe.errors.StripeError &&
+    thrown.code === "resource_missing" &&
+    thrown.message.startsWith(`No such ${name}`)
+  );
+}
+
+export function dataOf<Item>({ data, lastResponse }: Stripe.Response<Stripe.ApiList<Item>>): Item[] {
+  if (lastResponse.statusCode === 200 && Array.isArray(data)) return data;
+  throw new Error(`Stripe responded with status ${lastResponse.statusCode} and no list`);
+}

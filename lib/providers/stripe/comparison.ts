@@ -1,0 +1,85 @@
+import { DAY_MS, HOUR_MS, MINUTE_MS } from "../../shared/durations.ts";
+import { type Destination, isRestored, paused, withPendingAccepted } from "./outbox.ts";
+import { lastDeltaMs, type Span, summaryRange } from "./span.ts";
+import type { Comparison, Outbox } from "./validators.ts";
+
+/* Stripe's summaries lag behind its events by an unknown time, so a reading never changes what is owed. */
+
+/** Events are expected in a summary after this long. */
+const SUMMARY_LAG_MS = HOUR_MS;
+/** Just under a day, so that the next nightly run counts. */
+const GAP_LASTS_MS = 23 * HOUR_MS;
+/** Stripe allows 500 reads per payment. A meter may use one a day, and this many more on request. */
+const EXTRA_READS = 10;
+
+export function mayRead({ reads, reading }: Outbox, span: Span, nowMs: number): boolean {
+  return reading === null || reads < EXTRA_READS + Math.floor((nowMs - span.startMs) / DAY_MS);
+}
+
+/** For a busy meter, the hours that are settled. Otherwise its whole span. */
+export function planComparison(outbox: Outbox, to: Destination, nowMs: number): Comparison {
+  const { acceptedUnits, acceptedAtMs, pending, pause, revision } = outbox;
+  const settledMs = nowMs - SUMMARY_LAG_MS;
+  const whole = { ...summaryRange(to.span), expectedUnits: acceptedUnits, isPartial: false, revision };
+  if (isRestored(outbox, to)) return { ...whole, isSettled: to.restoredAtMs <= settledMs };
+  if (pause !== null) return { ...whole, isSettled: pause.atMs <= settledMs };
+  const isIdle = pending === null || pending.rejections === pending.attempts;
+  if (isIdle && acceptedAtMs <= settledMs) {
+    // An event that is sent during the read must not be counted in it.
+    const endMs = Math.min(whole.endMs, Math.floor(nowMs / MINUTE_MS) * MINUTE_MS);
+    return endMs > whole.startMs ? { ...whole, endMs, isSettled: true } : { ...whole, isSettled: false };
+  }
+  const limitMs = Math.min(settledMs, whole.endMs - 1, pending?.event.timestampMs ?? Infinity);
+  const checkpoint = outbox.checkpoints.findLast(
+    ({ untilMs, atMs }) => untilMs <= limitMs && atMs <= settledMs,
+  );
+  if (checkpoint === undefined) return { ...whole, isSettled: false };
+  const { untilMs: endMs, totalUnits: expectedUnits } = checkpoint;
+  return { ...whole, endMs, expectedUnits, isPartial: true, isSettled: true };
+}
+
+export function afterReading(
+  stored: Outbox,
+  to: Destination,
+  comparison: Comparison,
+  totalUnits: number,
+  nowMs: number,
+): Outbox {
+  if (comparison.revision !== stored.revision) return stored;
+  const reading = { ...comparison, totalUnits, atMs: nowMs };
+  const outbox = { ...stored, reading };
+  const gapUnits = totalUnits - comparison.expectedUnits;
+  if (isRestored(outbox, to)) {
+    const isPaused = outbox.pause?.reason === "restored";
+    return isPaused || gapUnits === 0 ? outbox : { ...paused(outbox, "restored", nowMs), reading };
+  }
+  if (outbox.pause !== null) {
+    if (gapUnits - outbox.toleratedUnits !== outbox.pending?.event.units) return outbox;
+    const accepted = withPendingAccepted(outbox, nowMs);
+    const confirmed = { ...reading, expectedUnits: accepted.acceptedUnits };
+    return { ...accepted, reading: confirmed, revision: outbox.revision + 1 };
+  }
+  if (gapUnits === 0) return { ...outbox, gapSinceMs: null, toleratedUnits: 0 };
+  if (gapUnits === outbox.toleratedUnits) return { ...outbox, gapSinceMs: null };
+  return comparison.isSettled ? { ...outbox, gapSinceMs: outbox.gapSinceMs ?? nowMs } : outbox;
+}
+
+/** Stripe's total minus the accepted total at the last reading, once it has lasted a day or the meter has closed. */
+export function lastingGap({ reading, gapSinceMs }: Outbox, span: Span): number | null {
+  if (reading === null || !reading.isSettled || gapSinceMs === null) return null;
+  const isLasting = reading.atMs >= Math.min(gapSinceMs + GAP_LASTS_MS, lastDeltaMs(span));
+  return isLasting ? reading.totalUnits - reading.expectedUnits : null;
+}
+
+/** Takes Stripe's total as correct. A shortfall is then sent again, and later usage absorbs an excess. */
+export function withGapAdopted(outbox: Outbox, gapUnits: number): Outbox {
+  return {
+    ...outbox,
+    acceptedUnits: outbox.acceptedUnits + gapUnits,
+    checkpoints: outbox.checkpoints.map((each) => ({ ...each, totalUnits: each.totalUnits + gapUnits })),
+    revision: outbox.revision + 1,
+    reading: null,
+    gapSinceMs: null,
+    toleratedUnits: 0,
+  };
+}

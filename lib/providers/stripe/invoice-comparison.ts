@@ -1,0 +1,203 @@
+import type { Cycle } from "../../rules/billing/cycle.ts";
+import { formatMoney, fromScaled, rounded, sum, toScaled } from "../../rules/billing/money.ts";
+import { DAY_MS, MINUTE_MS } from "../../shared/durations.ts";
+import { fromMinor } from "./amounts.ts";
+import { CYCLE_MARK, type Invoice, type Invoicing, type OBSTACLES, type UsageLine } from "./invoices.ts";
+import { isBelowMinimum } from "./limits.ts";
+
+/* Compares the usage of one ended cycle with the usage lines of invoices. Fees are not compared: Stripe is their record. */
+
+/** A renewal can stay a draft for up to three days. */
+export const FINAL_AFTER_MS = 4 * DAY_MS;
+/** A cycle and Stripe's period can start this far apart and still be the same. */
+const SKEW_MS = MINUTE_MS;
+/** The daily search finds a subscription whose webhook was lost within this time. */
+const UNNOTICED_MS = 2 * DAY_MS;
+
+export interface Evidence {
+  readonly cycle: Cycle;
+  readonly currency: string;
+  /** The statement's usage under a Stripe link. Null if a price is unknown. */
+  readonly expected: string | null;
+  readonly expectedLines: number;
+  readonly isOffCycle: boolean;
+  /** When the customer's usage was sent to Stripe. */
+  readonly links: readonly { readonly fromMs: number; readonly untilMs: number | null }[];
+  readonly invoices: readonly Invoice[];
+  /** The amounts of Holdfast's corrections that wait for the next invoice. They are not among `pendingItems`. */
+  readonly awaited: readonly string[];
+  readonly pendingItems: readonly UsageLine[];
+  /** Another review of the cycle is open, so an operator decides about even a small shortfall. */
+  readonly isInReview: boolean;
+  /** Parts of the difference that an operator has accepted. Positive if they were not invoiced. */
+  readonly accepted: readonly string[];
+}
+
+/** By the end of its period: a first cycle starts after Stripe's period does, by a day if its webhook was lost. */
+function isOf({ name, startMs, endMs }: Cycle, line: UsageLine): boolean {
+  if (line.cycle !== undefined) return line.cycle === name;
+  const atMs = Math.max(line.endMs - SKEW_MS, (line.startMs + line.endMs) / 2);
+  return atMs >= startMs && atMs < endMs;
+}
+
+/** Whether a line bills usage of this cycle together with usage of another. */
+function crosses({ cycle, links }: Evidence, line: UsageLine): boolean {
+  const bills = (startMs: number, endMs: number): boolean =>
+    links.some(
+      ({ fromMs, untilMs }) =>
+        Math.min(endMs, line.endMs, untilMs ?? Infinity) - Math.max(startMs, line.startMs, fromMs) > SKEW_MS,
+    );
+  return (
+    line.cycle === undefined &&
+    bills(cycle.startMs, cycle.endMs) &&
+    (bills(0, cycle.startMs) || bills(cycle.endMs, Infinity))
+  );
+}
+
+/** Whether a line also bills time before or after the link, when the usage came from another sender. */
+function exceedsLinks({ links }: Evidence, { cycle, startMs, endMs }: UsageLine): boolean {
+  return (
+    cycle === undefined &&
+    !links.some(
+      ({ fromMs, untilMs }) => fromMs <= startMs + UNNOTICED_MS && (untilMs ?? Infinity) >= endMs - SKEW_MS,
+    )
+  );
+}
+
+export const isCharged = ({ status }: Invoice): boolean => status !== "draft" && status !== "void";
+
+/** The invoices that have usage of the cycle, with only those lines. */
+export function invoicesOfCycle({ cycle, invoices }: Pick<Evidence, "cycle" | "invoices">): Invoice[] {
+  return invoices
+    .map((invoice) => ({ ...invoice, lines: invoice.lines.filter((line) => isOf(cycle, line)) }))
+    .filter(({ lines }) => lines.length > 0);
+}
+
+/** Oldest first. */
+const renewalsAfter = ({ cycle, invoices }: Evidence): Invoice[] =>
+  invoices.filter(({ isRenewal, createdAtMs }) => isRenewal && createdAtMs >= cycle.endMs - SKEW_MS);
+
+function isFinal(evidence: Evidence, nowMs: number): boolean {
+  const { cycle } = evidence;
+  const renewals = renewalsAfter(evidence);
+  const hasDraft = [...renewals, ...invoicesOfCycle(evidence)].some(({ status }) => status === "draft");
+  return nowMs >= cycle.endMs + FINAL_AFTER_MS || (renewals.length > 0 && !hasDraft);
+}
+
+export function compareInvoices(evidence: Evidence, nowMs: number): Invoicing {
+  const { currency, expected } = evidence;
+  const unknown = {
+    expectedAmount: expected,
+    invoicedAmount: null,
+    creditedAmount: null,
+    checkedAtMs: nowMs,
+  };
+  if (!isFinal(evidence, nowMs)) return { ...unknown, status: "pending" };
+  const invoices = invoicesOfCycle(evidence).filter(isCharged);
+  if (invoices.some((each) => each.currency !== currency))
+    return { ...unknown, status: "not_checked", reason: "other_currency" };
+  if (evidence.isOffCycle) return { ...unknown, status: "not_checked", reason: "period_differs" };
+
+  const lines = invoices.flatMap((invoice) => invoice.lines);
+  const credited = toScaled(sum(lines.map((line) => line.credited)));
+  const invoiced = toScaled(sum(lines.map(({ amount }) => amount))) - credited;
+  const amounts = {
+    ...unknown,
+    invoicedAmount: rounded(fromScaled(invoiced), currency),
+    creditedAmount: rounded(fromScaled(credited), currency),
+  };
+  const unchecked = (reason: Invoicing["reason"]): Invoicing => ({
+    ...amounts,
+    status: "not_checked",
+    reason,
+  });
+  if (expected === null) return unchecked("unknown_price");
+
+  // Stripe rounds each line, and has one for each tier.
+  const tolerance = toScaled(fromMinor(Math.max(lines.length, evidence.expectedLines), currency));
+  const missing = toScaled(expected) - invoiced - toScaled(sum(evidence.awaited));
+  const isExplainedBy = (parts: readonly bigint[]): boolean =>
+    missing >= parts.reduce((low, part) => (part < 0n ? low + part : low), -tolerance) &&
+    missing <= parts.reduce((high, part) => (part > 0n ? high + part : high), tolerance);
+  // A credit note is the seller's choice.
+  const explained = [credited, ...evidence.accepted.map(toScaled)];
+  const unassigned = toScaled(sum(invoices.map(({ unassignedCredit }) => unassignedCredit)));
+  if (unassigned > 0n && isExplainedBy([...explained, -unassigned])) return unchecked("credit_without_lines");
+  const settled = (status: Invoicing["status"]): Invoicing => ({
+    ...amounts,
+    status: evidence.awaited.length > 0 ? "pending" : status,
+  });
+  if (isExplainedBy([])) return settled("matches");
+  if (isExplainedBy(explained)) return settled("accepted");
+  const waivedAmount = unexplainedAmount(evidence, amounts);
+  if (missing > 0n && !evidence.isInReview && isBelowMinimum(waivedAmount, currency))
+    return { ...settled("accepted"), waivedAmount };
+  if (evidence.invoices.some((invoice) => invoice.lines.some((line) => crosses(evidence, line))))
+    return unchecked("period_differs");
+  if (missing < 0n && lines.some((line) => exceedsLinks(evidence, line))) return unchecked("period_differs");
+  const doubt = lines.find((line) => line.doubt)?.doubt;
+  return doubt === undefined ? { ...amounts, status: "differs" } : unchecked(doubt);
+}
+
+type Amounts = Pick<Invoicing, "expectedAmount" | "invoicedAmount" | "creditedAmount">;
+
+/** What is missing from the invoices, or negative if they have too much. Credit notes and accepted amounts only reduce it. */
+export function unexplainedAmount(
+  { awaited, accepted, currency }: Evidence,
+  { expectedAmount, invoicedAmount, creditedAmount }: Amounts,
+): string {
+  const missing = toScaled(expectedAmount ?? "0") - toScaled(sum([invoicedAmount ?? "0", ...awaited]));
+  const parts = [creditedAmount ?? "0", ...accepted].filter((part) => Number(part) > 0 === missing > 0n);
+  const rest = missing - toScaled(sum(parts));
+  return rounded(fromScaled(rest > 0n === missing > 0n ? rest : 0n), currency);
+}
+
+type Obstacle = (typeof OBSTACLES)[number];
+
+const WAIT = "still has usage of this cycle. Charge nothing until that is on a final invoice";
+export const OBSTACLE_TEXTS: Readonly<Record<Obstacle, string>> = {
+  draft: `A draft invoice ${WAIT}`,
+  pending_update: `An unpaid change of the subscription ${WAIT}`,
+  pending_item: `A pending invoice item ${WAIT}`,
+  discounted:
+    "The cycle's usage has a discount, which Holdfast cannot apply. Settle the difference in Stripe",
+};
+
+export function obstacleOf(evidence: Evidence): Obstacle | undefined {
+  const invoices = invoicesOfCycle(evidence);
+  if (invoices.some(({ status }) => status === "draft")) return "draft";
+  if (invoices.some(({ isPendingUpdate }) => isPendingUpdate)) return "pending_update";
+  if (evidence.pendingItems.some((item) => isOf(evidence.cycle, item))) return "pending_item";
+  // An invoice that has only an item naming the cycle is a later one, whose discount did not apply to the cycle.
+  const metered = invoices.filter(({ lines }) => lines.some(({ cycle }) => cycle === undefined));
+  const isDiscounted = [...metered, ...renewalsAfter(evidence).slice(0, 1)].some((each) => each.isDiscounted);
+  return isDiscounted ? "discounted" : undefined;
+}
+
+/** The text of a review: the amounts, the likely cause and what to enter in Stripe. */
+export function describeDifference(evidence: Evidence, invoicing: Invoicing): string {
+  const { cycle, currency } = evidence;
+  const money = (scaled: bigint): string => formatMoney(fromScaled(scaled < 0n ? -scaled : scaled), currency);
+  const [expected, invoiced] = [
+    toScaled(invoicing.expectedAmount ?? "0"),
+    toScaled(invoicing.invoicedAmount ?? "0"),
+  ];
+  const rest = toScaled(unexplainedAmount(evidence, invoicing));
+  const settled = expected - invoiced - rest;
+  const summary =
+    `The statement for ${cycle.name} has ${money(expected)} of usage, and Stripe invoiced ${formatMoney(fromScaled(invoiced), currency)}.` +
+    (settled === 0n
+      ? ""
+      : ` ${money(settled)} of the difference was credited, corrected or accepted earlier.`);
+  const obstacle = obstacleOf(evidence);
+  if (obstacle !== undefined && obstacle !== "discounted") return `${summary} ${OBSTACLE_TEXTS[obstacle]}.`;
+
+  const repriced = "usage may have been sent to Stripe after a change of its price";
+  if (rest < 0n)
+    return `${summary} Another sender may use the meter, two prices may bill it, or ${repriced}. To return the difference yourself, issue a credit note of ${money(rest)} on the usage line.`;
+  const voided = invoicesOfCycle(evidence).find(({ status }) => status === "void");
+  const cause = voided
+    ? `The invoice ${voided.number ?? voided.id} was voided with usage on it`
+    : `A metered price may have been missing or replaced, or ${repriced}`;
+  return `${summary} ${cause}. To collect the difference yourself, invoice an item of ${money(rest)} with the metadata ${CYCLE_MARK} = ${cycle.name}.`;
+}

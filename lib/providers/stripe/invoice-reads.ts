@@ -1,0 +1,194 @@
+import type { Stripe } from "stripe";
+import { rounded } from "../../rules/billing/money.ts";
+import { SECOND_MS } from "../../shared/durations.ts";
+import { fromMinor } from "./amounts.ts";
+import { dataOf } from "./client.ts";
+import { type Chargeback, CYCLE_MARK, type ReadInvoice, type ReadLine } from "./invoices.ts";
+import { expanded, idOf, returnedOf, withdrawnBy } from "./reads.ts";
+
+/* Reads a customer's invoices. Each function throws if Stripe cannot be read. */
+
+const PAGE = 100;
+
+const amountOf = (minor: number, currency: string): string => rounded(fromMinor(minor, currency), currency);
+
+/** The rest of a list whose first page can be embedded in another object. */
+export async function readAll<Item extends { id: string }>(
+  list: (params: Stripe.PaginationParams) => Promise<Stripe.Response<Stripe.ApiList<Item>>>,
+  first?: Stripe.ApiList<Item>,
+): Promise<Item[]> {
+  const items = [...(first?.data ?? [])];
+  for (let hasMore = first?.has_more ?? true; hasMore;) {
+    const page = await list({ limit: PAGE, starting_after: items.at(-1)?.id });
+    items.push(...dataOf(page));
+    hasMore = page.has_more && page.data.length > 0;
+  }
+  return items;
+}
+
+/** `stored` has the `credited` of final invoices by id. Their lines change only with that. */
+export async function readInvoices(
+  stripe: Stripe,
+  customer: string,
+  fromMs: number,
+  stored: ReadonlyMap<string, string>,
+  nowMs: number,
+): Promise<ReadInvoice[]> {
+  const query = {
+    customer,
+    created: { gte: Math.floor(fromMs / SECOND_MS) },
+    expand: ["data.parent.subscription_details.subscription"],
+  };
+  const invoices: ReadInvoice[] = [];
+  for (const invoice of await readAll((page) => stripe.invoices.list({ ...query, ...page }))) {
+    const header = headerOf(invoice, nowMs);
+    invoices.push({
+      ...header,
+      isUnpaid: header.isUnpaid && !(await isBeingPaid(stripe, invoice)),
+      details:
+        stored.get(header.id) === header.credited
+          ? undefined
+          : await readDetails(stripe, invoice, Number(header.credited) > 0),
+    });
+  }
+  return invoices;
+}
+
+function headerOf(invoice: Stripe.Invoice, nowMs: number): ReadInvoice {
+  const { id, number, status, currency, billing_reason: reason, due_date: dueDate } = invoice;
+  const finalizedAt = invoice.status_transitions.finalized_at;
+  const subscription = expanded(invoice.parent?.subscription_details?.subscription);
+  const isPendingUpdate =
+    status === "open" &&
+    reason === "subscription_update" &&
+    !!subscription?.pending_update &&
+    subscription.latest_invoice === id;
+  // Neither of these has given the customer anything yet.
+  const isOffer = isPendingUpdate || (reason === "subscription_create" && dueDate === null);
+  const isLate = dueDate === null ? invoice.attempt_count > 0 : dueDate * SECOND_MS <= nowMs;
+  return {
+    id,
+    number,
+    status: status ?? "draft",
+    total: amountOf(invoice.total, currency),
+    amountRemaining: amountOf(status === "void" ? 0 : invoice.amount_remaining, currency),
+    currency: currency.toUpperCase(),
+    createdAtMs: invoice.created * SECOND_MS,
+    url: invoice.hosted_invoice_url ?? null,
+    credited: amountOf(
+      invoice.pre_payment_credit_notes_amount + invoice.post_payment_credit_notes_amount,
+      currency,
+    ),
+    isRenewal: reason === "subscription_cycle",
+    isPendingUpdate,
+    isDiscounted: hasDiscount(invoice, invoice.lines.data) || undefined,
+    finalizedAtMs: finalizedAt === null ? null : finalizedAt * SECOND_MS,
+    isUnpaid:
+      status === "open" && invoice.amount_remaining > 0 && isLate && !isOffer && subscription !== undefined,
+    subscription: subscription && {
+      status: subscription.status,
+      priceIds: subscription.items.data.map(({ price }) => price.id),
+    },
+  };
+}
+
+function hasDiscount(invoice: Stripe.Invoice, lines: readonly Stripe.InvoiceLineItem[]): boolean {
+  return invoice.discounts.length > 0 || lines.some(({ discount_amounts: amounts }) => amounts?.length);
+}
+
+/** A bank debit takes days, and its invoice is open meanwhile. */
+async function isBeingPaid(stripe: Stripe, { id }: Stripe.Invoice): Promise<boolean> {
+  const payments = dataOf(
+    await stripe.invoicePayments.list({ invoice: id, expand: ["data.payment.payment_intent"] }),
+  );
+  return payments.some(({ payment }) => expanded(payment.payment_intent)?.status === "processing");
+}
+
+/** Whether any of an invoice's payment has been refunded, or withdrawn by a dispute. Neither changes the invoice. */
+export async function isPaymentReturned(stripe: Stripe, invoice: string): Promise<boolean> {
+  const expand = ["data.payment.payment_intent.latest_charge"];
+  for (const { payment } of dataOf(await stripe.invoicePayments.list({ invoice, expand }))) {
+    const charge = expanded(expanded(payment.payment_intent)?.latest_charge);
+    if ((await returnedOf(stripe, charge)) > 0) return true;
+  }
+  return false;
+}
+
+async function readDetails(
+  stripe: Stripe,
+  invoice: Stripe.Invoice,
+  hasCredit: boolean,
+): Promise<ReadInvoice["details"]> {
+  const { id, currency } = invoice;
+  /** By line, or under undefined. */
+  const credits = new Map<string | undefined, number>();
+  const notes = hasCredit ? await readAll((page) => stripe.creditNotes.list({ invoice: id, ...page })) : [];
+  for (const note of notes.filter(({ status }) => status !== "void")) {
+    const lines = await readAll((page) => stripe.creditNotes.listLineItems(note.id, page), note.lines);
+    const parts = lines.map((line) => ({ lineId: line.invoice_line_item ?? undefined, amount: line.amount }));
+    for (const { lineId, amount } of parts.length > 0 ? parts : [{ lineId: undefined, amount: note.amount }])
+      credits.set(lineId, (credits.get(lineId) ?? 0) + amount);
+  }
+  const all = await readAll((page) => stripe.invoices.listLineItems(id, page), invoice.lines);
+  const lines = all
+    .filter(({ amount }) => amount !== 0)
+    .map((each): ReadLine => {
+      const line = { ...lineOf(each), credited: amountOf(credits.get(each.id) ?? 0, currency) };
+      const isProration = (each.parent?.subscription_item_details ?? each.parent?.invoice_item_details)
+        ?.proration;
+      if (line.cycle !== undefined) return line;
+      if (line.priceId === null && (isProration || each.parent?.subscription_item_details))
+        return { ...line, doubt: "unknown_line" };
+      // The amount of a proration already includes its discount.
+      return isProration && hasDiscount(invoice, all) ? { ...line, doubt: "discounted_proration" } : line;
+    });
+  return { lines, unassignedCredit: amountOf(credits.get(undefined) ?? 0, currency) };
+}
+
+function lineOf({
+  id,
+  amount,
+  currency,
+  period,
+  pricing,
+  metadata,
+}: Stripe.InvoiceLineItem | Stripe.InvoiceItem): ReadLine {
+  const [price, cycle] = [pricing?.price_details?.price, metadata?.[CYCLE_MARK]?.trim()];
+  return {
+    id,
+    priceId: price === undefined || cycle !== undefined ? null : idOf(price),
+    cycle,
+    startMs: period.start * SECOND_MS,
+    endMs: period.end * SECOND_MS,
+    amount: amountOf(amount, currency),
+    credited: "0",
+  };
+}
+
+export function listItems(stripe: Stripe, customer: string): Promise<Stripe.InvoiceItem[]> {
+  return readAll((page) => stripe.invoiceItems.list({ customer, ...page }));
+}
+
+/** The items that wait for the customer's next invoice. */
+export async function readPendingItems(stripe: Stripe, customer: string): Promise<ReadLine[]> {
+  const items = await readAll((page) => stripe.invoiceItems.list({ customer, pending: true, ...page }));
+  return items.filter(({ amount }) => amount !== 0).map(lineOf);
+}
+
+/** Null unless the payment is for an invoice and has been disputed. */
+export async function readChargeback(stripe: Stripe, paymentIntent: string): Promise<Chargeback | null> {
+  const disputes = dataOf(await stripe.disputes.list({ payment_intent: paymentIntent }));
+  if (disputes.length === 0) return null;
+  const payment = { type: "payment_intent", payment_intent: paymentIntent } as const;
+  const invoice = expanded(
+    dataOf(await stripe.invoicePayments.list({ payment, expand: ["data.invoice"] }))[0]?.invoice,
+  );
+  if (invoice === undefined || invoice.deleted || invoice.customer === null) return null;
+  const currency = invoice.currency.toUpperCase();
+  return {
+    customer: idOf(invoice.customer),
+    invoiceId: invoice.id,
+    currency,
+    amount: amountOf(withdrawnBy(disputes), currency),
+  };
+}

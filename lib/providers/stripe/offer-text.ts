@@ -1,0 +1,64 @@
+import { formatMoney } from "../../rules/billing/money.ts";
+import { isFreePlan } from "../../rules/billing/prices.ts";
+import { blockOf, type FeatureState } from "../../rules/dashboard/blocks.ts";
+import { type PlanTerms, previewOf, type UnitName } from "../../rules/dashboard/price-sentence.ts";
+import { feeFor } from "../../rules/pricing/fees.ts";
+import { formatAmount } from "../../shared/unit-text.ts";
+import type { Pack } from "./purchases.ts";
+
+/* The sentences of an offer, for the hosted page and for GET /offers. */
+
+export interface OfferText {
+  readonly price: string;
+  readonly terms: string;
+}
+
+interface QuotedPlan {
+  readonly plan: PlanTerms;
+  readonly seats: number;
+  readonly proratedIncluded?: Readonly<Record<string, number>>;
+}
+
+function planPrice({ plan, seats }: QuotedPlan): string {
+  const { currency, fee, prices } = plan;
+  const amount = feeFor({ terms: plan, seats });
+  if (currency === undefined || Number(amount) === 0)
+    return isFreePlan({ prices }) ? "Free" : "Pay as you go";
+  return `${formatMoney(amount, currency)} a ${fee?.per ?? "month"}${fee?.perSeat ? ` for ${formatAmount(seats, "seats")}` : ""}`;
+}
+
+export function planText(offer: QuotedPlan, unitOf: UnitName): OfferText {
+  const prorated = Object.entries(offer.proratedIncluded ?? {})
+    .map(([feature, units]) => formatAmount(units, unitOf(feature)))
+    .join(" and ");
+  const note =
+    prorated &&
+    ` The current cycle is prorated: it will include about ${prorated}, counting those you have used.`;
+  return { price: planPrice(offer), terms: previewOf(offer.plan, unitOf) + note };
+}
+
+/** The sentence that follows an upgrade's charge. Null means an unknown amount. */
+export function unbilledText(amount: string | null | undefined, currency: string): string {
+  if (amount === undefined || (amount !== null && Number(amount) === 0)) return "";
+  const usage = amount === null ? "the usage" : `${formatMoney(amount, currency)} of usage`;
+  return `Stripe may also charge ${usage} from this period now, instead of at the renewal.`;
+}
+
+/** `usage` is the buyer's usage of the pack's feature. */
+export function packText(pack: Pack, unitOf: UnitName, usage: FeatureState | undefined): OfferText {
+  const { amount, currency, units, feature, expiresAfterDays: days } = pack;
+  const life = days === undefined ? "with no expiry" : `valid for ${formatAmount(days, "days")}`;
+  return {
+    price: `${formatMoney(amount, currency)} once`,
+    terms: `${formatAmount(units, unitOf(feature))} prepaid, ${life}.${usage ? capNote(usage) : ""}`,
+  };
+}
+
+function capNote(usage: FeatureState): string {
+  const caps = usage.caps.filter(({ counts }) => counts === "all");
+  if (caps.length === 0) return "";
+  // Without the limit, because a reached limit that lasts longer would hide a reached cap.
+  return blockOf({ ...usage, caps, limit: { limitUnits: null }, isExhausted: undefined }) === null
+    ? " Prepaid units count toward your usage cap, and cannot lift it."
+    : " This does not lift the cap that you have reached.";
+}

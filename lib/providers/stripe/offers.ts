@@ -1,0 +1,274 @@
+import { type Infer, v } from "convex/values";
+import { FEATURE_CLICKS } from "../../rules/billing/features.ts";
+import { fromScaled, rounded, times, toScaled } from "../../rules/billing/money.ts";
+import { isFreePlan, isZeroPrice, type PriceRule, priceRuleValidator } from "../../rules/billing/prices.ts";
+import { effectiveCaps } from "../../rules/gate/caps.ts";
+import type { Cap } from "../../rules/gate/types.ts";
+import { capValidator } from "../../rules/gate/validators.ts";
+import { feeMonthsOf, isYearly, monthlyFee, yearlyFee } from "../../rules/pricing/fees.ts";
+import { type Fee, feeValidator } from "../../rules/pricing/fields.ts";
+import { subscribedFee, type SubscriberPrices } from "../../rules/pricing/subscriber.ts";
+import type { Span } from "../../rules/pricing/term.ts";
+import { ownValue } from "../../shared/own-value.ts";
+import { packError } from "./limits.ts";
+import { type Pack, packValidator } from "./purchases.ts";
+
+/* Which of the seller's plans and packs one customer may buy on the hosted page. The list and the purchase share these rules. */
+
+const unitsByFeature = v.record(v.string(), v.number());
+
+/** What a buyer sees of a plan. */
+const offeredPlanValidator = v.object({
+  key: v.string(),
+  name: v.string(),
+  description: v.optional(v.string()),
+  currency: v.string(),
+  fee: v.optional(feeValidator),
+  prices: v.optional(v.record(v.string(), priceRuleValidator)),
+  limits: v.record(v.string(), v.union(v.number(), v.null())),
+  included: v.optional(unitsByFeature),
+  includedPerSeat: v.optional(unitsByFeature),
+  includedPerDay: v.optional(unitsByFeature),
+  maxOverage: v.optional(unitsByFeature),
+  rollover: v.optional(unitsByFeature),
+  caps: v.optional(v.array(capValidator)),
+});
+
+export const planOfferValidator = v.object({
+  plan: offeredPlanValidator,
+  seats: v.number(),
+  /** The fee for all seats. */
+  monthlyAmount: v.string(),
+  yearlyAmount: v.optional(v.string()),
+  /** The offer is the current plan, which undoes a scheduled change between monthly and yearly. */
+  isCurrent: v.optional(v.literal(true)),
+  /** A subscriber pays with its saved payment method, and others in Checkout. */
+  isSubscriptionChange: v.boolean(),
+});
+export type PlanOffer = Infer<typeof planOfferValidator>;
+export const packOfferValidator = v.object({ pack: packValidator });
+export type Offer = PlanOffer | Infer<typeof packOfferValidator>;
+
+interface Allowance {
+  readonly limits: Readonly<Record<string, number | null>>;
+  readonly included?: Readonly<Record<string, number>>;
+  readonly maxOverage?: Readonly<Record<string, number>>;
+  readonly caps?: readonly Cap[];
+}
+
+export interface Plan extends Allowance {
+  readonly key: string;
+  readonly name: string;
+  readonly description?: string;
+  readonly order?: number;
+  readonly isDefault?: true;
+  readonly currency?: string;
+  readonly fee?: Fee;
+  readonly prices?: Readonly<Record<string, PriceRule>>;
+  readonly includedPerSeat?: Readonly<Record<string, number>>;
+  readonly includedPerDay?: Readonly<Record<string, number>>;
+  readonly rollover?: Readonly<Record<string, number>>;
+  readonly stripePriceIds?: readonly string[];
+}
+
+export interface Shopper {
+  readonly currentPlan: Plan | null;
+  readonly subscriber?: SubscriberPrices;
+  /** A change from a monthly to a yearly plan is scheduled, or the reverse. */
+  readonly isIntervalChanging?: boolean;
+  /** Its unpaid or paused subscriptions. */
+  readonly dormantIds: readonly string[];
+  /** `limits`, `included`, `maxOverage` and `caps` are its overrides. */
+  readonly customer: Allowance & {
+    readonly seats: number;
+    readonly nextPlan: { readonly plan: string | null; readonly seats?: number } | null;
+    readonly subscription?: {
+      readonly status: string;
+      readonly periodEndMs: number;
+      readonly cancelAtMs: number | null;
+    };
+  };
+}
+
+/** Offers compare fees per month, also a yearly with a monthly one. */
+export const feeOf = (terms: Pick<Plan, "fee"> | null, seats: number): bigint =>
+  toScaled(monthlyFee({ terms, seats }));
+
+/** The customer's monthly fee, after `toScaled`. A subscriber can pay another fee than its plan lists today. */
+export function paidFee({ currentPlan, subscriber, customer }: Shopper): bigint {
+  return feeOf({ fee: subscribedFee(subscriber) ?? currentPlan?.fee }, customer.seats);
+}
+
+/** A subscriber's change between a monthly and a yearly plan waits for the end of the paid period, so nothing is prorated. */
+export function hasOtherInterval({ currentPlan, customer }: Shopper, plan: Plan): boolean {
+  return (
+    customer.subscription !== undefined &&
+    plan.key !== currentPlan?.key &&
+    isYearly(plan) !== isYearly(currentPlan)
+  );
+}
+
+/** The current plan with the customer's overrides, at the prices that it subscribed to. */
+export function ownPlan<Each extends Plan>({ customer, subscriber }: Shopper, plan: Each): Each {
+  const prices = Object.entries(subscriber?.prices ?? {}).flatMap(([feature, rule]) =>
+    rule === null ? [] : [[feature, rule] as const],
+  );
+  return {
+    ...plan,
+    limits: { ...plan.limits, ...customer.limits },
+    included: { ...plan.included, ...customer.included },
+    currency: subscriber?.currency ?? plan.currency,
+    fee: subscribedFee(subscriber) ?? plan.fee,
+    prices: { ...plan.prices, ...Object.fromEntries(prices) },
+  };
+}
+
+const isPriced = (plan: Plan | null, feature: string): boolean =>
+  !isZeroPrice(ownValue(plan?.prices, feature) ?? "0");
+
+export const hasCurrency = ({ currentPlan, subscriber }: Shopper, currency: string): boolean =>
+  (subscriber?.currency ?? currentPlan?.currency ?? currency) === currency;
+
+/** Plans with an `order` come first, and the rest by their fee for `seats`. */
+export function inOfferOrder<Each extends Plan>(plans: readonly Each[], seats: number): Each[] {
+  const orderOf = ({ order }: Plan): number => order ?? Number.MAX_SAFE_INTEGER;
+  return plans.toSorted((a, b) => orderOf(a) - orderOf(b) || Number(feeOf(a, seats) - feeOf(b, seats)));
+}
+
+/** The plan with the customer's own caps, and its spending cap where the plan has a price. They stay after a change. */
+export function shownPlan({ customer }: Shopper, plan: Plan): Omit<PlanOffer["plan"], "currency"> {
+  const { key, name, description, fee, prices, limits, included, includedPerSeat, includedPerDay, rollover } =
+    plan;
+  const own = Object.entries(customer.maxOverage ?? {}).filter(([feature]) => isPriced(plan, feature));
+  const maxOverage = own.length > 0 ? { ...plan.maxOverage, ...Object.fromEntries(own) } : plan.maxOverage;
+  // A cap's exceptions can name other customers' members.
+  const caps = Object.keys(limits)
+    .flatMap((feature) => effectiveCaps(feature, plan.caps, customer.caps))
+    .map(({ overrides: _overrides, ...cap }) => cap);
+  return {
+    key,
+    name,
+    description,
+    fee,
+    prices,
+    limits,
+    included,
+    includedPerSeat,
+    includedPerDay,
+    maxOverage,
+    rollover,
+    caps,
+  };
+}
+
+export function offerPlan(shopper: Shopper, listed: Plan): PlanOffer | null {
+  const { seats, subscription } = shopper.customer;
+  const isSubscriptionChange = subscription !== undefined;
+  const isCurrent = isSubscriptionChange && listed.key === shopper.currentPlan?.key;
+  const plan = isCurrent ? ownPlan(shopper, listed) : listed;
+  const { currency } = plan;
+  // Stripe's portal cannot cancel while a change is scheduled, so the buyer needs a way to undo it.
+  const isOffered = isCurrent
+    ? shopper.isIntervalChanging === true && subscription.cancelAtMs === null
+    : isUpgrade(shopper, plan);
+  if (!isOffered || currency === undefined) return null;
+  return {
+    plan: { ...shownPlan(shopper, plan), currency },
+    seats,
+    monthlyAmount: fromScaled(feeOf(plan, seats)),
+    yearlyAmount: yearlyFee({ terms: plan, seats }),
+    isCurrent: isCurrent || undefined,
+    isSubscriptionChange,
+  };
+}
+
+function isUpgrade(shopper: Shopper, plan: Plan): boolean {
+  const { seats, subscription } = shopper.customer;
+  const isSold = !isFreePlan(plan) && (plan.stripePriceIds ?? []).length > 0;
+  if (!isSold || !hasCurrency(shopper, plan.currency ?? "") || !mayChangePlan(shopper)) return false;
+  // Stripe counts seats as the quantity of the fee, so any other plan would drop them.
+  if (seats > 1 && feeOf(plan, seats) === feeOf(plan, 1)) return false;
+  // A year usually costs less per month, but it is no smaller purchase.
+  const startsYear = isYearly(plan) && hasOtherInterval(shopper, plan);
+  if (subscription !== undefined && !startsYear && feeOf(plan, seats) <= paidFee(shopper)) return false;
+  return !makesUsageFree(shopper, plan, seats);
+}
+
+/** Whether the plan gives away a feature that the current one charges for. */
+export function makesUsageFree({ currentPlan }: Shopper, plan: Plan, seats: number): boolean {
+  return Object.keys(currentPlan?.prices ?? {}).some(
+    (feature) => isPriced(currentPlan, feature) && hasFreeUsage(plan, feature, seats),
+  );
+}
+
+export function hasOwnTerms({ customer, currentPlan, subscriber }: Shopper): boolean {
+  const { limits, included, subscription } = customer;
+  // Overrides outlast a plan change, so the plan's terms would not be the customer's.
+  if (Object.keys({ ...limits, ...included }).length > 0) return true;
+  // A change is priced from a known fee, with the interval that the plan lists.
+  return (
+    subscription !== undefined &&
+    subscriber !== undefined &&
+    (subscriber.fee === null || subscriber.feeMonths !== feeMonthsOf(currentPlan))
+  );
+}
+
+function mayChangePlan(shopper: Shopper): boolean {
+  const { currentPlan, customer, dormantIds } = shopper;
+  const { subscription, nextPlan } = customer;
+  if (dormantIds.length > 0 || hasOwnTerms(shopper)) return false;
+  // A paid plan without a subscription is invoiced elsewhere, and would be paid twice.
+  if (subscription === undefined) return currentPlan === null || isFreePlan(currentPlan);
+  // A change during a trial costs nothing, and any change undoes a scheduled one, even if its payment fails.
+  return subscription.status === "active" && subscription.cancelAtMs === null && nextPlan === null;
+}
+
+/** Whether the plan allows more than its fee includes, without a price for the rest. */
+function hasFreeUsage(plan: Plan, feature: string, seats: number): boolean {
+  if (ownValue(plan.maxOverage, feature) === 0) return false;
+  // Of daily units, only one day's count, because a limit lets the customer use the rest on the same day.
+  const includedUnits =
+    (ownValue(plan.includedPerDay, feature) ?? 0) +
+    (ownValue(plan.included, feature) ?? 0) +
+    (ownValue(plan.includedPerSeat, feature) ?? 0) * seats;
+  // Clicks pass no gate, and any other feature needs a limit.
+  const limit = feature === FEATURE_CLICKS ? null : ownValue(plan.limits, feature);
+  return !isPriced(plan, feature) && limit !== undefined && (limit ?? Infinity) > includedUnits;
+}
+
+export function offerPack(shopper: Shopper, pack: Pack): Offer | null {
+  const { currentPlan, customer } = shopper;
+  const isUnlimited =
+    ownValue({ ...currentPlan?.limits, ...customer.limits }, pack.feature) === null &&
+    ownValue((currentPlan ?? customer).maxOverage, pack.feature) === undefined;
+  const isUseless = isUnlimited && !isPriced(currentPlan, pack.feature);
+  return hasCurrency(shopper, pack.currency) && !isUseless && packError(pack) === null ? { pack } : null;
+}
+
+/** What another fee adds from `fromMs` to the end of the fee's period, without taxes or discounts. */
+export function estimateProration(
+  shopper: Shopper,
+  { currency, monthlyAmount }: { readonly currency: string; readonly monthlyAmount: string },
+  { startMs, endMs }: Span,
+  fromMs: number,
+): string {
+  const difference = fromScaled(toScaled(monthlyAmount) - paidFee(shopper));
+  const months = shopper.subscriber?.feeMonths ?? 1;
+  return rounded(times(difference, months), currency, endMs - Math.max(startMs, fromMs), endMs - startMs);
+}
+
+/** A digest of the terms, so that a purchase names exactly what its buyer saw. */
+export async function offerId(shopper: Shopper, offer: Offer): Promise<string> {
+  // Within a period the prorated charge only falls. A renewal, or another current plan or fee, can raise it.
+  const isProrated = "plan" in offer && offer.isSubscriptionChange;
+  const basis = isProrated
+    ? [shopper.currentPlan?.key, String(paidFee(shopper)), shopper.customer.subscription?.periodEndMs]
+    : undefined;
+  const sorted = JSON.stringify({ ...offer, basis }, (_name, value: unknown) =>
+    typeof value === "object" && value !== null && !Array.isArray(value)
+      ? Object.fromEntries(Object.entries(value).toSorted(([a], [b]) => (a < b ? -1 : 1)))
+      : value,
+  );
+  const digest = new Uint8Array(await crypto.subtle.digest("SHA-256", new TextEncoder().encode(sorted)));
+  return `offer_${Array.from(digest.slice(0, 16), (byte) => byte.toString(16).padStart(2, "0")).join("")}`;
+}

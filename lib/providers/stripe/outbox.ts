@@ -1,0 +1,161 @@
+import { waitAfter } from "../../rules/metering/report-state.ts";
+import { isDue, WAIT_MS_MAX } from "../../shared/due.ts";
+import { HOUR_MS, SECOND_MS } from "../../shared/durations.ts";
+import { lastDeltaMs, lastRetryMs, type Span, timestampIn } from "./span.ts";
+import type { Delivery, MeterEvent, Outbox } from "./validators.ts";
+
+/*
+ * Each meter sends the ledger's total as numbered deltas, one at a time. A delta is stored before it is sent and never
+ * changes, so Stripe recognizes a retry by its identifier.
+ */
+
+/** Stripe remembers an identifier for at least 24 hours. A later retry could be billed twice. */
+const RETRY_WINDOW_MS = 23 * HOUR_MS;
+/** Longer than a request, so that a delta is normally in flight only once. */
+const LEASE_MS = 30 * SECOND_MS;
+/** Enough to include one hour that is settled, however busy the meter is. */
+const CHECKPOINTS_MAX = 4;
+
+/** Where a meter's usage goes, by today's settings. */
+export interface Destination {
+  readonly meterId: string;
+  readonly customerId: string;
+  readonly eventName: string;
+  readonly span: Span;
+  readonly restoredAtMs: number;
+}
+
+export type OutboxStep = { readonly outbox: Outbox } & (
+  | { readonly kind: "send"; readonly event: MeterEvent }
+  | { readonly kind: "wait"; readonly untilMs: number }
+  /** `late`: the meter has closed with a total that differs from the ledger. */
+  | { readonly kind: "done" | "late" | "paused" }
+);
+
+export function newOutbox({ customerId, eventName, span, restoredAtMs }: Destination): Outbox {
+  return {
+    customerId,
+    eventName,
+    // The lost part of a restored database may have sent usage for any span that had already started.
+    series: span.startMs < restoredAtMs ? 0 : restoredAtMs,
+    number: 0,
+    acceptedUnits: 0,
+    acceptedAtMs: 0,
+    pending: null,
+    failures: 0,
+    notBeforeMs: 0,
+    error: null,
+    pause: null,
+    checkpoints: [],
+    revision: 0,
+    reads: 0,
+    reading: null,
+    gapSinceMs: null,
+    toleratedUnits: 0,
+  };
+}
+
+export const isRestored = ({ series }: Outbox, { restoredAtMs }: Destination): boolean =>
+  restoredAtMs > series;
+
+/** Earlier readings describe the time before the pause, so they are dropped. */
+export function paused(outbox: Outbox, reason: "restored" | "unconfirmed", nowMs: number): Outbox {
+  const pause = { reason, atMs: nowMs };
+  return { ...outbox, pause, reading: null, gapSinceMs: null, revision: outbox.revision + 1 };
+}
+
+/** What to do for a meter now. Store the returned outbox before sending. */
+export function nextDelta(stored: Outbox, to: Destination, ledgerUnits: number, nowMs: number): OutboxStep {
+  if (isRestored(stored, to)) {
+    if (stored.pause?.reason === "restored") return { kind: "paused", outbox: stored };
+    if (stored.pending === null && stored.pause === null && ledgerUnits === stored.acceptedUnits)
+      return { kind: "done", outbox: stored };
+    return { kind: "paused", outbox: paused(stored, "restored", nowMs) };
+  }
+  if (stored.pause !== null) return { kind: "paused", outbox: stored };
+  if (!isDue(stored.notBeforeMs, nowMs)) return { kind: "wait", untilMs: stored.notBeforeMs, outbox: stored };
+
+  const { pending, acceptedUnits } = stored;
+  const owedUnits = ledgerUnits - acceptedUnits;
+  if (pending !== null) {
+    const isExpired = nowMs >= Math.min(pending.createdAtMs + RETRY_WINDOW_MS, lastRetryMs(to.span));
+    const mayHaveArrived = pending.rejections < pending.attempts;
+    if (isExpired && mayHaveArrived) return { kind: "paused", outbox: paused(stored, "unconfirmed", nowMs) };
+    const isOutdated = owedUnits < pending.event.units || eventNameOf(stored, to) !== stored.eventName;
+    if (mayHaveArrived || !(isExpired || isOutdated)) return attempt(stored, pending, nowMs);
+  }
+
+  // Any delta left here was rejected on every attempt, so it can be replaced.
+  const outbox = { ...stored, pending: null, eventName: eventNameOf(stored, to) };
+  if (owedUnits === 0) return { kind: "done", outbox: { ...outbox, failures: 0, error: null } };
+  if (nowMs >= lastDeltaMs(to.span)) return { kind: "late", outbox };
+  // Negative values are never sent. Later usage absorbs a refund, or else it is reviewed at closing.
+  if (owedUnits < 0) return { kind: "wait", untilMs: lastDeltaMs(to.span), outbox };
+  const number = outbox.number + 1;
+  const event = {
+    identifier: `${to.meterId}-${outbox.series.toString(36)}-${number}`,
+    eventName: outbox.eventName,
+    customerId: outbox.customerId,
+    units: owedUnits,
+    timestampMs: timestampIn(to.span, nowMs),
+  };
+  return attempt({ ...outbox, number }, { event, createdAtMs: nowMs, attempts: 0, rejections: 0 }, nowMs);
+}
+
+/** A meter that has delivered usage keeps its event name, so that one summary covers all of it. */
+function eventNameOf(outbox: Outbox, to: Destination): string {
+  return outbox.acceptedUnits === 0 ? to.eventName : outbox.eventName;
+}
+
+function attempt(outbox: Outbox, pending: NonNullable<Outbox["pending"]>, nowMs: number): OutboxStep {
+  const attempted = { ...pending, attempts: pending.attempts + 1 };
+  const leased = { ...outbox, pending: attempted, notBeforeMs: nowMs + LEASE_MS };
+  return { kind: "send", event: pending.event, outbox: leased };
+}
+
+/** The outbox after Stripe's response. A response to a delta that is already resolved changes nothing. */
+export function afterDelivery(
+  outbox: Outbox,
+  span: Span,
+  identifier: string,
+  delivery: Delivery,
+  nowMs: number,
+): Outbox {
+  const { pending } = outbox;
+  if (pending?.event.identifier !== identifier || outbox.pause !== null) return outbox;
+  if (delivery.kind === "accepted") return withPendingAccepted(outbox, nowMs);
+  const failures = outbox.failures + 1;
+  // A long backoff must not outlast the few minutes in which a closed cycle can still be reported.
+  const backoffMs = Math.min(waitAfter(failures), Math.max(LEASE_MS, span.cycleEndMs - nowMs));
+  const waitMs = Math.min(Math.max(backoffMs, delivery.retryAfterMs ?? 0), WAIT_MS_MAX);
+  const rejections = pending.rejections + (delivery.kind === "rejected" ? 1 : 0);
+  const retry = { failures, notBeforeMs: nowMs + waitMs, error: delivery.error };
+  return { ...outbox, ...retry, pending: { ...pending, rejections } };
+}
+
+const RESOLVED = { pending: null, pause: null, failures: 0, notBeforeMs: 0, error: null } as const;
+
+export function withPendingAccepted(outbox: Outbox, nowMs: number): Outbox {
+  if (outbox.pending === null) return outbox;
+  const { units, timestampMs } = outbox.pending.event;
+  const totalUnits = outbox.acceptedUnits + units;
+  const untilMs = (Math.floor(timestampMs / HOUR_MS) + 1) * HOUR_MS;
+  const earlier = outbox.checkpoints.filter((checkpoint) => checkpoint.untilMs < untilMs);
+  const checkpoints = [...earlier, { untilMs, totalUnits, atMs: nowMs }].slice(-CHECKPOINTS_MAX);
+  return { ...outbox, ...RESOLVED, acceptedUnits: totalUnits, acceptedAtMs: nowMs, checkpoints };
+}
+
+/** Ends a pause with the total that an operator found at Stripe. After a restore, it starts a new series of identifiers. */
+export function resumed(outbox: Outbox, to: Destination, totalUnits: number, nowMs: number): Outbox {
+  return {
+    ...outbox,
+    ...RESOLVED,
+    series: Math.max(outbox.series, to.restoredAtMs),
+    acceptedUnits: totalUnits,
+    acceptedAtMs: nowMs,
+    checkpoints: [],
+    revision: outbox.revision + 1,
+    reading: null,
+    toleratedUnits: 0,
+  };
+}

@@ -1,0 +1,98 @@
+import { isZeroPrice, type PriceRule } from "../../rules/billing/prices.ts";
+import { feeMonthsOf } from "../../rules/pricing/fees.ts";
+import type { Fee } from "../../rules/pricing/fields.ts";
+import { toMinor } from "./amounts.ts";
+import { priceErrors } from "./limits.ts";
+import type { PriceFacts } from "./price-facts.ts";
+import type { SoldPlan } from "./subscriptions.ts";
+
+/* The prices that a plan needs. Queries and mutations import this file, so it must not load Stripe's library. */
+
+export interface PricedPlan extends SoldPlan {
+  readonly name: string;
+  readonly isDefault?: true;
+  readonly currency?: string;
+  readonly fee?: Fee;
+  readonly prices?: Readonly<Record<string, PriceRule>>;
+}
+
+export interface MeteredFeature {
+  readonly key: string;
+  readonly name: string;
+  readonly stripeEventName?: string;
+}
+
+export interface PlanPrice {
+  /** Null for the fee. */
+  readonly feature: MeteredFeature | null;
+  readonly rule: PriceRule;
+  readonly meterId: string | undefined;
+  /** The newest of the plan's `stripePriceIds` that charges exactly this. */
+  readonly priceId: string | undefined;
+}
+
+/** What decides the amount that a price charges. Amounts are in minor units. */
+export interface Charging {
+  readonly currency: string;
+  readonly months: number;
+  readonly meter: string | null;
+  readonly amount: string | null;
+  readonly perUnits: number | null;
+  readonly mode: string | null;
+  readonly tiers: readonly (readonly [upTo: number | null, amount: string])[];
+}
+
+export function chargingOf(
+  plan: PricedPlan,
+  { feature, rule, meterId }: Omit<PlanPrice, "priceId">,
+): Charging {
+  const { currency = "" } = plan;
+  const none = {
+    currency: currency.toLowerCase(),
+    months: feature === null ? feeMonthsOf(plan) : 1,
+    meter: meterId ?? null,
+    amount: null,
+    perUnits: null,
+    mode: null,
+    tiers: [],
+  };
+  if (typeof rule === "string") return { ...none, amount: toMinor(rule, currency) };
+  if ("perUnits" in rule)
+    return {
+      ...none,
+      amount: toMinor(rule.price, currency),
+      perUnits: rule.perUnits === 1 ? null : rule.perUnits,
+    };
+  // Stripe needs at least two tiers.
+  const [first, second] = rule.tiers;
+  if (first !== undefined && second === undefined) return { ...none, amount: toMinor(first.price, currency) };
+  const tiers = rule.tiers.map(({ upTo, price }) => [upTo, toMinor(price, currency)] as const);
+  return { ...none, mode: rule.mode ?? "graduated", tiers };
+}
+
+/** Whether `known` has every price that the plan needs. Unlike `matchPrices`, it cannot see that one was archived. */
+export function coversPlan(
+  known: readonly PriceFacts[],
+  plan: PricedPlan,
+  features: readonly Omit<MeteredFeature, "name">[],
+): boolean {
+  const keyOf = (rule: PriceRule): string =>
+    JSON.stringify(chargingOf(plan, { feature: null, rule, meterId: undefined }));
+  const has = (wanted: PriceRule, meter: string | null | undefined): boolean =>
+    isZeroPrice(wanted) ||
+    known.some(
+      ({ currency, months, eventName, rule }) =>
+        currency === plan.currency &&
+        months === (meter === null ? feeMonthsOf(plan) : 1) &&
+        eventName === meter &&
+        rule !== null &&
+        keyOf(rule) === keyOf(wanted),
+    );
+  return (
+    priceErrors(plan).length === 0 &&
+    has(plan.fee?.amount ?? "0", null) &&
+    Object.entries(plan.prices ?? {}).every(([feature, rule]) =>
+      has(rule, features.find(({ key }) => key === feature)?.stripeEventName),
+    )
+  );
+}

@@ -1,0 +1,185 @@
+import type { Stripe } from "stripe";
+import { DAY_MS, SECOND_MS } from "../../shared/durations.ts";
+import { consentIn, type PurchaseRead } from "./auto-top-up.ts";
+import { checked, dataOf, isMissing, listActiveMeters } from "./client.ts";
+import { EVENT_TYPES } from "./events.ts";
+import { termsIn } from "./purchases.ts";
+import { type CustomerRead, hasEnded, type Subscription, UPGRADE_MARK } from "./subscriptions.ts";
+
+/* Reads the current state of a customer or a purchase. Each function throws if Stripe cannot be read. */
+
+const PAGE = 100;
+/** An inquiry, whose status starts with `warning`, withdraws no funds. */
+const NOT_WITHDRAWN = /^(?:won|prevented|warning_.*)$/;
+
+const msOf = (seconds: number): number => seconds * SECOND_MS;
+
+export const idOf = (object: string | { id: string }): string =>
+  typeof object === "string" ? object : object.id;
+
+export function expanded<Value extends object>(field: string | Value | null | undefined): Value | undefined {
+  return typeof field === "object" && field !== null ? field : undefined;
+}
+
+/** A page of subscriptions, newest first, each with its customer, and its account if it came from Checkout. */
+export async function listSubscriptions(
+  stripe: Stripe,
+  params: Stripe.SubscriptionListParams,
+): Promise<{
+  subscriptions: { customer: string; accountId?: string; subscription: Subscription }[];
+  hasMore: boolean;
+}> {
+  const page = await stripe.subscriptions.list({
+    ...params,
+    limit: PAGE,
+    expand: ["data.schedule", "data.latest_invoice"],
+  });
+  const isMetered = dataOf(page).some(({ items }) => items.data.some(({ price }) => price.recurring?.meter));
+  const meters = isMetered ? await listActiveMeters(stripe) : [];
+  const subscriptions = page.data.map((each) => ({
+    customer: idOf(each.customer),
+    accountId: each.metadata["holdfast_account"],
+    subscription: factsOf(each, meters),
+  }));
+  return { subscriptions, hasMore: page.has_more };
+}
+
+/** Whether a schedule is in its last phase, and that is longer than a month. Stripe's portal may not cancel until it ends. */
+export function isSpent(schedule: Stripe.SubscriptionSchedule | undefined): boolean {
+  const { phases = [], current_phase: current, end_behavior: behavior } = schedule ?? {};
+  if (!current || behavior !== "release" || phases.length < 2) return false;
+  return (
+    phases.at(-1)?.end_date === current.end_date && msOf(current.end_date - current.start_date) > 31 * DAY_MS
+  );
+}
+
+function factsOf(subscription: Stripe.Subscription, meters: readonly Stripe.Billing.Meter[]): Subscription {
+  const { id, status, cancel_at: cancelAt, ended_at: endedAt, items } = subscription;
+  const periodEndMs = msOf(Math.min(...items.data.map((item) => item.current_period_end)));
+  const schedule = expanded(subscription.schedule);
+  const phase = schedule?.phases.find(({ start_date: start }) => start === schedule.current_phase?.end_date);
+  // A subscription that starts with a bank debit stays active after that payment has failed.
+  const invoice = expanded(subscription.latest_invoice);
+  const wasNeverPaid = invoice?.billing_reason === "subscription_create" && invoice.status === "void";
+  const atPeriodEndMs = subscription.cancel_at_period_end ? periodEndMs : null;
+  return {
+    id,
+    status: status === "active" && wasNeverPaid ? "unpaid" : status,
+    createdMs: msOf(subscription.created),
+    anchorMs: msOf(subscription.billing_cycle_anchor),
+    periodEndMs,
+    cancelAtMs: cancelAt === null ? atPeriodEndMs : msOf(cancelAt),
+    endedAtMs: endedAt === null ? null : msOf(endedAt),
+    items: items.data.map(itemOf),
+    eventNames: items.data.flatMap(
+      ({ price }) => meters.find((meter) => meter.id === price.recurring?.meter)?.event_name ?? [],
+    ),
+    next: phase === undefined ? null : { atMs: msOf(phase.start_date), items: phase.items.map(itemOf) },
+    currency: subscription.currency.toUpperCase(),
+    upgradeKey: subscription.metadata[UPGRADE_MARK],
+    hadTrial: subscription.trial_start !== null || undefined,
+    hasPendingUpdate: subscription.pending_update !== null || undefined,
+    hasSpentSchedule: isSpent(schedule) || undefined,
+    hasFinalInvoice:
+      (invoice?.billing_reason !== "subscription_create" &&
+        (invoice?.created ?? 0) >= (endedAt ?? Infinity)) ||
+      undefined,
+  };
+}
+
+function itemOf({
+  price,
+  quantity,
+}: {
+  price: string | { id: string };
+  quantity?: number;
+}): Subscription["items"][number] {
+  return { priceId: idOf(price), quantity: quantity ?? null };
+}
+
+export async function readCustomer(stripe: Stripe, customer: string): Promise<CustomerRead> {
+  const subscriptions: Subscription[] = [];
+  try {
+    for (let hasMore = true; hasMore;) {
+      const after = subscriptions.at(-1)?.id;
+      const page = await listSubscriptions(stripe, { customer, status: "all", starting_after: after });
+      subscriptions.push(...page.subscriptions.map(({ subscription }) => subscription));
+      ({ hasMore } = page);
+    }
+  } catch (thrown) {
+    if (!isMissing(thrown, "customer")) throw thrown;
+  }
+  if (!subscriptions.every(hasEnded)) return { customer: "exists", subscriptions };
+  return { ...(await readCustomerState(stripe, customer)), subscriptions };
+}
+
+export async function readCustomerState(
+  stripe: Stripe,
+  id: string,
+): Promise<Omit<CustomerRead, "subscriptions">> {
+  try {
+    return { customer: (await checked(stripe.customers.retrieve(id))).deleted ? "deleted" : "exists" };
+  } catch (thrown) {
+    if (!isMissing(thrown, "customer")) throw thrown;
+    return {
+      customer: "missing",
+      isInTestMode: String(thrown).includes("a similar object exists in test mode"),
+    };
+  }
+}
+
+/** A page of the events that Holdfast uses, newest first. `after` continues the list, and is absent on the last page. */
+export async function listEvents(
+  stripe: Stripe,
+  fromMs: number,
+  after?: string,
+): Promise<{ payloads: string[]; after?: string }> {
+  const created = { gte: Math.floor(fromMs / SECOND_MS) };
+  const page = await stripe.events.list({ types: EVENT_TYPES, created, limit: PAGE, starting_after: after });
+  const events = dataOf(page);
+  return {
+    payloads: events.map((event) => JSON.stringify(event)),
+    after: page.has_more ? events.at(-1)?.id : undefined,
+  };
+}
+
+/** The Checkout Session that made a payment, if any did. */
+export async function findSessionId(stripe: Stripe, paymentIntent: string): Promise<string | undefined> {
+  return dataOf(await stripe.checkout.sessions.list({ payment_intent: paymentIntent }))[0]?.id;
+}
+
+/** Null for a session that does not sell a pack. */
+export async function readPurchase(stripe: Stripe, sessionId: string): Promise<PurchaseRead | null> {
+  const expand = ["payment_intent.latest_charge"];
+  const session = await checked(stripe.checkout.sessions.retrieve(sessionId, { expand }));
+  const terms = termsIn(session.metadata);
+  if (terms === null) return null;
+  const intent = expanded(session.payment_intent);
+  const [charge, card] = [expanded(intent?.latest_charge), intent?.payment_method];
+  const returnedMinor = await returnedOf(stripe, charge);
+  const payment = charge && card && { sessionId, paymentMethod: idOf(card), paidAtMs: msOf(charge.created) };
+  const consent = payment ? consentIn(session.metadata, terms, payment) : undefined;
+  const isContested = returnedMinor > 0 || charge?.disputed === true;
+  return {
+    ...terms,
+    isPaid: session.status === "complete" && session.payment_status !== "unpaid",
+    currency: (charge?.currency ?? session.currency ?? "").toUpperCase(),
+    paidMinor: charge?.amount ?? 0,
+    taxMinor: session.total_details?.amount_tax,
+    returnedMinor,
+    topUp: consent && { customer: idOf(session.customer ?? ""), consentId: sessionId, isContested, consent },
+  };
+}
+
+/** What refunds and disputes have taken from a charge, in minor units. */
+export async function returnedOf(stripe: Stripe, charge: Stripe.Charge | undefined): Promise<number> {
+  const disputes = charge?.disputed ? dataOf(await stripe.disputes.list({ charge: charge.id })) : [];
+  return (charge?.amount_refunded ?? 0) + withdrawnBy(disputes);
+}
+
+/** In minor units. */
+export function withdrawnBy(disputes: readonly Stripe.Dispute[]): number {
+  return disputes
+    .filter(({ status }) => !NOT_WITHDRAWN.test(status))
+    .reduce((sum, { amount }) => sum + amount, 0);
+}

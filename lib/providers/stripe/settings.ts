@@ -1,0 +1,81 @@
+import { parseAnchor } from "../../rules/billing/cycle.ts";
+import { isLoopback } from "../../shared/loopback.ts";
+
+type Environment = Readonly<Record<string, string | undefined>>;
+
+export interface StripeSettings {
+  readonly key: string;
+  readonly url: string;
+}
+
+const STRIPE_URL = "https://api.stripe.com";
+export const STRIPE_CUSTOMER_ID = /^cus_\w{1,251}$/;
+const SECRET_KEY = /^[sr]k_\w+$/;
+const WEBHOOK_SECRET = /^whsec_[\w+/=-]+$/;
+
+/** Null while Stripe is turned off. */
+export function stripeSettings(env: Environment): StripeSettings | null {
+  const key = env["HOLDFAST_STRIPE_KEY"]?.trim() ?? "";
+  return key === "" ? null : { key, url: env["HOLDFAST_STRIPE_URL"] || STRIPE_URL };
+}
+
+/** The signing secrets of the webhook endpoint. There are several while one is being replaced. */
+export function webhookSecrets(env: Environment): string[] {
+  return (env["HOLDFAST_STRIPE_WEBHOOK_SECRET"] ?? "").split(/[\s,]+/).filter((secret) => secret !== "");
+}
+
+/** Whether subscriptions at Stripe decide plans. */
+export function followsStripe(env: Environment): boolean {
+  return stripeSettings(env) !== null && webhookSecrets(env).length > 0;
+}
+
+export const isSandboxKey = (key: string): boolean => /^[sr]k_test_/.test(key);
+
+export type StripeMode = "test" | "live";
+
+export function stripeMode(env: Environment): StripeMode {
+  return isSandboxKey(stripeSettings(env)?.key ?? "") ? "test" : "live";
+}
+
+/** The page of an object in Stripe's Dashboard, such as `invoices/in_123`. */
+export function dashboardUrl(env: Environment, path: string): string {
+  return `https://dashboard.stripe.com/${stripeMode(env) === "test" ? "test/" : ""}${path}`;
+}
+
+/** When the database was last restored, or 0 if it never was. Throws for an invalid value, so that nothing is sent. */
+export function restoredAtMs(env: Environment): number {
+  const text = env["HOLDFAST_RESTORED_AT"] ?? "";
+  if (text === "") return 0;
+  const parsed = parseAnchor(text);
+  if (!parsed.ok) throw new Error(`HOLDFAST_RESTORED_AT ${parsed.message}`);
+  return parsed.anchorMs;
+}
+
+/** One entry per invalid variable. Messages never contain the key. */
+export function stripeFaults(env: Environment): { variable: string; message: string }[] {
+  const settings = stripeSettings(env);
+  const restoredAt = parseAnchor(env["HOLDFAST_RESTORED_AT"] || "1970-01-01");
+  // With a Convex deployment, the web server has only the secret.
+  const needsKey = webhookSecrets(env).length > 0 && !env["CONVEX_URL"];
+  const problems = {
+    HOLDFAST_STRIPE_KEY: (settings === null ? !needsKey : SECRET_KEY.test(settings.key))
+      ? null
+      : `must be a secret key (sk_…) or a restricted key (rk_…)${needsKey ? " when HOLDFAST_STRIPE_WEBHOOK_SECRET is set" : ""}`,
+    HOLDFAST_STRIPE_URL: isSafeOrigin(env["HOLDFAST_STRIPE_URL"] || STRIPE_URL)
+      ? null
+      : "must be an https:// address without a path or credentials, or http:// on loopback",
+    HOLDFAST_STRIPE_WEBHOOK_SECRET: webhookSecrets(env).every((secret) => WEBHOOK_SECRET.test(secret))
+      ? null
+      : "must be signing secrets (whsec_…), separated by commas",
+    HOLDFAST_RESTORED_AT: restoredAt.ok ? null : restoredAt.message,
+  };
+  return Object.entries(problems).flatMap(([variable, problem]) =>
+    problem === null ? [] : [{ variable, message: `${variable} ${problem}` }],
+  );
+}
+
+function isSafeOrigin(text: string): boolean {
+  if (!URL.canParse(text)) return false;
+  const { protocol, hostname, origin, href } = new URL(text);
+  return href === `${origin}/` && (protocol === "https:" || (protocol === "http:" && isLoopback(hostname)));
+}

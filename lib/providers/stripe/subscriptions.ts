@@ -1,0 +1,156 @@
+import { type Infer, v } from "convex/values";
+import { SEATS_MAX } from "../../rules/pricing/seats.ts";
+import { DAY_MS, SECOND_MS } from "../../shared/durations.ts";
+
+/* What a customer's subscriptions, as read from Stripe, mean for its plan. */
+
+/** Of one price. Stripe lists 100 per request. */
+export const SUBSCRIBERS_COUNTED_MAX = 1_000;
+
+const nullableNumber = v.union(v.number(), v.null());
+/** A metered item has no quantity. */
+const itemsValidator = v.array(v.object({ priceId: v.string(), quantity: nullableNumber }));
+type Items = Infer<typeof itemsValidator>;
+
+export const subscriptionValidator = v.object({
+  id: v.string(),
+  status: v.string(),
+  createdMs: v.number(),
+  anchorMs: v.number(),
+  periodEndMs: v.number(),
+  cancelAtMs: nullableNumber,
+  endedAtMs: nullableNumber,
+  items: itemsValidator,
+  /** Of the active meters that its items bill. */
+  eventNames: v.array(v.string()),
+  /** The next phase of its schedule. */
+  next: v.union(v.object({ atMs: v.number(), items: itemsValidator }), v.null()),
+  /** Absent on reads by version 0.3 and earlier. */
+  currency: v.optional(v.string()),
+  /** The plan of an upgrade whose metered items have not been replaced yet. Its fee may still be unpaid. */
+  upgradeKey: v.optional(v.string()),
+  hadTrial: v.optional(v.literal(true)),
+  hasPendingUpdate: v.optional(v.literal(true)),
+  /** Its schedule has made its last change, but would stay attached for up to a year. */
+  hasSpentSchedule: v.optional(v.literal(true)),
+  /** It was invoiced once more when it ended. */
+  hasFinalInvoice: v.optional(v.literal(true)),
+});
+export type Subscription = Infer<typeof subscriptionValidator>;
+
+/** The key in a subscription's metadata that has its `upgradeKey`. */
+export const UPGRADE_MARK = "holdfast_plan";
+
+export const itemValidator = v.object({
+  price: v.string(),
+  quantity: v.optional(v.number()),
+  /** Absent for the fee. */
+  meterId: v.optional(v.string()),
+});
+
+/** A scheduled move to other prices of the same plan, which Holdfast had to remove in order to change the subscription. */
+export const displacedMoveValidator = v.object({
+  subscriptionId: v.string(),
+  planKey: v.string(),
+  items: v.array(itemValidator),
+  /** Until then, the change can still be in progress. */
+  notBeforeMs: v.number(),
+});
+
+export const customerReadValidator = v.object({
+  customer: v.union(v.literal("exists"), v.literal("deleted"), v.literal("missing")),
+  /** Stripe says that the missing customer exists in test mode. It cannot tell that of a separate sandbox. */
+  isInTestMode: v.optional(v.boolean()),
+  subscriptions: v.array(subscriptionValidator),
+});
+export type CustomerRead = Infer<typeof customerReadValidator>;
+
+export interface SoldPlan {
+  readonly key: string;
+  readonly stripePriceIds?: readonly string[];
+}
+
+export interface Seating {
+  readonly planKey: string;
+  readonly seats: number;
+}
+
+export interface Subscribed extends Seating {
+  readonly subscription: Subscription;
+  /** A later change. `to` is null for a cancellation. */
+  readonly next: { readonly atMs: number; readonly to: Seating | null } | null;
+}
+
+/** Stripe can still show a subscription as active just after its cancellation date. */
+export function isLive({ status, cancelAtMs }: Subscription, nowMs: number): boolean {
+  return ["active", "trialing", "past_due"].includes(status) && nowMs < (cancelAtMs ?? Infinity);
+}
+
+export function hasEnded({ status }: Subscription): boolean {
+  return status === "canceled" || status === "incomplete_expired";
+}
+
+/** Stripe can still show the old items just after a scheduled change. */
+export function itemsAt({ items, next }: Subscription, nowMs: number): Items {
+  return next !== null && next.atMs <= nowMs ? next.items : items;
+}
+
+/** The plan of the first known price. One with a quantity comes first, because it has the seats. */
+export function seatingOf(items: Items, plans: readonly SoldPlan[]): Seating | null {
+  const licensedFirst = items.toSorted((a, b) => Number(a.quantity === null) - Number(b.quantity === null));
+  for (const { priceId, quantity } of licensedFirst) {
+    const plan = plans.find(({ stripePriceIds }) => stripePriceIds?.includes(priceId));
+    if (plan !== undefined) return { planKey: plan.key, seats: Math.min(SEATS_MAX, quantity || 1) };
+  }
+  return null;
+}
+
+/** The live subscriptions to known prices, newest first. The first one decides. */
+export function subscribedPlans(
+  subscriptions: readonly Subscription[],
+  plans: readonly SoldPlan[],
+  nowMs: number,
+): Subscribed[] {
+  return subscriptions
+    .filter((subscription) => isLive(subscription, nowMs))
+    .toSorted((a, b) => b.createdMs - a.createdMs || (a.id < b.id ? 1 : -1))
+    .flatMap((subscription) => {
+      const { next: phase, cancelAtMs } = subscription;
+      const seating = seatingOf(itemsAt(subscription, nowMs), plans);
+      if (seating === null) return [];
+      const to = phase && phase.atMs < (cancelAtMs ?? Infinity) ? seatingOf(phase.items, plans) : null;
+      const isChange = to !== null && (to.planKey !== seating.planKey || to.seats !== seating.seats);
+      const cancellation = cancelAtMs === null ? null : { atMs: cancelAtMs, to: null };
+      return { subscription, ...seating, next: phase && isChange ? { atMs: phase.atMs, to } : cancellation };
+    });
+}
+
+/** Subscriptions to known prices that give no plan now, but that Stripe can still charge or revive. */
+export function dormantIn(
+  subscriptions: readonly Subscription[],
+  plans: readonly SoldPlan[],
+): Subscription[] {
+  return subscriptions.filter(
+    (each) => !hasEnded(each) && !isLive(each, 0) && seatingOf(each.items, plans) !== null,
+  );
+}
+
+/** Whether two anchors have the same day of the month and the same second of the day. */
+export function isSameRhythm(oneMs: number, otherMs: number): boolean {
+  const [one, other] = [oneMs, otherMs].map(
+    (ms) => `${new Date(ms).getUTCDate()} ${Math.floor((ms % DAY_MS) / SECOND_MS)}`,
+  );
+  return one === other;
+}
+
+/** By default, Stripe does not invoice the metered usage of a period that a cancellation cuts short. */
+export function discardsUsage({
+  status,
+  endedAtMs,
+  periodEndMs,
+  items,
+  hasFinalInvoice,
+}: Subscription): boolean {
+  const isCutShort = status === "canceled" && (endedAtMs ?? Infinity) < periodEndMs;
+  return isCutShort && !hasFinalInvoice && items.some(({ quantity }) => quantity === null);
+}

@@ -1,0 +1,173 @@
+import type { Stripe } from "stripe";
+import { DAY_MS, SECOND_MS } from "../../shared/durations.ts";
+import { toMinor } from "./amounts.ts";
+import { CONSENT_MARK, DECISION_MARK, type PurchaseRead } from "./auto-top-up.ts";
+import { checked, dataOf, isMissing } from "./client.ts";
+import { readAll } from "./invoice-reads.ts";
+import { metadataOf, type Pack, termsIn } from "./purchases.ts";
+import { expanded, idOf, returnedOf } from "./reads.ts";
+import type { TopUpInvoice } from "./top-up-invoices.ts";
+
+/*
+ * The calls to Stripe for automatic top-ups. Each throws if its outcome is unknown. None has a fixed idempotency key,
+ * because Stripe would replay a server error for a day. A later attempt lists the invoices instead.
+ */
+
+/** With these statuses, Stripe has refused the payment itself: a decline, 3-D Secure, or a card that was removed. */
+const UNPAID_STATUSES: ReadonlySet<unknown> = new Set([400, 402, 404]);
+
+function factsOf(invoice: Stripe.Invoice): TopUpInvoice {
+  const { id, status, subtotal, total, created, status_transitions: transitions } = invoice;
+  return {
+    id,
+    consentId: invoice.metadata?.[CONSENT_MARK] ?? "",
+    status: status ?? "draft",
+    createdAtMs: created * SECOND_MS,
+    paidAtMs: status === "paid" ? (transitions.paid_at ?? created) * SECOND_MS : null,
+    isAttempted: invoice.attempt_count > 0,
+    url: invoice.hosted_invoice_url ?? null,
+    currency: invoice.currency.toUpperCase(),
+    subtotal,
+    total,
+    amountDue: invoice.amount_due,
+  };
+}
+
+/** Records `decidedAtMs` on the Stripe customer, unless that has a later time. Returns the later of the two. */
+export async function shareDecision(
+  stripe: Stripe,
+  id: string,
+  decidedAtMs: number,
+): Promise<number | "deleted" | "missing"> {
+  try {
+    const customer = await checked(stripe.customers.retrieve(id));
+    if (customer.deleted) return "deleted";
+    const knownMs = Number(customer.metadata[DECISION_MARK]);
+    if (knownMs >= decidedAtMs) return knownMs;
+    await checked(stripe.customers.update(id, { metadata: { [DECISION_MARK]: String(decidedAtMs) } }));
+    return decidedAtMs;
+  } catch (thrown) {
+    if (isMissing(thrown, "customer")) return "missing";
+    throw thrown;
+  }
+}
+
+/** The paid Checkout Sessions that could have a later consent than `decidedAtMs`. A session is open for at most a day. */
+export async function listConsentIds(
+  stripe: Stripe,
+  { customer, accountId }: { customer: string; accountId: string },
+  decidedAtMs: number,
+): Promise<string[]> {
+  const created = { gte: Math.max(0, Math.floor((decidedAtMs - 2 * DAY_MS) / SECOND_MS)) };
+  const sessions = await readAll((page) =>
+    stripe.checkout.sessions.list({ customer, status: "complete", created, ...page }),
+  );
+  return sessions
+    .filter(({ metadata }) => metadata?.["holdfast_opened_at"] && termsIn(metadata)?.accountId === accountId)
+    .map(({ id }) => id);
+}
+
+export async function listTopUps(
+  stripe: Stripe,
+  { customer, accountId, fromMs }: { customer: string; accountId: string; fromMs: number },
+): Promise<TopUpInvoice[]> {
+  const created = { gte: Math.floor(fromMs / SECOND_MS) };
+  return (await readAll((page) => stripe.invoices.list({ customer, created, ...page })))
+    .filter(({ metadata }) => metadata?.[CONSENT_MARK] && termsIn(metadata)?.accountId === accountId)
+    .map(factsOf);
+}
+
+export interface Order {
+  readonly accountId: string;
+  readonly customer: string;
+  readonly consentId: string;
+  readonly pack: Pack;
+  readonly automaticTax: boolean;
+}
+
+/** Stripe neither finalizes nor collects this draft by itself. */
+export async function draftTopUp(stripe: Stripe, order: Order): Promise<TopUpInvoice> {
+  const { customer, pack } = order;
+  const currency = pack.currency.toLowerCase();
+  const { id: invoice } = await checked(
+    stripe.invoices.create({
+      customer,
+      currency,
+      auto_advance: false,
+      collection_method: "charge_automatically",
+      pending_invoice_items_behavior: "exclude",
+      discounts: "",
+      automatic_tax: { enabled: order.automaticTax },
+      metadata: { ...metadataOf(order.accountId, pack), [CONSENT_MARK]: order.consentId },
+    }),
+  );
+  const amount = Number(toMinor(pack.amount, pack.currency));
+  const description = `${pack.name} (automatic top-up)`;
+  await checked(
+    stripe.invoiceItems.create({ customer, invoice, amount, currency, description, discountable: false }),
+  );
+  return factsOf(await checked(stripe.invoices.retrieve(invoice)));
+}
+
+/** A credit balance can pay it at once. */
+export async function finalizeTopUp(stripe: Stripe, id: string): Promise<TopUpInvoice> {
+  return factsOf(await checked(stripe.invoices.finalizeInvoice(id, { auto_advance: false })));
+}
+
+/** One attempt. If it is refused, the invoice counts as attempted even where Stripe does not count it. */
+export async function payTopUp(stripe: Stripe, id: string, paymentMethod: string): Promise<TopUpInvoice> {
+  let invoice: Stripe.Invoice;
+  try {
+    invoice = await checked(stripe.invoices.pay(id, { payment_method: paymentMethod, off_session: true }));
+  } catch (thrown) {
+    if (!UNPAID_STATUSES.has((thrown as { statusCode?: unknown }).statusCode)) throw thrown;
+    invoice = await checked(stripe.invoices.retrieve(id));
+  }
+  return { ...factsOf(invoice), isAttempted: true };
+}
+
+export async function voidTopUp(stripe: Stripe, id: string): Promise<TopUpInvoice> {
+  return factsOf(await checked(stripe.invoices.voidInvoice(id)));
+}
+
+/** Deletes the items first, so that none can be left pending for the customer's next invoice. */
+export async function discardDraft(stripe: Stripe, id: string): Promise<void> {
+  for (const { parent } of await readAll((page) => stripe.invoices.listLineItems(id, page))) {
+    const item = parent?.invoice_item_details?.invoice_item;
+    if (item !== undefined) await checked(stripe.invoiceItems.del(item));
+  }
+  await checked(stripe.invoices.del(id));
+}
+
+/** The top-up invoice that a payment paid, if any. */
+export async function findTopUpId(stripe: Stripe, paymentIntent: string): Promise<string | undefined> {
+  const payment = { type: "payment_intent", payment_intent: paymentIntent } as const;
+  const [found] = dataOf(await stripe.invoicePayments.list({ payment, expand: ["data.invoice"] }));
+  const invoice = expanded(found?.invoice);
+  return invoice && !invoice.deleted && invoice.metadata?.[CONSENT_MARK] ? invoice.id : undefined;
+}
+
+/** Null for an invoice that is not a top-up. What a credit balance paid counts as paid. */
+export async function readTopUp(stripe: Stripe, id: string): Promise<PurchaseRead | null> {
+  const invoice = await checked(stripe.invoices.retrieve(id));
+  const [terms, consentId] = [termsIn(invoice.metadata), invoice.metadata?.[CONSENT_MARK]];
+  if (terms === null || consentId === undefined || invoice.customer === null) return null;
+  const expand = ["data.payment.payment_intent.latest_charge"];
+  let [returnedMinor, isContested] = [0, false];
+  for (const { payment } of dataOf(await stripe.invoicePayments.list({ invoice: id, expand }))) {
+    const charge = expanded(expanded(payment.payment_intent)?.latest_charge);
+    returnedMinor += await returnedOf(stripe, charge);
+    isContested ||= returnedMinor > 0 || charge?.disputed === true;
+  }
+  const { total, pre_payment_credit_notes_amount: credited } = invoice;
+  const tax = total - (invoice.total_excluding_tax ?? total);
+  return {
+    ...terms,
+    isPaid: invoice.status === "paid",
+    currency: invoice.currency.toUpperCase(),
+    paidMinor: total - credited,
+    taxMinor: total === 0 ? 0 : Math.round((tax * (total - credited)) / total),
+    returnedMinor,
+    topUp: { customer: idOf(invoice.customer), consentId, isContested },
+  };
+}

@@ -1,0 +1,118 @@
+import { createHash } from "node:crypto";
+import { createReadStream, createWriteStream, existsSync, statSync } from "node:fs";
+import { mkdir, open, rename, rm } from "node:fs/promises";
+import { dirname, join, resolve } from "node:path";
+import { pipeline } from "node:stream/promises";
+import { createGunzip, createGzip } from "node:zlib";
+import { type Lock, takeLock } from "../../shared/file-lock.ts";
+import { PRIVATE_FILE_MODE, PRIVATE_FOLDER_MODE } from "../../shared/private-files.ts";
+import { ArchiveError, type DayFile, dayName } from "./rules.ts";
+import type { ArchiveStore } from "./run.ts";
+
+/** One compressed file per day. A file gets its name only when it is complete, and is never overwritten. */
+export class ArchiveFolder implements ArchiveStore {
+  constructor(private readonly path: string) {}
+
+  /** Creates the folder, and keeps other runs out of it. */
+  async lock(): Promise<Lock> {
+    const path = resolve(this.path);
+    const created = await mkdir(path, { recursive: true, mode: PRIVATE_FOLDER_MODE });
+    // A power cut must not lose a new folder with its files.
+    for (let each = path; each.length >= (created?.length ?? Infinity); each = dirname(each))
+      await flush(dirname(each));
+    const outcome = takeLock(join(path, "archive.lock"));
+    if (outcome.kind !== "taken") throw new ArchiveError(`another run is writing to ${path}`);
+    return outcome.lock;
+  }
+
+  async write(dayMs: number, pages: AsyncIterable<string[]>): Promise<DayFile> {
+    const file = this.fileOf(dayMs);
+    const partial = `${file}.partial`;
+    const written = createHash("sha256");
+    let lines = 0;
+    async function* texts(): AsyncGenerator<string> {
+      for await (const page of pages) {
+        const text = page.map((line) => `${line}\n`).join("");
+        written.update(text);
+        lines += page.length;
+        yield text;
+      }
+    }
+    try {
+      await pipeline(texts, createGzip(), createWriteStream(partial, { mode: PRIVATE_FILE_MODE }));
+      // A killed run or a restored backup leaves a file that the server has no record of.
+      const copy = existsSync(file) ? file : partial;
+      await flush(copy);
+      if ((await sha256Of(textOf(copy))) !== written.digest("hex"))
+        throw new ArchiveError(
+          `${copy} differs from that day's rows in the database; move it to another folder and keep it, because it may be the only copy of some rows`,
+        );
+      if (copy === partial) await rename(partial, file);
+      await flush(this.path);
+    } finally {
+      await rm(partial, { force: true });
+    }
+    return { dayMs, lines, sha256: await sha256Of(createReadStream(file)) };
+  }
+
+  async *read(recorded: DayFile): AsyncGenerator<string> {
+    const file = this.fileOf(recorded.dayMs);
+    const version = versionOf(file);
+    const fault = await this.faultOf(recorded);
+    if (fault !== null)
+      throw new ArchiveError(`${fault}; put the original back, or use --rewrite-unfinished if it is lost`);
+    let rest = "";
+    for await (const text of textOf(file)) {
+      const lines = (rest + text).split("\n");
+      rest = lines.pop() ?? "";
+      for (const line of lines) {
+        // An open file stays readable after it is deleted.
+        if (versionOf(file) !== version) throw new ArchiveError(`${file} changed while it was read`);
+        yield line;
+      }
+    }
+  }
+
+  /** Why a day's file is not the recorded one, or null. */
+  async faultOf({ dayMs, sha256 }: DayFile): Promise<string | null> {
+    const file = this.fileOf(dayMs);
+    if (!existsSync(file)) return `${file} is missing`;
+    const isSame = (await sha256Of(createReadStream(file))) === sha256;
+    return isSame ? null : `${file} has changed: its SHA-256 was ${sha256}`;
+  }
+
+  private fileOf(dayMs: number): string {
+    return join(this.path, `${dayName(dayMs)}.ndjson.gz`);
+  }
+}
+
+function versionOf(file: string): string | undefined {
+  const stats = statSync(file, { throwIfNoEntry: false });
+  return stats && `${stats.ino} ${stats.size} ${stats.mtimeMs}`;
+}
+
+async function* textOf(file: string): AsyncGenerator<string> {
+  const [source, text] = [createReadStream(file), createGunzip().setEncoding("utf8")];
+  try {
+    yield* source.on("error", (error) => text.destroy(error)).pipe(text);
+  } catch (cause) {
+    throw new ArchiveError(`${file} cannot be read (${(cause as Error).message})`, { cause });
+  } finally {
+    source.destroy();
+  }
+}
+
+async function sha256Of(chunks: AsyncIterable<string | Buffer>): Promise<string> {
+  const hash = createHash("sha256");
+  for await (const chunk of chunks) hash.update(chunk);
+  return hash.digest("hex");
+}
+
+async function flush(path: string): Promise<void> {
+  const handle = await open(path, "r");
+  try {
+    await handle.sync();
+  } finally {
+    await handle.close();
+  }
+}

@@ -1,0 +1,68 @@
+import { type Infer, v } from "convex/values";
+import { DAY_MS } from "../../shared/durations.ts";
+
+/** Longer than anything that reads recent rows: backdating is 35 days, a cycle 31, estimates 30 and a job 28. */
+export const KEEP_DAYS_MIN = 40;
+
+/** A line takes about 12 of a function's 4,096 reads. */
+export const BATCH_LINES_MAX = 200;
+/** Bounds the draws of a batch, which take two reads each. */
+export const BATCH_CHARS_MAX = 160_000;
+
+export const archiveFields = {
+  /** The start of the UTC day on which the rows were created. */
+  dayMs: v.number(),
+  sha256: v.string(),
+  lines: v.number(),
+  /** The lines so far whose rows were deleted or kept. The day is finished when this equals `lines`. */
+  doneLines: v.number(),
+  keptLines: v.number(),
+};
+export const archivedDayValidator = v.object(archiveFields);
+export type ArchivedDay = Infer<typeof archivedDayValidator>;
+
+export const linePageValidator = v.object({
+  /** Null if no day is left. */
+  dayMs: v.union(v.number(), v.null()),
+  lines: v.array(v.string()),
+  cursor: v.union(v.string(), v.null()),
+});
+export type LinePage = Infer<typeof linePageValidator>;
+
+export const pageRequestValidator = v.object({
+  /** The end of the previous archived day, or 0. */
+  fromMs: v.number(),
+  beforeMs: v.number(),
+  cursor: v.optional(v.string()),
+});
+export type PageRequest = Infer<typeof pageRequestValidator>;
+
+const dayFileValidator = archivedDayValidator.pick("dayMs", "sha256", "lines");
+export type DayFile = Infer<typeof dayFileValidator>;
+
+export const recordingValidator = v.object({
+  ...dayFileValidator.fields,
+  /** The SHA-256 of an unfinished day's lost file. */
+  replaces: v.optional(v.string()),
+});
+export type Recording = Infer<typeof recordingValidator>;
+
+export const batchValidator = v.object({
+  dayMs: v.number(),
+  sha256: v.string(),
+  /** How many lines of the file precede these. */
+  offset: v.number(),
+  lines: v.array(v.string()),
+});
+export type Batch = Infer<typeof batchValidator>;
+
+export const dayName = (atMs: number): string => new Date(atMs).toISOString().slice(0, 10);
+
+/** Where the next day's rows start. */
+export const endOf = (day: { readonly dayMs: number } | null | undefined): number =>
+  day ? day.dayMs + DAY_MS : 0;
+
+/** Stops a run. Its message names the cause. */
+export class ArchiveError extends Error {
+  override readonly name = "ArchiveError";
+}

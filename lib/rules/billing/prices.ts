@@ -1,0 +1,116 @@
+import { type Infer, v } from "convex/values";
+import { UNITS_MAX } from "../../shared/units.ts";
+import { PRICE_PATTERN, PRICE_RULE, sum, times } from "./money.ts";
+
+/** What a plan charges for a feature's billable units: a price per unit, per started package, or in tiers. */
+
+export const TIERS_MAX = 20;
+
+const upTo = v.union(v.number(), v.null());
+
+export const priceRuleValidator = v.union(
+  v.string(),
+  v.object({ price: v.string(), perUnits: v.number() }),
+  v.object({
+    /** `upTo` is inclusive, and null in the last tier. */
+    tiers: v.array(v.object({ upTo, price: v.string() })),
+    mode: v.optional(v.union(v.literal("graduated"), v.literal("volume"))),
+  }),
+);
+export type PriceRule = Infer<typeof priceRuleValidator>;
+
+export interface Price {
+  readonly rule: PriceRule;
+  readonly currency: string;
+}
+
+/** How a line that has no single unit price comes to its amount. */
+export const breakdownFields = {
+  tiers: v.optional(
+    v.array(v.object({ upTo, units: v.number(), unitPrice: v.string(), amount: v.string() })),
+  ),
+  packages: v.optional(v.object({ count: v.number(), perUnits: v.number(), price: v.string() })),
+};
+const breakdownValidator = v.object(breakdownFields);
+export type Breakdown = Infer<typeof breakdownValidator>;
+
+/** Where a line's units lie among all that its plan counts in the cycle. */
+export interface Position {
+  readonly beforeUnits: number;
+  readonly units: number;
+  readonly afterUnits: number;
+}
+
+export function chargeFor(rule: PriceRule, position: Position): Breakdown & { amount: string } {
+  const { beforeUnits, units, afterUnits } = position;
+  if (typeof rule === "string") return { amount: times(rule, units) };
+  const endUnits = beforeUnits + units;
+  if ("perUnits" in rule) {
+    const count = Math.ceil(endUnits / rule.perUnits) - Math.ceil(beforeUnits / rule.perUnits);
+    return { amount: times(rule.price, count), packages: { count, ...rule } };
+  }
+  const reached = rule.tiers.find((tier) => endUnits + afterUnits <= (tier.upTo ?? Infinity));
+  const tiers = rule.tiers.flatMap((tier, index) => {
+    const fromUnits = Math.max(beforeUnits, rule.tiers[index - 1]?.upTo ?? 0);
+    const graduatedUnits = Math.min(endUnits, tier.upTo ?? Infinity) - fromUnits;
+    const tierUnits = rule.mode === "volume" ? (tier === reached ? units : 0) : graduatedUnits;
+    if (tierUnits <= 0) return [];
+    return {
+      upTo: tier.upTo,
+      units: tierUnits,
+      unitPrice: times(tier.price, 1),
+      amount: times(tier.price, tierUnits),
+    };
+  });
+  return { amount: sum(tiers.map(({ amount }) => amount)), tiers };
+}
+
+/** Null unless every unit costs the same. */
+export function unitPriceIn(price: Price | null): string | null {
+  return typeof price?.rule === "string" ? times(price.rule, 1) : null;
+}
+
+export function isZeroPrice(rule: PriceRule): boolean {
+  return amountsOf(rule).every((amount) => Number(amount) === 0);
+}
+
+/** Whether a plan has neither a fee nor a price above zero. */
+export function isFreePlan(plan: {
+  readonly fee?: { readonly amount: string };
+  readonly prices?: Readonly<Record<string, PriceRule>>;
+}): boolean {
+  return [plan.fee?.amount ?? "0", ...Object.values(plan.prices ?? {})].every(isZeroPrice);
+}
+
+/** Equal for equal prices, such as "0.05" and "0.050". Unknown prices count as equal. */
+export function priceKey(price: Price | null): string {
+  if (price === null) return "unknown";
+  const { rule, currency } = price;
+  if (typeof rule === "string") return `${times(rule, 1)} ${currency}`;
+  if ("perUnits" in rule) return `${times(rule.price, 1)} ${currency} per ${rule.perUnits}`;
+  const tiers = rule.tiers.map(
+    (tier) => `${times(tier.price, 1)} ${tier.upTo === null ? "above" : `up to ${tier.upTo}`}`,
+  );
+  return `${rule.mode ?? "graduated"} tiers in ${currency} (${tiers.join(", ")})`;
+}
+
+/** Why a rule is invalid, or null. */
+export function priceRuleError(rule: PriceRule): string | null {
+  if (!amountsOf(rule).every((amount) => PRICE_PATTERN.test(amount))) return PRICE_RULE;
+  if (typeof rule === "string") return null;
+  const isCountAbove = (count: number | null, least: number): boolean =>
+    count !== null && Number.isInteger(count) && count > least && count <= UNITS_MAX;
+  if ("perUnits" in rule) return isCountAbove(rule.perUnits, 0) ? null : "needs a perUnits of at least 1";
+  const { tiers } = rule;
+  if (tiers.length > TIERS_MAX) return `can have at most ${TIERS_MAX} tiers`;
+  if (tiers.at(-1)?.upTo !== null) return "needs a last tier whose upTo is null";
+  const isAscending = tiers
+    .slice(0, -1)
+    .every((tier, index) => isCountAbove(tier.upTo, tiers[index - 1]?.upTo ?? 0));
+  return isAscending ? null : "needs tiers whose upTo values are whole numbers in ascending order";
+}
+
+export function amountsOf(rule: PriceRule): string[] {
+  if (typeof rule === "string") return [rule];
+  return "perUnits" in rule ? [rule.price] : rule.tiers.map(({ price }) => price);
+}

@@ -1,0 +1,107 @@
+import { formatMoney, isCurrency } from "../billing/money.ts";
+import type { PriceRule } from "../billing/prices.ts";
+import { hoursOf } from "../gate/caps.ts";
+import type { Cap } from "../gate/types.ts";
+import type { Fee } from "../pricing/fields.ts";
+import { ownValue } from "../../shared/own-value.ts";
+import { formatAmount, unitAfter } from "../../shared/unit-text.ts";
+import { quotedPrice } from "./price-per.ts";
+
+export type UnitName = (feature: string) => string;
+type Units = Readonly<Record<string, number>> | null;
+
+/** A stored plan, or the editor's draft of one. */
+export interface PlanTerms {
+  readonly currency?: string;
+  readonly fee?: Fee | null;
+  readonly limits: Readonly<Record<string, number | null>>;
+  readonly prices?: Readonly<Record<string, PriceRule>>;
+  readonly included?: Units;
+  readonly includedPerSeat?: Units;
+  readonly includedPerDay?: Units;
+  readonly maxOverage?: Units;
+  readonly rollover?: Units;
+  readonly caps?: readonly Cap[] | null;
+}
+
+/** "1M" for a round number, and every digit otherwise. */
+function shortUnits(units: number): string {
+  const isRound = units >= 10_000 && Number(units.toPrecision(3)) === units;
+  return isRound
+    ? units.toLocaleString("en-US", { notation: "compact", maximumSignificantDigits: 3 })
+    : units.toLocaleString("en-US");
+}
+
+/** A plan as a pricing page would say it: "$20 a month, 1M tokens included, then $3 per million." */
+export function previewOf(plan: PlanTerms, unitName: UnitName): string {
+  const { fee, limits, currency = "" } = plan;
+  const money = (amount: string): string =>
+    isCurrency(currency) ? formatMoney(amount, currency).replace(/\.0+$/, "") : amount;
+  // Allowances stay monthly under a yearly fee.
+  const monthly = fee?.per === "year" ? " each month" : "";
+  const features = new Set(Object.keys({ ...limits, ...plan.prices }));
+  const clauses = [...features].map((feature) => {
+    const name = unitName(feature);
+    const rule = ownValue(plan.prices, feature);
+    const [own, perSeat, perDay, overage, cycles] = [
+      plan.included,
+      plan.includedPerSeat,
+      plan.includedPerDay,
+      plan.maxOverage,
+      plan.rollover,
+    ].map((units) => ownValue(units ?? {}, feature));
+    const perCycle = [
+      own && `${shortUnits(own)} ${unitAfter(own, name)}`,
+      perSeat && `${shortUnits(perSeat)} ${unitAfter(perSeat, name)} per seat`,
+    ]
+      .filter(Boolean)
+      .join(" and ");
+    const rollover = cycles ? ` (unused ones roll over for ${formatAmount(cycles, "cycles")})` : "";
+    const included = [
+      perCycle && `${perCycle} included${monthly}${rollover}`,
+      perDay && `${shortUnits(perDay)} ${unitAfter(perDay, name)} a day${perCycle ? "" : " included"}`,
+    ]
+      .filter(Boolean)
+      .join(", plus ");
+    // Without included units, all usage is overage.
+    const limit = Math.min(
+      ownValue(limits, feature) ?? Infinity,
+      included === "" ? (overage ?? Infinity) : Infinity,
+    );
+    const upTo = limit < Infinity ? `up to ${shortUnits(limit)}` : "";
+    if (included === "" && rule === undefined)
+      return `${upTo || "unlimited"} ${unitAfter(limit, name)}${upTo && monthly}`;
+    const charge =
+      rule !== undefined && `${included === "" ? `${name} at` : "then"} ${ruleText(rule, money)}`;
+    if (included === "") return [charge, upTo && upTo + monthly].filter(Boolean).join(", ");
+    const beyond =
+      overage === 0 ? ["no overage"] : [charge, overage && `at most ${shortUnits(overage)} more`];
+    return [included, ...beyond, upTo].filter(Boolean).join(", ");
+  });
+  const start = fee
+    ? `${money(fee.amount)} ${fee.perSeat ? "per seat " : ""}a ${fee.per ?? "month"}`
+    : "No monthly fee";
+  const caps = (plan.caps ?? []).map((cap) => ` At most ${capText(cap, unitName)}.`);
+  return `${[start, clauses.join("; ")].filter(Boolean).join(", ")}.${caps.join("")}`;
+}
+
+function ruleText(rule: PriceRule, money: (amount: string) => string): string {
+  if (typeof rule === "string") {
+    const { price, per } = quotedPrice(rule);
+    return `${money(price)} ${per === "unit" ? "each" : `per ${per}`}`;
+  }
+  if ("perUnits" in rule) return `${money(rule.price)} per started ${shortUnits(rule.perUnits)}`;
+  const tiers = rule.tiers.map(
+    ({ upTo, price }) =>
+      `${ruleText(price, money)} ${upTo === null ? "beyond" : `up to ${shortUnits(upTo)}`}`,
+  );
+  return `${tiers.join(" and ")}${rule.mode === "volume" ? " (the tier reached prices every unit)" : ""}`;
+}
+
+/** Such as "300 tokens per member per day". */
+export function capText({ feature, units, per, by, overrides = [] }: Cap, unitName: UnitName): string {
+  const hours = hoursOf(per);
+  const scope = by === undefined ? "" : ` per ${by}`;
+  const exceptions = overrides.length > 0 ? `, with ${formatAmount(overrides.length, "exceptions")}` : "";
+  return `${formatAmount(units, unitName(feature))}${scope} per ${hours === null ? per : formatAmount(hours, "hours")}${exceptions}`;
+}

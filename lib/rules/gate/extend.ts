@@ -1,0 +1,63 @@
+import { checkUnits, UNITS_MAX } from "../../shared/units.ts";
+import { decideHold, type Hold, type HoldState, type NoHold } from "./admit.ts";
+import { phaseOf, reactionTo } from "./job-state.ts";
+import { allowsEmptyHold } from "./request.ts";
+import { SLICES_MAX, slicesOf } from "./slices.ts";
+import type { Job, PaymentOverdue } from "./types.ts";
+
+export type ExtendPermission = "apply" | "expire" | "lease_lost" | "not_running";
+
+export interface ExtendRequest {
+  /** The units to add. */
+  readonly units: number;
+  /** The size of the hold that the caller is extending. Null means its current size. */
+  readonly heldUnits: number | null;
+}
+
+/** `replay`: the hold already has the requested size. */
+export type ExtendDecision = Hold | NoHold | { readonly kind: "replay" };
+
+/** Whether the caller may extend this job. Needs no other row. */
+export function permitExtend(job: Job, fence: number, nowMs: number): ExtendPermission {
+  const reaction = reactionTo(phaseOf(job, nowMs), "extend");
+  if (reaction === "expire") return "expire";
+  if (reaction === "stored_outcome") return "not_running";
+  return reaction === "lease_lost" || fence !== job.fence ? "lease_lost" : "apply";
+}
+
+/**
+ * Adds all the requested units to a hold, or none. It does not renew the lease or count toward the job rate. A request
+ * that names the hold it extends is idempotent, because it asks for a total size.
+ */
+export function decideExtend(
+  job: Job,
+  request: ExtendRequest,
+  state: HoldState,
+  block: PaymentOverdue | null,
+): ExtendDecision {
+  const fromUnits = request.heldUnits ?? job.heldUnits;
+  const unknownHold = checkUnits("heldUnits", fromUnits, {
+    minimum: fromUnits === 0 && (job.heldUnits === 0 || allowsEmptyHold(job.fingerprint)) ? 0 : 1,
+    maximum: job.heldUnits,
+  });
+  if (unknownHold !== null) return { kind: "refused", refusal: unknownHold };
+  const units = request.units - (job.heldUnits - fromUnits);
+  if (units <= 0) return { kind: "replay" };
+  if (block !== null) return { kind: "refused", refusal: block };
+  // More of the old cycle's limit would be spent on top of the whole new one.
+  if (job.cycle !== state.cycle.name)
+    return { kind: "refused", refusal: { code: "cycle_ended", cycle: job.cycle } };
+
+  const ownSlices = slicesOf(job);
+  const decision = decideHold({ units, ownSlices }, state);
+  if (decision.kind !== "hold") return decision;
+  if (ownSlices.length + decision.portions.length > SLICES_MAX) {
+    const message = `A hold can have at most ${SLICES_MAX} parts. Settle this job and start another`;
+    return {
+      kind: "refused",
+      refusal: { code: "out_of_range", field: "units", minimum: 0, maximum: 0, message },
+    };
+  }
+  const tooLarge = checkUnits("units", units, { maximum: UNITS_MAX - job.heldUnits });
+  return tooLarge === null ? decision : { kind: "refused", refusal: tooLarge };
+}

@@ -1,0 +1,50 @@
+import { makeParts, type Parts } from "../ledger/parts.ts";
+import { UNITS_MAX } from "../../shared/units.ts";
+import { sumUnits } from "./audit.ts";
+import { type Portion, type Quota, takeInOrder, unitsBeforeGrants, unspentUnits } from "./quota.ts";
+import type { Budget, GrantId } from "./types.ts";
+
+/* A hold only reserves room. Who pays is decided when usage is recorded, from what is unspent, whatever other jobs hold. */
+
+export interface Payers extends Omit<Quota, "grants" | "windows"> {
+  /** What each grant can pay, soonest expiry first. */
+  readonly grants: readonly Required<Portion>[];
+  /** What the caps that count only the plan's units have left. */
+  readonly planWindowUnits: number;
+}
+
+export interface Payment {
+  readonly budgetUnits: number;
+  readonly grants: readonly { readonly grantId: GrantId; readonly units: number }[];
+}
+
+/** Included units, then grants, then the rest of the limit. What nothing covers overdraws the budget. */
+export function choosePayers(payers: Payers, units: number): Payment {
+  const roomUnits = budgetRoom(payers, payers.limitUnits);
+  const firstUnits = Math.min(units, roomUnits, unitsBeforeGrants(payers));
+  const grants = takeInOrder(payers.grants, units - firstUnits);
+  return { budgetUnits: units - sumUnits(grants), grants };
+}
+
+/** How far a payment would overdraw this limit, or a cap that counts only the plan's units. */
+export function unitsBeyondLimit(
+  payers: Payers,
+  { budgetUnits }: Payment,
+  limitUnits: number | null,
+): number {
+  return Math.max(0, budgetUnits - budgetRoom(payers, limitUnits));
+}
+
+/** Units that the budget pays are included until it has given `includedUnits` in its cycle. */
+export function splitPayment(
+  { budgetUnits, grants }: Payment,
+  includedUnits: number | null,
+  budget: Budget,
+): Parts {
+  const givenUnits = Math.min(budgetUnits, Math.max(0, (includedUnits ?? 0) - (budget.includedUnits ?? 0)));
+  return makeParts(budgetUnits - givenUnits, givenUnits, sumUnits(grants));
+}
+
+function budgetRoom({ budget, planWindowUnits }: Payers, limitUnits: number | null): number {
+  return Math.min(planWindowUnits, unspentUnits(limitUnits ?? UNITS_MAX, budget));
+}

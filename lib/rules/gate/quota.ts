@@ -1,0 +1,242 @@
+import { UNITS_MAX } from "../../shared/units.ts";
+import { sumUnits } from "./audit.ts";
+import type {
+  Balance,
+  Budget,
+  Cap,
+  CapView,
+  GrantId,
+  QuotaNumbers,
+  Slice,
+  WaitOptions,
+  WindowId,
+} from "./types.ts";
+
+/** The only module that compares a request with what an account may use. */
+
+export interface GrantBalance extends Balance {
+  readonly id: GrantId;
+  readonly units: number;
+  /** False for a grant that has ended, but is still held for more than it has left. */
+  readonly isOpen: boolean;
+}
+
+/** The current window of one cap, for one metadata value. */
+export interface CapWindow extends Balance {
+  /** Null until the first use opens the window. */
+  readonly id: WindowId | null;
+  readonly cap: Cap;
+  readonly value: string | null;
+  readonly units: number;
+  readonly startMs: number;
+  readonly endMs: number;
+}
+
+/** What pays for one feature and what restricts it, apart from the plan's limit. */
+export interface Sources {
+  readonly budget: Budget;
+  /** Units per cycle that are not billed. Null if the plan and the customer set none. */
+  readonly includedUnits: number | null;
+  /** False if they are only what a downgrade or rollover has left. */
+  readonly listsIncluded?: boolean;
+  readonly isPriced: boolean;
+  /** Soonest expiry first, then oldest. */
+  readonly grants: readonly GrantBalance[];
+  readonly windows: readonly CapWindow[];
+}
+
+export interface Quota extends Sources {
+  /** Null means unlimited. */
+  readonly limitUnits: number | null;
+}
+
+/** Units that are reserved in one row: a grant, or else the budget. */
+export type Portion = Pick<Slice, "units" | "grantId">;
+
+/** The caller adds `earliestLeaseExpiresAtMs` to `held_by_running_jobs`, because that needs another read. */
+export type QuotaRefusal =
+  | (QuotaNumbers & { readonly code: "limit_reached" })
+  | (QuotaNumbers & { readonly code: "held_by_running_jobs" });
+
+export interface QuotaRequest extends WaitOptions {
+  readonly units: number;
+  /** The smallest acceptable amount. Defaults to `units`. */
+  readonly acceptUnits?: number | null;
+  /** Work that costs nothing runs without a hold instead of being refused. */
+  readonly allowEmptyHold?: boolean;
+  /** The hold of the job that asks for more. No other job's end releases it. */
+  readonly ownSlices?: readonly Slice[];
+}
+
+export type QuotaDecision =
+  | { readonly kind: "granted"; readonly portions: Portion[] }
+  | { readonly kind: "refused"; readonly refusal: QuotaRefusal };
+
+/** Never below zero: a limit can be lowered, and unenforced events can overdraw a balance. */
+export function remainingUnits(units: number, { usedUnits, heldUnits }: Balance): number {
+  return Math.max(0, units - usedUnits - heldUnits);
+}
+
+/** What settlement can draw on. It ignores holds. */
+export function unspentUnits(units: number, { usedUnits }: Balance): number {
+  return Math.max(0, units - usedUnits);
+}
+
+/** Held units that the row no longer has, because other usage has spent them. Their jobs need room elsewhere. */
+function excessUnits(units: number, balance: Balance): number {
+  return Math.max(0, balance.heldUnits - unspentUnits(units, balance));
+}
+
+/** The largest request that would be granted. Null if nothing restricts it. */
+export function freeUnitsOf(quota: Quota): number | null {
+  return quota.limitUnits === null && quota.windows.length === 0 ? null : available(quota);
+}
+
+export function prepaidUnitsOf(grants: readonly GrantBalance[]): number {
+  const netUnits = sumUnits(
+    grants.map((grant) => ({ units: freeInGrant(grant) - excessUnits(grant.units, grant) })),
+  );
+  return Math.max(0, Math.min(UNITS_MAX, netUnits));
+}
+
+function freeInGrant(grant: GrantBalance): number {
+  return grant.isOpen ? remainingUnits(grant.units, grant) : 0;
+}
+
+/** Whether a cap counts units from this payer. */
+export function capCounts({ counts }: Cap, { grantId }: Portion): boolean {
+  return counts !== "plan" || grantId === undefined;
+}
+
+export function decideQuota(quota: Quota, request: QuotaRequest, nextCycleStartMs: number): QuotaDecision {
+  const portions = allocate(quota, request.units);
+  const freeUnits = sumUnits(portions);
+  const neededUnits = unitsAlone(quota, request, freeUnits);
+  if (freeUnits >= smallestGrant(request, neededUnits))
+    return { kind: "granted", portions: takeInOrder(portions, usefulPart(request, freeUnits)) };
+  if (request.allowEmptyHold) return { kind: "granted", portions: [] };
+
+  const released = withoutOtherHolds(quota, request.ownSlices ?? []);
+  const fitsLater = available(released) >= neededUnits;
+  const blocking = blockingWindow(fitsLater ? quota : released, neededUnits);
+  const window = quota.windows.find(({ cap }) => cap === blocking?.cap);
+  const refusal: QuotaRefusal = {
+    code: fitsLater ? "held_by_running_jobs" : "limit_reached",
+    // The gateway chose `units` itself, so its customer needs to know the amount that would have been enough.
+    requestedUnits: request.wait === undefined ? request.units : neededUnits,
+    usedUnits: quota.budget.usedUnits,
+    heldUnits: quota.budget.heldUnits,
+    limitUnits: quota.limitUnits ?? UNITS_MAX,
+    freeUnits,
+    nextCycleStartMs,
+    ...(quota.grants.length > 0 && { prepaidUnits: prepaidUnitsOf(quota.grants) }),
+    ...(window && { cap: viewCap(window), resetsAtMs: window.endMs }),
+  };
+  return { kind: "refused", refusal };
+}
+
+/**
+ * A caller that can wait takes 90% of what it could have alone. With a long prompt the last tenth can be its whole output, so
+ * it also needs half of the units above its minimum.
+ */
+function smallestGrant({ units, acceptUnits }: QuotaRequest, aloneUnits: number): number {
+  return aloneUnits - Math.min(aloneUnits / 10, (aloneUnits - (acceptUnits ?? units)) / 2);
+}
+
+function usefulPart({ units, acceptUnits, wait }: QuotaRequest, freeUnits: number): number {
+  if (wait?.usefulUnits === undefined || freeUnits >= wait.belowUnits) return freeUnits;
+  const fits = (each: number): boolean =>
+    Number.isInteger(each) && each >= (acceptUnits ?? units) && each <= freeUnits;
+  return wait.usefulUnits.findLast(fits) ?? freeUnits;
+}
+
+/** What a caller that can wait would hold if no other job ran. For any other caller, the least that it accepts. */
+function unitsAlone(quota: Quota, request: QuotaRequest, freeUnits: number): number {
+  const { units, acceptUnits, wait } = request;
+  const acceptedUnits = acceptUnits ?? units;
+  if (wait === undefined || freeUnits >= wait.belowUnits) return acceptedUnits;
+  const aloneUnits = usefulPart(request, available(withoutOtherHolds(quota, [])));
+  return Math.max(acceptedUnits, Math.min(wait.belowUnits, aloneUnits));
+}
+
+export function viewCap({ cap, value, units, usedUnits, heldUnits }: CapWindow): CapView {
+  const { key, per, by, counts = "all" } = cap;
+  return { key, per, counts, ...(by !== undefined && { by, value }), units, usedUnits, heldUnits };
+}
+
+/** Reserves up to `units` in the order of payment: included units, grants, then the rest of the limit. */
+function allocate(quota: Quota, units: number): Portion[] {
+  const { budget, grants } = quota;
+  const limitUnits = quota.limitUnits ?? UNITS_MAX;
+  let wantedUnits = units;
+  let budgetUnits = remainingUnits(limitUnits, budget);
+  let heldExcessUnits = excessUnits(limitUnits, budget);
+  for (const window of quota.windows) {
+    const freeUnits = remainingUnits(window.units, window);
+    if (window.cap.counts === "plan") {
+      budgetUnits = Math.min(budgetUnits, freeUnits);
+      heldExcessUnits = Math.max(heldExcessUnits, excessUnits(window.units, window));
+    } else wantedUnits = Math.min(wantedUnits, freeUnits);
+  }
+  for (const grant of grants) heldExcessUnits += excessUnits(grant.units, grant);
+  const firstUnits = Math.min(budgetUnits, unitsBeforeGrants(quota, budget.heldUnits));
+  const rows: Portion[] = [
+    { units: firstUnits },
+    ...grants.map((grant) => ({ units: freeInGrant(grant), grantId: grant.id })),
+    { units: budgetUnits - firstUnits },
+  ];
+  return takeInOrder(rows, Math.min(wantedUnits, sumUnits(rows) - heldExcessUnits));
+}
+
+/** Up to `units` from the rows, emptying each before the next. */
+export function takeInOrder<Row extends { readonly units: number }>(
+  rows: readonly Row[],
+  units: number,
+): Row[] {
+  const taken: Row[] = [];
+  let wantedUnits = units;
+  for (const row of rows) {
+    const takenUnits = Math.min(wantedUnits, row.units);
+    if (takenUnits <= 0) continue;
+    taken.push({ ...row, units: takenUnits });
+    wantedUnits -= takenUnits;
+  }
+  return taken;
+}
+
+/** The part of the limit that costs the customer nothing, and so is used before grants. */
+export function unitsBeforeGrants(
+  { includedUnits, listsIncluded = true, limitUnits, isPriced, budget }: Omit<Quota, "grants" | "windows">,
+  heldUnits: number = 0,
+): number {
+  const hasIncluded = listsIncluded && includedUnits !== null;
+  if (!hasIncluded && !isPriced && limitUnits !== null) return limitUnits;
+  return Math.max(0, (includedUnits ?? 0) - (budget.includedUnits ?? 0) - heldUnits);
+}
+
+function available(quota: Quota): number {
+  return sumUnits(allocate(quota, UNITS_MAX));
+}
+
+/** The quota if all other running jobs ended without using anything. */
+function withoutOtherHolds(quota: Quota, own: readonly Slice[]): Quota {
+  const holding = <Row extends Balance>(row: Row, isOwn: (slice: Slice) => boolean): Row => ({
+    ...row,
+    heldUnits: sumUnits(own.filter(isOwn)),
+  });
+  return {
+    ...quota,
+    budget: holding(quota.budget, ({ grantId }) => grantId === undefined),
+    grants: quota.grants.map((grant) => holding(grant, ({ grantId }) => grantId === grant.id)),
+    windows: quota.windows.map((window) =>
+      holding(window, ({ windowIds = [] }) => windowIds.some((id) => id === window.id)),
+    ),
+  };
+}
+
+/** Of the windows that are too small on their own, the one that resets last. None if the request fails without caps too. */
+function blockingWindow(quota: Quota, neededUnits: number): CapWindow | undefined {
+  const fits = (windows: CapWindow[]): boolean => available({ ...quota, windows }) >= neededUnits;
+  if (!fits([])) return undefined;
+  return quota.windows.filter((window) => !fits([window])).toSorted((a, b) => b.endMs - a.endMs)[0];
+}

@@ -1,0 +1,220 @@
+import { FEATURE_TOKENS } from "../billing/features.ts";
+import { formatAmount } from "../../shared/unit-text.ts";
+import { UNITS_MAX } from "../../shared/units.ts";
+import { hoursOf } from "./caps.ts";
+import type { CapView, LimitUnknown, Refusal, QuotaNumbers } from "./types.ts";
+
+/** A refusal for a person: what happened, the numbers, and what to do next. */
+export interface RefusalText {
+  readonly title: string;
+  readonly detail: string;
+  readonly next: string;
+}
+
+/**
+ * `formatTime` writes an instant in the reader's zone. When the earliest lease ends is left to the caller: it moves with
+ * each sign of life of its worker.
+ * @param largestUnits the most tokens that a plan has, for who knows the plans: nobody is told of a larger one than that
+ */
+export function refusalText(
+  refusal: Refusal | LimitUnknown,
+  formatTime: (instantMs: number) => string,
+  largestUnits: number = UNITS_MAX,
+): RefusalText {
+  if ("cap" in refusal && refusal.cap !== undefined) return capText(refusal, refusal.cap, formatTime);
+  switch (refusal.code) {
+    case "limit_reached":
+      if (refusal.prepaidUnits !== undefined) return prepaidText(refusal, formatTime);
+      return limitReachedText(refusal, formatTime, largestUnits);
+    case "held_by_running_jobs":
+      return {
+        title: "Your running jobs are holding the remaining quota",
+        detail:
+          refusal.prepaidUnits === undefined
+            ? `You requested ${count(refusal.requestedUnits)}; ${count(refusal.freeUnits)} of ` +
+              `${count(refusal.limitUnits)} are available and ${count(refusal.heldUnits)} are held by running jobs.`
+            : prepaidText(refusal, formatTime).detail,
+        next:
+          refusal.freeUnits > 0
+            ? `Wait for a job to end, or request at most ${count(refusal.freeUnits)}.`
+            : "Wait for a job to end.",
+      };
+    case "limit_unknown":
+      return {
+        title: "The limit is temporarily unavailable",
+        detail: "The limit could not be fetched from the billing provider, and no recent value is cached.",
+        next: `Try again in ${seconds(refusal.retryAfterMs)}.`,
+      };
+    case "no_plan":
+      return {
+        title: "You have no plan",
+        detail: "Customers without a plan cannot start jobs.",
+        next: "Choose a plan.",
+      };
+    case "rate_limited":
+      // No minute brings room where none may start in any.
+      if (refusal.limitPerMinute === 0) {
+        return {
+          title: "New jobs are paused",
+          detail: "An operator has paused new jobs for this account. Running jobs continue.",
+          next: "Ask the operator to resume new jobs.",
+        };
+      }
+      return {
+        title: "Job rate limit exceeded",
+        detail: `This account can start at most ${formatAmount(refusal.limitPerMinute, "jobs")} per minute.`,
+        next: `Try again in ${seconds(refusal.retryAfterMs)}.`,
+      };
+    case "too_many_running_jobs":
+      return {
+        title: "Too many running jobs",
+        detail: `This account can run at most ${count(refusal.maxRunningJobs)} ${refusal.maxRunningJobs === 1 ? "job" : "jobs"} at a time.`,
+        next: refusal.maxRunningJobs === 0 ? "Choose a plan that allows jobs." : "Wait for a job to end.",
+      };
+    case "cycle_ended":
+      return {
+        title: "The job's billing cycle has ended",
+        detail: `The hold counts toward the limit for ${refusal.cycle} and can no longer be extended.`,
+        next: "Continue within the hold, or end the job and start another for the rest.",
+      };
+    case "payment_overdue":
+      return {
+        title: "An invoice is overdue",
+        detail:
+          "The invoice has been overdue since " +
+          `${formatTime(refusal.overdueSinceMs)}. New jobs are blocked, but ` +
+          "running jobs continue.",
+        next: "Pay the invoice. New jobs can start as soon as the payment is confirmed.",
+      };
+    case "out_of_range":
+      return {
+        title: `${refusal.field} is out of range`,
+        detail: refusal.message,
+        next: `Enter a whole number from ${count(refusal.minimum)} to ${count(refusal.maximum)}.`,
+      };
+    case "key_conflict":
+      return {
+        title: "This key was used for a different job",
+        detail: refusal.message,
+        next: "Use a new key for a new job, or retry with the original values.",
+      };
+  }
+}
+
+/** A cap in words, such as `300 per day for member ann`. */
+export function describeCap({ units, per, by, value }: CapView): string {
+  const hours = hoursOf(per);
+  const period = hours === null ? per : hours === 1 ? "hour" : `${hours} hours`;
+  const scope =
+    by === undefined ? "" : typeof value === "string" ? ` for ${by} ${value}` : ` without a ${by}`;
+  return `${count(units)} per ${period}${scope}`;
+}
+
+function capText(
+  { code, requestedUnits, freeUnits, resetsAtMs = 0 }: QuotaNumbers & { readonly code: string },
+  cap: CapView,
+  formatTime: (instantMs: number) => string,
+): RefusalText {
+  const detail =
+    `You requested ${count(requestedUnits)}; ${count(freeUnits)} are available under the cap of ` +
+    `${describeCap(cap)} (${count(cap.usedUnits)} used, ${count(cap.heldUnits)} held).`;
+  if (code === "held_by_running_jobs")
+    return {
+      title: "Your running jobs are holding the remaining quota",
+      detail,
+      next: "Wait for a job to end.",
+    };
+  const reset = `the reset on ${formatTime(resetsAtMs)}`;
+  const less = `Request at most ${count(freeUnits)}`;
+  if (requestedUnits > cap.units) {
+    const later =
+      cap.units > 0 ? `Request at most ${count(cap.units)} after ${reset}` : "Ask for a higher cap";
+    return { title: "The request exceeds a usage cap", detail, next: `${freeUnits > 0 ? less : later}.` };
+  }
+  const next = freeUnits > 0 ? `${less}, or wait for ${reset}.` : `Wait for ${reset}.`;
+  return { title: "Usage cap reached", detail, next };
+}
+
+function prepaidText(numbers: QuotaNumbers, formatTime: (instantMs: number) => string): RefusalText {
+  const { requestedUnits, freeUnits, prepaidUnits = 0, limitUnits, nextCycleStartMs, resetsAtMs } = numbers;
+  const fitsAfterReset =
+    resetsAtMs !== undefined || (limitUnits > 0 && requestedUnits <= limitUnits + prepaidUnits);
+  const reset = fitsAfterReset
+    ? `, or wait for the reset on ${formatTime(resetsAtMs ?? nextCycleStartMs)}`
+    : "";
+  return {
+    title: "Not enough quota remaining",
+    detail: `You requested ${count(requestedUnits)}; ${count(freeUnits)} are available, including ${count(prepaidUnits)} prepaid.`,
+    next: `Add prepaid units${reset}.`,
+  };
+}
+
+/** What was asked for is more than use leaves of the limit. There may be room for less, and what is held may make some. */
+function limitReachedText(
+  numbers: QuotaNumbers,
+  formatTime: (instantMs: number) => string,
+  largestUnits: number,
+): RefusalText {
+  const { requestedUnits, limitUnits, usedUnits, heldUnits, freeUnits, feature = FEATURE_TOKENS } = numbers;
+  const detail =
+    `You requested ${count(requestedUnits)}; ${count(freeUnits)} of ${count(limitUnits)} ` +
+    `are available (${count(usedUnits)} used, ${count(heldUnits)} held).`;
+  const hasLarger = limitUnits < largestUnits;
+  // With daily units, the limit can be below the request, or 0, until midnight.
+  const fitsTomorrow = numbers.resetsAtMs !== undefined;
+  if (limitUnits === 0 && !fitsTomorrow) {
+    const next = hasLarger ? "Choose a larger plan." : `No other plan includes ${feature}.`;
+    return { title: `The plan has no ${feature}`, detail, next };
+  }
+  const reset = formatTime(numbers.resetsAtMs ?? numbers.nextCycleStartMs);
+  const leftUnits = limitUnits - usedUnits;
+  // Units that would fit were it not for the job that asks for more: no other job's end, and no reset, makes room.
+  if (requestedUnits <= leftUnits) {
+    const more = freeUnits > 0 ? `Request at most ${count(freeUnits)}` : "Continue within the hold";
+    const larger = hasLarger ? ", choose a larger plan" : "";
+    return {
+      title: "This job is holding the remaining quota",
+      detail,
+      next: `${more}${larger}, or end the job and start another for the rest.`,
+    };
+  }
+  const less =
+    freeUnits > 0
+      ? `Request at most ${count(freeUnits)}`
+      : `Request at most ${count(leftUnits)} once your running jobs have ended`;
+  // The plan has no limit: this is the end of what can be counted, and no plan has more.
+  if (limitUnits === UNITS_MAX) {
+    const title = "The request exceeds the maximum usage per cycle";
+    const next =
+      leftUnits > 0 ? `${less}, or wait for the reset on ${reset}.` : `Wait for the reset on ${reset}.`;
+    return { title, detail, next };
+  }
+  // No reset would ever make room for it.
+  if (requestedUnits > limitUnits && !fitsTomorrow) {
+    const isUsedUp = leftUnits <= 0;
+    const smaller = isUsedUp ? `Request at most ${count(limitUnits)} after the reset on ${reset}` : less;
+    return {
+      title: "The job exceeds the total limit",
+      detail,
+      next: hasLarger ? `${smaller}, or choose a larger plan.` : `${smaller}.`,
+    };
+  }
+  if (leftUnits <= 0) {
+    const next = hasLarger
+      ? `Choose a larger plan, or wait for the reset on ${reset}.`
+      : `Wait for the reset on ${reset}.`;
+    return { title: "Usage limit reached", detail, next };
+  }
+  return {
+    title: "Not enough quota remaining",
+    detail,
+    next: `${less}${hasLarger ? ", choose a larger plan," : ","} or wait for the reset on ${reset}.`,
+  };
+}
+
+const count = (units: number): string => units.toLocaleString("en-US");
+
+const seconds = (ms: number): string => {
+  const whole = Math.max(1, Math.ceil(ms / 1000));
+  return whole === 1 ? "1 second" : `${whole} seconds`;
+};

@@ -1,0 +1,16 @@
+import { SECOND_MS } from "../../shared/durations.ts";
+import type { Refusal } from "./types.ts";
+
+/** The refusals that pass when another job of the customer ends. */
+export const WAITS_FOR_JOBS = ["held_by_running_jobs", "too_many_running_jobs"] as const;
+
+export function waitsForJobs({ code }: Refusal): boolean {
+  return WAITS_FOR_JOBS.some((each) => each === code);
+}
+
+/** Null if one more job may start. Jobs usually end long before their leases do, so the suggested wait is short. */
+export function runningJobsRefusal(runningCount: number, maxRunningJobs: number): Refusal | null {
+  return runningCount < maxRunningJobs
+    ? null
+    : { code: "too_many_running_jobs", maxRunningJobs, retryAfterMs: SECOND_MS };
+}

@@ -1,0 +1,62 @@
+import type { EndedStatus } from "../billing/job-status.ts";
+import { addUnits } from "../../shared/units.ts";
+import { sumUnits } from "./audit.ts";
+import { slicesOf, sumSlices } from "./slices.ts";
+import type { Balance, BalanceId, Budget, Job } from "./types.ts";
+
+/** The fields of a job that change when it ends. */
+export interface JobEnd {
+  readonly status: EndedStatus;
+  readonly usedUnits: number;
+  readonly overCapUnits: number;
+  readonly endedAtMs: number;
+}
+
+/**
+ * Every outcome settles the same way. A report never lowers what was charged and never exceeds the hold; the excess
+ * goes to `overCapUnits`.
+ */
+export function decideEnd(job: Job, status: EndedStatus, reportedUnits: number, nowMs: number): JobEnd {
+  const claimedUnits = Math.max(job.usedUnits, reportedUnits);
+  const usedUnits = Math.min(claimedUnits, job.heldUnits);
+  const overCapUnits = addUnits(job.overCapUnits, claimedUnits - usedUnits);
+  return { status, usedUnits, overCapUnits, endedAtMs: nowMs };
+}
+
+/** Why the stored rows make it impossible to end a job, or null. Rows can be damaged between two transactions. */
+export function findDamage(
+  job: Job,
+  budget: Budget | null,
+  balances: ReadonlyMap<BalanceId, Balance | null>,
+): string | null {
+  if (!Number.isSafeInteger(job.heldUnits) || job.heldUnits < (job.slices?.length === 0 ? 0 : 1))
+    return `the hold is ${job.heldUnits} units`;
+  if (!Number.isSafeInteger(job.usedUnits) || job.usedUnits < 0) return `the usage is ${job.usedUnits} units`;
+  if (job.usedUnits > job.heldUnits) return `${job.usedUnits} units used of a hold of ${job.heldUnits}`;
+  if (sumUnits(slicesOf(job)) !== job.heldUnits) return "the parts of the hold do not add up to its size";
+  if (budget === null) return `no budget row for cycle ${job.cycle}`;
+  if (!Number.isSafeInteger(budget.usedUnits) || budget.usedUnits < 0)
+    return `the budget's usage is ${budget.usedUnits}`;
+  const held = sumSlices(slicesOf(job));
+  if (!Number.isSafeInteger(budget.heldUnits) || budget.heldUnits < held.budget.heldUnits)
+    return `the budget holds ${budget.heldUnits} units, the job ${held.budget.heldUnits}`;
+  for (const [id, { heldUnits }] of held.balances) {
+    const storedUnits = balances.get(id)?.heldUnits ?? 0;
+    if (!(storedUnits >= heldUnits))
+      return `the grant or cap ${id} holds ${storedUnits} units, the job ${heldUnits}`;
+  }
+  return null;
+}
+
+/**
+ * Units of a settle request that an ended job does not account for yet. A job can end without its worker: it expires, is
+ * capped or is cancelled by its owner. A job that its worker settled keeps that first result.
+ */
+export function newLateUnits(job: Job, reportedUnits: number): number {
+  if (wasSettledByWorker(job)) return 0;
+  return Math.max(0, reportedUnits - job.usedUnits - job.overCapUnits - (job.lateUnits ?? 0));
+}
+
+export function wasSettledByWorker({ status }: Job): boolean {
+  return status === "completed" || status === "failed";
+}

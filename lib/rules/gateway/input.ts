@@ -1,0 +1,157 @@
+import { builtInToolTokens, encryptedTokens, TOOL_PROMPT_TOKENS } from "../../sdk/metering/added-tokens.ts";
+import type { Fields } from "../../sdk/metering/cap-fields.ts";
+import {
+  documentOf,
+  estimateInput,
+  type InputEstimate,
+  type PromptDocument,
+  RECORDING_URL,
+} from "../../sdk/metering/estimate.ts";
+import { isObject, objectOf, objectsOf, textOf } from "./fields.ts";
+import type { Api } from "./request.ts";
+
+/** What a request puts in the model's context. */
+
+export const PROSE_FIELDS = ["system", "instructions", "messages", "input"];
+export const SCHEMA_FIELDS = ["tools", "functions", "response_format", "text", "output_config", "prediction"];
+/** Ordinary options are shorter than this in total. */
+const OPTIONS_LENGTH_MAX = 512;
+const FILE_PART = /^(?:input_)?(image|audio|video|file|document|computer_screenshot)(?:_url)?$/;
+const FILE_FIELDS = ["url", "file_url", "image_url", "data", "file_data"];
+/** Fields that are counted as prose, and encrypted ones, which are held by their length. */
+const NOT_STRUCTURED = new Set([
+  "type",
+  "role",
+  "text",
+  "content",
+  "output",
+  "signature",
+  "encrypted_content",
+]);
+
+export interface RequestEstimate extends InputEstimate {
+  /** A file is audio or video, whatever the type of its part. */
+  readonly hasRecording: boolean;
+}
+
+export function estimateRequest(api: Api, body: Fields, maxInputTokens?: number): RequestEstimate {
+  const content = {
+    prose: "",
+    structured: "",
+    deferred: "",
+    files: 0,
+    messages: 0,
+    documents: [] as PromptDocument[],
+    addedTokens: 0,
+  };
+  const tools = objectsOf(body.tools);
+  let tokenIds = 0;
+  let hasRecording = false;
+  const add = (part: unknown): void => {
+    if (typeof part === "string") content.prose += `${part}\n`;
+    else if (typeof part === "number") tokenIds++;
+    else if (Array.isArray(part)) part.forEach(add);
+    else if (isObject(part)) addPart(part);
+  };
+  const addPart = (part: Fields): void => {
+    const { role, text, content: inner, output } = part;
+    const source = textSourceOf(part);
+    const files = filesOf(part);
+    if (role !== undefined) content.messages++;
+    content.addedTokens += encryptedTokens(part);
+    // Tools can also be added within the conversation.
+    for (const tool of objectsOf(part.tools ?? [objectOf(part.tool).definition])) tools.push(tool);
+    add([text, inner, output, source?.data, source?.content]);
+    for (const file of files) {
+      content.files++;
+      hasRecording ||= RECORDING_URL.test(file.data);
+      const document = documentOf(file.mediaType, file.data);
+      if (document !== null) content.documents.push(document);
+    }
+    if (role !== undefined || (source === undefined && files.length === 0)) {
+      const others = Object.keys(part)
+        .filter((name) => !NOT_STRUCTURED.has(name))
+        .map((name) => `${JSON.stringify(name)}:${JSON.stringify(part[name])}`);
+      if (others.length > 0) content.structured += `{${others.join(",")}}`;
+    } else add([part.title, part.context]);
+  };
+  for (const name of PROSE_FIELDS) {
+    add(body[name]);
+    // A plain string, such as `input` or `system`, becomes a message with its own template tokens.
+    if (api !== "embeddings" && typeof body[name] === "string") content.messages++;
+  }
+  /** Responses can also defer the tools inside a namespace. */
+  const withoutDeferred = (list: unknown): unknown =>
+    !Array.isArray(list)
+      ? list
+      : list.flatMap((tool: unknown) => {
+          const { type, tools: inner, defer_loading: isDeferred } = objectOf(tool);
+          if (isDeferred !== true)
+            return [type === "namespace" ? { ...objectOf(tool), tools: withoutDeferred(inner) } : tool];
+          content.deferred += JSON.stringify(tool);
+          return [];
+        });
+  for (const name of SCHEMA_FIELDS) {
+    const schema = name === "tools" && api !== "chat" ? withoutDeferred(body.tools) : body[name];
+    if (schema) content.structured += JSON.stringify(schema);
+  }
+  if (tools.length > 0 || hasSchema(body)) content.addedTokens += TOOL_PROMPT_TOKENS;
+  for (const { type } of tools) content.addedTokens += builtInToolTokens(type);
+  const { low, likely, high, ceiling } = estimateInput(content, maxInputTokens);
+  const exact = api === "embeddings" ? tokenIds : 0;
+  const held = exact + otherFieldTokens(body);
+  return {
+    low,
+    likely: likely + exact,
+    high: high + held,
+    hasRecording,
+    ...(ceiling && { ceiling: ceiling + held }),
+  };
+}
+
+/** Servers turn these into tools, or explain them in a similar prompt. */
+function hasSchema({ functions, response_format: chat, text, output_config: messages }: Fields): boolean {
+  const formats = objectsOf([chat, objectOf(text).format, objectOf(messages).format]);
+  return objectsOf(functions).length > 0 || formats.some(({ type }) => type === "json_schema");
+}
+
+/** Some servers put further fields in the prompt, such as vLLM's `documents`. They are held, but not billed by estimate. */
+function otherFieldTokens(body: Fields): number {
+  const structured = Object.keys(body)
+    .filter((name) => !PROSE_FIELDS.includes(name) && !SCHEMA_FIELDS.includes(name))
+    .map((name) => JSON.stringify(body[name]))
+    .join("");
+  if (structured.length <= OPTIONS_LENGTH_MAX) return 0;
+  return estimateInput({ prose: "", structured, files: 0, documents: [], messages: 0 }).high;
+}
+
+/**
+ * The files in a content part. `data` is a URL or base64, or else empty. Every field that can hold one counts, because a
+ * server reads the one that it knows and may ignore the others.
+ */
+export function filesOf(part: Fields): { mediaType: string; data: string }[] {
+  const [type, kind] = FILE_PART.exec(typeof part.type === "string" ? part.type : "") ?? [];
+  if (type === undefined || textSourceOf(part) !== undefined) return [];
+  const implied =
+    kind === "file" || kind === "document"
+      ? "application/pdf"
+      : `${kind === "computer_screenshot" ? "image" : kind}/*`;
+  const names = FILE_FIELDS.includes(type) ? FILE_FIELDS : [...FILE_FIELDS, type];
+  const files = [];
+  for (const holder of [part, part.source, part[type]].filter(isObject)) {
+    for (const name of names) {
+      const data = textOf(holder[name]);
+      const stated = kind === "audio" ? `audio/${textOf(holder.format)}` : textOf(holder.media_type);
+      const mediaType = (name === "data" && stated) || implied;
+      if (data !== "") files.push({ mediaType, data });
+    }
+  }
+  return files.length > 0 ? files : [{ mediaType: implied, data: "" }];
+}
+
+function textSourceOf(part: Fields): Fields | undefined {
+  const source = objectOf(part.source);
+  return part.type === "document" && (source.type === "text" || source.type === "content")
+    ? source
+    : undefined;
+}

@@ -1,0 +1,45 @@
+import type { Fields } from "../../sdk/metering/cap-fields.ts";
+import type { TokenCounts } from "../../sdk/metering/usage.ts";
+import { isObject, textOf } from "./fields.ts";
+import type { RequestEstimate } from "./input.ts";
+
+/** The higher prices that a request can select. Holding them for every call would refuse calls that are affordable. */
+export interface Premiums {
+  oneHourCache?: true;
+  audioInput?: true;
+  audioOutput?: true;
+}
+
+export function premiumsOf(body: Fields, { hasRecording }: RequestEstimate): Premiums {
+  const premiums: Premiums = hasRecording ? { audioInput: true } : {};
+  if (isObject(body.audio) || (Array.isArray(body.modalities) && body.modalities.includes("audio")))
+    premiums.audioOutput = true;
+  const visit = (value: unknown): void => {
+    if (Array.isArray(value)) value.forEach(visit);
+    if (!isObject(value)) return;
+    const { ttl, type, role, audio } = value;
+    if (ttl === "1h") premiums.oneHourCache = true;
+    // An assistant's message can refer to the audio of an earlier answer, and a video has a sound track.
+    if (/audio|video/.test(textOf(type)) || (role && audio)) premiums.audioInput = true;
+    Object.values(value).forEach(visit);
+  };
+  visit(body);
+  return premiums;
+}
+
+/** The price of the counts if each premium applies to all of its tokens or to none, whichever is highest. */
+export function dearest(
+  price: (counts: TokenCounts) => number,
+  premiums: Premiums,
+  counts: TokenCounts,
+): number {
+  const { inputTokens, outputTokens, cacheReadTokens, cacheWriteTokens } = counts;
+  const shares = [
+    premiums.oneHourCache && { cacheWrite1hTokens: cacheWriteTokens },
+    premiums.audioInput && { audioInputTokens: inputTokens - cacheReadTokens - cacheWriteTokens },
+    premiums.audioOutput && { audioOutputTokens: outputTokens },
+  ];
+  let cases = [counts];
+  for (const share of shares) if (share) cases = cases.flatMap((each) => [each, { ...each, ...share }]);
+  return Math.max(...cases.map(price));
+}

@@ -1,0 +1,37 @@
+import { type Infer, v } from "convex/values";
+import type { Fields } from "../../sdk/metering/cap-fields.ts";
+import { objectOf, textOf } from "./fields.ts";
+import type { Api } from "./request.ts";
+
+/** The tools that a provider runs and that a model can allow: web search and tool search. */
+
+export const providerToolsValidator = v.object({
+  webSearch: v.optional(v.object({ maxUses: v.number(), resultTokens: v.number() })),
+  toolSearch: v.optional(v.object({ rounds: v.number() })),
+});
+export type ProviderTools = Infer<typeof providerToolsValidator>;
+
+export const ROUNDS_MAX = 100;
+export const ROUNDS_DEFAULT = 3;
+export const RESULT_TOKENS_DEFAULT = 20_000;
+
+/** Chat's search takes no count, and Responses' `web_search_preview` has another fee on some models. */
+export function providerToolOf(api: Api | undefined, tool: Fields): keyof ProviderTools | null {
+  const type = textOf(tool.type);
+  if (api === "messages") {
+    if (/^web_search_\d{8}$/.test(type)) return "webSearch";
+    if (/^tool_search_tool_(?:bm25|regex)(?:_\d{8})?$/.test(type)) return "toolSearch";
+  } else if (api === "responses") {
+    if (/^web_search(?:_\d{4}_\d\d_\d\d)?$/.test(type)) return "webSearch";
+    if (type === "tool_search" && tool.execution !== "client") return "toolSearch";
+  }
+  return null;
+}
+
+/** Whether an output item or content block is a search that ran. Opening a page has no fee, and neither has a failed search. */
+export function isWebSearch({ type, status = "completed", action, content }: Fields): boolean {
+  if (type === "web_search_tool_result") return Array.isArray(content);
+  return (
+    type === "web_search_call" && status === "completed" && (objectOf(action).type ?? "search") === "search"
+  );
+}

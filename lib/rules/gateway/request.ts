@@ -1,0 +1,97 @@
+import {
+  CAP_FIELDS,
+  capOf,
+  type Fields,
+  lowered,
+  requestedCap,
+  requestedChoices,
+  withCapFields,
+} from "../../sdk/metering/cap-fields.ts";
+import { MIN_OUTPUT_TOKENS, type OutputRange } from "../../sdk/metering/hold.ts";
+import { objectOf } from "./fields.ts";
+import type { Model } from "./model.ts";
+import { UnsupportedRequest } from "./supported.ts";
+import { planTools, type ToolPlan } from "./tool-rounds.ts";
+
+/** The output that a request asks for, and how to fit it into a hold. */
+
+export type Api = "chat" | "responses" | "messages" | "embeddings";
+
+/** Anthropic's minimum. */
+const THINKING_TOKENS_MIN = 1_024;
+
+/** It does not keep the parsed body, which can need twenty times the memory of its text. */
+export interface RequestPlan extends OutputRange {
+  /** The cap that the client expects: its own, or the model's. */
+  readonly expectedTokens: number;
+  readonly tools: ToolPlan | undefined;
+  readonly isStreamed: boolean;
+  /** The client did not ask for the usage chunk, so the gateway must ask for it and remove it. */
+  readonly hidesUsageChunk: boolean;
+  /** What to change in the body when the hold covers `tokens` per choice. See `withChanges`. */
+  changesWithin(tokens: number, searches: number): Fields;
+}
+
+export function planRequest(api: Api, body: Fields, model: Model): RequestPlan {
+  const caps = capsOf(body);
+  // Anthropic accepts a cap of 0, which only fills the cache.
+  const hasNoOutput = api === "embeddings" || (api === "messages" && body.max_tokens === 0);
+  const expectedTokens = hasNoOutput ? 0 : (requestedCap(caps) ?? model.maxOutputTokens);
+  const wantedTokens = Math.min(expectedTokens, model.maxOutputTokens);
+  const thinking = objectOf(body.thinking);
+  const budget =
+    api === "messages" && typeof thinking.budget_tokens === "number" ? thinking.budget_tokens : 0;
+  if (budget > 0 && wantedTokens < expectedTokens && wantedTokens <= THINKING_TOKENS_MIN) {
+    const cause = `needs more than ${THINKING_TOKENS_MIN} output tokens, and this model allows ${wantedTokens}`;
+    throw new UnsupportedRequest("thinking", cause);
+  }
+  const tools = planTools(api, body, model);
+  const isStreamed = body.stream === true;
+
+  const changesFor = (tokens: number): Fields => {
+    switch (api) {
+      case "chat":
+        return {
+          max_tokens: undefined,
+          max_completion_tokens: undefined,
+          [model.capField]: lowered(caps.max_completion_tokens ?? caps.max_tokens, tokens),
+        };
+      case "responses":
+        return { max_output_tokens: lowered(caps.max_output_tokens, tokens), store: false };
+      case "messages": {
+        // Thinking counts toward the cap. It is shortened first, because an answer that is cut off is worth less.
+        const shortened = Math.max(
+          THINKING_TOKENS_MIN,
+          Math.min(budget, expectedTokens - 1) - (expectedTokens - tokens),
+        );
+        const isShortened = tokens < expectedTokens && shortened < budget;
+        return {
+          max_tokens: lowered(caps.max_tokens, tokens),
+          ...(isShortened && { thinking: { budget_tokens: shortened } }),
+        };
+      }
+      case "embeddings":
+        return {};
+    }
+  };
+  return {
+    expectedTokens,
+    wantedTokens,
+    smallestTokens: Math.min(wantedTokens, MIN_OUTPUT_TOKENS + (budget > 0 ? THINKING_TOKENS_MIN : 0)),
+    choices: requestedChoices(body),
+    tools,
+    isStreamed,
+    hidesUsageChunk: api === "chat" && isStreamed && objectOf(body.stream_options).include_usage !== true,
+    changesWithin: (tokens, searches) =>
+      Object.assign({}, withCapFields(caps, tokens), changesFor(tokens), tools?.changesWithin(searches), {
+        model: model.upstreamModel,
+      }),
+  };
+}
+
+/** The cap fields that are present, each as a number or undefined. */
+function capsOf(body: Fields): Fields {
+  return Object.fromEntries(
+    CAP_FIELDS.filter((name) => name in body).map((name) => [name, capOf(body[name])]),
+  );
+}

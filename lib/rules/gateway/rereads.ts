@@ -1,0 +1,38 @@
+import { encryptedTokens } from "../../sdk/metering/added-tokens.ts";
+import type { Fields } from "../../sdk/metering/cap-fields.ts";
+import type { ReportedUsage } from "../../sdk/metering/usage.ts";
+import { objectsOf, textOf } from "./fields.ts";
+
+/** Anthropic's stream reports the input of its first round at the start, and that of later rounds only at the end. */
+export class Rereads {
+  #hasBegun = false;
+  #rounds = 0;
+  #resultTokens = 0;
+  #readResultTokens = 0;
+  #followsResult = false;
+
+  /** A block that follows a tool's results shows that the model has read the prompt and all results so far. */
+  addBlock({ type, content }: Fields): void {
+    const isResult = textOf(type).endsWith("_tool_result");
+    // A resumed turn opens with results, which the first round's count includes.
+    if (isResult && !this.#hasBegun) return;
+    this.#hasBegun = true;
+    if (isResult) for (const result of objectsOf(content)) this.#resultTokens += encryptedTokens(result);
+    else if (this.#followsResult) {
+      this.#rounds++;
+      this.#readResultTokens += this.#resultTokens;
+    }
+    this.#followsResult = isResult;
+  }
+
+  /** Adds an estimate of the later rounds, which read from the cache what the first one wrote to it. */
+  addedTo(first: ReportedUsage): ReportedUsage {
+    if (typeof first.inputTokens !== "number") return first;
+    const [read, written] = [Number(first.cacheReadTokens), Number(first.cacheWriteTokens)];
+    return {
+      ...first,
+      inputTokens: first.inputTokens * (1 + this.#rounds) + this.#readResultTokens,
+      cacheReadTokens: read + this.#rounds * (read + written),
+    };
+  }
+}

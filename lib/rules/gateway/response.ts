@@ -1,0 +1,170 @@
+import type { Fields } from "../../sdk/metering/cap-fields.ts";
+import type { OutputEstimate } from "../../sdk/metering/estimate.ts";
+import { isCount, type ReportedUsage } from "../../sdk/metering/usage.ts";
+import { anthropicUsage, openAiUsage, valueAt } from "../../sdk/metering/usage-formats.ts";
+import { isObject, objectOf, objectsOf, parseResponse, textOf } from "./fields.ts";
+import { hasNoAnswer } from "./no-answer.ts";
+import { isWebSearch } from "./provider-tools.ts";
+import type { Api } from "./request.ts";
+import { Rereads } from "./rereads.ts";
+
+/** `usage` is Chat's chunk that has nothing else. After `last`, no more usage can arrive. */
+export type EventKind = "content" | "usage" | "last";
+
+/** Above any `n` that a request may have. */
+const CHOICES_MAX = 256;
+/** Responses counts its searches beside `usage`. */
+const SEARCH_COUNT = "tool_usage.web_search.num_requests";
+/** The events of Responses and Messages that can come without any part of an answer. */
+const OPENING_EVENT =
+  /^(?:ping|keepalive|(?:message|content_block)_start|response\.(?:created|queued|in_progress|failed|\w+\.added))$/;
+
+/** Collects the output, usage and ending of one response, streamed or whole. */
+export class ResponseReader {
+  /** The model reached the end of its answer. */
+  isFinished = false;
+  hasFailed = false;
+  /** The provider reported the failure, as opposed to sending something unreadable. */
+  isError = false;
+  /** Includes output that the estimate cannot count, such as audio or events in an unfamiliar format. */
+  hasOutput = false;
+  readonly #api: Api;
+  readonly #output: OutputEstimate;
+  readonly #searchesMax: number;
+  readonly #choiceUsage = new Map<unknown, Fields>();
+  #usage: Fields = {};
+  #searches = 0;
+  #reportedSearches: unknown;
+  #rereads = new Rereads();
+
+  /** `allowedSearches` is 0 if the request set no bound, as for a model that searches by itself. */
+  constructor(api: Api, output: OutputEstimate, allowedSearches: number = 0) {
+    this.#searchesMax = allowedSearches || Infinity;
+    this.#api = api;
+    this.#output = output;
+  }
+
+  get usage(): ReportedUsage {
+    const usage =
+      this.#api === "messages"
+        ? this.#rereads.addedTo(anthropicUsage(this.#usage))
+        : openAiUsage({ ...this.#usageOfChoices(), ...this.#usage });
+    return Object.assign(usage, this.#api === "embeddings" ? { outputTokens: 0 } : null, {
+      hasOutput: this.hasOutput,
+      webSearches: this.#billedSearches(this.#reportedSearches ?? usage.webSearches),
+    });
+  }
+
+  /** One paid search can show as several items, so the provider's count comes first. */
+  #billedSearches(reported: unknown): number {
+    // A count above the bound is believed only as far as the response shows those searches.
+    if (isCount(reported)) return Math.min(reported, Math.max(this.#searchesMax, this.#searches));
+    return this.isFinished && !this.hasFailed ? this.#searches : Math.min(this.#searches, this.#searchesMax);
+  }
+
+  readBody(body: unknown): void {
+    const { usage, error, status, type, object, choices, output, content } = objectOf(body);
+    this.#addUsage(usage);
+    this.#reportedSearches = valueAt(body, SEARCH_COUNT);
+    for (const choice of objectsOf(choices)) this.#readChoice(choice, choice.message);
+    const parts = [...objectsOf(output), ...objectsOf(content)];
+    for (const part of parts) this.#addPart(part);
+    this.#searches = parts.filter(isWebSearch).length;
+    this.isFinished = true;
+    if (!isObject(body)) this.hasFailed = true;
+    if (error || status === "failed" || type === "error" || object === "error") this.#fail();
+  }
+
+  /** `data` is the text of an event's data lines. An event that is named `error` can have any. */
+  readEvent(data: string, isNamedError = false): EventKind {
+    if (data === "[DONE]") return this.#finish();
+    const event = objectOf(parseResponse(data));
+    if (isNamedError || event.error || event.type === "error" || event.object === "error") {
+      this.#fail();
+      this.#addUsage(event.usage);
+      // In Responses, `response.failed` follows with the usage.
+      return event.error ? "last" : "content";
+    }
+    if (!Array.isArray(event.choices))
+      this.hasOutput ||= !OPENING_EVENT.test(textOf(event.type)) && !hasNoAnswer(data);
+    if (this.#api === "responses") return this.#readResponsesEvent(event);
+    return this.#api === "messages" ? this.#readMessagesEvent(event) : this.#readChatChunk(event);
+  }
+
+  #readChatChunk(chunk: Fields): EventKind {
+    const choices = objectsOf(chunk.choices);
+    for (const choice of choices) this.#readChoice(choice, choice.delta);
+    this.#addUsage(chunk.usage ?? objectOf(chunk.x_groq).usage);
+    return isObject(chunk.usage) && choices.length === 0 ? "usage" : "content";
+  }
+
+  #readChoice({ index, finish_reason: reason, error, usage }: Fields, part: unknown): void {
+    this.#addPart(objectOf(part));
+    this.hasOutput ||= Object.entries(objectOf(part)).some(
+      ([name, value]) => name !== "role" && (Array.isArray(value) ? value.length > 0 : Boolean(value)),
+    );
+    if (isObject(usage) && this.#choiceUsage.size < CHOICES_MAX) this.#choiceUsage.set(index, usage);
+    if (reason) this.isFinished = true;
+    // Portkey sends the type of an error, such as `overloaded_error`, as the finish reason.
+    if (error || textOf(reason).endsWith("error")) this.#fail();
+  }
+
+  /** Kimi streams the usage inside each choice. Choices share their input. */
+  #usageOfChoices(): Fields {
+    const all = [...this.#choiceUsage.values()];
+    if (all.length <= 1) return all[0] ?? {};
+    const output = all.reduce((sum, usage) => sum + Number(usage.completion_tokens), 0);
+    return { ...all[0], completion_tokens: output, total_tokens: undefined };
+  }
+
+  #readResponsesEvent({ type, delta, item, response }: Fields): EventKind {
+    this.#output.add(textOf(delta));
+    if (type === "response.output_item.done" && isWebSearch(objectOf(item))) this.#searches++;
+    if (!/^response\.(?:completed|incomplete|failed)$/.test(textOf(type))) return "content";
+    const { usage, output } = objectOf(response);
+    this.#addUsage(usage);
+    this.#reportedSearches = valueAt(response, SEARCH_COUNT);
+    this.#searches = Math.max(this.#searches, objectsOf(output).filter(isWebSearch).length);
+    if (type === "response.failed") this.#fail();
+    return this.#finish();
+  }
+
+  #readMessagesEvent({ type, message, delta, usage, content_block: block }: Fields): EventKind {
+    // The first counts of output and searches are placeholders, so a stream that ends early is billed by its content.
+    if (type === "message_start")
+      this.#addUsage({ ...objectOf(objectOf(message).usage), output_tokens: null, server_tool_use: null });
+    if (type === "content_block_start" && isWebSearch(objectOf(block))) this.#searches++;
+    if (type === "content_block_start") this.#rereads.addBlock(objectOf(block));
+    if (type === "content_block_delta") this.#addPart(objectOf(delta));
+    if (type === "message_delta") this.#addUsage(usage);
+    return type === "message_stop" ? this.#finish() : "content";
+  }
+
+  #fail(): void {
+    this.hasFailed = true;
+    this.isError = true;
+  }
+
+  #finish(): EventKind {
+    this.isFinished = true;
+    return "last";
+  }
+
+  /** Counts are running totals: each one replaces the earlier value, and the estimate of the rounds since then. */
+  #addUsage(usage: unknown): void {
+    if (!isObject(usage)) return;
+    this.#rereads = new Rereads();
+    const counts = Object.entries(usage).filter(([, count]) => count !== null);
+    this.#usage = { ...this.#usage, ...Object.fromEntries(counts) };
+  }
+
+  /** A message, output item, content block or delta of any of the APIs. */
+  #addPart(part: Fields): void {
+    const { content, text, refusal, thinking, partial_json: json, input } = part;
+    const reasoning = part.reasoning_content ?? part.reasoning;
+    const toolInput = isObject(input) ? JSON.stringify(input) : input;
+    this.#output.add(textOf(content, text, refusal, thinking, reasoning, json, part.arguments, toolInput));
+    for (const inner of objectsOf(content)) this.#addPart(inner);
+    for (const call of objectsOf(part.tool_calls)) this.#addPart(objectOf(call.function ?? call.custom));
+  }
+}

@@ -1,0 +1,80 @@
+import { MINUTE_MS } from "../../shared/durations.ts";
+import { checkUnits, UNITS_MAX } from "../../shared/units.ts";
+
+/* What a Concurrency Lab run may be asked for. The functions, the screen and the command judge by the same numbers. */
+
+export interface LabForm {
+  /** Jobs that start at the same moment. */
+  readonly jobs: number;
+  /** Units that each of them spends, in `steps` equal steps of `stepMs`. */
+  readonly units: number;
+  readonly limitUnits: number;
+  readonly steps: number;
+  readonly stepMs: number;
+}
+
+export const LAB_JOBS_MAX = 50;
+export const LAB_STEPS_MAX = 50;
+/** Of all jobs of one side together: each is a transaction and a line of the record. */
+export const LAB_STEPS_OF_ALL_MAX = 500;
+/** Lanes of one run start within one tick of the scheduler; a step has to be longer than that to be a step. */
+export const LAB_STEP_MS_MIN = 20;
+export const LAB_STEP_MS_MAX = 5_000;
+
+/** By then, a step that keeps failing has been retried three times and has opened its review. */
+const RETRIES_MS = 15 * MINUTE_MS;
+
+/** Whether a run that has not finished is too far behind to wait for. A step that fails cannot record that itself. */
+export function hasFailed(run: LabForm & { readonly startedAtMs: number }, nowMs: number): boolean {
+  return nowMs >= run.startedAtMs + run.steps * run.stepMs + RETRIES_MS;
+}
+
+const NAMES: Readonly<Record<keyof LabForm, string>> = {
+  jobs: "jobs",
+  units: "units per job",
+  limitUnits: "limit",
+  steps: "steps per job",
+  stepMs: "milliseconds per step",
+};
+
+export interface LabFault {
+  readonly field: keyof LabForm;
+  readonly message: string;
+}
+
+/** The first thing that is wrong with a form, or null. `names` are what its reader knows the fields by. */
+export function checkLab(
+  form: LabForm,
+  names: Readonly<Record<keyof LabForm, string>> = NAMES,
+): LabFault | null {
+  const { jobs, units, steps } = form;
+  const outOfRange = (field: keyof LabForm, minimum: number, maximum: number): LabFault | null => {
+    if (checkUnits(field, form[field], { minimum, maximum }) === null) return null;
+    const range = `from ${count(minimum)} to ${count(maximum)}`;
+    return { field, message: `${names[field]} must be a whole number ${range}` };
+  };
+  const fault =
+    outOfRange("jobs", 1, LAB_JOBS_MAX) ??
+    outOfRange("steps", 1, LAB_STEPS_MAX) ??
+    outOfRange("stepMs", LAB_STEP_MS_MIN, LAB_STEP_MS_MAX) ??
+    outOfRange("units", 1, UNITS_MAX) ??
+    outOfRange("limitUnits", 0, UNITS_MAX);
+  if (fault !== null) return fault;
+  if (units % steps !== 0) {
+    const near = Math.max(1, Math.round(units / steps)) * steps;
+    return {
+      field: "units",
+      message: `${names.units} must divide into ${steps} equal steps: ${count(units)} does not, ${count(near)} does`,
+    };
+  }
+  if (jobs * units > UNITS_MAX) {
+    return { field: "units", message: `${names.units} must stay below 2^53 for all jobs together` };
+  }
+  if (jobs * steps > LAB_STEPS_OF_ALL_MAX) {
+    const stepsMax = Math.floor(LAB_STEPS_OF_ALL_MAX / jobs);
+    return { field: "steps", message: `${names.steps} must be at most ${stepsMax} with ${jobs} jobs` };
+  }
+  return null;
+}
+
+const count = (units: number): string => units.toLocaleString("en-US");

@@ -1,0 +1,93 @@
+import { type Cycle, cycleAt, type Restart } from "../billing/cycle.ts";
+import { MINUTE_MS } from "../../shared/durations.ts";
+
+/** A total that a provider counts separately. These four fields identify it. */
+export interface Meter {
+  readonly accountId: string;
+  /** Null for usage under no agreement, which is recorded but not reported. */
+  readonly agreementId: string | null;
+  readonly feature: string;
+  /** Such as "2026-10". */
+  readonly cycle: string;
+}
+
+/** An agreement is active from `fromMs` up to, but not including, `untilMs`. */
+export interface AgreementSpan {
+  readonly agreementId: string;
+  readonly fromMs: number;
+  readonly untilMs: number | null;
+  /** Its start is the last read that found no agreement. That is by Holdfast's clock, so it needs no tolerance. */
+  readonly isStartRead?: true;
+}
+
+/** The parts of an account that decide which meter an entry belongs to. */
+export interface MeteredAccount {
+  readonly accountId: string;
+  readonly anchorMs: number | null;
+  readonly restarts?: readonly Restart[];
+  readonly agreements: readonly AgreementSpan[];
+}
+
+/** The meter of usage at `atMs`. A job also passes its start. Throws `RangeError` for an invalid instant. */
+export type MeterOf = (atMs: number, sinceMs?: number) => Meter;
+
+/** Agreements start by the provider's clock, and usage is dated by Holdfast's. */
+const CLOCK_SKEW_MS = MINUTE_MS;
+
+export function meterKey({ accountId, agreementId, feature, cycle }: Meter): string {
+  return JSON.stringify([accountId, agreementId, feature, cycle]);
+}
+
+/**
+ * The agreement that is active at an instant, or null. A new agreement can be known before the end of the old one, so the
+ * latest start wins, then the greater id. The result does not depend on the order of the list.
+ */
+export function agreementAt(agreements: readonly AgreementSpan[], atMs: number): string | null {
+  let found: AgreementSpan | null = null;
+  for (const span of agreements) {
+    if (atMs < span.fromMs || atMs >= (span.untilMs ?? Infinity)) continue;
+    if (found === null || isLater(span, found)) found = span;
+  }
+  return found?.agreementId ?? null;
+}
+
+/** When the agreements change from `changedMs` on, entries from this instant on may have to move. */
+export function movableFromMs(changedMs: number): number {
+  return changedMs - CLOCK_SKEW_MS;
+}
+
+/** The finder remembers the last cycle, because computing it is most of the work and a batch usually shares one. */
+export function meterFinder(
+  { accountId, agreements, anchorMs, restarts }: MeteredAccount,
+  feature: string,
+): MeterOf {
+  const schedule = anchorMs === null ? null : { cycleAnchorMs: anchorMs, cycleRestarts: restarts };
+  let cycle: Cycle | null = null;
+  return (atMs, sinceMs = atMs) => {
+    const countedMs = countedAtMs(agreements, atMs, sinceMs);
+    if (cycle === null || !(countedMs >= cycle.startMs && countedMs < cycle.endMs))
+      cycle = cycleAt(schedule, countedMs);
+    return { accountId, agreementId: agreementAt(agreements, countedMs), feature, cycle: cycle.name };
+  };
+}
+
+/**
+ * Usage under no agreement counts at the start of one that begins within the clock skew. Failing that, a job counts at
+ * the end of the last agreement that was active while it ran, so that cancelling does not make it free.
+ */
+function countedAtMs(agreements: readonly AgreementSpan[], atMs: number, sinceMs: number): number {
+  if (agreementAt(agreements, atMs) !== null) return atMs;
+  const starts = agreements.flatMap(({ fromMs, untilMs, isStartRead }) =>
+    fromMs > atMs && fromMs < (untilMs ?? Infinity) && !isStartRead ? fromMs : [],
+  );
+  const nextStartMs = Math.min(...starts);
+  if (nextStartMs - atMs <= CLOCK_SKEW_MS) return nextStartMs;
+  const ends = agreements.flatMap(({ fromMs, untilMs }) =>
+    untilMs !== null && untilMs > Math.max(fromMs, sinceMs) && untilMs <= atMs ? untilMs : [],
+  );
+  return ends.length === 0 ? atMs : Math.max(...ends) - 1;
+}
+
+function isLater(one: AgreementSpan, other: AgreementSpan): boolean {
+  return one.fromMs === other.fromMs ? one.agreementId > other.agreementId : one.fromMs > other.fromMs;
+}

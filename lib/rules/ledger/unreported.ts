@@ -1,0 +1,44 @@
+import { type Price, priceKey } from "../billing/prices.ts";
+import { groupBy } from "../../shared/group-by.ts";
+
+/* A provider has one total per meter, but the meter's lines can have different prices. Units of one price offset each other. */
+
+export interface UnreportedLine {
+  readonly line: number;
+  /** Negative if more was reported than the line has now. */
+  readonly units: number;
+  readonly price: Price | null;
+}
+
+/**
+ * Divides a reported total between lines, starting from what each had when it was reported. The two differ if that was
+ * never recorded, or if an operator confirmed another total. The newest lines then take the difference.
+ */
+export function reportedByLine(
+  unitsThen: readonly number[],
+  lineCount: number,
+  totalUnits: number,
+): number[] {
+  const reported = Array.from({ length: lineCount }, (_, line) => unitsThen[line] ?? 0);
+  let surplusUnits = reported.reduce((sum, units) => sum + units, 0) - totalUnits;
+  for (let line = lineCount - 1; line >= 0 && surplusUnits !== 0; line -= 1) {
+    const units = reported[line] ?? 0;
+    const removedUnits = line === 0 ? surplusUnits : Math.min(surplusUnits, Math.max(0, units));
+    reported[line] = units - removedUnits;
+    surplusUnits -= removedUnits;
+  }
+  return reported;
+}
+
+/** What remains after lines of the same price have offset each other. Lines with nothing left are omitted. */
+export function netByPrice(lines: readonly UnreportedLine[]): UnreportedLine[] {
+  return [...groupBy(lines, ({ price }) => priceKey(price)).values()].flatMap((group) => {
+    let netUnits = group.reduce((sum, { units }) => sum + units, 0);
+    return group.flatMap((line) => {
+      if (Math.sign(line.units) !== Math.sign(netUnits) || netUnits === 0) return [];
+      const units = Math.abs(line.units) < Math.abs(netUnits) ? line.units : netUnits;
+      netUnits -= units;
+      return { ...line, units };
+    });
+  });
+}

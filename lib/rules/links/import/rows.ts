@@ -1,0 +1,202 @@
+import { unescapeFormulas } from "../../../shared/csv.ts";
+import { checkCustomCode } from "../code.ts";
+import { isExpiry, splitTags, TAG_CHARS_MAX, TAGS_MAX, TITLE_CHARS_MAX } from "../link-fields.ts";
+import { checkTarget } from "../target.ts";
+import { columnName, type Field, isShlinkExport, type Mapping } from "./columns.ts";
+import { ImportError } from "./errors.ts";
+import type { ImportedLink, ImportRow } from "./run.ts";
+import { isFilled, type Sheet } from "./sheet.ts";
+import {
+  type DateOrder,
+  dateOrderOf,
+  NO_VALUE,
+  parseCap,
+  type Parsed,
+  parseFlag,
+  parseTime,
+} from "./values.ts";
+
+/** Bounds the work on one cell. It is more than any field keeps. */
+const CELL_CHARS_MAX = 2_500;
+const QUOTED_CHARS_MAX = 80;
+const ADDRESSES_MAX = 10;
+
+/** What applies to the whole file: a doubtful encoding, and columns that are not read. */
+export function fileWarnings({ header, rows, encodingWarning }: Sheet, mapping: Mapping): string[] {
+  const ignored = header.flatMap((name, index) =>
+    mapping[index] === null && (name !== "" || rows.some(({ cells }) => isFilled(cells[index] ?? "")))
+      ? [`The ${columnName(header, index)} is ignored.`]
+      : [],
+  );
+  return encodingWarning === undefined ? ignored : [encodingWarning, ...ignored];
+}
+
+/** The links in a sheet, read lazily. A row with two short links gives two. */
+export function* readRows({ header, rows }: Sheet, mapping: Mapping, nowMs: number): Generator<ImportRow> {
+  // Some programs end every row with a separator.
+  const width = Math.max(
+    header.length,
+    rows.reduce((least, { cells }) => Math.min(least, cells.length), Infinity),
+  );
+  // Shlink forwards queries by default, and its export has no column for that.
+  const forwardsByDefault = isShlinkExport(header) || undefined;
+  const orderOf = (field: Field): DateOrder | undefined =>
+    dateOrderOf(rows.map(({ cells }) => cells[mapping.indexOf(field)] ?? ""));
+  const orders = { createdAt: orderOf("createdAt"), expiresAt: orderOf("expiresAt") };
+  for (const { row, cells } of rows) {
+    try {
+      if (
+        cells.length < header.findLastIndex(isFilled) + 1 ||
+        cells.length > width ||
+        cells.slice(header.length).some(isFilled)
+      ) {
+        const advice =
+          cells.length < header.length
+            ? "it may be cut off or use another separator"
+            : "put quotes around a cell that contains the separator";
+        throw new ImportError(
+          `the header has ${header.length} cells but the row has ${cells.length}; ${advice}`,
+        );
+      }
+      const reader = new RowReader(header, cells, mapping, orders);
+      const link = reader.link(nowMs, forwardsByDefault);
+      const { warnings } = reader;
+      const codes = readCodes(reader.text("code"), reader.text("shortLink"), reader.text("customLink"));
+      if (codes.length === 0) yield { row, link, warnings };
+      for (const code of codes) {
+        const checked = checkCustomCode(code);
+        yield checked.kind === "ok"
+          ? { row, link: { ...link, code }, warnings }
+          : { row, cause: `the code ${quote(code)} ${checked.message}` };
+      }
+    } catch (error) {
+      if (!(error instanceof ImportError)) throw error;
+      yield { row, cause: error.message };
+    }
+  }
+}
+
+/** A fault in a value that affects the redirect fails the row. A fault in a label or the creation date is a warning. */
+class RowReader {
+  readonly warnings: string[] = [];
+
+  constructor(
+    private readonly header: readonly string[],
+    private readonly cells: readonly string[],
+    private readonly mapping: Mapping,
+    private readonly orders: Partial<Record<Field, DateOrder>>,
+  ) {}
+
+  link(nowMs: number, forwardsByDefault: true | undefined): ImportedLink {
+    const target = this.optional("target", parseTarget);
+    if (target === undefined) throw new ImportError(`the ${this.column("target")} is empty`);
+    return {
+      target,
+      title: this.shortened("the title", this.raw("title").replaceAll(/\p{Cc}+/gu, " "), TITLE_CHARS_MAX),
+      tags: this.tags(),
+      createdAtMs: this.createdAtMs(nowMs),
+      isActive: this.optional("active", parseFlag),
+      forwardQuery: this.optional("forwardQuery", parseFlag) ?? forwardsByDefault,
+      expiresAtMs: this.optional("expiresAt", (text) => parseExpiry(text, this.orders.expiresAt)),
+      expiredTarget: this.optional("expiredTarget", parseTarget),
+      capUnits: this.optional("cap", parseCap),
+      overCapTarget: this.optional("overCapTarget", parseTarget),
+    };
+  }
+
+  text(field: Field): string {
+    return this.raw(field).trim();
+  }
+
+  private raw(field: Field): string {
+    const cell = this.cells[this.mapping.indexOf(field)] ?? "";
+    if (cell.length > CELL_CHARS_MAX && !["title", "tags", "createdAt"].includes(field))
+      throw new ImportError(`the ${this.column(field)} is too long: it has ${cell.length} characters`);
+    const isOwnExport = this.mapping.includes("overCapTarget");
+    // Database dumps write these for an empty cell. Elsewhere, NULL can be a code.
+    if (cell === "\\N" || (cell === "NULL" && field !== "code" && !isOwnExport)) return "";
+    const text = unescapeFormulas(cell.slice(0, CELL_CHARS_MAX), isOwnExport);
+    // Our export keeps a title exactly. In other files, spaces around a cell are layout.
+    return isOwnExport ? text : text.trim();
+  }
+
+  private column(field: Field): string {
+    return columnName(this.header, this.mapping.indexOf(field));
+  }
+
+  private fault(field: Field, problem: string): string {
+    return `${quote(this.text(field))} in the ${this.column(field)} ${problem}`;
+  }
+
+  private optional<T>(field: Field, parse: (text: string) => Parsed<T>): T | undefined {
+    const text = this.text(field);
+    if (NO_VALUE.test(text)) return undefined;
+    const parsed = parse(text);
+    if ("problem" in parsed) throw new ImportError(this.fault(field, parsed.problem));
+    return parsed.value;
+  }
+
+  private createdAtMs(nowMs: number): number | undefined {
+    const text = this.text("createdAt");
+    if (NO_VALUE.test(text)) return undefined;
+    const parsed = parseTime(text, this.orders.createdAt);
+    if ("value" in parsed && parsed.value >= 0 && parsed.value <= nowMs) return parsed.value;
+    const problem = "problem" in parsed ? parsed.problem : "is in the future or before 1970";
+    this.warnings.push(`the link is dated today because ${this.fault("createdAt", problem)}`);
+    return undefined;
+  }
+
+  private tags(): string[] {
+    const tags = splitTags(this.text("tags").replaceAll(/\p{Cc}+/gu, ","));
+    if (tags.length > TAGS_MAX) this.warnings.push(`only the first ${TAGS_MAX} tags are kept`);
+    return tags.slice(0, TAGS_MAX).map((tag) => this.shortened("a tag", tag, TAG_CHARS_MAX));
+  }
+
+  private shortened(what: string, text: string, charsMax: number): string {
+    if (text.length <= charsMax) return text;
+    this.warnings.push(`${what} is shortened to ${charsMax} characters`);
+    return cut(text, charsMax);
+  }
+}
+
+/** Never ends in half of a surrogate pair. */
+function cut(text: string, charsMax: number): string {
+  return text.length <= charsMax ? text : `${text.slice(0, charsMax - 1).replace(/\p{Surrogate}$/u, "")}…`;
+}
+
+const quote = (text: string): string => `"${cut(text, QUOTED_CHARS_MAX)}"`;
+
+/** The backend checks it again, and knows the site's own hosts. */
+function parseTarget(text: string): Parsed<string> {
+  const checked = checkTarget(text, []);
+  return checked.kind === "ok" ? { value: text } : { problem: checked.message };
+}
+
+function parseExpiry(text: string, order: DateOrder | undefined): Parsed<number> {
+  const parsed = parseTime(text, order);
+  return "problem" in parsed || isExpiry(parsed.value)
+    ? parsed
+    : { problem: "is before 2000 or too far in the future" };
+}
+
+function readCodes(code: string, shortLink: string, customLinks: string): string[] {
+  // Spreadsheets turn the code 007 into 7, but leave the short link intact.
+  // A code with other characters is refused for those, however the link encodes them.
+  const isComparable = shortLink !== "" && /^[\w/-]+$/.test(pathOf(code));
+  if (isComparable && !`/${pathOf(shortLink)}`.endsWith(`/${pathOf(code)}`)) {
+    throw new ImportError(`the code ${quote(code)} does not match the short link ${quote(shortLink)}`);
+  }
+  const addresses = [code || shortLink, ...customLinks.split(/[\s,;|]+(?=\S*\/)/)].filter(isFilled);
+  if (addresses.length > ADDRESSES_MAX)
+    throw new ImportError(`a row can have at most ${ADDRESSES_MAX} short links`);
+  const bare = addresses.find((address) => pathOf(address) === "");
+  if (bare !== undefined) throw new ImportError(`the short link ${quote(bare)} has no code after its host`);
+  return [...new Set(addresses.map(pathOf))];
+}
+
+/** "abc" from "https://sho.rt/abc?a=1", "sho.rt/abc", "/abc/" or "abc". */
+function pathOf(address: string): string {
+  return address
+    .replace(/^(?:https?:\/\/[^/]*|[^/]+\.[a-z]{2,}(?::\d+)?(?=\/))([^?#]*).*/is, "$1")
+    .replaceAll(/^\/|\/$/g, "");
+}

@@ -1,0 +1,125 @@
+import type { FieldError } from "../../shared/problem.ts";
+import { checkUnits } from "../../shared/units.ts";
+import { acceptTarget, type ShortLinks } from "./short-links.ts";
+import { AT_MS_MAX } from "./click.ts";
+
+export const TITLE_CHARS_MAX = 200;
+export const TAGS_MAX = 20;
+export const TAG_CHARS_MAX = 64;
+const TAG_SEPARATOR = /[,|]/;
+/** A link that may never be billed would be over its cap before its first click. */
+export const CAP_UNITS_MIN = 1;
+
+/** What a customer gives for a link. What is undefined is not given; null takes away. */
+export interface LinkFields {
+  readonly target?: string | undefined;
+  readonly title?: string | undefined;
+  readonly capUnits?: number | null | undefined;
+  readonly overCapTarget?: string | null | undefined;
+  readonly forwardQuery?: boolean;
+  readonly expiresAtMs?: number | null;
+  readonly expiredTarget?: string | null;
+  readonly tags?: string[];
+}
+
+/** As the row of a link has them. */
+export interface StoredLinkFields {
+  readonly location?: string;
+  readonly displayHost?: string;
+  readonly title?: string;
+  readonly capUnits?: number | null;
+  readonly overCapLocation?: string | null;
+  readonly forwardQuery?: boolean;
+  readonly expiresAtMs?: number | null;
+  readonly expiredLocation?: string | null;
+  readonly tags?: string[];
+}
+
+export type CheckedLinkFields =
+  | { readonly kind: "ok"; readonly fields: StoredLinkFields }
+  | { readonly kind: "refused"; readonly errors: readonly FieldError[] };
+
+/** The one judge of what is given for a link, by form, by API and in an edit. All faults are named at once. */
+export function checkLinkFields(given: LinkFields, shortLinks: ShortLinks): CheckedLinkFields {
+  const { target, title, capUnits, overCapTarget, forwardQuery, expiresAtMs, expiredTarget, tags } = given;
+  const errors: FieldError[] = [];
+  const targetOf = (path: string, typed: string) => {
+    const accepted = acceptTarget(path, typed, shortLinks);
+    if (accepted.kind === "ok") return accepted.target;
+    errors.push(accepted.error);
+    return null;
+  };
+  const fields: { -readonly [Name in keyof StoredLinkFields]: StoredLinkFields[Name] } = {};
+  if (target !== undefined) {
+    const accepted = targetOf("target", target);
+    if (accepted !== null) {
+      fields.location = accepted.location;
+      fields.displayHost = accepted.displayHost;
+    }
+  }
+  if (title !== undefined) {
+    const fault = titleFault(title);
+    if (fault === null) fields.title = title;
+    else errors.push({ path: "title", message: fault });
+  }
+  if (capUnits !== undefined) {
+    const refusal = capUnits === null ? null : checkUnits("capUnits", capUnits, { minimum: CAP_UNITS_MIN });
+    if (refusal === null) fields.capUnits = capUnits;
+    else errors.push({ path: "capUnits", message: refusal.message });
+  }
+  if (overCapTarget !== undefined) {
+    const accepted = overCapTarget === null ? null : targetOf("overCapTarget", overCapTarget);
+    fields.overCapLocation = accepted?.location ?? null;
+  }
+  if (forwardQuery !== undefined) fields.forwardQuery = forwardQuery;
+  if (expiresAtMs !== undefined) {
+    if (expiresAtMs === null || isExpiry(expiresAtMs)) fields.expiresAtMs = expiresAtMs;
+    else
+      errors.push({
+        path: "expiresAtMs",
+        message: "expiresAtMs must be a time in this millennium or later, in milliseconds",
+      });
+  }
+  if (expiredTarget !== undefined) {
+    const accepted = expiredTarget === null ? null : targetOf("expiredTarget", expiredTarget);
+    fields.expiredLocation = accepted?.location ?? null;
+  }
+  if (tags !== undefined) {
+    const trimmed = tags.map((tag) => tag.trim());
+    const fault = tagsFault(trimmed);
+    if (fault === null) fields.tags = trimmed.filter((tag, index) => !hasTag(trimmed.slice(0, index), tag));
+    else errors.push({ path: "tags", message: fault });
+  }
+  return errors.length === 0 ? { kind: "ok", fields } : { kind: "refused", errors };
+}
+
+function titleFault(title: string): string | null {
+  if (title.length > TITLE_CHARS_MAX) return `title must have at most ${TITLE_CHARS_MAX} characters`;
+  return /\p{Cc}/u.test(title) ? "title must not contain control characters" : null;
+}
+
+/** The lower bound catches a time sent in seconds, which would expire the link at once. */
+export function isExpiry(atMs: number): boolean {
+  return Number.isInteger(atMs) && atMs >= Date.UTC(2000, 0) && atMs <= AT_MS_MAX;
+}
+
+function tagsFault(tags: readonly string[]): string | null {
+  if (tags.length > TAGS_MAX) return `tags must have at most ${TAGS_MAX} items`;
+  if (tags.some((tag) => tag === "" || tag.length > TAG_CHARS_MAX))
+    return `tags must have 1 to ${TAG_CHARS_MAX} characters each`;
+  const hasSeparator = tags.some((tag) => TAG_SEPARATOR.test(tag) || /\p{Cc}/u.test(tag));
+  return hasSeparator ? "tags must not contain commas, | or control characters" : null;
+}
+
+/** Tags are compared without regard to case. */
+export function hasTag(tags: readonly string[], wanted: string): boolean {
+  return tags.some((tag) => tag.toLowerCase() === wanted.toLowerCase());
+}
+
+/** The tags in a form field or a CSV cell. */
+export function splitTags(text: string): string[] {
+  return text
+    .split(TAG_SEPARATOR)
+    .map((tag) => tag.trim())
+    .filter((tag) => tag !== "");
+}

@@ -1,0 +1,140 @@
+import { type Price, priceKey } from "../billing/prices.ts";
+import type { LateUsage } from "./report.ts";
+import { netByPrice, type UnreportedLine } from "../ledger/unreported.ts";
+
+/*
+ * An operator's decision about a meter that closed with a total other than the ledger's:
+ *
+ *   carry_over   the difference leaves the closed meter and is billed in the current one, at the same price
+ *   write_off    unreported usage leaves the closed meter and is not billed
+ *   accept       the difference stays, and later reviews leave it out
+ */
+
+export type LateDecision = "carry_over" | "write_off" | "accept";
+
+export interface LateReview {
+  readonly closedAtMs: number;
+  /** The totals that the operator saw. */
+  readonly late: LateUsage;
+  /** Null while the review is open. */
+  readonly decision: LateDecision | null;
+}
+
+export interface LateRequest {
+  readonly decision: LateDecision;
+  /** The total that the provider has: the last confirmed one, or one that was sent without a response. */
+  readonly billedUnits: number;
+}
+
+/** Read in the transaction of the decision. */
+export interface LateState {
+  readonly nowMs: number;
+  readonly ledgerUnits: number;
+  /** The closed meter's lines, less `billedUnits` and any difference that was accepted earlier. */
+  readonly unreported: readonly UnreportedLine[];
+  /** False if the usage was under no agreement. It has no price of its own, so it can be carried to any. */
+  readonly hasAgreement: boolean;
+  /** The meter and price of new usage. Null if there is no agreement now. */
+  readonly current: { readonly ledgerUnits: number; readonly price: Price | null } | null;
+}
+
+type RefusalCode =
+  | "decided_otherwise"
+  | "reopened"
+  | "numbers_changed"
+  | "billed_unknown"
+  | "not_late"
+  | "no_agreement"
+  | "price_differs"
+  | "too_much_back";
+
+export type LateOutcome =
+  /** `removed` leaves the closed meter. For a carry-over, `lateUnits` enter the current one. */
+  | { readonly kind: "decided"; readonly lateUnits: number; readonly removed: readonly UnreportedLine[] }
+  /** The same decision was made before. */
+  | { readonly kind: "already_decided" }
+  | { readonly kind: "refused"; readonly code: RefusalCode; readonly message: string };
+
+export function decideLateUsage(review: LateReview, request: LateRequest, state: LateState): LateOutcome {
+  const { late } = review;
+  if (review.decision !== null) {
+    return review.decision === request.decision
+      ? { kind: "already_decided" }
+      : refused("decided_otherwise", `The review is already resolved: ${review.decision}`);
+  }
+  if (state.nowMs < review.closedAtMs)
+    return refused("reopened", "The meter has reopened, and its total will be reported normally");
+  if (state.ledgerUnits !== late.ledgerUnits) {
+    const message = `The ledger total changed from ${late.ledgerUnits} to ${state.ledgerUnits}. Reload the review`;
+    return refused("numbers_changed", message);
+  }
+  const possible = late.maybeSentUnits === null ? [late.sentUnits] : [late.sentUnits, late.maybeSentUnits];
+  if (!possible.includes(request.billedUnits))
+    return refused("billed_unknown", `The closed meter's billed total must be ${possible.join(" or ")}`);
+  const lines = netByPrice(state.unreported);
+  if (request.decision === "accept") return { kind: "decided", lateUnits: sumOf(lines), removed: [] };
+  if (lines.length === 0)
+    return refused("not_late", "The closed meter has no missing usage. Accept the review instead");
+  return request.decision === "write_off" ? writeOff(lines) : carryOver(lines, state);
+}
+
+/** Overbilled units are owed to the customer, so they stay for a review of their own. */
+function writeOff(lines: readonly UnreportedLine[]): LateOutcome {
+  const removed = lines.filter(({ units }) => units > 0);
+  if (removed.length > 0) return { kind: "decided", lateUnits: sumOf(removed), removed };
+  return refused(
+    "too_much_back",
+    `${-sumOf(lines)} units were overbilled. Carry them over or accept the review`,
+  );
+}
+
+function carryOver(removed: readonly UnreportedLine[], { current, hasAgreement }: LateState): LateOutcome {
+  const lateUnits = sumOf(removed);
+  if (current === null) {
+    const message = "There is no active agreement to bill the usage under. Write it off or accept the review";
+    return refused("no_agreement", message);
+  }
+  // In tiers or packages, the same units would cost something else in another cycle.
+  const isCounted = typeof current.price?.rule === "object";
+  const other = removed.find(({ price }) => isCounted || priceKey(price) !== priceKey(current.price));
+  if (hasAgreement && other !== undefined) {
+    const prices = isCounted
+      ? "the current price depends on the usage of its cycle"
+      : `its price is ${priceKey(other.price)}, and the current price is ${priceKey(current.price)}`;
+    const alternatives =
+      lateUnits > 0
+        ? "Write it off, or accept the review and invoice it yourself"
+        : "Accept the review and refund the amount yourself";
+    return refused("price_differs", `This usage cannot be carried over: ${prices}. ${alternatives}`);
+  }
+  if (lateUnits < 0 && current.ledgerUnits + lateUnits < 0) {
+    const message = `The current meter has only ${current.ledgerUnits} units, so ${-lateUnits} cannot be credited`;
+    return refused("too_much_back", message);
+  }
+  return { kind: "decided", lateUnits, removed };
+}
+
+/** The key of the first entry that a decision adds to the closed meter. Further ones start with it. */
+export function closingKey(reviewId: string): string {
+  return `late:${reviewId}:out`;
+}
+
+export function carriedKey(reviewId: string): string {
+  return `late:${reviewId}:in`;
+}
+
+/** Such an entry belongs to its meter and not to an instant, so it stays there when agreements change. */
+export function settlesClosedMeter(
+  key: string,
+  origin: { readonly kind: string; readonly reviewId?: string },
+): boolean {
+  return origin.reviewId !== undefined && key.startsWith(closingKey(origin.reviewId));
+}
+
+function sumOf(lines: readonly UnreportedLine[]): number {
+  return lines.reduce((sum, { units }) => sum + units, 0);
+}
+
+function refused(code: RefusalCode, message: string): LateOutcome {
+  return { kind: "refused", code, message };
+}

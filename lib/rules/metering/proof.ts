@@ -1,0 +1,100 @@
+import { unreachable } from "../../shared/assert.ts";
+import { formatAmount } from "../../shared/unit-text.ts";
+import type { LastReading, Standing } from "./standing.ts";
+
+/*
+ * Whether a meter is right, in a sentence for the one who is billed by it. Only a reading of the provider's meter proves
+ * anything: that a total was sent and taken says nothing of what the meter shows.
+ */
+
+export interface MeterProof {
+  readonly feature: string;
+  /** The total of the meter in the ledger now. */
+  readonly ledgerUnits: number;
+  /** Whether the provider has this meter; without a customer there, nothing is sent to it or read. */
+  readonly isAtProvider: boolean;
+  readonly standing: Standing;
+  readonly reading: ProvenReading | null;
+}
+
+/** The last reading, with what the provider showed before anything was written over it. */
+export interface ProvenReading extends LastReading {
+  /** Null when it could not be read. */
+  readonly foundUnits: number | null;
+}
+
+/** Whether the meter had less because usage was still to be sent. That is the rule, and nothing that went wrong. */
+export function wasMerelyDue({ foundUnits, ledgerUnits }: ProvenReading): boolean {
+  return foundUnits !== null && foundUnits < ledgerUnits;
+}
+
+/** `formatTime` writes an instant in the reader's zone. */
+export function proofText(proof: MeterProof, formatTime: (instantMs: number) => string): string {
+  const { isAtProvider, standing, reading, feature, ledgerUnits } = proof;
+  if (standing === "unmetered")
+    return "No agreement was active, so this usage is not reported to the provider.";
+  if (!isAtProvider)
+    return "The account has no customer at the billing provider, so there is no meter to verify.";
+  if (reading === null) {
+    return (
+      "The provider's meter is not verified yet. It is checked every " +
+      "night, and when you or an operator request a check."
+    );
+  }
+  const found = foundText(reading, standing, formatTime(reading.atMs));
+  // What a decision took out of the ledger is told with it.
+  if (reading.status === "needs_review" && standing === "proven") return found;
+  if (ledgerUnits === reading.ledgerUnits) return found;
+  const then = standing === "failing" ? FAILING_THEN : "the next check will verify it.";
+  return `${found} The ledger total has since changed to ${formatAmount(ledgerUnits, feature)}; ${then}`;
+}
+
+/** A total that comes after its meter has closed is not taken any more. */
+const FAILING_THEN =
+  "reporting it failed. Retries continue, and an operator reviews it if the meter has closed.";
+
+function foundText(reading: ProvenReading, standing: Standing, time: string): string {
+  const { status, meterUnits, foundUnits, ledgerUnits, isSeenAgain } = reading;
+  const differed = `did not match on ${time}: provider ${count(foundUnits)}, ledger ${count(ledgerUnits)}`;
+  switch (status) {
+    case "proven":
+      return provenText(time, ledgerUnits);
+    case "repaired_and_confirmed":
+      if (isSeenAgain) return provenText(time, ledgerUnits);
+      return foundUnits !== null && wasMerelyDue(reading)
+        ? `On ${time} the meter showed ${count(foundUnits)}, with ` +
+            `${count(ledgerUnits - foundUnits)} not yet reported. After the report it showed ` +
+            `${count(meterUnits)}.`
+        : `The meter ${differed}. After the repair it showed ${count(meterUnits)}.`;
+    case "error": {
+      const isChanged = meterUnits !== null && meterUnits !== foundUnits;
+      const then = isChanged ? `. After ${count(ledgerUnits)} was sent, it showed ${count(meterUnits)}` : "";
+      return standing === "error"
+        ? `The meter ${differed}${then}. A repair is in progress.`
+        : `The meter ${differed}${then}. The ledger total has since been resent.`;
+    }
+    case "needs_review":
+      if (standing === "proven") {
+        return (
+          `The meter ${differed}. An operator adjusted the ` +
+          `ledger, so both now show ${count(meterUnits)}.`
+        );
+      }
+      return standing === "accepted"
+        ? `The meter ${differed}. An operator reviewed and accepted the difference.`
+        : `The meter ${differed}. An operator will review the difference.`;
+    case "unreadable":
+      return `The meter could not be read on ${time}, so it is not verified. The check is retried automatically.`;
+    case "waiting":
+      return `The meter ${differed}. The provider can lag behind recent usage, so it will be checked again.`;
+    case "kept_here":
+      return "There is no meter at the provider to verify.";
+    default:
+      return unreachable(status);
+  }
+}
+
+const provenText = (time: string, units: number): string =>
+  `Verified on ${time}: the provider showed ${count(units)} and the ledger had ${count(units)}.`;
+
+const count = (units: number | null): string => (units === null ? "nothing" : units.toLocaleString("en-US"));

@@ -1,0 +1,141 @@
+import { DAY_MS } from "../../shared/durations.ts";
+
+/**
+ * How long the rows of each table are kept. Nothing that counts is ever removed: entries, and all that says why one is
+ * there, facts of events, credits, and the keys under which something was counted. What is removed was looked at or
+ * not, and is no part of any sum. Only `holdfast archive`, which is opt-in, moves entries, jobs, draws and cap windows to files.
+ */
+export type RetentionRule =
+  /** Kept, and grows with what customers do. */
+  | { readonly kind: "for_ever"; readonly why: string }
+  /** At most so many rows, however long the installation runs. */
+  | { readonly kind: "bounded"; readonly by: string }
+  /** Removed once older than `keptMs`, a row of exactly that age not yet. */
+  | { readonly kind: "removed"; readonly keptMs: number; readonly which: string; readonly why: string }
+  /** Removed with the row that it belongs to. */
+  | { readonly kind: "with"; readonly table: string };
+
+const forEver = (why: string) => ({ kind: "for_ever", why }) as const;
+const bounded = (by: string) => ({ kind: "bounded", by }) as const;
+const withTable = (table: string) => ({ kind: "with", table }) as const;
+const removed = (days: number, which: string, why: string) =>
+  ({ kind: "removed", keptMs: days * DAY_MS, which, why }) as const;
+
+const LOOKED_BACK = "history only, not used for billing";
+
+export const RETENTION = {
+  // The gate
+  limits: bounded("one per account and feature"),
+  fixedLimits: bounded("one per account and feature"),
+  budgets: forEver("one per account, feature and cycle; the entries add up to it"),
+  grants: forEver("grant keys must stay idempotent"),
+  capWindows: forEver("draws refer to them; never more rows than requests"),
+  draws: forEver("audits and refunds need them; one per entry and grant or cap"),
+  quantities: bounded("one per account and quantity feature"),
+  quantityItems: forEver("an item stays until it or its customer is deleted"),
+  jobs: forEver("job keys must stay idempotent, and ledger entries refer to their jobs"),
+  refusals: removed(30, "all", LOOKED_BACK),
+  labRuns: removed(30, "all but the newest 20", LOOKED_BACK),
+  labLanes: withTable("labRuns"),
+  labSteps: withTable("labRuns"),
+
+  // The ledger
+  agreements: forEver("they determine which meter an entry belongs to"),
+  meters: forEver("ledger entries refer to them"),
+  entries: forEver("the ledger"),
+  shards: bounded("64 per meter"),
+  entrySums: bounded("one per counter, budget, grant and cap window"),
+  usageSummaries: bounded("32 per budget with thousands of entries, or with archived ones"),
+  archives: forEver("one per archived day, with the checksum of its file"),
+  marks: bounded("one per meter"),
+  reports: bounded("one per meter"),
+  reportSnapshots: bounded("two per meter"),
+  stripeOutboxes: bounded("one per meter"),
+  stripeReads: forEver(
+    "one per Stripe customer, Checkout Session and returned payment; a slow read must not replace a newer one",
+  ),
+  stripePrices: forEver("one per price on a synced plan, a subscription or an invoice"),
+  stripeInvoices: forEver("the evidence of what Stripe charged"),
+  invoiceReads: bounded("one per subscriber"),
+  invoiceChecks: forEver("one per subscriber and cycle, shown on its statement"),
+  autoTopUps: forEver("a customer's consent to charges, and its stop, which an old event must not undo"),
+  invoiceItems: forEver("the evidence of what a seller asked to have invoiced"),
+  waivedTotals: forEver("one per month and currency"),
+  packs: bounded("200"),
+  fixedTotals: bounded("one per meter"),
+  evidence: removed(
+    90,
+    "matching results, 90 days after a newer result for the meter replaced them",
+    "each meter's latest result is kept, as are all mismatches, repairs and results sent for review",
+  ),
+  links: forEver("the code of a deleted link is never reused"),
+  linkTotals: bounded("64 per link"),
+  linkBreakdowns: bounded("16 per link"),
+  linkStats: forEver("chart data; never more rows than clicks"),
+
+  // The inbox
+  inboxEvents: removed(
+    90,
+    "applied and ignored customer events, counted from the last delivery, with payloads and receipts",
+    "a later duplicate is quarantined as too old, and the event's data remains in " +
+      "planChanges and payments; dead and quarantined events are kept for an operator",
+  ),
+  inboxPayloads: withTable("inboxEvents"),
+  receipts: removed(90, "all", "each delivery is counted on its event as well"),
+  planChanges: forEver("the current plan is derived from them, regardless of order"),
+  payments: forEver("the overdue status is derived from them"),
+  credits: forEver("the credit ledger; grant keys must stay idempotent"),
+  reminders: forEver("customer content; reminder keys must stay idempotent"),
+  driftSightings: bounded("one per account"),
+  driftEvidence: forEver("why a plan changed without an event"),
+  engineRoomRuns: removed(30, "all but the newest 20, and all but the newest 50 at once", LOOKED_BACK),
+
+  // Customers, keys, operators
+  organizations: forEver("they decide whether members share an account"),
+  accounts: forEver(
+    "customer records; lab accounts are removed with their runs, and the warm-up account at the next start",
+  ),
+  apiKeys: forEver("the audit log refers to them, and a revoked key must stay revoked"),
+  operatorKeys: forEver("the audit log refers to them, and a revoked key must stay revoked"),
+  operatorSessions: bounded("100"),
+  billing: bounded("one per account"),
+  providerTokens: bounded("one per provider"),
+  providerAsks: bounded("one per customer for each of the four actions"),
+  reviews: forEver("operators' billing decisions"),
+  alerts: removed(90, "sent and permanently failed alerts", "the related review is kept"),
+  features: bounded("32"),
+  priceTerms: forEver("earlier statements keep their prices"),
+  earlierTerms: removed(
+    500,
+    "all, counted from the edit that replaced them",
+    "units roll over for up to 12 cycles, into a cycle that usage can be backdated to",
+  ),
+  planPeriods: forEver("earlier statements keep their plans"),
+  closedStatements: forEver("a correction is the difference from them"),
+  adjustments: forEver("statements include them, and their keys must stay idempotent"),
+  feeStatements: bounded("one per customer with a fee or an adjustment"),
+  plans: bounded("200"),
+  models: bounded("500"),
+  webhookEndpoints: bounded("10"),
+  webhookSenders: bounded("one"),
+  settings: bounded("one"),
+  hostedPage: bounded("one"),
+  hostedPurchases: bounded("one per customer, until it is deleted"),
+  audit: forEver("the record of changes and their authors"),
+  runs: bounded("one per worker"),
+  operationRuns: bounded("those of the last two days; each run schedules its own removal"),
+  importedSchedule: bounded("emptied just after an import"),
+  scheduleScan: bounded("one row"),
+  watchedCalls: bounded("one per scheduled function that is not due yet, or that awaits its retry"),
+  idleChecks: bounded("one per cron that wakes workers, and one per release that adds a worker"),
+  runHistory: bounded("50 per worker"),
+
+  // The overview and the customer list
+  customerRollups: bounded("one per account"),
+  customerTerms: bounded("six per account; erased with the customer"),
+  customerStates: bounded("one per account"),
+  statementRollups: forEver("one per statement with usage or fees, for the list of its month"),
+  monthRollups: forEver("one per month with statements"),
+  usageDays: forEver("one per day with usage"),
+  rollupState: bounded("one"),
+} as const satisfies Record<string, RetentionRule>;

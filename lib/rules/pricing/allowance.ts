@@ -1,0 +1,165 @@
+import type { Cycle } from "../billing/cycle.ts";
+import { rounded } from "../billing/money.ts";
+import { ownValue } from "../../shared/own-value.ts";
+import { isSameValue } from "../../shared/same-value.ts";
+import { UNITS_MAX } from "../../shared/units.ts";
+import { hasHigherFee, monthlyFee } from "./fees.ts";
+import { type FieldValues, pickFields } from "./fields.ts";
+import { chargesPerSeat, type PaidSeats, withSeats } from "./seats.ts";
+import type { Period, Purchase } from "./timeline.ts";
+
+/*
+ * The included units that a cycle's periods have bought. Consecutive periods on one plan are a stay. A stay is valued with the
+ * last terms that it had, so an edit of the included units applies in full, and reverting it undoes it.
+ */
+
+export interface Scope {
+  readonly feature: string;
+  /** The anchor's full period, which is longer than the cycle if a cycle restart began or ended it. */
+  readonly month: Omit<Cycle, "name">;
+  /** The cycle's anchor is not in its future, so a subscription that restarted it has paid for the whole month. */
+  readonly isAnchorPast: boolean;
+  /** The customer's own `included`, which replaces that of every plan. */
+  readonly ownUnits?: number;
+  /** Counts every plan as if it had `prorateIncluded`. */
+  readonly proratesAll?: boolean;
+}
+
+type Step = Purchase & Pick<Period, "fromMs" | "cause">;
+type Stay = readonly [Step, ...Step[]];
+
+/** What a cycle has bought by the end of a stay, apart from the customer's own units. */
+interface Bought {
+  readonly last: Step;
+  readonly units: number;
+  /** The cycle's highest monthly allowance, and the most units that it has had, times the month's length. */
+  readonly highestUnits: bigint;
+  readonly mostUnitMs: bigint;
+  readonly seatsByPlan: ReadonlyMap<string | null, PaidSeats>;
+}
+
+/** Without proration, an upgrade on the last day would roll a whole month's units over. */
+export function isProrated(terms: Purchase["terms"]): boolean {
+  return terms?.prorateIncluded === true || Object.keys(terms?.rollover ?? {}).length > 0;
+}
+
+/** Whether the same customer can have other included units under `after` than under `before`. */
+export function changesIncluded(before: FieldValues, after: FieldValues): boolean {
+  const names = ["included", "includedPerSeat", "includedPerDay", "prorateIncluded", "rollover"] as const;
+  return !isSameValue(pickFields(names, before), pickFields(names, after));
+}
+
+/** For how many cycles a feature's unused included units stay. A trial rolls nothing. */
+export function rolloverCycles(
+  { terms, isTrial }: Pick<Purchase, "terms" | "isTrial">,
+  feature: string,
+): number {
+  return isTrial ? 0 : (ownValue(terms?.rollover, feature) ?? 0);
+}
+
+/** The included units of a full month without changes. Null if neither the plan nor the customer sets any. */
+export function monthlyAllowance(
+  { terms, seats }: Pick<Purchase, "terms" | "seats">,
+  feature: string,
+  ownUnits?: number,
+): number | null {
+  const units = ownUnits ?? ownValue(terms?.included, feature);
+  const unitsPerSeat = ownValue(terms?.includedPerSeat, feature);
+  if (unitsPerSeat === undefined) return units ?? null;
+  return Math.min(UNITS_MAX, (units ?? 0) + unitsPerSeat * seats);
+}
+
+/** The included units in the last of `periods`, which start with the cycle. */
+export function allowanceOf(periods: readonly Period[], scope: Scope): number | null {
+  const { feature, ownUnits } = scope;
+  let bought: Bought | undefined;
+  /** Units that a higher fee bought, which stay because that fee is still owed. */
+  let keptUnits = 0;
+  const stays = staysOf(periods);
+  for (const [position, stay] of stays.entries()) {
+    for (const [index, step] of stay.entries()) {
+      if (index > 0 && step.cause?.kind === "edit" && keepsUnits(stay.slice(index - 1, index), step))
+        keptUnits = Math.max(keptUnits, buy([stay[0], ...stay.slice(1, index)], bought, scope).units);
+    }
+    bought = buy(stay, bought, scope);
+    const next = stays[position + 1]?.[0];
+    if (next !== undefined && keepsUnits(stay, next)) keptUnits = Math.max(keptUnits, bought.units);
+  }
+  if (!bought?.last.terms || (keptUnits === 0 && monthlyAllowance(bought.last, feature) === null))
+    return ownUnits ?? null;
+  return Math.min(UNITS_MAX, (ownUnits ?? 0) + Math.max(keptUnits, bought.units));
+}
+
+function staysOf(periods: readonly Period[]): Stay[] {
+  const stays: [Step, ...Step[]][] = [];
+  for (const { billed, fromMs, cause } of periods) {
+    if (billed === null) continue;
+    const [step, stay] = [{ ...billed, fromMs, cause }, stays.at(-1)];
+    if (stay?.[0].planKey === step.planKey && stay[0].isTrial === step.isTrial) stay.push(step);
+    else stays.push([step]);
+  }
+  return stays;
+}
+
+/** Stripe can credit a subscriber's higher fee, so a subscriber keeps nothing. */
+function keepsUnits(earlier: readonly Step[], next: Step): boolean {
+  if (next.cause?.ruleset === undefined || earlier.at(-1)?.subscribedMeters !== undefined) return false;
+  return earlier.some((step) => hasHigherFee(step, next));
+}
+
+function buy(stay: Stay, before: Bought | undefined, scope: Scope): Bought {
+  const { feature, month, ownUnits } = scope;
+  const last = stay.at(-1) ?? stay[0];
+  const monthMs = BigInt(month.endMs - month.startMs);
+  const baseUnits = BigInt(ownUnits === undefined ? (ownValue(last.terms?.included, feature) ?? 0) : 0);
+  const unitsPerSeat = BigInt(ownValue(last.terms?.includedPerSeat, feature) ?? 0);
+  const paid = stay.reduce(
+    (each, { seats, fromMs }) => withSeats(each, seats, fromMs, month),
+    seatsAtMove(stay[0], before, month),
+  );
+  const seatsByPlan = new Map(before?.seatsByPlan).set(last.planKey, paid);
+  // An edit that turns proration on takes back nothing that was bought without it.
+  const prorates =
+    (scope.proratesAll === true || (isProrated(stay[0].terms) && isProrated(last.terms))) && !last.isTrial;
+  let { highestUnits = 0n, mostUnitMs = 0n } = before ?? {};
+  for (const step of stay) {
+    const addedUnits = baseUnits + unitsPerSeat * BigInt(step.seats) - highestUnits;
+    if (addedUnits <= 0n) continue;
+    highestUnits += addedUnits;
+    const isWholeMonth = prorates && step === stay[0] && paysWholeFee(step, scope);
+    if (prorates)
+      mostUnitMs += addedUnits * (isWholeMonth ? monthMs : BigInt(Math.max(0, month.endMs - step.fromMs)));
+  }
+  let unitMs =
+    baseUnits * monthMs + unitsPerSeat * (prorates ? BigInt(paid.count) * monthMs : BigInt(paid.seatMs));
+  if (unitMs > mostUnitMs) {
+    if (prorates) unitMs = mostUnitMs;
+    else mostUnitMs = unitMs;
+  }
+  return { last, seatsByPlan, highestUnits, mostUnitMs, units: Number((unitMs + monthMs - 1n) / monthMs) };
+}
+
+/** A cycle starts here a little after it does at Stripe, or after an anchor that the backend computed. */
+function paysWholeFee(step: Step, { month: { startMs, endMs }, isAnchorPast }: Scope): boolean {
+  const { cause, subscribedMeters, terms, fromMs } = step;
+  if (cause?.kind === "customer" && cause.restart && subscribedMeters && isAnchorPast) return true;
+  const [fee, currency] = [monthlyFee(step), terms?.currency];
+  if (currency === undefined || fromMs <= startMs || fromMs >= endMs) return false;
+  const owed = rounded(fee, currency, endMs - fromMs, endMs - startMs);
+  return Number(owed) > 0 && owed === rounded(fee, currency);
+}
+
+/** The seats that a stay starts with. Seats that cost nothing on the previous plan count as added now, except the first. */
+function seatsAtMove(step: Step, before: Bought | undefined, month: Scope["month"]): PaidSeats {
+  const { planKey, seats, fromMs, cause } = step;
+  const monthMs = month.endMs - month.startMs;
+  if (before === undefined) return { count: seats, seatMs: seats * monthMs };
+  const { last, seatsByPlan } = before;
+  const count = chargesPerSeat(last) || cause?.ruleset === undefined ? Math.min(seats, last.seats) : 1;
+  const seatMs = Math.min(count * monthMs, seatsByPlan.get(last.planKey)?.seatMs ?? 0);
+  const moved = withSeats({ count, seatMs }, seats, fromMs, month);
+  // A customer that returns to a plan still has the seats that it paid for there. A trial paid for none.
+  const earlier = last.isTrial ? undefined : seatsByPlan.get(planKey);
+  const resumed = withSeats(earlier ?? moved, seats, fromMs, month);
+  return resumed.seatMs > moved.seatMs ? resumed : moved;
+}

@@ -1,0 +1,147 @@
+import type { Value } from "convex/values";
+import { isSameValue } from "../../shared/same-value.ts";
+import {
+  type Fee,
+  FIELD_NAMES,
+  type FieldName,
+  FIELDS,
+  type FieldValues,
+  mapFields,
+  type PlanTerms,
+} from "./fields.ts";
+
+/* An immediate edit is made to a plan's newest version, but customers who await a deferred edit have an older one. */
+
+export interface Edit {
+  readonly before: PlanTerms;
+  readonly after: PlanTerms;
+}
+
+/** Applies to `terms` what the edit changed, and nothing else. */
+export function applyEdit(terms: PlanTerms, edit: Edit): PlanTerms {
+  const { before, after } = edit;
+  const merged = mapFields(FIELD_NAMES, (name) => mergeField(name, terms, edit)) as PlanTerms;
+  // A fee is an amount of its currency, so the two change together.
+  const [was, is] = [before, after].map(({ fee, currency }) => fee && { fee, currency });
+  if (!isSameValue(was, is)) return { ...merged, fee: after.fee, currency: after.currency };
+  return merged.fee === undefined ? merged : { ...merged, currency: terms.currency };
+}
+
+/**
+ * The path of a value that cannot be edited at once without also giving `terms` a part of a deferred edit, or null. For
+ * example, tiers are one value, so lowering the second would bring a deferred rise of the first.
+ */
+export function inseparablePath(terms: PlanTerms, { before, after }: Edit): string | null {
+  const isCurrencyPending = terms.currency !== undefined && terms.currency !== before.currency;
+  for (const name of FIELD_NAMES) {
+    if (isSameValue(before[name], after[name]) || after[name] === undefined) continue;
+    if (isCurrencyPending && after.currency === before.currency && (name === "fee" || name === "prices"))
+      return "currency";
+    const [own, was, is] = [partsOf(name, terms), partsOf(name, before), partsOf(name, after)];
+    // An absent set has every member, so "all but one" cannot be expressed.
+    if (FIELDS[name].merge === "set" && (terms[name] === undefined) !== (before[name] === undefined)) {
+      const [part, whole] = terms[name] === undefined ? [was, is] : [is, own];
+      if ([...part.keys()].some((member) => !whole.has(member))) return name;
+    }
+    for (const [key, part] of is) {
+      if (!isSameValue(was.get(key), part) && keepsDeferredPart(own.get(key), was.get(key), part))
+        return key === "" ? name : `${name}.${key}`;
+    }
+  }
+  return null;
+}
+
+/** One value that differs between two versions, such as `prices.tokens`. */
+export interface Difference {
+  readonly field: FieldName;
+  /** The feature, flag, cap or model. Empty for a field with one value. */
+  readonly key: string;
+  readonly path: string;
+  readonly before: Part;
+  readonly after: Part;
+}
+
+export function differences(before: FieldValues, after: FieldValues): Difference[] {
+  return FIELD_NAMES.flatMap((field) => {
+    // An absent set has every member, so its members cannot be compared.
+    const parts = (values: FieldValues): Map<string, Part> =>
+      FIELDS[field].merge === "set" ? new Map([["", values[field]]]) : partsOf(field, values);
+    const [was, is] = [parts(before), parts(after)];
+    return [...new Set([...was.keys(), ...is.keys()])]
+      .filter((key) => !isSameValue(was.get(key), is.get(key)))
+      .map((key) => ({
+        field,
+        key,
+        path: key ? `${field}.${key}` : field,
+        before: was.get(key),
+        after: is.get(key),
+      }));
+  });
+}
+
+/** Such as `prices.tokens from "0.05" to "5"`. */
+export function describeDifference({
+  path,
+  before,
+  after,
+}: Pick<Difference, "path" | "before" | "after">): string {
+  return `${path} from ${describeValue(path, before)} to ${describeValue(path, after)}`;
+}
+
+export function describeValue(path: string, value: Part): string {
+  if (value === null && path.startsWith("limits.")) return "unlimited";
+  if (typeof value === "number") return value.toLocaleString("en-US");
+  if (path === "fee" && value) {
+    const { amount, perSeat, per } = value as Fee;
+    return `${amount}${perSeat ? " per seat" : ""}${per ? ` a ${per}` : ""}`;
+  }
+  return value === undefined || value === null ? "none" : JSON.stringify(value);
+}
+
+/** A field's value without one of its `differences`. Null if nothing is left. */
+export function withoutPart(values: FieldValues, field: FieldName, key: string): Part {
+  const parts = key === "" ? new Map<string, Value>() : partsOf(field, values);
+  parts.delete(key);
+  if (parts.size === 0) return null;
+  return FIELDS[field].merge === "record" ? Object.fromEntries(parts) : [...parts.values()];
+}
+
+type Part = Value | undefined;
+
+/** Whether some detail that differs between `own` and `was` is unchanged from `was` to `is`. */
+function keepsDeferredPart(own: Part, was: Part, is: Part): boolean {
+  if (isSameValue(own, was) || isSameValue(own, is)) return false;
+  if (isSameValue(was, is)) return true;
+  if (typeof was !== "object" || typeof is !== "object") return false;
+  // Items that have moved cannot be matched.
+  if (Array.isArray(was) && Array.isArray(is) && was.length !== is.length) return true;
+  const [owns, before, after] = [detailsOf(own), detailsOf(was), detailsOf(is)];
+  return Object.keys({ ...owns, ...before }).some((key) =>
+    keepsDeferredPart(owns[key], before[key], after[key]),
+  );
+}
+
+function detailsOf(part: Part): Record<string, Part> {
+  return typeof part === "object" && part !== null ? (part as Record<string, Part>) : {};
+}
+
+function mergeField(name: FieldName, terms: PlanTerms, { before, after }: Edit): Part {
+  if (isSameValue(before[name], after[name])) return terms[name];
+  const { merge } = FIELDS[name];
+  if (merge === "value" || isSameValue(terms[name], before[name])) return after[name];
+  if (merge === "set" && (before[name] === undefined || after[name] === undefined)) return after[name];
+  if (merge === "set" && terms[name] === undefined) return undefined;
+  const [parts, was, is] = [partsOf(name, terms), partsOf(name, before), partsOf(name, after)];
+  for (const key of was.keys()) if (!is.has(key)) parts.delete(key);
+  for (const [key, part] of is) if (!isSameValue(was.get(key), part)) parts.set(key, part);
+  return merge === "record" ? Object.fromEntries(parts) : [...parts.values()];
+}
+
+function partsOf(name: FieldName, { [name]: value }: FieldValues): Map<string, Value> {
+  if (value === undefined) return new Map();
+  if (FIELDS[name].merge === "value") return new Map([["", value]]);
+  if (!Array.isArray(value)) return new Map(Object.entries(value));
+  return new Map(
+    value.map((item) => [typeof item === "string" ? item : `${item.feature}.${item.key}`, item]),
+  );
+}

@@ -1,0 +1,193 @@
+import { type Infer, type ObjectType, v, type Validator } from "convex/values";
+import { FLAGS_MAX, RUNNING_JOBS_MAX } from "../billing/access.ts";
+import { KEY_PATTERN, KEY_RULE } from "../billing/features.ts";
+import { PRICE_PATTERN, PRICE_RULE } from "../billing/money.ts";
+import { priceRuleError, priceRuleValidator } from "../billing/prices.ts";
+import { capsError } from "../gate/caps.ts";
+import { JOBS_PER_MINUTE_MAX } from "../gate/rate.ts";
+import { capValidator } from "../gate/validators.ts";
+import { checkUnits } from "../../shared/units.ts";
+
+/* Every field of a plan's terms, declared once. Tables, function arguments, edits and the audit log derive from it. */
+
+export const ROLLOVER_CYCLES_MAX = 12;
+
+export const feeValidator = v.object({
+  amount: v.string(),
+  perSeat: v.optional(v.boolean()),
+  /** A request can send "month", which is stored as absent. */
+  per: v.optional(v.union(v.literal("month"), v.literal("year"))),
+});
+export type Fee = Infer<typeof feeValidator>;
+
+/** Units per cycle by feature. Null means unlimited. */
+export const limitsValidator = v.record(v.string(), v.union(v.number(), v.null()));
+export const unitsValidator = v.record(v.string(), v.number());
+
+interface FieldRules<Value> {
+  /** What an edit can change separately: nothing, each key, each item with a feature and a key, or each member. */
+  readonly merge: "value" | "record" | "keyedList" | "set";
+  /**
+   * Where a customer's own value is stored: on its account, there and in its history (`dated`, for what affects a bill), or
+   * in another table. With `none`, only plans have the field.
+   */
+  readonly override: "none" | "account" | "dated" | "table";
+  /** Why a value is invalid. */
+  check?(value: Value, name: string): string | null | undefined;
+  /** The features that a value names, if they must be metered features that the gate checks. */
+  features?(value: Value): string[];
+}
+
+function field<
+  Type extends Validator<unknown, "required", string>,
+  const Rules extends Pick<FieldRules<unknown>, "merge" | "override">,
+>(
+  validator: Type,
+  rules: Rules,
+  checks: Pick<FieldRules<Infer<Type>>, "check" | "features"> = {},
+): Rules & FieldRules<unknown> & { readonly validator: Type } {
+  return { validator, ...rules, ...checks };
+}
+
+type Range = Parameters<typeof checkUnits>[2];
+
+const inRange = (range: Range): Pick<FieldRules<number>, "check"> => ({
+  check: (value, name) => checkUnits(name, value, range)?.message,
+});
+
+const byFeature = (range?: Range): Pick<FieldRules<Record<string, number>>, "check" | "features"> => ({
+  check: (values, name) =>
+    Object.entries(values)
+      .map(([feature, value]) => checkUnits(`${name}.${feature}`, value, range)?.message)
+      .find(Boolean),
+  features: Object.keys,
+});
+
+export const FIELDS = {
+  limits: field(limitsValidator, { merge: "record", override: "table" }),
+  currency: field(v.string(), { merge: "value", override: "none" }),
+  prices: field(
+    v.record(v.string(), priceRuleValidator),
+    { merge: "record", override: "none" },
+    { check: pricesError },
+  ),
+  fee: field(feeValidator, { merge: "value", override: "none" }, { check: feeError }),
+  /** Units per cycle that are not billed. */
+  included: field(unitsValidator, { merge: "record", override: "dated" }, byFeature()),
+  includedPerSeat: field(unitsValidator, { merge: "record", override: "none" }, byFeature()),
+  /** Units per UTC day that are not billed. They are used first, and lapse at midnight. */
+  includedPerDay: field(unitsValidator, { merge: "record", override: "none" }, byFeature()),
+  /** Included units are prorated like the fee. */
+  prorateIncluded: field(v.boolean(), { merge: "value", override: "none" }),
+  /** For how many cycles unused included units stay. */
+  rollover: field(
+    unitsValidator,
+    { merge: "record", override: "none" },
+    byFeature({ minimum: 1, maximum: ROLLOVER_CYCLES_MAX }),
+  ),
+  /** The most billable units of a cycle. It can only lower a limit. */
+  maxOverage: field(unitsValidator, { merge: "record", override: "dated" }, byFeature()),
+  caps: field(
+    v.array(capValidator),
+    { merge: "keyedList", override: "dated" },
+    { check: capsError, features: (caps) => caps.map(({ feature }) => feature) },
+  ),
+  jobsPerMinute: field(
+    v.number(),
+    { merge: "value", override: "table" },
+    inRange({ maximum: JOBS_PER_MINUTE_MAX }),
+  ),
+  /** The gateway models that may be called. Without a list, all may. */
+  models: field(v.array(v.string()), { merge: "set", override: "account" }),
+  flags: field(
+    v.record(v.string(), v.boolean()),
+    { merge: "record", override: "account" },
+    { check: flagsError },
+  ),
+  maxRunningJobs: field(
+    v.number(),
+    { merge: "value", override: "account" },
+    inRange({ maximum: RUNNING_JOBS_MAX }),
+  ),
+  /** The prepaid balance below which `balance.low` is sent. */
+  lowBalance: field(unitsValidator, { merge: "record", override: "account" }, byFeature()),
+};
+
+export type FieldName = keyof typeof FIELDS;
+export type FieldValue<Name extends FieldName> = Infer<(typeof FIELDS)[Name]["validator"]>;
+export type FieldValues<Name extends FieldName = FieldName> = { [Each in Name]?: FieldValue<Each> };
+type NamesWith<Rules> = {
+  [Name in FieldName]: (typeof FIELDS)[Name] extends Rules ? Name : never;
+}[FieldName];
+
+export const FIELD_NAMES = Object.keys(FIELDS) as FieldName[];
+
+function namesWith<Rule extends "merge" | "override", const Kind extends FieldRules<unknown>[Rule]>(
+  rule: Rule,
+  ...kinds: Kind[]
+): NamesWith<Record<Rule, Kind>>[] {
+  const names = FIELD_NAMES.filter((name) => new Set<string>(kinds).has(FIELDS[name][rule]));
+  return names as NamesWith<Record<Rule, Kind>>[];
+}
+
+export const CUSTOMER_FIELDS = namesWith("override", "account", "dated", "table");
+export const ACCOUNT_FIELDS = namesWith("override", "account", "dated");
+export const DATED_FIELDS = namesWith("override", "dated");
+export const RECORD_FIELDS = namesWith("merge", "record");
+
+/** An object with one entry for each name. The caller states its type, which TypeScript cannot follow through a loop. */
+export function mapFields<Name extends FieldName>(
+  names: readonly Name[],
+  valueOf: (name: Name) => unknown,
+): unknown {
+  return Object.fromEntries(names.map((name) => [name, valueOf(name)]));
+}
+
+/** Has an entry for each name, also where the value is undefined, so spreading or patching it clears those fields. */
+export function pickFields<Name extends FieldName>(
+  names: readonly Name[],
+  source: NoInfer<FieldValues<Name>>,
+): FieldValues<Name> {
+  return mapFields(names, (name) => source[name]) as FieldValues<Name>;
+}
+
+export type OptionalValidators<Values> = {
+  [Name in keyof Values]-?: Validator<Values[Name] | undefined, "optional">;
+};
+
+export function storedFields<Name extends FieldName>(
+  names: readonly Name[],
+): OptionalValidators<FieldValues<Name>> {
+  return mapFields(names, (name) => v.optional(FIELDS[name].validator)) as OptionalValidators<
+    FieldValues<Name>
+  >;
+}
+
+export const planTermsFields = { ...storedFields(FIELD_NAMES), limits: limitsValidator };
+
+/** One version of a plan. `priceRevision` counts the edits of its currency, prices and fee. */
+export type PlanTerms = ObjectType<typeof planTermsFields> & { priceRevision?: number };
+
+export function planTermsOf(plan: PlanTerms): PlanTerms {
+  return { ...pickFields(FIELD_NAMES, plan), limits: plan.limits, priceRevision: plan.priceRevision };
+}
+
+function feeError({ amount, per }: Fee): string | null {
+  if (!PRICE_PATTERN.test(amount)) return `fee.amount ${PRICE_RULE}`;
+  return per === "year" && Number(amount) === 0 ? "fee.amount must be above 0 for a yearly fee" : null;
+}
+
+function pricesError(prices: Record<string, Infer<typeof priceRuleValidator>>): string | null {
+  for (const [feature, rule] of Object.entries(prices)) {
+    const error = priceRuleError(rule);
+    if (error !== null) return `The price of ${feature} ${error}`;
+  }
+  return null;
+}
+
+function flagsError(flags: Record<string, boolean>): string | null {
+  const keys = Object.keys(flags);
+  if (keys.length > FLAGS_MAX) return `flags can have at most ${FLAGS_MAX} keys`;
+  const invalid = keys.find((key) => !KEY_PATTERN.test(key));
+  return invalid === undefined ? null : `The flag ${JSON.stringify(invalid)} ${KEY_RULE}`;
+}

@@ -1,0 +1,32 @@
+import { ownValue } from "../../shared/own-value.ts";
+import type { Period, Timeline } from "./timeline.ts";
+
+/* Chooses the period whose terms price a job. */
+
+export interface Admission {
+  readonly startedAtMs: number;
+  /** Comparable with the `order` of changes. */
+  readonly order: number;
+  /** Whether a period can be the one that admitted the job. A change can be dated before an admission and commit after it. */
+  matches(period: Period): boolean;
+}
+
+/** The periods from a job's admission until now. `timelines` are those of its cycles, oldest first. */
+export function periodsOfJob(timelines: readonly Timeline[], admission: Admission): Period[] {
+  const [first = [], ...later] = timelines;
+  // A customer that leaves as a cycle begins does not get the edits that waited for that cycle.
+  const periods = [...first, ...later.flat().filter(({ billed }) => billed !== null)];
+  const isEarlier = ({ cause }: Period): boolean =>
+    cause !== null &&
+    (cause.order < admission.order || (cause.isScheduled === true && cause.fromMs <= admission.startedAtMs));
+  const admitted = periods.findLastIndex((period) => isEarlier(period) && admission.matches(period));
+  return periods.slice(Math.max(0, admitted));
+}
+
+/** The last plan that priced the feature, as it was when the customer left it. An edit that removed the price counts. */
+export function lastPricedPeriod(periods: readonly Period[], feature: string): Period | undefined {
+  return periods.findLast(
+    ({ planKey, terms }, index) =>
+      planKey !== periods[index + 1]?.planKey && ownValue(terms?.prices, feature) !== undefined,
+  );
+}

@@ -1,0 +1,100 @@
+import { isZeroPrice, type Price, priceKey } from "../billing/prices.ts";
+import type { LineKey } from "../ledger/lines.ts";
+import { ownValue } from "../../shared/own-value.ts";
+import { isSameValue } from "../../shared/same-value.ts";
+import type { FieldValues } from "./fields.ts";
+import type { Period, PlanEdit } from "./timeline.ts";
+
+/* A meter's line starts with the price at the time of its usage, and follows later edits that reached the customer. */
+
+export interface PriceHistory {
+  /** The plan at the line's `baseRevisionOf`. */
+  readonly base: FieldValues<"currency" | "prices"> | null;
+  /** The plan's edits up to the cycle's end, from `correctedChanges`. */
+  readonly edits: readonly PlanEdit[];
+  /** The customer's periods that began while the line could be repriced. */
+  readonly periods: readonly Period[];
+}
+
+/** The revision whose prices a line starts with. A correction can defer the edit under which its usage was recorded. */
+export function baseRevisionOf(
+  { planKey, priceRevision, baseRevision }: LineKey,
+  periods: readonly Period[],
+): number {
+  const onceImmediate = periods.flatMap(({ cause, terms }) =>
+    cause?.kind === "edit" &&
+    cause.planKey === planKey &&
+    cause.mistake?.kind === "edit" &&
+    !cause.mistake.isDeferred
+      ? { isDeferred: cause.isDeferred, revision: cause.mistake.revision, base: terms?.baseRevision }
+      : [],
+  );
+  const restated = onceImmediate.find(({ revision }) => revision === priceRevision)?.base;
+  const isDeferred = onceImmediate.some((each) => each.isDeferred && each.base === restated);
+  return baseRevision ?? (isDeferred ? restated : undefined) ?? priceRevision;
+}
+
+/**
+ * The edits that decide a fixed price: those before the usage. Usage that was carried over also takes the correction of a
+ * mistake from before the cycle, because it was used under that mistake. Usage that a price of 0 kept from Stripe stays free.
+ */
+export function editsOfFixedLine(
+  edits: readonly PlanEdit[],
+  { priceRevision }: LineKey,
+  feature: string,
+  cycleStartMs: number,
+): PlanEdit[] {
+  const earlier = edits.filter(({ revision = 0 }) => revision <= priceRevision);
+  const price = priceIn(earlier.at(-1)?.terms, feature);
+  if (price === null || isZeroPrice(price.rule)) return earlier;
+  return edits.filter(
+    ({ revision = 0, replaces }) =>
+      revision <= priceRevision || (replaces?.fromMs ?? Infinity) < cycleStartMs,
+  );
+}
+
+/** `isFree` means that the units are waived, or that the plan has no prices at all. */
+export function linePrice(
+  line: LineKey,
+  feature: string,
+  { base, edits, periods }: PriceHistory,
+): { price: Price | null; isFree: boolean } {
+  const { planKey, priceRevision, isPriceFixed, isWaived } = line;
+  const baseRevision = baseRevisionOf(line, periods);
+  if (isWaived)
+    return { price: base?.currency ? { rule: "0", currency: base.currency } : null, isFree: true };
+  const reached = new Set(
+    periods.map(({ cause }) => cause?.kind === "edit" && cause.planKey === planKey && cause.revision),
+  );
+  let price = priceIn(base, feature);
+  let listed = base?.prices ?? {};
+  let repriced: Price | null = null;
+  let isFirstPriced = false;
+  let staysFree = false;
+  for (const [index, { revision = 0, isDeferred, freeBefore, terms }] of edits.entries()) {
+    if (revision <= baseRevision) continue;
+    const isAfterUsage = isDeferred === true || revision > priceRevision;
+    // The first price counts even if it never reached the customer, or a later edit would bill usage from before it.
+    isFirstPriced ||= isAfterUsage && freeBefore?.includes(feature) === true;
+    if (isAfterUsage && (isDeferred || isPriceFixed || !reached.has(revision))) continue;
+
+    const previous = edits[index - 1]?.terms;
+    if (!isSameValue(terms.prices ?? {}, previous?.prices ?? {})) listed = terms.prices ?? {};
+    const edited = priceIn(terms, feature);
+    if (priceKey(edited) === priceKey(priceIn(previous, feature))) continue;
+    if (!isAfterUsage) price = edited;
+    // Usage so far keeps a price that is removed.
+    else if (edited !== null) [repriced, staysFree] = [edited, isFirstPriced];
+  }
+  if (repriced === null) return { price, isFree: price === null && Object.keys(listed).length === 0 };
+  const wasFree = price === null || isZeroPrice(price.rule);
+  return { price: wasFree && staysFree ? { ...repriced, rule: "0" } : repriced, isFree: false };
+}
+
+export function priceIn(
+  terms: FieldValues<"currency" | "prices"> | null | undefined,
+  feature: string,
+): Price | null {
+  const rule = ownValue(terms?.prices, feature);
+  return rule === undefined || terms?.currency === undefined ? null : { rule, currency: terms.currency };
+}

@@ -1,0 +1,110 @@
+import { type Infer, v } from "convex/values";
+import { fromScaled, toScaled } from "../billing/money.ts";
+import { type Price, priceRuleValidator } from "../billing/prices.ts";
+import type { LineKey } from "../ledger/lines.ts";
+import { ownValue } from "../../shared/own-value.ts";
+import { isSameValue } from "../../shared/same-value.ts";
+import { twelfthOf } from "./fees.ts";
+import { type Fee, feeValidator } from "./fields.ts";
+import { type Period, periodAt, type Purchase, type Timeline } from "./timeline.ts";
+
+/* A Stripe subscriber pays the prices of its subscription, whatever its plan lists today. They change amounts only. */
+
+/** A fee or price is null if Holdfast cannot express it. */
+export const subscriberPricesValidator = v.object({
+  currency: v.string(),
+  /** For one month. Stripe charges it every `feeMonths`. */
+  fee: v.union(feeValidator, v.null()),
+  feeMonths: v.number(),
+  prices: v.record(v.string(), v.union(priceRuleValidator, v.null())),
+  /** An upgrade is paid, but the metered items are still those of the previous plan. */
+  isBeforeSwap: v.optional(v.literal(true)),
+  /** Stripe bills the usage in other periods than the customer's cycles. */
+  isOffCycle: v.optional(v.literal(true)),
+});
+export type SubscriberPrices = Infer<typeof subscriberPricesValidator>;
+
+/** Without `subscriber`, no subscription sets the prices from then on. */
+export interface SubscriberChange {
+  readonly fromMs: number;
+  readonly planKey: string | null;
+  /** Counts the changes of the plan or the metered prices, and not those of the fee. */
+  readonly revision?: number;
+  readonly subscriber?: SubscriberPrices;
+}
+
+/** Of changes that are ordered oldest first, those in force at some time in a span. */
+export function inForce(
+  changes: readonly SubscriberChange[],
+  startMs: number,
+  endMs: number,
+): SubscriberChange[] {
+  return changes.filter(
+    ({ fromMs }, index) =>
+      fromMs < endMs && (fromMs >= startMs || (changes[index + 1]?.fromMs ?? Infinity) > startMs),
+  );
+}
+
+/** The periods of a cycle, divided at each change and billed at the subscription's fee. */
+export function withSubscriberFees(timeline: Timeline, changes: readonly SubscriberChange[]): Period[] {
+  const added = changes
+    .filter(({ fromMs }) => fromMs > timeline[0].fromMs)
+    .map(({ fromMs }) => ({ ...periodAt(timeline, fromMs), fromMs }));
+  return [...timeline, ...added]
+    .toSorted((one, other) => one.fromMs - other.fromMs)
+    .map((period) => {
+      const { billed, fromMs } = period;
+      const isBilled = ({ planKey }: SubscriberChange): boolean => planKey === billed?.planKey;
+      // The time on a mistaken plan is billed at the fee that the correction gave the subscription.
+      const isCorrected = timeline.some((each) => each.isCorrected && each.fromMs <= fromMs);
+      const { subscriber } =
+        inForce(changes, fromMs, fromMs + 1).findLast(isBilled) ??
+        changes.find((each) => isCorrected && each.fromMs > fromMs && isBilled(each)) ??
+        {};
+      const charged = subscriber ?? (billed?.subscribedMeters && listedTwelfth(billed.terms));
+      if (billed === null || charged === undefined) return period;
+      const terms = { limits: {}, currency: charged.currency, fee: charged.fee ?? undefined };
+      return {
+        ...period,
+        billed: { ...billed, terms, ...(charged.feeMonths === 12 && { interval: "year" as const }) },
+      };
+    });
+}
+
+/** Until the prices of a yearly subscription have been read, its plan's fee stands in for them. */
+function listedTwelfth(terms: Purchase["terms"]): Omit<SubscriberPrices, "prices"> | undefined {
+  const { fee, currency = "" } = terms ?? {};
+  if (fee?.per !== "year") return undefined;
+  return { currency, fee: { amount: twelfthOf(fee.amount), perSeat: fee.perSeat }, feeMonths: 12 };
+}
+
+/** The subscription's fee as a plan would list it. Undefined if it is unknown. */
+export function subscribedFee(subscriber: SubscriberPrices | undefined): Fee | undefined {
+  const { fee, feeMonths } = subscriber ?? {};
+  if (!fee || feeMonths !== 12) return fee ?? undefined;
+  // The stored twelfth is cut off after its last decimal place. Rounding up in the last two places restores the amount.
+  return { ...fee, amount: fromScaled(((toScaled(fee.amount) * 12n + 99n) / 100n) * 100n), per: "year" };
+}
+
+/**
+ * The price that the subscription had when a line's usage was recorded. Undefined if it had no item for the feature. Stripe
+ * is assumed to count tiers and packages anew whenever the item is replaced, and `item` differs between such spans.
+ */
+export function subscriberPrice(
+  changes: readonly SubscriberChange[],
+  { planKey, subscriberRevision = 0 }: LineKey,
+  feature: string,
+): { price: Price | null; item: number } | undefined {
+  const ofPlan = changes.filter((change) => change.planKey === planKey);
+  // Usage between a renewal and its read already has the new period's prices.
+  const found = ofPlan.findLast(({ revision = 0 }) => revision <= subscriberRevision) ?? ofPlan[0];
+  const rule = ownValue(found?.subscriber?.prices, feature);
+  if (found?.subscriber === undefined || rule === undefined) return undefined;
+  const item = changes
+    .slice(0, changes.indexOf(found))
+    .findLastIndex(
+      (earlier) =>
+        earlier.planKey !== planKey || !isSameValue(ownValue(earlier.subscriber?.prices, feature), rule),
+    );
+  return { price: rule === null ? null : { rule, currency: found.subscriber.currency }, item };
+}

@@ -1,0 +1,55 @@
+import { isSameValue } from "../../shared/same-value.ts";
+import type { ReviewKind, Title } from "./kind.ts";
+import { detailOf, type FactsOf, type KindName, KINDS } from "./kinds.ts";
+
+/* Reads stored reviews. Those of version 0.3 and earlier have no facts, so this is the only code that parses a review's text. */
+
+export interface StoredReview {
+  readonly kind: KindName;
+  readonly detail: string;
+  readonly facts?: Readonly<Record<string, unknown>>;
+  readonly late?: { readonly lateUnits: number } | null;
+}
+
+/** Other kinds can end with a customer's text, which must not become a link. */
+const ENDS_WITH_URL = / (?<url>https:\/\/dashboard\.stripe\.com\/[\w/]*)$/;
+const OLDER_FACTS: Partial<Record<KindName, RegExp>> = {
+  stripe_invoice_differs: ENDS_WITH_URL,
+  stripe_invoice_uncollected: ENDS_WITH_URL,
+  stripe_payment_disputed: ENDS_WITH_URL,
+  stripe_usage_discarded:
+    /was canceled within (?<cycle>\S+), with this usage not yet invoiced: (?<usage>.*?\))\.(?: |$)/,
+};
+
+/** A fact that other code needs. Null if the review has none. */
+export function factOf(
+  { kind, detail, facts }: StoredReview,
+  name: "url" | "cycle" | "usage",
+): string | null {
+  const value = (facts ?? OLDER_FACTS[kind]?.exec(detail)?.groups)?.[name];
+  return typeof value === "string" ? value : null;
+}
+
+/** Whether a stored review is about the problem that these facts describe. */
+export function isSameProblem<Name extends KindName>(
+  review: StoredReview,
+  name: Name,
+  facts: FactsOf<Name>,
+): boolean {
+  const kind = KINDS[name];
+  const identity = kind.identity?.(facts);
+  if (identity === undefined || identity === null) return identity === null;
+  if (review.facts !== undefined)
+    return isSameValue(identity, kind.identity?.(review.facts as FactsOf<Name>));
+  if (name === "stripe_usage_discarded")
+    return isSameValue(identity, [factOf(review, "cycle"), factOf(review, "usage")]);
+  return review.detail === detailOf(name, facts);
+}
+
+/** The review's heading, and what an operator can do about it. */
+export function titleOf({ kind, facts, late }: StoredReview): Title {
+  const declared: ReviewKind<never> = KINDS[kind];
+  const known = facts ?? (late && { late, overbilledUnits: Math.max(0, -late.lateUnits) });
+  const { name, about } = (known && declared.variant?.(known as never)) ?? declared;
+  return { name, about };
+}

@@ -1,0 +1,109 @@
+import { type Cell, csvRow } from "../../shared/csv.ts";
+import type { Adjustment } from "../billing/adjustments.ts";
+import type { Cycle } from "../billing/cycle.ts";
+import type { FeeLine } from "../pricing/fee-lines.ts";
+
+/** Statements as CSV, for the API and the dashboard's export. */
+
+type Line = Record<"feature" | "reconciliation", string> &
+  Record<"units" | "correctionUnits" | "projectedUnits" | "includedUnits" | "prepaidUnits", number> &
+  Record<
+    "plan" | "currency" | "unitPrice" | "amount" | "correctionAmount" | "projectedAmount" | "total",
+    string | null
+  > & { providerUnits: number | null };
+
+interface Statement {
+  readonly cycle: Cycle;
+  readonly isOpen: boolean;
+  readonly lines: readonly Line[];
+  readonly fees: readonly FeeLine[];
+  readonly adjustments: readonly Adjustment[];
+}
+
+interface CustomerStatement extends Statement {
+  readonly accountId: string;
+  readonly externalId: string | null;
+}
+
+const decimal = (amount?: string | null): Cell => (typeof amount === "string" ? { decimal: amount } : null);
+
+/** Only a usage line has an `estimatedAmount`, so that column still adds up to the usage amount. */
+type Row = Partial<Line> & {
+  readonly type: "usage" | "fee" | "adjustment";
+  readonly reason?: string;
+  readonly seats?: number | null;
+};
+
+/** The names and order of the columns are part of the API. */
+const COLUMNS: Readonly<Record<string, (row: Row) => Cell | undefined>> = {
+  feature: (row) => row.feature,
+  plan: (row) => row.plan,
+  units: (row) => row.units,
+  correctionUnits: (row) => row.correctionUnits,
+  currency: (row) => row.currency,
+  unitPrice: (row) => decimal(row.unitPrice),
+  estimatedAmount: (row) => decimal(row.amount),
+  correctionAmount: (row) => decimal(row.correctionAmount),
+  projectedUnits: (row) => row.projectedUnits,
+  projectedAmount: (row) => decimal(row.projectedAmount),
+  reconciliation: (row) => row.reconciliation,
+  providerUnits: (row) => row.providerUnits,
+  includedUnits: (row) => row.includedUnits,
+  prepaidUnits: (row) => row.prepaidUnits,
+  type: (row) => row.type,
+  seats: (row) => row.seats,
+  total: (row) => decimal(row.total),
+  reason: (row) => row.reason,
+};
+
+function yearlyReason({ per, interval, untilMs }: FeeLine): string | undefined {
+  if (per === "year") return `Yearly fee until ${new Date(untilMs).toISOString()}`;
+  return interval === "year" ? "A twelfth of a yearly fee" : undefined;
+}
+
+function rowsOf({ lines, fees, adjustments }: Statement): Row[] {
+  return [
+    ...lines.map((row): Row => ({ type: "usage", ...row })),
+    ...fees.map((fee): Row => ({
+      type: "fee",
+      plan: fee.plan,
+      seats: fee.seats,
+      currency: fee.currency,
+      total: fee.amount,
+      reason: yearlyReason(fee),
+    })),
+    ...adjustments.map(({ currency, amount, reason }): Row => ({
+      type: "adjustment",
+      currency,
+      total: amount,
+      reason,
+    })),
+  ];
+}
+
+const CUSTOMER_COLUMNS: Readonly<Record<string, (row: CustomerStatement) => Cell>> = {
+  accountId: (row) => row.accountId,
+  externalId: (row) => row.externalId,
+  cycle: (row) => row.cycle.name,
+  cycleStart: (row) => new Date(row.cycle.startMs).toISOString(),
+  cycleEnd: (row) => new Date(row.cycle.endMs).toISOString(),
+  isOpen: (row) => String(row.isOpen),
+};
+export const CUSTOMER_HEADER = csvRow([...Object.keys(CUSTOMER_COLUMNS), ...Object.keys(COLUMNS)]);
+
+const cellsOf = <Each>(
+  columns: Readonly<Record<string, (row: Each) => Cell | undefined>>,
+  row: Each,
+): Cell[] => Object.values(columns).map((cellOf) => cellOf(row) ?? null);
+
+export function customerRows(each: CustomerStatement): string {
+  return rowsOf(each)
+    .map((row) => csvRow([...cellsOf(CUSTOMER_COLUMNS, each), ...cellsOf(COLUMNS, row)]))
+    .join("");
+}
+
+/** One statement with its header, for the customer itself. */
+export function ownCsv(statement: Statement): string {
+  const rows = rowsOf(statement).map((row) => [statement.cycle.name, ...cellsOf(COLUMNS, row)]);
+  return [["cycle", ...Object.keys(COLUMNS)], ...rows].map(csvRow).join("");
+}

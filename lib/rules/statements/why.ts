@@ -1,0 +1,291 @@
+import type { EndedStatus } from "../billing/job-status.ts";
+import { must, unreachable } from "../../shared/assert.ts";
+import { formatAmount } from "../../shared/unit-text.ts";
+import type { ClickClass } from "../links/classify.ts";
+import type { Cycle } from "../billing/cycle.ts";
+import type { ModelUse } from "../usage/model-use.ts";
+import type { Meter } from "../ledger/meter.ts";
+import { type Parts, usageOf } from "../ledger/parts.ts";
+import { type MeterProof, proofText } from "../metering/proof.ts";
+
+/** What an entry came from. */
+export type EntryOrigin =
+  | { readonly kind: "click"; readonly code: string; readonly class: ClickClass; readonly rule: string }
+  | { readonly kind: "job"; readonly jobKey: string; readonly budgetCycle: string }
+  | { readonly kind: "event"; readonly eventKey: string }
+  /** One half of a pair: the units moved to the meter of the agreement that was in force. */
+  | { readonly kind: "move"; readonly correctsEntryId: string }
+  | { readonly kind: "take_back"; readonly correctsEntryId: string }
+  | { readonly kind: "carry_over" | "write_off"; readonly reviewId: string };
+
+/** A job as it ended. What came back of its hold is the rest of it. */
+export interface WhyJob {
+  readonly status: EndedStatus;
+  readonly heldUnits: number;
+  readonly usedUnits: number;
+  /** What it wanted beyond its hold, which is never charged. */
+  readonly overCapUnits: number;
+}
+
+export interface WhyFacts {
+  /** `atMs` is when it happened; a correction has that of the entry it corrects, and was booked later. */
+  readonly entry: Parts & {
+    readonly atMs: number;
+    readonly bookedAtMs: number;
+    readonly origin: EntryOrigin;
+    readonly model?: ModelUse;
+  };
+  /** The meter that the row is in. */
+  readonly meter: Meter;
+  readonly cycle: Cycle;
+  /** The agreement of the meter; null without one. */
+  readonly agreement: { readonly planKey: string | null; readonly fromMs: number } | null;
+  /** The name of the local plan under which the entry was recorded. Such plans share one agreement. */
+  readonly localPlanName?: string;
+  /** For a click on a link with a cap: the cap, and the billable clicks that the link has in all. */
+  readonly cap: { readonly capUnits: number; readonly billedUnits: number } | null;
+  /** For the entry of a job: how that job ended. */
+  readonly job: WhyJob | null;
+  /** Where the units of this entry have been moved since; null while they are where they were booked. */
+  readonly moved: WhyMove | null;
+  /** The total in the ledger now of the meter that the units are in, which is the other one after a move. */
+  readonly ledgerUnits: number;
+  /** The last total of this meter that the provider is known to have. */
+  readonly confirmed: { readonly totalUnits: number; readonly atMs: number } | null;
+  /** What the provider's own meter showed when it was read last. */
+  readonly proof: Pick<MeterProof, "isAtProvider" | "standing" | "reading">;
+}
+
+/** The last row that moved an entry to another meter. */
+export interface WhyMove {
+  readonly entryId: string;
+  readonly bookedAtMs: number;
+  readonly agreementId: string | null;
+  readonly planKey: string | null;
+  readonly cycle: string;
+}
+
+/** "Why was this counted", or was not, for a person. Counted is not paid for: a plan may have clicks at no price. */
+export interface WhyText {
+  /** Counted, not counted, or a correction, and how many units. */
+  readonly title: string;
+  /** Sentences from the entry to the bill, in that order. */
+  readonly reasons: readonly string[];
+}
+
+/**
+ * `formatTime` writes an instant in the reader's zone, `planName` is how a plan is called there. Throws
+ * `AssertionError` for the entry of a job without the facts of that job.
+ */
+export function whyText(
+  facts: WhyFacts,
+  formatTime: (instantMs: number) => string,
+  planName: (planKey: string) => string,
+): WhyText {
+  return {
+    title: titleOf(facts),
+    reasons: [
+      originText(facts, formatTime),
+      ...modelText(facts),
+      ...unbilledText(facts),
+      ...(facts.cap === null ? [] : [capText(facts.cap, facts.meter.feature)]),
+      meterText(facts, formatTime, planName),
+      ...(facts.moved === null ? [] : [movedText(facts.moved, facts.meter, formatTime, planName)]),
+      reportText(facts, formatTime),
+      proofText({ ...facts.proof, feature: facts.meter.feature, ledgerUnits: facts.ledgerUnits }, formatTime),
+    ],
+  };
+}
+
+function titleOf({ entry, meter: { feature } }: WhyFacts): string {
+  const { origin } = entry;
+  const units = usageOf(entry);
+  if (units === 0) return "Not counted";
+  if (origin.kind === "take_back") return `Refund: ${formatAmount(-units, feature)}`;
+  if (origin.kind === "click" || origin.kind === "job" || origin.kind === "event")
+    return `Counted: ${formatAmount(units, feature)}`;
+  return units > 0
+    ? `Correction: ${formatAmount(units, feature)} more`
+    : `Correction: ${formatAmount(-units, feature)} less`;
+}
+
+/** The cost is left out, because a service may pass these sentences on to its customer. */
+function modelText({ entry: { model } }: WhyFacts): string[] {
+  if (model === undefined) return [];
+  const { input, cacheRead, cacheWrite, output, reasoning } = model.tokens;
+  const text = (total: number, kind: string, parts: Record<string, number>): string => {
+    const named = Object.entries(parts).flatMap(([name, part]) => (part > 0 ? `${count(part)} ${name}` : []));
+    return formatAmount(total, `${kind} tokens`) + (named.length > 0 ? ` (${named.join(", ")})` : "");
+  };
+  const cached = { "read from the cache": cacheRead, "written to the cache": cacheWrite };
+  return [
+    `The model ${model.name} used ${text(input + cacheRead + cacheWrite, "input", cached)} ` +
+      `and ${text(output, "output", { "for reasoning": reasoning })}.`,
+  ];
+}
+
+function unbilledText({ entry: { units, includedUnits = 0, prepaidUnits = 0 } }: WhyFacts): string[] {
+  if (includedUnits === 0 && prepaidUnits === 0) return [];
+  return [
+    `Of these units, ${count(Math.abs(includedUnits))} are included in the plan, ${count(Math.abs(prepaidUnits))} are ` +
+      `prepaid and ${count(Math.abs(units))} are billable. The meter counts only billable units.`,
+  ];
+}
+
+function originText(facts: WhyFacts, formatTime: (instantMs: number) => string): string {
+  const { atMs, origin } = facts.entry;
+  const time = formatTime(atMs);
+  switch (origin.kind) {
+    case "click":
+      return `A click on /${origin.code} on ${time}. ${CLASS_TEXTS[origin.class]} ${ruleText(origin)}`;
+    case "job":
+      return jobText(
+        origin,
+        must(facts.job, `the details of job ${origin.jobKey} are missing`),
+        facts.meter,
+        time,
+      );
+    case "event":
+      return `Usage event ${origin.eventKey} occurred on ${time}.`;
+    case "move":
+      return (
+        `Entry ${origin.correctsEntryId} from ${time} was recorded under the wrong agreement because ` +
+        "an agreement change arrived late. This entry, recorded on " +
+        `${formatTime(facts.entry.bookedAtMs)}, is one of a pair that moves the usage. The pair sums ` +
+        "to zero."
+      );
+    case "take_back":
+      return `Entry ${origin.correctsEntryId} from ${time} was refunded on ${formatTime(facts.entry.bookedAtMs)}.`;
+    case "carry_over":
+      return (
+        `Review ${origin.reviewId} carried over usage that was not reported in ` +
+        "its own cycle. A matching entry has the opposite sign."
+      );
+    case "write_off":
+      return facts.entry.units > 0
+        ? `Usage that review ${origin.reviewId} wrote off was refunded. This entry reverses the write-off, so the refund returns no money.`
+        : `Review ${origin.reviewId} wrote off usage that was not reported in its cycle.`;
+    default:
+      return unreachable(origin);
+  }
+}
+
+function jobText(
+  { jobKey, budgetCycle }: Extract<EntryOrigin, { kind: "job" }>,
+  { status, heldUnits, usedUnits, overCapUnits }: WhyJob,
+  { feature, cycle }: Meter,
+  time: string,
+): string {
+  const sentences = [
+    `Job ${jobKey} ${END_TEXTS[status](time)}`,
+    `It held ${formatAmount(heldUnits, feature)}, used ${count(usedUnits)} ` +
+      `and released ${count(heldUnits - usedUnits)}.`,
+    ...(overCapUnits === 0 ? [] : [`Another ${count(overCapUnits)} exceeded the hold and went unbilled.`]),
+    ...(budgetCycle === cycle ? [] : [`Its hold was in ${relativeCycle(budgetCycle, cycle)}.`]),
+  ];
+  return sentences.join(" ");
+}
+
+/** Only the entry's own cycle comes with dates. Names sort in the order of their cycles. */
+function relativeCycle(name: string, entryCycle: string): string {
+  if (name === entryCycle) return "the same cycle";
+  return name < entryCycle ? "an earlier cycle" : "a later cycle";
+}
+
+const END_TEXTS: Record<EndedStatus, (time: string) => string> = {
+  completed: (time) => `was completed on ${time}.`,
+  failed: (time) => `failed on ${time} and was charged for its usage until then.`,
+  cancelled: (time) => `was cancelled on ${time} and was charged for its usage until then.`,
+  capped: (time) => `reached its hold and was stopped on ${time}.`,
+  // By the sweeper, or by an admission that needed the room.
+  expired: (time) =>
+    `was still running when its lease expired. It was settled on ${time} for the amount already charged.`,
+};
+
+/** Of a click that counts no rule matched. */
+const ruleText = ({ class: kind, rule }: Extract<EntryOrigin, { kind: "click" }>): string =>
+  kind === "billable" ? NO_RULE_TEXT : `Rule: ${rule}.`;
+
+/** The rules of classify.ts in the order in which they are tried. */
+const NO_RULE_TEXT = "No exclusion applied (inactive link, HEAD request, prefetch, bot or click cap).";
+
+const CLASS_TEXTS: Record<ClickClass, string> = {
+  billable: "It came from a visitor's browser, so it counts.",
+  inactive: "The link was blocked, disabled, deleted or expired at the time, so the click does not count.",
+  head: "It was a HEAD request, so it does not count.",
+  prefetch: "It was a browser prefetch, so it does not count.",
+  bot: "It came from a bot, so it does not count.",
+  over_cap: "The link had reached its click cap, so the click does not count.",
+};
+
+function capText({ capUnits, billedUnits }: NonNullable<WhyFacts["cap"]>, feature: string): string {
+  const verb = billedUnits === 1 ? "is" : "are";
+  return `The link's cap is ${formatAmount(capUnits, feature)}; ${count(billedUnits)} ${verb} counted.`;
+}
+
+function meterText(
+  { entry, meter, cycle, agreement, localPlanName, moved, proof }: WhyFacts,
+  formatTime: (instantMs: number) => string,
+  planName: (planKey: string) => string,
+): string {
+  const place =
+    entry.units === 0
+      ? "The entry adds 0 to"
+      : moved === null
+        ? "The entry is in"
+        : "The entry was recorded in";
+  // An agreement that is not the first of its cycle has a meter of its own, for its part of the cycle.
+  const began =
+    agreement !== null && agreement.fromMs > cycle.startMs && agreement.fromMs < cycle.endMs
+      ? ` The agreement started during this cycle, on ${formatTime(agreement.fromMs)}.`
+      : "";
+  const hasNoPlan = agreement?.planKey === null && !proof.isAtProvider;
+  const otherwise = hasNoPlan ? "without a plan" : agreementText(agreement, planName);
+  const plan = localPlanName === undefined ? otherwise : `of the plan ${localPlanName}`;
+  return (
+    `${place} the meter "${meter.feature}" ${plan}, in the cycle ` +
+    `from ${formatTime(cycle.startMs)} up to ${formatTime(cycle.endMs)}.${began}`
+  );
+}
+
+function agreementText(
+  agreement: { readonly planKey: string | null } | null,
+  planName: (planKey: string) => string,
+): string {
+  if (agreement === null) return "with no active agreement";
+  return agreement.planKey === null
+    ? "of an agreement with an unknown plan"
+    : `of the plan ${planName(agreement.planKey)}`;
+}
+
+function movedText(
+  { entryId, bookedAtMs, agreementId, planKey, cycle }: WhyMove,
+  meter: Meter,
+  formatTime: (instantMs: number) => string,
+  planName: (planKey: string) => string,
+): string {
+  const place = agreementText(agreementId === null ? null : { planKey }, planName);
+  return (
+    `On ${formatTime(bookedAtMs)} it was moved to the meter "${meter.feature}" ` +
+    `${place}, in ${relativeCycle(cycle, meter.cycle)}, by entry ${entryId}, because an agreement change ` +
+    "arrived late. It now counts only toward that meter."
+  );
+}
+
+function reportText(facts: WhyFacts, formatTime: (instantMs: number) => string): string {
+  const total = formatAmount(facts.ledgerUnits, facts.meter.feature);
+  return `${providerText(facts, formatTime)} The ledger total is ${total}.`;
+}
+
+function providerText(
+  { meter, moved, confirmed, proof }: WhyFacts,
+  formatTime: (instantMs: number) => string,
+): string {
+  if ((moved ?? meter).agreementId === null || !proof.isAtProvider)
+    return "This meter is not reported to the provider.";
+  if (confirmed === null) return "The provider has not confirmed a total for this meter.";
+  const total = formatAmount(confirmed.totalUnits, meter.feature);
+  return `The provider last confirmed a total of ${total} on ${formatTime(confirmed.atMs)}.`;
+}
+
+const count = (units: number): string => units.toLocaleString("en-US");

@@ -1,0 +1,71 @@
+import { DAY_MS, MINUTE_MS } from "../../shared/durations.ts";
+import { checkUnits } from "../../shared/units.ts";
+import { type Metadata, metadataError, sortedMetadata } from "./metadata.ts";
+import { isSameUse, type ModelUse, modelUseError } from "./model-use.ts";
+
+/** Long enough for a UUID with a prefix, and short enough for an index key. */
+export const EVENT_KEY_LENGTH_MAX = 200;
+export const EVENTS_MAX = 500;
+/** Long enough to reach into the previous cycle. */
+export const BACKDATE_DAYS_MAX = 35;
+/** How far the caller's clock may differ from ours. */
+const CLOCK_SKEW_MS = 5 * MINUTE_MS;
+
+export interface UsageEvent {
+  readonly key: string;
+  readonly feature: string;
+  readonly units: number;
+  readonly atMs?: number;
+  readonly metadata?: Metadata;
+  readonly model?: ModelUse;
+  readonly enforce?: boolean;
+}
+
+/** Why a new event is invalid, or null. */
+export function eventError({ key, units, atMs, metadata, model }: UsageEvent, nowMs: number): string | null {
+  if (key.length < 1 || key.length > EVENT_KEY_LENGTH_MAX)
+    return `key must have 1 to ${EVENT_KEY_LENGTH_MAX} characters`;
+  if (atMs !== undefined && !(atMs >= nowMs - BACKDATE_DAYS_MAX * DAY_MS && atMs <= nowMs + CLOCK_SKEW_MS)) {
+    return `atMs must be a Unix time in milliseconds within the last ${BACKDATE_DAYS_MAX} days`;
+  }
+  return (
+    checkUnits("units", units)?.message ?? metadataError(metadata) ?? (model ? modelUseError(model) : null)
+  );
+}
+
+/** When the event counts. Clock skew never moves it into the future, or into the cycle before the account existed. */
+export function eventTimeMs({ atMs }: UsageEvent, accountCreatedAtMs: number, nowMs: number): number {
+  if (atMs === undefined) return nowMs;
+  const isJustBefore = atMs < accountCreatedAtMs && atMs >= accountCreatedAtMs - CLOCK_SKEW_MS;
+  return Math.min(nowMs, isJustBefore ? accountCreatedAtMs : atMs);
+}
+
+/** How an event differs from the one recorded under its key. Empty for a duplicate. */
+export function eventDifferences(recorded: UsageEvent, event: UsageEvent): string[] {
+  const differences = (["feature", "units", "atMs", "metadata"] as const).flatMap((field) => {
+    const [was, is] = [recorded, event].map((each) =>
+      JSON.stringify(field === "metadata" ? sortedMetadata(each.metadata) : (each[field] ?? null)),
+    );
+    return was === is ? [] : [`${field} was ${was} and is ${is}`];
+  });
+  // The values are left out, because they include a cost.
+  return isSameUse(recorded.model, event.model) ? differences : [...differences, "model differs"];
+}
+
+/**
+ * Ledger keys are global, so an event's key is prefixed with its account. The service has its own namespace: otherwise a
+ * customer could record a predictable key first, with no units.
+ */
+export function eventEntryKey(accountId: string, isService: boolean, key: string): string {
+  return `${accountId}:${isService ? "s" : "c"}:${key}`;
+}
+
+/** The caller's key inside `eventEntryKey`. */
+export function eventKeyOf(entryKey: string): string {
+  return entryKey.split(":").slice(2).join(":");
+}
+
+/** The key of the service's event that records a job's usage after its lease has expired. */
+export function lateEventKey(jobId: string): string {
+  return `job:${jobId}`;
+}

@@ -1,0 +1,103 @@
+import { type Infer, v } from "convex/values";
+import { PRICE_PATTERN, PRICE_RULE, sum } from "../billing/money.ts";
+import { checkUnits, UNITS_MAX } from "../../shared/units.ts";
+import { METADATA_VALUE_LENGTH_MAX } from "./metadata.ts";
+
+/**
+ * What a model call used, and what the provider charged for it. The cost is confidential, so rows store it beside `model`
+ * and not inside: a view that copies `model` cannot reveal it.
+ */
+
+/** The kind that the gateway and the SDK's middleware give their jobs. */
+export const MODEL_JOB_KIND = "model";
+
+export const tokensValidator = v.object({
+  /** Uncached input. */
+  input: v.number(),
+  cacheRead: v.number(),
+  cacheWrite: v.number(),
+  /** Includes reasoning. */
+  output: v.number(),
+  reasoning: v.number(),
+});
+export type Tokens = Infer<typeof tokensValidator>;
+export const TOKEN_KINDS = Object.keys(tokensValidator.fields) as (keyof Tokens)[];
+
+const storedUseValidator = v.object({
+  name: v.string(),
+  /** The optional counts are parts of the others that can have their own price. */
+  tokens: tokensValidator.extend({
+    cacheWrite1h: v.optional(v.number()),
+    audioInput: v.optional(v.number()),
+    audioOutput: v.optional(v.number()),
+  }),
+  webSearches: v.optional(v.number()),
+});
+
+export const storedUseFields = { model: v.optional(storedUseValidator), modelCost: v.optional(v.string()) };
+
+export interface StoredUse {
+  readonly model?: Infer<typeof storedUseValidator>;
+  readonly modelCost?: string;
+}
+
+/** In requests and responses. */
+export const modelUseValidator = storedUseValidator.extend({ cost: v.optional(v.string()) });
+export type ModelUse = Infer<typeof modelUseValidator>;
+
+/** Who reads a view. Only operator and service keys see costs. */
+export interface CostReader {
+  readonly seesCosts?: true;
+}
+
+export function storeUse(use: ModelUse | undefined): StoredUse {
+  if (use === undefined) return {};
+  const { cost, ...model } = use;
+  return cost === undefined ? { model } : { model, modelCost: sum([cost]) };
+}
+
+export function viewUse({ model, modelCost }: StoredUse, { seesCosts }: CostReader): ModelUse | undefined {
+  return model && seesCosts && modelCost !== undefined ? { ...model, cost: modelCost } : model;
+}
+
+/** Whether there is anything to add to a summary. */
+export function hasUse({ model, modelCost }: StoredUse): boolean {
+  return model !== undefined && (Object.values(model.tokens).some(Boolean) || Number(modelCost ?? 0) > 0);
+}
+
+export function isSameUse(one: ModelUse | undefined, other: ModelUse | undefined): boolean {
+  const [a, b] = [one, other].map((use) => {
+    const { model, modelCost } = storeUse(use);
+    const counts = Object.entries(model?.tokens ?? {}).filter(([, count]) => count > 0);
+    return JSON.stringify([model?.name, model?.webSearches ?? 0, modelCost, counts.map(String).toSorted()]);
+  });
+  return a === b;
+}
+
+/** Why a reported use is invalid, or null. */
+export function modelUseError({ name, tokens, webSearches = 0, cost = "0" }: ModelUse): string | null {
+  if (name.length < 1 || name.length > METADATA_VALUE_LENGTH_MAX)
+    return `model.name must have 1 to ${METADATA_VALUE_LENGTH_MAX} characters`;
+  if (!PRICE_PATTERN.test(cost)) return `model.cost ${PRICE_RULE}`;
+  const errors = Object.entries(tokens).map(([kind, count]) => checkUnits(`model.tokens.${kind}`, count));
+  errors.push(checkUnits("model.webSearches", webSearches));
+  return errors.find((error) => error !== null)?.message ?? null;
+}
+
+/** Each is absent if no call reported it. */
+export interface UseTotals {
+  tokens?: Tokens;
+  cost?: string;
+}
+
+/** Token totals are informational, so they saturate instead of failing a summary. */
+export function sumUse(parts: readonly UseTotals[]): UseTotals {
+  const totals: UseTotals = {};
+  for (const { tokens, cost } of parts) {
+    if (cost !== undefined) totals.cost = sum([totals.cost ?? "0", cost]);
+    if (tokens === undefined) continue;
+    const total = (totals.tokens ??= { input: 0, cacheRead: 0, cacheWrite: 0, output: 0, reasoning: 0 });
+    for (const kind of TOKEN_KINDS) total[kind] = Math.min(UNITS_MAX, total[kind] + tokens[kind]);
+  }
+  return totals;
+}

@@ -1,0 +1,47 @@
+import { z } from "zod";
+import { REMINDER_TEXT_MAX, textFault } from "../../../rules/inbox/reminders.ts";
+import { UNITS_MAX } from "../../../shared/units.ts";
+import { admitBody, pageQuery } from "../request-schemas.ts";
+
+/** What the calls about reminders take and answer. Requests are strict, answers are open. */
+
+const status = z.enum(["waiting", "delivered", "cancelled"]);
+
+export const reminderBody = z.strictObject({
+  key: admitBody.shape.key,
+  text: z
+    .string()
+    .min(1)
+    .max(REMINDER_TEXT_MAX)
+    .refine((value) => textFault(value) === null, {
+      error: ({ input }) => `The text ${textFault(String(input))}`,
+    })
+    // Half of a surrogate pair is no text: the database refuses it, long after this request looked fine.
+    .refine((value) => !/\p{Surrogate}/u.test(value), "Must be well-formed Unicode")
+    .describe("Must not contain control characters other than line breaks"),
+  dueAtMs: z.number().int().min(0).max(UNITS_MAX).describe("Between 1 second and 366 days from now"),
+});
+export const remindersQuery = pageQuery.extend({
+  status: status
+    .optional()
+    .describe("Defaults to all reminders, latest due date first. With waiting, the earliest is first"),
+});
+
+export const reminder = z
+  .object({
+    id: z.string(),
+    key: z.string(),
+    text: z.string(),
+    dueAtMs: z.number(),
+    status,
+    period: z.string().describe("The UTC month in which the credit was charged"),
+    createdAtMs: z.number(),
+    deliveredAtMs: z.number().nullable(),
+    cancelledAtMs: z.number().nullable(),
+    readAtMs: z.number().nullable(),
+  })
+  .describe("A scheduled message to yourself");
+
+export const reminderAnswer = z.object({ reminder });
+export const createdAnswer = z.object({ reminder, replayed: z.boolean() });
+export const reminderPage = z.object({ reminders: z.array(reminder), cursor: z.string().nullable() });

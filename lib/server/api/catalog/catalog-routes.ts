@@ -1,0 +1,266 @@
+import { z } from "zod";
+import { createServiceKey } from "../../auth/api-keys.ts";
+import { convexApi } from "../../backend/convex-functions.ts";
+import { apiKey } from "../answer-schemas.ts";
+import { invalidResponse, jsonResponse, problemResponse } from "../answers.ts";
+import { featureRoutes } from "./feature-routes.ts";
+import { NAME_LENGTH_MAX, text } from "../request-schemas.ts";
+import { type Route, route } from "../route.ts";
+import {
+  clearable,
+  correction,
+  planFields,
+  planPatchBody,
+  planTermsBody,
+  withCapOverrides,
+} from "./pricing-schemas.ts";
+
+const { catalog, apiKeys } = convexApi;
+
+const name = text(NAME_LENGTH_MAX);
+const named = z.object({ key: z.string(), name: z.string() });
+const stripePriceIds = z.array(z.string().regex(/^[\w.-]{1,255}$/, "Must be the id of a Stripe price"));
+const planChange = {
+  description: clearable(z.string(), "Plain text for buyers, of up to 500 characters"),
+  order: clearable(z.int().min(0), "Offers list the lowest first, and then plans without an order, by fee"),
+  stripePriceIds: clearable(
+    stripePriceIds,
+    "A subscription to one of these prices gives this plan. At most 200",
+  ),
+  isDefault: z
+    .boolean()
+    .nullable()
+    .optional()
+    .describe(
+      "Customers get this plan when their Stripe subscription ends. true takes that role from another plan",
+    ),
+  dryRun: z.boolean().optional().describe("Validate and return the result with a preview, but save nothing"),
+  correct: z
+    .boolean()
+    .optional()
+    .describe(
+      "Replaces the latest edit of the plan's terms, as if this request had been sent in its place. Closed statements keep their amounts",
+    ),
+  correctFee: z
+    .boolean()
+    .optional()
+    .describe(
+      "Lowers a mistaken fee that later edits have followed. Otherwise use correct. In each customer's open cycle, the time on this plan owes no higher fee than this request leaves. Closed cycles need adjustments",
+    ),
+  effective: z
+    .enum(["now", "next_cycle"])
+    .optional()
+    .describe(
+      "With next_cycle, each customer gets the edit at its next cycle, and a joining one at once. Defaults to now",
+    ),
+};
+const serviceKey = apiKey.omit({ scopes: true, metadata: true }).describe("A service key without its secret");
+const plan = named.extend({
+  description: z.string().optional(),
+  order: z.number().optional(),
+  ...planFields,
+  stripePriceIds: stripePriceIds.optional(),
+  isDefault: z.literal(true).optional(),
+});
+export { plan as planSchema };
+export const planBody = z.strictObject({
+  key: z.string().optional().describe("If sent, it must match the path"),
+  name,
+  ...planTermsBody,
+  ...planChange,
+});
+export const savedPlan = {
+  description: "The plan",
+  schema: z.object({
+    plan,
+    correction,
+    preview: z
+      .object({
+        customers: z.number().int().describe("The plan's customers. One request counts at most 2,000"),
+        affectedCustomers: z
+          .number()
+          .int()
+          .describe("Those of them whose open cycle can owe a higher fee. A Stripe subscriber keeps its fee"),
+        hasMoreCustomers: z
+          .boolean()
+          .describe("If true, a customer that was not counted can owe more, for more seats"),
+        currency: z.string().nullable(),
+        maxAdditionalFee: z
+          .string()
+          .describe(
+            "The most that the edit adds to the fees of one customer's open cycle. It excludes repriced usage",
+          ),
+      })
+      .optional()
+      .describe("Present in a dry run"),
+    warnings: z
+      .array(z.object({ code: z.string(), feature: z.string(), message: z.string() }))
+      .describe(
+        "Effects that may be unintended. `price_removed`: a feature lost its price. `limit_missing`: it has included units or a price but no limit, so calls are refused. `included_above_limit`: some of its included units cannot be used. `limit_ignores_seats`: its included units grow with seats, and its limit does not. `price_missing`: it is unlimited and has no price. `rollover_without_included`: it has no included units to roll over. `stripe_amount_invalid`: Stripe would refuse its price. `price_changed`, `included_changed` and `rollover_changed`: the plan has customers, and the edit applies to their open cycle. The others have an empty feature. `per_seat_changed`: the fee starts or stops being per seat. `fee_still_owed`: the fee was lowered without a correction. `earlier_fee_lowered`: correctFee reaches further back than the latest edit. `change_reverted`: correct undoes a part of the edit that it replaces",
+      ),
+  }),
+};
+const newServiceKey = z.object({
+  serviceKey,
+  secret: z.string().describe("The key. It is returned only once"),
+});
+
+/** What an operator sets up before a backend can use Holdfast. */
+export const catalogRoutes: readonly Route[] = [
+  ...featureRoutes,
+  route({
+    method: "PUT",
+    path: "/plans/{key}",
+    operationId: "putPlan",
+    summary: "Create or replace a local plan",
+    tag: "Features and plans",
+    auth: "operator",
+    body: planBody,
+    answers: { 200: savedPlan },
+    async handle({ params: { key = "" }, body, backend }) {
+      if ((body.key ?? key) !== key)
+        return invalidResponse([{ path: "key", message: "key must match the key in the path" }]);
+      const saved = await backend.mutation(catalog.putPlan, { ...body, key });
+      return jsonResponse({ ...saved, plan: withCapOverrides(saved.plan) });
+    },
+  }),
+  route({
+    method: "PATCH",
+    path: "/plans/{key}",
+    operationId: "updatePlan",
+    summary: "Update part of a local plan",
+    tag: "Features and plans",
+    auth: "operator",
+    body: z.strictObject({ name: name.optional(), ...planTermsBody, ...planPatchBody, ...planChange }),
+    answers: { 200: savedPlan },
+    problems: ["not_found"],
+    async handle({ params: { key = "" }, body, backend }) {
+      const saved = await backend.mutation(catalog.updatePlan, { ...body, key });
+      return jsonResponse({ ...saved, plan: withCapOverrides(saved.plan) });
+    },
+  }),
+  route({
+    method: "GET",
+    path: "/plans/{key}",
+    operationId: "getPlan",
+    summary: "Retrieve a local plan",
+    tag: "Features and plans",
+    auth: "operator or service",
+    answers: {
+      200: {
+        description: "The plan. A service key does not see the `overrides` of caps",
+        schema: z.object({ plan }),
+      },
+    },
+    problems: ["not_found"],
+    async handle({ params, backend }) {
+      const found = (await backend.query(catalog.plans, {})).plans.find(({ key }) => key === params.key);
+      return found === undefined
+        ? problemResponse("not_found", `No such plan: ${JSON.stringify(params.key)}.`)
+        : jsonResponse({ plan: withCapOverrides(found) });
+    },
+  }),
+  route({
+    method: "DELETE",
+    path: "/plans/{key}",
+    operationId: "deletePlan",
+    summary: "Delete a local plan that has no customers",
+    tag: "Features and plans",
+    auth: "operator",
+    answers: {
+      200: {
+        description: "The plan was deleted",
+        schema: z.object({ key: z.string(), removed: z.literal(true) }),
+      },
+    },
+    problems: ["not_found", "plan_in_use"],
+    async handle({ params: { key = "" }, backend }) {
+      await backend.mutation(catalog.removePlan, { key });
+      return jsonResponse({ key, removed: true });
+    },
+  }),
+  route({
+    method: "GET",
+    path: "/plans",
+    operationId: "listPlans",
+    summary: "List local plans",
+    tag: "Features and plans",
+    auth: "operator or service",
+    answers: {
+      200: {
+        description: "The plans. A service key does not see the `overrides` of caps",
+        schema: z.object({ plans: z.array(plan) }),
+      },
+    },
+    handle: async ({ backend }) =>
+      jsonResponse({ plans: (await backend.query(catalog.plans, {})).plans.map(withCapOverrides) }),
+  }),
+  route({
+    method: "POST",
+    path: "/service-keys",
+    operationId: "createServiceKey",
+    summary: "Create a service key",
+    tag: "Service keys",
+    auth: "operator",
+    body: z.strictObject({ name: name.default("Service key") }),
+    answers: { 201: { description: "The key and its secret", schema: newServiceKey } },
+    async handle({ body, backend }) {
+      const { secret, keyHash: keyHashNew, prefix } = createServiceKey();
+      return jsonResponse(
+        { ...(await backend.mutation(apiKeys.createService, { ...body, keyHashNew, prefix })), secret },
+        201,
+      );
+    },
+  }),
+  route({
+    method: "GET",
+    path: "/service-keys",
+    operationId: "listServiceKeys",
+    summary: "List service keys",
+    tag: "Service keys",
+    auth: "operator",
+    answers: {
+      200: {
+        description: "The keys, without their secrets",
+        schema: z.object({ serviceKeys: z.array(serviceKey) }),
+      },
+    },
+    handle: async ({ backend }) => jsonResponse(await backend.query(apiKeys.listService, {})),
+  }),
+  route({
+    method: "DELETE",
+    path: "/service-keys/{keyId}",
+    operationId: "revokeServiceKey",
+    summary: "Revoke a service key",
+    tag: "Service keys",
+    auth: "operator",
+    answers: { 200: { description: "The revoked key", schema: z.object({ serviceKey }) } },
+    handle: async ({ params, backend }) =>
+      jsonResponse(await backend.mutation(apiKeys.revokeService, { apiKeyId: params.keyId ?? "" })),
+  }),
+  route({
+    method: "POST",
+    path: "/service-keys/{keyId}/rotate",
+    operationId: "rotateServiceKey",
+    summary: "Rotate a service key",
+    tag: "Service keys",
+    auth: "operator",
+    answers: {
+      200: {
+        description: "The key and its new secret. The old one stops working immediately",
+        schema: newServiceKey,
+      },
+    },
+    async handle({ params, backend }) {
+      const { secret, keyHash: keyHashNew, prefix } = createServiceKey();
+      return jsonResponse({
+        ...(await backend.mutation(apiKeys.rotateService, {
+          apiKeyId: params.keyId ?? "",
+          keyHashNew,
+          prefix,
+        })),
+        secret,
+      });
+    },
+  }),
+];

@@ -1,0 +1,250 @@
+import { z } from "zod";
+import { FEATURES_MAX } from "../../../rules/billing/features.ts";
+import { toScaled } from "../../../rules/billing/money.ts";
+import type { Model } from "../../../rules/gateway/model.ts";
+import { isYearly } from "../../../rules/pricing/fees.ts";
+import { packError } from "../../../providers/stripe/limits.ts";
+import { type Answered, convexApi } from "../../backend/convex-functions.ts";
+import { ApiProblem, jsonResponse } from "../answers.ts";
+import { planBody, savedPlan } from "./catalog-routes.ts";
+import { featureBody } from "./feature-routes.ts";
+import { type FieldChange, fieldChanges } from "./field-changes.ts";
+import { modelBody, readModel } from "./model-routes.ts";
+import { withCapOverrides } from "./pricing-schemas.ts";
+import { catalogKey } from "../request-schemas.ts";
+import { type Route, route } from "../route.ts";
+import { packBody } from "../subscriptions/stripe-catalog-routes.ts";
+import { invalidField } from "../validate.ts";
+
+/** With these, an ordinary list fits in one Convex transaction. The mutation refuses one that still does not. */
+const PLANS_PER_PUSH_MAX = 50;
+const MODELS_PER_PUSH_MAX = 100;
+const PACKS_PER_PUSH_MAX = 50;
+const BYTES_MAX = 256 * 1024;
+
+function section<Item extends z.ZodType>(key: z.ZodString, item: Item, countMax: number, what: string) {
+  return z
+    .record(key, item, {
+      error: ({ code }) => (code === "invalid_type" ? `Must be an object of ${what}` : undefined),
+    })
+    .refine((items) => Object.keys(items).length <= countMax, `One push can have at most ${countMax} ${what}`)
+    .optional()
+    .describe(`At most ${countMax} ${what}`);
+}
+
+const listedPlan = planBody.omit({
+  key: true,
+  effective: true,
+  correct: true,
+  correctFee: true,
+  dryRun: true,
+});
+const priceListBody = z.strictObject({
+  features: section(catalogKey, z.strictObject(featureBody.shape), FEATURES_MAX, "features by key"),
+  plans: section(catalogKey, listedPlan, PLANS_PER_PUSH_MAX, "plans by key"),
+  models: section(z.string(), modelBody.omit({ name: true }), MODELS_PER_PUSH_MAX, "models by name"),
+  packs: section(catalogKey, z.strictObject(packBody.shape), PACKS_PER_PUSH_MAX, "packs by key"),
+  effective: planBody.shape.effective,
+  correct: z
+    .array(catalogKey, "Must be a list of plan keys")
+    .optional()
+    .describe("The listed plans whose latest edit this push replaces. See PUT /plans/{key}"),
+  correctFee: z
+    .union([z.array(catalogKey), z.boolean()], "Must be a list of plan keys, or true for every listed plan")
+    .optional()
+    .describe("The listed plans whose fee was a mistake, or true for all of them. See PUT /plans/{key}"),
+  dryRun: z.boolean().default(false).describe("Validate and return the differences, but save nothing"),
+});
+
+const keys = z.array(z.string());
+const pushResult = z.object({
+  dryRun: z.boolean(),
+  changes: z
+    .array(
+      z.object({
+        type: z.enum(["feature", "model", "plan", "pack"]),
+        key: z.string(),
+        action: z.enum(["create", "update", "none"]),
+        preview: savedPlan.schema.shape.preview.describe(
+          "Present in a dry run, for a plan whose fee changes",
+        ),
+        correction: savedPlan.schema.shape.correction.describe("Present for a plan that correct names"),
+        correctsFee: z.literal(true).optional().describe("Present for a plan that correctFee names"),
+        warning: z
+          .string()
+          .optional()
+          .describe("Present for a pack that Stripe cannot sell, or whose edit pauses automatic top-ups"),
+        fields: z.array(
+          z.object({
+            path: keys.readonly().describe('The names that lead to the field, such as ["prices", "images"]'),
+            before: z.unknown().optional().describe("Absent if the field was not set"),
+            after: z.unknown().optional().describe("Absent if the field is cleared"),
+            reprices: z
+              .boolean()
+              .describe(
+                "The change also applies to what customers owe for the open cycle so far. Stripe subscribers keep their prices, which is checked for plans with up to 250 customers",
+              ),
+          }),
+        ),
+      }),
+    )
+    .describe("One for each item of the request, and for an unlisted plan that loses isDefault"),
+  unlisted: z
+    .object({ features: keys, models: keys, plans: keys, packs: keys })
+    .describe("What exists but is not in the request. It is left unchanged"),
+  warnings: z
+    .array(savedPlan.schema.shape.warnings.element.extend({ plan: z.string() }))
+    .describe("The warnings of PUT /plans/{key}, each with its plan's key"),
+});
+export type PushResult = z.output<typeof pushResult>;
+type Change = PushResult["changes"][number];
+type PushedPlan = Answered<typeof convexApi.catalog.push>["plans"][number];
+
+/** PUT keeps a setting that is omitted and clears one that is null. `stripe-sync` writes the ids of prices, so they stay. */
+const CLEARED = Object.fromEntries(
+  Object.entries(listedPlan.shape).flatMap(([name, field]) =>
+    field.safeParse(null).success && name !== "stripePriceIds" ? [[name, null]] : [],
+  ),
+);
+
+export const priceListRoutes: readonly Route[] = [
+  route({
+    method: "PUT",
+    path: "/price-list",
+    operationId: "pushPriceList",
+    summary: "Save features, plans, packs and models in one transaction",
+    tag: "Features and plans",
+    auth: "operator",
+    body: priceListBody,
+    bodyBytesMax: BYTES_MAX,
+    answers: {
+      200: {
+        description:
+          "The differences. A field that a listed plan, pack or model omits is cleared, and nothing is deleted",
+        schema: pushResult,
+      },
+    },
+    repeatAdvice: "It is safe to retry.",
+    async handle({
+      body: {
+        features = {},
+        plans = {},
+        packs = {},
+        models = {},
+        effective,
+        correct = [],
+        correctFee,
+        dryRun,
+      },
+      backend,
+      deps,
+    }) {
+      const defaults = Object.keys(plans).filter((key) => plans[key]?.isDefault);
+      if (defaults.length > 1)
+        throw invalidField("plans", `Only one plan can be the default, not ${defaults.join(" and ")}.`);
+      const corrected = correctFee === true ? Object.keys(plans) : correctFee || [];
+      for (const [field, named] of Object.entries({ correct, correctFee: corrected })) {
+        const unlisted = named.find((key) => !Object.hasOwn(plans, key));
+        if (unlisted !== undefined)
+          throw invalidField(field, `The price list has no plan ${JSON.stringify(unlisted)}.`);
+      }
+      const pushed = await backend.mutation(convexApi.catalog.push, {
+        features: Object.entries(features).map(([key, feature]) => ({ ...feature, key })),
+        plans: Object.entries(plans).map(([key, plan]) => ({
+          ...CLEARED,
+          ...plan,
+          key,
+          effective,
+          ...(correct.includes(key) && { correct: true }),
+          correctFee: corrected.includes(key),
+        })),
+        packs: Object.entries(packs).map(([key, pack]) => ({ ...pack, key })),
+        models: await Promise.all(
+          Object.entries(models).map(([name, model]) => listedModel(name, model, deps.nowMs())),
+        ),
+        dryRun,
+      });
+      const changes = [
+        ...pushed.features.map(({ before, after }) => changeOf("feature", after.key, before, after)),
+        ...pushed.models.map(({ before, after }) => changeOf("model", after.name, before, after)),
+        ...pushed.plans.map((plan) =>
+          planChange(plan, effective !== "next_cycle", corrected.includes(plan.after.key)),
+        ),
+        ...pushed.packs.map(({ before, after, warning }) => ({
+          ...changeOf("pack", after.key, before, after),
+          warning: packError(after) ?? warning,
+        })),
+      ];
+      const warnings = pushed.plans.flatMap(({ after, warnings: own }) =>
+        own.map((each) => ({ plan: after.key, ...each })),
+      );
+      return jsonResponse({ dryRun, changes, unlisted: pushed.unlisted, warnings });
+    },
+  }),
+];
+
+/** The stored model is ignored, so that prices which the list omits are cleared. Throws `ApiProblem`. */
+async function listedModel(name: string, body: z.output<typeof modelBody>, nowMs: number): Promise<Model> {
+  try {
+    return await readModel(name, body, undefined, nowMs);
+  } catch (error) {
+    const [fault] = error instanceof ApiProblem ? (error.options.errors ?? []) : [];
+    throw fault === undefined ? error : invalidField(`models.${name}.${fault.path}`, fault.message);
+  }
+}
+
+function changeOf(
+  type: Change["type"],
+  key: string,
+  before: object | undefined,
+  after: object,
+  reprices: (field: FieldChange) => boolean = () => false,
+): Change {
+  const id = type === "model" ? "name" : "key";
+  const fields = fieldChanges(before, after)
+    .filter(({ path }) => path[0] !== id)
+    .map((field) => ({ ...field, reprices: before !== undefined && reprices(field) }));
+  if (before === undefined) return { type, key, action: "create", fields };
+  return { type, key, action: fields.length > 0 ? "update" : "none", fields };
+}
+
+function planChange(pushed: PushedPlan, isImmediate: boolean, correctsFee: boolean): Change {
+  const { before, after, correction } = pushed;
+  const reprices = ({ path }: FieldChange): boolean =>
+    (correction !== undefined && ["fee", "prices", "currency"].includes(path[0] ?? "")) ||
+    (correctsFee && path[0] === "fee") ||
+    (isImmediate && repricesOpenCycle(pushed, path));
+  const change = changeOf(
+    "plan",
+    after.key,
+    before && withCapOverrides(before),
+    withCapOverrides(after),
+    reprices,
+  );
+  return { ...change, preview: pushed.preview, correction, ...(correctsFee && { correctsFee }) };
+}
+
+function repricesOpenCycle(
+  { before, after, freeBefore, hasPendingEdit, kept }: PushedPlan,
+  [name, inner = ""]: readonly string[],
+): boolean {
+  // What every customer pays through a subscription does not follow the plan.
+  const priced = Object.keys(after.prices ?? {}).filter((feature) => !kept?.features.includes(feature));
+  const fee = kept ? 0n : toScaled(after.fee?.amount ?? "0");
+  switch (name) {
+    case "currency":
+      return before?.currency !== undefined && (priced.length > 0 || fee > 0n);
+    case "prices":
+      // Usage so far keeps a price that is removed, and stays free if a feature with included units gets its first.
+      return priced.includes(inner) && !freeBefore.includes(inner);
+    case "fee":
+      if (isYearly(after)) return false;
+      // A fee never falls within a cycle, but customers can be on a lower one than the newest.
+      if (hasPendingEdit) return fee > 0n;
+      return inner === "perSeat"
+        ? after.fee?.perSeat === true && fee > 0n
+        : fee > toScaled(before?.fee?.amount ?? "0");
+    default:
+      return false;
+  }
+}

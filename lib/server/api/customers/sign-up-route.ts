@@ -1,0 +1,31 @@
+import { z } from "zod";
+import { convexApi } from "../../backend/convex-functions.ts";
+import { jsonResponse } from "../answers.ts";
+import { customerBody, customerParams, savedCustomer } from "./customer-routes.ts";
+import { withCapOverrides } from "../catalog/pricing-schemas.ts";
+import { type Route, route } from "../route.ts";
+import { validate } from "../validate.ts";
+
+export const signUpRoute: Route = route({
+  method: "POST",
+  path: "/customers/{externalId}",
+  operationId: "getOrCreateCustomer",
+  summary: "Create a customer unless it exists",
+  tag: "Customers",
+  auth: "service",
+  // Linking to Kinde calls Kinde, so it cannot be part of this transaction.
+  body: z
+    .strictObject(customerBody.shape)
+    .omit({ kindeUserId: true, kindeOrgCode: true, correct: true, correctFee: true, dryRun: true }),
+  answers: {
+    201: { description: "The customer was created", schema: savedCustomer },
+    200: { description: "The customer already exists and is unchanged", schema: savedCustomer },
+  },
+  problems: ["customer_conflict"],
+  repeatAdvice: "It is safe to retry.",
+  async handle({ params, body, backend }) {
+    const fields = { ...body, ...validate(customerParams, params) };
+    const { customer, created } = await backend.mutation(convexApi.signUp.customers.getOrCreate, fields);
+    return jsonResponse({ customer: withCapOverrides(customer), created }, created ? 201 : 200);
+  },
+});

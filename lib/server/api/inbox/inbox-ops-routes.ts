@@ -1,0 +1,85 @@
+import { convexApi } from "../../backend/convex-functions.ts";
+import { jsonResponse, problemResponse } from "../answers.ts";
+import * as schemas from "./inbox-ops-schemas.ts";
+import { route, type Route } from "../route.ts";
+
+const { alerts, driftRows, overdue, settings } = convexApi;
+
+/** What an operator does about billing state: drift, alerts, what is done about debtors. Operator key. */
+export const inboxOpsRoutes: readonly Route[] = [
+  route({
+    method: "GET",
+    path: "/ops/drift",
+    operationId: "listDrift",
+    summary: "List drift check results",
+    tag: "Operations",
+    auth: "operator",
+    query: schemas.driftQuery,
+    answers: { 200: { description: "A page of results, newest first", schema: schemas.driftPage } },
+    async handle({ query, backend }) {
+      return jsonResponse(await backend.query(driftRows.list, { ...query, cursor: query.cursor ?? null }));
+    },
+  }),
+  route({
+    method: "GET",
+    path: "/ops/alerts",
+    operationId: "listAlerts",
+    summary: "List alerts",
+    tag: "Operations",
+    auth: "operator",
+    query: schemas.alertsQuery,
+    answers: { 200: { description: "A page of alerts, newest first", schema: schemas.alertPage } },
+    async handle({ query, backend }) {
+      return jsonResponse(await backend.query(alerts.list, { ...query, cursor: query.cursor ?? null }));
+    },
+  }),
+  route({
+    method: "GET",
+    path: "/ops/settings",
+    operationId: "getSettings",
+    summary: "Retrieve global settings",
+    tag: "Operations",
+    auth: "operator",
+    answers: { 200: { description: "The settings", schema: schemas.settingsAnswer } },
+    async handle({ backend }) {
+      return jsonResponse(await backend.query(settings.get, {}));
+    },
+  }),
+  route({
+    method: "PUT",
+    path: "/ops/settings",
+    operationId: "setSettings",
+    summary: "Update global settings",
+    tag: "Operations",
+    auth: "operator",
+    body: schemas.settingsBody,
+    answers: { 200: { description: "The updated settings", schema: schemas.settingsAnswer } },
+    problems: ["out_of_range"],
+    async handle({ body, backend }) {
+      return jsonResponse(await backend.mutation(settings.save, body));
+    },
+  }),
+  route({
+    method: "POST",
+    path: "/accounts/{accountId}/overdue/settle",
+    operationId: "settleOverdue",
+    summary: "Clear an account's overdue status",
+    tag: "Accounts",
+    auth: "operator",
+    body: schemas.settleOverdueBody,
+    answers: {
+      200: {
+        description:
+          "The status was cleared. Use this when no payment is expected, such as for a voided invoice",
+        schema: schemas.settleOverdueAnswer,
+      },
+    },
+    problems: ["not_found"],
+    async handle({ params, body, backend }) {
+      const accountId = params.accountId ?? "";
+      const answer = await backend.mutation(overdue.settle, { accountId, ...body });
+      if (answer.kind === "not_found") return problemResponse("not_found", "Account not found.");
+      return jsonResponse({ accountId, wasOverdueSinceMs: answer.wasOverdueSinceMs });
+    },
+  }),
+];

@@ -1,0 +1,184 @@
+import { z } from "zod";
+import { guessMapping, hasCodes, mappingError } from "../../../rules/links/import/columns.ts";
+import { ImportError } from "../../../rules/links/import/errors.ts";
+import { fileWarnings, readRows } from "../../../rules/links/import/rows.ts";
+import { type ImportedLink, type ImportRow, runImport } from "../../../rules/links/import/run.ts";
+import { IMPORT_BYTES_MAX, readSheet } from "../../../rules/links/import/sheet.ts";
+import { type Cell, csvRow } from "../../../shared/csv.ts";
+import { convexApi } from "../../backend/convex-functions.ts";
+import type { link } from "./link-schemas.ts";
+import { jsonResponse, problemResponse } from "../answers.ts";
+import { invalidBody, readBytes } from "../body.ts";
+import { CSV_TYPE, downloadHeaders, streamPages, type TextPage } from "../download.ts";
+import { entriesQuery } from "../request-schemas.ts";
+import { type Route, route } from "../route.ts";
+
+const { links } = convexApi;
+
+const iso = (ms: number | null): Cell => (ms === null ? null : new Date(ms).toISOString());
+/** Spreadsheets translate true and false when they save a file. */
+const yesNo = (value: boolean): Cell => (value ? "yes" : "no");
+
+/** The names and order of the columns are part of the API. */
+const EXPORTED: Readonly<Record<string, (row: z.output<typeof link>) => Cell>> = {
+  code: (row) => row.code,
+  shortUrl: (row) => row.url,
+  target: (row) => row.target,
+  title: (row) => row.title,
+  tags: (row) => row.tags.join("|"),
+  active: (row) => yesNo(row.isActive),
+  forwardQuery: (row) => yesNo(row.forwardQuery),
+  expiresAt: (row) => iso(row.expiresAtMs),
+  expiredTarget: (row) => row.expiredTarget,
+  capUnits: (row) => row.capUnits,
+  overCapTarget: (row) => row.overCapTarget,
+  createdAt: (row) => iso(row.createdAtMs),
+  billedClicks: (row) => row.billedUnits,
+};
+
+const importResult = z.object({
+  created: z.number().int(),
+  skipped: z.number().int().describe("Links that already exist with the same code and target"),
+  errors: z.array(
+    z.object({
+      row: z.number().int().describe("From 1, counting the header and empty rows"),
+      cause: z.string(),
+    }),
+  ),
+  warnings: z
+    .array(
+      z.object({
+        row: z.number().int().nullable().describe("Null for the file as a whole"),
+        message: z.string(),
+      }),
+    )
+    .describe("Ignored columns, a guessed encoding, and values that were shortened or could not be read"),
+});
+
+const shares = z.array(z.object({ name: z.string(), clicks: z.number().int() }));
+const breakdown = z.object({
+  referrers: shares,
+  devices: shares,
+  browsers: shares,
+  earlierClicks: z
+    .number()
+    .int()
+    .describe("Billable clicks recorded before this installation kept breakdowns"),
+});
+
+/** Import, export and breakdowns of short links. */
+export const linkDataRoutes: readonly Route[] = [
+  route({
+    method: "POST",
+    path: "/links/import",
+    operationId: "importLinks",
+    summary: "Import links from CSV",
+    tag: "Links",
+    auth: "account",
+    scope: "links:write",
+    fileType: "text/csv",
+    bodyBytesMax: IMPORT_BYTES_MAX,
+    query: z.strictObject({
+      dryRun: z.enum(["true", "false"]).optional().describe("Validate the file without creating links"),
+    }),
+    answers: {
+      200: {
+        description:
+          "Counts, warnings and the rows that were not imported. The text/csv body, which may declare a charset, can be " +
+          "an export from Bitly, Dub, Shlink, YOURLS or Holdfast",
+        schema: importResult,
+      },
+    },
+    problems: ["too_large", "link_blocked"],
+    repeatAdvice: "Send the file again: links that already exist are skipped.",
+    async handle({ request, query, backend, deps }) {
+      const send = (batch: ImportedLink[]) =>
+        backend.mutation(links.importBatch, { links: batch, dryRun: query.dryRun === "true" });
+      // An empty batch checks the key before the file is parsed.
+      await send([]);
+      // `curl -d` sends a form type and strips line breaks, which would leave a header without rows.
+      const type = request.headers.get("content-type") ?? "";
+      if (/json|form/i.test(type)) {
+        throw invalidBody("Send the file itself as the body, with Content-Type: text/csv.");
+      }
+      const charset = /;\s*charset\s*=\s*"?([^";\s]+)/i.exec(type)?.[1];
+      const { rows, warnings } = readFile(await readBytes(request, IMPORT_BYTES_MAX), charset, deps.nowMs());
+      return jsonResponse(await runImport(rows, warnings, send));
+    },
+  }),
+  route({
+    method: "GET",
+    path: "/links/export",
+    operationId: "exportLinks",
+    summary: "Export links as CSV",
+    tag: "Links",
+    auth: "account",
+    scope: "links:read",
+    acceptsSession: true,
+    query: entriesQuery.pick({ bom: true }),
+    answers: {
+      200: {
+        description: "All links, oldest first, in a format that the import accepts",
+        contentType: "text/csv",
+      },
+    },
+    async handle({ query, backend, deps }) {
+      const readPage = async (cursor: string | null, prefix = ""): Promise<TextPage> => {
+        const page = await backend.query(links.list, { cursor, limit: 100, oldestFirst: true });
+        const lines = page.links.map((row) => csvRow(Object.values(EXPORTED).map((cellOf) => cellOf(row))));
+        return { text: prefix + lines.join(""), cursor: page.cursor };
+      };
+      const first = await readPage(
+        null,
+        (query.bom === true ? "\uFEFF" : "") + csvRow(Object.keys(EXPORTED)),
+      );
+      return new Response(streamPages(first, readPage, deps), {
+        headers: downloadHeaders(CSV_TYPE, "links.csv"),
+      });
+    },
+  }),
+  route({
+    method: "GET",
+    path: "/links/{linkId}/breakdown",
+    operationId: "getLinkBreakdown",
+    summary: "Retrieve a link's click breakdown",
+    tag: "Links",
+    auth: "account",
+    scope: "links:read",
+    answers: {
+      200: {
+        description: "All-time billable clicks by referrer, device and browser, largest first",
+        schema: breakdown,
+      },
+    },
+    async handle({ params, backend }) {
+      const found = await backend.query(links.breakdown, { linkId: params.linkId ?? "" });
+      return found === null
+        ? problemResponse("not_found", "Link not found in this account.")
+        : jsonResponse(found);
+    },
+  }),
+];
+
+function readFile(
+  bytes: Uint8Array,
+  charset: string | undefined,
+  nowMs: number,
+): { rows: Iterable<ImportRow>; warnings: string[] } {
+  try {
+    const sheet = readSheet(bytes, charset);
+    const mapping = guessMapping(sheet.header);
+    const error = mappingError(mapping);
+    if (error !== null) throw invalidBody(error);
+    // An unrecognized column may hold the codes, and they must not be replaced silently.
+    if (!hasCodes(mapping) && mapping.includes(null)) {
+      throw invalidBody(
+        'The code column is missing. Name it "Code" or "Short link", or ' +
+          'add an empty "Code" column to generate codes.',
+      );
+    }
+    return { rows: readRows(sheet, mapping, nowMs), warnings: fileWarnings(sheet, mapping) };
+  } catch (error) {
+    throw error instanceof ImportError ? invalidBody(error.message) : error;
+  }
+}

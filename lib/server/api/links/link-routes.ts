@@ -1,0 +1,180 @@
+import { DAY_MS } from "../../../shared/durations.ts";
+import { convexApi } from "../../backend/convex-functions.ts";
+import type { Answer, PlainResponse } from "../../http/messages.ts";
+import { processClock } from "../../process-clock.ts";
+import { parseQrOptions, qrPng, type QrOptions, qrSvg } from "./qr.ts";
+import { ApiProblem, invalidResponse, jsonResponse, problemResponse } from "../answers.ts";
+import { type CallerBackend, route, type Route } from "../route.ts";
+import * as answers from "./link-schemas.ts";
+import * as requests from "../request-schemas.ts";
+
+const { links } = convexApi;
+const TAG = "Links";
+const STATS_SPAN_MS = 7 * DAY_MS;
+
+type Params = Readonly<Record<string, string>>;
+const linkId = (params: Params): string => params.linkId ?? "";
+
+const noLink = (): PlainResponse => problemResponse("not_found", "Link not found in this account.");
+
+/** The two pictures differ in how they are drawn and in nothing else. */
+const qrRoute = (
+  format: "svg" | "png",
+  contentType: string,
+  draw: (url: string, options: QrOptions) => Answer,
+): Route =>
+  route({
+    method: "GET",
+    path: `/links/{linkId}/qr.${format}`,
+    operationId: format === "svg" ? "getQrSvg" : "getQrPng",
+    summary: `Retrieve a link's QR code as ${format.toUpperCase()}`,
+    tag: TAG,
+    auth: "account",
+    scope: "links:read",
+    acceptsSession: true,
+    query: requests.qrQuery,
+    answers: { 200: { description: "The QR code image", contentType } },
+    async handle({ params, query, backend }) {
+      const parsed = parseQrOptions(new URLSearchParams(query));
+      if (parsed.kind === "refused") return invalidResponse(parsed.errors);
+      const link = await readLink(backend, params);
+      return draw(link.url, parsed.options);
+    },
+  });
+
+/** Throws `ApiProblem` when the account has no such link. */
+async function readLink(backend: CallerBackend, params: Params) {
+  const link = await backend.query(links.get, { linkId: linkId(params) });
+  if (link === null) throw new ApiProblem("not_found", "Link not found in this account.");
+  return link;
+}
+
+const pictureHeaders = (contentType: string) => ({
+  "content-type": contentType,
+  "cache-control": "private, no-store",
+});
+
+/** What a program can do with the short links of its account. */
+export const linkRoutes: readonly Route[] = [
+  route({
+    method: "POST",
+    path: "/links",
+    operationId: "createLink",
+    summary: "Create a link",
+    tag: TAG,
+    auth: "account",
+    scope: "links:write",
+    body: requests.linkBody,
+    answers: { 201: { description: "The link", schema: answers.linkAnswer } },
+    problems: ["out_of_range", "code_taken", "link_blocked"],
+    async handle({ body, backend }) {
+      const answer = await backend.mutation(links.create, body);
+      if (answer.kind === "invalid") return invalidResponse(answer.errors);
+      if (answer.kind === "code_taken") {
+        const detail =
+          `The code ${answer.code} is taken. You cannot reuse the code of a deleted ` +
+          "link. A blocked link's code and another account's code are taken in any letter case.";
+        return problemResponse("code_taken", detail);
+      }
+      return jsonResponse({ link: answer.link }, 201);
+    },
+  }),
+  route({
+    method: "GET",
+    path: "/links",
+    operationId: "listLinks",
+    summary: "List links",
+    tag: TAG,
+    auth: "account",
+    scope: "links:read",
+    query: requests.linksQuery,
+    answers: { 200: { description: "A page of links, newest first", schema: answers.linkPage } },
+    async handle({ query, backend }) {
+      return jsonResponse(await backend.query(links.list, { ...query, cursor: query.cursor ?? null }));
+    },
+  }),
+  route({
+    method: "GET",
+    path: "/links/{linkId}",
+    operationId: "getLink",
+    summary: "Retrieve a link",
+    tag: TAG,
+    auth: "account",
+    scope: "links:read",
+    answers: { 200: { description: "The link", schema: answers.linkAnswer } },
+    async handle({ params, backend }) {
+      return jsonResponse({ link: await readLink(backend, params) });
+    },
+  }),
+  route({
+    method: "PATCH",
+    path: "/links/{linkId}",
+    operationId: "updateLink",
+    summary: "Update a link",
+    tag: TAG,
+    auth: "account",
+    scope: "links:write",
+    body: requests.linkChanges,
+    answers: {
+      200: {
+        description: "The updated link. Redirects reflect the change within five seconds",
+        schema: answers.linkAnswer,
+      },
+    },
+    problems: ["out_of_range", "link_blocked"],
+    async handle({ params, body, backend }) {
+      const answer = await backend.mutation(links.update, { linkId: linkId(params), ...body });
+      if (answer.kind === "invalid") return invalidResponse(answer.errors);
+      return answer.kind === "not_found" ? noLink() : jsonResponse({ link: answer.link });
+    },
+  }),
+  route({
+    method: "DELETE",
+    path: "/links/{linkId}",
+    operationId: "removeLink",
+    summary: "Delete a link",
+    tag: TAG,
+    auth: "account",
+    scope: "links:write",
+    answers: {
+      200: {
+        description: "The link was permanently deleted. Its code cannot be reused",
+        schema: answers.linkRemovedAnswer,
+      },
+    },
+    problems: ["link_blocked"],
+    async handle({ params, backend }) {
+      const id = linkId(params);
+      const answer = await backend.mutation(links.remove, { linkId: id });
+      return answer.kind === "not_found" ? noLink() : jsonResponse({ linkId: id, removed: true });
+    },
+  }),
+  route({
+    method: "GET",
+    path: "/links/{linkId}/stats",
+    operationId: "getLinkStats",
+    summary: "Retrieve a link's click statistics",
+    tag: TAG,
+    auth: "account",
+    scope: "links:read",
+    query: requests.linkStatsQuery,
+    answers: { 200: { description: "Clicks by hour and class", schema: answers.linkStatsAnswer } },
+    problems: ["out_of_range"],
+    async handle({ params, query, backend }) {
+      const { untilMs = processClock().nowMs() } = query;
+      const { fromMs = Math.max(0, untilMs - STATS_SPAN_MS) } = query;
+      const answer = await backend.query(links.stats, { linkId: linkId(params), fromMs, untilMs });
+      if (answer.kind === "invalid") return invalidResponse(answer.errors);
+      if (answer.kind === "not_found") return noLink();
+      return jsonResponse({ hours: answer.hours, nextFromMs: answer.nextFromMs });
+    },
+  }),
+  qrRoute("svg", "image/svg+xml", (url, options) => {
+    return { status: 200, headers: pictureHeaders("image/svg+xml"), text: qrSvg(url, options) };
+  }),
+  qrRoute("png", "image/png", (url, options) => {
+    const drawn = qrPng(url, options);
+    if (drawn.kind === "refused") return invalidResponse([drawn.error]);
+    return new Response(drawn.png, { headers: pictureHeaders("image/png") });
+  }),
+];

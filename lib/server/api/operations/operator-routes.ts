@@ -1,0 +1,227 @@
+import { createApiKey } from "../../auth/api-keys.ts";
+import { convexApi } from "../../backend/convex-functions.ts";
+import type { PlainResponse } from "../../http/messages.ts";
+import { jsonResponse, problemResponse } from "../answers.ts";
+import { route, type Route } from "../route.ts";
+import * as answers from "../answer-schemas.ts";
+import * as requests from "../request-schemas.ts";
+
+const { accounts, apiKeys, ops } = convexApi;
+
+type Params = Readonly<Record<string, string>>;
+const accountId = (params: Params): string => params.accountId ?? "";
+const apiKeyId = (params: Params): string => params.keyId ?? "";
+
+const NO_ACCOUNT = "Account not found.";
+const LIMIT_OF_PLAN = "The billing provider sets this account's limit. Change the plan there.";
+const NO_KEY = "API key not found in this account.";
+
+/** The answer of a call that may find nothing: `missing` as a 404, or what `show` makes of what it found. */
+function found<A extends { readonly kind: string }>(
+  answer: A,
+  missing: string,
+  show: (found: Exclude<A, { readonly kind: "not_found" }>) => object,
+  status = 200,
+): PlainResponse {
+  if (answer.kind === "not_found") return problemResponse("not_found", missing);
+  return jsonResponse(show(answer as Exclude<A, { readonly kind: "not_found" }>), status);
+}
+
+/** Setting a limit is listed under two methods: PUT says what it does, POST is what older clients send. */
+const setLimit = (method: "PUT" | "POST", operationId: string): Route =>
+  route({
+    method,
+    path: "/accounts/{accountId}/limits",
+    operationId,
+    summary: "Set an account's fixed limit",
+    tag: "Accounts",
+    auth: "operator",
+    body: requests.limitBody,
+    answers: {
+      200: {
+        description: "The limit was set. Only accounts created by an operator can have a fixed limit",
+        schema: answers.limitSetAnswer,
+      },
+    },
+    problems: ["out_of_range", "not_found", "limit_of_plan"],
+    async handle({ params, body, backend }) {
+      const id = accountId(params);
+      const answer = await backend.mutation(accounts.setLimit, { accountId: id, ...body });
+      if (answer.kind === "limit_of_plan") return problemResponse("limit_of_plan", LIMIT_OF_PLAN);
+      return found(answer, NO_ACCOUNT, ({ feature, limitUnits, setAtMs }) => {
+        return { accountId: id, feature, limitUnits, setAtMs };
+      });
+    },
+  });
+
+/** What the operator of this installation may do. Each route needs the operator key. */
+export const operatorRoutes: readonly Route[] = [
+  route({
+    method: "POST",
+    path: "/accounts",
+    operationId: "createAccount",
+    summary: "Create an account",
+    tag: "Accounts",
+    auth: "operator",
+    body: requests.accountBody,
+    answers: { 201: { description: "The account", schema: answers.accountAnswer } },
+    problems: ["out_of_range"],
+    async handle({ body, backend }) {
+      const { account } = await backend.mutation(accounts.create, body);
+      return jsonResponse({ account }, 201);
+    },
+  }),
+  route({
+    method: "GET",
+    path: "/accounts",
+    operationId: "listAccounts",
+    summary: "List accounts",
+    tag: "Accounts",
+    auth: "operator",
+    query: requests.pageQuery,
+    answers: { 200: { description: "A page of accounts", schema: answers.accountPage } },
+    async handle({ query, backend }) {
+      return jsonResponse(await backend.query(accounts.list, { ...query, cursor: query.cursor ?? null }));
+    },
+  }),
+  route({
+    method: "GET",
+    path: "/accounts/{accountId}",
+    operationId: "getAccount",
+    summary: "Retrieve an account",
+    tag: "Accounts",
+    auth: "operator",
+    answers: { 200: { description: "The account", schema: answers.accountAnswer } },
+    problems: ["not_found"],
+    async handle({ params, backend }) {
+      const account = await backend.query(accounts.get, { accountId: accountId(params) });
+      return account === null ? problemResponse("not_found", NO_ACCOUNT) : jsonResponse({ account });
+    },
+  }),
+  route({
+    method: "PATCH",
+    path: "/accounts/{accountId}",
+    operationId: "setRate",
+    summary: "Set an account's job rate limit",
+    tag: "Accounts",
+    auth: "operator",
+    body: requests.rateBody,
+    answers: {
+      200: {
+        description: "The account with its new limit of jobs per minute",
+        schema: answers.accountAnswer,
+      },
+    },
+    problems: ["out_of_range", "not_found"],
+    async handle({ params, body, backend }) {
+      const args = { accountId: accountId(params), ...body };
+      const answer = await backend.mutation(accounts.setRate, args);
+      return found(answer, NO_ACCOUNT, ({ account }) => ({ account }));
+    },
+  }),
+  setLimit("PUT", "setLimit"),
+  setLimit("POST", "postLimit"),
+  route({
+    method: "DELETE",
+    path: "/accounts/{accountId}/limits",
+    operationId: "removeLimit",
+    summary: "Remove an account's fixed limit",
+    tag: "Accounts",
+    auth: "operator",
+    answers: {
+      200: {
+        description: "The limit was removed. The cached limit applies until it is ten minutes old",
+        schema: answers.limitRemovedAnswer,
+      },
+    },
+    query: requests.featureQuery,
+    problems: ["not_found"],
+    async handle({ params, query, backend }) {
+      const id = accountId(params);
+      const answer = await backend.mutation(accounts.removeLimit, { accountId: id, ...query });
+      return found(answer, NO_ACCOUNT, () => ({ accountId: id, removed: true }));
+    },
+  }),
+  route({
+    method: "POST",
+    path: "/accounts/{accountId}/keys",
+    operationId: "createApiKey",
+    summary: "Create an API key",
+    tag: "API keys",
+    auth: "operator",
+    body: requests.apiKeyBody,
+    answers: { 201: { description: "The key and its secret", schema: answers.newApiKeyAnswer } },
+    problems: ["not_found"],
+    async handle({ params, body, backend }) {
+      const { secret, keyHash, prefix } = createApiKey();
+      const answer = await backend.mutation(apiKeys.create, {
+        accountId: accountId(params),
+        keyHashNew: keyHash,
+        prefix,
+        ...body,
+      });
+      return found(answer, NO_ACCOUNT, ({ apiKey }) => ({ apiKey, secret }), 201);
+    },
+  }),
+  route({
+    method: "GET",
+    path: "/accounts/{accountId}/keys",
+    operationId: "listApiKeys",
+    summary: "List API keys",
+    tag: "API keys",
+    auth: "operator",
+    answers: { 200: { description: "The keys, without their secrets", schema: answers.apiKeyList } },
+    problems: ["not_found"],
+    async handle({ params, backend }) {
+      const answer = await backend.query(apiKeys.list, { accountId: accountId(params) });
+      return found(answer, NO_ACCOUNT, (list) => ({ apiKeys: list.apiKeys }));
+    },
+  }),
+  route({
+    method: "DELETE",
+    path: "/accounts/{accountId}/keys/{keyId}",
+    operationId: "revokeApiKey",
+    summary: "Revoke an API key",
+    tag: "API keys",
+    auth: "operator",
+    answers: { 200: { description: "The key was revoked", schema: answers.apiKeyAnswer } },
+    problems: ["not_found"],
+    async handle({ params, backend }) {
+      const args = { accountId: accountId(params), apiKeyId: apiKeyId(params) };
+      const answer = await backend.mutation(apiKeys.revoke, args);
+      return found(answer, NO_KEY, ({ apiKey }) => ({ apiKey }));
+    },
+  }),
+  route({
+    method: "POST",
+    path: "/accounts/{accountId}/keys/{keyId}/rotate",
+    operationId: "rotateApiKey",
+    summary: "Rotate an API key",
+    tag: "API keys",
+    auth: "operator",
+    answers: { 200: { description: "The key and its new secret", schema: answers.newApiKeyAnswer } },
+    problems: ["not_found"],
+    async handle({ params, backend }) {
+      const { secret, keyHash, prefix } = createApiKey();
+      const answer = await backend.mutation(apiKeys.rotate, {
+        accountId: accountId(params),
+        apiKeyId: apiKeyId(params),
+        keyHashNew: keyHash,
+        prefix,
+      });
+      return found(answer, NO_KEY, ({ apiKey }) => ({ apiKey, secret }));
+    },
+  }),
+  route({
+    method: "POST",
+    path: "/ops/sweep",
+    operationId: "sweep",
+    summary: "Settle jobs with expired leases",
+    tag: "Operations",
+    auth: "operator",
+    answers: { 200: { description: "The result of the sweep", schema: answers.sweepAnswer } },
+    async handle({ backend }) {
+      return jsonResponse(await backend.action(ops.sweep, {}));
+    },
+  }),
+];

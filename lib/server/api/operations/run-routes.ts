@@ -1,0 +1,153 @@
+import { z } from "zod";
+import { must } from "../../../shared/assert.ts";
+import { backoffMs } from "../../../shared/backoff.ts";
+import { SECOND_MS } from "../../../shared/durations.ts";
+import { type Answered, convexApi } from "../../backend/convex-functions.ts";
+import { BackendError } from "../../backend/convex.ts";
+import type { PlainResponse } from "../../http/messages.ts";
+import { auditAnswer } from "../answer-schemas.ts";
+import { jsonResponse, problemResponse } from "../answers.ts";
+import { driftAnswer } from "../inbox/inbox-ops-schemas.ts";
+import { oneOrAllBody, reconcileAnswer, reportAnswer } from "../metering/ledger-ops-schemas.ts";
+import { route, type Route, type RouteContext } from "../route.ts";
+
+type Run = NonNullable<Answered<typeof convexApi.ops.getRun>>;
+
+/** Below the 30 s after which many proxies and clients give up. */
+const WAIT_MS = 25 * SECOND_MS;
+const POLL_FIRST_MS = 5;
+const POLL_MAX_MS = 250;
+
+const runAnswer = z.object({
+  run: z.object({
+    id: z.string(),
+    operation: z.enum(["report", "reconcile", "audit", "drift"]),
+    accountId: z.string().nullable().describe("Null for all accounts"),
+    status: z
+      .enum(["running", "completed", "failed"])
+      .describe("failed: the run stopped without a result. Start it again"),
+    startedAtMs: z.number(),
+    finishedAtMs: z.number().nullable().describe("Set once completed"),
+    progress: z.record(z.string(), z.number()).describe("The counts so far"),
+    result: z
+      // Copies, because the OpenAPI document inlines response schemas and cannot refer to them.
+      .union([reconcileAnswer, driftAnswer, auditAnswer, reportAnswer].map(({ shape }) => z.object(shape)))
+      .nullable()
+      .describe("Once completed, the body of the operation's 200 response"),
+    error: z.string().nullable(),
+  }),
+});
+
+const START = {
+  method: "POST",
+  tag: "Operations",
+  auth: "operator",
+} as const;
+
+const answersOf = (schema: z.ZodType): Route["answers"] => ({
+  200: { description: "The result of a run that completed within 25 seconds", schema },
+  202: {
+    description: "The run continues; poll the URL in Location. `Prefer: respond-async` skips the wait",
+    schema: runAnswer,
+  },
+});
+
+/** Operations that can take longer than a request. Repeating a request joins the run in progress. */
+export const runRoutes: readonly Route[] = [
+  route({
+    ...START,
+    path: "/ops/report",
+    operationId: "report",
+    summary: "Report pending meter totals",
+    body: oneOrAllBody,
+    answers: answersOf(reportAnswer),
+    problems: ["not_found"],
+    handle: (context) => startAndWait("report", context),
+  }),
+  route({
+    ...START,
+    path: "/ops/reconcile",
+    operationId: "reconcile",
+    summary: "Reconcile meters with the ledger",
+    body: oneOrAllBody,
+    answers: answersOf(reconcileAnswer),
+    problems: ["not_found"],
+    handle: (context) => startAndWait("reconcile", context),
+  }),
+  route({
+    ...START,
+    path: "/ops/audit",
+    operationId: "audit",
+    summary: "Audit and repair held and used units",
+    answers: answersOf(auditAnswer),
+    handle: (context) => startAndWait("audit", context),
+  }),
+  route({
+    ...START,
+    path: "/ops/drift",
+    operationId: "checkDrift",
+    summary: "Check plans for drift and repair any that lasts 5 minutes",
+    body: oneOrAllBody,
+    answers: answersOf(driftAnswer),
+    problems: ["not_found"],
+    handle: (context) => startAndWait("drift", context),
+  }),
+  route({
+    method: "GET",
+    path: "/ops/runs/{runId}",
+    operationId: "getRun",
+    summary: "Retrieve a run",
+    tag: "Operations",
+    auth: "operator",
+    answers: { 200: { description: "The run's progress or result", schema: runAnswer } },
+    problems: ["not_found"],
+    async handle({ params, backend }) {
+      const run = await backend.query(convexApi.ops.getRun, { runId: params.runId ?? "" });
+      if (run === null) return problemResponse("not_found", "Run not found. Runs are kept for one day.");
+      return runResponse(run, 200);
+    },
+  }),
+];
+
+async function startAndWait(
+  operation: Run["operation"],
+  { body, headers, backend, deps }: RouteContext<{ accountId?: string }, object>,
+): Promise<PlainResponse> {
+  const isAsync = /(?:^|,)\s*respond-async\s*(?:[,;]|$)/i.test(headers.get("prefer") ?? "");
+  const deadlineMs = deps.elapsedMs() + WAIT_MS;
+  const runId = await backend.mutation(convexApi.ops.startRun, { operation, ...body });
+  if (runId === null) return problemResponse("not_found", "Account not found.");
+  for (let polls = 1; ; polls += 1) {
+    const run = must(await backend.query(convexApi.ops.getRun, { runId }), `run ${runId} is gone`);
+    if (isAsync || (run.status === "running" && deps.elapsedMs() >= deadlineMs)) {
+      const response = runResponse(run, 202);
+      return {
+        ...response,
+        headers: { ...response.headers, location: `/api/v1/ops/runs/${runId}`, "retry-after": "2" },
+      };
+    }
+    if (run.status === "completed") return jsonResponse(resultOf(run));
+    if (run.status === "failed") throw new BackendError("failed", `run ${runId} failed: ${run.error}`);
+    await deps.sleep(backoffMs(polls, POLL_FIRST_MS, POLL_MAX_MS));
+  }
+}
+
+function runResponse(run: Run, status: number): PlainResponse {
+  const { counts: progress, findings: _findings, hasErrors: _hasErrors, ...fields } = run;
+  const result = run.status === "completed" ? resultOf(run) : null;
+  return jsonResponse({ run: { ...fields, progress, result } }, status);
+}
+
+function resultOf({ operation, counts, findings, hasErrors }: Run): object {
+  const status = hasErrors ? "failed" : "good";
+  switch (operation) {
+    case "report":
+      return { counts };
+    case "audit":
+      return { ...counts, isWhole: true };
+    case "reconcile":
+      return { status, counts, meters: findings };
+    case "drift":
+      return { status, counts, accounts: findings };
+  }
+}

@@ -1,0 +1,226 @@
+import { z } from "zod";
+import { PRICE_RULE } from "../../../rules/billing/money.ts";
+import { SEATS_MAX } from "../../../rules/pricing/seats.ts";
+import { isWebUrl } from "../../../rules/dashboard/hosted-page.ts";
+import { convexApi } from "../../backend/convex-functions.ts";
+import { jsonResponse } from "../answers.ts";
+import { autoTopUpRequest } from "./auto-top-up-schemas.ts";
+import { customerParams, customerSchema } from "../customers/customer-routes.ts";
+import { decimal } from "../usage/model-use-schemas.ts";
+import { withCapOverrides } from "../catalog/pricing-schemas.ts";
+import { catalogKey } from "../request-schemas.ts";
+import { type Route, route } from "../route.ts";
+import { validate } from "../validate.ts";
+
+const { autoTopUps, checkout } = convexApi.billing;
+const common = {
+  tag: "Stripe",
+  auth: "service",
+  problems: ["not_found", "customer_conflict"],
+  repeatAdvice: "It is safe to retry.",
+} as const;
+
+const URL_LENGTH_MAX = 2048;
+export const TRIAL_DAYS_MAX = 730;
+
+/** It is passed on as written, because Stripe fills in placeholders such as {CHECKOUT_SESSION_ID}. */
+const returnUrl = z.string().max(URL_LENGTH_MAX).refine(isWebUrl, "Must be an http:// or https:// URL");
+const seats = z.number().int().min(1).max(SEATS_MAX).optional();
+
+export const unbilledUsage = z
+  .string()
+  .nullable()
+  .describe("The period's usage charges so far, which Stripe may collect together with an upgrade");
+
+const amount = z.string().nullable();
+const quote = z
+  .object({
+    collector: z.literal("stripe"),
+    plan: z.string(),
+    seats: z.number().int(),
+    currency: z.string(),
+    previousMonthlyAmount: amount,
+    monthlyAmount: amount.describe("The new fee for all seats. A yearly fee is shown as a twelfth"),
+    previousYearlyAmount: z.string().optional(),
+    yearlyAmount: z.string().optional().describe("The new fee for all seats, if it is yearly"),
+    estimatedCharge: amount.describe("What the saved payment method is charged at once"),
+    estimatedCredit: amount.describe("What correctFee adds to the customer's balance in Stripe"),
+    unbilledUsage,
+    pendingItems: z
+      .string()
+      .describe("The sum of waiting adjustments and corrections, which Stripe may put on the same invoice"),
+    startsAt: z.string().nullable().describe("An ISO 8601 time, or null if the change applies at once"),
+    removesNextPlan: z.boolean().describe("The change replaces a scheduled change or cancellation"),
+  })
+  .describe(
+    "The amounts of the change, without taxes or discounts. One that only Stripe knows is null. Absent with prices",
+  );
+
+export const saleBody = (defaultSeats: string, isFirstTrialOnly: boolean) =>
+  z
+    .strictObject({
+      plan: catalogKey.optional().describe("The plan to subscribe to"),
+      seats: seats.describe(`For a plan with a fee per seat. Defaults to ${defaultSeats}`),
+      trialDays: z
+        .number()
+        .int()
+        .min(1)
+        .max(TRIAL_DAYS_MAX)
+        .optional()
+        .describe("Days before the first charge"),
+      firstTrialOnly: z
+        .boolean()
+        .optional()
+        .describe(`Ignore trialDays if the customer has had a trial. Defaults to ${isFirstTrialOnly}`),
+      pack: catalogKey.optional().describe("The pack to buy"),
+      autoTopUp: autoTopUpRequest,
+      successUrl: returnUrl.describe("Where the customer goes after paying"),
+      cancelUrl: returnUrl.optional().describe("Where Checkout's back button leads"),
+    })
+    .refine(({ plan, pack }) => (plan === undefined) !== (pack === undefined), {
+      path: ["plan"],
+      message: "Send either plan or pack",
+    })
+    .refine((body) => body.pack === undefined || (body.seats ?? body.trialDays) === undefined, {
+      path: ["pack"],
+      message: "A pack has no seats or trialDays",
+    });
+
+export const checkoutRoutes: readonly Route[] = [
+  route({
+    ...common,
+    method: "POST",
+    path: "/customers/{externalId}/checkout-sessions",
+    operationId: "createCheckoutSession",
+    summary: "Start Stripe Checkout for a plan or a pack",
+    body: saleBody("1", false),
+    answers: {
+      201: {
+        description: "The session. Redirect the customer to its URL",
+        schema: z.object({
+          id: z.string().describe("For a pack, also the key of its grant"),
+          url: z.string(),
+        }),
+      },
+    },
+    handle: async ({ params, body, backend }) =>
+      jsonResponse(
+        await backend.action(checkout.createSession, { ...body, ...validate(customerParams, params) }),
+        201,
+      ),
+  }),
+  route({
+    ...common,
+    method: "PUT",
+    path: "/customers/{externalId}/subscription",
+    operationId: "updateSubscription",
+    summary: "Change a subscription's plan or seats",
+    body: z
+      .strictObject({
+        plan: catalogKey.describe("The current plan and seats undo a scheduled change or cancellation"),
+        seats: seats.describe("Defaults to the current seats on a plan with a fee per seat"),
+        prices: z
+          .literal("current")
+          .optional()
+          .describe("Moves the subscriber to the prices that its plan has today, at the end of its period"),
+        dryRun: z
+          .boolean()
+          .optional()
+          .describe("Returns the quote and the unchanged customer. Nothing is saved or charged"),
+        maxCharge: decimal(PRICE_RULE)
+          .optional()
+          .describe(
+            "Refuses the change if its estimatedCharge is higher, such as one that a dry run returned",
+          ),
+        correctFee: z
+          .boolean()
+          .optional()
+          .describe(
+            "The last increase was a mistake. The lower fee applies from the time of that increase, and Stripe credits the difference",
+          ),
+      })
+      .refine(({ prices, dryRun, correctFee }) => prices === undefined || !(dryRun || correctFee), {
+        path: ["prices"],
+        message: "prices charges nothing now, and cannot be combined with dryRun or correctFee",
+      }),
+    answers: {
+      200: {
+        description: "A higher fee applies once it is paid. A lower one is the customer's nextPlan",
+        schema: z.object({
+          customer: customerSchema,
+          quote: quote.optional(),
+          paymentUrl: z
+            .string()
+            .nullable()
+            .describe("If the payment failed: the invoice that the customer must pay"),
+          warnings: z
+            .array(z.object({ code: z.string(), message: z.string() }))
+            .describe("`trial_enlarged`: the customer gets more at no charge until its trial ends"),
+        }),
+      },
+    },
+    async handle({ params, body, backend }) {
+      const changed = await backend.action(checkout.changeSubscription, {
+        ...body,
+        ...validate(customerParams, params),
+      });
+      return jsonResponse({ ...changed, customer: withCapOverrides(changed.customer) });
+    },
+  }),
+  route({
+    ...common,
+    method: "DELETE",
+    path: "/customers/{externalId}/subscription",
+    operationId: "cancelSubscription",
+    summary: "Cancel a subscription at the end of its period",
+    answers: {
+      200: {
+        description: "The customer, with the default plan as nextPlan",
+        schema: z.object({ customer: customerSchema }),
+      },
+    },
+    async handle({ params, backend }) {
+      const { customer } = await backend.action(
+        checkout.cancelSubscription,
+        validate(customerParams, params),
+      );
+      return jsonResponse({ customer: withCapOverrides(customer) });
+    },
+  }),
+  route({
+    ...common,
+    method: "DELETE",
+    path: "/customers/{externalId}/auto-top-up",
+    auth: "operator or service",
+    operationId: "stopAutoTopUp",
+    summary: "Stop a customer's automatic top-up",
+    problems: ["not_found"],
+    answers: {
+      200: {
+        description:
+          "The customer, also if nothing was on. An unpaid top-up invoice is voided within seconds",
+        schema: z.object({ customer: customerSchema }),
+      },
+    },
+    async handle({ params, backend }) {
+      const { customer } = await backend.mutation(autoTopUps.stop, validate(customerParams, params));
+      return jsonResponse({ customer: withCapOverrides(customer) });
+    },
+  }),
+  route({
+    ...common,
+    method: "POST",
+    path: "/customers/{externalId}/billing-portal-sessions",
+    operationId: "createBillingPortalSession",
+    summary: "Open Stripe's portal for payment methods and invoices",
+    body: z.strictObject({ returnUrl: returnUrl.describe("Where the portal's back link leads") }),
+    answers: {
+      201: { description: "Redirect the customer to this URL", schema: z.object({ url: z.string() }) },
+    },
+    handle: async ({ params, body, backend }) =>
+      jsonResponse(
+        await backend.action(checkout.createPortalSession, { ...body, ...validate(customerParams, params) }),
+        201,
+      ),
+  }),
+];

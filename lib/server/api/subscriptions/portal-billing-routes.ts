@@ -1,0 +1,77 @@
+import { z } from "zod";
+import { portalPageUrl } from "../../auth/portal-link.ts";
+import { convexApi } from "../../backend/convex-functions.ts";
+import { ApiProblem, jsonResponse } from "../answers.ts";
+import { readPortalSession } from "../caller.ts";
+import { invoiceList } from "../invoices/invoice-routes.ts";
+import { type Route, route, type RouteContext } from "../route.ts";
+
+const { billing } = convexApi.hosted;
+const common = { tag: "Hosted usage page", auth: "portal" } as const;
+
+const portalInvoices = invoiceList.omit({ items: true }).extend({
+  overdueUrl: z.string().nullable().describe("The page of the oldest overdue invoice"),
+  canManage: z.boolean().describe("Whether the customer is linked to Stripe, and so has a billing portal"),
+});
+export type PortalInvoices = z.output<typeof portalInvoices>;
+
+function payerOf({ headers, deps }: RouteContext<unknown, unknown>): string {
+  const { accountId, allowBilling } = readPortalSession(headers, deps);
+  if (allowBilling !== true)
+    throw new ApiProblem(
+      "forbidden",
+      "This link has no access to billing. Create one with allowBilling: true.",
+    );
+  return accountId;
+}
+
+export const portalBillingRoutes: readonly Route[] = [
+  route({
+    ...common,
+    method: "GET",
+    path: "/portal/invoices",
+    operationId: "listPortalInvoices",
+    summary: "List the invoices of the link's customer",
+    answers: {
+      200: { description: "The newest 100 as last read from Stripe, without drafts", schema: portalInvoices },
+    },
+    handle: async (context) =>
+      jsonResponse(await context.deps.convex.query(billing.invoices, { accountId: payerOf(context) })),
+  }),
+  route({
+    ...common,
+    method: "POST",
+    path: "/portal/billing-portal-sessions",
+    operationId: "createPortalBillingSession",
+    summary: "Open Stripe's billing portal for the link's customer",
+    answers: { 201: { description: "Send the customer to url", schema: z.object({ url: z.string() }) } },
+    problems: ["customer_conflict", "too_many_requests"],
+    repeatAdvice: "It is safe to retry.",
+    async handle(context) {
+      // Stripe stores the return URL, so it has no token.
+      const request = { accountId: payerOf(context), returnUrl: `${portalPageUrl()}?billing=done` };
+      return jsonResponse(await context.deps.convex.action(billing.openPortal, request), 201);
+    },
+  }),
+  route({
+    ...common,
+    method: "DELETE",
+    path: "/portal/auto-top-up",
+    operationId: "stopPortalAutoTopUp",
+    summary: "Stop the automatic top-up of the link's customer",
+    answers: {
+      200: { description: "It is stopped, or was not on", schema: z.object({ stopped: z.literal(true) }) },
+    },
+    repeatAdvice: "It is safe to retry.",
+    async handle({ headers, deps }) {
+      const { accountId, allowPurchases, allowBilling } = readPortalSession(headers, deps);
+      if (allowPurchases !== true && allowBilling !== true)
+        throw new ApiProblem(
+          "forbidden",
+          "This link is read-only. Create one with allowPurchases or allowBilling.",
+        );
+      await deps.convex.mutation(billing.stopAutoTopUp, { accountId });
+      return jsonResponse({ stopped: true as const });
+    },
+  }),
+];

@@ -1,0 +1,213 @@
+import { z } from "zod";
+import { must } from "../../../shared/assert.ts";
+import { SECOND_MS } from "../../../shared/durations.ts";
+import { createPortalLink } from "../../auth/portal-link.ts";
+import { askWithLimit } from "../../backend/admission.ts";
+import { convexApi } from "../../backend/convex-functions.ts";
+import { usage } from "../answer-schemas.ts";
+import { jsonResponse, problemResponse } from "../answers.ts";
+import { TOP_UP_OBSTACLES } from "../../../providers/stripe/auto-top-up.ts";
+import { autoTopUpSchema } from "./auto-top-up-schemas.ts";
+import { readPortalSession } from "../caller.ts";
+import { portalBillingRoutes } from "./portal-billing-routes.ts";
+import { purchaseRoutes } from "./purchase-routes.ts";
+import { externalIdSchema } from "../request-schemas.ts";
+import { type Route, route } from "../route.ts";
+import { ownStatementRoute } from "../statements/statement-routes.ts";
+import { usageRoutes } from "../usage/usage-routes.ts";
+import { validate } from "../validate.ts";
+
+const TAG = "Hosted usage page";
+/** A link cannot be revoked by itself, so it is short-lived. */
+const LIFETIME_SECONDS = { minimum: 60, default: 3_600, maximum: 86_400 };
+
+const isExhausted = z
+  .literal(true)
+  .optional()
+  .describe("Units are left, but too few for the customer's recent requests");
+
+const portalUsage = z.object({
+  name: z.string().describe("The customer's name"),
+  seller: z
+    .object({
+      name: z.string().nullable(),
+      logo: z.string().nullable().describe("A PNG as a data URL"),
+      returnUrl: z.string().nullable(),
+    })
+    .describe("From the dashboard's settings"),
+  allowPurchases: z.boolean().describe("Whether the link may buy"),
+  allowBilling: z.boolean().describe("Whether the link may list invoices and open Stripe's billing portal"),
+  subscription: z
+    .object({
+      trialEndMs: z.number().nullable().describe("Set during a trial"),
+      cancelAtMs: z.number().nullable().describe("When a canceled subscription ends"),
+      fee: z
+        .object({ amount: z.string(), currency: z.string(), months: z.number() })
+        .nullable()
+        .describe(
+          "What Stripe charges for all seats every `months`, before discounts and taxes. Null if it is unknown, or a change is scheduled",
+        ),
+      termEndMs: z.number().optional().describe("When a yearly fee renews"),
+      change: z
+        .object({ planName: z.string(), atMs: z.number() })
+        .optional()
+        .describe("A scheduled change of plan"),
+    })
+    .optional()
+    .describe("Set for a Stripe subscriber"),
+  autoTopUp: autoTopUpSchema
+    .optional()
+    .describe("Set once the customer has agreed to automatic top-up. A read-only link gets no paymentUrl"),
+  autoTopUpObstacle: z
+    .enum(TOP_UP_OBSTACLES)
+    .optional()
+    .describe("Set while an active rule can buy nothing. It resumes when the cause is gone"),
+  debt: z
+    .record(z.string(), z.string())
+    .describe("What is left to pay on overdue Stripe invoices, by currency"),
+  isPaused: z.boolean().describe("The job rate is 0, so new requests are refused"),
+  overdue: z
+    .object({
+      sinceMs: z.number(),
+      blocksAtMs: z.number().nullable().describe("From when new requests are refused, if ever"),
+      isBlocked: z.boolean(),
+    })
+    .nullable()
+    .describe("Set while an invoice is overdue"),
+  plan: z.string().nullable().describe("The key of the current local plan"),
+  plans: z
+    .array(z.object({ key: z.string(), name: z.string() }))
+    .describe("The current and earlier local plans"),
+  currentCycle: z.string(),
+  firstCycle: z.string().nullable().describe("The first cycle that can have usage, a fee or an adjustment"),
+  extraCycles: z
+    .array(z.string())
+    .optional()
+    .describe("After a restart, the cycles that are not the first of their month, such as 2026-10.2"),
+  features: z
+    .array(
+      usage.omit({ accountId: true, running: true }).extend({
+        name: z.string(),
+        isExhausted,
+        caps: z.array(usage.shape.caps.element.extend({ isExhausted })).describe("One window per cap"),
+      }),
+    )
+    .describe("The current cycle of each feature that the customer has or has used"),
+});
+export type PortalUsage = z.output<typeof portalUsage>;
+
+/** An account's read-only route at another path, for the token of a hosted page and nothing else. */
+function forPortal(operationId: string, change: Pick<Route, "path" | "operationId"> & Partial<Route>): Route {
+  const source = must(
+    usageRoutes.find((each) => each.operationId === operationId && each.method === "GET"),
+    `${operationId} is not a read-only route`,
+  );
+  return { ...source, ...change, tag: TAG, auth: "portal", scope: undefined, acceptsSession: false };
+}
+
+const history = forPortal("getUsageSummary", {
+  path: "/portal/history",
+  operationId: "getPortalHistory",
+  summary: "Retrieve the usage per day",
+});
+
+const statement = ownStatementRoute(
+  ({ headers, deps }) => readPortalSession(headers, deps).allowBilling === true,
+);
+
+export const portalRoutes: readonly Route[] = [
+  route({
+    method: "POST",
+    path: "/customers/{externalId}/portal-sessions",
+    operationId: "createPortalSession",
+    summary: "Create a link to the customer's usage page",
+    tag: TAG,
+    auth: "service",
+    body: z.strictObject({
+      expiresInSeconds: z
+        .number()
+        .int()
+        .min(LIFETIME_SECONDS.minimum)
+        .max(LIFETIME_SECONDS.maximum)
+        .default(LIFETIME_SECONDS.default)
+        .describe("How long the link works"),
+      allowPurchases: z
+        .boolean()
+        .default(false)
+        .describe(
+          "Lets anyone who has the link buy the upgrades and top-ups that are for sale in the dashboard's settings. An upgrade charges a subscriber's saved payment method",
+        ),
+      allowBilling: z
+        .boolean()
+        .default(false)
+        .describe(
+          "Lets anyone who has the link open the customer's invoices, which show its address, and Stripe's billing portal, where they can change the payment method or cancel",
+        ),
+    }),
+    answers: {
+      201: {
+        description: "Anyone who has the link can read this customer's usage and statements until it expires",
+        schema: z.object({
+          url: z.string(),
+          expiresAtMs: z.number(),
+          warnings: z
+            .array(z.object({ code: z.string(), message: z.string() }))
+            .optional()
+            .describe("`no_offers`: the link allows purchases, but the customer has nothing to buy now"),
+        }),
+      },
+    },
+    problems: ["out_of_range"],
+    repeatAdvice: "It is safe to retry.",
+    async handle({ params, body, backend, deps }) {
+      const customer = validate(z.object({ externalId: externalIdSchema }), params);
+      const accountId = await backend.query(convexApi.portal.accountIdOf, customer);
+      if (process.env.HOLDFAST_API_ONLY === "1")
+        return problemResponse(
+          "not_found",
+          "This server has no pages. Start it with --standalone instead of --api-only.",
+        );
+      const expiresAtMs = deps.nowMs() + body.expiresInSeconds * SECOND_MS;
+      const { allowPurchases, allowBilling } = body;
+      return jsonResponse(
+        await createPortalLink(deps, { accountId, expiresAtMs, allowPurchases, allowBilling }),
+        201,
+      );
+    },
+  }),
+  route({
+    method: "GET",
+    path: "/portal/usage",
+    operationId: "getPortalUsage",
+    summary: "Retrieve the balances of the link's customer",
+    tag: TAG,
+    auth: "portal",
+    answers: { 200: { description: "The customer's current usage", schema: portalUsage } },
+    async handle({ backend, headers, deps }) {
+      const { allowPurchases = false, allowBilling = false } = readPortalSession(headers, deps);
+      const { needsRefresh: _needsRefresh, ...found } = await askWithLimit(
+        () => backend.query(convexApi.portal.usage, { afterMs: deps.nowMs() }),
+        ({ needsRefresh }) => needsRefresh,
+        () => backend.action(convexApi.limits.refreshForUsage, {}),
+        deps,
+      );
+      // The invoice's page shows the customer's name and address.
+      const isReadOnly = !allowPurchases && !allowBilling;
+      const autoTopUp = found.autoTopUp && { ...found.autoTopUp, ...(isReadOnly && { paymentUrl: null }) };
+      return jsonResponse({ ...found, autoTopUp, allowPurchases, allowBilling });
+    },
+  }),
+  {
+    // Metadata can hold the seller's own details, so the only grouping is by day.
+    ...history,
+    query: history.query.omit({ groupBy: true }),
+    handle: (context) => history.handle({ ...context, query: { ...context.query, groupBy: "day" } }),
+  },
+  forPortal("getStatement", {
+    path: "/portal/statement",
+    operationId: "getPortalStatement",
+    handle: (context) => statement.handle(context),
+  }),
+  ...purchaseRoutes,
+  ...portalBillingRoutes,
+];

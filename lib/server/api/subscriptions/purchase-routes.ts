@@ -1,0 +1,143 @@
+import { z } from "zod";
+import { portalPageUrl } from "../../auth/portal-link.ts";
+import { convexApi } from "../../backend/convex-functions.ts";
+import { unbilledUsage } from "./checkout-routes.ts";
+import { ApiProblem, jsonResponse } from "../answers.ts";
+import { autoTopUpRequest } from "./auto-top-up-schemas.ts";
+import { readPortalSession } from "../caller.ts";
+import { planSchema } from "../catalog/catalog-routes.ts";
+import { withCapOverrides } from "../catalog/pricing-schemas.ts";
+import { type Route, route, type RouteContext } from "../route.ts";
+
+const { purchases } = convexApi.hosted;
+const common = { tag: "Hosted usage page", auth: "portal" } as const;
+
+const id = z.string().describe("Changes whenever the offer's terms do");
+const offers = z.object({
+  plans: z.array(
+    z.object({
+      id,
+      plan: planSchema.pick({
+        key: true,
+        name: true,
+        description: true,
+        currency: true,
+        fee: true,
+        prices: true,
+        limits: true,
+        included: true,
+        includedPerSeat: true,
+        includedPerDay: true,
+        maxOverage: true,
+        rollover: true,
+        caps: true,
+      }),
+      seats: z.number(),
+      monthlyAmount: z.string().describe("The fee for all seats. A yearly fee is shown as a twelfth"),
+      yearlyAmount: z.string().optional().describe("The fee for all seats, if it is yearly"),
+      wouldStartAt: z
+        .string()
+        .optional()
+        .describe("An ISO 8601 time. A change between a monthly and a yearly plan waits until then"),
+      isCurrent: z.literal(true).optional().describe("Choosing the current plan undoes such a change"),
+      isSubscriptionChange: z
+        .boolean()
+        .describe("Buying it charges the saved payment method, without Checkout"),
+      proratedIncluded: z
+        .record(z.string(), z.number())
+        .optional()
+        .describe(
+          "For a subscription change to a plan that prorates: the included units of the open cycle after it, including used ones and without rolled ones",
+        ),
+      estimatedCharge: z
+        .string()
+        .nullable()
+        .describe(
+          "For a subscription change: the prorated difference from the subscription's fee, without taxes or discounts",
+        ),
+      unbilledUsage: unbilledUsage.optional(),
+    }),
+  ),
+  packs: z.array(
+    z.object({
+      id,
+      pack: z.object({
+        key: z.string(),
+        name: z.string(),
+        feature: z.string(),
+        units: z.number(),
+        amount: z.string(),
+        currency: z.string(),
+        expiresAfterDays: z.number().optional(),
+      }),
+    }),
+  ),
+  featureNames: z.record(z.string(), z.string()),
+  allowsAutoTopUp: z.literal(true).optional().describe("The purchase of a pack can have autoTopUp"),
+});
+
+function buyerOf({ headers, deps }: RouteContext<unknown, unknown>): string {
+  const { accountId, allowPurchases } = readPortalSession(headers, deps);
+  if (allowPurchases !== true)
+    throw new ApiProblem("forbidden", "This link is read-only. Create one with allowPurchases: true.");
+  return accountId;
+}
+
+export const purchaseRoutes: readonly Route[] = [
+  route({
+    ...common,
+    method: "GET",
+    path: "/portal/offers",
+    operationId: "listPortalOffers",
+    summary: "List what the link's customer can buy",
+    answers: {
+      200: { description: "Upgrades and top-ups, by the plans' order and then by price", schema: offers },
+    },
+    async handle(context) {
+      const { convex, nowMs } = context.deps;
+      const found = await convex.query(purchases.offers, { accountId: buyerOf(context), afterMs: nowMs() });
+      const plans = found.plans.map((offer) => ({ ...offer, plan: withCapOverrides(offer.plan) }));
+      return jsonResponse({ ...found, plans });
+    },
+  }),
+  route({
+    ...common,
+    method: "POST",
+    path: "/portal/purchases",
+    operationId: "createPortalPurchase",
+    summary: "Buy an offer",
+    body: z.strictObject({
+      offerId: z.string().max(100).describe("The id of an offer, as it was listed"),
+      key: z.string().min(1).max(200).describe("Repeating the customer's last key returns the same response"),
+      autoTopUp: autoTopUpRequest,
+    }),
+    answers: {
+      200: {
+        description: "The next step",
+        schema: z.object({
+          outcome: z
+            .enum(["checkout", "payment_required", "changed", "scheduled", "pending"])
+            .describe(
+              "The customer pays at url for the first two. scheduled: it applies at wouldStartAt. pending: Stripe applies the change later",
+            ),
+          url: z.string().nullable(),
+        }),
+      },
+    },
+    problems: ["customer_conflict", "key_conflict", "too_many_requests"],
+    async handle(context) {
+      // Stripe stores these, so they have no token. The page keeps its own for the return.
+      const urls = {
+        successUrl: `${portalPageUrl()}?checkout=done`,
+        cancelUrl: `${portalPageUrl()}?checkout=canceled`,
+      };
+      return jsonResponse(
+        await context.deps.convex.action(purchases.buy, {
+          ...context.body,
+          ...urls,
+          accountId: buyerOf(context),
+        }),
+      );
+    },
+  }),
+];

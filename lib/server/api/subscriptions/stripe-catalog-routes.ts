@@ -1,0 +1,149 @@
+import { z } from "zod";
+import { convexApi } from "../../backend/convex-functions.ts";
+import { jsonResponse } from "../answers.ts";
+import { featureField, NAME_LENGTH_MAX, pageQuery, text, units } from "../request-schemas.ts";
+import { type Route, route } from "../route.ts";
+
+const { packs, stripeSync } = convexApi.billing;
+const TAG = "Stripe";
+
+export const packBody = z.strictObject({
+  name: text(NAME_LENGTH_MAX).optional().describe("Shown in Checkout. Defaults to the units and the feature"),
+  feature: featureField,
+  units: units(1, "Prepaid units that a purchase grants"),
+  amount: z.string('An amount is a string, such as "10"').describe("In the main unit of the currency"),
+  currency: z.string().toUpperCase().describe("ISO 4217 code, such as USD"),
+  expiresAfterDays: units(1, "Counted from the payment. By default the units never expire").optional(),
+});
+const pack = z.object({ key: z.string(), ...packBody.shape, name: z.string(), feature: z.string() });
+
+const syncResult = z.object({
+  meters: z.array(z.string()).describe("The event names of the meters that it creates"),
+  prices: z.array(
+    z.object({
+      feature: z.string().nullable().describe("null for the fee"),
+      priceId: z.string().nullable().describe("null if a dry run would create it"),
+      action: z
+        .enum(["none", "link", "create"])
+        .describe("link: the price existed, but the plan did not list it"),
+      renamedTo: z.string().optional().describe("The new name of its product, if that had another"),
+      replaces: z
+        .object({ priceId: z.string(), subscribers: z.number().describe("Counted up to 1,000") })
+        .optional()
+        .describe("The previous price, which its subscribers keep"),
+    }),
+  ),
+});
+export type SyncResult = z.output<typeof syncResult>;
+
+const movedPage = z.object({
+  subscribers: z.array(
+    z.object({
+      externalId: z.string(),
+      status: z
+        .enum(["scheduled", "current", "skipped"])
+        .describe("current: it already has the plan's prices"),
+      reason: z.string().optional().describe("Why it was skipped"),
+      addedPriceIds: z
+        .array(z.string())
+        .optional()
+        .describe("Usage prices that the subscription lacked and gets at once, even if it was skipped"),
+    }),
+  ),
+  cursor: z.string().nullable().describe("Send it to continue. null after the last page"),
+});
+export type MovedPage = z.output<typeof movedPage>;
+
+/** What is sold through Stripe. */
+export const stripeCatalogRoutes: readonly Route[] = [
+  route({
+    method: "POST",
+    path: "/plans/{key}/stripe-sync",
+    operationId: "syncPlanToStripe",
+    summary: "Create a plan's products, meters and prices in Stripe",
+    tag: TAG,
+    auth: "operator",
+    body: z.strictObject({
+      dryRun: z.boolean().default(false).describe("Return the differences, but change nothing"),
+    }),
+    answers: {
+      200: { description: "The plan's prices, which are added to its stripePriceIds", schema: syncResult },
+    },
+    problems: ["not_found"],
+    repeatAdvice: "It is safe to retry.",
+    handle: async ({ params: { key = "" }, body, backend }) =>
+      jsonResponse(await backend.action(stripeSync.run, { ...body, key })),
+  }),
+  route({
+    method: "POST",
+    path: "/plans/{key}/move-subscribers",
+    operationId: "moveSubscribers",
+    summary: "Move a page of a plan's subscribers to its current prices",
+    tag: TAG,
+    auth: "operator",
+    body: z.strictObject({
+      dryRun: z.boolean().default(false).describe("Return the result, but change nothing"),
+      cursor: pageQuery.shape.cursor,
+    }),
+    answers: {
+      200: { description: "Up to five subscribers. Each moves at the end of its period", schema: movedPage },
+    },
+    problems: ["not_found"],
+    repeatAdvice: "It is safe to retry.",
+    handle: async ({ params: { key = "" }, body: { dryRun, cursor = null }, backend }) =>
+      jsonResponse(await backend.action(stripeSync.movePage, { key, dryRun, cursor })),
+  }),
+  route({
+    method: "PUT",
+    path: "/packs/{key}",
+    operationId: "putPack",
+    summary: "Create or replace a pack of prepaid units",
+    tag: TAG,
+    auth: "operator",
+    body: packBody,
+    answers: {
+      200: {
+        description: "The pack. Checkout Sessions that already exist keep their terms",
+        schema: z.object({
+          pack,
+          warnings: z
+            .array(z.object({ code: z.string(), message: z.string() }))
+            .describe(
+              "`stripe_amount_invalid`: it costs less than Stripe's minimum payment, so it cannot be sold. `top_ups_paused`: customers agreed to automatic top-ups on its earlier terms",
+            ),
+        }),
+      },
+    },
+    handle: async ({ params: { key = "" }, body, backend }) =>
+      jsonResponse(await backend.mutation(packs.put, { ...body, key })),
+  }),
+  route({
+    method: "GET",
+    path: "/packs",
+    operationId: "listPacks",
+    summary: "List packs",
+    tag: TAG,
+    auth: "operator or service",
+    answers: { 200: { description: "The packs, by key", schema: z.object({ packs: z.array(pack) }) } },
+    handle: async ({ backend }) => jsonResponse(await backend.query(packs.list, {})),
+  }),
+  route({
+    method: "DELETE",
+    path: "/packs/{key}",
+    operationId: "deletePack",
+    summary: "Delete a pack",
+    tag: TAG,
+    auth: "operator",
+    answers: {
+      200: {
+        description: "The pack was deleted. Its purchases stay",
+        schema: z.object({ key: z.string(), removed: z.literal(true) }),
+      },
+    },
+    problems: ["not_found"],
+    async handle({ params: { key = "" }, backend }) {
+      await backend.mutation(packs.remove, { key });
+      return jsonResponse({ key, removed: true });
+    },
+  }),
+];

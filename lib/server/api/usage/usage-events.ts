@@ -1,0 +1,120 @@
+import { z } from "zod";
+import { FEATURE_TOKENS } from "../../../rules/billing/features.ts";
+import { assert, must } from "../../../shared/assert.ts";
+import { atOnce } from "../../../shared/at-once.ts";
+import { BACKDATE_DAYS_MAX, EVENT_KEY_LENGTH_MAX, type UsageEvent } from "../../../rules/usage/event.ts";
+import { admitWithRefresh } from "../../backend/admission.ts";
+import { convexApi } from "../../backend/convex-functions.ts";
+import { BackendError } from "../../backend/convex.ts";
+import type { ServerDeps } from "../../deps.ts";
+import { refusal } from "../answer-schemas.ts";
+import { ApiProblem } from "../answers.ts";
+import { refusalCounts } from "../../observability/request-counts.ts";
+import { modelUseInput } from "./model-use-schemas.ts";
+import { refusalDetail } from "../outcomes.ts";
+import { externalIdSchema, featureField, metadataSchema, text, units } from "../request-schemas.ts";
+import type { CallerBackend } from "../route.ts";
+import { validate } from "../validate.ts";
+
+export const usageEvent = z.strictObject({
+  key: text(EVENT_KEY_LENGTH_MAX).describe("Idempotency key, unique per customer"),
+  feature: featureField.default(FEATURE_TOKENS),
+  units: units(0, "Units that were used"),
+  customer: externalIdSchema
+    .optional()
+    .describe("With a service key: overrides the Holdfast-Customer header"),
+  atMs: units(
+    0,
+    `When the usage occurred, at most ${BACKDATE_DAYS_MAX} days ago. Defaults to now`,
+  ).optional(),
+  metadata: metadataSchema.optional(),
+  model: modelUseInput.optional(),
+  enforce: z.boolean().optional().describe("Refuse the event if it would exceed the limit, including holds"),
+});
+
+export const usageEventResult = z.object({
+  status: z.enum(["recorded", "duplicate", "conflict", "refused", "invalid"]),
+  reason: z.string().optional().describe("Present for conflict, refused and invalid"),
+  refusal: refusal.optional(),
+});
+type Result = z.output<typeof usageEventResult>;
+
+/** Customers of one batch that are written in parallel. */
+const CUSTOMERS_AT_ONCE = 16;
+
+/**
+ * Validates each event on its own and records each customer's events in one transaction. Unrelated accounts never share
+ * one, because that would cause write conflicts on Convex.
+ */
+export async function processEvents(
+  inputs: readonly unknown[],
+  headerCustomer: string | undefined,
+  backend: CallerBackend,
+  deps: ServerDeps,
+): Promise<Result[]> {
+  const results: Result[] = [];
+  const batches = new Map<string | undefined, { indexes: number[]; events: UsageEvent[] }>();
+  for (const [index, input] of inputs.entries()) {
+    try {
+      const { customer = headerCustomer, ...event } = validate(usageEvent, input);
+      const batch = batches.get(customer) ?? { indexes: [], events: [] };
+      batch.indexes.push(index);
+      batch.events.push(event);
+      batches.set(customer, batch);
+    } catch (error) {
+      if (!(error instanceof ApiProblem)) throw error;
+      results[index] = { status: "invalid", reason: error.message };
+    }
+  }
+  const record = async ([customer, { indexes, events }]: [
+    string | undefined,
+    { indexes: number[]; events: UsageEvent[] },
+  ]): Promise<void> => {
+    const recorded = await recordFor(
+      customer === undefined ? backend : backend.forCustomer(customer),
+      events,
+      deps,
+    );
+    for (const [place, index] of indexes.entries())
+      results[index] = must(recorded[place], "one result per event");
+  };
+  // The first call authenticates the key, even when no event is valid, before any others are made. Named customers come
+  // first, so that an account key that names one is rejected before anything is recorded.
+  const [first, ...others] = [...batches].toSorted(
+    ([a], [b]) => Number(a === undefined) - Number(b === undefined),
+  );
+  await record(first ?? [undefined, { indexes: [], events: [] }]);
+  await atOnce(others, CUSTOMERS_AT_ONCE, record);
+  return results;
+}
+
+async function recordFor(backend: CallerBackend, events: UsageEvent[], deps: ServerDeps): Promise<Result[]> {
+  try {
+    return (await recordAll(backend, events, deps)).map((result) => {
+      if (result.refusal === undefined) return result;
+      refusalCounts()[result.refusal.code] += 1;
+      return { ...result, reason: refusalDetail(result.refusal) };
+    });
+  } catch (error) {
+    const isBadCustomer =
+      error instanceof BackendError && (error.refusedCode === "not_found" || error.refusedCode === "invalid");
+    if (!isBadCustomer) throw error;
+    return events.map(() => ({ status: "invalid", reason: error.message }));
+  }
+}
+
+/** A batch that touches thousands of cap windows takes several transactions. */
+async function recordAll(backend: CallerBackend, all: UsageEvent[], deps: ServerDeps): Promise<Result[]> {
+  const { record } = convexApi.usage;
+  const results: Result[] = [];
+  do {
+    const args = { events: all.slice(results.length), allowPartial: true };
+    const waited = await admitWithRefresh(() => backend.mutation(record, args), backend, deps);
+    // A slow provider must not keep events that need no limit out of the ledger.
+    const outcome =
+      waited.kind === "processed" ? waited : await backend.mutation(record, { ...args, skipRefresh: true });
+    assert(outcome.kind === "processed", "skipRefresh never asks for a refresh");
+    results.push(...outcome.results);
+  } while (results.length < all.length);
+  return results;
+}

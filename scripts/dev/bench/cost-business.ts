@@ -1,0 +1,154 @@
+// The real gateway and functions in this process, on a manual clock, with the Stripe emulator.
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { join } from "node:path";
+import { apiServer } from "../../../lib/rules/archive/api-server.ts";
+import { ArchiveFolder } from "../../../lib/rules/archive/folder.ts";
+import { runArchive } from "../../../lib/rules/archive/run.ts";
+import { SHARDS } from "../../../lib/rules/ledger/shard.ts";
+import { ManualClock } from "../../../lib/local-convex/clock.ts";
+import type { Engine } from "../../../lib/local-convex/engine.ts";
+import { createCall } from "../../../lib/sdk/api.ts";
+import { atOnce } from "../../../lib/shared/at-once.ts";
+import { MINUTE_MS } from "../../../lib/shared/durations.ts";
+import { serveStripe } from "../../../lib/emulators/stripe/server.ts";
+import { connectStripe } from "../../../lib/providers/stripe/client.ts";
+import { startInstance } from "../../../lib/testing/instance.ts";
+import { chat } from "../../demo/history.ts";
+import { modelAt } from "../../demo/sample-business.ts";
+import { withTempFolder } from "../../support/temp/engine.ts";
+import { sender } from "./gate-load.ts";
+
+export interface Business {
+  readonly engine: Engine;
+  readonly clock: ManualClock;
+  /** One gateway call of the customer with this index. */
+  readonly call: (customer: number) => Promise<void>;
+  /** Every customer makes a gateway call, and records an event of each further feature. */
+  readonly useAll: () => Promise<void>;
+  /** Lets the reporter finish, and throws unless Stripe has every call exactly once. */
+  readonly checkBilled: () => Promise<void>;
+  readonly archive: (keepDays: number) => Promise<void>;
+}
+
+const USAGE = { prompt_tokens: 20, completion_tokens: 10, total_tokens: 30 };
+const ANSWER = JSON.stringify({
+  choices: [{ index: 0, message: { role: "assistant", content: "A tower." }, finish_reason: "stop" }],
+  usage: USAGE,
+});
+const CUSTOMERS_AT_ONCE = 20;
+/** Just after the nightly reconciliation, so that the next one covers a whole day. */
+const START_MS = Date.UTC(2026, 9, 10, 4);
+
+interface Options {
+  readonly isLinked: boolean;
+  /** Including tokens. */
+  readonly features: number;
+}
+
+export function withBusiness<T>(
+  customers: number,
+  work: (business: Business) => Promise<T>,
+  options: Options = { isLinked: true, features: 1 },
+): Promise<T> {
+  return withTempFolder(async (folder) => {
+    const cleanups: (() => unknown)[] = [];
+    try {
+      return await work(await open(folder, customers, options, cleanups));
+    } finally {
+      for (const cleanup of cleanups.toReversed()) await cleanup();
+    }
+  });
+}
+
+async function open(
+  folder: string,
+  customers: number,
+  { isLinked, features }: Options,
+  cleanups: (() => unknown)[],
+): Promise<Business> {
+  const clock = new ManualClock(START_MS);
+  const nowMs = (): number => clock.nowMs();
+  const payments = await serveStripe(nowMs);
+  const model = createServer((_, response) =>
+    response.setHeader("content-type", "application/json").end(ANSWER),
+  );
+  cleanups.push(payments.close, () => model.close().closeAllConnections());
+  await once(model.listen(0, "127.0.0.1"), "listening");
+  // Without webhooks, Holdfast reports usage and does not look for subscriptions.
+  const env = { ...payments.env, HOLDFAST_STRIPE_WEBHOOK_SECRET: "" };
+  const { engine, baseUrl, operatorKey } = await startInstance(folder, clock, env, cleanups);
+  const operator = createCall({ baseUrl, apiKey: operatorKey });
+  const { secret: serviceKey } = await operator("createServiceKey", { name: "Benchmark" });
+  const service = createCall({ baseUrl, apiKey: serviceKey });
+  payments.stripe.addMeter("api_tokens");
+  await operator("putModel", modelAt((model.address() as AddressInfo).port));
+  const others = Array.from({ length: features - 1 }, (_, index) => `feature_${index}`);
+  const forEach = <Value>(value: Value): Record<string, Value> =>
+    Object.fromEntries(["tokens", ...others].map((key) => [key, value]));
+  await operator("pushPriceList", {
+    features: {
+      ...Object.fromEntries(others.map((key) => [key, { name: key }])),
+      tokens: { stripeEventName: "api_tokens" },
+    },
+    plans: { pro: { name: "Pro", limits: forEach(null), currency: "USD", prices: forEach("0.00001") } },
+  });
+
+  const linked: { stripeCustomerId: string | undefined; calls: number }[] = [];
+  const call = async (customer: number): Promise<void> => {
+    const response = await chat({ baseUrl, serviceKey }, `c${customer}`, "Describe a lighthouse.", false);
+    assert.equal(response.status, 200, await response.text());
+    linked[customer]!.calls += 1;
+  };
+  for (let index = 0; index < customers; index++) {
+    const stripeCustomerId = isLinked ? (await connectStripe(payments.env).customers.create()).id : undefined;
+    const fields = { externalId: `c${index}`, plan: "pro", stripeCustomerId, jobsPerMinute: 1_000 };
+    const { customer } = await service("putCustomer", fields);
+    linked.push({ stripeCustomerId, calls: 0 });
+    await call(index);
+    await addCounters(engine, customer.accountId, nowMs());
+  }
+  return {
+    engine,
+    clock,
+    call,
+    useAll: () =>
+      atOnce([...linked.keys()], CUSTOMERS_AT_ONCE, async (customer) => {
+        await call(customer);
+        if (others.length === 0) return;
+        const events = others.map((feature) => ({ key: `${feature}-${nowMs()}`, feature, units: 1 }));
+
+        const { results } = await service("recordUsageEvents", { customer: `c${customer}`, events });
+        assert(
+          results.every(({ status }) => status === "recorded"),
+          JSON.stringify(results),
+        );
+      }),
+    async checkBilled() {
+      await engine.advance(clock, MINUTE_MS);
+      for (const { stripeCustomerId, calls } of linked)
+        if (stripeCustomerId !== undefined)
+          assert.equal(payments.stripe.total(stripeCustomerId), calls * USAGE.total_tokens);
+    },
+    async archive(keepDays) {
+      const server = apiServer((method, path, body) => sender(baseUrl, operatorKey)(path, body, method));
+      const files = new ArchiveFolder(join(folder, "archive"));
+      const lock = await files.lock();
+      await runArchive(server, files, { keepDays, nowMs }).finally(() => lock.release());
+    },
+  };
+}
+
+/** At this load a meter has all its counters from the fourth day of a cycle, and each report reads them. */
+async function addCounters(engine: Engine, accountId: string, nowMs: number): Promise<void> {
+  const { executor, catalog } = engine.runtime;
+  const due = await engine.query("model/metering/dueMeters:list", { accountId, nowMs });
+  const [meterId] = JSON.parse(due.valueText) as string[];
+  assert(meterId !== undefined, "the first call created no meter");
+  await executor.mutation(async (tx) => {
+    for (let shard = 1; shard < SHARDS; shard++)
+      tx.insert(catalog.findOrCreate("shards"), { meterId, shard, units: 0 });
+  });
+}

@@ -1,0 +1,54 @@
+// The function calls that a customer who is active every minute causes in the background.
+import { DAY_MS, HOUR_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
+import { rounded } from "../../support/statistics.mjs";
+import { type Business, withBusiness } from "./cost-business.ts";
+import { type Cause, countCosts } from "./cost-counter.ts";
+
+/** They share the fixed cost of each worker's run. */
+const CUSTOMERS = 100;
+const CASES = [
+  ["without a provider, 1 feature", { isLinked: false, features: 1 }],
+  ["without a provider, 5 features", { isLinked: false, features: 5 }],
+  ["Stripe, 1 feature", { isLinked: true, features: 1 }],
+] as const;
+
+type Calls = Map<Cause, number>;
+
+export async function workerCalls(): Promise<object> {
+  const idle = await withBusiness(0, sampleHour);
+  const figures: Record<string, object> = {};
+  for (const [name, options] of CASES) {
+    const active = await withBusiness(CUSTOMERS, sampleHour, options);
+    const shares = [...active].map(
+      ([cause, calls]) => [cause, (calls - (idle.get(cause) ?? 0)) / CUSTOMERS] as const,
+    );
+    const total = shares.reduce((sum, [, calls]) => sum + calls, 0);
+    const rows = [...shares, ["total", total] as const].map(([cause, calls]) => [cause, rounded(calls, 1)]);
+    figures[name] = Object.fromEntries(rows);
+  }
+  return { "worker calls an hour per active customer": figures };
+}
+
+/** Counts every call but the customers' own: those of one hour, and a 24th of the daily workers'. */
+async function sampleHour({ engine, clock, useAll, checkBilled }: Business): Promise<Calls> {
+  const stayActive = async (ms: number): Promise<void> => {
+    for (let passedMs = 0; passedMs < ms; passedMs += MINUTE_MS) {
+      await useAll();
+      await engine.advance(clock, MINUTE_MS);
+    }
+  };
+  await stayActive(4 * MINUTE_MS);
+  const hour = await countCosts(engine.runtime, () => stayActive(HOUR_MS));
+  await checkBilled();
+  // After a jump, every cron runs once. That counts one more run of the frequent workers, which errs on the high side.
+  const night = await countCosts(engine.runtime, async () => {
+    clock.setMs(clock.nowMs() + DAY_MS);
+    await engine.advance(clock, MINUTE_MS);
+  });
+  const calls: Calls = new Map();
+  for (const [costs, share] of [[hour, 1] as const, [night, HOUR_MS / DAY_MS] as const])
+    for (const [cause, cost] of costs)
+      if (cause !== "gateway" && cause !== "events")
+        calls.set(cause, (calls.get(cause) ?? 0) + share * cost.calls);
+  return calls;
+}

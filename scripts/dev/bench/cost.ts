@@ -1,0 +1,214 @@
+// `npm run bench:cost`: counts what Convex bills (function calls and bytes) and what a click takes on disk. It runs
+// the real functions on the embedded engine with a manual clock, against the Kinde and Stripe emulators.
+import { randomBytes } from "node:crypto";
+import { statSync } from "node:fs";
+import { join } from "node:path";
+import { DEFAULT_CATALOGUE_FILE, readCatalogue } from "../../../lib/emulators/kinde/catalogue.ts";
+import { readConfig } from "../../../lib/emulators/kinde/config.ts";
+import { startEmulator } from "../../../lib/emulators/kinde/server.ts";
+import { Storage } from "../../../lib/emulators/kinde/storage.ts";
+import { ManualClock } from "../../../lib/local-convex/clock.ts";
+import { createServiceKey } from "../../../lib/server/auth/api-keys.ts";
+import { CLICK_BATCH_MAX } from "../../../lib/server/redirect/click-writer.ts";
+import { assert } from "../../../lib/shared/assert.ts";
+import { HOUR_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
+import { runCommand } from "../../support/cli.mjs";
+import { columns } from "../../support/progress.mjs";
+import {
+  engineEnvironment,
+  type LocalEngine,
+  openEngine,
+  withTempFolder,
+} from "../../support/temp/engine.ts";
+import { gatewayCost } from "./cost-gateway.ts";
+import { workerCalls } from "./cost-workers.ts";
+import { engineAccount, type EngineAuth, makeEngineAccount } from "./gate-calls.ts";
+import { scattered } from "./measure.ts";
+import { flatten } from "./results.ts";
+
+const OPTIONS = {
+  "only-gateway": { type: "boolean", help: "count only a million gateway calls a day" },
+  "only-workers": { type: "boolean", help: "count only the workers' calls per active customer" },
+  json: { type: "boolean", help: "print the result as JSON on the last line" },
+} as const;
+
+const SECRET = randomBytes(20).toString("hex");
+const KINDE_ENV = {
+  KINDE_CLIENT_ID: "app",
+  KINDE_CLIENT_SECRET: SECRET,
+  KINDE_M2M_CLIENT_ID: "machine",
+  KINDE_M2M_CLIENT_SECRET: SECRET,
+  KINDE_EMULATOR_CONTROL_KEY: SECRET,
+  KINDE_SITE_URL: "http://localhost:3000",
+};
+const HOURS_PER_MONTH = 31 * 24;
+const CLICKS = 20_000;
+
+const USAGE = "npm run bench:cost -- [options]: counts calls, reads and storage";
+
+await runCommand("bench:cost", USAGE, OPTIONS, async (options) => {
+  const { "only-gateway": onlyGateway, "only-workers": onlyWorkers } = options;
+  const small =
+    onlyGateway || onlyWorkers
+      ? {}
+      : await withTempFolder(async (folder) => ({
+          ...(await countCalls(folder)),
+          "bytes on disk per click": {
+            "one link, batches of 100": await bytesPerClick(join(folder, "hundreds.sqlite"), 1, 100),
+            "one link, full batches": await bytesPerClick(join(folder, "flood.sqlite"), 1, CLICK_BATCH_MAX),
+            "50 accounts, one click at a time": await bytesPerClick(join(folder, "mixed.sqlite"), 50, 1),
+          },
+        }));
+  const figures = {
+    ...small,
+    ...((onlyWorkers || !onlyGateway) && (await workerCalls())),
+    ...((onlyGateway || !onlyWorkers) && (await gatewayCost())),
+  };
+  console.log(options.json ? JSON.stringify(figures) : columns(flatten(figures)));
+  return 0;
+});
+
+async function countCalls(folder: string): Promise<object> {
+  const clock = new ManualClock(Date.UTC(2026, 9, 10, 12));
+  const nowMs = (): number => clock.nowMs();
+  const storage = Storage.open(join(folder, "kinde.sqlite"));
+  const kinde = await startEmulator({
+    config: readConfig(KINDE_ENV),
+    catalogue: readCatalogue(DEFAULT_CATALOGUE_FILE),
+    storage,
+    host: "127.0.0.1",
+    port: 0,
+    wallNowMs: nowMs,
+    nowMs,
+    report: console.error,
+  });
+  const local = await openEngine(join(folder, "calls.sqlite"), "convex", {
+    clock,
+    env: { ...engineEnvironment.env, ...KINDE_ENV, KINDE_ISSUER_URL: kinde.issuer },
+  });
+  const { runtime } = local.engine;
+  const count = async (
+    ms: number,
+    work?: () => Promise<unknown>,
+  ): Promise<{ calls: number; bytes: number }> => {
+    const { functionCalls, bytesRead } = runtime;
+    await work?.();
+    await local.engine.advance(clock, ms);
+    return { calls: runtime.functionCalls - functionCalls, bytes: runtime.bytesRead - bytesRead };
+  };
+  /** Calls beyond those of an idle span, up to the report to the meter. The first time, which creates rows, is not counted. */
+  const isolated = async (work: () => Promise<unknown>): Promise<number> => {
+    await count(3 * MINUTE_MS, work);
+    return (await count(2 * MINUTE_MS, work)).calls - (await count(2 * MINUTE_MS)).calls;
+  };
+  try {
+    await count(5 * MINUTE_MS);
+    const hour = await count(HOUR_MS);
+    const figures: Record<string, object> = {
+      "idle month": {
+        calls: hour.calls * HOURS_PER_MONTH,
+        "MB read": Math.round((hour.bytes * HOURS_PER_MONTH) / 1e6),
+      },
+    };
+    for (const [name, auth] of Object.entries(await createCustomers(local, kinde.issuer))) {
+      const click = await clicker(local, auth);
+      const job = async (): Promise<void> => {
+        const { id: jobId, fence } = await engineAccount(local, auth).admit(`job-${nowMs()}`, 10);
+        await local.mutation("gate:charge", { ...auth, jobId, fence, step: 1, units: 5 });
+        await local.mutation("gate:settle", { ...auth, jobId, fence, outcome: "completed" });
+      };
+      figures[name] = {
+        "calls per isolated job": await isolated(job),
+        "calls per isolated click": await isolated(() => click(1, nowMs())),
+      };
+    }
+    return figures;
+  } finally {
+    await local.close();
+    await kinde.close();
+    storage.close();
+  }
+}
+
+async function createCustomers(
+  local: LocalEngine,
+  issuer: string,
+): Promise<Record<string, EngineAuth & { onBehalfOf?: string }>> {
+  const { keyHash, prefix } = createServiceKey();
+  await local.mutation("apiKeys:createService", {
+    ...local.operator,
+    keyHashNew: keyHash,
+    prefix,
+    name: "bench",
+  });
+  const service = { serverSecret: local.serverSecret, keyHash };
+  const response = await fetch(`${issuer}/control/organizations`, {
+    method: "POST",
+    headers: { authorization: `Bearer ${SECRET}`, "content-type": "application/json" },
+    body: JSON.stringify({ name: "Bench" }),
+  });
+  const { organization } = (await response.json()) as { organization: { code: string } };
+  await local.action("customers:putLinked", { ...service, externalId: "kinde", ownerId: organization.code });
+  await local.mutation("customers:put", { ...service, externalId: "local", limits: { tokens: null } });
+  return {
+    "Kinde customer": { ...service, onBehalfOf: "kinde" },
+    "local customer": { ...service, onBehalfOf: "local" },
+    "operator-created account": await makeEngineAccount(local, "bench"),
+  };
+}
+
+/** Creates a link, and returns a function that looks it up and records clicks from varied browsers and referrers. */
+async function clicker(
+  local: LocalEngine,
+  auth: EngineAuth,
+): Promise<(count: number, atMs: number) => Promise<void>> {
+  const { serverSecret } = local;
+  const { link } = await local.mutation<{ link: { id: string; code: string } }>("links:create", {
+    ...auth,
+    target: "https://example.com/",
+  });
+  const { accountId } = await local.query<{ accountId: string }>("gate:usage", { ...auth });
+  const pick = scattered(1_000, randomBytes(2).readUInt16BE());
+  const systems = [
+    "Windows NT 10.0; Win64; x64",
+    "Macintosh; Intel Mac OS X 10_15_7",
+    "Linux; Android 10; K",
+  ];
+  return async (count, atMs) => {
+    await local.query("links:resolve", { serverSecret, code: link.code });
+    const clicks = Array.from({ length: count }, () => ({
+      key: atMs.toString(16).padStart(12, "0") + randomBytes(10).toString("hex"),
+      linkId: link.id,
+      accountId,
+      atMs,
+      served: "target",
+      class: "billable",
+      rule: "no rule against it",
+      referrer: `https://site${pick() % 10}.example/item/${pick()}`,
+      agent: `Mozilla/5.0 (${systems[pick() % 3]}) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/${130 + (pick() % 12)}.0.0.0 Safari/537.36`,
+    }));
+    const result = await local.mutation<{ count?: number }>("clicks:record", {
+      serverSecret,
+      linkId: link.id,
+      accountId,
+      clicks,
+    });
+    assert(result.count === count, `the clicks were not recorded: ${JSON.stringify(result)}`);
+  };
+}
+
+/** The size of the whole file, with indexes, counters and its fixed overhead. */
+async function bytesPerClick(file: string, accounts: number, batch: number): Promise<number> {
+  const local = await openEngine(file);
+  let sent = 0;
+  try {
+    const links = await Promise.all(
+      Array.from({ length: accounts }, async () => clicker(local, await makeEngineAccount(local, "bench"))),
+    );
+    for (; sent < CLICKS; sent += accounts * batch)
+      await Promise.all(links.map((click) => click(batch, Date.now())));
+  } finally {
+    await local.close();
+  }
+  return Math.round(statSync(file).size / sent);
+}

@@ -1,0 +1,58 @@
+// What bench:inbox sends and what has to become of it: an endpoint that refuses is quick, and its times say nothing.
+import { inParallel } from "../../load/jobs.mjs";
+import type { Call } from "../../support/temp/engine.ts";
+
+const PAGE = 100;
+
+export interface Delivered {
+  /** Of each delivery that was answered 200. */
+  readonly timesMs: readonly number[];
+  readonly refused: number;
+}
+
+/** Posts all tokens, so many at a time. `refused` counts the answers that were not 200. */
+export async function deliverAll(
+  url: string,
+  tokens: readonly string[],
+  atATime: number,
+): Promise<Delivered> {
+  const timesMs: number[] = [];
+  let refused = 0;
+  await inParallel(tokens.length, atATime, async (index) => {
+    const startedMs = performance.now();
+    const response = await fetch(url, { method: "POST", body: tokens[index]! });
+    await response.arrayBuffer();
+    if (response.status === 200) timesMs.push(performance.now() - startedMs);
+    else refused += 1;
+  });
+  return { timesMs, refused };
+}
+
+/** Throws unless all were answered 200. */
+export async function deliverEach(
+  url: string,
+  tokens: readonly string[],
+  atATime: number,
+): Promise<Delivered> {
+  const delivered = await deliverAll(url, tokens, atATime);
+  const { refused } = delivered;
+  if (refused > 0) throw new Error(`${refused} of ${tokens.length} deliveries did not return 200`);
+  return delivered;
+}
+
+/** Throws unless so many events are applied, however the others ended. */
+export async function requireApplied(
+  query: Call,
+  operator: { readonly serverSecret: string; readonly keyHash: string },
+  count: number,
+): Promise<void> {
+  let applied = 0;
+  let cursor: string | null = null;
+  do {
+    const args = { ...operator, status: "applied", cursor, limit: PAGE };
+    const page: { events: unknown[]; cursor: string | null } = await query("inboxEvents:listAll", args);
+    applied += page.events.length;
+    ({ cursor } = page);
+  } while (cursor !== null);
+  if (applied !== count) throw new Error(`only ${applied} of ${count} events were applied`);
+}

@@ -1,0 +1,25 @@
+import { execFileSync } from "node:child_process";
+import { inParallel } from "../../load/jobs.mjs";
+import { rounded } from "../../support/statistics.mjs";
+import { call, withEngineProcess } from "./engine-process.ts";
+import { AT_A_TIME, scattered } from "./measure.ts";
+import type { FilledTable } from "./tables.ts";
+
+const READS = 5000;
+const INSERTS = 2000;
+
+/**
+ * Resident memory, in MB, of the engine as a process of its own on this table, after reads all over it and inserts.
+ * Measured from outside: a bench in the same process would count itself.
+ */
+export async function engineMemoryMb({ dataFile, rows }: FilledTable, functions: string): Promise<number> {
+  return await withEngineProcess(["--data-file", dataFile, "--functions", functions], async (port, pid) => {
+    const next = scattered(rows, 7);
+    await inParallel(READS, AT_A_TIME, () => call(port, "query", "rows:point", { number: next() }));
+    await inParallel(INSERTS, AT_A_TIME, (index) =>
+      call(port, "mutation", "rows:insert", { number: rows + index }),
+    );
+    const kilobytes = Number(execFileSync("ps", ["-o", "rss=", "-p", String(pid)], { encoding: "utf8" }));
+    return rounded(kilobytes / 1024);
+  });
+}

@@ -1,0 +1,126 @@
+// Load for bench:gate. Holdfast and the baseline get the same requests from the same client.
+import { Agent, request } from "node:http";
+import { setTimeout as sleep } from "node:timers/promises";
+import { quantile } from "../../../lib/rules/gate/estimates.ts";
+import { CliError } from "../../support/cli.mjs";
+
+/** Sends one request as one account. Throws unless it succeeds. */
+export type Send = <Result>(path: string, body?: object, method?: string) => Promise<Result>;
+
+const agent = new Agent({ keepAlive: true, timeout: 3_000 });
+
+export function sender(url: string, key: string, customer?: string): Send {
+  const headers = {
+    authorization: `Bearer ${key}`,
+    "content-type": "application/json",
+    ...(customer && { "holdfast-customer": customer }),
+  };
+  return (path, body, method = "POST") =>
+    new Promise((resolve, reject) => {
+      const sent = request(`${url}/api/v1${path}`, { method, agent, headers }, (response) => {
+        let text = "";
+        response.on("data", (chunk: Buffer) => (text += chunk.toString()));
+        response.on("end", () =>
+          response.statusCode! < 300
+            ? resolve(JSON.parse(text))
+            : reject(new CliError(`${method} ${path} returned ${response.statusCode}: ${text}`)),
+        );
+      });
+      sent
+        .on("error", (error) => reject(new CliError(`${method} ${url} failed: ${error.message}`)))
+        .end(JSON.stringify(body));
+    });
+}
+
+const RUN = Date.now().toString(36);
+let serial = 0;
+export const nextKey = (): string => `${RUN}-${serial++}`;
+
+/** `count` accounts with their own keys, and as many customers of one service key. */
+export async function createCallers(
+  url: string,
+  operatorKey: string,
+  count: number,
+): Promise<{ accounts: Send[]; customers: Send[] }> {
+  const operator = sender(url, operatorKey);
+  const service = await operator<{ secret: string }>("/service-keys", { name: "Benchmark" });
+  const [limitUnits, jobsPerMinute] = [1e12, 1e7];
+  const callers = { accounts: [] as Send[], customers: [] as Send[] };
+  for (let index = 0; index < count; index++) {
+    const name = `bench-${nextKey()}`;
+    const { account } = await operator<{ account: { id: string } }>("/accounts", {
+      name,
+      limitUnits,
+      jobsPerMinute,
+    });
+    callers.accounts.push(
+      sender(url, (await operator<{ secret: string }>(`/accounts/${account.id}/keys`, {})).secret),
+    );
+    const send = sender(url, service.secret, name);
+    const { customer } = await send<{ customer: { accountId: string } }>(
+      `/customers/${name}`,
+      { limits: { tokens: limitUnits } },
+      "PUT",
+    );
+    await operator(`/accounts/${customer.accountId}`, { jobsPerMinute }, "PATCH");
+    callers.customers.push(send);
+  }
+  return callers;
+}
+
+/** Admits, charges and settles one job of the next caller. Returns when the admission was answered. */
+export async function lifeCycle(callers: readonly Send[]): Promise<number> {
+  const send = callers[serial % callers.length]!;
+  const { job } = await send<{ job: { id: string; fence: number } }>("/jobs", { key: nextKey(), units: 100 });
+  const admittedAtMs = performance.now();
+  await send(`/jobs/${job.id}/charge`, { step: 1, units: 60, fence: job.fence });
+  await send(`/jobs/${job.id}/settle`, { outcome: "completed", fence: job.fence });
+  return admittedAtMs;
+}
+
+export const ROUND_MS = 3_000;
+
+/** Completions per second, with `atATime` in flight for one round. */
+export async function throughput(atATime: number, work: () => Promise<unknown>): Promise<number> {
+  const startMs = performance.now();
+  let done = 0;
+  await Promise.all(
+    Array.from({ length: atATime }, async () => {
+      for (; performance.now() - startMs < ROUND_MS; done++) await work();
+    }),
+  );
+  return (done * 1000) / (performance.now() - startMs);
+}
+
+/** The median time of an admission with nothing else in flight. */
+export async function loneLatencyMs(callers: readonly Send[]): Promise<number> {
+  const times: number[] = [];
+  while (times.length < 100) {
+    const startMs = performance.now();
+    times.push((await lifeCycle(callers)) - startMs);
+  }
+  return percentile(times, 0.5);
+}
+
+/** Jobs arrive on a schedule and are timed from it, so a stall counts against every job that it delays. */
+export async function p99LatencyMs(
+  callers: readonly Send[],
+  jobsPerSecond: number,
+  durationMs = ROUND_MS,
+): Promise<number> {
+  // Setting thousands of timers must not count against the first jobs.
+  const startMs = performance.now() + durationMs / 100;
+  const times = Array.from({ length: (jobsPerSecond * durationMs) / 1000 }, async (_, index) => {
+    const dueMs = startMs + (index * 1000) / jobsPerSecond;
+    await sleep(Math.max(0, dueMs - performance.now()));
+    return (await lifeCycle(callers)) - dueMs;
+  });
+  return percentile(await Promise.all(times), 0.99);
+}
+
+function percentile(values: readonly number[], share: number): number {
+  return quantile(
+    values.toSorted((a, b) => a - b),
+    share,
+  );
+}

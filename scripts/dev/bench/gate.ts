@@ -1,0 +1,270 @@
+// `npm run bench:gate`: job life cycles (admit, charge, settle) over HTTP, against Holdfast and against a minimal server on
+// PostgreSQL, in alternating rounds of one run. Also usage events against clicks.
+import { fork } from "node:child_process";
+import { once } from "node:events";
+import { setTimeout as sleep } from "node:timers/promises";
+import { assert } from "../../../lib/shared/assert.ts";
+import { rounded } from "../../support/statistics.mjs";
+import { join } from "node:path";
+import { readOperatorKey } from "../../support/api-client.mjs";
+import { type Parsed, runCommand, usageError } from "../../support/cli.mjs";
+import { withServers } from "../../stack/servers.ts";
+import { RESULT_OPTIONS } from "../../support/results.ts";
+import { openEngine, withTempFolder } from "../../support/temp/engine.ts";
+import { startTempStack } from "../../support/temp/stack.ts";
+import { AGAINST_OPTION, otherCheckout } from "./against.ts";
+import { engineAccounts } from "./gate-calls.ts";
+import {
+  createCallers,
+  lifeCycle,
+  loneLatencyMs,
+  nextKey,
+  p99LatencyMs,
+  type Send,
+  sender,
+  throughput,
+} from "./gate-load.ts";
+import { AT_A_TIME, inRounds } from "./measure.ts";
+import { withPostgres } from "./postgres.ts";
+import { followMany } from "./raw-http.ts";
+import { reportBench, ROUNDS_OPTION } from "./results.ts";
+import { StealLog } from "./steal.ts";
+
+const OPTIONS = {
+  rounds: { ...ROUNDS_OPTION, default: 3 },
+  "jobs-per-second": {
+    type: "integer",
+    minimum: 1,
+    maximum: 10_000,
+    default: 200,
+    help: "arrival rate for the p99 latency",
+  },
+  "sustained-seconds": {
+    type: "integer",
+    minimum: 0,
+    maximum: 1_800,
+    default: 150,
+    help: "length of the sustained run; 0 skips it",
+  },
+  "sustained-rounds": { ...ROUNDS_OPTION, default: 1, help: "number of sustained runs per server" },
+  "only-sustained": { type: "boolean", help: "skip the three-second rounds" },
+  against: AGAINST_OPTION,
+  url: { type: "url", help: "benchmark a running server instead of starting one" },
+  "data-dir": {
+    type: "string",
+    default: ".holdfast",
+    help: "with --url: directory containing the operator key",
+  },
+  "operator-key": { type: "string", help: "with --url: the server's operator key" },
+  "skip-http": { type: "boolean", help: "measure only the engine, in this process" },
+  "replica-url": {
+    type: "string",
+    help: "compare a server that replicates to this empty replica with one that does not",
+  },
+  ...RESULT_OPTIONS,
+} as const;
+
+type Options = Parsed<typeof OPTIONS>;
+type Callers = Awaited<ReturnType<typeof createCallers>>;
+
+/** Starts a server, runs `work` against it and stops it. */
+type Contender = <T>(work: (callers: Callers, url: string) => Promise<T>) => Promise<T>;
+
+const ACCOUNTS = 200;
+const SUSTAINED_JOBS_PER_SECOND = 100;
+
+const steal = new StealLog();
+
+const USAGE = "npm run bench:gate -- [options]: compares the gate with one on PostgreSQL";
+
+await runCommand("bench:gate", USAGE, OPTIONS, async (options) => {
+  const replicaUrl = options["replica-url"];
+  if (replicaUrl !== undefined && (options["skip-http"] || options.url !== undefined))
+    throw usageError("--replica-url cannot be combined with --skip-http or --url");
+  if (
+    (options.against !== undefined || options["only-sustained"]) &&
+    (options["skip-http"] || replicaUrl !== undefined)
+  )
+    throw usageError("--against and --only-sustained cannot be combined with --skip-http or --replica-url");
+  if (options["only-sustained"] && options["sustained-seconds"] === 0)
+    throw usageError("--only-sustained needs --sustained-seconds above 0");
+  const figures = await withTempFolder((folder) => {
+    if (replicaUrl !== undefined) return benchReplication(folder, replicaUrl, options);
+    return options["skip-http"] ? benchEngine(folder, options) : benchHttp(options);
+  });
+  reportBench("gate", { ...figures, ...steal.figures() }, options);
+  return 0;
+});
+
+async function benchEngine(folder: string, { rounds }: Options): Promise<object> {
+  const engine = await openEngine(join(folder, "gate.sqlite"));
+  try {
+    const account = await engineAccounts(engine)("bench");
+    return await inWatchedRounds("engine", rounds, {
+      "life cycles/s in process, three charges each": () =>
+        throughput(AT_A_TIME, () => account.lifeCycle(nextKey())),
+    });
+  } finally {
+    await engine.close();
+  }
+}
+
+function benchHttp(options: Options): Promise<object> {
+  const { url, rounds } = options;
+  const other = otherCheckout(options.against);
+  const holdfast = url === undefined ? fromCheckout() : alreadyRunning(url, options);
+  const against = other === null ? null : fromCheckout(other);
+  return withBaseline(async (accounts) => {
+    const postgres = accounts && { accounts, customers: accounts };
+    const short = (more: Record<string, Callers>): Promise<object> =>
+      holdfast(async (callers, holdfastUrl) => ({
+        ...(await compareJobs({ holdfast: callers, ...(postgres && { postgres }), ...more }, options)),
+        "recorded/s, one account": await compareRecording(holdfastUrl, callers.customers[0]!, rounds),
+      }));
+    const contenders: Record<string, Contender> = { holdfast };
+    if (postgres) contenders.postgres = (work) => work(postgres, "");
+    if (against) contenders.against = against;
+    return {
+      ...(!options["only-sustained"] &&
+        (await (against?.((callers) => short({ against: callers })) ?? short({})))),
+      ...(options["sustained-seconds"] > 0 && (await compareSustained(contenders, options))),
+    };
+  });
+}
+
+function fromCheckout(checkout?: string): Contender {
+  return (work) =>
+    withTempFolder((folder) =>
+      withServers(async (started) => {
+        const { url, operatorKey } = await started(startTempStack(folder, { checkout }));
+        return await work(await createCallers(url, operatorKey, ACCOUNTS), url);
+      }),
+    );
+}
+
+function alreadyRunning(url: string, options: Options): Contender {
+  const key = readOperatorKey({ operatorKey: options["operator-key"], dataDir: options["data-dir"] });
+  return async (work) => await work(await createCallers(url, key, ACCOUNTS), url);
+}
+
+function benchReplication(folder: string, replicaUrl: string, options: Options): Promise<object> {
+  return withServers(async (started) => {
+    const open = async (name: string, ...more: string[]): Promise<Callers> => {
+      const stack = await started(startTempStack(join(folder, name), { more: ["--api-only", ...more] }));
+      return await createCallers(stack.url, stack.operatorKey, ACCOUNTS);
+    };
+    const replicated = await open("replicated", "--replica-url", replicaUrl);
+    return await compareJobs({ replicated, plain: await open("plain") }, options);
+  });
+}
+
+function withBaseline(work: (baseline: Send[] | null) => Promise<object>): Promise<object> {
+  return withPostgres(async (postgresPort) => {
+    if (postgresPort === null) return await work(null);
+    const server = fork(join(import.meta.dirname, "baseline-server.ts"), [String(postgresPort)]);
+    try {
+      const [port] = await once(server, "message", { signal: AbortSignal.timeout(60_000) });
+      return await work(
+        Array.from({ length: ACCOUNTS }, (_, account) => sender(`http://127.0.0.1:${port}`, String(account))),
+      );
+    } finally {
+      server.kill();
+    }
+  });
+}
+
+function mapValues<From, To>(
+  record: Record<string, From>,
+  map: (value: From, name: string) => To,
+): Record<string, To> {
+  return Object.fromEntries(Object.entries(record).map(([name, value]) => [name, map(value, name)]));
+}
+
+function inWatchedRounds(
+  title: string,
+  rounds: number,
+  measures: Record<string, () => Promise<number>>,
+): Promise<Record<string, number>> {
+  return inRounds(
+    rounds,
+    mapValues(measures, (measure, name) => () => steal.round(`${title} · ${name}`, measure)),
+  );
+}
+
+/** Adds the ratios of the first side to its baseline and to the other checkout. */
+function withRatios(medians: Record<string, number>): object {
+  const { against, ...sides } = medians;
+  const [first = 0, baseline] = Object.values(sides);
+  return {
+    ...medians,
+    ...(baseline !== undefined && { ratio: rounded(first / baseline, 2) }),
+    ...(against !== undefined && { "ratio to against": rounded(first / against, 2) }),
+  };
+}
+
+async function compareJobs(
+  sides: Record<string, Callers>,
+  { rounds, "jobs-per-second": arrivals }: Options,
+): Promise<object> {
+  const rate = (callers: Send[]): Promise<number> => throughput(AT_A_TIME, () => lifeCycle(callers));
+  const comparisons: Record<string, (callers: Callers) => Promise<number>> = {
+    "life cycles/s, one account": ({ accounts }) => rate(accounts.slice(0, 1)),
+    [`life cycles/s, ${ACCOUNTS} accounts`]: ({ accounts }) => rate(accounts),
+    [`life cycles/s, one service key, ${ACCOUNTS} customers`]: ({ customers }) => rate(customers),
+    "lone admission, median ms": ({ customers }) => loneLatencyMs(customers),
+    [`admission at ${arrivals} jobs/s, p99 ms`]: ({ customers }) => p99LatencyMs(customers, arrivals),
+  };
+  const figures: Record<string, object> = {};
+  for (const [title, measure] of Object.entries(comparisons)) {
+    const measures = mapValues(sides, (side) => () => measure(side));
+    // The first round of each side warms it up.
+    await inRounds(1, measures);
+    figures[title] = withRatios(await inWatchedRounds(title, rounds, measures));
+  }
+  return figures;
+}
+
+/** Each turn starts its own server, whose workers would otherwise still be catching up during the next contender's turn. */
+async function compareSustained(contenders: Record<string, Contender>, options: Options): Promise<object> {
+  const seconds = options["sustained-seconds"];
+  const title = `admission at ${SUSTAINED_JOBS_PER_SECOND} jobs/s for ${seconds} s, p99 ms`;
+  const measures = mapValues(
+    contenders,
+    (contender, name) => () =>
+      contender(async ({ customers }) => {
+        await throughput(AT_A_TIME, () => lifeCycle(customers));
+        return await steal.round(`${title} · ${name}`, () =>
+          p99LatencyMs(customers, SUSTAINED_JOBS_PER_SECOND, seconds * 1000),
+        );
+      }),
+  );
+  return { [title]: withRatios(await inRounds(options["sustained-rounds"], measures)) };
+}
+
+/** Both are timed until they are in the ledger. */
+function compareRecording(url: string, send: Send, rounds: number): Promise<object> {
+  const [batch, clicks] = [100, 20_000];
+  return inWatchedRounds("recorded/s", rounds, {
+    [`usage events in batches of ${batch}`]: async () =>
+      batch *
+      (await throughput(4, async () => {
+        const events = Array.from({ length: batch }, () => ({ key: nextKey(), units: 1 }));
+        const { results } = await send<{ results: { status: string }[] }>("/usage/events", { events });
+        assert(
+          results.every(({ status }) => status === "recorded"),
+          "every event is recorded",
+        );
+      })),
+    clicks: async () => {
+      type Linked = { link: { id: string; code: string; billedUnits: number } };
+      const { link } = await send<Linked>("/links", { target: "https://example.com/" });
+      const startMs = performance.now();
+      await followMany({ port: Number(new URL(url).port), path: `/${link.code}` }, clicks, AT_A_TIME);
+      while ((await send<Linked>(`/links/${link.id}`, undefined, "GET")).link.billedUnits < clicks) {
+        assert(performance.now() - startMs < 120_000, "the clicks are recorded within two minutes");
+        await sleep(50);
+      }
+      return (clicks * 1000) / (performance.now() - startMs);
+    },
+  });
+}

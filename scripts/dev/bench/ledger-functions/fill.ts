@@ -1,0 +1,103 @@
+import { v } from "convex/values";
+
+import { internalMutation } from "../../../../convex/_generated/server";
+import { openMeter } from "../../../../convex/model/ledger/meters";
+import { SHARDS } from "../../../../lib/rules/ledger/shard";
+import { must } from "../../../../lib/shared/assert";
+import { insertAccount } from "../../../../convex/model/accounts/accounts";
+import { cycleAt } from "../../../../lib/rules/billing/cycle";
+
+/** Adds clicks to the meter of an account, over all shards in turn: as many as one transaction takes. */
+export const clicks = internalMutation({
+  args: { accountId: v.id("accounts"), cycle: v.string(), from: v.number(), count: v.number() },
+  returns: v.null(),
+  handler: async (ctx, { accountId, cycle, from, count }) => {
+    const account = must(await ctx.db.get(accountId), `account ${accountId} not found`);
+    const agreementId = `fixed:${accountId}`;
+    const meter = await openMeter(ctx, account, { accountId, agreementId, feature: "clicks", cycle });
+    const linkId = await ctx.db.insert("links", {
+      accountId,
+      code: `bench-${from}`,
+      location: "https://example.com/",
+      displayHost: "example.com",
+      title: "",
+      capUnits: null,
+      overCapLocation: null,
+      inactiveSinceMs: null,
+      deletedAtMs: null,
+      createdAtMs: Date.now(),
+    });
+    const origin = {
+      kind: "click" as const,
+      linkId,
+      class: "billable" as const,
+      rule: "billable",
+      referrer: "https://news.example.org/some/page",
+      agent:
+        "Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/140.0.0.0 Safari/537.36",
+    };
+    for (let number = from; number < from + count; number += 1) {
+      await ctx.db.insert("entries", {
+        accountId,
+        meterId: meter._id,
+        shard: number % SHARDS,
+        feature: "clicks",
+        cycle,
+        key: `bench-${number}`,
+        units: 1,
+        atMs: meter.cycleStartMs,
+        origin,
+        budgetCycle: null,
+        correctsEntryId: null,
+      });
+    }
+    return null;
+  },
+});
+
+/** The counters and the provider's meter as they have to be for so many clicks. */
+export const totals = internalMutation({
+  args: { count: v.number() },
+  returns: v.null(),
+  handler: async (ctx, { count }) => {
+    const meter = must(await ctx.db.query("meters").first(), "the meter must exist");
+    for (let shard = 0; shard < SHARDS; shard += 1) {
+      const units = Math.floor(count / SHARDS) + (shard < count % SHARDS ? 1 : 0);
+      await ctx.db.insert("shards", { meterId: meter._id, shard, units });
+    }
+    await ctx.db.insert("fixedTotals", { meterId: meter._id, totalUnits: count, writtenAtMs: Date.now() });
+    return null;
+  },
+});
+
+/** Customers at the provider, each with one empty meter. Without a customer id, the hourly drift check skips them. */
+export const customers = internalMutation({
+  args: { count: v.number(), units: v.number() },
+  returns: v.null(),
+  handler: async (ctx, { count, units }) => {
+    const nowMs = Date.now();
+    const fields = {
+      name: "bench",
+      email: null,
+      anchorMs: null,
+      jobsPerMinute: 60,
+      limitUnits: undefined,
+      nowMs,
+    };
+    for (let index = 0; index < count; index += 1) {
+      const accountId = await insertAccount(ctx, { ...fields, source: "event" });
+      await ctx.db.patch(accountId, { cycleAnchorFrozenAtMs: nowMs });
+      const agreementId = `agreement_${accountId}`;
+      await ctx.db.insert("agreements", { accountId, agreementId, planKey: null, fromMs: 0, untilMs: null });
+      const account = must(await ctx.db.get(accountId), `account ${accountId} not found`);
+      const meter = await openMeter(ctx, account, {
+        accountId,
+        agreementId,
+        feature: "tokens",
+        cycle: cycleAt(nowMs, nowMs).name,
+      });
+      if (units > 0) await ctx.db.insert("shards", { meterId: meter._id, shard: 0, units });
+    }
+    return null;
+  },
+});

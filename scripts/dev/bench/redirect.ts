@@ -1,0 +1,232 @@
+// `npm run bench:redirect -- --json`: redirects a second and their times through the front door of `npm start`, every
+// click recorded, beside a bare Next.js route that answers a constant 302; 20 and 100 at a time. The two take turns.
+// Then one link is flooded, to see what that does to the clicks and admissions of another account.
+import { setTimeout as sleep } from "node:timers/promises";
+import { createApiClient, mustCall, type ApiClient } from "../../support/api-client.mjs";
+import { CliError, runCommand } from "../../support/cli.mjs";
+import { RESULT_OPTIONS } from "../../support/results.ts";
+import { type Started, withServers } from "../../stack/servers.ts";
+import { median, quantile, rounded } from "../../support/statistics.mjs";
+import { withTempFolder } from "../../support/temp/engine.ts";
+import { startTempStack } from "../../support/temp/stack.ts";
+import { startBareNext } from "./bare-next.ts";
+import { followMany } from "./raw-http.ts";
+import { reportBench, ROUNDS_OPTION } from "./results.ts";
+
+const OPTIONS = {
+  rounds: { ...ROUNDS_OPTION, default: 5 },
+  clicks: { type: "integer", minimum: 100, maximum: 1_000_000, default: 5000, help: "clicks per run" },
+  flood: {
+    type: "integer",
+    minimum: 0,
+    maximum: 1_000_000,
+    default: 100_000,
+    help: "clicks in the flood test; 0 skips it",
+  },
+  fsync: { type: "boolean", help: "flush each click to disk before responding" },
+  ...RESULT_OPTIONS,
+} as const;
+
+const AT_A_TIME = [20, 100] as const;
+/** Enough for the code of both servers to be compiled. */
+const WARM_UP_CLICKS = 3000;
+/** Clicks are written behind their answers, and an engine on a busy machine may be a while behind. */
+const DRAIN_TIMEOUT_MS = 300_000;
+const DRAIN_ASK_MS = 25;
+const IDLE_ADMISSIONS = 500;
+const ADMISSION_PAUSE_MS = 10;
+
+interface RunFigures {
+  readonly "redirects a second": number;
+  readonly "p50, ms": number;
+  readonly "p99, ms": number;
+}
+
+interface Server {
+  readonly name: string;
+  readonly port: number;
+  readonly path: string;
+  clicks: number;
+}
+
+const USAGE = "npm run bench:redirect -- [options]: measures redirect throughput and latency";
+
+await runCommand("bench:redirect", USAGE, OPTIONS, async (options) => {
+  const figures = await withTempFolder((folder) =>
+    withServers((started) => measure(folder, options, started)),
+  );
+  reportBench("redirect", figures, options);
+  return 0;
+});
+
+async function measure(
+  folder: string,
+  options: { rounds: number; clicks: number; flood: number; fsync: boolean },
+  started: Started,
+) {
+  const bareNext = await started(startBareNext());
+  const stack = await started(startTempStack(folder, { more: options.fsync ? ["--spool-fsync"] : [] }));
+  const client = createApiClient({ url: stack.url, connections: 2, timeoutMs: 60_000 });
+  try {
+    const link = await createLink(client, stack.operatorKey);
+    const bare: Server = { name: "bare Next.js route", port: bareNext.port, path: "/code", clicks: 0 };
+    const front: Server = { name: "front door", port: stack.ports.port, path: `/${link.code}`, clicks: 0 };
+    const runs = new Map<string, RunFigures[]>();
+    for (const server of [bare, front]) await run(server, WARM_UP_CLICKS, AT_A_TIME[1]);
+    for (let round = 0; round < options.rounds; round += 1) {
+      for (const atATime of AT_A_TIME) {
+        for (const server of [bare, front]) {
+          // What is written behind one run must not weigh on the next.
+          await drained(client, link, front.clicks);
+          const name = runName(server, atATime);
+          runs.set(name, [...(runs.get(name) ?? []), await run(server, options.clicks, atATime)]);
+        }
+      }
+    }
+    const recorded = await drained(client, link, front.clicks);
+    const medians = new Map([...runs].map(([name, each]) => [name, medianRun(each)]));
+    return {
+      ...Object.fromEntries(medians),
+      "beside the bare route": Object.fromEntries(
+        AT_A_TIME.flatMap((each) => beside(medians, bare, front, each)),
+      ),
+      clicks: { redirected: front.clicks, recorded },
+      ...(options.flood > 0 && {
+        flood: await flood(client, front, link, await createLink(client, stack.operatorKey), options.flood),
+      }),
+    };
+  } finally {
+    client.close();
+  }
+}
+
+/** Floods one link, while another account clicks its own link and admits jobs, one at a time. */
+async function flood(
+  client: ApiClient,
+  front: Server,
+  link: Link,
+  other: Link,
+  clicks: number,
+): Promise<Record<string, number>> {
+  let jobs = 0;
+  const admissions = async (goesOn: () => boolean): Promise<number[]> => {
+    const times: number[] = [];
+    while (goesOn()) {
+      const sentAtMs = performance.now();
+      await mustCall(client, {
+        method: "POST",
+        path: "/jobs",
+        token: other.token,
+        body: { key: `job-${jobs++}`, units: 1, leaseMs: 120_000 },
+      });
+      times.push(performance.now() - sentAtMs);
+      await sleep(ADMISSION_PAUSE_MS);
+    }
+    return times;
+  };
+  const clickDelays = async (goesOn: () => boolean): Promise<number[]> => {
+    const times: number[] = [];
+    while (goesOn()) {
+      const sentAtMs = performance.now();
+      await followMany({ port: front.port, path: `/${other.code}` }, 1, 1);
+      await drained(client, other, times.length + 1);
+      times.push(performance.now() - sentAtMs);
+    }
+    return times;
+  };
+  const idle = await admissions(() => jobs < IDLE_ADMISSIONS);
+  let isFlooding = true;
+  const startMs = performance.now();
+  const [answered, busy, delays] = await Promise.all([
+    // Not `run`: sorting its samples would block this process while an admission is being timed.
+    followMany(front, clicks, AT_A_TIME[1]).finally(() => (isFlooding = false)),
+    admissions(() => isFlooding),
+    clickDelays(() => isFlooding),
+  ]);
+  await drained(client, link, front.clicks + clicks);
+  const p99 = (times: number[]): number => quantile(times, 0.99) ?? Number.NaN;
+  return {
+    "clicks answered a second": rounded(clicks / answered.seconds, 0),
+    "clicks recorded a second": rounded((clicks * 1000) / (performance.now() - startMs), 0),
+    "another account's click recorded, slowest, ms": rounded(Math.max(...delays), 0),
+    "admission p50 idle, ms": rounded(median(idle)),
+    "admission p50 in the flood, ms": rounded(median(busy)),
+    "admission p99 idle, ms": rounded(p99(idle)),
+    "admission p99 in the flood, ms": rounded(p99(busy)),
+    "admission p99, times idle": rounded(p99(busy) / p99(idle)),
+  };
+}
+
+interface Link {
+  readonly id: string;
+  readonly code: string;
+  readonly token: string;
+}
+
+async function createLink(client: ApiClient, token: string): Promise<Link> {
+  const post = (path: string, key: string, body: object) =>
+    mustCall(client, { method: "POST", path, token: key, body }) as Promise<unknown>;
+  const { account } = (await post("/accounts", token, {
+    name: "bench redirect",
+    limitUnits: null,
+    jobsPerMinute: 10_000,
+  })) as {
+    account: { id: string };
+  };
+  const { secret } = (await post(`/accounts/${account.id}/keys`, token, {})) as { secret: string };
+  const { link } = (await post("/links", secret, { target: "https://example.com/" })) as {
+    link: { id: string; code: string };
+  };
+  return { ...link, token: secret };
+}
+
+/** Waits until the ledger has as many clicks as were redirected. Throws CliError when it has another number. */
+async function drained(client: ApiClient, { id, token }: Link, clicks: number): Promise<number> {
+  const deadlineMs = performance.now() + DRAIN_TIMEOUT_MS;
+  for (;;) {
+    const answer = (await mustCall(client, { method: "GET", path: `/links/${id}`, token })) as {
+      link: { billedUnits: number };
+    };
+    const { billedUnits } = answer.link;
+    if (billedUnits === clicks) return billedUnits;
+    if (billedUnits > clicks || performance.now() > deadlineMs) {
+      throw new CliError(`${clicks} redirected, ${billedUnits} recorded`);
+    }
+    await sleep(DRAIN_ASK_MS);
+  }
+}
+
+function runName({ name }: Server, atATime: number): string {
+  return `${name}, ${atATime} at a time`;
+}
+
+async function run(server: Server, clicks: number, atATime: number): Promise<RunFigures> {
+  const { seconds, answerMs } = await followMany(server, clicks, atATime);
+  server.clicks += answerMs.length;
+  return {
+    "redirects a second": answerMs.length / seconds,
+    "p50, ms": quantile(answerMs, 0.5) ?? Number.NaN,
+    "p99, ms": quantile(answerMs, 0.99) ?? Number.NaN,
+  };
+}
+
+function medianRun(runs: readonly RunFigures[]): RunFigures {
+  const middle = (name: keyof RunFigures) => rounded(median(runs.map((each) => each[name])), 2);
+  return {
+    "redirects a second": middle("redirects a second"),
+    "p50, ms": middle("p50, ms"),
+    "p99, ms": middle("p99, ms"),
+  };
+}
+
+/** The front door's rate and p99 in times of the bare route's. */
+function beside(medians: ReadonlyMap<string, RunFigures>, bare: Server, front: Server, atATime: number) {
+  const times = (name: keyof RunFigures) => {
+    const of = (server: Server) => medians.get(runName(server, atATime))?.[name] ?? Number.NaN;
+    return rounded(of(front) / of(bare), 2);
+  };
+  return [
+    [`redirects a second, ${atATime} at a time`, times("redirects a second")],
+    [`p99, ${atATime} at a time`, times("p99, ms")],
+  ] as const;
+}

@@ -1,0 +1,118 @@
+// Web servers on one Convex deployment, in virtual time. The handlers, queues and functions are the real ones.
+import { setImmediate } from "node:timers/promises";
+import { getFunctionName } from "convex/server";
+import { convexToJson, type Value } from "convex/values";
+import type { JsonObject } from "../../../lib/local-convex/values/json.ts";
+import { handleApi } from "../../../lib/server/api/router.ts";
+import { hashApiKey } from "../../../lib/server/auth/api-keys.ts";
+import { BackendError, type ConvexGateway } from "../../../lib/server/backend/convex.ts";
+import { gatherGateCalls } from "../../../lib/server/backend/gate-batches.ts";
+import type { ServerDeps } from "../../../lib/server/deps.ts";
+import { Chance } from "../simulator/chance.ts";
+import { type CallKind, isConflict } from "../simulator/deployment.ts";
+import { SimClock } from "../simulator/sim-clock.ts";
+import { Turns } from "../simulator/turns.ts";
+import { engineEnvironment, type LocalEngine, openEngine } from "../../support/temp/engine.ts";
+
+export const OPERATOR_KEY = `hf_op_${"m".repeat(43)}`;
+
+/** Assumptions about Convex. The backend's times vary by half in both directions, and computing takes no time. */
+const READ_MS = 1.6;
+const START_AND_COMMIT_MS = 15;
+const ROUND_TRIP_MS = 4;
+const MUTATIONS_AT_ONCE = 256;
+
+/** Null for a 503. Any other failure throws. */
+export type Send = <Body>(key: string, line: string, body?: object) => Promise<Body | null>;
+
+export interface Model {
+  readonly nowMs: () => number;
+  readonly sleep: (ms: number) => Promise<void>;
+  readonly random: () => number;
+  readonly addServer: (hasQueues: boolean) => Send;
+}
+
+export async function inModel<Result>(
+  dataFile: string,
+  seed: number,
+  work: (model: Model) => Promise<Result>,
+): Promise<Result> {
+  const chance = new Chance(seed);
+  const turns = new Turns(chance);
+  const machine = turns.machine();
+  const clock = new SimClock(turns, Date.UTC(2026, 0, 10));
+  const time = {
+    nowMs: () => clock.nowMs(),
+    sleep: (ms: number) => machine.sleep(ms),
+    random: () => chance.share(),
+  };
+  const around = (meanMs: number): number => meanMs * (0.5 + chance.share());
+  const run = async (): Promise<Result> => {
+    const engine = await openEngine(dataFile, "convex", {
+      clock,
+      seed,
+      host: machine.host,
+      concurrency: MUTATIONS_AT_ONCE,
+      env: { ...engineEnvironment.env, HOLDFAST_OPERATOR_KEY_HASH: hashApiKey(OPERATOR_KEY) },
+      inject: { syscallLatencyMs: () => around(READ_MS), overheadMs: () => around(START_AND_COMMIT_MS) },
+    });
+    try {
+      return await work({ ...time, addServer: (hasQueues) => server(engine, time, hasQueues) });
+    } finally {
+      await engine.close();
+    }
+  };
+  let isDone = false;
+  const drive = async (hasEnded: () => boolean): Promise<void> => {
+    while (!hasEnded()) await turns.drive(hasEnded).then(() => setImmediate());
+  };
+  return (await Promise.all([run().finally(() => (isDone = true)), drive(() => isDone)]))[0];
+}
+
+function server(engine: LocalEngine, time: Omit<Model, "addServer">, hasQueues: boolean): Send {
+  const { serverSecret } = engine;
+  const sender =
+    (kind: CallKind): ConvexGateway["mutation"] =>
+    async (ref, args, caller) => {
+      const signed = { ...args, serverSecret, keyHash: caller?.kind === "key" ? caller.keyHash : undefined };
+      await time.sleep(ROUND_TRIP_MS / 2);
+      try {
+        return await engine[kind](getFunctionName(ref), convexToJson(signed as Value) as JsonObject);
+      } catch (error) {
+        throw isConflict(error) ? new BackendError("conflict", "write conflict") : error;
+      } finally {
+        await time.sleep(ROUND_TRIP_MS / 2);
+      }
+    };
+  const client = {
+    query: sender("query"),
+    mutation: sender("mutation"),
+    action: sender("action"),
+  } as ConvexGateway;
+  const deps: ServerDeps = {
+    ...time,
+    convex: hasQueues
+      ? gatherGateCalls(client, time.nowMs, { shared: { ...time, isEmbedded: () => false } })
+      : client,
+    serverSecret,
+    elapsedMs: time.nowMs,
+    readSessionToken: () => null,
+    newId: () => "model",
+    answered: () => undefined,
+    // A failure of the backend is counted as a 503.
+    log: (event) => void (event.event === "backend_failed" || console.error(event)),
+  };
+  return async (key, line, body) => {
+    const [method, path] = line.split(" ");
+    const headers = { authorization: `Bearer ${key}`, "content-type": "application/json" };
+    const request = new Request(`http://localhost/api/v1${path}`, {
+      method,
+      headers,
+      body: JSON.stringify(body),
+    });
+    const { status, text } = (await handleApi(request, deps)) as { status: number; text: string };
+    if (status === 503) return null;
+    if (status >= 300) throw new Error(`${line} returned ${status}: ${text}`);
+    return JSON.parse(text) as never;
+  };
+}

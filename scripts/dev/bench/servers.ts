@@ -1,0 +1,103 @@
+// `npm run bench:servers`: one busy customer on several web servers, against a model of Convex.
+import { join } from "node:path";
+import { must } from "../../../lib/shared/assert.ts";
+import { runCommand } from "../../support/cli.mjs";
+import { RESULT_OPTIONS } from "../../support/results.ts";
+import { quantile, rounded } from "../../support/statistics.mjs";
+import { withTempFolder } from "../../support/temp/engine.ts";
+import { reportBench } from "./results.ts";
+import { inModel, type Model, OPERATOR_KEY, type Send } from "./server-model.ts";
+
+const OPTIONS = {
+  seconds: { type: "integer", minimum: 1, maximum: 600, default: 20, help: "virtual seconds per row" },
+  seed: { type: "integer", minimum: 1, maximum: 1_000_000, default: 1, help: "seed of the random choices" },
+  only: { type: "string", default: "", help: "run only the rows whose name contains this text" },
+  ...RESULT_OPTIONS,
+} as const;
+
+const USAGE =
+  "npm run bench:servers -- [options]: models one busy customer on several web servers and Convex";
+const KEYS = 10;
+
+type Load = readonly [work: "jobs" | "events", servers: number, callers: number, queues?: "no queues"];
+
+const LOADS: readonly Load[] = [
+  ["jobs", 2, 1],
+  ["jobs", 2, 6],
+  ["jobs", 1, 50],
+  ["jobs", 2, 50],
+  ["jobs", 4, 50],
+  ["jobs", 2, 50, "no queues"],
+  ["events", 2, 50],
+  ["events", 2, 50, "no queues"],
+];
+
+await runCommand("bench:servers", USAGE, OPTIONS, async (options) => {
+  const figures: Record<string, object> = {};
+  for (const load of LOADS) {
+    const [work, servers, callers, queues = "queues"] = load;
+    const name = `model: ${work}, ${servers} servers, ${callers} callers, ${queues}`;
+    if (name.includes(options.only))
+      figures[name] = await withTempFolder((folder) =>
+        inModel(join(folder, "model.sqlite"), options.seed, (model) => measure(model, load, options.seconds)),
+      );
+  }
+  reportBench("servers", figures, options);
+  return 0;
+});
+
+async function createKeys(send: Send): Promise<string[]> {
+  const create = async (key: string, path: string, body?: object): Promise<string> =>
+    must(await send<{ secret: string }>(key, `POST ${path}`, body), `${path} returned 503`).secret;
+  const service = await create(OPERATOR_KEY, "/service-keys");
+  await send(service, "PUT /customers/busy", { limits: { tokens: 1e12 }, jobsPerMinute: 1e6 });
+  const keys: string[] = [];
+  while (keys.length < KEYS)
+    keys.push(await create(service, "/customers/busy/keys", { scopes: ["jobs:write", "usage:read"] }));
+  return keys;
+}
+
+/** Each request goes to a random server, and a caller does not retry. */
+async function measure(
+  model: Model,
+  [work, servers, callers, queues]: Load,
+  seconds: number,
+): Promise<object> {
+  const sends = Array.from({ length: servers }, () => model.addServer(queues === undefined));
+  const keys = await createKeys(sends[0]!);
+  const latencies: number[] = [];
+  const counts = { started: 0, done: 0, failed: 0 };
+  const post = async <Body>(key: string, path: string, body: object): Promise<Body | null> => {
+    const sentMs = model.nowMs();
+    const response = await sends[Math.floor(model.random() * servers)]!<Body>(key, `POST ${path}`, body);
+    latencies.push(model.nowMs() - sentMs);
+    if (response === null) counts.failed += 1;
+    return response;
+  };
+  const useUnit = async (key: string): Promise<unknown> => {
+    const unit = { key: String(counts.started++), units: 1 };
+    if (work === "events") return await post(key, "/usage/events", { events: [unit] });
+    const admitted = await post<{ job: { id: string } }>(key, "/jobs", unit);
+    return (
+      admitted && (await post(key, `/jobs/${admitted.job.id}/settle`, { outcome: "completed", usedUnits: 1 }))
+    );
+  };
+
+  const startMs = model.nowMs();
+  await Promise.all(
+    Array.from({ length: callers }, async (_, index) => {
+      while (model.nowMs() - startMs < seconds * 1000)
+        if (await useUnit(keys[index % KEYS]!)) counts.done += 1;
+    }),
+  );
+  const elapsedMs = model.nowMs() - startMs;
+  const usage = await sends[0]!<{ usedUnits: number }>(keys[0]!, "GET /usage");
+  if (usage?.usedUnits !== counts.done)
+    throw new Error(`${counts.done} units succeeded, but the usage is ${usage?.usedUnits}`);
+  return {
+    "per second": rounded((1000 * counts.done) / elapsedMs, 0),
+    "503, percent of requests": rounded((100 * counts.failed) / latencies.length, 2),
+    "request, median ms": rounded(quantile(latencies, 0.5) ?? 0, 0),
+    "request, p99 ms": rounded(quantile(latencies, 0.99) ?? 0, 0),
+  };
+}

@@ -1,0 +1,77 @@
+// Ledger, counters, what was sent and the provider's meter: in the end one number.
+import type { LateUsage } from "../../../lib/rules/metering/report.ts";
+import { type Findings, grouped, sumOf } from "./findings.ts";
+import type { Remains, Row } from "./rows.ts";
+
+interface MeterRow extends Row {
+  readonly agreementId: string | null;
+  readonly feature: string;
+  readonly cycleStartMs: number;
+}
+
+interface ReportRow extends Row {
+  readonly meterId: string;
+  readonly state: { readonly confirmed: { readonly totalUnits: number } | null };
+}
+
+export function compareLedger(remains: Remains, findings: Findings): void {
+  for (const [key, rows] of grouped(remains.rows("entries"), ({ key }) => String(key))) {
+    if (rows.length > 1) findings.doubled("entry", key, `${rows.length} rows have this key`);
+  }
+  const entries = grouped(remains.rows("entries"), ({ meterId }) => String(meterId));
+  const shards = grouped(remains.rows("shards"), ({ meterId }) => String(meterId));
+  const reports = grouped(remains.rows("reports") as ReportRow[], ({ meterId }) => meterId);
+  /** Of accounts that an operator opened: their meters are here. */
+  const fixed = new Map(
+    remains.rows("fixedTotals").map(({ meterId, totalUnits }) => [String(meterId), Number(totalUnits)]),
+  );
+  const nameOf = (meter: Pick<MeterRow, "agreementId" | "feature" | "cycleStartMs">): string =>
+    `${meter.agreementId} ${meter.feature} ${meter.cycleStartMs}`;
+  const atProvider = new Map(remains.provider.meters.map((meter) => [nameOf(meter), meter.totalUnits]));
+  const late = lateUsageByMeter(remains);
+  for (const meter of remains.rows("meters") as MeterRow[]) {
+    const { _id: id, agreementId } = meter;
+    const units = sumOf(entries.get(id) ?? [], (row) => Number(row["units"]));
+    findings.compare(
+      "counters",
+      id,
+      units,
+      sumOf(shards.get(id) ?? [], (row) => Number(row["units"])),
+    );
+    if (agreementId === null) {
+      if (units !== 0) findings.wrong("meter", id, `${units} units without an agreement`);
+      continue;
+    }
+    const sent = sumOf(reports.get(id) ?? [], ({ state }) => state.confirmed?.totalUnits ?? 0);
+    const name = nameOf(meter);
+    const shown = fixed.get(id) ?? atProvider.get(name) ?? 0;
+    atProvider.delete(name);
+    // A review excuses a difference only if it shows exactly these numbers.
+    const review = late.get(id);
+    const isReviewed = review?.ledgerUnits === units && review.sentUnits === sent;
+    if (isReviewed && (shown === sent || shown === review.maybeSentUnits)) continue;
+    findings.compare("sent", id, units, sent);
+    findings.compare("meter", id, units, shown);
+  }
+  for (const [name, units] of atProvider) findings.compare("meter", name, 0, units);
+  for (const { _id: id, verdict, ledgerUnits, providerUnits } of remains.rows("evidence")) {
+    const isAbove = verdict === "copy_differed" && Number(providerUnits) > Number(ledgerUnits);
+    if (verdict !== "over_billed" && !isAbove) continue;
+    findings.doubled(
+      "meter",
+      id,
+      `reconciliation found ${String(providerUnits)} at the provider and ${String(ledgerUnits)} in the ledger`,
+    );
+  }
+  for (const { _id: id, action, details } of remains.rows("audit")) {
+    if (action === "budget_repaired") findings.wrong("audit", id, JSON.stringify(details));
+  }
+}
+
+/** The open reviews of usage that arrived after its meter had closed. */
+export function lateUsageByMeter(remains: Remains): Map<unknown, LateUsage> {
+  const open = remains
+    .rows("reviews")
+    .filter(({ kind, status }) => kind === "late_usage" && status === "open");
+  return new Map(open.map(({ subject, late }) => [subject, late as LateUsage]));
+}

@@ -1,0 +1,227 @@
+// The processes of `npm start`, each of which can be killed and started again on its port and its data.
+import { spawn, type ChildProcess } from "node:child_process";
+import { appendFileSync, closeSync, mkdirSync, openSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { type ChildExit, type ChildSpec, signalGroup } from "../../stack/children.ts";
+import { keepRunning } from "../../stack/restart.ts";
+import { prepareReplica, type Replica } from "../../backup/replica.ts";
+import { planKinde } from "../../stack/kinde.ts";
+import { ROOT } from "../../support/root.ts";
+import { openDataDir } from "../../stack/data-dir.ts";
+import { openSecrets, type Secrets } from "../../stack/secrets.ts";
+import { emulatorSpec, engineSpec, litestreamSpec, webSpec } from "../../stack/processes.ts";
+import { freePorts, type Ports } from "../../support/temp/stack.ts";
+import { prepareClock } from "../../stack/test-clock.ts";
+import { waitHealthy } from "../../stack/wait-healthy.ts";
+
+const HOST = "127.0.0.1";
+/** A part that was killed starts in seconds; two cores may be shared with other work. */
+const HEALTHY_TIMEOUT_MS = 120_000;
+/** How long a part may take to end when it is asked to. The web process writes its clicks meanwhile. */
+const STOP_GRACE_MS = 15_000;
+/** Real time per time that webhooks wait for their next attempt: 5 s, 30 s, 2 min become 50 ms, 300 ms, 1.2 s. */
+const WEBHOOK_TIME_SCALE = "0.01";
+
+export type PartName = "engine" | "web" | "emulator" | "litestream";
+export const PARTS: readonly PartName[] = ["emulator", "engine", "web"];
+
+interface Part {
+  readonly spec: ChildSpec;
+  readonly healthUrl: string;
+  process: ChildProcess | null;
+  ended: Promise<void>;
+}
+
+export interface StackOptions {
+  /** Runs on a clock that `Pace` can move. */
+  readonly hasTestClock?: boolean;
+  /** Replicates the database to this empty replica. */
+  readonly replicaUrl?: string;
+  /** Added to the environment of every process. */
+  readonly env?: Readonly<Record<string, string>>;
+}
+
+/** The stack of the crash and soak tests. Killed parts come back through the supervisor's own restart loop. */
+export class ChaosStack {
+  readonly url: string;
+  readonly convexUrl: string;
+  readonly kindeUrl: string;
+  readonly secrets: Secrets;
+  readonly dataDir: string;
+  /** In the order of stopping. */
+  readonly names: readonly PartName[];
+  readonly #parts: Readonly<Record<PartName, Part>>;
+  readonly #logDir: string;
+  readonly #env: StackOptions["env"];
+  readonly #stopping = new AbortController();
+  readonly #killed = new WeakSet<ChildProcess>();
+  readonly #dead = new Set<PartName>();
+
+  private constructor(dataDir: string, ports: Ports, options: StackOptions, replica: Replica | null) {
+    this.names = [...PARTS.toReversed(), ...(replica === null ? [] : ["litestream" as const])];
+    const clockFile = prepareClock(dataDir, options.hasTestClock === true, Date.now());
+    this.#env = options.env;
+    const { port, convexPort, kindePort } = ports;
+    const secrets = openSecrets(dataDir);
+    const env = { KINDE_EMULATOR_WEBHOOK_TIME_SCALE: WEBHOOK_TIME_SCALE };
+    const kinde = planKinde({ env, secrets, host: HOST, port, kindePort, convexUrl: null });
+    const convexUrl = `http://${HOST}:${convexPort}`;
+    const { shortUrl } = kinde;
+    const specs: Record<PartName, ChildSpec> = {
+      emulator: emulatorSpec({
+        dataFile: join(dataDir, "kinde.sqlite"),
+        port: kindePort,
+        clockFile,
+        env: kinde.emulator?.env ?? {},
+      }),
+      engine: engineSpec({
+        dataFile: join(dataDir, "convex.sqlite"),
+        port: convexPort,
+        clockFile,
+        secrets,
+        kindeEnv: kinde.functionsEnv,
+        shortUrl,
+        watch: false,
+        replica,
+      }),
+      litestream: litestreamSpec(replica?.configFile ?? ""),
+      web: webSpec({
+        host: HOST,
+        port,
+        convexUrl,
+        serverSecret: secrets.serverSecret,
+        kindeEnv: kinde.webEnv,
+        shortUrl,
+        spoolDir: join(dataDir, "spool"),
+        spoolFsync: false,
+        clockFile,
+        dev: false,
+      }),
+    };
+    this.dataDir = dataDir;
+    this.secrets = secrets;
+    this.url = `http://${HOST}:${port}`;
+    this.convexUrl = convexUrl;
+    this.kindeUrl = kinde.issuerUrl;
+    this.#logDir = join(dataDir, "logs");
+    mkdirSync(this.#logDir, { recursive: true });
+    const part = (name: PartName, healthUrl: string): Part => {
+      return { spec: specs[name], healthUrl, process: null, ended: Promise.resolve() };
+    };
+    this.#parts = {
+      emulator: part("emulator", `${this.kindeUrl}/.well-known/openid-configuration`),
+      engine: part("engine", `${convexUrl}/version`),
+      // Not its health, which is also that of the engine: a web process without one is up all the same.
+      web: part("web", `${this.url}/api/v1/openapi.json`),
+      // Nothing waits for it.
+      litestream: part("litestream", `${convexUrl}/version`),
+    };
+  }
+
+  /** Prepares a stack on free ports. Nothing runs yet. */
+  static async prepare(dataDir: string, options: StackOptions): Promise<ChaosStack> {
+    openDataDir(dataDir);
+    const { replicaUrl } = options;
+    const replica = replicaUrl === undefined ? null : await prepareReplica(dataDir, replicaUrl, true);
+    return new ChaosStack(dataDir, await freePorts(), options, replica);
+  }
+
+  /** Starts parts without waiting for them. */
+  start(names: readonly PartName[]): void {
+    for (const name of names) {
+      void keepRunning({
+        start: () => this.#start(name),
+        readyUrl: this.#parts[name].healthUrl,
+        mayRestart: () => true,
+        signal: this.#stopping.signal,
+        log: (line) => appendFileSync(join(this.#logDir, "supervisor.log"), `${line}\n`),
+        // A long run kills more often than the supervisor tolerates.
+        crashesMax: Infinity,
+      }).then(() => this.#dead.add(name));
+    }
+  }
+
+  /** Resolves when the parts answer. Throws CliError when one does not within two minutes. */
+  async ready(names: readonly PartName[]): Promise<void> {
+    const { signal } = new AbortController();
+    for (const name of names) {
+      const { spec, healthUrl } = this.#parts[name];
+      await waitHealthy(`${spec.name} (logs in ${this.#logDir})`, healthUrl, {
+        timeoutMs: HEALTHY_TIMEOUT_MS,
+        signal,
+      });
+    }
+  }
+
+  /** Resolves when the parts have processes again, which may not respond yet. */
+  async respawned(names: readonly PartName[]): Promise<void> {
+    const isWaiting = (name: PartName) => this.#parts[name].process === null && !this.#dead.has(name);
+    while (names.some(isWaiting)) await sleep(10);
+  }
+
+  /** The id of each running process, by its name in the logs. */
+  pids(): Record<string, number> {
+    const running = Object.values(this.#parts).flatMap(({ spec, process }): [string, number][] =>
+      process?.pid === undefined ? [] : [[spec.name, process.pid]],
+    );
+    return Object.fromEntries(running);
+  }
+
+  /** Kills everything for good. */
+  async abort(): Promise<void> {
+    this.#stopping.abort();
+    await this.kill(this.names);
+  }
+
+  /** SIGKILL to all of them at one instant, with whatever they started. Resolves when they are gone. */
+  async kill(names: readonly PartName[]): Promise<void> {
+    const parts = names.map((name) => this.#parts[name]);
+    for (const { process: child } of parts) {
+      if (child !== null) this.#killed.add(child);
+      signalGroup(child, "SIGKILL");
+    }
+    await Promise.all(parts.map(({ ended }) => ended));
+  }
+
+  /** The parts that ended although nobody killed them; asked between kills. */
+  dead(): PartName[] {
+    return [...this.#dead];
+  }
+
+  /** Ends everything as Ctrl-C does, the web process first, so that it can hand its clicks over. */
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    for (const name of this.names) {
+      const { process: child, ended } = this.#parts[name];
+      signalGroup(child, "SIGTERM");
+      const timer = setTimeout(() => signalGroup(child, "SIGKILL"), STOP_GRACE_MS);
+      await ended;
+      clearTimeout(timer);
+    }
+  }
+
+  async #start(name: PartName): Promise<ChildExit> {
+    const part = this.#parts[name];
+    const { spec } = part;
+    const log = openSync(join(this.#logDir, `${spec.name}.log`), "a", 0o600);
+    const child = spawn(spec.program ?? process.execPath, spec.args, {
+      cwd: ROOT,
+      env: { ...process.env, ...this.#env, ...spec.env },
+      // Stdin is a pipe that closes with us: no part outlives its run, however that ended.
+      stdio: ["pipe", log, log],
+      detached: true,
+    });
+    closeSync(log);
+    child.stdin?.on("error", () => undefined);
+    part.process = child;
+    part.ended = new Promise<void>((resolve) => {
+      child.once("error", () => resolve());
+      child.once("close", () => resolve());
+    });
+    await part.ended;
+    part.process = null;
+    if (!this.#killed.has(child)) this.#dead.add(name);
+    return { name: spec.name, code: child.exitCode, signal: child.signalCode };
+  }
+}

@@ -1,0 +1,81 @@
+// `npm run check [-- --only static,tests]`: everything CI runs. Each group can run alone, as a job of its own.
+import { readdir, readFile } from "node:fs/promises";
+import { join } from "node:path";
+import { runCommand } from "../support/cli.mjs";
+import { ROOT } from "../support/root.ts";
+import { type Groups, npmRun, runSteps, selectSteps, type Step } from "../support/steps.ts";
+
+/** .ci/run counts the tests in these reports. */
+const reportOf = (name: string): string => `test-reports/${name}.json`;
+const reportTo = (name: string): string[] => [
+  "--reporter=default",
+  "--reporter=json",
+  `--outputFile.json=${reportOf(name)}`,
+];
+
+/** Each of these simulator seeds once failed. Add a seed when you fix what it found. `npm run test:long` tries fresh ones. */
+const FAILED_SEEDS: readonly number[] = [
+  18, 61_525, 102_500, 322_748, 517_762, 518_943, 532_367, 545_375, 903_350, 72_020_184, 93_070_045,
+  93_070_074, 93_070_082, 93_070_119, 96_270_174, 97_100_063, 97_100_180, 222_358_897, 222_358_956,
+  222_358_989, 528_293_068, 528_293_134, 528_293_276, 580_821_021, 660_499_609, 660_499_815, 803_938_084,
+  803_938_255,
+];
+
+const BUILD: Step = { name: "build", command: npmRun("build", "--if-needed") };
+
+const GROUPS: Groups = {
+  static: [
+    { name: "format", command: ["npx", "oxfmt", "--check", "."] },
+    { name: "lint", command: npmRun("lint") },
+    { name: "types", command: npmRun("types") },
+    { name: "dead code", command: ["npx", "knip"] },
+    { name: "generated code", command: npmRun("codegen", "--check") },
+    { name: "push check", command: npmRun("push-check") },
+  ],
+  tests: [
+    { name: "tests", command: npmRun("test", ...reportTo("vitest")) },
+    {
+      name: "gate tests on the Convex library's database",
+      command: ["npx", "vitest", "run", "tests/features/gate/model", "--maxWorkers=2"],
+      env: { HOLDFAST_TEST_BACKEND: "unpatched" },
+    },
+  ],
+  system: [BUILD, { name: "system tests", command: npmRun("test:system", ...reportTo("system")) }],
+  simulator: [
+    {
+      name: "simulator",
+      command: npmRun(
+        "simulate",
+        `--seeds=${FAILED_SEEDS.join(",")}`,
+        "--workers=2",
+        `--report=${reportOf("simulator")}`,
+      ),
+    },
+  ],
+  browser: [
+    BUILD,
+    {
+      name: "browser tests",
+      command: npmRun("test:e2e", "--reporter=list,json"),
+      env: { PLAYWRIGHT_JSON_OUTPUT_NAME: reportOf("e2e") },
+      onFailure: printFailedPages,
+    },
+  ],
+};
+
+const OPTIONS = {
+  only: { type: "string", help: `run only these groups, from ${Object.keys(GROUPS).join(",")}` },
+} as const;
+
+await runCommand("check", "npm run check -- [options]: runs everything that CI runs", OPTIONS, ({ only }) =>
+  runSteps("check", selectSteps(GROUPS, only)),
+);
+
+/** Prints Playwright's snapshot of each page on which a test failed, because a CI machine is gone afterwards. */
+async function printFailedPages(): Promise<void> {
+  for (const entry of await readdir(join(ROOT, "test-results")).catch(() => [])) {
+    const path = join("test-results", entry, "error-context.md");
+    const text = await readFile(join(ROOT, path), "utf8").catch(() => null);
+    if (text !== null) console.log(`\n--- ${path}\n${text}`);
+  }
+}

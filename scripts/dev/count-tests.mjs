@@ -1,0 +1,59 @@
+// Prints "N passed, N failed" as counted from test reports (Vitest's and Playwright's JSON): node scripts/dev/count-tests.mjs <report>...
+// Vitest's failures are repeated above that line, because a CI service may keep only the end of its log.
+// Exit 1 when a test or a whole file failed, when no test was executed, or when a report is missing.
+import { readFileSync } from "node:fs";
+
+const FAILURES_SHOWN = 5;
+const FAILURE_LENGTH_MAX = 1500;
+
+/** @param {any} report */
+function countReport(report) {
+  // Playwright counts by itself. A test that passed only when it was tried again did not pass.
+  if (report.stats !== undefined) {
+    const { expected, unexpected, flaky } = report.stats;
+    return { passed: expected, failed: unexpected + flaky + (report.errors ?? []).length };
+  }
+  /** @type {any[]} */
+  const files = report.testResults ?? [];
+  const tests = files.flatMap((file) => file.assertionResults ?? []);
+  const failures = files.flatMap(failuresOf);
+  for (const failure of failures.slice(0, FAILURES_SHOWN))
+    console.error(`FAIL ${failure.slice(0, FAILURE_LENGTH_MAX)}\n`);
+  return { passed: tests.filter(({ status }) => status === "passed").length, failed: failures.length };
+}
+
+/**
+ * A file that does not load has no failed test, and counts as one failure.
+ * @param {{ name: string, status?: string, message?: string, assertionResults?: any[] }} file
+ * @returns {string[]}
+ */
+function failuresOf({ name, status, message = "", assertionResults = [] }) {
+  const failed = assertionResults.filter((test) => test.status === "failed");
+  if (failed.length === 0) return status === "failed" ? [`${name}\n${message}`] : [];
+  return failed.map(
+    ({ fullName, failureMessages }) => `${name} > ${fullName}\n${failureMessages?.[0] ?? ""}`,
+  );
+}
+
+/** @param {readonly string[]} paths */
+function countAll(paths) {
+  const total = { passed: 0, failed: 0, complete: paths.length > 0 };
+  for (const path of paths) {
+    try {
+      const { passed, failed } = countReport(JSON.parse(readFileSync(path, "utf8")));
+      total.passed += passed;
+      total.failed += failed;
+    } catch (error) {
+      console.error(`count-tests: ${path}: ${error instanceof Error ? error.message : String(error)}`);
+      total.complete = false;
+    }
+  }
+  return total;
+}
+
+if (process.argv[1] === import.meta.filename) {
+  const { passed, failed, complete } = countAll(process.argv.slice(2));
+  if (passed + failed === 0) console.error("count-tests: no test was executed");
+  console.log(`${passed} passed, ${failed} failed`);
+  process.exitCode = complete && failed === 0 && passed > 0 ? 0 : 1;
+}

@@ -1,0 +1,20 @@
+// Checks the rule under "Keep calls fast on Convex" in CONTRIBUTING.md.
+import { basename, resolve } from "node:path";
+import type { Exports } from "../../../lib/local-convex/push-check/check.ts";
+import type { PushFault } from "../../../lib/local-convex/push-check/fault.ts";
+
+/** The modules that Convex would load again for each of their queries and mutations. */
+export function reuseFaults(functionsFolder: string, modules: Exports): PushFault[] {
+  return Object.entries(modules)
+    .filter(([, exports]) => exports["experimental_reuseContext"] !== true)
+    .filter(([, exports]) => Object.values(exports).some(isQueryOrMutation))
+    .map(([path]) => ({
+      file: `${basename(resolve(functionsFolder))}/${path}`,
+      what: "has a query or mutation, and Convex would load it again for every call",
+      why: "Add `export const experimental_reuseContext = true;`.",
+    }));
+}
+
+export function isQueryOrMutation(value: unknown): value is object {
+  return typeof value === "function" && ("isQuery" in value || "isMutation" in value);
+}

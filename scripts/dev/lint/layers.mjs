@@ -1,0 +1,95 @@
+// An oxlint plugin for the order of imports. A folder of lib, lib/rules, lib/providers or convex/model may use only earlier
+// folders. The product uses no stand-in and no development tool, and no Convex module imports an entry file.
+import { readFileSync } from "node:fs";
+import { dirname, join, relative } from "node:path";
+import { fileURLToPath } from "node:url";
+
+const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
+
+const THIS_FILE = "scripts/dev/lint/layers.mjs";
+
+const PRODUCT = ["shared", "sdk", "rules", "providers", "server", "doctor"];
+/** Local replacements for Convex, Kinde and Stripe. Only scripts and tests put them together with the product. */
+const STAND_INS = ["local-convex", "emulators", "testing"];
+/** A bug in the product must not be repeated by the engine that runs it, or by the invoices that check it. */
+const INDEPENDENT = ["lib/local-convex/", "lib/emulators/stripe/"];
+const RULE_LAYERS = `
+  accounts operations archive labs reviews billing links usage ledger metering
+  gate pricing statements dashboard gateway webhooks inbox`
+  .trim()
+  .split(/\s+/);
+
+const MODEL_README = "convex/model/README.md";
+const SECTION = readFileSync(join(ROOT, MODEL_README), "utf8")
+  .split("\n## ")
+  .find((text) => text.startsWith("Layers"));
+const MODEL_LAYERS = [...(SECTION ?? "").matchAll(/^\| `(\w+)` \|/gm)].map(([, folder]) => folder);
+
+/** The first tree that holds both files applies. */
+const TREES = [
+  { prefix: "lib/rules/", layers: RULE_LAYERS, listedIn: THIS_FILE },
+  { prefix: "lib/providers/", layers: ["kinde", "stripe"], listedIn: THIS_FILE },
+  { prefix: "lib/", layers: [...PRODUCT, ...STAND_INS], listedIn: THIS_FILE },
+  { prefix: "convex/model/", layers: MODEL_LAYERS, listedIn: MODEL_README },
+];
+
+const ENTRY_FILE = /^convex\/(?!(?:_generated|lib|model|tables)\/|schema(?:\.ts)?$)/;
+
+/**
+ * Why a file may not use another, or null if it may. Both paths start at the repository's root.
+ * @param {string} file
+ * @param {string} target
+ * @returns {string | null}
+ */
+export function layerError(file, target) {
+  if (target.startsWith("scripts/dev/") && !file.startsWith("scripts/dev/"))
+    return "Only tools and tests may import scripts/dev, which is not in the package.";
+  if (file.startsWith("scripts/")) return null;
+  if (!file.startsWith("lib/") && STAND_INS.some((folder) => target.startsWith(`lib/${folder}/`)))
+    return "The product must not import a stand-in. Move shared code to lib/shared.";
+  const standIn = INDEPENDENT.find((folder) => file.startsWith(folder));
+  if (standIn !== undefined && !target.startsWith(standIn) && !target.startsWith("lib/shared/"))
+    return `${standIn} may import only lib/shared, so that it shares no rule with the product.`;
+  if (/^(?:convex|lib)\//.test(file) && ENTRY_FILE.test(target))
+    return "Do not import an entry file. Move shared code to convex/model.";
+  if (/^convex\/(?:lib|tables)\//.test(file) && target.startsWith("convex/model/"))
+    return "Builders and tables must not import convex/model.";
+  const tree = TREES.find(({ prefix }) => file.startsWith(prefix) && target.startsWith(prefix));
+  if (tree === undefined) return null;
+  const { prefix, layers, listedIn } = tree;
+  const [own = "", used = ""] = [file, target].map((path) => path.slice(prefix.length).split("/")[0]);
+  const unlisted = [own, used].find((folder) => !layers.includes(folder));
+  if (unlisted !== undefined) return `Add ${unlisted} to the layers in ${listedIn}.`;
+  if (layers.indexOf(used) <= layers.indexOf(own)) return null;
+  return `${prefix}${own} cannot use ${used}, which is a later layer. See ${listedIn}.`;
+}
+
+/** @param {{ filename: string, report(problem: { node: unknown, message: string }): void }} context */
+function create(context) {
+  const file = relative(ROOT, context.filename);
+  /** @type {(node: unknown, target: string) => void} */
+  const check = (node, target) => {
+    const message = layerError(file, target);
+    if (message !== null) context.report({ node, message });
+  };
+  /** @param {{ source?: { value?: string } | null }} node */
+  const checkImport = (node) => {
+    if (node.source?.value?.startsWith(".")) check(node, join(dirname(file), node.source.value));
+  };
+  return {
+    ImportDeclaration: checkImport,
+    ImportExpression: checkImport,
+    ExportNamedDeclaration: checkImport,
+    ExportAllDeclaration: checkImport,
+    /** @param {{ property: { name: string } }} node */
+    'MemberExpression[object.object.name="internal"][object.property.name="model"]': (node) =>
+      check(node, `convex/model/${node.property.name}`),
+    /** @param {unknown} node */
+    'CallExpression[callee.property.name=/^(query|insert)$/][arguments.0.value="reviews"]': (node) => {
+      if (file.startsWith("convex/") && !file.startsWith("convex/model/reviews/"))
+        context.report({ node, message: "Read and write reviews through convex/model/reviews." });
+    },
+  };
+}
+
+export default { meta: { name: "holdfast" }, rules: { layers: { create } } };

@@ -1,0 +1,64 @@
+// Checks the size limit under "Keep calls fast on Convex" in CONTRIBUTING.md.
+import { basename, join, resolve } from "node:path";
+import { build, type Metafile } from "esbuild";
+import { shims } from "../../../lib/local-convex/bundle-shims.ts";
+import type { Exports } from "../../../lib/local-convex/push-check/check.ts";
+import { findEntryPoints } from "../../../lib/local-convex/push-check/entry-points.ts";
+import type { PushFault } from "../../../lib/local-convex/push-check/fault.ts";
+import { isQueryOrMutation } from "./context-reuse.ts";
+
+/** For modules with a public query or mutation. Either zod or Stripe's library would take one beyond it. */
+const PUBLIC_KIB_MAX = 750;
+/** Enough for both libraries. */
+const OTHER_KIB_MAX = 2_300;
+/** These load zod for their calls to Kinde. Their queries and mutations serve only screens and operators. */
+const PROVIDER_MODULES: ReadonlySet<string> = new Set(["ops.ts", "screensAccounts.ts", "signIn.ts"]);
+
+/** The modules that load too much code. The folder must bundle without errors. */
+export async function sizeFaults(functionsFolder: string, modules: Exports): Promise<PushFault[]> {
+  const folder = resolve(functionsFolder);
+  const paths = findEntryPoints(folder).defaultRuntime;
+  const { metafile } = await build({
+    entryPoints: paths.map((path) => join(folder, path)),
+    absWorkingDir: folder,
+    outdir: "out",
+    write: false,
+    metafile: true,
+    bundle: true,
+    splitting: true,
+    format: "esm",
+    conditions: ["convex", "module"],
+    plugins: [shims("browser")],
+    loader: { ".wasm": "binary" },
+    minifySyntax: true,
+    minifyIdentifiers: true,
+    keepNames: true,
+    logLevel: "silent",
+  });
+  return Object.entries(metafile.outputs).flatMap(([output, { entryPoint = "" }]) => {
+    if (!paths.includes(entryPoint)) return [];
+    const isPublic = Object.values(modules[entryPoint] ?? {}).some(
+      (value) => isQueryOrMutation(value) && "isPublic" in value,
+    );
+    const kibMax = isPublic && !PROVIDER_MODULES.has(entryPoint) ? PUBLIC_KIB_MAX : OTHER_KIB_MAX;
+    const kib = Math.ceil(loadedBytes(metafile, output) / 1024);
+    if (kib <= kibMax) return [];
+    return {
+      file: `${basename(folder)}/${entryPoint}`,
+      what: `loads ${kib} KiB of code, and Holdfast's limit is ${kibMax} KiB`,
+      why: "Loading counts towards a call's time limit. Move what needs a large library to an internal action in another file.",
+    };
+  });
+}
+
+function loadedBytes({ outputs }: Metafile, output: string): number {
+  const loaded = new Set([output]);
+  let bytes = 0;
+  for (const file of loaded) {
+    const chunk = outputs[file]!;
+    bytes += chunk.bytes;
+    for (const { path, kind, external } of chunk.imports)
+      if (!external && kind === "import-statement") loaded.add(path);
+  }
+  return bytes;
+}

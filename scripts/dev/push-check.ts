@@ -1,0 +1,33 @@
+// `npm run push-check`: would a real Convex deployment take convex/? Checks its types and bundles it as the official
+// command does, and names every file that it would refuse. Needs no deployment and no network.
+import { checkPush } from "../../lib/local-convex/push-check/check.ts";
+import { typeFaults } from "../../lib/local-convex/push-check/types.ts";
+import { reuseFaults } from "./lint/context-reuse.ts";
+import { sizeFaults } from "./lint/module-sizes.ts";
+import { runCommand } from "../support/cli.mjs";
+
+const OPTIONS = {
+  functions: { type: "string", default: "convex", help: "Convex functions directory" },
+} as const;
+
+const USAGE =
+  "npm run push-check -- [options]: checks for errors that would fail `npx convex deploy`, and for modules that are slow to call";
+
+await runCommand("push-check", USAGE, OPTIONS, async (options) => {
+  const { faults, moduleCount, authConfigVariables, modules } = await checkPush(options.functions);
+  const found =
+    faults.length > 0
+      ? faults
+      : [...reuseFaults(options.functions, modules), ...(await sizeFaults(options.functions, modules))];
+  const lines = [
+    ...found.map(({ file, what, why }) => `${file} ${what}. ${why}`),
+    ...typeFaults(options.functions),
+  ];
+  for (const line of lines) console.error(line);
+  if (lines.length > 0) return 1;
+  console.log(`${options.functions}: ${moduleCount} modules, no deployment errors`);
+  if (authConfigVariables.length > 0) {
+    console.log(`auth.config needs these variables on the deployment: ${authConfigVariables.join(", ")}`);
+  }
+  return 0;
+});

@@ -1,0 +1,145 @@
+import { capIdentity } from "../../../lib/rules/gate/caps.ts";
+import type { Cap } from "../../../lib/rules/gate/types.ts";
+import type { Metadata } from "../../../lib/rules/usage/metadata.ts";
+import type { BalanceRow } from "./gate-rows.ts";
+import type { Mirror, Row } from "./mirror.ts";
+import type { Sums } from "./sums.ts";
+import { check } from "./violation.ts";
+
+/*
+ * An admission reads its limit, caps and grants in the transaction that stores its hold, so the rows after that commit
+ * are the ones that it read. The rules are restated here, so that a bug in the gate's own does not hide itself.
+ */
+
+/** What a new job, an extension or an event took. */
+export interface Admission {
+  readonly id: string;
+  readonly accountId: string;
+  readonly feature: string;
+  readonly metadata: Metadata | undefined;
+  /** Null for an extension, which does not store its time. */
+  readonly atMs: number | null;
+  /** When an event was stored. An enforced event meets the caps of that time, whatever its date. */
+  readonly storedAtMs?: number;
+  /** A hold only reserves room, while an event is paid at once. Only the service backdates into earlier windows. */
+  readonly kind: "hold" | "enforced" | "unenforced" | "backdated";
+  readonly units: number;
+  readonly budget: BalanceRow;
+  /** By id of budget, grant and cap window. */
+  readonly taken: Sums;
+}
+
+/** An event that is at most this old can open an hourly window. */
+const DELIVERY_MS_MAX = 30_000;
+
+interface Pricing {
+  readonly included?: Record<string, number>;
+  readonly caps?: readonly Cap[];
+  readonly limits?: Record<string, number | null>;
+}
+
+/** `later` is what the commit spent from each row after this admission. */
+export function checkAdmission(mirror: Mirror, admission: Admission, later: Sums): void {
+  const { id, accountId, feature, metadata, atMs, kind, units, budget, taken } = admission;
+  // A scheduled change can be in effect before the account's row shows it. The judge covers those moments.
+  const nextPlanAtMs = mirror.rows("accounts").get(accountId)!["nextPlanAtMs"] as number | undefined;
+  const latestMs = Math.max((atMs ?? Infinity) + DELIVERY_MS_MAX, admission.storedAtMs ?? 0);
+  if (nextPlanAtMs !== undefined && nextPlanAtMs <= latestMs) return;
+  const isChecked = kind === "hold" || kind === "enforced";
+  const fits = (row: BalanceRow, size: number | null, rule: string, countsHolds = kind === "hold"): void => {
+    const sum = row.usedUnits + (countsHolds ? row.heldUnits : 0) - later.of(row._id);
+    check(size === null || sum <= size, rule, () => `${sum} of ${size} with ${id}: ${JSON.stringify(row)}`);
+  };
+  const rowsOf = (table: string): BalanceRow[] =>
+    [...taken.names()].flatMap(
+      (name) => (taken.of(name) > 0 && mirror.rows(table).get(name)) || [],
+    ) as BalanceRow[];
+  const isOpen = (row: Row, endMs: unknown): boolean =>
+    row["accountId"] === accountId &&
+    row["feature"] === feature &&
+    (atMs === null || endMs === null || atMs < (endMs as number));
+  const isUsable = (grant: Row): boolean =>
+    grant["revokedAtMs"] === null && isOpen(grant, grant["expiresAtMs"]);
+
+  const budgetUnits = taken.of(budget._id);
+  const planUnits = limitOf(mirror, accountId, feature);
+  // The judge checks the rolled units themselves.
+  const limitUnits = planUnits && planUnits + ((budget["rolledUnits"] as number | undefined) ?? 0);
+  if (isChecked && budgetUnits > 0) {
+    check(limitUnits !== undefined, "a hold requires a known limit", () => id);
+    fits(budget, limitUnits ?? null, "used + held is within the limit it was checked against");
+  }
+  for (const grant of rowsOf("grants")) {
+    check(isUsable(grant), "only open grants pay", () => `${id} at ${atMs}: ${JSON.stringify(grant)}`);
+    fits(grant, grant["units"] as number, "used + held is within the grant");
+  }
+  if (isChecked && limitUnits !== null) {
+    // One payer can be held for more than it has left, but then the others have to cover that.
+    const spare = (row: BalanceRow, size: number): number =>
+      Math.max(0, size - row.usedUnits + later.of(row._id)) - row.heldUnits;
+    const grants = [...mirror.rows("grants").values()].filter(isUsable) as BalanceRow[];
+    const spareUnits = grants.reduce(
+      (sum, grant) => sum + spare(grant, grant["units"] as number),
+      spare(budget, limitUnits ?? 0),
+    );
+    check(spareUnits >= 0, "the limit and the grants cover all holds", () => `${id} leaves ${spareUnits}`);
+  }
+  if (kind === "backdated") {
+    // Only the judge knows which caps there were at its time.
+    for (const window of rowsOf("capWindows")) {
+      const isThen =
+        (window["startMs"] as number) <= atMs! + DELIVERY_MS_MAX && isOpen(window, window["endMs"]);
+      check(
+        isThen,
+        "a backdated event counts in the window of its time",
+        () => `${id} at ${atMs}: ${JSON.stringify(window)}`,
+      );
+    }
+    return;
+  }
+  for (const cap of pricingOf(mirror, accountId, feature).caps) {
+    const value = metadata?.[cap.by ?? ""] ?? null;
+    const window = rowsOf("capWindows").find(
+      (row) => row["cap"] === capIdentity(cap) && row["value"] === value && isOpen(row, row["endMs"]),
+    );
+    check(
+      taken.of(window?._id ?? "") === (cap.counts === "plan" ? budgetUnits : units),
+      "usage counts against the open window of every cap",
+      () => `${id} took ${units} at ${atMs} under ${JSON.stringify(cap)}: ${JSON.stringify(window)}`,
+    );
+    const size = cap.overrides?.find((override) => override.value === value)?.units ?? cap.units;
+    if (isChecked && window !== undefined)
+      fits(window, size, "used + held is within the cap", kind === "hold" || cap.counts !== "plan");
+  }
+}
+
+/** The customer's own settings, else its local plan's. */
+export function pricingOf(
+  mirror: Mirror,
+  accountId: string,
+  feature: string,
+): { includedUnits: number; caps: Cap[] } {
+  const own = mirror.rows("accounts").get(accountId) as Pricing;
+  const plan = planOf(mirror, accountId);
+  const caps = [...(plan?.caps ?? []), ...(own.caps ?? [])].filter((cap) => cap.feature === feature);
+  return {
+    includedUnits: own.included?.[feature] ?? plan?.included?.[feature] ?? 0,
+    caps: [...new Map(caps.map((cap) => [cap.key, cap])).values()],
+  };
+}
+
+/** Null means unlimited, and undefined that no limit is known. */
+function limitOf(mirror: Mirror, accountId: string, feature: string): number | null | undefined {
+  const find = (table: string): Row | undefined =>
+    [...mirror.rows(table).values()].find(
+      (row) => row["accountId"] === accountId && row["feature"] === feature && row["readAtMs"] !== null,
+    );
+  const isLocal = mirror.rows("accounts").get(accountId)!["provider"] === "fixed";
+  const row = find(isLocal ? "fixedLimits" : "limits");
+  return row ? (row["limitUnits"] as number | null) : planOf(mirror, accountId)?.limits?.[feature];
+}
+
+function planOf(mirror: Mirror, accountId: string): Pricing | undefined {
+  const planKey = mirror.rows("accounts").get(accountId)?.["localPlanKey"];
+  return [...mirror.rows("plans").values()].find(({ key }) => key === planKey) as Pricing | undefined;
+}

@@ -1,0 +1,119 @@
+/** Brings the provider's events to our server: once or more, soon or late, in any order, and some never. */
+import { createHash } from "node:crypto";
+
+import { parseBody } from "../../../lib/rules/inbox/event.ts";
+import { parseJson } from "../../../lib/shared/json.ts";
+import type { EventClaims } from "../../../lib/emulators/kinde/webhooks-events.ts";
+import type { Chance } from "./chance.ts";
+import type { Checks } from "./checks.ts";
+import { isConflict, Lost } from "./deployment.ts";
+import type { Faults } from "./faults.ts";
+import { SERVER_SECRET, type Server } from "./server.ts";
+import type { Trace } from "./trace.ts";
+
+/** The waits between attempts, shortened from the provider's: what matters is that they are many and far apart. */
+const RETRY_MS = [2_000, 10_000, 30_000, 60_000, 120_000] as const;
+const SOON_MS_MAX = 300;
+const LATER_MS_MAX = 20_000;
+const MUCH_LATER_MS_MAX = 240_000;
+
+const ENDED = "customer.agreement_cancelled";
+
+/** What tells of the start or the end of an agreement. */
+const SPANS: ReadonlySet<string> = new Set([
+  "customer.agreement_created",
+  ENDED,
+  "customer.plan_assigned",
+  "customer.plan_changed",
+]);
+
+export class Courier {
+  /** Deliveries on their way. */
+  underWay = 0;
+  lost = 0;
+  /** All that was ever sent, also what never arrived. */
+  readonly told: EventClaims[] = [];
+  private readonly brought = new Set<string>();
+
+  constructor(
+    private readonly server: Server,
+    private readonly faults: Faults,
+    private readonly chance: Chance,
+    private readonly checks: Checks,
+    private readonly trace: Trace,
+    private readonly onFailure: (error: Error) => void,
+  ) {}
+
+  send(sent: EventClaims): void {
+    const { chance, faults } = this;
+    const isUnnamed = sent.type === ENDED && faults.unnamedEnd > 0 && chance.strikes(faults.unnamedEnd);
+    const event = isUnnamed ? { ...sent, data: { ...sent.data, agreement_id: null } } : sent;
+    this.told.push(event);
+    const trouble = chance.strikes(faults.webhook)
+      ? chance.weighted({ again: 4, later: 5, much_later: 2, never: faults.webhookNever })
+      : null;
+    this.trace.note(
+      `event ${event.type} ${event.event_id}${isUnnamed ? " unnamed" : ""}${trouble === null ? "" : ` ${trouble}`}`,
+    );
+    if (trouble === "never") {
+      this.lost += 1;
+      return;
+    }
+    const delayMs =
+      trouble === "later" ? LATER_MS_MAX : trouble === "much_later" ? MUCH_LATER_MS_MAX : SOON_MS_MAX;
+    const copies = trouble === "again" ? chance.between(2, 4) : 1;
+    for (let copy = 0; copy < copies; copy += 1) {
+      const afterMs = chance.share() * (copy === 0 ? delayMs : LATER_MS_MAX);
+      this.start(event, afterMs);
+    }
+  }
+
+  /** Once more, as a provider might that goes through its log. */
+  repeat(event: EventClaims): void {
+    this.trace.note(`event ${event.type} ${event.event_id} redelivered`);
+    this.start(event, 0);
+  }
+
+  /** Whether an event that says when an agreement started or ended was not lost. */
+  hasBrought(agreementId: string): boolean {
+    return this.told.some(
+      (event) =>
+        SPANS.has(event.type) &&
+        this.brought.has(event.event_id) &&
+        JSON.stringify(event).includes(agreementId),
+    );
+  }
+
+  private start(event: EventClaims, afterMs: number): void {
+    this.underWay += 1;
+    this.brought.add(event.event_id);
+    this.deliver(event, afterMs)
+      .catch((error: unknown) => this.onFailure(error as Error))
+      .finally(() => {
+        this.underWay -= 1;
+      });
+  }
+
+  private async deliver(event: EventClaims, afterMs: number): Promise<void> {
+    const payload = JSON.stringify(event);
+    const delivery = {
+      serverSecret: SERVER_SECRET,
+      body: parseBody(parseJson(payload)),
+      payload,
+      payloadHash: createHash("sha256").update(payload).digest("hex"),
+      webhookId: `webhook_${event.event_id}`,
+      kid: "key-1",
+    };
+    await this.server.machine.sleep(afterMs);
+    for (let tries = 0; ; tries += 1) {
+      try {
+        await this.server.once("mutation", "inbox:deliver", delivery);
+        this.checks.promise("inboxEvents", "eventId", event.event_id);
+        return;
+      } catch (error) {
+        if (!(error instanceof Lost) && !isConflict(error)) throw error;
+        await this.server.machine.sleep(RETRY_MS[Math.min(tries, RETRY_MS.length - 1)]!);
+      }
+    }
+  }
+}

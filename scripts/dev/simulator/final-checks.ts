@@ -1,0 +1,291 @@
+/** What has to be true once everything has come to rest: ledger, counters, what was sent and the meter are one number. */
+import type { ReportState } from "../../../lib/rules/metering/report-state.ts";
+import { DEFAULT_ALLOWANCES, periodAt } from "../../../lib/rules/inbox/allowance.ts";
+import { cycleByName } from "../../../lib/rules/billing/cycle.ts";
+import { FEATURES } from "./features.ts";
+import type { Row } from "./mirror.ts";
+import type { Actor, Scene } from "./perform.ts";
+import type { Customer } from "./provider.ts";
+import { Sums } from "./sums.ts";
+import { isUnheardOf } from "./unheard.ts";
+import { check } from "./violation.ts";
+import type { World } from "./world.ts";
+import { outboxOf, stripeUnitsOf } from "./stripe.ts";
+import { MINUTE_MS } from "../../../lib/shared/durations.ts";
+
+interface MeterRow extends Row {
+  readonly accountId: string;
+  readonly agreementId: string | null;
+  readonly feature: string;
+  readonly cycle: string;
+  readonly cycleStartMs: number;
+  readonly cycleEndMs: number;
+}
+
+/** A closed cycle is still reported to Stripe for this long. */
+const STRIPE_GRACE_MS = 10 * MINUTE_MS;
+const SETTLED_EVENTS = new Set(["applied", "ignored"]);
+
+export function checkRest(scene: Scene): void {
+  const { world } = scene;
+  const rows = (table: string): Row[] => [...world.checks.mirror.rows(table).values()];
+  const none = (found: readonly Row[], rule: string): void =>
+    check(found.length === 0, rule, () => JSON.stringify(found[0]));
+  world.checks.keepPromises();
+  none(
+    ["budgets", "grants", "capWindows"].flatMap(rows).filter(({ heldUnits }) => heldUnits !== 0),
+    "all holds are eventually released",
+  );
+  none(
+    rows("audit").filter(({ action }) => action === "budget_repaired" || action === "counter_rebuilt"),
+    "the audit repairs nothing",
+  );
+  none(
+    rows("jobs").filter(({ status }) => status === "running"),
+    "all jobs eventually end",
+  );
+  const sums = ledgerSums(world);
+  // A refund that Stripe has not absorbed keeps its mark until the cycle closes.
+  const isAhead = (meterId: string): boolean =>
+    sums.entries.of(meterId) < (outboxOf(world, meterId)?.acceptedUnits ?? -Infinity);
+  // The nightly run can have just handed a Stripe meter to the reporter.
+  const isHandedOver = ({ meterId, _creationTime }: Row): boolean =>
+    outboxOf(world, meterId) !== null && world.clock.nowMs() - (_creationTime as number) < 70_000;
+  none(
+    rows("marks").filter(
+      (mark) => !isAhead(mark["meterId"] as string) && !isHandedOver(mark) && !awaitsClosing(world, mark),
+    ),
+    "all meters are eventually reported",
+  );
+  none(
+    rows("reports").filter(({ leaseExpiresAtMs }) => leaseExpiresAtMs !== null),
+    "all meter reports eventually finish",
+  );
+  none(
+    rows("inboxEvents").filter(({ status }) => !SETTLED_EVENTS.has(status as string)),
+    "all events are eventually settled",
+  );
+  none(
+    rows("runs").filter(({ status }) => status !== "good"),
+    "every worker's final run succeeds",
+  );
+  none(
+    rows("watchedCalls").filter(({ failures }) => failures !== undefined),
+    "every failed scheduled function eventually succeeds",
+  );
+  for (const meter of rows("meters") as MeterRow[]) checkMeter(scene, meter, sums);
+  for (const actor of scene.actors) checkActor(world, actor);
+}
+
+/** Once their cycles have ended and been reconciled. */
+export function checkUnbilled(world: World): void {
+  const { entries } = ledgerSums(world);
+  for (const meter of world.checks.mirror.rows("meters").values()) {
+    const units = meter["agreementId"] === null ? entries.of(meter._id) : 0;
+    check(
+      units === 0 || isReviewed(world, meter._id, units),
+      "usage without an agreement eventually has a review",
+      () => `${units} units: ${JSON.stringify(meter)}`,
+    );
+  }
+}
+
+/**
+ * Before anybody reconciles: the reporter alone brings every open meter to its ledger that nobody else wrote to. An older
+ * write that lands while a meter closes is found by the reconciler, which puts it before a person.
+ */
+export function checkReporter(scene: Scene): void {
+  const { checks, provider } = scene.world;
+  const sums = ledgerSums(scene.world);
+  const marks = [...checks.mirror.rows("marks").values()];
+  const behind = new Set(
+    marks.filter((mark) => awaitsClosing(scene.world, mark)).map(({ meterId }) => meterId),
+  );
+  for (const meter of checks.mirror.rows("meters").values() as IterableIterator<MeterRow>) {
+    const { agreementId, feature } = meter;
+    if (behind.has(meter._id) || (agreementId !== null && isClosed(scene.world, meter))) continue;
+    if (!provider.isWrittenByOthers(agreementId ?? "", feature)) checkMeter(scene, meter, sums);
+  }
+}
+
+/** Holdfast's own copy may be behind until its cycle ends. A meter that a provider counts may not. */
+function awaitsClosing(world: World, mark: Row): boolean {
+  const meter = world.checks.mirror.rows("meters").get(mark["meterId"] as string) as MeterRow;
+  const dueAtMs = mark["dueAtMs"] as number;
+  const isCounted =
+    stripeUnitsOf(world, meter) !== null || world.provider.find(meter.agreementId ?? "") !== null;
+  return (
+    mark["isOwnCopy"] === true && !isCounted && world.clock.nowMs() < dueAtMs && dueAtMs <= meter.cycleEndMs
+  );
+}
+
+function ledgerSums({ checks }: World): { readonly entries: Sums; readonly counters: Sums } {
+  const [entries, counters] = [new Sums(), new Sums()];
+  for (const row of checks.mirror.rows("entries").values())
+    entries.add(row["meterId"] as string, row["units"] as number);
+  for (const row of checks.mirror.rows("shards").values())
+    counters.add(row["meterId"] as string, row["units"] as number);
+  return { entries, counters };
+}
+
+function checkMeter(
+  { world, actors }: Scene,
+  meter: MeterRow,
+  { entries, counters }: { readonly entries: Sums; readonly counters: Sums },
+): void {
+  const { _id: id, agreementId, feature, cycle } = meter;
+  const { mirror } = world.checks;
+  const ledgerUnits = entries.of(id);
+  const state = [...mirror.rows("reports").values()].find(({ meterId }) => meterId === id)?.["state"] as
+    | ReportState
+    | undefined;
+  const sentUnits = state?.confirmed?.totalUnits ?? 0;
+  const stripeUnits = stripeUnitsOf(world, meter);
+  const meterUnits = stripeUnits ?? outsideUnits(world, meter);
+  const numbers = { ledgerUnits, counterUnits: counters.of(id), sentUnits, meterUnits };
+  const actor = actors.find(({ accountId }) => accountId === meter.accountId);
+  const name = `${actor?.name} ${feature} ${cycle} ${agreementId}`;
+  const tell = (): string => `${name}: ${JSON.stringify(numbers)}`;
+  check(numbers.counterUnits === ledgerUnits, "final counters match the ledger", tell);
+  if (agreementId === null) {
+    const customerId = actor?.customer?.customerId ?? "";
+    // A write-off stays behind when its usage moves to an agreement that was learned later, and opens a review.
+    const isRight =
+      ledgerUnits === 0 ||
+      isUnheardOf(world, id, customerId) ||
+      (ledgerUnits < 0 && isReviewed(world, id, ledgerUnits));
+    check(isRight, "all usage is eventually assigned to an agreement", tell);
+    return;
+  }
+  if (stripeUnits !== null && outboxOf(world, id)?.pause === null) {
+    check(stripeUnits === sentUnits, "Stripe has exactly what it accepted", tell);
+    const isOpen = world.clock.nowMs() < meter.cycleEndMs + STRIPE_GRACE_MS;
+    if (isOpen && stripeUnits > ledgerUnits)
+      return check(
+        stripeUnits - ledgerUnits <= refundedUnits(world, id),
+        "only a refund leaves Stripe ahead",
+        tell,
+      );
+  }
+  // A carried credit can exceed the usage of an open meter.
+  const expectedUnits = isClosed(world, meter) ? ledgerUnits : Math.max(0, ledgerUnits);
+  const isEqual = sentUnits === expectedUnits && meterUnits === expectedUnits;
+  if (isEqual || (isClosed(world, meter) && isReviewed(world, id, ledgerUnits, sentUnits))) return;
+  check(false, "final ledger, reported and meter totals match", tell);
+}
+
+function refundedUnits({ checks }: World, meterId: string): number {
+  const entries = [...checks.mirror.rows("entries").values()].filter((row) => row["meterId"] === meterId);
+  return entries.reduce((sum, { units }) => sum - Math.min(0, units as number), 0);
+}
+
+/** What the meter outside shows for the cycle of this one. */
+function outsideUnits({ provider, checks }: World, meter: MeterRow): number {
+  const agreement = provider.find(meter.agreementId ?? "");
+  if (agreement !== null) return provider.totalAt(agreement, meter.feature, meter.cycleStartMs) ?? 0;
+  const fixed = [...checks.mirror.rows("fixedTotals").values()].find(({ meterId }) => meterId === meter._id);
+  return (fixed?.["totalUnits"] ?? 0) as number;
+}
+
+function isClosed({ provider, clock, checks }: World, meter: MeterRow): boolean {
+  // A link to Stripe ends in Holdfast, so only its own row has the time.
+  const link = [...checks.mirror.rows("agreements").values()].find(
+    (row) => row["provider"] === "stripe" && row["agreementId"] === meter.agreementId,
+  );
+  const endedAtMs =
+    provider.find(meter.agreementId!)?.endedAtMs ?? (link?.["untilMs"] as number | null | undefined) ?? null;
+  return meter.cycleEndMs <= clock.nowMs() || (endedAtMs !== null && endedAtMs <= clock.nowMs());
+}
+
+interface ReviewRow extends Row {
+  readonly status: string;
+  readonly detail: string;
+  readonly late: {
+    readonly ledgerUnits: number;
+    readonly lateUnits: number;
+    readonly acceptedUnits?: number;
+  } | null;
+}
+
+/** A review is open, or was decided on this very total or difference. A decision on other numbers settles nothing. */
+function isReviewed({ checks }: World, meterId: string, ledgerUnits: number, sentUnits = 0): boolean {
+  const reviews = [...checks.mirror.rows("reviews").values()] as ReviewRow[];
+  return reviews
+    .filter(({ subject, status }) => subject === meterId && status !== "withdrawn")
+    .some(
+      ({ status, late, detail, decision }) =>
+        status === "open" ||
+        late?.ledgerUnits === ledgerUnits ||
+        (late !== null &&
+          (late.acceptedUnits ?? 0) + (decision === "accept" ? late.lateUnits : 0) ===
+            ledgerUnits - sentUnits) ||
+        (late === null && detail.endsWith(`the ledger ${ledgerUnits}`)),
+    );
+}
+
+function checkActor(world: World, actor: Actor): void {
+  const { accountId, customer, name } = actor;
+  if (customer === null) return;
+  const { mirror } = world.checks;
+  const account = mirror.rows("accounts").get(accountId)!;
+  const current = world.provider.current(customer);
+  if (current === null) {
+    const isOpen = account["cycleAnchorFrozenAtMs"] === null;
+    return check(isOpen, "a customer without a plan keeps its cycle anchor open", () =>
+      JSON.stringify(account),
+    );
+  }
+  const tell = (what: unknown) => () =>
+    `${name}: ${JSON.stringify(what)}, at the provider ${JSON.stringify(current)}`;
+  check(account["planKey"] === current.planKey, "the final plan matches the provider", tell(account));
+  const agreements = [...mirror.rows("agreements").values()].filter((row) => row["accountId"] === accountId);
+  const inForce = agreements.filter(({ untilMs }) => untilMs === null).map(({ agreementId }) => agreementId);
+  check(
+    JSON.stringify(inForce) === JSON.stringify([current.id]),
+    "the final agreement matches the provider",
+    tell(agreements),
+  );
+  const plan = world.provider.catalogue.plans.find(({ key }) => key === current.planKey)!;
+  for (const feature of FEATURES) {
+    const limit = [...mirror.rows("limits").values()].find(
+      (row) => row["accountId"] === accountId && row["feature"] === feature,
+    );
+    const units = plan.features.find(({ key }) => key === feature)!.limit;
+    check(limit?.["limitUnits"] === units, "the final limit matches the plan", tell(limit));
+  }
+  checkCredits(world, actor, customer);
+}
+
+/** Where an event was lost for good, a plan of a few seconds may never have been heard of. */
+function checkCredits(world: World, { accountId, name }: Actor, { customerId }: Customer): void {
+  const { checks, courier, clock } = world;
+  const granted = new Sums();
+  granted.add(periodAt(clock.nowMs()), 0);
+  for (const row of checks.mirror.rows("credits").values()) {
+    if (row["accountId"] !== accountId || row["reason"] !== "grant") continue;
+    granted.add(row["period"] as string, row["units"] as number);
+  }
+  for (const period of granted.names()) {
+    const units = granted.of(period);
+    const most = bestAllowance(world, customerId, period);
+    const isRight = courier.lost > 0 ? units <= most : units === most;
+    check(
+      isRight,
+      "final credits match the month's highest plan",
+      () => `${name} ${period}: ${units} granted, the highest plan grants ${most}`,
+    );
+  }
+}
+
+function bestAllowance({ provider }: World, customerId: string, period: string): number {
+  const { startMs, endMs } = cycleByName(null, period)!;
+  const plans = provider.agreements.filter(
+    (one) =>
+      one.customerId === customerId &&
+      one.startedAtMs < endMs &&
+      (one.endedAtMs === null || one.endedAtMs > startMs),
+  );
+  // A customer without a plan gets the credits of the free one.
+  const planKeys = [provider.catalogue.signUpPlan, ...plans.map(({ planKey }) => planKey)];
+  return Math.max(...planKeys.map((planKey) => DEFAULT_ALLOWANCES.unitsByPlan[planKey]!));
+}

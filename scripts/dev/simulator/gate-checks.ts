@@ -1,0 +1,273 @@
+import { usageOf } from "../../../lib/rules/ledger/parts.ts";
+import { type Admission, checkAdmission, pricingOf } from "./admission-checks.ts";
+import { type BalanceRow, type DrawRow, type EntryRow, inOrder, type JobRow } from "./gate-rows.ts";
+import type { History } from "./judge/history.ts";
+import type { Change, Mirror, Row } from "./mirror.ts";
+import { named, Sums, Unique } from "./sums.ts";
+import { check } from "./violation.ts";
+
+const budgetName = named("accountId", "feature", "cycle");
+const budgetNameOf = (entry: EntryRow): string => budgetName({ ...entry, cycle: entry.budgetCycle });
+const windowSeries = named("accountId", "feature", "cap", "value", "cycleName");
+
+/** The invariants of jobs, budgets, grants and cap windows, checked at every commit. */
+export class GateChecks {
+  /** What each field of a row must be, by the name of a budget or the id of a grant or window. */
+  private readonly expected = {
+    heldUnits: new Sums(),
+    usedUnits: new Sums(),
+    includedUnits: new Sums(),
+    prepaidUnits: new Sums(),
+  };
+  /** By entry key. */
+  private readonly draws = new Map<string, DrawRow[]>();
+  private readonly windows = new Map<string, Row[]>();
+  private readonly budgets = new Unique("budgets", budgetName);
+  private readonly unique = [
+    new Unique("jobs", named("accountId", "key")),
+    new Unique("grants", named("accountId", "key")),
+    new Unique("draws", named("entryKey", "balanceId")),
+    new Unique("billing", named("accountId")),
+    new Unique("limits", named("accountId", "feature")),
+    new Unique("fixedLimits", named("accountId", "feature")),
+    this.budgets,
+  ];
+
+  constructor(
+    private readonly mirror: Mirror,
+    private readonly history: History,
+  ) {}
+
+  /** `isCommit`: these changes are one transaction, not the rows that an engine was opened with. */
+  apply(changes: readonly Change[], isCommit: boolean): void {
+    const touched = new Set<string>();
+    const entries: EntryRow[] = [];
+    for (const change of changes) {
+      const { table, id, before, after } = change;
+      for (const unique of this.unique) unique.apply(change);
+      if (table === "jobs") this.job(change, touched);
+      else if (table === "budgets") touched.add(budgetName((after ?? before)!));
+      else if (table === "grants" || table === "capWindows") touched.add(id);
+      else if (table === "billing" && after !== null) checkRate(after);
+      // LedgerChecks ensures that entries and draws never change.
+      if (before !== null || after === null) continue;
+      if (table === "draws") this.draw(after as DrawRow, touched);
+      else if (table === "capWindows") this.window(after);
+      else if (table === "entries" && after["budgetCycle"] !== null) entries.push(after as EntryRow);
+    }
+    for (const entry of entries) this.entry(entry, touched, isCommit);
+    for (const name of touched) this.balance(name);
+    if (!isCommit) return;
+    // An admission must fit, not counting the usage that its commit recorded after it.
+    const later = new Sums();
+    for (const entry of inOrder(entries)
+      .filter(({ correctsEntryId }) => correctsEntryId === null)
+      .toReversed()) {
+      const taken = this.takenBy(entry);
+      if (entry.origin.kind === "event")
+        checkAdmission(this.mirror, this.eventAdmission(entry, taken), later);
+      for (const id of taken.names()) later.add(id, taken.of(id));
+    }
+    for (const change of changes.filter(({ table }) => table === "jobs"))
+      this.jobCommit(change, entries, later);
+  }
+
+  private job({ before, after }: Change, touched: Set<string>): void {
+    const [from, to] = [before, after] as (JobRow | null)[];
+    check(to !== null, "a job is never deleted", () => JSON.stringify(from));
+    for (const [row, sign] of [[from, -1] as const, [to, 1] as const]) {
+      if (row?.status !== "running") continue;
+      for (const [name, units] of holdsOf(row, budgetName(row))) {
+        this.expected.heldUnits.add(name, sign * units);
+        touched.add(name);
+      }
+    }
+    touched.add(budgetName(to!));
+    check(to!.usedUnits <= to!.heldUnits, "a job uses no more than it held", () => JSON.stringify(to));
+    if (from === null || from!.status === "running") return;
+    const { runnerStepId: _was, lateUnits: _lateBefore, ...was } = from as Row;
+    const { runnerStepId: _is, lateUnits: _late, ...is } = to as Row;
+    check(JSON.stringify(was) === JSON.stringify(is), "an ended job never changes", () =>
+      [JSON.stringify(was), JSON.stringify(is)].join(" became "),
+    );
+  }
+
+  /** A job that ends has its entry in the same commit, and a hold that grows is an admission. */
+  private jobCommit({ id, before, after }: Change, entries: readonly EntryRow[], later: Sums): void {
+    const [from, job] = [before as JobRow | null, after as JobRow];
+    const describe = (): string => JSON.stringify(job);
+    if (job.status !== "running") {
+      const isRecorded = from?.status !== "running" || entries.some(({ key }) => key === id);
+      return check(job.usedUnits === 0 || isRecorded, USAGE_RULE, describe);
+    }
+    const units = job.heldUnits - (from?.heldUnits ?? 0);
+    if (units <= 0) return;
+    const { accountId, feature, metadata } = job;
+    const budget = this.rowOf(budgetName(job))!;
+    const taken = new Sums();
+    for (const [name, held] of holdsOf(job, budget._id)) taken.add(name, held);
+    for (const [name, held] of from === null ? [] : holdsOf(from, budget._id)) taken.add(name, -held);
+    const atMs = from === null ? job.startedAtMs : null;
+    checkAdmission(
+      this.mirror,
+      { id, accountId, feature, metadata, atMs, kind: "hold", units, budget, taken },
+      later,
+    );
+  }
+
+  /** By id of budget, grant and cap window. */
+  private takenBy(entry: EntryRow): Sums {
+    const taken = new Sums();
+    taken.add(this.rowOf(budgetNameOf(entry))!._id, entry.units + (entry.includedUnits ?? 0));
+    for (const { balanceId, units } of this.draws.get(entry.key) ?? []) taken.add(balanceId, units);
+    return taken;
+  }
+
+  private eventAdmission(entry: EntryRow, taken: Sums): Admission {
+    const { key: id, accountId, feature, atMs } = entry;
+    const { units, metadata, enforce, isService, atMs: datedMs } = this.history.eventOf(entry)!;
+    const kind = enforce ? "enforced" : isService && datedMs !== undefined ? "backdated" : "unenforced";
+    return {
+      id,
+      accountId,
+      feature,
+      metadata,
+      atMs,
+      storedAtMs: entry["_creationTime"] as number,
+      kind,
+      units,
+      budget: this.rowOf(budgetNameOf(entry))!,
+      taken,
+    };
+  }
+
+  private draw(draw: DrawRow, touched: Set<string>): void {
+    this.draws.set(draw.entryKey, [...(this.draws.get(draw.entryKey) ?? []), draw]);
+    this.expected.usedUnits.add(draw.balanceId, draw.units);
+    touched.add(draw.balanceId);
+  }
+
+  private window(window: Row): void {
+    const others = this.windows.get(windowSeries(window)) ?? [];
+    const isBefore = (one: Row, other: Row): boolean =>
+      (one["endMs"] as number) <= (other["startMs"] as number);
+    const isApart = others.every((other) => isBefore(other, window) || isBefore(window, other));
+    check(isApart, "the windows of a cap do not overlap", () => JSON.stringify(window));
+    this.windows.set(windowSeries(window), [...others, window]);
+  }
+
+  /** The entry of a job, an event or a refund. */
+  private entry(entry: EntryRow, touched: Set<string>, isCommit: boolean): void {
+    const { key, accountId, feature, units, includedUnits = 0, prepaidUnits = 0 } = entry;
+    const name = budgetNameOf(entry);
+    const includedBefore = this.expected.includedUnits.of(name);
+    this.expected.usedUnits.add(name, units + includedUnits);
+    this.expected.includedUnits.add(name, includedUnits);
+    this.expected.prepaidUnits.add(name, prepaidUnits);
+    touched.add(name);
+
+    const draws = this.draws.get(key) ?? [];
+    const describe = (): string => JSON.stringify({ entry, draws });
+    const granted = draws.filter(({ balanceId }) => this.mirror.rows("grants").has(balanceId));
+    const grantedUnits = granted.reduce((sum, draw) => sum + draw.units, 0);
+    check(prepaidUnits === grantedUnits, "prepaid units are drawn from grants", describe);
+
+    const refunded = this.mirror.rows("entries").get(entry.correctsEntryId ?? "") as EntryRow | undefined;
+    if (refunded !== undefined) {
+      const rest = new Sums();
+      for (const draw of [...draws, ...(this.draws.get(refunded.key) ?? [])])
+        rest.add(draw.balanceId, draw.units);
+      const isExact = [...rest.names()].every((id) => rest.of(id) === 0);
+      // LedgerChecks compares the parts of a refund with those of its entry.
+      return check(
+        isExact && entry.budgetCycle === refunded.budgetCycle,
+        "a refund returns units to the rows that paid",
+        describe,
+      );
+    }
+    const job = this.mirror.rows("jobs").get(key) as JobRow | undefined;
+    check(usageOf(entry) === (job?.usedUnits ?? this.history.eventOf(entry)?.units), USAGE_RULE, describe);
+    if (!isCommit) return;
+    if (job !== undefined) this.settlement(job, entry, granted);
+    // The judge checks the included units of local customers, whose terms are dated.
+    if (this.mirror.rows("accounts").get(accountId)!["provider"] === "fixed") return;
+    const allowance = Math.max(
+      pricingOf(this.mirror, accountId, feature).includedUnits,
+      this.endedWith(entry),
+    );
+    const leftUnits = Math.max(0, allowance - includedBefore);
+    check(includedUnits === Math.min(units + includedUnits, leftUnits), INCLUDED_RULE, describe);
+  }
+
+  /** A job that outlasts its cycle keeps the included units that the cycle ended with. 0 if they have not been edited since. */
+  private endedWith({ accountId, feature, cycle, budgetCycle, meterId }: EntryRow): number {
+    if ((cycle as string) <= budgetCycle!) return 0;
+    const endMs = this.mirror.rows("meters").get(meterId)!["cycleStartMs"] as number;
+    const terms = [...this.mirror.rows("earlierTerms").values()].find(
+      ({ subject, fromMs, untilMs }) =>
+        subject === `account ${accountId}` && (fromMs as number) < endMs && (untilMs as number) >= endMs,
+    );
+    return (terms?.["included"] as Record<string, number> | undefined)?.[feature] ?? 0;
+  }
+
+  private settlement(job: JobRow, entry: EntryRow, granted: readonly DrawRow[]): void {
+    const describe = (): string => JSON.stringify({ job, entry, granted });
+    check(entry.budgetCycle === job.cycle, "a job counts toward the cycle in which it starts", describe);
+    const held = new Sums();
+    for (const [name, units] of holdsOf(job, "")) held.add(name, units);
+    for (const { balanceId, units } of granted) {
+      const { revokedAtMs, expiresAtMs } = this.mirror.rows("grants").get(balanceId)!;
+      const isOpen = revokedAtMs === null && entry.atMs < ((expiresAtMs as number | null) ?? Infinity);
+      check(
+        isOpen || units <= held.of(balanceId),
+        "a job takes from an ended grant at most what it held",
+        describe,
+      );
+    }
+  }
+
+  private balance(name: string): void {
+    const row = this.rowOf(name);
+    for (const [field, rule] of Object.entries(SUM_RULES)) {
+      const units = this.expected[field as keyof typeof SUM_RULES].of(name);
+      check(
+        (row?.[field] ?? 0) === units,
+        rule,
+        () => `${field} is not ${units}: ${name} ${JSON.stringify(row)}`,
+      );
+    }
+    if (row?.["isUsedUp"] === undefined) return;
+    check(row.usedUnits <= (row["units"] as number), "a grant is never overdrawn", () => JSON.stringify(row));
+    const isHidden = row["isUsedUp"] === true && row.usedUnits !== row["units"];
+    check(!isHidden, "a grant is open until it is used up", () => JSON.stringify(row));
+  }
+
+  private rowOf(name: string): BalanceRow | undefined {
+    const { mirror } = this;
+    const budget = mirror.rows("budgets").get(this.budgets.idOf(name) ?? "");
+    return (budget ?? mirror.rows("grants").get(name) ?? mirror.rows("capWindows").get(name)) as
+      | BalanceRow
+      | undefined;
+  }
+}
+
+const USAGE_RULE = "meter + included + prepaid = usage";
+const INCLUDED_RULE = "units are included up to the included amount, and billed only beyond it";
+const SUM_RULES = {
+  heldUnits: "held is the sum of the running jobs",
+  usedUnits: "used is the sum of the entries or draws",
+  includedUnits: "a budget's included units are the sum of its entries",
+  prepaidUnits: "a budget's prepaid units are the sum of its entries",
+} as const;
+
+/** What each slice of a job holds in its payer and its windows. */
+function holdsOf({ slices, heldUnits }: JobRow, budget: string): (readonly [string, number])[] {
+  return (slices ?? [{ units: heldUnits }]).flatMap(({ units, grantId, windowIds = [] }) =>
+    [grantId ?? budget, ...windowIds].map((name) => [name, units] as const),
+  );
+}
+
+function checkRate(billing: Row): void {
+  const { count, limitPerMinute } = billing as unknown as { count: number; limitPerMinute: number };
+  check(count <= limitPerMinute, "job starts stay within the rate limit", () => JSON.stringify(billing));
+}

@@ -1,0 +1,58 @@
+/** The fields of stored rows that the checks read. */
+import type { Slice } from "../../../lib/rules/gate/types.ts";
+import type { Parts } from "../../../lib/rules/ledger/parts.ts";
+import type { Metadata } from "../../../lib/rules/usage/metadata.ts";
+import type { Row } from "./mirror.ts";
+
+export const PARTS = ["units", "includedUnits", "prepaidUnits"] as const;
+
+export interface JobRow extends Row {
+  readonly accountId: string;
+  readonly feature: string;
+  readonly cycle: string;
+  readonly status: string;
+  readonly heldUnits: number;
+  readonly usedUnits: number;
+  readonly startedAtMs: number;
+  readonly slices?: readonly Slice[];
+  readonly metadata?: Metadata;
+}
+
+export interface EntryRow extends Row, Parts {
+  readonly accountId: string;
+  readonly feature: string;
+  readonly key: string;
+  readonly meterId: string;
+  readonly atMs: number;
+  readonly budgetCycle: string | null;
+  readonly correctsEntryId: string | null;
+  readonly origin: {
+    readonly kind: string;
+    readonly linkId?: string;
+    readonly reviewId?: string;
+    readonly metadata?: Metadata;
+  };
+}
+
+/** A budget, grant or cap window. */
+export interface BalanceRow extends Row {
+  readonly usedUnits: number;
+  readonly heldUnits: number;
+}
+
+export interface DrawRow extends Row {
+  readonly entryKey: string;
+  readonly balanceId: string;
+  readonly units: number;
+}
+
+/** The entries of one commit in the order of payment: jobs as they were written, then each batch of events as it lists them. */
+export function inOrder(entries: readonly EntryRow[]): EntryRow[] {
+  const indexOf = ({ origin, key }: EntryRow): number =>
+    origin.kind === "event" ? Number(key.split("-").at(-1)) : -1;
+  const batchOf = ({ origin, key }: EntryRow): string =>
+    origin.kind === "event" ? key.replace(/-\d+$/, "") : "";
+  const batches = [...new Set(["", ...entries.map(batchOf)])];
+  const placeOf = (entry: EntryRow): number => batches.indexOf(batchOf(entry));
+  return entries.toSorted((one, other) => placeOf(one) - placeOf(other) || indexOf(one) - indexOf(other));
+}

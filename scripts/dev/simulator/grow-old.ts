@@ -1,0 +1,63 @@
+/** Long after a run: what is kept for a time only goes, the books stay, and what comes again counts nothing twice. */
+import { QUARANTINE_AFTER_MS } from "../../../lib/rules/inbox/event.ts";
+import { RETENTION } from "../../../lib/rules/operations/retention.ts";
+import { DAY_MS, SECOND_MS } from "../../../lib/shared/durations.ts";
+import { archiveAtRandom } from "./archive.ts";
+import { checkUnbilled } from "./final-checks.ts";
+import type { Scene } from "./perform.ts";
+import { check } from "./violation.ts";
+
+const BOOKS = [
+  "jobs",
+  "entries",
+  "planChanges",
+  "payments",
+  "agreements",
+  "reviews",
+  "links",
+  "reminders",
+  "grants",
+  "capWindows",
+  "draws",
+];
+const LOOKED_BACK_AT = ["refusals", "receipts", "inboxEvents", "inboxPayloads"];
+/** Copies that come at once at most. */
+const COPIES_MAX = 20;
+
+export async function growOld(scene: Scene): Promise<void> {
+  const { world } = scene;
+  const { checks, clock, courier, server } = world;
+  const rows = (table: string) => [...checks.mirror.rows(table).values()];
+  const books = (): string => JSON.stringify(BOOKS.map((table) => [table, rows(table)]));
+  const waiting = new Set(rows("marks").map(({ _id }) => _id));
+  clock.step(32 * DAY_MS);
+  await server.machine.sleep(90 * SECOND_MS);
+  // A refund that Stripe has not absorbed opens a review when its cycle closes.
+  const left = rows("marks").filter(({ _id }) => waiting.has(_id));
+  check(left.length === 0, "a closed Stripe meter is reviewed", () => JSON.stringify(left));
+  checkUnbilled(world);
+  // Reconciliation still covers the run's cycles then, and would rebuild a counter that lacks its checkpoint.
+  if (world.chance.fork("archives").strikes(0.5)) {
+    clock.step(10 * DAY_MS);
+    await server.machine.sleep(30 * SECOND_MS);
+    await archiveAtRandom(scene);
+  }
+  const before = books();
+  clock.step(RETENTION.inboxEvents.keptMs + QUARANTINE_AFTER_MS);
+  await server.machine.sleep(30 * SECOND_MS);
+  for (const table of LOOKED_BACK_AT) {
+    check(rows(table).length === 0, "expired rows are eventually deleted", () =>
+      JSON.stringify(rows(table)[0]),
+    );
+  }
+  check(books() === before, "retention preserves accounting records", () => `${before}\n${books()}`);
+
+  for (const event of courier.told.slice(-COPIES_MAX)) courier.repeat(event);
+  await server.machine.sleep(30 * SECOND_MS);
+  for (const event of rows("inboxEvents")) {
+    check(event["status"] === "quarantined", "a purged event is never reapplied automatically", () =>
+      JSON.stringify(event),
+    );
+  }
+  check(books() === before, "nothing is counted twice after retention", () => `${before}\n${books()}`);
+}

@@ -1,0 +1,147 @@
+import { runAdmission } from "../../../lib/rules/gate/admission-loop.ts";
+import type { Chance } from "./chance.ts";
+import type { JobReports } from "./judge/history.ts";
+import { check } from "./violation.ts";
+import type { World } from "./world.ts";
+
+export interface Tenant {
+  readonly name: string;
+  readonly accountId: string;
+  readonly keyHash: string;
+}
+
+export interface JobRequest {
+  readonly key: string;
+  readonly units: number;
+  readonly feature: string;
+  readonly acceptUnits?: number;
+  readonly leaseMs: number;
+  readonly metadata: { readonly member?: string };
+}
+
+interface JobView {
+  readonly id: string;
+  readonly key: string;
+  readonly status: string;
+  readonly heldUnits: number;
+  readonly usedUnits: number;
+  readonly overCapUnits: number;
+  readonly step: number;
+  readonly fence: number;
+}
+
+type Answer = {
+  readonly kind: string;
+  readonly job?: JobView;
+  readonly results?: readonly { status: string }[];
+};
+/** Admits to a decision, as the server does it; null when nobody answered. */
+export function admit(world: World, tenant: Tenant, request: JobRequest): Promise<Answer | null> {
+  return callWithRefresh(world, tenant, "gate:admit", request);
+}
+
+export async function callWithRefresh(
+  { server, clock }: World,
+  tenant: Tenant,
+  path: string,
+  args: object,
+): Promise<Answer | null> {
+  const account = server.as(tenant.keyHash);
+  const answer = await runAdmission<Answer>({
+    attempt: async () => (await account.mutation<Answer>(path, args)) ?? { kind: "no_answer" },
+    refresh: (refreshLease) => account.action("limits:refresh", { refreshLease }),
+    sleep: (ms) => server.machine.sleep(ms),
+    nowMs: () => clock.nowMs(),
+  });
+  return answer.kind === "no_answer" ? null : answer;
+}
+
+const ENDED = new Set(["lease_lost", "not_running"]);
+
+/** A worker's way with one job. It may die at any point, which the gate only learns from its silence. */
+export async function liveJob(
+  world: World,
+  tenant: Tenant,
+  request: JobRequest,
+  chance: Chance,
+): Promise<void> {
+  const { server, checks } = world;
+  const note = (text: string): void => world.trace.note(`${request.key} ${text}`);
+  const admitted = await admit(world, tenant, request);
+  note(`${admitted?.kind ?? "unanswered"} ${request.units}`);
+  if (admitted?.kind !== "admitted") return;
+  const account = server.as(tenant.keyHash);
+  const { id: jobId, fence } = admitted.job!;
+  checks.promise("jobs", "_id", jobId);
+  const reports: JobReports = { stepUnits: [], settledUnits: 0 };
+  checks.history.jobs.set(jobId, reports);
+  let { heldUnits } = admitted.job!;
+  let step = 0;
+  let chargedUnits = 0;
+  for (let left = chance.below(6); left > 0; left -= 1) {
+    await server.machine.sleep(chance.below(chance.strikes(0.2) ? request.leaseMs * 1.2 : 3_000));
+    const act = chance.weighted({ charge: 10, twice: 2, extend: 2, heartbeat: 2, die: 1 });
+    if (act === "die") return note(`worker dies`);
+    if (act === "extend" || act === "heartbeat") {
+      const units = chance.between(1, request.units);
+      const answer =
+        act === "extend"
+          ? await callWithRefresh(world, tenant, "gate:extend", { jobId, units, heldUnits, fence })
+          : await account.mutation<Answer>("gate:heartbeat", { jobId, fence });
+      note(`${act} ${answer?.kind ?? "unanswered"}`);
+      if (answer === null || ENDED.has(answer.kind)) return;
+      if (answer.kind === "extended") {
+        heldUnits += units;
+        const { heldUnits: isHeld } = answer.job!;
+        check(
+          isHeld === heldUnits,
+          "an extension retried after a lost response applies once",
+          () => `${request.key}: ${isHeld} held, ${heldUnits} requested`,
+        );
+      }
+      continue;
+    }
+    step += 1;
+    const charge = { jobId, step, units: chance.below(request.units), fence };
+    reports.stepUnits.push(charge.units);
+    const send = () =>
+      account.mutation<Answer & { chargedUnits: number; capped: boolean }>("gate:charge", charge);
+    const answers = act === "twice" ? await Promise.all([send(), send()]) : [await send()];
+    const charged = answers.filter((answer) => answer?.kind === "charged");
+    note(`step ${step} ${answers.map((answer) => answer?.kind ?? "unanswered").join(" ")}`);
+    check(
+      answers.every((answer) => answer?.kind !== "step_conflict"),
+      "steps sent in order do not conflict",
+      () => `${request.key}: ${JSON.stringify(answers)}`,
+    );
+    if (charged.length === 0) return;
+    const amounts = new Set(charged.map((answer) => answer!.chargedUnits));
+    check(amounts.size === 1, "a step is charged once, and retries are reported as duplicates", () =>
+      JSON.stringify(answers),
+    );
+    chargedUnits += charged[0]!.chargedUnits;
+    const used = charged[0]!.job!.usedUnits;
+    // A step that exceeds the hold settles the job, which can then fall short.
+    if (charged.some((answer) => answer!.capped)) return;
+    check(
+      used === chargedUnits,
+      "a job's usage is the sum of its charges",
+      () => `${request.key}: ${chargedUnits} charged, ${used} used`,
+    );
+  }
+  const outcome = chance.weighted({ completed: 6, failed: 1, cancelled: 1, die: 1 });
+  if (outcome === "die") return note(`worker dies`);
+  const usedUnits = chance.below(Math.ceil(request.units * 1.2));
+  reports.settledUnits = usedUnits;
+  const settled = await account.mutation<Answer>("gate:settle", { jobId, outcome, usedUnits });
+  if (settled?.kind === "settled" && settled.job!.usedUnits > 0) checks.promise("entries", "key", jobId);
+  if (settled?.kind === "settled" && settled.job!.status === outcome) {
+    const { usedUnits: paidUnits, overCapUnits } = settled.job!;
+    check(
+      paidUnits + overCapUnits === Math.max(chargedUnits, usedUnits),
+      "a settlement accounts for every unit",
+      () => JSON.stringify(settled),
+    );
+  }
+  note(`settle ${settled?.kind ?? "unanswered"} ${settled?.job?.status ?? ""}`);
+}

@@ -1,0 +1,510 @@
+/** One customer's bill, replayed from its operations by the rules in the docs. It uses none of the product's code. */
+import { DAY_MS } from "../../../../lib/shared/durations.ts";
+import { groupBy } from "../../../../lib/shared/group-by.ts";
+import { Sums } from "../sums.ts";
+import { type Charge, Charges } from "./charges.ts";
+import type { Cycle } from "./cycles.ts";
+import { type Day, dayAt, Days } from "./days.ts";
+import type {
+  CapSetting,
+  EventRequest,
+  GrantRequest,
+  Hold,
+  Operation,
+  Recorded,
+  Settlement,
+} from "./operations.ts";
+import { priceIn } from "./plans.ts";
+import { prorates } from "./purchases.ts";
+import { Rollover } from "./rollover.ts";
+import { capsOf, limitOf, type Line, linkOf, type Terms, Timeline } from "./terms.ts";
+
+interface Room {
+  /** The cycle's own and rolled units. */
+  readonly included: number | undefined;
+  readonly day: Day | undefined;
+  readonly dailyLeft: number;
+  readonly limitUnits: number;
+  /** 0 unless the terms have rollover. */
+  readonly rolledUnits: number;
+}
+
+interface Usage extends Room {
+  readonly line: Line;
+  /** The line's terms, except that a job under a removed plan has the customer's own settings of now. */
+  readonly terms: Terms;
+  readonly units: number;
+  readonly nowMs: number;
+  /** The cycle whose limit and included units apply. */
+  readonly budgetCycle: string;
+  /** The highest limit under which a job held its units. */
+  readonly heldLimitUnits: number;
+  /** The windows of caps on the plan's units, with their sizes. */
+  readonly planWindows: ReadonlyMap<string, number>;
+  /** The most that it can take from a grant. */
+  readonly reachOf: (grant: GrantRequest) => number;
+  /** Grants that ended while a job ran. It can fall short by what they have left. */
+  readonly lapsed: readonly GrantRequest[];
+  /** What the other caps count, once the paid units are known. */
+  readonly countOthers: (paidUnits: number) => Draw[];
+  readonly recorded: Recorded | null;
+}
+
+type Draw = readonly [balance: string, units: number];
+
+interface HoldWithTerms extends Hold {
+  readonly terms: Terms;
+  readonly budgetCycle: string;
+  readonly limitUnits: number;
+  readonly revoked: ReadonlySet<string>;
+}
+
+export class Bill {
+  timeline: Timeline = new Timeline();
+  readonly charges: Charges;
+  readonly grants: GrantRequest[] = [];
+  /** What each balance has given, by names such as `used tokens 2026-10` and `grant top-up`. */
+  readonly spent: Sums = new Sums();
+  readonly days: Days = new Days();
+  /** By feature and cycle. */
+  private readonly givenWithRollover = new Map<string, number>();
+  private readonly revoked = new Set<string>();
+  /** Of running jobs. */
+  private holds: HoldWithTerms[] = [];
+  private readonly refundable = new Map<string, { charge: Charge; draws: Draw[]; budgetCycle: string }>();
+  private readonly rollover = new Rollover(this.timeline, (feature, cycle) => {
+    const holds = this.holds.filter((hold) => hold.feature === feature && hold.budgetCycle === cycle);
+    return this.givenOfCycle(feature, cycle) + heldIn(holds, null);
+  });
+
+  constructor(stripeFeatures: readonly string[]) {
+    this.charges = new Charges(this.timeline, stripeFeatures);
+  }
+
+  apply(operation: Operation): void {
+    const { timeline } = this;
+    if ("atMs" in operation) timeline.advance(operation.atMs);
+    switch (operation.kind) {
+      case "time":
+        return;
+      case "plan":
+      case "customer":
+        return operation.request.correct ? this.correct(operation) : timeline.apply(operation);
+      case "grant":
+        return void this.grants.push(operation.request);
+      case "revoke":
+        return void this.revoked.add(operation.key);
+      case "hold":
+        return void this.holds.push({
+          ...operation,
+          terms: timeline.current,
+          budgetCycle: timeline.cycleAt(operation.atMs),
+          limitUnits: this.roomOf(
+            operation.feature,
+            timeline.cycles.at(operation.atMs),
+            timeline.current,
+            operation.atMs,
+          ).limitUnits,
+          revoked: new Set(this.revoked),
+        });
+      case "event":
+        return this.event(operation.request, operation.atMs, operation.recorded);
+      case "settle":
+        return this.settle(operation);
+      case "refund": {
+        const { charge, draws, budgetCycle } = this.refundable.get(operation.entryId)!;
+        this.rollover.protectLater(charge.feature, this.cycleNamed(budgetCycle));
+        const dailyUnits = charge.share
+          ? this.days.refund(charge.share, this.charges.replacesBillable(charge))
+          : 0;
+        this.charges.passOnIncluded(charge, dailyUnits, operation.atMs);
+        const budget = `${charge.feature} ${budgetCycle}`;
+        for (const [name, units] of draws) this.spent.add(name, -units);
+        this.spent.add(`included ${budget}`, -charge.includedUnits);
+        const givenUnits = this.givenWithRollover.get(budget);
+        const rolls = timeline.newest(charge.terms.plan?.key)?.rollover?.[charge.feature] !== undefined;
+        if (givenUnits !== undefined) {
+          const leftUnits = givenUnits - (rolls ? charge.includedUnits - dailyUnits : 0);
+          this.givenWithRollover.set(
+            budget,
+            Math.max(0, Math.min(leftUnits, this.givenOfCycle(charge.feature, budgetCycle))),
+          );
+        }
+        return this.charges.refund(charge, operation.atMs);
+      }
+      case "accept":
+        return this.charges.accept(operation.meterId);
+      case "decide":
+        return this.charges.decide(operation);
+    }
+  }
+
+  private correct(operation: Extract<Operation, { kind: "plan" | "customer" }>): void {
+    const { timeline, follow } = this.timeline.corrected(operation);
+    for (const charge of this.charges.all) Object.assign(charge, follow(charge));
+    this.timeline = this.charges.timeline = this.rollover.timeline = timeline;
+  }
+
+  private costsMoney(feature: string, terms: Terms): boolean {
+    return this.charges.costsMoney(this.timeline.lineOf(terms, feature, this.timeline.latestMs));
+  }
+
+  /** A customer's own value is a spending cap, so it needs a price or no plan at all. */
+  private maxOverageOf(feature: string, terms: Terms): number {
+    const own = terms.plan === null || this.costsMoney(feature, terms) ? terms.own.maxOverage : {};
+    return { ...terms.plan?.maxOverage, ...own }[feature] ?? Infinity;
+  }
+
+  /** The billable units of a budget that cost nothing, then and now. */
+  private freeUnitsIn(feature: string, { name: cycle }: Cycle): number {
+    return this.charges.all
+      .filter((each) => each.feature === feature && each.budgetCycle === cycle && each.freeUnits)
+      .filter((each) => !this.timeline.priceOf({ ...each, cycle, stripeCustomerId: null, link: null }).price)
+      .reduce((sum, { freeUnits = 0 }) => sum + freeUnits, 0);
+  }
+
+  /** The included units that a cycle has given, apart from daily ones. */
+  givenOfCycle(feature: string, cycle: string): number {
+    return Math.max(0, this.spent.of(`included ${feature} ${cycle}`) - this.days.givenIn(feature, cycle));
+  }
+
+  /** The jobs of a cycle that ended on the day keep what they hold beyond that cycle's room for overage. */
+  private dailyLeft(feature: string, cycle: Cycle, terms: Terms, day: Day | undefined): number {
+    if (day === undefined) return 0;
+    const earlier = this.holds.filter(
+      (hold) =>
+        hold.feature === feature &&
+        hold.budgetCycle < cycle.name &&
+        this.cycleNamed(hold.budgetCycle).endMs > day.number * DAY_MS,
+    );
+    let keptUnits = 0;
+    for (const [name, holds] of groupBy(earlier, (hold) => hold.budgetCycle)) {
+      const billable =
+        this.spent.of(`used ${feature} ${name}`) - this.spent.of(`included ${feature} ${name}`);
+      keptUnits += Math.max(
+        0,
+        heldIn(holds, null) - Math.max(0, this.maxOverageOf(feature, terms) - billable),
+      );
+    }
+    return Math.max(0, day.units - this.days.givenOn(feature, day.number) - keptUnits);
+  }
+
+  /** The included units and the limit of a cycle under some terms, with daily units, rollover and `maxOverage`. */
+  roomOf(
+    feature: string,
+    cycle: Cycle,
+    terms: Terms,
+    atMs: number,
+    { bought, rolls, perDay }: { bought: number | undefined; rolls?: boolean; perDay: number | undefined } = {
+      bought: this.timeline.included(feature, cycle, terms),
+      perDay: terms.plan?.includedPerDay?.[feature],
+    },
+  ): Room {
+    const { timeline, rollover, spent } = this;
+    const allRolled = rollover.into(feature, cycle);
+    const hasRollover = rolls || terms.plan?.rollover?.[feature] !== undefined;
+    const rolled = hasRollover
+      ? allRolled
+      : Math.min(allRolled, this.givenWithRollover.get(`${feature} ${cycle.name}`) ?? 0);
+    const units = (bought ?? 0) + rolled;
+    const spareUnits = Math.max(0, (timeline.included(feature, cycle) ?? 0) + allRolled - units);
+    const included = Math.max(0, units - Math.max(0, rollover.protectLater(feature, cycle) - spareUnits));
+    const given = spent.of(`included ${feature} ${cycle.name}`);
+    const billable = spent.of(`used ${feature} ${cycle.name}`) - given;
+    const freeUnits = this.costsMoney(feature, terms)
+      ? Math.min(billable, this.freeUnitsIn(feature, cycle))
+      : 0;
+    const maxOverage = this.maxOverageOf(feature, terms) + freeUnits;
+    const day = dayAt(Math.max(cycle.startMs, Math.min(atMs, cycle.endMs - 1)), perDay);
+    const dailyLeft = this.dailyLeft(feature, cycle, terms, day);
+    const isSet = bought !== undefined || rolled > 0;
+    const cycleLeft = included - this.givenOfCycle(feature, cycle.name);
+    const all = day ? given + Math.max(0, cycleLeft) + dailyLeft : isSet ? given + cycleLeft : 0;
+    const hasRoom = given < all || billable < maxOverage;
+    const most = hasRoom ? Math.max(given, all) + Math.max(billable, maxOverage) : all + maxOverage;
+    const limit = limitOf(terms, feature);
+    return {
+      included: isSet || day ? included : undefined,
+      day,
+      dailyLeft,
+      limitUnits: Math.min(most, limit && limit + rolled),
+      rolledUnits: hasRollover ? rolled : 0,
+    };
+  }
+
+  private cycleNamed(name: string): Cycle {
+    return this.timeline.cycles.until(this.timeline.latestMs).find((cycle) => cycle.name === name)!;
+  }
+
+  /** A plan change does not make a running job free. */
+  private termsOfJob(admitted: HoldWithTerms, feature: string, units: number, atMs: number): Terms {
+    const { timeline, days } = this;
+    const now = timeline.now(atMs);
+    const givenToday = days.given.of(`${feature} ${admitted.budgetCycle} ${Math.floor(atMs / DAY_MS)}`);
+    const dailyUnits =
+      days.givenIn(feature, admitted.budgetCycle) +
+      Math.max(0, (now.plan?.includedPerDay?.[feature] ?? 0) - givenToday);
+    const maxOverage = this.maxOverageOf(feature, now);
+    const most = Math.min(
+      limitOf(now, feature),
+      (timeline.included(feature, timeline.cycles.at(atMs), now) ?? 0) + dailyUnits + maxOverage,
+    );
+    if (priceIn(now.plan, feature) !== undefined || (now.plan?.fee && units <= most)) return now;
+    const left = timeline
+      .since(timeline.counterpartOf(admitted.terms))
+      .filter(({ plan }, index, all) => plan !== null && plan.key !== all[index + 1]?.plan?.key);
+    return (
+      left.findLast(({ plan }) => priceIn(plan, feature) !== undefined) ??
+      (now.plan === null ? (left.at(-1) ?? now) : now)
+    );
+  }
+
+  private event(request: EventRequest, nowMs: number, recorded: Recorded): void {
+    const { timeline } = this;
+    const { feature, units, metadata } = request;
+    // An enforced event counts now, and only the service reaches expired grants and earlier windows.
+    const datedMs = request.enforce ? undefined : request.atMs;
+    const terms = datedMs === undefined ? timeline.now(nowMs) : timeline.at(datedMs);
+    const line = timeline.lineOf(terms, feature, datedMs ?? nowMs);
+    const paidAtMs = request.isService ? (datedMs ?? nowMs) : nowMs;
+    const caps = cycleCapsOf(request.isService ? terms : timeline.current, feature);
+    const nameOf = (cap: CapSetting): string =>
+      windowName(feature, cap.key, timeline.cycleAt(paidAtMs), cap.by && metadata.member);
+    // The customer's own key reaches a day's units until 30 seconds after its end.
+    const perDay = terms.plan?.includedPerDay?.[feature];
+    const hasLapsed = paidAtMs > (Math.floor((datedMs ?? nowMs) / DAY_MS) + 1) * DAY_MS + 30_000;
+    this.pay({
+      line,
+      terms,
+      ...this.roomOf(feature, line.span, terms, datedMs ?? nowMs, {
+        bought: timeline.included(feature, line.span, terms),
+        perDay: perDay && (hasLapsed ? 0 : perDay),
+      }),
+      units,
+      nowMs,
+      budgetCycle: line.cycle,
+      heldLimitUnits: 0,
+      planWindows: new Map(
+        caps.filter(({ counts }) => counts === "plan").map((cap) => [nameOf(cap), cap.units]),
+      ),
+      reachOf: (grant) => (isOpen(grant, paidAtMs, this.revoked) ? Infinity : 0),
+      lapsed: [],
+      countOthers: () => caps.filter(({ counts }) => counts !== "plan").map((cap) => [nameOf(cap), units]),
+      recorded,
+    });
+  }
+
+  private settle({ jobId, feature, member, startedAtMs, atMs, reportedUnits, recorded }: Settlement): void {
+    const { timeline } = this;
+    const holds = this.holds.filter((hold) => hold.jobId === jobId);
+    const first = holds[0]!;
+    const units = Math.min(reportedUnits, heldIn(holds));
+    const cycleUnits = this.spent.of(`used ${feature} ${first.budgetCycle}`) + units;
+    const billed = this.termsOfJob(first, feature, cycleUnits, atMs);
+    const line = { ...timeline.lineOf(timeline.current, feature, atMs), terms: billed };
+    const terms = { ...billed, own: timeline.now(atMs).own };
+    const { budgetCycle } = first;
+    const started = this.cycleNamed(budgetCycle);
+    const hasEnded = budgetCycle !== line.cycle;
+    const isLaterPlan =
+      hasEnded &&
+      (billed === timeline.now(atMs) ||
+        timeline.purchasesOf(timeline.cycles.at(started.endMs)).some((each) => each.terms === billed) ||
+        billed.fromMs >= started.endMs);
+    const amounts = [
+      !isLaterPlan
+        ? timeline.included(feature, started, billed, terms.own)
+        : prorates(billed.plan)
+          ? undefined
+          : monthlyUnits(billed, feature, terms.own),
+      hasEnded ? timeline.included(feature, started) : undefined,
+    ].filter((amount) => amount !== undefined);
+    const room = this.roomOf(feature, started, terms, atMs, {
+      perDay: (isLaterPlan ? timeline.lastOf(started) : billed).plan?.includedPerDay?.[feature],
+      bought: amounts.length === 0 ? undefined : Math.max(...amounts),
+      rolls: timeline.lastOf(started).plan?.rollover?.[feature] !== undefined,
+    });
+    this.holds = this.holds.filter((hold) => hold.jobId !== jobId);
+    const nameOf = (cap: CapSetting, cycle = budgetCycle): string =>
+      windowName(feature, cap.key, cycle, cap.by && member);
+    // A cap on the plan's units counts in the window that the job held, or else in the current one.
+    const held = holds
+      .filter((hold) => heldIn([hold], null) > 0)
+      .flatMap((hold) => cycleCapsOf(hold.terms, feature));
+    const planWindows = new Map(
+      cycleCapsOf(terms, feature)
+        .filter(({ counts }) => counts === "plan")
+        .map((cap) => [
+          nameOf(cap, held.some(({ key }) => key === cap.key) ? budgetCycle : line.cycle),
+          cap.units,
+        ]),
+    );
+    // Every other window counts the usage that it held, even if its cap is gone.
+    const countOthers = (paidUnits: number): Draw[] => {
+      let leftUnits = paidUnits;
+      return holds.flatMap((hold) =>
+        hold.parts.flatMap(({ units, grantKey }) => {
+          const counted = Math.min(units, leftUnits);
+          leftUnits -= counted;
+          return cycleCapsOf(hold.terms, feature)
+            .filter((cap) => cap.counts !== "plan" || (grantKey === null && !planWindows.has(nameOf(cap))))
+            .map((cap): Draw => [nameOf(cap), counted]);
+        }),
+      );
+    };
+
+    const paidUnits = this.pay({
+      line,
+      terms,
+      ...room,
+      units,
+      nowMs: atMs,
+      budgetCycle,
+      // Lowering a limit does not make held usage free.
+      heldLimitUnits: Math.max(...holds.map((hold) => hold.limitUnits)),
+      planWindows,
+      reachOf: (grant) => (isOpen(grant, atMs, this.revoked) ? Infinity : heldIn(holds, grant.key)),
+      lapsed: this.grantsOf(feature).filter(
+        (grant) => isOpen(grant, startedAtMs, first.revoked) && !isOpen(grant, atMs, this.revoked),
+      ),
+      countOthers,
+      recorded,
+    });
+    this.spent.add(`overCap ${feature} ${budgetCycle}`, reportedUnits - paidUnits);
+  }
+
+  /** Included units pay first, then grants, then the budget. Returns how many units found a payer. */
+  private pay(usage: Usage): number {
+    const { line, terms, included, day, limitUnits, units, planWindows, budgetCycle, recorded } = usage;
+    const { feature } = line;
+    const budget = `${feature} ${budgetCycle}`;
+    const draws: Draw[] = [];
+    const draw = (name: string, drawn: number): void => {
+      draws.push([name, drawn]);
+      this.spent.add(name, drawn);
+    };
+    const left = (name: string, size: number): number => Math.max(0, size - this.spent.of(name));
+    const roomUnder = (limitUnits: number): number =>
+      Math.min(
+        left(`used ${budget}`, limitUnits),
+        ...[...planWindows].map(([name, size]) => left(name, size)),
+      );
+    const includedLeft =
+      Math.max(0, (included ?? 0) - this.givenOfCycle(feature, budgetCycle)) + usage.dailyLeft;
+    const costsMoney = this.charges.costsMoney(line);
+    const isListed =
+      (monthlyUnits(terms, feature, terms.own) ?? terms.plan?.includedPerDay?.[feature]) !== undefined;
+    const hasIncluded = included !== undefined && isListed;
+    const isLimitFree = !hasIncluded && !costsMoney && limitUnits < Infinity;
+    const firstUnits = Math.min(units, roomUnder(limitUnits), isLimitFree ? Infinity : includedLeft);
+
+    let prepaidUnits = 0;
+    for (const grant of this.grantsOf(feature)) {
+      const drawn = Math.min(
+        units - firstUnits - prepaidUnits,
+        left(`grant ${grant.key}`, grant.units),
+        usage.reachOf(grant),
+      );
+      draw(`grant ${grant.key}`, drawn);
+      prepaidUnits += drawn;
+    }
+    const shortUnits = this.fallShort(
+      usage.lapsed,
+      units - prepaidUnits - roomUnder(Math.max(limitUnits, usage.heldLimitUnits)),
+    );
+    const budgetUnits = units - prepaidUnits - shortUnits;
+    const includedUnits = Math.min(budgetUnits, includedLeft);
+    for (const name of [`used ${budget}`, ...planWindows.keys()]) draw(name, budgetUnits);
+    // A refund returns the included units that its charge has by then.
+    this.spent.add(`included ${budget}`, includedUnits);
+    const dailyUnits = Math.min(includedUnits, usage.dailyLeft);
+    // Only priced usage of the same plan and Stripe link can take over the daily units of a refund.
+    const plan = costsMoney && budgetCycle === line.cycle ? terms.plan?.key : undefined;
+    const share = day && {
+      feature,
+      cycle: budgetCycle,
+      day: day.number,
+      group: `${budget} ${day.number} ${plan === undefined ? "" : `${plan} ${linkOf(line)}`}`,
+      units: plan === undefined ? includedUnits : budgetUnits,
+      ownUnits: plan === undefined ? 0 : dailyUnits,
+    };
+    if (share) this.days.give(share, dailyUnits);
+    const givenUnits = this.givenWithRollover.get(budget);
+    if (recorded !== null && usage.rolledUnits > 0 && this.spent.of(`included ${budget}`) > 0)
+      this.givenWithRollover.set(
+        budget,
+        givenUnits === undefined
+          ? this.givenOfCycle(feature, budgetCycle)
+          : givenUnits + includedUnits - dailyUnits,
+      );
+    draw(`prepaid ${budget}`, prepaidUnits);
+    for (const [name, counted] of usage.countOthers(units - shortUnits)) draw(name, counted);
+
+    const parts = { units: budgetUnits - includedUnits, includedUnits, prepaidUnits };
+    const charge = this.charges.add(line, parts, recorded?.meterId ?? "", usage.nowMs);
+    Object.assign(charge, { budgetCycle, share, freeUnits: costsMoney ? 0 : parts.units });
+    if (recorded !== null) this.refundable.set(recorded.entryId, { charge, draws, budgetCycle });
+    return units - shortUnits;
+  }
+
+  /** A lapsed unit that no running job holds makes up for one unit without room, once. Expired grants go first. */
+  private fallShort(lapsed: readonly GrantRequest[], beyondUnits: number): number {
+    const { spent, revoked } = this;
+    let shortUnits = 0;
+    for (const { key, units } of lapsed.toSorted(
+      (one, other) => Number(revoked.has(one.key)) - Number(revoked.has(other.key)),
+    )) {
+      const lapsedUnits =
+        units - spent.of(`grant ${key}`) - spent.of(`short ${key}`) - heldIn(this.holds, key);
+      const takenUnits = Math.max(0, Math.min(lapsedUnits, beyondUnits - shortUnits));
+      spent.add(`short ${key}`, takenUnits);
+      shortUnits += takenUnits;
+    }
+    return shortUnits;
+  }
+
+  /** In the order of payment: revoked, then soonest expiry, then oldest. */
+  private grantsOf(feature: string): GrantRequest[] {
+    const rankOf = ({ key, expiresAtMs }: GrantRequest): number =>
+      this.revoked.has(key) ? 0 : (expiresAtMs ?? Number.MAX_SAFE_INTEGER);
+    return this.grants
+      .filter((grant) => grant.feature === feature)
+      .toSorted((one, other) => rankOf(one) - rankOf(other));
+  }
+}
+
+export function windowName(
+  feature: string,
+  key: string,
+  cycle: string,
+  member: string | null | undefined,
+): string {
+  return `cap ${feature} ${key} ${cycle} ${member ?? ""}`;
+}
+
+/** The included units of a whole month under some terms, with these settings of the customer. */
+function monthlyUnits(
+  { plan, own: { seats = 1 } }: Terms,
+  feature: string,
+  own: Terms["own"],
+): number | undefined {
+  const [base, perSeat] = [{ ...plan?.included, ...own.included }[feature], plan?.includedPerSeat[feature]];
+  return perSeat === undefined ? base : (base ?? 0) + seats * perSeat;
+}
+
+/** Only caps per cycle are modelled. The judged customers' other caps count every unit, so they never change a payer. */
+function cycleCapsOf(terms: Terms, feature: string): CapSetting[] {
+  return capsOf(terms, feature).filter(({ per }) => per === "cycle");
+}
+
+function isOpen({ key, expiresAtMs }: GrantRequest, atMs: number, revoked: ReadonlySet<string>): boolean {
+  return !revoked.has(key) && atMs < (expiresAtMs ?? Infinity);
+}
+
+/** In one grant, in the budget for null, or else in total. */
+function heldIn(holds: readonly Hold[], key?: string | null): number {
+  const parts = holds
+    .flatMap((hold) => hold.parts)
+    .filter(({ grantKey }) => key === undefined || grantKey === key);
+  return parts.reduce((total, { units }) => total + units, 0);
+}

@@ -1,0 +1,246 @@
+/** Compares each local customer's bill with what the product's public functions return and with Stripe's totals. */
+import { must } from "../../../../lib/shared/assert.ts";
+import { DAY_MS } from "../../../../lib/shared/durations.ts";
+import { groupBy } from "../../../../lib/shared/group-by.ts";
+import type { Actor, Scene } from "../perform.ts";
+import { OPERATOR_KEY_HASH, SERVICE_KEY_HASH } from "../server.ts";
+import { STRIPE_FEATURES } from "../stripe.ts";
+import { Sums } from "../sums.ts";
+import { check } from "../violation.ts";
+import type { World } from "../world.ts";
+import { Bill, windowName } from "./bill.ts";
+import { type Charge, owedOf, type StripeMeter } from "./charges.ts";
+import { type Cycle, Cycles } from "./cycles.ts";
+import type { Operation } from "./operations.ts";
+import { centsFor, centsIn } from "./plans.ts";
+
+/** Stripe gets the usage of the first two cycles. Its customer never restarts one. */
+const CYCLES = ["2026-10", "2026-11"];
+const PARTS = ["units", "includedUnits", "prepaidUnits"] as const;
+
+interface Statement {
+  readonly cycle: { readonly name: string };
+  readonly amount: string | null;
+  readonly total: string | null;
+  readonly fees: readonly { readonly amount: string }[];
+  readonly lines: readonly (Record<(typeof PARTS)[number], number> & {
+    readonly feature: string;
+    readonly plan: string | null;
+    readonly amount: string | null;
+  })[];
+}
+
+interface FeatureUsage {
+  readonly feature: string;
+  readonly cycle: { readonly name: string };
+  readonly usedUnits: number;
+  readonly prepaidUsedUnits: number;
+  readonly overCapUnits: number;
+  readonly included: { readonly units: number; readonly usedUnits: number } | null;
+  readonly limit: { readonly limitUnits: number | null } | null;
+  readonly caps: readonly { key: string; per: string; value?: string | null; usedUnits: number }[];
+}
+
+export const isJudged = ({ externalId, customer }: Actor): boolean =>
+  externalId !== null && customer === null;
+
+export async function checkBills({ world, actors }: Scene): Promise<void> {
+  for (const actor of actors.filter(isJudged)) {
+    const { accountId } = actor;
+    const { bill, meters } = replay(world, accountId);
+    for (const meter of meters) checkStripe(world, bill, meter);
+    for (const cycle of bill.timeline.cycles
+      .until(world.clock.nowMs())
+      .filter(({ name }) => name >= CYCLES[0]!)) {
+      const statement = await read<Statement>(world, OPERATOR_KEY_HASH, "statements:ofAccount", {
+        accountId,
+        cycle: cycle.name,
+      });
+      checkStatement(actor, bill, statement);
+      checkFees(actor, bill, cycle, statement);
+    }
+    checkDays(world, actor, bill);
+    await checkBalances(world, actor, bill);
+  }
+}
+
+/** The bill gives each day at most its units, and rolls only those of the cycle. */
+function checkDays({ checks }: World, { name, accountId }: Actor, { days }: Bill): void {
+  const actual = new Sums();
+  for (const row of checks.mirror.rows("budgets").values()) {
+    const budget = row as {
+      accountId?: string;
+      feature?: string;
+      cycle?: string;
+      days?: { dayMs: number; dailyUnits: number }[];
+    };
+    if (budget.accountId !== accountId) continue;
+    for (const { dayMs, dailyUnits } of budget.days ?? [])
+      actual.add(`${budget.feature} ${budget.cycle} ${dayMs / DAY_MS}`, dailyUnits);
+  }
+  checkEqual("no daily unit is given twice, or rolls over", name, days.given, actual);
+}
+
+/** The bill so far, and the events at Stripe that it does not explain. */
+export function replay(world: World, accountId: string): { bill: Bill; meters: StripeMeter[] } {
+  const operations = world.checks.history.operationsOf(accountId);
+  const meters = stripeMetersOf(world, operations);
+  const bill = new Bill(STRIPE_FEATURES);
+  for (const operation of operations) {
+    bill.apply(operation);
+    for (const meter of meters) bill.charges.matchNextEvent(meter);
+  }
+  bill.timeline.advance(world.clock.nowMs());
+  return { bill, meters };
+}
+
+function checkStatement({ name }: Actor, bill: Bill, { cycle, amount, lines }: Statement): void {
+  const [expected, actual, unpriced] = [new Sums(), new Sums(), new Sums()];
+  let totalCents: number | null = null;
+  const charges = bill.charges.all.filter((each) => each.cycle === cycle.name && each.meterId !== "");
+  const priceOf = (charge: Charge): ReturnType<Bill["timeline"]["priceOf"]> => bill.timeline.priceOf(charge);
+  const unitsOf = (counted: readonly Charge[]): number => counted.reduce((sum, { units }) => sum + units, 0);
+  // Tiers and packages count a plan's units that cost money, one price after another.
+  for (const ofPlan of groupBy(charges, ({ meterId, terms }) => `${meterId} ${terms.plan?.key}`).values()) {
+    const line = `${ofPlan[0].feature} on ${ofPlan[0].terms.plan?.key ?? null}`;
+    const groups = [...groupBy(ofPlan, (charge) => priceOf(charge).price)];
+    const counts = groups.map(([price, group]) => (price ? Math.max(0, unitsOf(group)) : 0));
+    const countOf = (end?: number): number => counts.slice(0, end).reduce((sum, units) => sum + units, 0);
+    for (const [index, [price, group]] of groups.entries()) {
+      const cents = centsFor(price ?? 0, unitsOf(group), countOf(index), countOf());
+      expected.add(`cents of ${line}`, cents);
+      for (const charge of group) for (const part of PARTS) expected.add(`${part} of ${line}`, charge[part]);
+      if (price === null) {
+        unpriced.add(line, unitsOf(group.filter((charge) => !priceOf(charge).isFree)));
+        expected.add(`units without a price of ${line}`, unitsOf(group));
+      } else if (group.some((charge) => PARTS.some((part) => charge[part] !== 0)))
+        totalCents = (totalCents ?? 0) + cents;
+    }
+  }
+  for (const line of lines) {
+    for (const part of PARTS) actual.add(`${part} of ${line.feature} on ${line.plan}`, line[part]);
+    actual.add(`cents of ${line.feature} on ${line.plan}`, centsIn(line.amount));
+    if (line.amount === null)
+      actual.add(`units without a price of ${line.feature} on ${line.plan}`, line.units);
+  }
+  checkEqual("a statement's lines match the bill", `${name} ${cycle.name}`, expected, actual);
+  const isUnknown = [...unpriced.names()].some((line) => unpriced.of(line) !== 0);
+  // Without any priced usage, the amount is null, or 0 if all of it was refunded.
+  const allowed = isUnknown ? [null] : totalCents === null ? [null, 0] : [totalCents];
+  check(
+    allowed.includes(amount === null ? null : centsIn(amount)),
+    "a statement's amount matches the bill",
+    () => `${name} ${cycle.name}: expected ${JSON.stringify(allowed)} cents, got ${amount}`,
+  );
+}
+
+/** A clock that was set back can move a change by a moment, and so a prorated fee by a cent. */
+function checkFees(
+  { name }: Actor,
+  bill: Bill,
+  cycle: Cycle,
+  { amount, total, fees, lines }: Statement,
+): void {
+  const owed = bill.timeline.feesOf(cycle);
+  const shown = fees.map((fee) => centsIn(fee.amount));
+  const describe = (): string =>
+    `${name} ${cycle.name}: expected ${owed.join()}, got ${shown.join()} and ${total}`;
+  const isRight =
+    owed.length === shown.length && owed.every((cents, index) => Math.abs(cents - shown[index]!) <= 1);
+  check(isRight, "a statement's fees match the bill", describe);
+  const usageCents = lines.reduce((sum, line) => sum + centsIn(line.amount), 0);
+  const sumCents = shown.reduce((sum, cents) => sum + cents, usageCents);
+  const isAtStripe = bill.charges.all.some(
+    (each) => each.cycle === cycle.name && bill.charges.isSentToStripe(each),
+  );
+  const isTotal = total === null ? amount === null && isAtStripe : centsIn(total) === sumCents;
+  check(isTotal, "a statement's total is its fees and its usage", describe);
+}
+
+function stripeMetersOf({ stripe }: World, operations: readonly Operation[]): StripeMeter[] {
+  const requests = operations.flatMap((operation) =>
+    operation.kind === "customer" ? operation.request : [],
+  );
+  const links = new Set(requests.flatMap(({ stripeCustomerId }) => stripeCustomerId ?? []));
+  const cycles = new Cycles(Date.parse(requests[0]!.cycleAnchor!));
+  return [...links].flatMap((stripeCustomerId) =>
+    STRIPE_FEATURES.flatMap((feature) =>
+      CYCLES.map((cycle) => {
+        const events = stripe
+          .eventsOf(stripeCustomerId, feature)
+          .filter(({ timestampMs }) => cycles.at(timestampMs).name === cycle);
+        return { stripeCustomerId, feature, cycle, eventUnits: events.map(({ units }) => units) };
+      }),
+    ),
+  );
+}
+
+function checkStripe({ checks }: World, bill: Bill, meter: StripeMeter): void {
+  const owed = bill.charges.owedTo(meter).flat();
+  const describe = (): string => `${JSON.stringify(meter)} is owed ${owedOf(owed)}`;
+  check(meter.eventUnits.length === 0, "Stripe is sent only what the bill owes it", describe);
+  const isReviewed = [...checks.mirror.rows("reviews").values()].some(
+    ({ subject, status }) => status === "open" && owed.some(({ meterId }) => meterId === subject),
+  );
+  check(owed.length === 0 || isReviewed, "Stripe is sent the whole bill, or a review exists", describe);
+}
+
+async function checkBalances(world: World, { name, externalId }: Actor, bill: Bill): Promise<void> {
+  const [expected, actual] = [new Sums(), new Sums()];
+  const compare = (balance: string, units: number): void => {
+    expected.add(balance, bill.spent.of(balance));
+    actual.add(balance, units);
+  };
+  const { usage } = await read<{ usage: FeatureUsage[] }>(world, SERVICE_KEY_HASH, "customers:get", {
+    externalId,
+  });
+  for (const { feature, cycle, included, limit, caps, ...used } of usage) {
+    const room = bill.roomOf(
+      feature,
+      bill.timeline.cycles.at(world.clock.nowMs()),
+      bill.timeline.current,
+      world.clock.nowMs(),
+    );
+    expected.add(`allowance of ${feature}`, room.included ?? 0);
+    actual.add(`allowance of ${feature}`, included?.units ?? 0);
+    expected.add(`limit of ${feature}`, room.limitUnits === Infinity ? 0 : room.limitUnits);
+    actual.add(`limit of ${feature}`, limit?.limitUnits ?? 0);
+    compare(`used ${feature} ${cycle.name}`, used.usedUnits);
+    compare(`prepaid ${feature} ${cycle.name}`, used.prepaidUsedUnits);
+    compare(`overCap ${feature} ${cycle.name}`, used.overCapUnits);
+    if (included !== null) {
+      expected.add(`included ${feature}`, bill.givenOfCycle(feature, cycle.name));
+      actual.add(`included ${feature}`, included.usedUnits);
+    }
+    for (const cap of caps.filter(({ per }) => per === "cycle"))
+      compare(windowName(feature, cap.key, cycle.name, cap.value), cap.usedUnits);
+  }
+  for (const { key } of bill.grants) {
+    const args = { externalId, key };
+    const { grant } = await read<{ grant: { usedUnits: number } }>(
+      world,
+      SERVICE_KEY_HASH,
+      "grants:get",
+      args,
+    );
+    compare(`grant ${key}`, grant.usedUnits);
+  }
+  checkEqual("budgets, grants and caps match the bill", name, expected, actual);
+}
+
+function checkEqual(rule: string, subject: string, expected: Sums, actual: Sums): void {
+  const differences = [...new Set([...expected.names(), ...actual.names()])]
+    .filter((name) => expected.of(name) !== actual.of(name))
+    .map((name) => `${name}: expected ${expected.of(name)}, got ${actual.of(name)}`);
+  check(differences.length === 0, rule, () => `${subject}: ${differences.join("; ")}`);
+}
+
+async function read<Answer>(
+  { server, clock }: World,
+  keyHash: string,
+  path: string,
+  args: object,
+): Promise<Answer> {
+  const answer = await server.as(keyHash).query<Answer>(path, { ...args, afterMs: clock.nowMs() });
+  return must(answer, "every call succeeds after faults have stopped");
+}

@@ -1,0 +1,60 @@
+import { DAY_MS } from "../../../../lib/shared/durations.ts";
+import { Sums } from "../sums.ts";
+
+/** The UTC day that pays for some usage, and the units that the usage's plan includes per day. */
+export interface Day {
+  readonly number: number;
+  readonly units: number;
+}
+
+export const dayAt = (atMs: number, units: number | undefined): Day | undefined =>
+  units === undefined ? undefined : { number: Math.floor(atMs / DAY_MS), units };
+
+/** Usage that can have a day's units. After a refund, the rest of its group takes them over. */
+export interface DayShare {
+  readonly feature: string;
+  readonly cycle: string;
+  readonly day: number;
+  readonly group: string;
+  readonly units: number;
+  /** The daily units that it got, if the group has billable usage too. */
+  readonly ownUnits: number;
+}
+
+/** Who has each day's units. */
+export class Days {
+  /** By feature, cycle and day. */
+  readonly given: Sums = new Sums();
+  private readonly sums = new Sums();
+
+  /** In all cycles. */
+  givenOn(feature: string, day: number): number {
+    return this.sums.of(`day ${feature} ${day}`);
+  }
+
+  givenIn(feature: string, cycle: string): number {
+    return this.sums.of(`cycle ${feature} ${cycle}`);
+  }
+
+  give(share: DayShare, units: number): void {
+    this.add(share, share.units, units);
+  }
+
+  /** Returns how many daily units the refunded usage leaves unused. Unless they can replace billable units, its own are among them. */
+  refund(share: DayShare, replacesBillable: boolean): number {
+    const otherUnits = this.sums.of(`used ${share.group}`) - share.units;
+    const unusedUnits = Math.max(
+      replacesBillable ? 0 : share.ownUnits,
+      this.sums.of(`given ${share.group}`) - otherUnits,
+    );
+    this.add(share, -share.units, -unusedUnits);
+    return unusedUnits;
+  }
+
+  private add({ feature, cycle, day, group }: DayShare, usedUnits: number, givenUnits: number): void {
+    this.given.add(`${feature} ${cycle} ${day}`, givenUnits);
+    this.sums.add(`used ${group}`, usedUnits);
+    for (const name of [`given ${group}`, `day ${feature} ${day}`, `cycle ${feature} ${cycle}`])
+      this.sums.add(name, givenUnits);
+  }
+}

@@ -1,0 +1,177 @@
+import type { ReportState } from "../../../lib/rules/metering/report-state.ts";
+import { type EntryRow, PARTS } from "./gate-rows.ts";
+import { mayGo } from "./kept.ts";
+import type { Change, Mirror, Row } from "./mirror.ts";
+import { named, Sums, Unique } from "./sums.ts";
+import { check } from "./violation.ts";
+
+const shardName = named("meterId", "shard");
+
+/** What the checks may ask the provider. Null for a meter that is not there. */
+export interface OutsideMeters {
+  /** Whether a read of the meter was ever answered with that total. */
+  hasTold(agreementId: string, feature: string, units: number): boolean | null;
+  /** Whether it ever stood at that total. */
+  hasHad(agreementId: string, feature: string, units: number): boolean | null;
+}
+
+/** Rows of these tables are written once. */
+const APPEND_ONLY = new Set(["entries", "draws", "receipts", "credits", "driftEvidence", "audit"]);
+
+/** What is never true of entries, counters and what is said about the meter outside. */
+export class LedgerChecks {
+  private readonly counted = new Sums();
+  /** By corrected entry: each part in each meter, summed over the entry and its corrections. */
+  private readonly families = new Map<string, Sums>();
+  private readonly refunded = new Set<string>();
+  private readonly clicks = new Sums();
+  private readonly shards = new Unique("shards", shardName);
+  private readonly totals = new Sums();
+  private readonly unique = [
+    new Unique("entries", named("key")),
+    new Unique("meters", named("accountId", "agreementId", "feature", "cycle")),
+    new Unique("marks", named("meterId")),
+    new Unique("reports", named("meterId")),
+    new Unique("linkTotals", named("linkId", "shard")),
+    this.shards,
+  ];
+
+  constructor(
+    private readonly mirror: Mirror,
+    private readonly outside: OutsideMeters,
+    private readonly nowMs: () => number,
+  ) {}
+
+  apply(changes: readonly Change[], isCommit: boolean): void {
+    const shards = new Set<string>();
+    const links = new Set<string>();
+    // What a person says was billed counts as confirmed, whatever the meter shows.
+    const isDecided = changes.some(
+      ({ table, after }) => table === "reviews" && after?.["status"] === "decided",
+    );
+    for (const change of changes) {
+      const { table, before, after } = change;
+      if (isCommit && before !== null && APPEND_ONLY.has(table)) {
+        check(
+          after === null && mayGo(table, before, this.nowMs()),
+          `a row of ${table} is never changed`,
+          () => `${JSON.stringify(before)} -> ${JSON.stringify(after)}`,
+        );
+      }
+      for (const unique of this.unique) unique.apply(change);
+      if (table === "entries") this.entry(after as EntryRow, shards, links);
+      else if (table === "shards") shards.add(shardName((after ?? before)!));
+      else if (table === "linkTotals") this.linkTotal(change, links);
+      else if (table === "reports" && isCommit && !isDecided) this.report(change);
+      else if (table === "evidence" && after !== null) this.evidence(after);
+    }
+    for (const name of shards) this.counter(name);
+    for (const { table, after } of changes) {
+      if (table === "entries" && after!["correctsEntryId"] !== null) this.family(after as EntryRow);
+    }
+    for (const link of links) {
+      check(
+        this.totals.of(link) === this.clicks.of(link),
+        "a link's total is the sum of its clicks",
+        () => `${link}: ${this.totals.of(link)}, its clicks total ${this.clicks.of(link)}`,
+      );
+    }
+  }
+
+  private entry(entry: EntryRow, shards: Set<string>, links: Set<string>): void {
+    const name = shardName(entry);
+    for (const part of PARTS) this.counted.add(`${name} ${part}`, entry[part] ?? 0);
+    shards.add(name);
+    if (entry.correctsEntryId !== null) this.correction(entry, entry.correctsEntryId);
+    const { kind, linkId } = entry.origin;
+    if (kind !== "click" || linkId === undefined) return;
+    this.clicks.add(linkId, entry.units);
+    links.add(linkId);
+  }
+
+  private correction(row: EntryRow, entryId: string): void {
+    const known = this.families.get(entryId);
+    const sums = known ?? new Sums();
+    this.families.set(entryId, sums);
+    const rows = known ? [row] : [this.mirror.rows("entries").get(entryId) as EntryRow, row];
+    for (const each of rows) for (const part of PARTS) sums.add(`${each.meterId} ${part}`, each[part] ?? 0);
+    // Of all corrections, only a refund changes a budget.
+    if (row.budgetCycle !== null) this.refunded.add(entryId);
+  }
+
+  private family({ correctsEntryId }: EntryRow): void {
+    const entry = this.mirror.rows("entries").get(correctsEntryId!) as EntryRow;
+    const sums = this.families.get(entry._id)!;
+    const left = [...sums.names()].filter((name) => sums.of(name) !== 0);
+    const describe = (): string =>
+      `${JSON.stringify(entry)}: ${left.map((name) => `${name} ${sums.of(name)}`).join()}`;
+    if (this.refunded.has(entry._id)) {
+      // A refund can take billable units in place of included ones, and the reverse. The judge checks how many.
+      const [billable, included] = [`${entry.meterId} units`, `${entry.meterId} includedUnits`];
+      const isEven =
+        left.every((name) => name === billable || name === included) &&
+        sums.of(billable) + sums.of(included) === 0;
+      return check(isEven, "a refund leaves nothing of its entry in any meter", describe);
+    }
+    // A refund of one of its jobs or events takes a part of a carry-over back.
+    if (entry.origin.kind === "carry_over")
+      return check(left.length <= 1, "carried usage is in one meter", describe);
+    const meterId = left[0]?.split(" ")[0];
+    const parts = PARTS.filter((part) => entry[part]);
+    const isWhole =
+      left.length === parts.length && parts.every((part) => sums.of(`${meterId} ${part}`) === entry[part]);
+    check(isWhole, "a moved entry is in one meter, with all its parts", describe);
+  }
+
+  private linkTotal({ before, after }: Change, links: Set<string>): void {
+    for (const [row, sign] of [[before, -1] as const, [after, 1] as const]) {
+      if (row === null) continue;
+      this.totals.add(row["linkId"] as string, sign * (row["billedUnits"] as number));
+      links.add(row["linkId"] as string);
+    }
+  }
+
+  private counter(name: string): void {
+    const row = this.mirror.rows("shards").get(this.shards.idOf(name) ?? "");
+    for (const part of PARTS) {
+      const [units, total] = [(row?.[part] ?? 0) as number, this.counted.of(`${name} ${part}`)];
+      check(
+        units === total,
+        "a counter is the sum of its entries",
+        () => `${name} has ${units} ${part}, its entries total ${total}`,
+      );
+    }
+  }
+
+  private report({ before, after }: Change): void {
+    const [was, is] = [before, after].map(
+      (row) => (row?.["state"] as ReportState | undefined)?.confirmed ?? null,
+    );
+    if (is === null || is === undefined || is.totalUnits === was?.totalUnits) return;
+    const { agreementId, feature } = this.meterOf(after!);
+    const hasHad = this.outside.hasHad(agreementId, feature, is.totalUnits);
+    check(
+      hasHad !== false,
+      "a total marked as sent reached the meter",
+      () => `${feature} of ${agreementId}: ${JSON.stringify(is)}`,
+    );
+  }
+
+  private meterOf({ meterId }: Row): { readonly agreementId: string; readonly feature: string } {
+    const meter = this.mirror.rows("meters").get(meterId as string)!;
+    return { agreementId: String(meter["agreementId"]), feature: String(meter["feature"]) };
+  }
+
+  private evidence(evidence: Row): void {
+    if (evidence["status"] !== "repaired_and_confirmed") return;
+    const rule = "a repair is confirmed by a read-back";
+    const units = evidence["readBackUnits"] as number;
+    check(units === evidence["ledgerUnits"], rule, () => JSON.stringify(evidence));
+    const { agreementId, feature } = this.meterOf(evidence);
+    check(
+      this.outside.hasTold(agreementId, feature, units) !== false,
+      rule,
+      () => `no meter read confirms ${JSON.stringify(evidence)}`,
+    );
+  }
+}

@@ -1,0 +1,131 @@
+/** What the developer's backend does with its service key: grants and refunds. */
+import { ConvexError } from "convex/values";
+import { FEATURE_TOKENS } from "../../../lib/rules/billing/features.ts";
+import { correctionKeyPrefix } from "../../../lib/rules/ledger/corrections.ts";
+import { usageOf } from "../../../lib/rules/ledger/parts.ts";
+import { eventKeyOf } from "../../../lib/rules/usage/event.ts";
+import type { Chance } from "./chance.ts";
+import { FEATURES } from "./features.ts";
+import type { EntryRow } from "./gate-rows.ts";
+import { isJudged } from "./judge/compare.ts";
+import type { Actor, Scene } from "./perform.ts";
+import { SERVICE_KEY_HASH } from "./server.ts";
+import { check } from "./violation.ts";
+import type { World } from "./world.ts";
+
+const MEMBERS = [{ member: "ann" }, { member: "bob" }, {}] as const;
+
+/** The metadata that member caps count by. Some requests name no member. */
+export function pickMember(chance: Chance): { member?: string } {
+  return chance.pick(MEMBERS);
+}
+
+/** A top-up that is sent twice at once, and sometimes again with another amount. */
+export async function grant(world: World, { externalId }: Actor, key: string, chance: Chance): Promise<void> {
+  const args = {
+    externalId,
+    key,
+    feature: chance.strikes(0.5) ? FEATURE_TOKENS : chance.pick(FEATURES),
+    units: chance.between(1, 4_000),
+    expiresAtMs: chance.strikes(0.5) ? Math.floor(world.clock.nowMs()) + chance.between(5, 90) * 1_000 : null,
+  };
+  world.checks.history.grants.set(key, args);
+  // The grant can expire before the request arrives.
+  const put = (units: number) =>
+    mutate<{ created: boolean }>(world, SERVICE_KEY_HASH, "grants:put", { ...args, units }, [
+      "invalid",
+      "key_conflict",
+    ]);
+  const answers = await Promise.all([put(args.units), put(args.units)]);
+  const describe = (): string => `grant ${key}: ${JSON.stringify(answers)}`;
+  world.trace.note(describe());
+  const saved = answers.filter((answer) => answer !== null && typeof answer === "object");
+  const isOnce = saved.filter(({ created }) => created).length <= 1 && !answers.includes("key_conflict");
+  check(isOnce, "a payment grants once", describe);
+  if (saved.length === 0) return;
+  world.checks.promise("grants", "key", key);
+  if (!chance.strikes(0.3)) return;
+  const changed = await put(args.units + 1);
+  check(changed === null || changed === "key_conflict", "a payment grants once", () =>
+    JSON.stringify(changed),
+  );
+}
+
+export async function revokeGrant(scene: Scene, chance: Chance): Promise<void> {
+  const { world } = scene;
+  const { externalId, accountId } = pickCustomer(scene, chance);
+  const grants = [...world.checks.mirror.rows("grants").values()].filter(
+    (row) => row["accountId"] === accountId,
+  );
+  if (grants.length === 0) return;
+  // A crash can lose a grant that was not yet acknowledged.
+  const args = { externalId, key: chance.pick(grants)["key"] };
+  const answer = await mutate(world, SERVICE_KEY_HASH, "grants:revoke", args, ["not_found"]);
+  world.trace.note(`revoke: ${JSON.stringify(answer)}`);
+}
+
+/** Refunds a job or event twice at once. Entries that were moved, refunded or reviewed are preferred. */
+export async function refund({ world, actors }: Scene, chance: Chance): Promise<void> {
+  const customers = new Map(actors.map(({ accountId, externalId }) => [accountId, externalId]));
+  const rows = [...world.checks.mirror.rows("entries").values()] as EntryRow[];
+  const corrected = new Set(rows.map(({ correctsEntryId }) => correctsEntryId));
+  const all = rows.filter(
+    ({ accountId, origin }) => customers.get(accountId) && ["job", "event"].includes(origin.kind),
+  );
+  if (all.length === 0) return;
+  const settled = new Set(rows.filter(({ origin }) => origin.reviewId).map(({ meterId }) => meterId));
+  // A decision is about the newest entries of its meter.
+  const reviewed = [...settled].flatMap((id) => all.filter(({ meterId }) => meterId === id).slice(-2));
+  const preferred = chance.pick([all, reviewed, all.filter(({ _id }) => corrected.has(_id))]);
+  const entry = chance.pick(preferred.length > 0 ? preferred : all);
+  const args = {
+    onBehalfOf: customers.get(entry.accountId),
+    ...(entry.origin.kind === "job" ? { jobId: entry.key } : { eventKey: eventKeyOf(entry.key) }),
+  };
+  const send = () =>
+    mutate<Refunded>(world, SERVICE_KEY_HASH, "usage:refund", args, ["not_found", "job_running"]);
+  const answers = (await Promise.all([send(), send()])).filter((answer) => answer !== null);
+  const moved = rows.some((row) => row.correctsEntryId === entry._id && row.budgetCycle === null);
+  const label = moved ? "moved " : reviewed.includes(entry) ? "reviewed " : "";
+  const describe = (): string => `refund of ${label}${entry.key}: ${JSON.stringify(answers)}`;
+  world.trace.note(describe());
+  // A crash can lose an entry that was not yet acknowledged.
+  if (answers.length === 0 || !world.checks.mirror.rows("entries").has(entry._id)) return;
+  const whole = answers
+    .filter((answer) => typeof answer === "object")
+    .filter((answer) => answer.refund.refundedUnits === usageOf(entry));
+  const isOnce = whole.length === answers.length && whole.filter(({ replayed }) => !replayed).length <= 1;
+  check(isOnce, "a refund returns the whole amount once", describe);
+  world.checks.promise("entries", "key", `${correctionKeyPrefix(entry._id)}refund`);
+}
+
+/** An account that the service key can address. The others stay plain. */
+export function pickCustomer({ actors }: Scene, chance: Chance): Actor {
+  return chance.pick(actors.filter(({ externalId }) => externalId !== null));
+}
+
+export function pickLocalCustomer({ actors }: Scene, chance: Chance): Actor {
+  return chance.pick(actors.filter(isJudged));
+}
+
+interface Refunded {
+  readonly refund: { readonly refundedUnits: number };
+  readonly replayed: boolean;
+}
+
+/** The response, the code of an expected refusal, or null if no response arrived. */
+export async function mutate<Answer extends object>(
+  { server }: World,
+  keyHash: string,
+  path: string,
+  args: object,
+  expectedCodes: readonly string[],
+): Promise<Answer | string | null> {
+  try {
+    return await server.as(keyHash).mutation<Answer>(path, args);
+  } catch (error) {
+    const code = error instanceof ConvexError ? (error.data as { code: string }).code : "";
+    if (expectedCodes.includes(code)) return code;
+    throw error;
+  }
+}

@@ -1,0 +1,225 @@
+/**
+ * The billing provider of a simulated world. The rules are those of the emulator, whose pure parts do the deciding; here
+ * is only what it remembers. Nothing waits, and ids and times come from the world.
+ */
+import { fileURLToPath } from "node:url";
+
+import { findPlan, readCatalogue, type Catalogue } from "../../../lib/emulators/kinde/catalogue.ts";
+import type { Change } from "../../../lib/emulators/kinde/changes.ts";
+import { placeWrite, type MeterType } from "../../../lib/emulators/kinde/meter-rules.ts";
+import { draftOf, type EventClaims, type Subject } from "../../../lib/emulators/kinde/webhooks-events.ts";
+import {
+  eventTimeText,
+  later,
+  nextEventTime,
+  type EventTime,
+} from "../../../lib/emulators/kinde/webhooks-times.ts";
+import { cycleAt } from "../../../lib/rules/billing/cycle.ts";
+import type { Chance } from "./chance.ts";
+import { withAddedFeatures } from "./features.ts";
+
+const CATALOGUE_FILE = fileURLToPath(new URL("../../../lib/emulators/kinde/catalogue.json", import.meta.url));
+const MADE_WITHIN_MS = 50;
+
+export interface Customer extends Subject {
+  readonly signedUpAtMs: number;
+}
+
+export interface ProviderAgreement {
+  readonly id: string;
+  readonly customerId: string;
+  readonly planKey: string;
+  readonly startedAtMs: number;
+  endedAtMs: number | null;
+}
+
+export interface MeterRecord {
+  readonly id: string;
+  readonly value: string;
+  readonly type: MeterType;
+  readonly usedAtMs: number;
+  readonly cycleStartMs: number;
+  readonly totalAfterUnits: number | null;
+}
+
+export class Provider {
+  readonly catalogue: Catalogue = withAddedFeatures(readCatalogue(CATALOGUE_FILE));
+  readonly customers: Customer[] = [];
+  readonly agreements: ProviderAgreement[] = [];
+  /** Agreements that were in an answer as they were at that moment. */
+  readonly listed = new Set<string>();
+  private readonly meters = new Map<string, MeterRecord[]>();
+  private readonly told = new Set<string>();
+  private lastEvent: EventTime | null = null;
+  /** Whether it lists agreements that have ended. What the real one does is not known, so each world has its own. */
+  private readonly listsEnded: boolean;
+
+  constructor(
+    readonly nowMs: () => number,
+    private readonly chance: Chance,
+    /** Told of every event, in the order in which they happen. */
+    private readonly onEvent: (event: EventClaims, subject: Subject) => void,
+  ) {
+    this.listsEnded = chance.fork("lists").strikes(1 / 2);
+  }
+
+  id(prefix: string): string {
+    const hex = () => this.chance.uint32().toString(16).padStart(8, "0");
+    const time = Math.floor(this.nowMs()).toString(16).padStart(12, "0");
+    return `${prefix}_${time}${hex()}${hex()}${hex().slice(0, 4)}`;
+  }
+
+  /** A customer who signed up then, on the free plan since, or without a plan. */
+  signUp(name: string, signedUpAtMs: number, hasPlan: boolean): Customer {
+    const customer: Customer = {
+      userId: this.id("kp"),
+      customerId: this.id("customer"),
+      email: `${name}@example.com`,
+      givenName: name,
+      familyName: "Example",
+      permissions: [],
+      signedUpAtMs,
+    };
+    this.customers.push(customer);
+    if (hasPlan) this.startAgreement(customer, this.catalogue.signUpPlan);
+    return customer;
+  }
+
+  current({ customerId }: Pick<Customer, "customerId">): ProviderAgreement | null {
+    return this.agreements.findLast((one) => one.customerId === customerId && one.endedAtMs === null) ?? null;
+  }
+
+  inForceAt(customerId: string, atMs: number): ProviderAgreement | null {
+    const isInForce = ({ startedAtMs, endedAtMs }: ProviderAgreement): boolean =>
+      startedAtMs <= atMs && (endedAtMs ?? Infinity) > atMs;
+    return this.agreements.findLast((one) => one.customerId === customerId && isInForce(one)) ?? null;
+  }
+
+  /** Its list of a customer's agreements as it was at an instant. */
+  listedAt(customerId: string, atMs: number): ProviderAgreement[] {
+    return this.agreements
+      .filter((one) => one.customerId === customerId && one.startedAtMs <= atMs)
+      .map((one) => ({ ...one, endedAtMs: (one.endedAtMs ?? Infinity) <= atMs ? one.endedAtMs : null }))
+      .filter(({ endedAtMs }) => this.listsEnded || endedAtMs === null);
+  }
+
+  /** What a plan change does at the emulator: a new agreement takes the place of the old one. */
+  startAgreement(customer: Customer, planKey: string): void {
+    const { customerId } = customer;
+    const before = this.current(customer);
+    if (before !== null) before.endedAtMs = Math.floor(this.nowMs());
+    const agreementId = this.id("agreement");
+    const startedAtMs = Math.floor(this.nowMs());
+    this.agreements.push({ id: agreementId, customerId, planKey, startedAtMs, endedAtMs: null });
+    const what = { customerId, agreementId, planKey };
+    this.tell({ kind: "agreement_created", ...what }, customer);
+    if (before === null) this.tell({ kind: "plan_assigned", ...what }, customer);
+    else this.tell({ kind: "plan_changed", ...what, oldPlanKey: before.planKey }, customer);
+    if ((findPlan(this.catalogue, planKey)?.monthlyPriceCents ?? 0) > 0) this.pay(customer);
+    if (before === null) return;
+    const ended = { customerId, agreementId: before.id, planKey: before.planKey };
+    this.tell({ kind: "agreement_ended", ...ended, replaced: true }, customer);
+  }
+
+  pay(customer: Customer): void {
+    const { id: agreementId, planKey, customerId } = this.current(customer)!;
+    this.tell({ kind: "payment_succeeded", customerId, agreementId, planKey }, customer);
+  }
+
+  find(agreementId: string): ProviderAgreement | null {
+    return this.agreements.find(({ id }) => id === agreementId) ?? null;
+  }
+
+  customerOf(customerId: string): Customer | null {
+    return this.customers.find((one) => one.customerId === customerId) ?? null;
+  }
+
+  /** Null when it is taken, else why not. */
+  write(
+    agreement: ProviderAgreement,
+    featureKey: string,
+    write: { readonly units: number; readonly type: MeterType },
+  ): { readonly code: string; readonly message: string } | null {
+    const nowMs = Math.floor(this.nowMs());
+    if (agreement.endedAtMs !== null && nowMs >= agreement.endedAtMs) {
+      return { code: "AGREEMENT_ENDED", message: "the agreement has ended before this usage" };
+    }
+    const anchorMs = this.customerOf(agreement.customerId)!.signedUpAtMs;
+    const liveTotalUnits = this.total(agreement, featureKey);
+    const { units: valueUnits, type } = write;
+    const placed = placeWrite({ valueUnits, type, usedAtMs: nowMs }, { anchorMs, nowMs, liveTotalUnits });
+    if (placed.kind === "refused") return placed;
+    this.recordsOf(agreement.id, featureKey).push({
+      id: this.id("meter_usage"),
+      value: String(valueUnits),
+      type,
+      usedAtMs: nowMs,
+      cycleStartMs: placed.cycleStartMs,
+      totalAfterUnits: placed.totalAfterUnits,
+    });
+    return null;
+  }
+
+  /** The total of the cycle that it is now. */
+  total(agreement: ProviderAgreement, featureKey: string): number {
+    return this.totalAt(agreement, featureKey, this.nowMs()) ?? 0;
+  }
+
+  /** A total that goes out as the answer to a read. */
+  tellTotal(agreement: ProviderAgreement, featureKey: string): number {
+    const units = this.total(agreement, featureKey);
+    this.told.add(`${agreement.id} ${featureKey} ${units}`);
+    return units;
+  }
+
+  /** Whether any read of the meter was ever answered with that total. */
+  hasTold(agreementId: string, featureKey: string, units: number): boolean {
+    return this.told.has(`${agreementId} ${featureKey} ${units}`);
+  }
+
+  /** Whether the meter ever stood at that total, which it does at 0 before its first write. */
+  hasHad(agreementId: string, featureKey: string, units: number): boolean {
+    const records = this.recordsOf(agreementId, featureKey);
+    return units === 0 || records.some(({ totalAfterUnits }) => totalAfterUnits === units);
+  }
+
+  /** The total of the cycle of an instant; null when nothing was ever written in it. */
+  totalAt(agreement: ProviderAgreement, featureKey: string, atMs: number): number | null {
+    return this.recordsAt(agreement, featureKey, atMs).at(-1)?.totalAfterUnits ?? null;
+  }
+
+  /** What was written in the cycle of an instant, the oldest first. */
+  recordsAt(agreement: ProviderAgreement, featureKey: string, atMs: number): MeterRecord[] {
+    const { startMs } = cycleAt(this.customerOf(agreement.customerId)!.signedUpAtMs, atMs);
+    return this.recordsOf(agreement.id, featureKey).filter(({ cycleStartMs }) => cycleStartMs === startMs);
+  }
+
+  /** The one trouble that no report of ours can know of. */
+  isWrittenByOthers(agreementId: string, featureKey: string): boolean {
+    return this.recordsOf(agreementId, featureKey).some(({ type }) => type === "delta");
+  }
+
+  recordsOf(agreementId: string, featureKey: string): MeterRecord[] {
+    const name = `${agreementId} ${featureKey}`;
+    let records = this.meters.get(name);
+    if (records === undefined) this.meters.set(name, (records = []));
+    return records;
+  }
+
+  private tell(change: Change, customer: Customer): void {
+    const draft = draftOf(change, customer, this.catalogue);
+    const happened = nextEventTime(Math.floor(this.nowMs()), this.lastEvent, () => this.chance.share());
+    const time = later(happened, { ms: draft.afterMs, ns: 0 });
+    this.lastEvent = time;
+    const madeAt = later(time, { ms: this.chance.below(MADE_WITHIN_MS), ns: 1 });
+    const event: EventClaims = {
+      type: draft.type,
+      event_id: this.id("event"),
+      timestamp: eventTimeText(madeAt),
+      event_timestamp: eventTimeText(time),
+      source: "user",
+      data: draft.data,
+    };
+    this.onEvent(event, customer);
+  }
+}

@@ -1,0 +1,149 @@
+import { callerOf } from "./customer-acts.ts";
+import type { Link } from "./clicks.ts";
+import { ADDED_LIMITS } from "./features.ts";
+import type { CustomerRequest } from "./judge/operations.ts";
+import type { Actor, Scene } from "./perform.ts";
+import {
+  customerArgs,
+  editPlan,
+  hasYearlyPlans,
+  LOCAL_PLANS,
+  pickAllowances,
+  STRIPE_CUSTOMER,
+} from "./plan-acts.ts";
+import { grant } from "./pricing-acts.ts";
+import type { Customer } from "./provider.ts";
+import { OPERATOR_KEY_HASH, SERVICE_KEY_HASH } from "./server.ts";
+import { scope } from "../../../lib/server/api/answer-schemas.ts";
+import { must } from "../../../lib/shared/assert.ts";
+import type { World } from "./world.ts";
+import { STRIPE_FEATURES } from "./stripe.ts";
+
+/** When the customers signed up: their cycles end within the run, one after the other. */
+const SIGNED_UP_MS = [
+  Date.UTC(2026, 7, 31, 23, 58, 20),
+  Date.UTC(2026, 8, 1, 0, 0, 40),
+  Date.UTC(2026, 0, 1, 0, 2, 30),
+];
+const SIGNED_UP_WITHOUT_PLAN_MS = Date.UTC(2026, 9, 15);
+/** Their cycles end within the run: the linked customer's in the middle of a minute. */
+const LOCAL_CUSTOMERS: Readonly<Record<string, CustomerRequest>> = {
+  [STRIPE_CUSTOMER]: { plan: "pro", stripeCustomerId: "cus_team", cycleAnchor: "2026-01-01T00:01:10Z" },
+  solo: { plan: "metered", cycleAnchor: "2026-01-01T00:00:00Z" },
+  prepaid: { cycleAnchor: "2026-01-01T00:02:00Z" },
+};
+const FIRST_GRANTS = 2;
+const FIXED_ACCOUNTS = 2;
+const LINKS = 2;
+
+/** A fresh deployment with its first accounts, before anything goes wrong. */
+export async function setScene(world: World): Promise<Scene> {
+  await world.deployment.start();
+  const actors: Actor[] = [];
+  const operator = world.server.as(OPERATOR_KEY_HASH);
+  for (const key of Object.keys(ADDED_LIMITS))
+    await operator.mutation("catalog:putFeature", { key, name: key });
+  for (const key of STRIPE_FEATURES)
+    await operator.mutation("catalog:putFeature", { key, stripeEventName: key });
+  for (let number = 1; number <= FIXED_ACCOUNTS; number += 1) {
+    const name = `tenant ${number}`;
+    const made = await operator.mutation<{ account: { id: string } }>("accounts:create", {
+      name,
+      limitUnits: 10_000,
+      jobsPerMinute: 30,
+      cycleAnchor: "2026-01-01T00:00:00Z",
+    });
+    for (const [feature, limitUnits] of Object.entries(ADDED_LIMITS)) {
+      await operator.mutation("accounts:setLimit", {
+        accountId: answered(made).account.id,
+        feature,
+        limitUnits,
+      });
+    }
+    actors.push(await equip(world, name, answered(made).account.id, null, actors.length + 1));
+  }
+  for (const [index, signedUpAtMs] of SIGNED_UP_MS.entries()) {
+    const name = `customer-${index + 1}`;
+    const customer = world.provider.signUp(name, signedUpAtMs, true);
+    const made = await world.server.call<{ accountId: string }>(
+      "action",
+      "signIn:enter",
+      {},
+      callerOf(customer),
+    );
+    actors.push(await equip(world, name, answered(made).accountId, customer, actors.length + 1));
+  }
+  actors.push(...(await addPricedCustomers(world, actors.length + 1)));
+  return { world, actors, startedAtMs: Math.ceil(world.clock.nowMs()), requests: [], reminders: [] };
+}
+
+/** The customers with grants, included units and caps: local and at the provider, each with and without a plan. */
+async function addPricedCustomers(world: World, firstNumber: number): Promise<Actor[]> {
+  const { server, provider } = world;
+  const chance = world.chance.fork("pricing");
+  const key = { keyHashNew: SERVICE_KEY_HASH, prefix: "hf_svc_test", name: "simulated" };
+  await server.as(OPERATOR_KEY_HASH).mutation("apiKeys:createService", key);
+  for (const plan of LOCAL_PLANS) await editPlan(world, plan, chance);
+  const service = server.as(SERVICE_KEY_HASH);
+  const kinds = [
+    ...Object.keys(LOCAL_CUSTOMERS).map((externalId) => ({ externalId, hasPlan: false, signedUpAtMs: null })),
+    { externalId: "subscriber", hasPlan: true, signedUpAtMs: SIGNED_UP_MS[0]! },
+    { externalId: "trial", hasPlan: false, signedUpAtMs: SIGNED_UP_WITHOUT_PLAN_MS },
+  ];
+  const actors: Actor[] = [];
+  for (const { externalId, hasPlan, signedUpAtMs } of kinds) {
+    const customer = signedUpAtMs === null ? null : provider.signUp(externalId, signedUpAtMs, hasPlan);
+    const args = customerArgs(world, externalId, {
+      ...(LOCAL_CUSTOMERS[externalId] ?? pickAllowances(chance, false)),
+      // This customer's year ends within the run.
+      ...(externalId === "solo" && hasYearlyPlans(world) && { cycleAnchor: "2025-11-01T00:00:00Z" }),
+    });
+    const saved = await (customer === null
+      ? service.mutation<Saved>("customers:put", args)
+      : service.action<Saved>("customers:putLinked", { ...args, ownerId: customer.userId }));
+    const { accountId } = answered(saved).customer;
+    // Clicks are never prepaid, so these customers have no links.
+    const actor = {
+      ...(await equip(world, externalId, accountId, customer, firstNumber + actors.length, 0)),
+      externalId,
+    };
+    for (let count = 0; count < FIRST_GRANTS; count += 1)
+      await grant(world, actor, `${externalId}-${count}`, chance);
+    actors.push(actor);
+  }
+  return actors;
+}
+
+interface Saved {
+  readonly customer: { readonly accountId: string };
+}
+
+async function equip(
+  { server, clock }: World,
+  name: string,
+  accountId: string,
+  customer: Customer | null,
+  number: number,
+  linkCount: number = LINKS,
+): Promise<Actor> {
+  const keyHash = number.toString(16).padStart(64, "0");
+  await server.as(OPERATOR_KEY_HASH).mutation("apiKeys:create", {
+    accountId,
+    keyHashNew: keyHash,
+    prefix: "hf_live_test",
+    name: "simulated",
+    scopes: scope.options,
+  });
+  const links: Link[] = [];
+  for (let count = 0; count < linkCount; count += 1) {
+    const made = await server
+      .as(keyHash)
+      .mutation<{ link: { id: string } }>("links:create", { target: "https://example.com/" });
+    links.push({ linkId: answered(made).link.id, accountId, sinceMs: Math.ceil(clock.nowMs()) });
+  }
+  return { name, accountId, keyHash, customer, links, externalId: null };
+}
+
+function answered<Answer>(answer: Answer | null): Answer {
+  return must(answer, "every call succeeds before faults are injected");
+}

@@ -1,0 +1,70 @@
+/** The Stripe emulator's meters, and what must be true of them. The product calls them through the real SDK. */
+import { Account } from "../../../lib/emulators/stripe/account.ts";
+import { createMeter, unitsOf } from "../../../lib/emulators/stripe/meters.ts";
+import type { RecordedEvent } from "../../../lib/emulators/stripe/objects.ts";
+import { answer } from "../../../lib/emulators/stripe/routes.ts";
+import type { Outbox } from "../../../lib/providers/stripe/validators.ts";
+import { FEATURE_TOKENS } from "../../../lib/rules/billing/features.ts";
+import type { Row } from "./mirror.ts";
+import type { ApiAnswer, ApiRequest } from "./provider-api.ts";
+import { check } from "./violation.ts";
+import type { World } from "./world.ts";
+
+/** Each is its own event name. The other features of a linked customer stay local. */
+export const STRIPE_FEATURES: readonly string[] = [FEATURE_TOKENS, "gpu_seconds"];
+
+export class StripeMeters {
+  private readonly account: Account;
+  /** The first request with each identifier, to compare a retry with. */
+  private readonly bodies = new Map<string | null, string>();
+
+  constructor(
+    nowMs: () => number,
+    private readonly fail: (violation: unknown) => void,
+  ) {
+    this.account = new Account(nowMs, { summarizesUnknownCustomers: true });
+    for (const id of STRIPE_FEATURES) createMeter(this.account, id, { id });
+  }
+
+  /** In the order of arrival. */
+  eventsOf(customer: string, eventName: string, startMs = 0, endMs = Infinity): RecordedEvent[] {
+    return this.account.events
+      .filter((event) => event.customer === customer && event.eventName === eventName)
+      .filter(({ timestampMs }) => timestampMs >= startMs && timestampMs < endMs);
+  }
+
+  total(customer: string, eventName: string, startMs: number, endMs: number): number {
+    return unitsOf(this.eventsOf(customer, eventName, startMs, endMs));
+  }
+
+  answer({ method, path, query, body }: ApiRequest): ApiAnswer {
+    if (method !== "POST") return answer(this.account, method, path, query);
+    const form = new URLSearchParams(body);
+    const first = this.bodies.get(form.get("identifier")) ?? body;
+    this.bodies.set(form.get("identifier"), first);
+    try {
+      check(Number(form.get("payload[value]")) > 0, "a Stripe event is positive", () => body);
+      check(first === body, "a Stripe identifier is never reused", () => `${first}, then ${body}`);
+    } catch (violation) {
+      // Thrown here, it would look like a network error to the product.
+      this.fail(violation);
+    }
+    return answer(this.account, method, path, form);
+  }
+}
+
+export function outboxOf({ checks }: World, meterId: unknown): Outbox | null {
+  const row = [...checks.mirror.rows("stripeOutboxes").values()].find((each) => each["meterId"] === meterId);
+  return (row?.["state"] as Outbox | undefined) ?? null;
+}
+
+/** What Stripe has for the meter's cycle. Null if the meter should not be sent to Stripe. */
+export function stripeUnitsOf({ checks, stripe }: World, meter: Row): number | null {
+  const agreements = [...checks.mirror.rows("agreements").values()];
+  const customer = agreements.find((row) => row["agreementId"] === meter["agreementId"])?.[
+    "stripeCustomerId"
+  ];
+  const feature = meter["feature"] as string;
+  if (typeof customer !== "string" || !STRIPE_FEATURES.includes(feature)) return null;
+  return stripe.total(customer, feature, meter["cycleStartMs"] as number, meter["cycleEndMs"] as number);
+}

@@ -1,0 +1,87 @@
+import { FEATURE_TOKENS } from "../../../lib/rules/billing/features.ts";
+import { eventEntryKey } from "../../../lib/rules/usage/event.ts";
+import type { Chance } from "./chance.ts";
+import { FEATURES } from "./features.ts";
+import { callWithRefresh } from "./job-life.ts";
+import type { EventRequest } from "./judge/operations.ts";
+import type { Actor, Scene } from "./perform.ts";
+import { pickMember } from "./pricing-acts.ts";
+import { SERVICE_KEY_HASH } from "./server.ts";
+import { check } from "./violation.ts";
+import type { World } from "./world.ts";
+
+/** The clock can step back, and a dated event must not lie in its future. */
+const AGE_MS_MIN = 10_000;
+
+type Event = Omit<EventRequest, "metadata" | "isService">;
+
+function pickEvent(chance: Chance): Event {
+  return { feature: chance.pick(FEATURES), units: chance.between(1, 400), enforce: chance.strikes(0.7) };
+}
+
+export function sendUsageEvents(
+  world: World,
+  actor: Actor,
+  stepNumber: number,
+  chance: Chance,
+): Promise<void> {
+  const events = Array.from({ length: chance.between(1, 6) }, () => pickEvent(chance));
+  return send(world, actor, { events, isService: false }, stepNumber, chance);
+}
+
+/** Events from earlier in the run, so from other plans, cycles and cap windows, and from before grants expired. */
+export function sendDatedEvents(
+  { world, startedAtMs }: Scene,
+  actor: Actor,
+  stepNumber: number,
+  chance: Chance,
+): Promise<void> {
+  const latestMs = Math.floor(world.clock.nowMs()) - AGE_MS_MIN;
+  const date = (): number =>
+    chance.pick([latestMs - chance.below(60_000), startedAtMs + chance.below(180_000)]);
+  const dated = Array.from({ length: chance.between(1, 3) }, () => ({
+    feature: chance.strikes(0.5) ? FEATURE_TOKENS : chance.pick(FEATURES),
+    units: chance.between(1, 1_200),
+    enforce: chance.strikes(0.15),
+    atMs: Math.min(latestMs, date()),
+  }));
+  // The history reads the batch's time of arrival from the undated event.
+  const events = [
+    { ...pickEvent(chance), enforce: false },
+    ...dated.filter(({ atMs }) => atMs >= startedAtMs),
+  ];
+  return send(world, actor, { events, isService: chance.strikes(0.8) }, stepNumber, chance);
+}
+
+/** Sends a batch twice at once. Lost responses make the server send it again. */
+async function send(
+  world: World,
+  actor: Actor,
+  { events: picked, isService }: { events: readonly Event[]; isService: boolean },
+  stepNumber: number,
+  chance: Chance,
+): Promise<void> {
+  const events = picked.map((event, index) => ({
+    ...event,
+    key: `event-${stepNumber}-${index}`,
+    metadata: pickMember(chance),
+  }));
+  for (const event of events) world.checks.history.events.set(event.key, { ...event, isService });
+  const tenant = isService ? { ...actor, keyHash: SERVICE_KEY_HASH } : actor;
+  const args = { events, ...(isService && { onBehalfOf: actor.externalId }) };
+  const responses = await Promise.all([1, 2].map(() => callWithRefresh(world, tenant, "usage:record", args)));
+  for (const [index, { key, enforce }] of events.entries()) {
+    const statuses = responses.flatMap((response) => response?.results?.[index]?.status ?? []);
+    const accepted = statuses.filter((status) => status === "recorded" || status === "duplicate");
+    const describe = (): string => `${key}: ${statuses.join(" ")}`;
+    world.trace.note(describe());
+    check(
+      accepted.filter((status) => status === "recorded").length <= 1,
+      "an event is recorded once",
+      describe,
+    );
+    check(enforce || accepted.length === statuses.length, "only enforced events are refused", describe);
+    if (accepted.length > 0)
+      world.checks.promise("entries", "key", eventEntryKey(tenant.accountId, isService, key));
+  }
+}

@@ -1,0 +1,47 @@
+// `npm run soak -- --minutes 15 --scale 7200`: the real stack for weeks of its own time, under mixed load. Measures what
+// grows, and compares the books at the end. Exit 1: something grew that should not, or the books are wrong.
+import { withStack } from "./chaos/launch.ts";
+import { openCast } from "./chaos/open.ts";
+import { runCommand } from "../support/cli.mjs";
+import { RESULT_OPTIONS, saveRun } from "../support/results.ts";
+import { growthTable, headline, overdueLines } from "./soak/report.ts";
+import { Soak } from "./soak/run.ts";
+import { requireProc } from "./soak/watch.ts";
+
+const OPTIONS = {
+  minutes: { type: "number", minimum: 0.1, maximum: 24 * 60, default: 15, help: "duration in real minutes" },
+  scale: {
+    type: "integer",
+    minimum: 60,
+    maximum: 21_600,
+    default: 7_200,
+    help: "simulated seconds per real second; the clock advances between rounds",
+  },
+  ...RESULT_OPTIONS,
+} as const;
+
+/** Several times what each process of the stack needs. A leak ends one. */
+const HEAP_MB_MAX = 160;
+
+const USAGE =
+  "npm run soak -- [options]: runs weeks of simulated load and checks for leaks and incorrect totals";
+
+await runCommand("soak", USAGE, OPTIONS, async (options) => {
+  requireProc();
+  console.log("starting Holdfast");
+  // Without a heap limit, garbage that Node has not collected yet looks like a leak.
+  const env = { NODE_OPTIONS: `--max-old-space-size=${HEAP_MB_MAX}` };
+  const result = await withStack(
+    "soak",
+    { hasTestClock: true, env },
+    async (stack) => await new Soak(stack, await openCast(stack), options).run(),
+    ({ faults }) => faults.length > 0,
+  );
+  console.log(growthTable(result.growth));
+  console.log([...overdueLines(result.overdueHours), ...headline(result)].join("\n"));
+  for (const review of result.reviews) console.log(`review: ${review}`);
+  for (const fault of result.faults) console.error(`soak: ${fault}`);
+  if (options.save) saveRun("soak", result);
+  if (options.json) console.log(JSON.stringify(result));
+  return result.faults.length === 0 ? 0 : 1;
+});

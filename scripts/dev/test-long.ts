@@ -1,0 +1,70 @@
+// `npm run test:long [-- --only simulator,chaos --seeds 1..50]`: the full size of what `npm run check` runs briefly.
+import { readdirSync } from "node:fs";
+import { availableParallelism } from "node:os";
+import { join } from "node:path";
+import { firstFreshSeed, freshSeeds } from "./simulate/fresh-seeds.ts";
+import { numbersOf } from "./simulate/numbers.ts";
+import { runCommand } from "../support/cli.mjs";
+import { ROOT } from "../support/root.ts";
+import { type Groups, npmRun, runSteps, selectSteps } from "../support/steps.ts";
+
+const SEEDS = 300;
+const WORKERS = Math.min(availableParallelism(), 64);
+const FUZZ = "tests/system/fuzz-";
+const SABOTAGE = "tests/system/simulator-";
+/** Listed by name, because Vitest's --exclude does not reach projects. */
+const OTHER_SYSTEM_TESTS = readdirSync(join(ROOT, "tests/system"))
+  .map((name) => `tests/system/${name}`)
+  .filter((path) => !path.startsWith(FUZZ) && !path.startsWith(SABOTAGE));
+
+const OPTIONS = {
+  only: {
+    type: "string",
+    help: "run only these parts, from tests,system,fuzz,sabotage,simulator,chaos,soak",
+  },
+  seeds: {
+    type: "string",
+    help: `simulator seeds, such as 1..50 (default: ${SEEDS} derived from the commit)`,
+  },
+  kills: { type: "integer", minimum: 1, maximum: 10_000, default: 20, help: "kills in the chaos run" },
+  minutes: { type: "number", minimum: 0.1, maximum: 24 * 60, default: 15, help: "duration of the soak" },
+} as const;
+
+const USAGE = "npm run test:long -- [options]: runs the heavy tests at their full size";
+
+await runCommand("test:long", USAGE, OPTIONS, ({ only, seeds = freshSeeds(SEEDS), kills, minutes }) => {
+  // An invalid range fails now, instead of after the parts before the simulator.
+  numbersOf("--seeds", seeds, "..");
+  const env = { HOLDFAST_TEST_SIZE: "full" };
+  const parts: Groups = {
+    tests: [
+      { name: "tests", command: npmRun("test"), env },
+      {
+        name: "gate and ledger tests on the Convex library's database",
+        command: npmRun(
+          "test",
+          ...["gate", "ledger", "metering"].map((name) => `tests/features/${name}/model`),
+        ),
+        env: { ...env, HOLDFAST_TEST_BACKEND: "unpatched" },
+      },
+    ],
+    system: [
+      {
+        name: "system tests",
+        command: npmRun("test:system", ...OTHER_SYSTEM_TESTS),
+        env,
+      },
+    ],
+    fuzz: [{ name: "fuzzing", command: npmRun("test:system", FUZZ), env }],
+    sabotage: [{ name: "sabotage", command: npmRun("test:system", SABOTAGE), env }],
+    simulator: [
+      {
+        name: "simulator",
+        command: npmRun("simulate", `--seeds=${seeds}`, `--workers=${WORKERS}`, "--keep-going"),
+      },
+    ],
+    chaos: [{ name: "chaos", command: npmRun("chaos", `--kills=${kills}`, `--seed=${firstFreshSeed()}`) }],
+    soak: [{ name: "soak", command: npmRun("soak", `--minutes=${minutes}`) }],
+  };
+  return runSteps("test:long", selectSteps(parts, only));
+});

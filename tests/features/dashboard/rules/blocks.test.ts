@@ -1,0 +1,105 @@
+import { expect, test } from "vitest";
+import { shortFigure, statusOf, subscriptionNotice } from "../../../../app/billing/usage/status.ts";
+import { blockOf } from "../../../../lib/rules/dashboard/blocks.ts";
+
+const STATE = {
+  feature: "tokens",
+  cycle: { endMs: 30 },
+  usedUnits: 10,
+  freeUnits: 0,
+  limit: { limitUnits: 100 },
+  grants: [],
+  caps: [],
+};
+const cap = (resetsAtMs: number, fields: object = {}) => ({
+  key: "c",
+  per: "day",
+  counts: "all",
+  units: 10,
+  usedUnits: 10,
+  heldUnits: 0,
+  resetsAtMs,
+  ...fields,
+});
+const grants = [{ units: 5, usedUnits: 4 }];
+
+// oxfmt-ignore
+test.each<[string, object, string | null]>([
+  ["holds alone", {}, null],
+  ["a spent limit", { usedUnits: 100 }, "limit 30"],
+  ["an overdrawn limit with prepaid units", { usedUnits: 120, grants }, null],
+  ["no plan", { limit: null }, "no_allowance null"],
+  ["a provider's unknown limit", { limit: null, freeUnits: null }, null],
+  ["two caps", { caps: [cap(1), cap(7)] }, "cap 7"],
+  ["a cap and a spent limit", { usedUnits: 100, caps: [cap(1)] }, "limit 30"],
+  ["a cap that outlasts the cycle", { usedUnits: 100, caps: [cap(33)] }, "cap 33"],
+  ["a cap that counts prepaid units", { grants, caps: [cap(1)] }, "cap 1"],
+  ["a cap that prepaid units pass", { grants, caps: [cap(1, { counts: "plan" })] }, null],
+  ["a member's longer cap", { caps: [cap(7, { by: "member" }), cap(1)] }, "cap 1"],
+  ["a cap of 0", { caps: [cap(1, { units: 0 })] }, "cap null"],
+])("what blocks, and until when: %s", (_name, state, expected) => {
+  const block = blockOf({ ...STATE, ...state });
+  expect(block && `${block.reason} ${block.untilMs}`).toBe(expected);
+});
+
+test("a short figure never rounds up", () => {
+  expect([99_999, 9_302_018, 19_999_999, 20e6].map(shortFigure)).toEqual(["99,999", "9.3M", "19.9M", "20M"]);
+});
+
+test.each([
+  [null, "bad"],
+  ["flags-only", "good"],
+])("the status without metered features, on the plan %s", (plan, tone) => {
+  const seller = { name: null, logo: null, returnUrl: null };
+  expect(
+    statusOf(
+      { plan, features: [], isPaused: false, overdue: null, debt: {}, allowBilling: false, seller },
+      String,
+    ).tone,
+  ).toBe(tone);
+});
+
+test.each<[string, object, RegExp]>([
+  ["a spent limit", { usedUnits: 100 }, /limit is reached New requests/],
+  [
+    "half of a limit",
+    { usedUnits: 50, isExhausted: true },
+    /too little of this cycle's limit.* Requests of that size/,
+  ],
+  [
+    "a small prepaid balance",
+    { limit: null, grants, isExhausted: true },
+    /too little of your prepaid balance/,
+  ],
+  ["half of a cap", { caps: [cap(1, { usedUnits: 1, isExhausted: true })] }, /too little of the cap/],
+  ["a spent cap", { isExhausted: true, caps: [cap(33)] }, /the cap of .* is reached/],
+])("the hosted page says whether anything is left of %s", (_name, state, expected) => {
+  const usage = {
+    plan: "pro",
+    isPaused: false,
+    overdue: null,
+    seller: {},
+    features: [{ ...STATE, ...state }],
+  };
+  const [notice] = statusOf(usage as never, String).notices;
+  expect(`${notice?.title} ${notice?.text}`).toMatch(expected);
+});
+
+test.each([
+  ["a renewal", null, null, /^null$/],
+  ["a trial", 7, null, /trial ends on 7.*\$200\.00 a year/],
+  ["a canceled trial", 7, 7, /^[^$]*ends on 7[^$]*$/],
+  ["a trial that is charged before the cancellation", 7, 9, /\$200\.00.*ends on 9/],
+  ["a cancellation", null, 9, /^[^$]*ends on 9[^$]*$/],
+])(
+  "the hosted page announces a charge only if one is coming: %s",
+  (_name, trialEndMs, cancelAtMs, expected) => {
+    const subscription = { trialEndMs, cancelAtMs, fee: { amount: "200", currency: "USD", months: 12 } };
+    expect(JSON.stringify(subscriptionNotice({ subscription }, String))).toMatch(expected);
+  },
+);
+
+test("the hosted page announces a cancellation that follows a scheduled change", () => {
+  const subscription = { trialEndMs: null, cancelAtMs: 9, fee: null, change: { planName: "Max", atMs: 7 } };
+  expect(JSON.stringify(subscriptionNotice({ subscription }, String))).toMatch(/Max on 7.*ends on 9/);
+});

@@ -1,0 +1,34 @@
+import { expect, test } from "vitest";
+import { allowanceOf, limitStatusOf, nearestGauge } from "../../../../lib/rules/dashboard/limit-status.ts";
+
+const NOTHING = { limitUnits: 0, usedUnits: 0, prepaidUsedUnits: 0, prepaidLeftUnits: 0, hadGrants: false };
+const cap = (usedUnits: number, fields: object = {}) => ({
+  caps: [{ key: "daily", per: "day", counts: "all" as const, units: 10, usedUnits, heldUnits: 0, ...fields }],
+});
+
+// oxfmt-ignore
+test.each<[string, object, object, string, string]>([
+  ["only images are allowed", {}, { limitUnits: 100, usedUnits: 97 }, "near_limit", "images limit 97/100"],
+  ["below 80%", {}, { limitUnits: 100, usedUnits: 79 }, "active", "images limit 79/100"],
+  ["exactly at the limit", { limitUnits: 50, usedUnits: 50 }, {}, "at_limit", "tokens limit 50/50"],
+  ["the share decides, not the amount", { limitUnits: 9_000, usedUnits: 900 }, { limitUnits: 4, usedUnits: 5 }, "over_limit", "images limit 5/4"],
+  ["usage of a feature outside the plan", { limitUnits: 10 }, { usedUnits: 1 }, "over_limit", "images limit 1/0"],
+  ["a grant after an overdraft", { limitUnits: 40, usedUnits: 55, prepaidLeftUnits: 45 }, {}, "active", "tokens limit 55/85"],
+  ["grants alone", { prepaidUsedUnits: 9, prepaidLeftUnits: 1 }, {}, "near_limit", "tokens prepaid 9/10"],
+  ["grants spent in an earlier cycle", { hadGrants: true }, {}, "at_limit", "tokens prepaid 0/0"],
+  ["an old trial of another feature", { hadGrants: true }, { limitUnits: 5 }, "active", "images limit 0/5"],
+  ["unlimited", { limitUnits: null, usedUnits: 7 }, { limitUnits: 5 }, "active", "tokens limit 7/null"],
+  ["an unread limit", { limitUnits: "unknown", usedUnits: 7 }, {}, "active", "tokens unknown 7/null"],
+  ["a cap", { limitUnits: null, usedUnits: 10, ...cap(10) }, {}, "at_limit", "tokens cap 10/10"],
+  ["both a limit and a cap", { limitUnits: 40, usedUnits: 55, ...cap(55) }, {}, "over_limit", "tokens limit 55/40"],
+  ["a cap that grants pass", { limitUnits: 90, usedUnits: 10, prepaidLeftUnits: 10, ...cap(10, { counts: "plan" }) }, {}, "active", "tokens limit 10/100"],
+  ["a cap that only requires a member", { limitUnits: 90, ...cap(0, { units: 0, by: "member" }) }, {}, "active", "tokens limit 0/90"],
+  ["no allowance", {}, {}, "no_plan", ""],
+])("%s", (_name, tokens, images, status, expected) => {
+  const gauge = nearestGauge([
+    { ...NOTHING, caps: [], feature: "images", ...images },
+    { ...NOTHING, caps: [], feature: "tokens", ...tokens },
+  ]);
+  expect(gauge ? `${gauge.feature} ${gauge.kind} ${gauge.usedUnits}/${allowanceOf(gauge)}` : "").toBe(expected);
+  expect(limitStatusOf(gauge)).toBe(status);
+});

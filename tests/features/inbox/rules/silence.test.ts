@@ -1,0 +1,32 @@
+import { describe, expect, test } from "vitest";
+
+import { isSilent, parseSilenceHours } from "../../../../lib/rules/inbox/silence.ts";
+
+const T0 = Date.parse("2026-10-05T09:00:00Z");
+const HOUR = 3_600_000;
+
+describe("silence", () => {
+  const silent = (subscribedAtMs: number | null, hours: number) =>
+    isSilent(T0, subscribedAtMs, 72, T0 + hours * HOUR);
+  test("counts only when somebody has subscribed meanwhile, of which there was time to tell", () => {
+    expect(silent(T0 + 5 * HOUR, 73)).toBe(true);
+    expect(silent(T0 + 5 * HOUR, 72)).toBe(false);
+    expect(silent(null, 1_000)).toBe(false);
+    expect(silent(T0 - HOUR, 1_000)).toBe(false);
+    expect(silent(T0 + HOUR, 1_000)).toBe(false);
+    expect(silent(T0 + 72.5 * HOUR, 73)).toBe(false);
+  });
+  test.each<[string | undefined, number | null]>([
+    [undefined, 72],
+    ["", 72],
+    ["1", 1],
+    ["8760", 8760],
+    ["8761", null],
+    ["0", null],
+    ["-1", null],
+    ["1e3", null],
+    ["one", null],
+  ])("the setting %s is %s hours", (text, hours) => {
+    expect(parseSilenceHours(text)).toBe(hours);
+  });
+});

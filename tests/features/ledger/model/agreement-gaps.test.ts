@@ -1,0 +1,225 @@
+import { afterEach, beforeEach, expect, test } from "vitest";
+
+import { customerEvent, deliver, PRO } from "../../../helpers/inbox.ts";
+import { openKindeLedger, type KindeLedger } from "../../../helpers/kinde-ledger.ts";
+import { machine } from "../../../lib/emulators/kinde/calls.ts";
+
+/*
+ * A customer without a plan for a while, of which no event tells: the reporter learns of agreements from listings alone,
+ * and a listing tells no start.
+ */
+
+let kinde: KindeLedger;
+beforeEach(async () => {
+  kinde = await openKindeLedger();
+  // By now no listing can be from before the customer was there.
+  await kinde.advance(11 * 60_000);
+});
+afterEach(() => kinde.close());
+
+const click = (count: number) => kinde.ledger.clicks(kinde.accountId, count);
+async function cancel(): Promise<void> {
+  const manage = await machine(kinde.emulator.url);
+  const agreement = `agreement_id=${kinde.customer.agreementId}`;
+  expect((await manage(`/api/v1/billing/agreements?${agreement}`, undefined, "DELETE")).status).toBe(200);
+}
+/** The provider tells these agreements, each with its end, and no other. */
+async function list(...listed: [agreementId: string, untilMs: number | null][]): Promise<void> {
+  const agreements = listed.map(([agreementId, untilMs]) => ({ agreementId, planKey: null, untilMs }));
+  const args = {
+    accountId: kinde.accountId,
+    sentAtMs: kinde.backend.nowMs(),
+    listed: agreements,
+    anchorMs: null,
+  };
+  await kinde.backend.mutation("agreements:learn", args);
+  await kinde.backend.advanceMs(0);
+}
+async function unitsByAgreement(): Promise<[string | null, number][]> {
+  const { meters } = await kinde.ledger.operator.query<{
+    meters: { agreementId: string | null; ledgerUnits: number }[];
+  }>("screensReconciliation:account", { accountId: kinde.accountId });
+  return meters.map(({ agreementId, ledgerUnits }) => [agreementId, ledgerUnits]);
+}
+
+test("what is used between two agreements is billed under neither, also right before the next one", async () => {
+  await click(7);
+  await kinde.ledger.report();
+  await kinde.advance(60_000);
+  await cancel();
+  await kinde.advance(60_000);
+  await click(30);
+  await kinde.advance(1_000);
+  await kinde.ledger.report();
+  await kinde.advance(30_000);
+  await kinde.changePlan(PRO);
+  await kinde.advance(1_000);
+  await click(5);
+  await kinde.ledger.report();
+  const [before, after] = await kinde.agreementIds();
+  expect(await kinde.total(after)).toBe(5);
+  expect(await kinde.total(before)).toBe(7);
+  expect(await unitsByAgreement()).toEqual([
+    [after, 5],
+    [before, 7],
+    [null, 30],
+  ]);
+});
+
+test("what was used before the first agreement, while the provider listed none, stays out of it", async () => {
+  await cancel();
+  await kinde.advance(60_000);
+  await click(30);
+  await kinde.advance(1_000);
+  await kinde.ledger.report();
+  await kinde.advance(30_000);
+  await kinde.changePlan(PRO);
+  await click(5);
+  await kinde.ledger.report();
+  const agreementId = (await kinde.agreementIds()).at(-1)!;
+  expect(await kinde.total(agreementId)).toBe(5);
+});
+
+test("a write that was lost before one listing missed the agreement is sent once it is listed again", async () => {
+  await kinde.signIn();
+  await click(7);
+  await kinde.fault("status_503");
+  expect(await kinde.ledger.report()).toMatchObject({ unknown: 1 });
+  await kinde.advance(1_000);
+  await list();
+  // Else the provider is asked before a person is.
+  await kinde.fault("status_503", { endpoint: "GET /api/v1/billing/agreements", count: 1_000 });
+  await kinde.advance(60_000);
+  await kinde.endFaults();
+  expect(await kinde.ledger.reviews()).toMatchObject([{ kind: "late_usage", status: "open" }]);
+  // What has ended has no next cycle, in whose meter the write could have landed.
+  expect(await unitsByAgreement()).toEqual([[kinde.customer.agreementId, 7]]);
+  await list([kinde.customer.agreementId, null]);
+  await kinde.advance(2 * 60_000);
+  expect(await kinde.total()).toBe(7);
+});
+
+test("a job that ends after the agreement it ran under reaches a person, whenever the end is learnt", async () => {
+  const { backend, accountId, ledger } = kinde;
+  await kinde.signIn();
+  const user = backend.as({ subject: kinde.customer.userId });
+  const start = (key: string) =>
+    user.mutation<{ job: { id: string } }>("gate:admit", { key, units: 900 }).then(({ job }) => job.id);
+  const [known, late] = [await start("known"), await start("late")];
+  const settle = (jobId: string, usedUnits: number) =>
+    user.mutation("gate:settle", { jobId, usedUnits, outcome: "completed" });
+  await kinde.advance(60_000);
+  await cancel();
+  // Of the first one the ledger still thinks that its agreement is in force.
+  await settle(late, 300);
+  await kinde.advance(1_000);
+  await list([kinde.customer.agreementId, backend.nowMs() - 1_000]);
+  await settle(known, 600);
+  await ledger.report(accountId);
+  expect(await unitsByAgreement()).toEqual([[kinde.customer.agreementId, 900]]);
+  expect(await ledger.reviews()).toMatchObject([{ kind: "late_usage", status: "open" }]);
+});
+
+test("a job over the end of a cycle moves to the agreement that is learnt afterwards", async () => {
+  await kinde.close();
+  kinde = await openKindeLedger({ aheadMs: 31 * 86_400_000 - 20 * 60_000 });
+  const { backend, customer } = kinde;
+  await kinde.advance(19.25 * 60_000);
+  await kinde.signIn();
+  const user = backend.as({ subject: customer.userId });
+  const { job } = await user.mutation<{ job: { id: string } }>("gate:admit", {
+    key: "k",
+    units: 900,
+    leaseMs: 120_000,
+  });
+  const { endMs } = (await user.query<{ cycle: { endMs: number } }>("gate:usage", {})).cycle;
+  await kinde.advance(115_000);
+  await list([customer.agreementId, endMs]);
+  await user.mutation("gate:settle", { jobId: job.id, usedUnits: 900, outcome: "completed" });
+  expect(await unitsByAgreement()).toEqual([[customer.agreementId, 900]]);
+  const at = new Date(endMs + 65_000).toISOString();
+  const { userId, customerId } = customer;
+  const data = { user_id: userId, customer_id: customerId, agreement_id: "next", plan: { key: PRO } };
+  await deliver(backend, customerEvent("agreement_created", "event_next", at, data));
+  await backend.advanceMs(0);
+  expect(await unitsByAgreement()).toEqual([
+    ["next", 900],
+    [customer.agreementId, 0],
+  ]);
+});
+
+test("a job that ends under an agreement that only the provider knows of is counted there, and nobody is asked", async () => {
+  const { backend, accountId, customer, ledger } = kinde;
+  await kinde.signIn();
+  const user = backend.as({ subject: customer.userId });
+  const { job } = await user.mutation<{ job: { id: string } }>("gate:admit", { key: "k", units: 900 });
+  await kinde.advance(30_000);
+  await kinde.changePlan(PRO);
+  const { userId, customerId, agreementId } = customer;
+  const data = { user_id: userId, customer_id: customerId, agreement_id: agreementId };
+  const at = new Date(backend.nowMs()).toISOString();
+  await deliver(backend, customerEvent("agreement_cancelled", "event_end", at, data));
+  await kinde.advance(1_000);
+  await user.mutation("gate:settle", { jobId: job.id, usedUnits: 900, outcome: "completed" });
+  await ledger.report(accountId);
+  const [, next] = await kinde.agreementIds();
+  expect(await unitsByAgreement()).toEqual([
+    [next, 900],
+    [agreementId, 0],
+  ]);
+  expect(await ledger.reviews()).toEqual([]);
+});
+
+async function announce(type: string, agreementId: string, atMs: number): Promise<void> {
+  const { userId, customerId } = kinde.customer;
+  const data = { user_id: userId, customer_id: customerId, agreement_id: agreementId };
+  await deliver(
+    kinde.backend,
+    customerEvent(type, `${type}_${agreementId}`, new Date(atMs).toISOString(), data),
+  );
+  await kinde.backend.advanceMs(0);
+}
+
+/** Leaves 894 units under no agreement, and returns the id of their review. */
+async function reviewGap(): Promise<string> {
+  await kinde.signIn();
+  await cancel();
+  await kinde.advance(60_000);
+  await kinde.ledger.clicks(kinde.accountId, 1, { units: 894 });
+  await kinde.advance(1_000);
+  await kinde.ledger.report();
+  await kinde.ledger.reconcile();
+  const open = await openReviews();
+  expect(open).toMatchObject([{ kind: "late_usage", late: { lateUnits: 894 } }]);
+  return open[0]!._id;
+}
+const openReviews = async () => (await kinde.ledger.reviews()).filter(({ status }) => status === "open");
+
+test("usage under no known agreement is reviewed, and can be billed under the next one", async () => {
+  const reviewId = await reviewGap();
+  await kinde.changePlan(PRO);
+  await kinde.advance(1_000);
+  await kinde.signIn();
+  await kinde.ledger.operator.mutation("reviews:decide", { reviewId, decision: "carry_over" });
+  await kinde.ledger.report();
+  await kinde.ledger.reconcile();
+  expect(await kinde.total((await kinde.agreementIds()).at(-1))).toBe(894);
+  expect(await openReviews()).toEqual([]);
+});
+
+test("that review is withdrawn when the missing agreement arrives", async () => {
+  await reviewGap();
+  await announce("agreement_created", "missing", kinde.backend.nowMs() - 30_000);
+  await kinde.ledger.report();
+  expect(await openReviews()).toEqual([]);
+});
+
+test("a customer who still has no plan is not reviewed again every night", async () => {
+  await kinde.ledger.operator.mutation("reviews:decide", {
+    reviewId: await reviewGap(),
+    decision: "write_off",
+  });
+  await click(3);
+  await kinde.ledger.reconcile();
+  expect(await openReviews()).toEqual([]);
+});

@@ -1,0 +1,275 @@
+import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
+
+import type { StoredRow } from "../../../helpers/backend.ts";
+import { customerEvent, type CustomerRow, deliver, FREE, PRO } from "../../../helpers/inbox.ts";
+import { openKindeLedger, type KindeLedger } from "../../../helpers/kinde-ledger.ts";
+import { addCustomer, control, type Customer } from "../../../lib/emulators/kinde/calls.ts";
+
+/*
+ * Where the cycles of a customer start who never signs in here: their account is made by a billing event. What the event
+ * tells and what the provider counts by are the same moment, told in two ways.
+ */
+
+const ENTITLEMENTS = "GET /api/v1/billing/entitlements";
+const AGREEMENTS = "GET /api/v1/billing/agreements";
+const EVENT_LATER_MS = 2;
+const DAY_MS = 86_400_000;
+
+interface AccountRow extends CustomerRow {
+  readonly cycleAnchorMs: number;
+  readonly cycleAnchorSource: string;
+}
+
+let kinde: KindeLedger;
+let customer: Customer;
+let subscribedAtMs: number;
+beforeEach(async () => {
+  kinde = await openKindeLedger();
+  customer = await addCustomer(kinde.emulator.url, "never@example.com");
+  subscribedAtMs = kinde.emulator.nowMs();
+  await kinde.advance(60_000);
+});
+afterEach(async () => {
+  vi.unstubAllGlobals();
+  await kinde.close();
+});
+
+/** Delivers the event and runs what it wakes. */
+async function tell(type: string, agreementId: string, planKey: string, atMs: number): Promise<void> {
+  const at = new Date(atMs).toISOString();
+  const { userId, customerId } = customer;
+  const data = {
+    user_id: userId,
+    customer_id: customerId,
+    agreement_id: agreementId,
+    plan: { key: planKey },
+  };
+  await deliver(kinde.backend, customerEvent(type, `${type} ${at}`, at, data));
+  await kinde.backend.advanceMs(0);
+}
+const tellOfSignUp = () =>
+  tell("agreement_created", customer.agreementId, FREE, subscribedAtMs + EVENT_LATER_MS);
+
+async function account(): Promise<AccountRow> {
+  const rows = await kinde.backend.readAll<AccountRow>("accounts");
+  return rows.find(({ customerId }) => customerId === customer.customerId)!;
+}
+const click = async (count: number) => kinde.ledger.clicks((await account())._id, count);
+
+interface ListedAgreement {
+  readonly expires_on: string | null;
+}
+
+/** The provider lists its agreements as they come out of this. */
+function changeAgreements(change: (agreements: ListedAgreement[]) => ListedAgreement[]): void {
+  const reach = globalThis.fetch;
+  vi.stubGlobal("fetch", async (...args: Parameters<typeof fetch>) => {
+    const answer = await reach(...args);
+    const url = args[0] instanceof Request ? args[0].url : String(args[0]);
+    if (!url.includes(AGREEMENTS.slice(4)) || !answer.ok) return answer;
+    const read = (await answer.json()) as { agreements: ListedAgreement[] };
+    return Response.json({ ...read, agreements: change(read.agreements) });
+  });
+}
+
+test("the start of the cycles is read from the provider before anything is counted", async () => {
+  await tellOfSignUp();
+  expect(await account()).toMatchObject({
+    cycleAnchorMs: subscribedAtMs,
+    cycleAnchorSource: "subscription",
+  });
+});
+
+describe("while the provider cannot be read", () => {
+  beforeEach(() => kinde.fault("status_503", { endpoint: ENTITLEMENTS, count: 1_000 }));
+
+  test("the event's instant is taken, and the lease on the limit given back", async () => {
+    await tellOfSignUp();
+    expect(await account()).toMatchObject({
+      cycleAnchorMs: subscribedAtMs + EVENT_LATER_MS,
+      cycleAnchorSource: "agreement",
+    });
+    const limits = await kinde.backend.readAll<StoredRow & { refreshFailure: string }>("limits");
+    expect(limits).toMatchObject([{ refreshLeaseExpiresAtMs: null, readAtMs: null }]);
+  });
+
+  test("B44: an upgrade after 100 clicks leaves 100 on the old meter and 5 on the new one, both proven", async () => {
+    await tellOfSignUp();
+    await click(100);
+    await kinde.endFaults();
+    await kinde.ledger.report();
+    await kinde.advance(60_000);
+    const upgraded = await control(kinde.emulator.url)(`/control/users/${customer.userId}/plan`, {
+      planKey: PRO,
+    });
+    const agreementId = upgraded.json.agreement.id as string;
+    await tell("plan_changed", agreementId, PRO, kinde.emulator.nowMs());
+    await tell("agreement_cancelled", customer.agreementId, FREE, kinde.emulator.nowMs() + 5);
+    await kinde.advance(1_000);
+    await click(5);
+    await kinde.ledger.report();
+    expect((await account()).cycleAnchorMs).toBe(subscribedAtMs);
+
+    const { meters, status } = await kinde.ledger.reconcile((await account())._id);
+    expect(status).toBe("good");
+    expect(
+      meters.map((meter) => [meter.agreementId, meter.ledgerUnits, meter.meterUnits, meter.verdict]),
+    ).toEqual([
+      [customer.agreementId, 100, 100, "match"],
+      [agreementId, 5, 5, "match"],
+    ]);
+    expect(await kinde.ledger.reviews()).toEqual([]);
+  });
+});
+
+describe("an agreement that an event tells and the provider does not list", () => {
+  let unlisted: (agreement: { expires_on: string | null }) => boolean;
+  beforeEach(async () => {
+    changeAgreements((agreements) => agreements.filter((each) => !unlisted(each)));
+    await kinde.fault("status_503", { endpoint: ENTITLEMENTS, count: 100_000 });
+  });
+
+  test("because it has ended meanwhile leaves its usage to a person", async () => {
+    unlisted = ({ expires_on: endsAt }) => endsAt !== null;
+    await kinde.fault("status_503", { endpoint: AGREEMENTS, count: 100_000 });
+    await tellOfSignUp();
+    await click(100);
+    await kinde.advance(60_000);
+    await control(kinde.emulator.url)(`/control/users/${customer.userId}/agreement`, undefined, "DELETE");
+    await tell("agreement_cancelled", customer.agreementId, FREE, kinde.emulator.nowMs());
+    await kinde.endFaults();
+    await kinde.advance(6 * 60_000);
+    await kinde.ledger.report();
+    expect(await kinde.ledger.reviews()).toMatchObject([{ kind: "late_usage", status: "open" }]);
+  });
+
+  test("because its lists lag behind has its usage sent when they do not any more", async () => {
+    let isBehind = true;
+    unlisted = () => isBehind;
+    await tellOfSignUp();
+    await click(7);
+    await kinde.ledger.report();
+    isBehind = false;
+    await kinde.endFaults();
+    await kinde.advance(6 * 60_000);
+    expect(await kinde.total(customer.agreementId)).toBe(7);
+  });
+});
+
+describe("a customer who was one long before they came here", () => {
+  test("has the provider's cycles, also when the first thing heard of them is another plan, and clicks come at once", async () => {
+    await kinde.advance(40 * 60_000);
+    const changed = await control(kinde.emulator.url)(`/control/users/${customer.userId}/plan`, {
+      planKey: PRO,
+    });
+    const agreementId = changed.json.agreement.id as string;
+    await kinde.fault("status_503", { endpoint: ENTITLEMENTS, count: 1_000 });
+    await tell("agreement_created", agreementId, PRO, kinde.emulator.nowMs());
+    await click(5);
+    expect(await account()).toMatchObject({ cycleAnchorSource: "agreement" });
+    await kinde.ledger.report();
+    expect(await account()).toMatchObject({
+      cycleAnchorMs: subscribedAtMs,
+      cycleAnchorSource: "subscription",
+    });
+    const { meters } = await kinde.ledger.reconcile((await account())._id);
+    const sent = meters.filter((meter) => meter.agreementId !== null);
+    expect(sent).toMatchObject([{ agreementId, ledgerUnits: 5, meterUnits: 5, verdict: "match" }]);
+  });
+
+  test("has the provider's cycles, also when the limit cannot be read before the first clicks", async () => {
+    await kinde.close();
+    kinde = await openKindeLedger({ aheadMs: 31 * 86_400_000 - 20 * 60_000 });
+    const { accountId } = kinde;
+    const anchor = async () => (await kinde.backend.readAll<AccountRow>("accounts"))[0]!;
+    await kinde.fault("status_503", { endpoint: ENTITLEMENTS, count: 1_000 });
+    await kinde.fault("status_503", { endpoint: AGREEMENTS, count: 1_000 });
+    await kinde.ledger.clicks(accountId, 100);
+    await kinde.ledger.report();
+    expect(await anchor()).toMatchObject({ cycleAnchorSource: "creation" });
+    await kinde.endFaults();
+    await kinde.fault("status_503", { endpoint: ENTITLEMENTS, count: 1_000 });
+    await kinde.advance(6 * 60_000);
+    expect(await anchor()).toMatchObject({
+      cycleAnchorMs: subscribedAtMs,
+      cycleAnchorSource: "subscription",
+    });
+    const { meters } = await kinde.ledger.reconcile(accountId);
+    const sent = meters.filter(({ agreementId }) => agreementId === kinde.customer.agreementId);
+    expect(sent).toMatchObject([{ cycle: "2026-10", ledgerUnits: 100, meterUnits: 100 }]);
+  });
+});
+
+test("has the provider's cycles where a short month hides the day, as soon as the subscription can be read", async () => {
+  const { accountId } = kinde;
+  // As on the last day of February for cycles that begin on the 31st.
+  changeAgreements((agreements) => agreements.map((one) => ({ ...one, current_period_start: null })));
+  await kinde.fault("status_503", { endpoint: ENTITLEMENTS, count: 1_000 });
+  await kinde.ledger.clicks(accountId, 7);
+  await kinde.ledger.report();
+  const anchor = async () =>
+    (await kinde.backend.readAll<AccountRow>("accounts")).find(({ _id: id }) => id === accountId)!;
+  expect(await anchor()).toMatchObject({ cycleAnchorSource: "creation", cycleAnchorFrozenAtMs: null });
+  expect(await kinde.total()).toBe(0);
+  await kinde.endFaults();
+  await kinde.advance(6 * 60_000);
+  expect(await anchor()).toMatchObject({ cycleAnchorSource: "subscription" });
+  expect(await kinde.total()).toBe(7);
+});
+
+test.each([
+  ["began on another day, as one that is billed by the week", 5],
+  ["goes on when ours has ended, as one that is billed by the year", 40],
+])("a cycle at the provider that %s is put before a person, once", async (_name, daysAgo) => {
+  const { accountId, ledger } = kinde;
+  await kinde.signIn();
+  await ledger.clicks(accountId, 7);
+  await ledger.report();
+  const check = () => ledger.operator.action("drift:check", { accountId });
+  await check();
+  expect(await ledger.reviews()).toEqual([]);
+  const nowMs = kinde.backend.nowMs();
+  await kinde.backend.patchRow(accountId, { cycleAnchorMs: nowMs - 40 * DAY_MS });
+  const current_period_start = new Date(nowMs - daysAgo * DAY_MS).toISOString();
+  changeAgreements((agreements) => agreements.map((one) => ({ ...one, current_period_start })));
+  for (let times = 0; times < 2; times += 1) await check();
+  expect(await ledger.reviews()).toMatchObject([{ kind: "cycle_differs", subject: accountId }]);
+});
+
+describe("a clock of ours that is behind the provider's", () => {
+  const earlyMs = (): number => subscribedAtMs + EVENT_LATER_MS - 1_500;
+  const clickAt = async (count: number, atMs: number) =>
+    kinde.ledger.clicks((await account())._id, count, { atMs });
+  const unitsByAgreement = async () =>
+    (await kinde.ledger.reconcile((await account())._id)).meters.map((meter) => [
+      meter.agreementId,
+      meter.ledgerUnits,
+      meter.meterUnits,
+      meter.verdict,
+    ]);
+
+  test("what is used in the first moments of the first agreement is sent under it, in its cycle", async () => {
+    await tellOfSignUp();
+    await clickAt(7, earlyMs());
+    await kinde.ledger.report();
+    expect(await unitsByAgreement()).toEqual([[customer.agreementId, 7, 7, "match"]]);
+    expect(await kinde.ledger.reviews()).toEqual([]);
+  });
+
+  test("also when the agreement is heard of afterwards, and what was used long before it stays out", async () => {
+    const { userId, customerId } = customer;
+    await kinde.backend.mutation("signIn:link", { kindeUserId: userId, customerId, email: null });
+    await kinde.backend.patchRow((await account())._id, { cycleAnchorMs: subscribedAtMs - 86_400_000 });
+    await clickAt(7, earlyMs());
+    await clickAt(3, earlyMs() - 60_000);
+    await tellOfSignUp();
+    await kinde.ledger.report();
+    expect(await unitsByAgreement()).toEqual([[customer.agreementId, 7, 7, "match"]]);
+    const unsentIds = (await kinde.ledger.meters())
+      .filter(({ agreementId }) => agreementId === null)
+      .map(({ _id }) => _id);
+    const rows = await kinde.backend.readAll<StoredRow & { meterId: string; units: number }>("entries");
+    const unsent = rows.filter(({ meterId }) => unsentIds.includes(meterId));
+    expect(unsent.reduce((sum, { units }) => sum + units, 0)).toBe(3);
+  });
+});

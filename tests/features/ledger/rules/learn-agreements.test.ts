@@ -1,0 +1,144 @@
+import { describe, expect, test } from "vitest";
+
+import { learnSpans } from "../../../../lib/rules/ledger/learn-agreements.ts";
+
+const listed = (agreementId: string, untilMs: number | null = null) => ({
+  agreementId,
+  planKey: "pro",
+  untilMs,
+});
+const known = (agreementId: string, fromMs: number, untilMs: number | null = null) => ({
+  agreementId,
+  fromMs,
+  untilMs,
+});
+const SENT_MS = 1_000;
+
+describe("what a read of agreements adds", () => {
+  test("the first one starts with the account", () => {
+    expect(learnSpans([], [listed("a")], SENT_MS)).toMatchObject({
+      spans: [{ agreementId: "a", fromMs: 0, untilMs: null }],
+      changedFromMs: 0,
+    });
+  });
+
+  test("several at first start one behind the other, whatever the order of the list", () => {
+    const list = [listed("c"), listed("a", 300), listed("b", 700)];
+    expect(learnSpans([], list, SENT_MS).spans).toMatchObject([
+      { agreementId: "a", fromMs: 0, untilMs: 300 },
+      { agreementId: "b", fromMs: 300, untilMs: 700 },
+      { agreementId: "c", fromMs: 700, untilMs: null },
+    ]);
+  });
+
+  test("a new one starts where the one it replaces has ended", () => {
+    expect(learnSpans([known("a", 0)], [listed("b"), listed("a", 600)], SENT_MS)).toMatchObject({
+      spans: [
+        { agreementId: "a", fromMs: 0, untilMs: 600 },
+        { agreementId: "b", fromMs: 600 },
+      ],
+      changedFromMs: 600,
+    });
+  });
+
+  test("where the old one is not listed any more both are settled by the time of the read", () => {
+    expect(learnSpans([known("a", 0)], [listed("b")], SENT_MS)).toMatchObject({
+      spans: [
+        { agreementId: "a", untilMs: SENT_MS },
+        { agreementId: "b", fromMs: SENT_MS },
+      ],
+      changedFromMs: SENT_MS,
+    });
+  });
+
+  test("the same list again changes nothing", () => {
+    const rows = [known("a", 0, 600), known("b", 600)];
+    const nothing = { spans: [], changedFromMs: null, isNoneInForce: false };
+    expect(learnSpans(rows, [listed("b"), listed("a", 600)], SENT_MS)).toEqual(nothing);
+    expect(learnSpans(rows, [listed("b")], SENT_MS)).toEqual(nothing);
+  });
+
+  test("an end that is taken back changes what lies behind it", () => {
+    expect(learnSpans([known("a", 0, 600)], [listed("a")], SENT_MS)).toMatchObject({
+      spans: [{ agreementId: "a", untilMs: null }],
+      changedFromMs: 600,
+    });
+  });
+});
+
+test.each([
+  ["as in force", null],
+  ["with a later end", 700],
+])("an end that an event told stays when an old listing has the agreement %s", (_name, untilMs) => {
+  const told = {
+    startedIds: new Set<string>(),
+    endsMs: new Map([["a", 600]]),
+    freshAtMs: null,
+    mayBeOld: false,
+  };
+  const learnt = learnSpans([known("a", 0, 600)], [listed("a", untilMs)], SENT_MS, told);
+  expect(learnt).toMatchObject({ spans: [], changedFromMs: null });
+});
+
+test("an end that an event told holds for an agreement that an old listing brings first", () => {
+  const told = {
+    startedIds: new Set<string>(),
+    endsMs: new Map([["b", 700]]),
+    freshAtMs: null,
+    mayBeOld: false,
+  };
+  const learnt = learnSpans([known("a", 0, 600)], [listed("b")], SENT_MS, told);
+  expect(learnt.spans).toMatchObject([{ agreementId: "b", fromMs: 600, untilMs: 700 }]);
+  // Of one that ended with the one before it there is nothing.
+  const none = learnSpans([known("a", 0, 700)], [listed("b")], SENT_MS, told);
+  expect(none.spans).toEqual([]);
+});
+
+describe("a read that finds no agreement in force", () => {
+  const told = {
+    startedIds: new Set(["a"]),
+    endsMs: new Map<string, number>(),
+    freshAtMs: null,
+    mayBeOld: false,
+  };
+  test.each([
+    ["none was ever listed", [], [], true],
+    ["the last one has ended", [known("a", 0, 600)], [listed("a", 600)], true],
+    ["the last one is not listed any more", [known("a", 0)], [], true],
+    ["one ends later", [known("a", 0)], [listed("a", SENT_MS + 1)], false],
+  ] as const)("%s", (_name, rows, list, isNoneInForce) => {
+    expect(learnSpans(rows, list, SENT_MS)).toMatchObject({ isNoneInForce });
+  });
+
+  test("proves nothing against an event that told of one: the listing lags", () => {
+    expect(learnSpans([known("a", 0)], [], SENT_MS, told).isNoneInForce).toBe(false);
+    expect(learnSpans([known("a", 0, 600)], [], SENT_MS, told).isNoneInForce).toBe(true);
+  });
+
+  test("proves nothing while it may be from before the first agreement", () => {
+    const young = { ...told, mayBeOld: true };
+    expect(learnSpans([known("a", 0, 600)], [], SENT_MS, young).isNoneInForce).toBe(false);
+    expect(learnSpans([], [], SENT_MS, young).isNoneInForce).toBe(false);
+  });
+
+  test.each([
+    ["the next one", [known("a", 0, 600)], null, 801],
+    ["the first one", [], null, 801],
+    ["one that had ended by then", [known("a", 0, 600)], 700, 600],
+  ] as const)("keeps %s from starting before it", (_name, rows, untilMs, fromMs) => {
+    const learnt = learnSpans(rows, [listed("b", untilMs)], SENT_MS, undefined, 800);
+    expect(learnt.spans).toMatchObject([{ agreementId: "b", fromMs, untilMs }]);
+    expect(learnt.changedFromMs).toBe(fromMs);
+  });
+
+  test("does not make a later start look newer than a fresh event", () => {
+    const cancelled = {
+      startedIds: new Set(["a"]),
+      endsMs: new Map<string, number>(),
+      freshAtMs: 600,
+      mayBeOld: false,
+    };
+    const learnt = learnSpans([known("a", 0, 600)], [listed("b")], SENT_MS, cancelled, 800);
+    expect(learnt.spans).toMatchObject([{ agreementId: "b", fromMs: 801, isStartRead: true }]);
+  });
+});

@@ -1,0 +1,22 @@
+import { expect, test } from "vitest";
+import { unitsByDay } from "../../../../lib/rules/ledger/units-by-day.ts";
+
+const DAY_MS = 86_400_000;
+const START_MS = 1_000;
+const at = (atMs: number, units = 1) => ({ atMs: START_MS + atMs, units });
+
+test("adds up days of 24 hours, without those that have none", () => {
+  const rows = [at(0), at(DAY_MS - 1, 2), at(3 * DAY_MS, 4)];
+  expect(unitsByDay(rows, START_MS, 3)).toEqual({
+    days: [
+      { day: 0, units: 3 },
+      { day: 3, units: 4 },
+    ],
+    nextFromMs: null,
+  });
+});
+
+test("an instant that may not be complete is left to the next answer", () => {
+  const rows = [at(0), at(5), at(5), at(5)];
+  expect(unitsByDay(rows, START_MS, 3)).toEqual({ days: [{ day: 0, units: 1 }], nextFromMs: START_MS + 5 });
+});

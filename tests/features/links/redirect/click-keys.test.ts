@@ -1,0 +1,34 @@
+import { expect, test } from "vitest";
+import { clickKeys } from "../../../../lib/server/redirect/click-keys.ts";
+
+const START_MS = Date.UTC(2026, 9, 10);
+
+/** Keys whose bytes tell which draw they are from. */
+function keysAt(nowMs: () => number) {
+  let draws = 0;
+  const newKey = clickKeys((bytes) => {
+    draws += 1;
+    bytes.fill(0);
+    for (let at = 0; at < bytes.length; at += 5) bytes.writeUIntBE(draws * 65_536 + at, at, 5);
+  }, nowMs);
+  return { newKey, draws: () => draws };
+}
+
+test("no two keys share a byte of a draw, and a new draw begins when one is used up", () => {
+  const { newKey, draws } = keysAt(() => START_MS);
+  const keys = Array.from({ length: 600 }, newKey);
+  expect(draws()).toBe(3);
+  expect(new Set(keys).size).toBe(600);
+  expect(keys.every((key) => /^[0-9a-f]{32}$/.test(key))).toBe(true);
+});
+
+test("a key begins with its millisecond, so that keys are in the order of their times", () => {
+  let nowMs = START_MS;
+  const { newKey } = keysAt(() => nowMs);
+  const keys = Array.from({ length: 50 }, () => {
+    nowMs += 0.7 + nowMs / START_MS;
+    return newKey();
+  });
+  expect(keys).toEqual(keys.toSorted());
+  expect(Number.parseInt(keys[0]!.slice(0, 12), 16)).toBe(START_MS + 1);
+});

@@ -1,0 +1,104 @@
+import { expect, test } from "vitest";
+import {
+  type MeterProof,
+  proofText,
+  type ProvenReading,
+  wasMerelyDue,
+} from "../../../../lib/rules/metering/proof.ts";
+
+const formatTime = (ms: number): string => new Date(ms).toISOString().slice(0, 16);
+const AT = Date.parse("2026-11-19T03:00:00Z");
+
+const reading = (change: Partial<ProvenReading> = {}): ProvenReading => ({
+  foundUnits: 300,
+  meterUnits: 300,
+  ledgerUnits: 300,
+  status: "proven",
+  atMs: AT,
+  isSeenAgain: false,
+  ...change,
+});
+const text = (change: Partial<MeterProof>): string =>
+  proofText(
+    {
+      feature: "tokens",
+      ledgerUnits: 300,
+      isAtProvider: true,
+      standing: "proven",
+      reading: reading(),
+      ...change,
+    },
+    formatTime,
+  );
+
+test("a proof says when it was, what the provider showed and what the ledger had", () => {
+  expect(text({})).toBe("Verified on 2026-11-19T03:00: the provider showed 300 and the ledger had 300.");
+});
+
+test("a proof of an older total says that the ledger has gone on", () => {
+  expect(text({ ledgerUnits: 301, standing: "confirmed" })).toMatch(
+    /^Verified .* 300.* 301 tokens.*next check/,
+  );
+});
+
+test("a proof of an older total says so where the report of the new one fails, and what becomes of it", () => {
+  expect(text({ ledgerUnits: 301, standing: "failing" })).toMatch(
+    /^Verified .* 300.* 301 tokens.*failed.*Retries.*operator/,
+  );
+});
+
+test("what was only sent is not proven", () => {
+  for (const standing of ["confirmed", "on_its_way", "empty"] as const) {
+    expect(text({ reading: null, standing })).toMatch(/not verified yet/);
+  }
+});
+
+test("a meter that differed says both numbers, and what becomes of it", () => {
+  const error = reading({ status: "error", foundUnits: 307, meterUnits: null });
+  const differed = "did not match on 2026-11-19T03:00: provider 307, ledger 300";
+  expect(text({ reading: error, standing: "error" })).toBe(`The meter ${differed}. A repair is in progress.`);
+  expect(text({ reading: error, standing: "confirmed" })).toBe(
+    `The meter ${differed}. The ledger total has since been resent.`,
+  );
+  const repaired = reading({ status: "repaired_and_confirmed", foundUnits: 307 });
+  expect(text({ reading: repaired, standing: "repaired" })).toBe(
+    `The meter ${differed}. After the repair it showed 300.`,
+  );
+  expect(text({ reading: { ...repaired, isSeenAgain: true } })).toMatch(/^Verified on/);
+  const closed = reading({ status: "needs_review", foundUnits: 307, meterUnits: 307 });
+  expect(text({ reading: closed, standing: "needs_review" })).toContain("will review");
+  const settled = text({ reading: closed, standing: "proven", ledgerUnits: 307 });
+  expect(settled).toMatch(/adjusted the ledger.* 307/);
+  expect(settled).not.toContain("since changed");
+  expect(text({ reading: closed, standing: "accepted" })).toContain("accepted");
+});
+
+test("usage that had not reached the meter yet is told as that", () => {
+  const behind = reading({ status: "repaired_and_confirmed", foundUnits: 250 });
+  expect([behind, reading({ foundUnits: 307 }), reading({ foundUnits: null })].map(wasMerelyDue)).toEqual([
+    true,
+    false,
+    false,
+  ]);
+  expect(text({ reading: behind, standing: "repaired" })).toMatch(
+    /2026-11-19T03:00.* 250.* 50 not yet reported.* 300/,
+  );
+});
+
+test("a repair that was read back as another total tells both readings, the last one last", () => {
+  const error = reading({ status: "error", foundUnits: 0, meterUnits: 307 });
+  expect(text({ reading: error, standing: "error" })).toMatch(
+    /provider 0, ledger 300.* 300 was sent.* 307.*in progress/,
+  );
+});
+
+test("what could not be read, and what no provider has, is not called proven", () => {
+  const unread = reading({ status: "unreadable", foundUnits: null, meterUnits: null });
+  expect(text({ reading: unread, standing: "unreadable" })).toContain(
+    "could not be read on 2026-11-19T03:00",
+  );
+  expect(text({ standing: "kept_here", isAtProvider: false, reading: null })).toContain(
+    "no customer at the billing provider",
+  );
+  expect(text({ standing: "unmetered", reading: null })).toContain("No agreement");
+});

@@ -1,0 +1,160 @@
+import { expect, onTestFinished, test } from "vitest";
+import { DEFAULT_CATALOGUE_FILE, readCatalogue } from "../../../lib/emulators/kinde/catalogue.ts";
+import { DAY_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
+import { openPriced } from "../../helpers/pricing.ts";
+import { addCustomer, control, machine } from "../../lib/emulators/kinde/calls.ts";
+import { EMULATOR_ENV, openEmulator } from "../../lib/emulators/kinde/emulator-server.ts";
+
+const FREE = "customer_free_plan";
+const PRICED = "priced";
+
+/** The local customer `acme` and a Kinde user to link it to. The free plan has 10,000 tokens, and so has the priced one. */
+async function openKinde(planKey: string = FREE) {
+  const catalogue = readCatalogue(DEFAULT_CATALOGUE_FILE);
+  const features = [{ key: "tokens", name: "Tokens", limit: 10_000, metered: true, unitAmountCents: 1 }];
+  catalogue.plans.push({ key: PRICED, name: "Priced", monthlyPriceCents: 0, features });
+  const emulator = await openEmulator({ catalogue });
+  onTestFinished(() => emulator.close());
+  const { userId, agreementId } = await addCustomer(emulator.url, "grace@example.com", planKey);
+  emulator.advance(3 * DAY_MS);
+  const env = { ...EMULATOR_ENV, KINDE_ISSUER_URL: emulator.url, HOLDFAST_CURRENCY: "USD" };
+  const product = await openPriced(null, {}, { env, startMs: emulator.nowMs() });
+  const advance = async (ms: number): Promise<void> => {
+    emulator.advance(ms);
+    await product.backend.advanceMs(ms);
+  };
+  return {
+    ...product,
+    advance,
+    atKinde: (path: string, body?: object, method?: string) =>
+      control(emulator.url)(`/control/users/${userId}/${path}`, body, method),
+    link: async (fields: object = {}) => {
+      const saved = await product.service("PUT /customers/acme", { kindeUserId: userId, ...fields });
+      expect(saved).toMatchObject({ customer: { provider: "kinde" } });
+      return saved.customer;
+    },
+    /** Kinde's total after the reporter has run. */
+    meter: async (id: string = agreementId): Promise<number> => {
+      await advance(MINUTE_MS);
+      await product.operator("POST /ops/report");
+      const read = await machine(emulator.url);
+      const { json } = await read(
+        `/api/v1/billing/meter_usage?customer_agreement_id=${id}&feature_code=tokens`,
+      );
+      return json.current_usage;
+    },
+  };
+}
+
+test("a link to Kinde leaves an adjustment on the earlier account, and refuses new ones", async () => {
+  const { link, service } = await openKinde(PRICED);
+  const adjust = (accountId: string) =>
+    service(`PUT /accounts/${accountId}/adjustments/setup`, {
+      amount: "99",
+      currency: "USD",
+      reason: "Setup",
+    });
+  const { accountId } = (await service("PUT /customers/acme", {})).customer;
+  await adjust(accountId);
+  expect(await adjust((await link()).accountId)).toMatchObject({ code: "customer_conflict" });
+  expect(await adjust(accountId)).toMatchObject({ created: false });
+  expect((await service("GET /statements")).statements).toMatchObject([
+    { accountId, externalId: "acme", total: "99.00" },
+    { adjustments: [] },
+  ]);
+});
+
+test("included and prepaid units never reach the Kinde meter", async () => {
+  const { link, grant, use, event, meter, line } = await openKinde(PRICED);
+  await link({ included: { tokens: 1000 } });
+  await grant("pay_1", 500);
+  await use(1200);
+  expect(await meter()).toBe(0);
+  await event(1000);
+  expect(await meter()).toBe(700);
+  expect(await line()).toMatchObject({ units: 700, includedUnits: 1000, prepaidUnits: 500, amount: "7" });
+});
+
+test.each([
+  [PRICED, 100, 500],
+  [FREE, 600, 0],
+])("on the Kinde plan %s, 600 units meter %i and take %i from a grant", async (plan, units, usedUnits) => {
+  const { link, grant, grantOf, use, meter } = await openKinde(plan);
+  await link();
+  await grant("pay_1", 500);
+  await use(600);
+  expect(await meter()).toBe(units);
+  expect(await grantOf("pay_1")).toMatchObject({ usedUnits });
+});
+
+test.each(["tokens", "images"])(
+  "a late response about an earlier, free plan does not bill before a grant (a read of %s)",
+  async (feature) => {
+    const { link, grant, use, line, backend } = await openKinde(PRICED);
+    const { accountId } = await link();
+    await grant("pay_1", 500);
+    await backend.mutation("limits:storeRead", {
+      accountId,
+      feature,
+      fence: 0,
+      sentAtMs: backend.nowMs() - 1000,
+      limitUnits: 10_000,
+      planKey: FREE,
+      subscribedAtMs: null,
+      entitlements: [],
+    });
+    await use(400);
+    expect(await line()).toMatchObject({ units: 0, prepaidUnits: 400 });
+  },
+);
+
+test("a Kinde customer without a plan runs on a grant, and its cycles follow a later subscription", async () => {
+  const { link, grant, use, hold, atKinde, advance, meter, backend } = await openKinde();
+  await atKinde("agreement", undefined, "DELETE");
+  await advance(MINUTE_MS);
+  const { accountId } = await link();
+  const account = async () =>
+    (await backend.readAll<{ _id: string; _creationTime: number }>("accounts")).find(
+      ({ _id }) => _id === accountId,
+    );
+  await grant("trial", 500);
+  expect(await use(400)).toMatchObject({ job: { usedUnits: 400 } });
+  expect(await hold(101)).toMatchObject({ code: "limit_reached" });
+  await advance(2 * MINUTE_MS);
+  expect(await account()).toMatchObject({ cycleAnchorFrozenAtMs: null });
+
+  const { agreement } = (await atKinde("plan", { planKey: PRICED })).json;
+  await advance(2 * MINUTE_MS);
+  await use(300);
+  expect(await account()).toMatchObject({ cycleAnchorSource: "subscription" });
+  expect(await meter(agreement.id)).toBe(200);
+});
+
+test("linking a local customer to Kinde keeps its grants, included units and caps", async () => {
+  const { link, grant, service, use, hold, line } = await openKinde(PRICED);
+  const pricing = {
+    included: { tokens: 100 },
+    caps: [{ key: "daily", feature: "tokens", units: 700, per: "day" }],
+  };
+  await service("PUT /customers/acme", pricing);
+  await grant("pay_1", 500);
+  expect(await link()).toMatchObject(pricing);
+  expect(await grant("pay_1", 500)).toMatchObject({ created: false });
+  await use(650);
+  expect(await line()).toMatchObject({ units: 50, includedUnits: 100, prepaidUnits: 500 });
+  expect(await hold(51)).toMatchObject({ code: "limit_reached", cap: { key: "daily" } });
+});
+
+test("a refund lowers the Kinde meter by its billed part, once", async () => {
+  const { link, grant, grantOf, use, acme, meter } = await openKinde(PRICED);
+  await link();
+  await grant("pay_1", 500);
+  const { job } = await use(800);
+  await use(40);
+  expect(await meter()).toBe(340);
+  for (const replayed of [false, true]) {
+    expect(await acme("POST /usage/refunds", { jobId: job.id })).toMatchObject({ replayed });
+    expect(await meter()).toBe(40);
+  }
+  expect(await grantOf("pay_1")).toMatchObject({ freeUnits: 500 });
+});

@@ -1,0 +1,114 @@
+import * as fc from "fast-check";
+import { expect, test } from "vitest";
+import type { Change } from "../../../../lib/rules/pricing/timeline.ts";
+import { sized } from "../../../helpers/size.ts";
+import { billOf, edit, move, plan } from "./history.ts";
+
+/* Each property compares two histories, so it needs no second algorithm. */
+
+const RUNS = { seed: 1, numRuns: sized(150, 5000) };
+const int = (min: number, max: number) => fc.integer({ min, max });
+const terms = fc
+  .tuple(int(0, 200), int(0, 9000), int(0, 900), fc.boolean(), fc.boolean())
+  .map(([amount, units, perSeatUnits, perSeat, prorateIncluded]) =>
+    plan(0, units, {
+      fee: { amount: String(amount), perSeat },
+      includedPerSeat: { tokens: perSeatUnits },
+      prorateIncluded,
+    }),
+  );
+const key = fc.constantFrom("a", "b");
+
+/** Random changes until day 9, and a move to plan `a` on day 10. */
+const histories = fc
+  .record({
+    a: terms,
+    b: terms,
+    seats: int(1, 9),
+    day: int(11, 28),
+    steps: fc.array(fc.tuple(key, fc.oneof(int(1, 9), terms)), { maxLength: 6 }),
+  })
+  .map(({ a, b, seats, day, steps }) => {
+    const changes = [
+      edit(-9, "a", a),
+      edit(-9, "b", b),
+      ...steps.map(([planKey, value], index) =>
+        typeof value === "number"
+          ? move(2 * index - 1, planKey, { seats: value })
+          : edit(2 * index - 1, planKey, value),
+      ),
+      move(10, "a", { seats }),
+    ];
+    const current = changes
+      .filter((each) => each.kind === "edit")
+      .findLast(({ planKey }) => planKey === "a")!.terms;
+    return { seats, day, current, billWith: (...more: Change[]) => billOf([...changes, ...more]) };
+  });
+
+test("seats cost and include the same, whether they are added together or one by one", () => {
+  fc.assert(
+    fc.property(histories, int(2, 8), ({ seats, day, billWith }, count) => {
+      const steps = Array.from({ length: count }, (_, index) => move(day, "a", { seats: seats + index + 1 }));
+      expect(billWith(...steps)).toEqual(billWith(steps.at(-1)!));
+    }),
+    RUNS,
+  );
+});
+
+test("seats that were set on a free plan change nothing about a purchase", () => {
+  fc.assert(
+    fc.property(terms, int(1, 29), int(1, 50), int(1, 50), (paid, day, seats, earlierSeats) => {
+      const buy = (count: number) =>
+        billOf([
+          edit(-9, "free", plan(0, 100)),
+          edit(-9, "paid", paid),
+          move(-1, "free", { seats: count }),
+          move(day, "paid", { seats }),
+        ]);
+      expect(buy(earlierSeats)).toEqual(buy(1));
+    }),
+    RUNS,
+  );
+});
+
+test("a deferred edit never changes the open cycle, whatever follows it", () => {
+  fc.assert(
+    fc.property(histories, terms, int(1, 20), ({ day, current, billWith }, later, seats) => {
+      const then = (newest: typeof later) => [
+        edit(29, "a", { ...newest, included: { tokens: 9999 } }),
+        move(29, "a", { seats }),
+      ];
+      expect(billWith(edit(day, "a", later, { isDeferred: true }), ...then(later))).toEqual(
+        billWith(...then(current)),
+      );
+    }),
+    RUNS,
+  );
+});
+
+test("a customer's mistaken rise and its correction cost nothing", () => {
+  fc.assert(
+    fc.property(histories, terms, fc.boolean(), ({ seats, day, billWith }, wrong, isReverted) => {
+      const mistake = [
+        edit(day, "wrong", { ...wrong, fee: { amount: "5000" } }),
+        move(day, "wrong", { seats: 500 }),
+        ...(isReverted ? [move(day, "a", { seats })] : []),
+      ];
+      const correction = move(29, "a", { seats, correctsFee: true });
+      expect(billWith(...mistake, correction, correction)).toEqual(billWith());
+    }),
+    RUNS,
+  );
+});
+
+test("a plan's mistaken fee adds nothing once it is corrected", () => {
+  fc.assert(
+    fc.property(histories, terms, ({ day, current, billWith }, wrong) => {
+      const correction = edit(29, "a", current, { correctsFee: true });
+      expect(billWith(edit(day, "a", { ...wrong, fee: { amount: "5000" } }), correction)).toEqual(
+        billWith(correction),
+      );
+    }),
+    RUNS,
+  );
+});

@@ -1,0 +1,113 @@
+import { expect, onTestFinished } from "vitest";
+import type { Doc } from "../../../convex/_generated/dataModel";
+import { hashApiKey } from "../../../lib/server/auth/api-keys.ts";
+import { MINUTE_MS } from "../../../lib/shared/durations.ts";
+import { SERVER_SECRET } from "../../helpers/backend.ts";
+import { openStripe } from "../../helpers/stripe.ts";
+
+const unlimited = { limits: { tokens: null } };
+export const priced = (price: string) => ({ ...unlimited, currency: "USD", prices: { tokens: price } });
+
+export const PLANS = {
+  free: unlimited,
+  pro: { ...priced("0.01"), included: { tokens: 1000 } },
+  metered: priced("0.05"),
+  cheap: priced("0.01"),
+  zero: priced("0"),
+};
+
+/** The customer is created on 2026-10-10 at noon UTC, so its first cycle ends here. */
+export const END_MS = Date.UTC(2026, 10, 10, 12);
+
+/** One customer, `acme`, and the steps that money cases are written in. The audit must find nothing at the end. */
+export async function openShop(customer: object) {
+  const world = await openStripe();
+  const { operator, service, stripe } = world;
+  const ok = async <Response extends { status: number }>(response: Promise<Response>) => {
+    expect(await response).toMatchObject({ status: expect.toBeOneOf([200, 201]) });
+    return await response;
+  };
+  const put = (key: string, plan: object) => ok(operator(`PUT /plans/${key}`, { name: key, ...plan }));
+  for (const [key, plan] of Object.entries(PLANS)) await put(key, plan);
+  const change = (fields: object) => ok(service("PUT /customers/acme", fields));
+  const { accountId } = (await change(customer)).customer;
+  const acme = world.as("acme");
+  const now = () => world.backend().nowMs();
+  await world.pass(10 * MINUTE_MS);
+  onTestFinished(async () => expect(await operator("POST /ops/audit")).toMatchObject({ repaired: 0 }));
+
+  let count = 0;
+  const event = async (units: number, fields: object = {}, client = acme) =>
+    (await client("POST /usage/events", { events: [{ key: `e${count++}`, units, ...fields }] })).results[0];
+  const statement = (cycle: string) => ok(operator(`GET /accounts/${accountId}/statement?cycle=${cycle}`));
+  return {
+    ...world,
+    acme,
+    put,
+    change,
+    event,
+    now,
+    accountId,
+    setClockBack: () => Object.assign(world.backend().clock, { currentMs: now() - 1000 }),
+    move: (plan: string | null) => change({ plan }),
+    deletePlan: (key: string) => ok(operator(`DELETE /plans/${key}`)),
+    patch: (key: string, fields: object) => ok(operator(`PATCH /plans/${key}`, fields)),
+    use: (units: number, fields: object = {}, customer = "acme") => world.use(customer, units, fields),
+    /** Reports usage from a minute earlier. */
+    backdate: (units: number, fields: object = {}) =>
+      world.use("acme", units, { atMs: now() - MINUTE_MS, ...fields }),
+    /** Reports usage from the last hour of the first cycle. */
+    late: (units: number) => world.use("acme", units, { atMs: END_MS - 60 * MINUTE_MS }),
+    ownEvent: async (units: number, fields: object) => {
+      const { secret } = await operator(`POST /accounts/${accountId}/keys`);
+      return await event(units, fields, world.client(secret));
+    },
+    refund: (eventKey: string, customer = "acme") => world.refund(customer, eventKey),
+    hold: async (units: number, fields: object = {}) =>
+      (await ok(acme("POST /jobs", { key: `j${count++}`, units, ...fields }))).job,
+    settle: async ({ id }: { id: string }, usedUnits: number) =>
+      (await ok(acme(`POST /jobs/${id}/settle`, { outcome: "completed", usedUnits }))).job,
+    /** Settles as the gateway does after a job's lease has expired. */
+    settleLate: ({ id }: { id: string }, usedUnits: number) =>
+      world.backend().mutation("gateway:settleLate", {
+        serverSecret: SERVER_SECRET,
+        keyHash: hashApiKey(world.secret()),
+        onBehalfOf: "acme",
+        jobId: id,
+        outcome: "completed",
+        usedUnits,
+      }),
+    grant: (key: string, units: number, lastsMs?: number) =>
+      ok(service(`PUT /customers/acme/grants/${key}`, { units, expiresAtMs: lastsMs && now() + lastsMs })),
+    revoke: (key: string) => ok(service(`DELETE /customers/acme/grants/${key}`)),
+    nextCycle: () => world.pass(END_MS + 60 * MINUTE_MS - now()),
+    /** Decides the only open review. */
+    async decide(decision: string) {
+      await world.pass(MINUTE_MS);
+      const [review, ...others] = await world.reviews();
+      expect([review?.kind, others]).toEqual(["late_usage", []]);
+      return await operator(`POST /ops/reviews/${review.id}/decide`, { decision });
+    },
+    async result() {
+      await world.pass(MINUTE_MS);
+      const [first, second] = [await statement("2026-10"), await statement("2026-11")];
+      const { freeUnits, prepaidUnits, overCapUnits, usedUnits, caps } = await acme("GET /usage");
+      const [announced] = await world.backend().readAll<Doc<"closedStatements">>("closedStatements");
+      return {
+        amount: first.amount,
+        lines: first.lines,
+        nextAmount: second.amount,
+        freeUnits,
+        prepaidUnits,
+        overCapUnits,
+        usedUnits,
+        caps,
+        reviews: (await world.reviews()).length,
+        revision: announced?.revision,
+        sent: stripe.total("cus_acme"),
+      };
+    },
+  };
+}
+
+export type Shop = Awaited<ReturnType<typeof openShop>>;

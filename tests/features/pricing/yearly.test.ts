@@ -1,0 +1,519 @@
+import { expect, test } from "vitest";
+import { termAt } from "../../../lib/rules/pricing/term.ts";
+import { hashApiKey } from "../../../lib/server/auth/api-keys.ts";
+import { SERVER_SECRET } from "../../helpers/backend.ts";
+import { openPriced } from "../../helpers/pricing.ts";
+import { OPERATOR } from "../../helpers/product.ts";
+import { listenToStatements } from "./announcements.ts";
+import {
+  change,
+  CORRECT,
+  dateOfDay,
+  day,
+  deleteCustomer,
+  edit,
+  included,
+  LATER,
+  move,
+  msOfDay,
+  operator,
+  refused,
+  REPLACE,
+  runStory,
+  type Step,
+  type Story,
+  titled,
+  tokens,
+  total,
+  use,
+  warns,
+} from "./story.ts";
+
+/* The term runs from 1 November 2026 for 365 days. On day 219, 146 of them are left, and the cycle is 2027-06. */
+
+const metered = { currency: "USD", limits: tokens(null), prices: tokens("0.05"), included: tokens(1000) };
+const yearly = (amount: string, perSeat?: boolean) => ({ fee: { amount, perSeat, per: "year" } });
+const plans = {
+  starter: { fee: { amount: "25" } },
+  year: { ...metered, ...yearly("250") },
+  large: { ...metered, ...yearly("615"), included: tokens(5000) },
+  seats: { ...metered, ...yearly("120", true), includedPerSeat: tokens(100) },
+  euros: { ...metered, ...yearly("900"), currency: "EUR" },
+};
+
+/** The fee lines of every cycle from November 2026 on that has any. */
+const fees =
+  (expected: Record<string, string[]>): Step =>
+  async ({ shop, statement }) => {
+    const found: typeof expected = {};
+    for (let month = 10; Date.UTC(2026, month) <= shop.now(); month += 1) {
+      const cycle = new Date(Date.UTC(2026, month)).toISOString().slice(0, 7);
+      const amounts = (await statement(cycle)).fees.map(({ amount }: { amount: string }) => amount);
+      if (amounts.length > 0) found[cycle] = amounts;
+    }
+    expect(found).toEqual(expected);
+  };
+const next = (plan: string | null, fields = {}) => ({ nextPlan: { plan, at: "term_end", ...fields } });
+const offersCorrection =
+  (owesHigherFee: boolean): Step =>
+  async ({ shop, accountId }) => {
+    const args = { serverSecret: SERVER_SECRET, keyHash: hashApiKey(OPERATOR), accountId };
+    expect(await shop.backend().query("dashboard/customer:details", args)).toMatchObject({ owesHigherFee });
+  };
+const YEAR = { plan: "year" };
+const FIRST = { "2026-11": ["250.00"] };
+
+const STORIES: Story[] = [
+  [
+    "the first statement has the whole fee, and overage stays monthly",
+    YEAR,
+    [
+      day(70),
+      use(1080),
+      day(366),
+      fees({ ...FIRST, "2027-11": ["250.00"] }),
+      total("0", "2026-12"),
+      total("4.00", "2027-01"),
+      included(1000),
+    ],
+  ],
+  [
+    "the line runs to the end of the term, which the customer shows",
+    YEAR,
+    [
+      change({}, { customer: { termEndMs: msOfDay(365) } }),
+      async ({ statement }) =>
+        expect((await statement()).fees).toMatchObject([
+          { per: "year", untilMs: msOfDay(365), monthlyAmount: "20.83333333333333", amount: "250.00" },
+        ]),
+    ],
+  ],
+  [
+    "a third seat is prorated over the year",
+    { plan: "seats", seats: 2 },
+    [
+      day(219),
+      change({ seats: 3 }),
+      day(366),
+      fees({ "2026-11": ["240.00"], "2027-06": ["48.00"], "2027-11": ["360.00"] }),
+    ],
+  ],
+  [
+    "joining is prorated to the anniversary",
+    { plan: "free" },
+    [day(219), move("year"), day(366), fees({ "2027-06": ["100.00"], "2027-11": ["250.00"] })],
+  ],
+  [
+    "a restart begins a full year, also when it is sent twice",
+    { plan: "free" },
+    [
+      day(219),
+      move("year", { restartCycle: true }),
+      move("year", { restartCycle: true }),
+      total("250.00", "2027-06.2"),
+      day(366),
+      total("0", "2027-10"),
+      day(586),
+      total("250.00", "2028-06"),
+    ],
+  ],
+  [
+    "an earlier anchor prorates the first year",
+    { plan: "year", cycleAnchor: dateOfDay(-219) },
+    [total("100.00", "2026-10")],
+  ],
+  [
+    "a move from a monthly plan owes both fees",
+    { plan: "starter" },
+    [day(219), move("year"), total("125.00", "2027-06"), day(250), total("0", "2027-07")],
+  ],
+  [
+    "a move from a monthly plan is not a lowered fee, also when it replaces a mistake",
+    { plan: "starter" },
+    [
+      day(219),
+      change({ plan: "large" }, warns()),
+      offersCorrection(false),
+      change({ plan: "year", ...REPLACE }, warns()),
+      offersCorrection(false),
+      total("125.00", "2027-06"),
+    ],
+  ],
+  [
+    "a move to a lower monthly plan is a lowered fee",
+    { plan: "big" },
+    [day(3), change({ plan: "starter" }, warns("fee_still_owed")), offersCorrection(true)],
+  ],
+  [
+    "an upgrade at the first instant of a cycle pays only the rise",
+    YEAR,
+    [day(30), move("large"), fees({ ...FIRST, "2026-12": ["335.00"] })],
+  ],
+  [
+    "an upgrade at the first instant of a term replaces the renewal",
+    YEAR,
+    [day(365), move("large"), fees({ ...FIRST, "2027-11": ["615.00"] })],
+  ],
+  [
+    "an edit charges nothing until the renewal",
+    YEAR,
+    [
+      day(1),
+      edit("year", { fee: { amount: "270" }, dryRun: true }, { preview: { maxAdditionalFee: "0.00" } }),
+      edit("year", { fee: { amount: "270" } }),
+      day(100),
+      edit("year", { fee: { amount: "300" }, ...LATER }, { plan: { fee: { amount: "300", per: "year" } } }),
+      day(366),
+      fees({ ...FIRST, "2027-11": ["300.00"] }),
+    ],
+  ],
+  [
+    "an upgrade charges the rise between the fees that are listed then",
+    YEAR,
+    [
+      day(219),
+      edit("year", { fee: { amount: "365" } }),
+      move("large"),
+      fees({ ...FIRST, "2027-06": ["100.00"] }),
+    ],
+  ],
+  [
+    "a change at the end of the term can lower the fee",
+    { plan: "seats", seats: 5 },
+    [
+      change(next("seats", { seats: 2 }), { customer: { nextPlan: { at: dateOfDay(365), seats: 2 } } }),
+      day(366),
+      change(next(null), { customer: { seats: 2 } }),
+      day(732),
+      fees({ "2026-11": ["600.00"], "2027-11": ["240.00"] }),
+    ],
+  ],
+  [
+    "a scheduled year starts without a write",
+    { plan: "starter" },
+    [
+      change({ nextPlan: { plan: "year", at: "cycle_end" } }),
+      day(31),
+      change({}, { customer: { termEndMs: msOfDay(365) } }),
+    ],
+  ],
+  [
+    "nextPlan changes the seats of a monthly plan within a cycle",
+    { plan: "team", seats: 1 },
+    [
+      change({ nextPlan: { plan: "team", seats: 3, at: dateOfDay(15) } }),
+      day(16),
+      total("38.00"),
+      included(2000),
+    ],
+  ],
+  [
+    "a deletion credits nothing, and ends the renewals",
+    YEAR,
+    [day(40), deleteCustomer, day(366), fees(FIRST)],
+  ],
+  ...[CORRECT, REPLACE].flatMap((option): Story[] => {
+    const [name] = Object.keys(option);
+    return [
+      [
+        `${name} replaces a mistaken year by the monthly plan`,
+        YEAR,
+        [day(3), move("starter", option), total("25.00")],
+      ],
+      [
+        `${name} replaces a mistaken month by the year`,
+        { plan: "starter" },
+        [day(3), move("year", option), total("250.00")],
+      ],
+      [
+        `${name} takes back mistaken seats`,
+        { plan: "seats", seats: 2 },
+        [
+          day(219),
+          change({ seats: 30 }),
+          day(220),
+          change({ seats: 3, ...option }),
+          fees({ "2026-11": ["240.00"], "2027-06": ["48.00"] }),
+        ],
+      ],
+      [
+        `${name} repairs a mistaken fee of the plan`,
+        YEAR,
+        [
+          day(364),
+          edit("year", { fee: { amount: "2700" } }),
+          day(366),
+          edit("year", { fee: { amount: "270" }, ...option }),
+          total("270.00", "2027-11"),
+        ],
+      ],
+    ];
+  }),
+  [
+    "a mistyped correction that is replaced charges no seat twice",
+    { plan: "seats", seats: 5 },
+    [day(3), change({ seats: 1, ...CORRECT }), change({ seats: 4, ...CORRECT }), total("480.00")],
+  ],
+  [
+    "a mistyped correction that is replaced charges no second year",
+    YEAR,
+    [day(40), move("free", CORRECT), move("year", CORRECT), fees(FIRST)],
+  ],
+  [
+    "undoing a move pays for the year of a plan that has become yearly since",
+    { plan: "starter" },
+    [
+      day(219),
+      move("free"),
+      edit("starter", yearly("250")),
+      change(REPLACE, { customer: { plan: "starter" } }),
+      total("125.00", "2027-06"),
+    ],
+  ],
+  [
+    "correctFee repairs a mistaken anchor before the first usage",
+    { plan: "year", cycleAnchor: dateOfDay(-219) },
+    [change({ cycleAnchor: dateOfDay(0), ...CORRECT }), day(1), total("250.00")],
+  ],
+  [
+    "a correction to the year in a later cycle pays for the rest of it",
+    { plan: "starter" },
+    [day(31), change({ plan: "year", ...CORRECT }, warns("fee_still_owed")), total("229.45", "2026-12")],
+  ],
+  [
+    "correcting a plan's fee in a later cycle keeps the earlier statement, and says so",
+    YEAR,
+    [day(40), edit("year", { fee: { amount: "25" }, ...CORRECT }, warns("fee_still_owed")), fees(FIRST)],
+  ],
+  [
+    "a mistaken anchor is replaced after the first usage",
+    { plan: "year", cycleAnchor: dateOfDay(-181) },
+    [
+      use(10),
+      day(2),
+      move(null, CORRECT),
+      move("year", { cycleAnchor: dateOfDay(2), restartCycle: true }),
+      async ({ statement }) => expect((await statement("2026-10")).fees).toEqual([]),
+      total("250.00"),
+    ],
+  ],
+  [
+    "an edit between a mistyped correction and its replacement makes no seat free",
+    { plan: "seats", seats: 1 },
+    [
+      day(219),
+      change({ seats: 3, ...CORRECT }),
+      edit("seats", { prices: tokens("0.04") }),
+      change({ seats: 5, ...CORRECT }),
+      fees({ "2026-11": ["120.00"], "2027-06": ["192.00"] }),
+    ],
+  ],
+  [
+    "repeating a correction that adds seats does not delay their charge",
+    { plan: "seats", seats: 1 },
+    [
+      day(219),
+      change({ seats: 3, ...CORRECT }),
+      edit("seats", { prices: tokens("0.04") }),
+      day(219, 3000),
+      change({ seats: 3, ...CORRECT }),
+      fees({ "2026-11": ["120.00"], "2027-06": ["96.00"] }),
+    ],
+  ],
+  [
+    "a mistyped correction that was repeated is still replaced",
+    { plan: "seats", seats: 5 },
+    [
+      day(3),
+      change({ seats: 1, ...CORRECT }),
+      edit("seats", { prices: tokens("0.04") }),
+      change({ seats: 1, ...CORRECT }),
+      change({ seats: 4, ...CORRECT }),
+      total("480.00"),
+    ],
+  ],
+  [
+    "leaving early keeps the earlier statement, and says so",
+    YEAR,
+    [
+      day(40),
+      change({ plan: "starter", ...CORRECT }, warns("fee_still_owed")),
+      fees({ ...FIRST, "2026-12": ["25.00"] }),
+    ],
+  ],
+  [
+    "undoing that correction charges no second year",
+    YEAR,
+    [day(40), move("starter", CORRECT), day(41), change(REPLACE, { customer: YEAR }), fees(FIRST)],
+  ],
+  [
+    "a correction of an earlier cycle names its statement",
+    YEAR,
+    [
+      day(40),
+      change({ plan: "starter", ...REPLACE }, { correction: { statements: [{ amount: "-225.00" }] } }),
+    ],
+  ],
+  [
+    "a plan without customers can change its interval",
+    { plan: "free" },
+    [
+      edit("year", { fee: { per: "month" } }, { warnings: [] }),
+      move("year"),
+      day(31),
+      total("250.00", "2026-12"),
+    ],
+  ],
+];
+
+test.each(titled(STORIES))("%s", (_title, [title, customer, steps]) =>
+  runStory([title, customer, steps, plans]),
+);
+
+test.each([
+  ["fewer seats", { seats: 2 }],
+  ["a lower fee", { plan: "year", seats: 1 }],
+  ["a monthly plan with a higher fee", { plan: "big" }],
+  ["no plan", { plan: null }],
+  ["another currency", { plan: "euros" }],
+  ["a restart", { plan: "large", restartCycle: true }],
+  ["a new anchor", { cycleAnchor: dateOfDay(3) }],
+  ["a change at the cycle's end", { nextPlan: { plan: null, at: "cycle_end" } }],
+  ["a change that is already due", { nextPlan: { plan: "seats", seats: 1, at: dateOfDay(2) } }],
+  ["a correction of another change that also leaves the plan", { plan: "starter", ...REPLACE }],
+])("%s is refused within a term, and nothing is written", (_title, request) =>
+  runStory([
+    "",
+    { plan: "seats", seats: 3 },
+    [
+      day(5),
+      change({ seats: 4 }),
+      async ({ shop }) => {
+        const before = await shop.service("GET /customers/own");
+        expect(await shop.service("PUT /customers/own", request)).toMatchObject({
+          code: "customer_conflict",
+          ...refused(/term_end/, 409),
+        });
+        expect((await shop.service("GET /customers/own")).customer).toEqual(before.customer);
+      },
+    ],
+    plans,
+  ]),
+);
+
+test.each([
+  ["PATCH /plans/year", { fee: { per: "month" } }, /fee\.per.*"own"/],
+  ["PATCH /plans/year", { fee: null, ...LATER }, /fee\.per/],
+  ["PATCH /plans/starter", { fee: { per: "year" } }, /fee\.per.*nextPlan/],
+  ["PATCH /plans/year", { currency: "EUR", prices: tokens("0.05"), fee: { amount: "250" } }, /currency/],
+  ["PATCH /plans/large", { fee: { per: "month" }, ...REPLACE }, /ordinary edit/],
+  ["PATCH /plans/big", { fee: { per: "year" }, ...LATER }, /ordinary edit/],
+  ["PATCH /plans/large", { isDefault: true }, /isDefault/],
+  ["PATCH /plans/large", { fee: { amount: "0" } }, /fee\.amount/],
+])("%s with %j is refused", (request, body, cause) =>
+  runStory(["", { ...YEAR, ...next("starter") }, [operator(request, body, refused(cause))], plans]),
+);
+
+test("a correction that cannot reach the yearly fee advises only correctFee", () =>
+  runStory([
+    "",
+    YEAR,
+    [
+      day(1),
+      change({ limits: tokens(5000) }),
+      change({ plan: "starter" }, refused(/"correct": true/, 409)),
+      change({ plan: "starter", ...REPLACE }, refused(/^(?!.*"correct": true).*"correctFee": true/, 409)),
+      move("starter", CORRECT),
+      total("25.00"),
+    ],
+    plans,
+  ]));
+
+test("correcting a mistaken restart leaves the fee of the cycle that it ended", () =>
+  runStory([
+    "",
+    { plan: "starter" },
+    [
+      day(3),
+      move("year", { restartCycle: true }),
+      move("starter", REPLACE),
+      total("25.00"),
+      total("25.00", "2026-11.2"),
+    ],
+    plans,
+  ]));
+
+test("an operator cannot move the anchor within a term either", () =>
+  runStory([
+    "",
+    YEAR,
+    [
+      day(5),
+      ({ shop, accountId }) =>
+        expect(
+          shop.backend().mutation("accounts:setCycleAnchor", {
+            serverSecret: SERVER_SECRET,
+            keyHash: hashApiKey(OPERATOR),
+            accountId,
+            cycleAnchor: dateOfDay(-200),
+          }),
+        ).rejects.toThrow(/term_end/),
+      fees(FIRST),
+    ],
+    plans,
+  ]));
+
+test("an anchor on February 29 renews on the last day of each February", () => {
+  const anchorMs = Date.parse("2028-02-29T12:00Z");
+  const ends = [2028, 2029, 2030, 2031].map((year) => termAt(anchorMs, Date.UTC(year, 5)).endMs);
+  expect(ends).toEqual(
+    ["2029-02-28", "2030-02-28", "2031-02-28", "2032-02-29"].map((date) => Date.parse(`${date}T12:00Z`)),
+  );
+  for (const endMs of ends) expect(termAt(anchorMs, endMs).startMs).toBe(endMs);
+});
+
+test("a scheduled year that is due shows its term before it is written", async () => {
+  const inject = { timesOut: (path: string) => path.endsWith(":applyNextPlan") };
+  const { backend, operator, service } = await openPriced({ limits: tokens(1000) }, {}, { inject });
+  await operator("PUT /plans/year", { name: "Year", ...plans.year });
+  const at = new Date(backend.nowMs() + 1000).toISOString();
+  await service("PUT /customers/acme", { nextPlan: { plan: "year", at } });
+  await backend.advanceMs(2000);
+  expect((await service("GET /customers/acme")).customer).toMatchObject({
+    plan: "year",
+    termEndMs: expect.any(Number),
+  });
+});
+
+test("term_end needs a yearly fee", () =>
+  runStory(["", { plan: "starter" }, [change(next(null), refused(/cycle_end/))], plans]));
+
+test("the renewal is announced after eleven empty statements", () =>
+  runStory([
+    "",
+    YEAR,
+    [
+      async (story) => {
+        const announced = await listenToStatements(story.shop);
+        // The events are deleted after a while, so they are collected on the way.
+        const totals = new Map();
+        for (let days = 31; days < 430; days += 30) {
+          await day(days)(story);
+          for (const { cycle, total } of await announced()) totals.set(cycle, total);
+        }
+        expect([...totals]).toEqual([
+          ["2026-11", "250.00"],
+          ["2027-11", "250.00"],
+        ]);
+      },
+    ],
+    plans,
+  ]));
+
+test("the CSV marks a yearly fee", () => {
+  const csv: Step = async ({ own }) =>
+    expect((await own("GET /usage/statement?format=csv")).text).toContain(
+      ",fee,,250.00,Yearly fee until 2027-11-01T00:00:00.000Z\r\n",
+    );
+  return runStory(["", YEAR, [csv], plans]);
+});

@@ -1,0 +1,79 @@
+import { expect, test } from "vitest";
+import { screensOf } from "../../helpers/dashboard.ts";
+import { type Buyer, openStripeShop, type StripeShop, successUrl } from "../../helpers/stripe-shop.ts";
+
+test.for<[string, (acme: Buyer, shop: StripeShop) => Promise<unknown>, string]>([
+  ["a paid plan that was set by hand", (acme) => acme.put({ plan: "pro" }), "seller"],
+  ["only a pack", (acme) => acme.buy(), "seller"],
+  ["a subscription", (acme) => acme.subscribe("pro"), "stripe"],
+  ["a trial", (acme) => acme.subscribe("pro", { trialDays: 7 }), "stripe"],
+  ["an ended subscription", async (acme, { stripe }) => stripe.cancel(await acme.subscribe("pro")), "seller"],
+])("the collector of a customer with %s", async ([, arrange, collector]) => {
+  const shop = await openStripeShop();
+  const acme = await shop.signUp();
+  await arrange(acme, shop);
+  await shop.deliver();
+  expect(await acme.get()).toMatchObject({ collector });
+});
+
+test("without Stripe's events, Stripe collects from a customer while it is linked", async () => {
+  const shop = await openStripeShop({ HOLDFAST_STRIPE_WEBHOOK_SECRET: "" });
+  const acme = await shop.signUp();
+  const linked = await acme.put({ stripeCustomerId: shop.stripe.addCustomer() });
+  const unlinked = await acme.put({ stripeCustomerId: null });
+  expect([linked.customer.collector, unlinked.customer.collector]).toEqual(["stripe", "seller"]);
+});
+
+const codes = ({ warnings }: { warnings: { code: string }[] }) => warnings.map(({ code }) => code);
+
+test("setting or scheduling a paid plan by hand is saved, with one warning", async () => {
+  const { service, signUp } = await openStripeShop();
+  const acme = await signUp();
+  const results = [
+    await service("PUT /customers/new", { plan: "pro" }),
+    await acme.put({ nextPlan: { plan: "max", at: "cycle_end" } }),
+    await acme.put({ plan: "pro", nextPlan: null, dryRun: true }),
+    await acme.put({ plan: "pro", nextPlan: null }),
+    await acme.put({ plan: "pro", name: "Acme" }),
+    await service("PUT /customers/other", { plan: "free" }),
+  ];
+  expect(results.map((each) => codes(each).join())).toEqual([...Array(4).fill("no_subscription"), "", ""]);
+  expect((await acme.get()).plan).toBe("pro");
+});
+
+test("a seller that does not sell through Stripe gets no warning", async () => {
+  const { service } = await openStripeShop({ HOLDFAST_STRIPE_WEBHOOK_SECRET: "" });
+  expect(codes(await service("PUT /customers/acme", { plan: "pro" }))).toEqual([]);
+});
+
+test("the API and the screen list the paid plans that Stripe does not invoice, until Checkout is paid", async () => {
+  const { service, signUp, stripe, deliver, backend } = await openStripeShop();
+  const { list, keys } = screensOf(backend);
+  await signUp("free");
+  await (await signUp("subscriber")).subscribe("pro");
+  // Its subscription has prices that no plan lists.
+  const other = stripe.addCustomer();
+  stripe.subscribe(other, [{ price: stripe.addPrice({ currency: "usd", unit_amount: 900 }).id }]);
+  await service("PUT /customers/linked", { plan: "pro", stripeCustomerId: other });
+  for (const [id, plan] of Object.entries({ birch: "pro", cedar: "team", deleted: "max", elm: "pro" }))
+    await service(`PUT /customers/${id}`, { plan });
+  await service("DELETE /customers/deleted");
+  await deliver();
+  const ids = ({ customers }: { customers: { externalId: string }[] }) =>
+    customers.map((each) => each.externalId);
+  const only = "no_subscription";
+
+  const first = await service(`GET /customers?only=${only}&limit=2`);
+  const second = await service(`GET /customers?only=${only}&limit=2&cursor=${first.cursor}`);
+  expect([ids(first), ids(second), second.cursor]).toEqual([["elm", "cedar"], ["birch"], null]);
+  expect(ids(await list({ only }))).toEqual(["elm", "cedar", "birch"]);
+  expect(ids(await list({ only, plan: "pro", text: "Bi" }))).toEqual(["birch"]);
+  expect(ids(await list({ only, plan: "free" }))).toEqual([]);
+  expect(await service(`GET /customers?only=${only}&query=b`)).toMatchObject({ status: 400 });
+
+  const link = { ...keys, externalId: "birch", plan: "pro", seats: 1, successUrl };
+  const url = await backend.action<string>("dashboard/customer:createCheckoutLink", link);
+  stripe.complete(url.split("/").at(-1)!);
+  await deliver();
+  expect(ids(await list({ only }))).toEqual(["elm", "cedar"]);
+});

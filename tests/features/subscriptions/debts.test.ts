@@ -1,0 +1,161 @@
+import { expect, test } from "vitest";
+import { DAY_MS } from "../../../lib/shared/durations.ts";
+import { openSubscriber } from "./subscriber.ts";
+
+/** Owes a renewal of $520. */
+async function openDebtor() {
+  const shop = await openSubscriber("team", { seats: 2 });
+  await shop.use(50_200);
+  shop.decline();
+  await shop.renew();
+  shop.stripe.declining.clear();
+  const debt = shop.subscription.latest_invoice!;
+  expect([debt.total, await shop.isBlocked()]).toEqual([52_000, true]);
+  return { ...shop, debt };
+}
+type Act = (shop: Awaited<ReturnType<typeof openDebtor>>) => unknown;
+
+const subscribeAgain: Act = ({ stripe, subscription, acme }) =>
+  stripe.cancel(subscription) && acme.subscribe("pro");
+const addSeat: Act = ({ acme, ok }) => ok(acme.change({ plan: "team", seats: 3 }));
+const end: Act = ({ stripe, subscription }) => stripe.cancel(subscription);
+const pay: Act = ({ stripe, debt }) => stripe.pay(debt);
+const settle: Act = ({ operator, acme, ok }) =>
+  ok(operator(`POST /accounts/${acme.accountId}/overdue/settle`, { note: "Paid by transfer" }));
+
+test.each<[string, Act, Act]>([
+  ["a new subscription, until it is paid", subscribeAgain, pay],
+  ["a new subscription, until it is settled", subscribeAgain, settle],
+  ["a paid seat, until it is voided", addSeat, ({ stripe, debt }) => stripe.voidInvoice(debt)],
+  ["the subscription, until it is settled", end, settle],
+  ["the subscription, until the link is removed", end, ({ acme }) => acme.put({ stripeCustomerId: null })],
+  [
+    "a forbidden read, until it is paid",
+    (shop) => {
+      shop.stripe.fault = (_, __, path) => (path.includes("invoice") ? "403" : null);
+      return addSeat(shop);
+    },
+    pay,
+  ],
+])("a debt outlasts %s", async (_, act, clear) => {
+  const shop = await openDebtor();
+  await act(shop);
+  await shop.days(1);
+  expect(await shop.isBlocked()).toBe(true);
+  await clear(shop);
+  await shop.deliver();
+  expect(await shop.isBlocked()).toBe(false);
+  await shop.checkAgain();
+  expect(await shop.isBlocked()).toBe(false);
+});
+
+test("a debit in progress is no debt, until it fails", async () => {
+  const shop = await openDebtor();
+  await subscribeAgain(shop);
+  shop.stripe.startDebit(shop.debt);
+  await shop.deliver();
+  expect(await shop.isBlocked()).toBe(false);
+  shop.stripe.decline(shop.debt);
+  await shop.deliver();
+  expect(await shop.isBlocked()).toBe(true);
+});
+
+test("an invoice from before the first read adds no debt", async () => {
+  const { isBlocked, service } = await openSubscriber(async ({ stripe, priceIds, days }, customer) => {
+    const subscription = stripe.subscribe(
+      customer,
+      (await priceIds("pro")).map((price) => ({ price })),
+    );
+    stripe.declining.add(customer);
+    await days(32);
+    stripe.declining.clear();
+    await days(31);
+    return subscription;
+  });
+  expect((await service("GET /customers/acme/invoices")).invoices).toMatchObject([
+    { status: "paid" },
+    { status: "open", total: "20.00", amountRemaining: "20.00", currency: "USD", url: expect.any(String) },
+    { status: "paid" },
+  ]);
+  expect(await isBlocked()).toBe(false);
+});
+
+test("a chargeback of a subscription's payment opens a review, and winning withdraws it", async () => {
+  const { stripe, subscription, deliver, kinds } = await openSubscriber();
+  stripe.disputeInvoice(subscription.latest_invoice!);
+  await deliver();
+  expect(await kinds()).toEqual(["stripe_payment_disputed"]);
+  stripe.disputeInvoice(subscription.latest_invoice!, "won");
+  await deliver();
+  expect(await kinds()).toEqual([]);
+});
+
+test("a declined first payment is no debt after its subscription is canceled", async () => {
+  const { acme, ok, days, isBlocked, stripe, priceIds, subscription } = await openSubscriber();
+  stripe.cancel(subscription);
+  stripe.subscribe(subscription.customer, [{ price: (await priceIds("pro"))[0]! }], { outcome: "declined" });
+  await ok(acme.cancel());
+  await days(0);
+  expect(await isBlocked()).toBe(false);
+});
+
+test("a debt that was settled before its invoice could be read stays settled, and the next one counts", async () => {
+  const shop = await openSubscriber();
+  shop.stripe.fault = (_, __, path) => (path.includes("invoice") ? "403" : null);
+  shop.decline();
+  await shop.renew();
+  await settle({ ...shop, debt: shop.subscription.latest_invoice! });
+  shop.stripe.fault = () => null;
+  await shop.checkAgain().then(shop.checkAgain);
+  expect(await shop.isBlocked()).toBe(false);
+  await shop.renew();
+  expect(await shop.isBlocked()).toBe(true);
+});
+
+test.for<[string, Act, object]>([
+  ["is past due", () => {}, { plan: "max" }],
+  ["is past due", () => {}, { pack: "small" }],
+  [
+    "is unpaid",
+    ({ stripe, subscription }) => stripe.update(subscription, { status: "unpaid" }),
+    { plan: "pro" },
+  ],
+  ["has ended", end, { plan: "pro" }],
+  [
+    "is unpaid, although an operator settled the debt,",
+    async (shop) => {
+      shop.stripe.update(shop.subscription, { status: "unpaid" });
+      await shop.deliver();
+      await settle(shop);
+    },
+    { plan: "pro" },
+  ],
+])(
+  "attach sends a debtor whose subscription %s to its invoice, and sells once that is paid",
+  async ([, act, choice]) => {
+    const shop = await openDebtor();
+    const { acme, stripe, debt } = shop;
+    await act(shop);
+    await shop.days(1);
+    const [{ plan }, sessionCount] = [await acme.get(), stripe.sessions.length];
+    expect(await acme.attach(choice)).toMatchObject({
+      outcome: "payment_required",
+      url: debt.hosted_invoice_url,
+      customer: { plan },
+    });
+    expect(stripe.sessions).toHaveLength(sessionCount);
+    await pay(shop);
+    await shop.deliver();
+    expect((await acme.attach(choice)).outcome).toBeOneOf(["checkout", "changed"]);
+  },
+);
+
+test("attach finds a failed renewal before Stripe's events arrive", async () => {
+  const { acme, decline, tick, subscription } = await openSubscriber();
+  decline();
+  await tick(31 * DAY_MS);
+  expect(await acme.attach({ plan: "max" })).toMatchObject({
+    outcome: "payment_required",
+    url: subscription.latest_invoice!.hosted_invoice_url,
+  });
+});

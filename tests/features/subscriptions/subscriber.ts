@@ -1,0 +1,76 @@
+import type { Subscription } from "../../../lib/emulators/stripe/objects.ts";
+import { DAY_MS, HOUR_MS } from "../../../lib/shared/durations.ts";
+import { openStripeShop, type StripeShop } from "../../helpers/stripe-shop.ts";
+
+/** Adds a price that was made by hand to a plan. */
+export async function listPrice(shop: StripeShop, plan: string, params: object) {
+  const { id } = shop.stripe.addPrice({ currency: "usd", ...params });
+  await shop.ok(
+    shop.operator(`PATCH /plans/${plan}`, { stripePriceIds: [id, ...(await shop.priceIds(plan))] }),
+  );
+  return id;
+}
+
+export const metered = ({ stripe }: StripeShop) =>
+  ({ recurring: { interval: "month", usage_type: "metered", meter: stripe.meters[0]!.id } }) as const;
+
+/** One subscriber, from Checkout or made in Stripe. Pro is $20 with 1,000 tokens, then $0.01. Max is $200 with 50,000, then $0.005. */
+export async function openSubscriber(
+  plan: string | ((shop: StripeShop, customer: string) => Promise<Subscription>) = "pro",
+  fields = {},
+) {
+  const shop = await openStripeShop();
+  const { stripe, operator, ok } = shop;
+  const edit = async (key: string, change: object) => {
+    await ok(operator(`PATCH /plans/${key}`, change));
+    await ok(operator(`POST /plans/${key}/stripe-sync`));
+  };
+  await edit("max", { fee: { amount: "200" }, included: { tokens: 50_000 } });
+  await ok(operator("PUT /ops/settings", { overdueBlockDays: 0 }));
+  const acme = await shop.signUp();
+  const subscription = await (typeof plan === "string"
+    ? acme.subscribe(plan, fields)
+    : plan(shop, stripe.addCustomer()));
+  await ok(acme.put({ stripeCustomerId: subscription.customer }));
+  await shop.deliver();
+  await shop.days(1);
+  let jobs = 0;
+  return {
+    ...shop,
+    acme,
+    subscription,
+    edit,
+    async use(this: void, units: number, more = {}) {
+      await acme.use(units, more);
+      await shop.report();
+    },
+    /** Moves to two hours after the cycle's end, when its renewal is final. Returns the statement of that cycle. */
+    async renew(this: void) {
+      const { name, endMs } = (await acme.statement()).cycle;
+      await shop.days((endMs - shop.backend.nowMs()) / DAY_MS);
+      await shop.days((2 * HOUR_MS) / DAY_MS);
+      return await acme.statement(name);
+    },
+    decline: () => stripe.declining.add(subscription.customer),
+    kinds: async () => (await shop.reviews()).map(({ kind }: { kind: string }) => kind),
+    accept: async () =>
+      ok(
+        operator(`POST /ops/reviews/${(await shop.reviews())[0].id}/decide`, {
+          decision: "accept",
+          note: "Done",
+        }),
+      ),
+    checkAgain: () => operator(`POST /accounts/${acme.accountId}/invoices/check`),
+    isBlocked: async () =>
+      (await acme.own("POST /jobs", { key: `j${jobs++}`, units: 1 })).code === "payment_overdue",
+    prices: () =>
+      subscription.items.data
+        .map(({ price }) => price.unit_amount_decimal)
+        .toSorted((a, b) => Number(a) - Number(b)),
+  };
+}
+export type Subscriber = Awaited<ReturnType<typeof openSubscriber>>;
+
+export const matching = (amount: string) => ({
+  invoicing: { status: "matches", expectedAmount: amount, invoicedAmount: amount },
+});

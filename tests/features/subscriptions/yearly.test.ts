@@ -1,0 +1,378 @@
+import { expect, test } from "vitest";
+import { DAY_MS } from "../../../lib/shared/durations.ts";
+import { openStripeShop, PLANS } from "../../helpers/stripe-shop.ts";
+
+const yearly = (plan: keyof typeof PLANS, amount: string, perSeat?: true) => ({
+  ...PLANS[plan],
+  name: `${PLANS[plan].name} yearly`,
+  fee: { amount, perSeat, per: "year" },
+});
+const YEARLY = {
+  "pro-yearly": yearly("pro", "200"),
+  "max-yearly": yearly("max", "930"),
+  "team-yearly": yearly("team", "120", true),
+};
+
+/** One subscriber. By default it subscribes on 2026-10-10 at noon. */
+async function open(plan: string, fields = {}, at?: string) {
+  const shop = await openStripeShop();
+  const { stripe, operator, ok, backend } = shop;
+  for (const [key, terms] of Object.entries(YEARLY)) {
+    await ok(operator(`PUT /plans/${key}`, terms));
+    await ok(operator(`POST /plans/${key}/stripe-sync`));
+  }
+  const until = (time: string) => shop.days((Date.parse(time) - backend.nowMs()) / DAY_MS);
+  if (at !== undefined) await shop.tick(Date.parse(at) - backend.nowMs());
+  const acme = await shop.signUp();
+  const subscription = await acme.subscribe(plan, fields);
+  await shop.deliver();
+  await shop.days(1);
+  return {
+    ...shop,
+    acme,
+    subscription,
+    until,
+    use: async (units: number) => void (await acme.use(units), await shop.report()),
+    /** Moves to two hours after the cycle's end, and returns its statement. */
+    async renew(this: void) {
+      const { name, endMs } = (await acme.statement()).cycle;
+      await until(new Date(endMs).toISOString());
+      await shop.days(1 / 12);
+      return await acme.statement(name);
+    },
+    /** In dollars, oldest first. */
+    invoiced: () => stripe.invoicesOf(subscription.customer).map(({ total }) => total / 100),
+    offer: async (key: string) => (await shop.service(`GET /offers?externalId=acme&plans=${key}`)).plans[0],
+  };
+}
+const charged = (amounts: number[]) => amounts.filter((amount) => amount !== 0);
+
+test("a year is charged once, and overage each month", async () => {
+  const { acme, use, renew, invoiced, reviews, stripe, operator } = await open("pro-yearly");
+  expect([...stripe.sessionParams.values()]).toMatchObject([
+    { line_items: [{}], custom_text: { submit: { message: expect.stringContaining("$0.01") } } },
+  ]);
+  expect(await acme.get()).toMatchObject({ plan: "pro-yearly", termEndMs: Date.parse("2027-10-10T12:00Z") });
+  for (const [units, amount] of [
+    [3500, "25.00"],
+    [1500, "5.00"],
+  ] as const) {
+    await use(units);
+    expect(await renew()).toMatchObject({
+      invoicing: { status: "matches", invoicedAmount: amount },
+      fees: [{ amount: "16.67", interval: "year" }],
+    });
+  }
+  expect(invoiced()).toEqual([200, 25, 5]);
+  expect((await acme.own("GET /usage/statement?format=csv")).text).toContain(
+    ",fee,,16.67,A twelfth of a yearly fee\r\n",
+  );
+  for (let month = 2; month < 13; month += 1) await renew();
+  expect(charged(invoiced())).toEqual([200, 25, 5, 200]);
+  expect(await reviews()).toEqual([]);
+  expect(await operator("POST /plans/pro-yearly/stripe-sync")).toMatchObject({
+    prices: [{ action: "none" }, { action: "none" }],
+  });
+});
+
+test("usage from before the monthly item exists is invoiced", async () => {
+  const { ok, operator, signUp, stripe, deliver, report, days } = await openStripeShop();
+  await ok(operator("PUT /plans/pro-yearly", YEARLY["pro-yearly"]));
+  await ok(operator("POST /plans/pro-yearly/stripe-sync"));
+  const acme = await signUp();
+  const subscription = await acme.subscribe("pro-yearly");
+  stripe.fault = (_customer, method, path) =>
+    method === "POST" && path.endsWith(subscription.id) ? "bare_503" : null;
+  await deliver();
+  expect(subscription.items.data).toHaveLength(1);
+  expect(await acme.statement()).toMatchObject({ fees: [{ amount: "16.67" }] });
+  await acme.use(3500);
+  await report();
+  stripe.fault = () => null;
+  for (const step of [0.1, 0.1, 1]) await days(step);
+  await report();
+  for (const step of [30, 1]) await days(step);
+  expect(stripe.invoicesOf(subscription.customer).map(({ total }) => total)).toEqual([20_000, 2500]);
+});
+
+test.each([
+  ["a third seat", "team-yearly", 2, { plan: "team-yearly", seats: 3 }, "360", [240, 60]],
+  ["a higher yearly fee", "pro-yearly", 1, { plan: "max-yearly" }, "930", [200, 365]],
+])("%s is prorated over the year", async (_title, plan, seats, change, yearlyAmount, amounts) => {
+  const { acme, until, invoiced, deliver } = await open(plan, { seats });
+  await until("2027-04-11T00:00Z");
+  expect(await acme.change(change)).toMatchObject({
+    quote: { estimatedCharge: `${amounts[1]}.00`, yearlyAmount, startsAt: null },
+    customer: change,
+  });
+  await deliver();
+  expect(charged(invoiced())).toEqual(amounts);
+});
+
+test.each([
+  ["a lower yearly fee", "max-yearly", { plan: "pro-yearly" }, [930, 200]],
+  ["fewer seats", "team-yearly", { plan: "team-yearly", seats: 1 }, [240, 120]],
+  ["a monthly plan with a higher fee", "pro-yearly", { plan: "max" }, [200, 80, 80]],
+  ["the free plan", "pro-yearly", { plan: "free" }, [200]],
+])("%s waits for the end of the year", async (_title, plan, change, amounts) => {
+  const shop = await open(plan, plan === "team-yearly" ? { seats: 2 } : {});
+  const { acme, renew, subscription } = shop;
+  const at = "2027-10-10T12:00:00.000Z";
+  expect(await shop.offer(change.plan)).toMatchObject({ wouldStartAt: change.plan === plan ? null : at });
+  expect(await acme.attach(change)).toMatchObject({ outcome: "scheduled", customer: { nextPlan: { at } } });
+  for (let month = 0; month < 11; month += 1) await renew();
+  expect(await acme.get()).toMatchObject({ plan });
+  for (let month = 0; month < 2; month += 1) await renew();
+  expect(await acme.get()).toMatchObject({ ...change, nextPlan: null });
+  expect(charged(shop.invoiced())).toEqual(amounts);
+  // Stripe's portal cannot cancel a subscription that has a schedule.
+  expect(subscription.schedule).toBeNull();
+  expect(await shop.reviews()).toEqual([]);
+});
+
+test.each([
+  ["2026-10-10T12:00Z", "2026-11-10T12:00:00.000Z", "2026-12-10T12:00Z"],
+  ["2027-01-31T12:00Z", "2027-02-28T12:00:00.000Z", "2027-03-28T12:00Z"],
+])(
+  "a monthly subscriber from %s gets a whole year at its renewal, and one allowance",
+  async (from, at, end) => {
+    const { acme, use, renew, invoiced, offer, reviews, stripe, tick, backend, deliver } = await open(
+      "pro",
+      {},
+      from,
+    );
+    expect(await offer("pro-yearly")).toMatchObject({
+      price: "$200.00 a year",
+      yearlyAmount: "200",
+      wouldStartAt: at,
+      unavailable: null,
+    });
+    expect(await acme.change({ plan: "pro-yearly" })).toMatchObject({
+      quote: { estimatedCharge: "0.00", startsAt: at, previousMonthlyAmount: "20", yearlyAmount: "200" },
+    });
+    await use(1500);
+    // The new cycle has usage before Stripe's event arrives.
+    await tick(Date.parse(at) - backend.nowMs() + 5000);
+    await use(1000);
+    stripe.catchUp();
+    await deliver();
+    await use(300);
+    expect(await renew()).toMatchObject({
+      cycle: { name: at.slice(0, 7), startMs: Date.parse(at), endMs: Date.parse(end) },
+      fees: [{ amount: "16.67" }],
+      invoicing: { status: "matches", invoicedAmount: "3.00" },
+    });
+    for (let month = 1; month < 12; month += 1) await renew();
+    expect(charged(invoiced())).toEqual([20, 205, 3, 200]);
+    expect(await reviews()).toEqual([]);
+  },
+);
+
+test("the emulator charges no year to a phase that keeps the anchor", async () => {
+  const { acme, subscription, renew, invoiced } = await open("pro");
+  await acme.change({ plan: "pro-yearly" });
+  delete subscription.schedule!.phases[1]!.billing_cycle_anchor;
+  await renew();
+  expect(invoiced()).toEqual([20, 0]);
+});
+
+test("attach cancels while a change is scheduled, and the current plan undoes one", async () => {
+  const { acme, renew, invoiced } = await open("pro");
+  await acme.attach({ plan: "pro-yearly" });
+  expect(await acme.attach({ plan: "pro" })).toMatchObject({ customer: { nextPlan: null } });
+  await acme.attach({ plan: "pro-yearly" });
+  expect(await acme.attach({ plan: "free" })).toMatchObject({ customer: { nextPlan: { plan: "free" } } });
+  await renew();
+  expect(charged(invoiced())).toEqual([20]);
+});
+
+test("a year that starts on the last day of February ends its schedule at its own renewal", async () => {
+  const { acme, subscription } = await open("pro", {}, "2027-01-31T12:00Z");
+  await acme.change({ plan: "pro-yearly" });
+  expect(subscription.schedule?.phases.at(-1)).toMatchObject({
+    start_date: Date.parse("2027-02-28T12:00Z") / 1000,
+    end_date: Date.parse("2028-02-28T12:00Z") / 1000,
+  });
+});
+
+test("a trial of a yearly plan ends with the year's fee, and cannot become monthly", async () => {
+  const { acme, days, invoiced, offer } = await open("pro-yearly", { trialDays: 7 });
+  expect(await offer("pro")).toMatchObject({ unavailable: { code: "on_trial" } });
+  expect(await acme.change({ plan: "pro" })).toMatchObject({
+    status: 409,
+    detail: expect.stringMatching(/trial/),
+  });
+  for (const step of [6, 1]) await days(step);
+  expect(charged(invoiced())).toEqual([200]);
+  expect(await acme.get()).toMatchObject({ termEndMs: Date.parse("2027-10-17T12:00Z") });
+});
+
+test("a yearly trial that is canceled has no unused year", async () => {
+  const { acme, days, reviews } = await open("pro-yearly", { trialDays: 7 });
+  await acme.cancel();
+  for (const step of [6, 1]) await days(step);
+  expect([(await acme.get()).plan, await reviews()]).toEqual(["free", []]);
+});
+
+test("classic mode cannot change its interval", async () => {
+  const { acme, subscription } = await open("pro");
+  subscription.billing_mode = { type: "classic" };
+  expect(await acme.change({ plan: "pro-yearly" })).toMatchObject({
+    status: 409,
+    detail: expect.stringMatching(/classic/),
+  });
+});
+
+test("correctFee credits mistaken seats, but changes no interval", async () => {
+  const { acme, until, deliver, stripe, subscription } = await open("team-yearly", { seats: 2 });
+  await until("2027-04-11T00:00Z");
+  await acme.change({ plan: "team-yearly", seats: 30 });
+  await deliver();
+  expect(await acme.change({ plan: "team", seats: 1, correctFee: true })).toMatchObject({ status: 400 });
+  expect(await acme.change({ plan: "team-yearly", seats: 3, correctFee: true })).toMatchObject({
+    quote: { estimatedCredit: "1620.00" },
+    customer: { seats: 3 },
+  });
+  expect(stripe.balances.get(subscription.customer)).toBe(-162_000);
+});
+
+test("new prices reach a yearly subscriber at its renewal", async () => {
+  const { ok, operator, renew, invoiced } = await open("pro-yearly");
+  await ok(operator("PATCH /plans/pro-yearly", { fee: { amount: "220" } }));
+  await ok(operator("POST /plans/pro-yearly/stripe-sync"));
+  expect(await operator("POST /plans/pro-yearly/move-subscribers", {})).toMatchObject({
+    subscribers: [{ status: "scheduled" }],
+  });
+  for (let month = 0; month < 12; month += 1) await renew();
+  expect(charged(invoiced())).toEqual([200, 220]);
+});
+
+test.each([
+  [
+    "usage",
+    "2027-04-10T13:00Z",
+    [{ kind: "stripe_year_unused", detail: expect.stringContaining("$100.00") }],
+  ],
+  ["the next year", "2027-10-10T13:00Z", []],
+])("a subscription that ends over an unpaid invoice for %s", async (_title, declinedAt, expected) => {
+  const { stripe, subscription, until, use, reviews, deliver, backend } = await open("pro-yearly");
+  await until(new Date(Date.parse(declinedAt) - 5 * DAY_MS).toISOString());
+  await use(1300);
+  stripe.declining.add(subscription.customer);
+  await until(declinedAt);
+  await until(new Date(backend.nowMs() + (11 / 24) * DAY_MS).toISOString());
+  stripe.cancel(subscription);
+  await deliver();
+  expect(
+    (await reviews()).filter(({ kind }: { kind: string }) => kind === "stripe_year_unused"),
+  ).toMatchObject(expected);
+});
+
+test("a year on statements is not sold again in Checkout", async () => {
+  const { signUp } = await open("pro");
+  const other = await signUp("other");
+  await other.put({ plan: "pro-yearly" });
+  expect(await other.checkout({ plan: "pro" })).toMatchObject({
+    status: 409,
+    detail: expect.stringMatching(/term_end/),
+  });
+});
+
+test("a subscriber that is unlinked and keeps its plan owes no second year", async () => {
+  const { acme, days } = await open("pro-yearly");
+  await days(40);
+  await acme.put({ stripeCustomerId: null, plan: "pro-yearly" });
+  expect((await acme.statement()).fees).toMatchObject([{ amount: "16.67" }]);
+});
+
+test("an unlinked subscriber renews when the year that it changed to ends", async () => {
+  const { acme, renew } = await open("pro");
+  await acme.change({ plan: "pro-yearly" });
+  await renew();
+  expect(await acme.put({ stripeCustomerId: null, plan: "pro-yearly" })).toMatchObject({
+    customer: { termEndMs: Date.parse("2027-11-10T12:00Z") },
+  });
+  expect(await acme.statement()).toMatchObject({ cycle: { name: "2026-11" }, fees: [{ amount: "16.67" }] });
+});
+
+test.each([
+  ["restarts its cycle", {}],
+  ["has its cycle", { cycleAnchor: "2026-10-10T12:00Z" }],
+])(
+  "a customer that is created with the plan of a subscription that %s owes no year",
+  async (_title, fields) => {
+    const { acme, subscription, service, client, secret, days } = await open("pro-yearly");
+    await acme.put({ stripeCustomerId: null });
+    await service("PUT /customers/new", {
+      plan: "pro-yearly",
+      stripeCustomerId: subscription.customer,
+      ...fields,
+    });
+    for (const step of [0.01, 1]) await days(step);
+    const own = client(secret, "new");
+    expect((await own("GET /usage/statement")).fees).toMatchObject([{ interval: "year" }]);
+    expect((await own("GET /usage/statement?cycle=2026-10")).fees).not.toContainEqual(
+      expect.objectContaining({ per: "year" }),
+    );
+  },
+);
+
+test("an adjustment waits for the next invoice of a plan without usage prices, even for months", async () => {
+  const { ok, operator, signUp, deliver, days, stripe, reviews } = await openStripeShop();
+  await ok(operator("PUT /plans/flat", { ...YEARLY["pro-yearly"], prices: {}, included: {} }));
+  await ok(operator("POST /plans/flat/stripe-sync"));
+  const acme = await signUp();
+  const { customer } = await acme.subscribe("flat");
+  await deliver();
+  const adjustment = { amount: "5", currency: "USD", reason: "Setup" };
+  await ok(operator(`PUT /accounts/${acme.accountId}/adjustments/setup`, adjustment));
+  for (const step of [1, 180, 185]) await days(step);
+  expect(stripe.invoicesOf(customer).map(({ total }) => total)).toEqual([20_000, 20_500]);
+  expect(await reviews()).toEqual([]);
+});
+
+test("a year without monthly items is cancelled with cancel_at_period_end", async () => {
+  const { acme, subscription } = await open("pro-yearly");
+  subscription.items.data.length = 1;
+  await acme.cancel();
+  expect(subscription).toMatchObject({ cancel_at_period_end: true });
+});
+
+test("a year that is cancelled before it has its monthly items lasts until its end", async () => {
+  const { signUp, stripe, deliver, days } = await open("pro");
+  const other = await signUp("other");
+  const subscription = await other.subscribe("pro-yearly");
+  stripe.fault = (_customer, _method, path) => (path.includes("/prices") ? "bare_503" : null);
+  await deliver();
+  await other.cancel();
+  expect(subscription).toMatchObject({ items: { data: [{}] }, cancel_at_period_end: false });
+  stripe.fault = () => null;
+  for (const step of [0.1, 1, 40]) await days(step);
+  expect(subscription).toMatchObject({ status: "active", items: { data: [{}, {}] } });
+});
+
+test("a long last phase that was scheduled by hand for a monthly plan is not released", async () => {
+  const { acme, subscription, renew } = await open("max");
+  await acme.change({ plan: "pro" });
+  subscription.schedule!.phases[1]!.end_date += (180 * DAY_MS) / 1000;
+  await renew();
+  expect(await acme.get()).toMatchObject({ plan: "pro" });
+  expect(subscription.schedule).not.toBeNull();
+});
+
+test("a change of interval withdraws an unpaid upgrade", async () => {
+  const { acme, stripe, subscription, renew, invoiced } = await open("pro");
+  stripe.declining.add(subscription.customer);
+  expect(await acme.change({ plan: "max" })).toMatchObject({ paymentUrl: expect.any(String) });
+  stripe.declining.clear();
+  await acme.change({ plan: "max-yearly" });
+  expect(subscription.pending_update).toBeNull();
+  await renew();
+  expect(invoiced().at(-1)).toBe(930);
+});
+
+test("a paused subscriber cannot schedule a year that costs less per month", async () => {
+  const { acme, offer } = await open("pro");
+  await acme.put({ jobsPerMinute: 0 });
+  expect(await offer("pro-yearly")).toMatchObject({ unavailable: { code: "paused" } });
+});

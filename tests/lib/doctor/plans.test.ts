@@ -1,0 +1,38 @@
+import { afterEach, expect, test } from "vitest";
+import { checkPlans } from "../../../lib/doctor/billing.ts";
+import { parseAllowances } from "../../../lib/rules/inbox/allowance.ts";
+import { createProbe } from "../../../lib/doctor/probe.ts";
+import { answerJson, standIn, type StandIn } from "./stand-in-server.ts";
+
+let tenant: StandIn | null = null;
+afterEach(async () => await tenant?.close());
+
+/** What the doctor says of a tenant whose customers, the newest first, have these plans. */
+async function judge(plans: readonly (string | null)[]) {
+  const users = plans.map((_plan, index) => ({ id: `u${index}`, billing: { customer_id: `c${index}` } }));
+  tenant = await standIn((request, response) => {
+    const customerId = new URL(request.url!, "http://x").searchParams.get("customer_id");
+    if (customerId === null) return answerJson(response, { users: [{ id: "u", billing: null }, ...users] });
+    const plan = plans[Number(customerId.slice(1))]!;
+    const features = ["tokens", "clicks"].map((key) => ({
+      id: key,
+      feature_key: key,
+      entitlement_limit_max: 10,
+    }));
+    answerJson(response, {
+      plans: plan === null ? [] : [{ key: plan, subscribed_on: "2026-10-01T00:00:00Z" }],
+      entitlements: plan === null ? [] : features,
+      has_more: false,
+    });
+  });
+  const api = { probe: createProbe(fetch, 5_000), issuerUrl: tenant.url, accessToken: "t" };
+  return await checkPlans(api, parseAllowances("free=0,pro=10"));
+}
+
+test("a customer who has cancelled says nothing about the plans of the others", async () => {
+  expect(await judge([null, "pro"])).toMatchObject({ kind: "ok" });
+});
+
+test("without a plan for anybody there is none", async () => {
+  expect(await judge([null, null])).toMatchObject({ fault: "plan_unknown" });
+});

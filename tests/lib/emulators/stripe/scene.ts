@@ -1,0 +1,67 @@
+import { Stripe } from "stripe";
+import { DAY_MS } from "../../../../lib/shared/durations.ts";
+import { STRIPE_KEY } from "../../../../lib/emulators/stripe/api.ts";
+import { StripeEmulator } from "../../../../lib/emulators/stripe/emulator.ts";
+import type { PriceParams } from "../../../../lib/emulators/stripe/params.ts";
+import type { Readings } from "../../../../lib/emulators/stripe/readings.ts";
+import type { SubscribeOptions } from "../../../../lib/emulators/stripe/subscriptions.ts";
+
+export interface Setup extends SubscribeOptions {
+  readonly fee?: Partial<PriceParams>;
+  readonly usage?: Partial<PriceParams>;
+  readonly readings?: Partial<Readings>;
+  readonly startMs?: number;
+}
+
+/** A subscriber that pays $20 and a cent a unit. It starts on April 1, so the first period has 30 days. */
+export function openScene(setup: Setup = {}) {
+  let nowMs = setup.startMs ?? Date.UTC(2027, 3, 1);
+  const stripe = new StripeEmulator(() => nowMs, setup.readings);
+  const sdk = new Stripe(STRIPE_KEY, {
+    host: "127.0.0.1",
+    httpClient: Stripe.createFetchHttpClient(stripe.fetch),
+  });
+  const recurring = { usage_type: "metered", meter: stripe.addMeter("units").id } as const;
+  const price = (params: Partial<PriceParams>) => stripe.addPrice({ currency: "usd", ...params }).id;
+  const prices = {
+    fee: price({ unit_amount: 2000, ...setup.fee }),
+    usage: price({ recurring, ...(setup.usage ?? { unit_amount: 1 }) }),
+    highFee: price({ unit_amount: 20_000 }),
+    highUsage: price({ recurring, unit_amount: 2 }),
+  };
+  const customer = stripe.addCustomer();
+  const subscription = stripe.subscribe(customer, [{ price: prices.fee }, { price: prices.usage }], setup);
+  const update = (params: Stripe.SubscriptionUpdateParams) =>
+    sdk.subscriptions.update(subscription.id, params);
+  return {
+    stripe,
+    sdk,
+    prices,
+    customer,
+    subscription,
+    update,
+    days(this: void, days: number): void {
+      nowMs += Math.round(days * DAY_MS);
+      stripe.catchUp();
+    },
+    use: (units: number, daysAgo = 0) =>
+      sdk.billing.meterEvents.create({
+        event_name: "units",
+        identifier: stripe.id("use"),
+        timestamp: (nowMs - daysAgo * DAY_MS) / 1000,
+        payload: { stripe_customer_id: customer, value: String(units) },
+      }),
+    /** A pending update to $200, and with `both` also to two cents a unit. */
+    upgrade: (what: "fee" | "both") =>
+      update({
+        items: [prices.highFee, prices.highUsage]
+          .slice(0, what === "fee" ? 1 : 2)
+          .map((id, index) => ({ id: subscription.items.data[index]!.id, price: id })),
+        metadata: { mark: "max" },
+        payment_behavior: "pending_if_incomplete",
+        proration_behavior: "always_invoice",
+      }),
+  };
+}
+
+export type Scene = ReturnType<typeof openScene>;

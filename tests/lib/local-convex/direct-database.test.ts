@@ -1,0 +1,57 @@
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { buildFunctions } from "../../../lib/local-convex/bundle.ts";
+import { ManualClock } from "../../../lib/local-convex/clock.ts";
+import { createEngine, type Engine } from "../../../lib/local-convex/engine.ts";
+import { withTempFolder } from "../../../scripts/support/temp/engine.ts";
+import { sized } from "../../helpers/size.ts";
+
+const functionsDir = join(import.meta.dirname, "direct-functions");
+const SEEDS = sized(120, 600);
+
+/** A call's result or error, and the whole database after it. Stack traces differ, so they are left out. */
+async function observe(engine: Engine, path: string, args: { seed: number; ids: string[] }) {
+  const outcome = await engine
+    .run(path, args, { admin: true, identity: null, ip: null, userAgent: null })
+    .then(
+      ({ valueText }) => ({ valueText }),
+      (error) => ({ message: error.message.replaceAll(/\n\s+at .*/g, ""), data: error.data }),
+    );
+  const { storage, catalog } = engine.runtime;
+  const tables = ["rows", "shapes", "inherited"].map((name) => {
+    const { number, indexes } = catalog.find(name)!;
+    return indexes.map(({ id }) =>
+      storage.scanIndex(id, number, "", null, "asc", 10_000).map(([key, { json }]) => key + json),
+    );
+  });
+  return { outcome, tables };
+}
+
+test("the direct database behaves exactly as the library's", { timeout: 120_000 }, () =>
+  withTempFolder(async (folder) => {
+    const open = async (usesLibraryDb: boolean) =>
+      createEngine({
+        dataFile: join(folder, `${usesLibraryDb}.sqlite`),
+        functionsDir,
+        build: await buildFunctions(functionsDir, { usesLibraryDb }),
+        clock: new ManualClock(1_700_000_000_000),
+        seed: 1,
+      });
+    const [direct, library] = [await open(false), await open(true)];
+    try {
+      expect((await direct.query("script:isDirect")).valueText).toBe("true");
+      expect((await library.query("script:isDirect")).valueText).toBe("false");
+      let ids: string[] = [];
+      for (let seed = 1; seed <= SEEDS; seed++) {
+        const path = ["script:write", "script:read", "script:write", "script:returns"][seed % 4]!;
+        const expected = await observe(library, path, { seed, ids });
+        expect(await observe(direct, path, { seed, ids }), `seed ${seed}`).toEqual(expected);
+        if (path === "script:write" && "valueText" in expected.outcome)
+          ids = JSON.parse(expected.outcome.valueText).ids.slice(-12);
+      }
+      expect(ids).toHaveLength(12);
+    } finally {
+      await Promise.all([direct.close(), library.close()]);
+    }
+  }),
+);

@@ -1,0 +1,49 @@
+import { once } from "node:events";
+import { connect } from "node:net";
+import { text } from "node:stream/consumers";
+import { afterEach, beforeEach, expect, test } from "vitest";
+import { syncBackend, type SyncBackend } from "../../helpers/sync-backend.ts";
+import { readAnswers } from "../../scripts/raw-http.ts";
+
+/** More than the system keeps for both sides of a connection while nobody reads; arguments may be 16 MiB. */
+const LONG_TEXT = "x".repeat(15 * 1024 * 1024);
+
+let sync: SyncBackend;
+beforeEach(async () => {
+  sync = await syncBackend();
+});
+afterEach(() => sync.close());
+
+test("an engine that stops cuts off no answer that its client still takes", async () => {
+  const body = JSON.stringify({ path: "sync:echo", args: { text: LONG_TEXT } });
+  const socket = connect(Number(new URL(sync.url).port), "127.0.0.1");
+  socket.write(
+    `POST /api/mutation HTTP/1.1\r\nhost: localhost\r\ncontent-length: ${body.length}\r\n\r\n${body}`,
+  );
+  await once(socket, "readable");
+  const stopped = sync.stopServer();
+  const [answer] = readAnswers(await text(socket));
+  expect(JSON.parse(answer!.body)).toMatchObject({ status: "success", value: LONG_TEXT });
+  await stopped;
+});
+
+test("an engine that stops does not wait for a client who was refused and stays on the line", async () => {
+  const port = Number(new URL(sync.url).port);
+  const socket = connect({ port, host: "127.0.0.1", allowHalfOpen: true });
+  socket.write(
+    "GET /nowhere HTTP/1.1\r\nhost: localhost\r\nconnection: upgrade\r\nupgrade: websocket\r\n\r\n",
+  );
+  await once(socket.resume(), "end");
+  await expect(sync.stopServer()).resolves.toBeUndefined();
+  socket.destroy();
+});
+
+test("an engine that stops does not wait for work that keeps starting transactions", async () => {
+  const { backend } = sync;
+  const lanes = Array.from({ length: 8 }, async () => {
+    for (;;) await backend.mutation("faults:addNote", { text: "again" });
+  });
+  const ended = Promise.allSettled(lanes);
+  await backend.engine.close();
+  expect(await ended).toMatchObject(lanes.map(() => ({ reason: { code: "ShuttingDown" } })));
+});

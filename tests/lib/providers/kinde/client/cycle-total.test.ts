@@ -1,0 +1,93 @@
+import { describe, expect, test } from "vitest";
+import { liveTotalOf, totalOfCycle } from "../../../../../lib/providers/kinde/cycle-total.ts";
+import type { MeterRecord } from "../../../../../lib/providers/kinde/meters.ts";
+
+const OCTOBER_MS = Date.UTC(2026, 9, 5);
+const NOVEMBER_MS = Date.UTC(2026, 10, 5);
+const OCTOBER = { startMs: OCTOBER_MS, endMs: NOVEMBER_MS };
+
+let made = 0;
+const record = (usedAtMs: number, totalAfterUnits: number | null): MeterRecord => {
+  made += 1;
+  return { id: `r${made}`, usedAtMs, totalAfterUnits };
+};
+const total = (listed: MeterRecord[], truncated = false) =>
+  totalOfCycle({ records: listed, truncated }, OCTOBER);
+const newestFirst = [
+  record(NOVEMBER_MS + 60_000, 3),
+  record(NOVEMBER_MS - 1_000, 100),
+  record(OCTOBER_MS + 20, 90),
+  record(OCTOBER_MS - 1, 7),
+];
+
+describe("a closed cycle", () => {
+  test("has the total that its last write left, in whichever order the list is", () => {
+    expect(total(newestFirst)).toEqual({ kind: "total", totalUnits: 100 });
+    expect(total(newestFirst.toReversed())).toEqual({ kind: "total", totalUnits: 100 });
+  });
+
+  test("S9: has what was written at its first instant, and not what was at its end", () => {
+    expect(total([record(NOVEMBER_MS, 1), record(OCTOBER_MS, 5)])).toEqual({ kind: "total", totalUnits: 5 });
+  });
+
+  test("of writes of one instant has what the one that is listed first left", () => {
+    expect(total([record(OCTOBER_MS, 8), record(OCTOBER_MS, 5)])).toEqual({ kind: "total", totalUnits: 8 });
+  });
+
+  test("is not changed by what is dated back into it after its end", () => {
+    const late = [record(NOVEMBER_MS + 9, 53), record(NOVEMBER_MS - 5, 52), record(NOVEMBER_MS + 1, 2)];
+    expect(total([...late, record(OCTOBER_MS + 5, 5)])).toEqual({ kind: "total", totalUnits: 5 });
+  });
+
+  test("has what was written in it and dated back before it", () => {
+    const dated = [record(OCTOBER_MS - 5, 15), record(OCTOBER_MS + 5, 5), record(OCTOBER_MS - 90, 4)];
+    expect(total([record(NOVEMBER_MS + 1, 2), ...dated])).toEqual({ kind: "total", totalUnits: 15 });
+  });
+
+  test("has the total of the write before one that moved none", () => {
+    expect(total([record(OCTOBER_MS + 9, null), record(OCTOBER_MS + 5, 5)])).toEqual({
+      kind: "total",
+      totalUnits: 5,
+    });
+  });
+
+  test("without a write has a total of 0", () => {
+    expect(total([])).toEqual({ kind: "total", totalUnits: 0 });
+    expect(total([record(NOVEMBER_MS, 4), record(OCTOBER_MS - 1, 7)], true)).toEqual({
+      kind: "total",
+      totalUnits: 0,
+    });
+  });
+
+  test("is known from its last write, however many older ones were not read", () => {
+    expect(total(newestFirst.slice(0, 2), true)).toEqual({ kind: "total", totalUnits: 100 });
+  });
+
+  test.each<[name: string, listed: MeterRecord[], truncated: boolean]>([
+    ["the newest records were not read", newestFirst.toReversed(), true],
+    ["the list does not go back to it", [record(NOVEMBER_MS + 9, 3), record(NOVEMBER_MS + 1, 2)], true],
+    ["nothing was read of a list that goes on", [], true],
+    ["its records do not say what they add up to", [record(OCTOBER_MS, null)], false],
+  ])("is unknown where %s", (_name, listed, truncated) => {
+    expect(total(listed, truncated)).toMatchObject({ kind: "unknown", reason: expect.any(String) });
+  });
+});
+
+describe("the cycle under way", () => {
+  const live = (totalUnits: number | null, records: MeterRecord[], truncated = false) =>
+    liveTotalOf({ totalUnits, records, truncated });
+
+  test("has the total that the provider tells", () => {
+    expect(live(12, [record(OCTOBER_MS, 5)], true)).toEqual({ kind: "total", totalUnits: 12 });
+    expect(live(0, [record(OCTOBER_MS, 5)])).toEqual({ kind: "total", totalUnits: 0 });
+  });
+
+  test("has that of the newest record where it tells none, as under an agreement that has ended", () => {
+    expect(live(null, [record(OCTOBER_MS + 1, 8), record(OCTOBER_MS, 5)], true)).toEqual({
+      kind: "total",
+      totalUnits: 8,
+    });
+    expect(live(null, [])).toEqual({ kind: "total", totalUnits: 0 });
+    expect(live(null, [record(OCTOBER_MS, null)])).toMatchObject({ kind: "unknown" });
+  });
+});

@@ -1,0 +1,28 @@
+import { expect, test } from "vitest";
+import { newFault } from "../../../../lib/emulators/kinde/fault-kinds.ts";
+import {
+  FAULT_OFFERS,
+  FAULT_SPANS,
+  faultBody,
+  offerOf,
+} from "../../../../lib/providers/kinde/fault-offers.ts";
+
+test.each(FAULT_OFFERS.map(({ id }) => id))("the control API takes the offer %s for every span", (id) => {
+  for (const span of FAULT_SPANS) {
+    const settings = newFault.parse(faultBody(id, span.id));
+    expect(offerOf(settings)?.id).toBe(id);
+  }
+});
+
+test("nothing but an offer and a span makes a fault", () => {
+  expect(faultBody("second_writer", "for ever")).toBeNull();
+  expect(faultBody("*", "1")).toBeNull();
+  expect(faultBody({ endpoint: "*", fault: "timeout" }, "1")).toBeNull();
+});
+
+test("a fault of reads lasts longer than the retries of one read", () => {
+  const ofReads = FAULT_OFFERS.filter(({ settings }) => settings.fault === "status_503").filter(
+    ({ settings }) => settings.endpoint.startsWith("GET "),
+  );
+  expect(ofReads.map(({ spanId }) => spanId)).toEqual(["minute", "minute"]);
+});

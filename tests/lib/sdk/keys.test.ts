@@ -1,0 +1,47 @@
+import { expect, expectTypeOf, test } from "vitest";
+import { holdfastMiddleware } from "../../../lib/sdk/ai/index.ts";
+import { Holdfast, type PriceList } from "../../../lib/sdk/index.ts";
+import { startHoldfast } from "../../../lib/testing/start-holdfast.ts";
+
+const pricing = {
+  features: { posters: { name: "Posters" } },
+  plans: {
+    free: { name: "Free", isDefault: true, limits: { posters: 1 } },
+    pro: { name: "Pro", limits: { posters: 9 }, flags: { hd: true } },
+  },
+  packs: { ten: { feature: "posters", units: 10, amount: "5", currency: "USD" } },
+} satisfies PriceList;
+
+test("a misspelled key does not compile, and a forgotten one is named in the refusal", async ({
+  onTestFinished,
+}) => {
+  const server = await startHoldfast();
+  onTestFinished(() => server.close());
+  await new Holdfast({ ...server, apiKey: server.operatorKey }).call("pushPriceList", pricing);
+  const client = new Holdfast<typeof pricing>(server);
+  const customer = "acme";
+  const event = { customer, key: "e", units: 1 };
+
+  await client.customers.getOrCreate(customer);
+  await expect(client.events.enforce(event)).rejects.toThrow(/no plan.*Pass `plan`/);
+  await client.customers.upsert(customer, { plan: "pro" });
+  await expect(client.events.enforce(event)).rejects.toThrow('1 unit of the feature "tokens"');
+  await client.events.enforce({ ...event, feature: "posters" });
+
+  // @ts-expect-error Not a feature.
+  await expect(client.events.enforce({ ...event, feature: "postres" })).rejects.toThrow("postres");
+  // @ts-expect-error Not a feature.
+  await expect(client.start({ ...event, feature: "postres" })).rejects.toThrow("postres");
+  // @ts-expect-error Not a plan.
+  await expect(client.customers.upsert(customer, { plan: "por" })).rejects.toThrow("por");
+  // @ts-expect-error Not a pack.
+  await expect(client.billing.offers({ packs: ["net"] })).rejects.toThrow("net");
+  // @ts-expect-error Not a feature.
+  holdfastMiddleware({ client, customer, feature: "postres" });
+  holdfastMiddleware({ client, customer, feature: "posters" });
+
+  expectTypeOf((await client.entitlements.get({ customer })).flags).toEqualTypeOf<{ hd?: boolean }>();
+  expectTypeOf((await new Holdfast(server).entitlements.get({ customer })).flags).toEqualTypeOf<
+    Record<string, boolean>
+  >();
+});

@@ -1,0 +1,118 @@
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { Holdfast, type HoldfastOptions } from "../../../lib/sdk/index.ts";
+import type { Fetch } from "../../../lib/sdk/transport.ts";
+
+beforeEach(() => void vi.useFakeTimers({ now: Date.UTC(2026, 0, 1) }));
+afterEach(() => void vi.useRealTimers());
+
+function setUp(options: Partial<HoldfastOptions> = {}) {
+  const fetch = vi.fn<Fetch>(async () => Response.json({}));
+  return {
+    fetch,
+    client: new Holdfast({ baseUrl: "http://localhost", apiKey: "hf_test", fetch, ...options }),
+  };
+}
+
+const rateLimited = (retryAfter: string): Response =>
+  Response.json(
+    { code: "rate_limited", detail: "Too many." },
+    { status: 429, headers: { "retry-after": retryAfter } },
+  );
+const hang: Fetch = (_url, { signal }) =>
+  new Promise((_resolve, reject) => signal.addEventListener("abort", () => reject(signal.reason)));
+
+test.each(["2", "Thu, 01 Jan 2026 00:00:02 GMT"])(
+  "waits for Retry-After: %s and repeats the same body",
+  async (header) => {
+    const { client, fetch } = setUp();
+    fetch.mockResolvedValueOnce(rateLimited(header));
+    const result = client.call("startJob", { key: "k", units: 1 });
+    await vi.advanceTimersByTimeAsync(1_999);
+    expect(fetch).toHaveBeenCalledTimes(1);
+    await vi.advanceTimersByTimeAsync(300);
+    await result;
+    expect(fetch.mock.calls.map(([, { body }]) => body)).toEqual(Array(2).fill('{"key":"k","units":1}'));
+  },
+);
+
+test("throws at once when Retry-After exceeds the retry time", async () => {
+  const { client, fetch } = setUp();
+  fetch.mockResolvedValueOnce(rateLimited("60"));
+  await expect(client.usage.get()).rejects.toMatchObject({ code: "rate_limited", retryAfterMs: 60_000 });
+});
+
+test("retries a timeout, then gives up", async () => {
+  const { client, fetch } = setUp();
+  fetch.mockImplementation(hang);
+  const result = client.usage.get().catch((error: unknown) => error);
+  await vi.runAllTimersAsync();
+  expect(await result).toMatchObject({ code: "connection_failed", reason: "ETIMEDOUT" });
+  expect(fetch).toHaveBeenCalledTimes(2);
+});
+
+test("rejects with the reason of the caller's signal", async () => {
+  const abort = new AbortController();
+  const result = setUp({ fetch: hang }).client.usage.get({ signal: abort.signal });
+  abort.abort("stop");
+  await expect(result).rejects.toBe("stop");
+});
+
+test("does not repeat a write that has no idempotency key", async () => {
+  const { client, fetch } = setUp();
+  fetch.mockResolvedValueOnce(new Response("Gateway Timeout", { status: 504 }));
+  await expect(client.links.create({ target: "https://example.com" })).rejects.toMatchObject({
+    reason: "HTTP 504",
+  });
+  expect(fetch).toHaveBeenCalledTimes(1);
+});
+
+test.each([200, 301, 404])("rejects an HTML response with status %i", async (status) => {
+  const { client } = setUp({ fetch: async () => new Response("<html>", { status }) });
+  await expect(client.usage.get()).rejects.toMatchObject({ code: "unexpected_response" });
+});
+
+test.each(["http://localhost/", " http://localhost\n", "http://localhost/api/v1/"])(
+  "accepts the base URL %j",
+  async (baseUrl) => {
+    const { client, fetch } = setUp({ baseUrl });
+    await client.usage.get();
+    expect(fetch.mock.calls[0]?.[0]).toBe("http://localhost/api/v1/usage");
+  },
+);
+
+test.each([
+  ["baseUrl", undefined],
+  ["baseUrl", "localhost:3000"],
+  ["apiKey", undefined],
+  ["apiKey", "hf_a\nb"],
+])("names the invalid option %s: %j", (name, value) => {
+  expect(() => setUp({ [name]: value })).toThrow(name);
+});
+
+test.each(["", ".."])("rejects the id %j, which would address another route", async (id) => {
+  await expect(setUp().client.links.get(id)).rejects.toThrow(TypeError);
+});
+
+test.each([Number.NaN, Infinity, -Infinity])("sends no request that contains %d", async (value) => {
+  const { client, fetch } = setUp();
+  await expect(client.customers.upsert("a", { limits: { tokens: value } })).rejects.toThrow(/^tokens /);
+  await expect(client.events.record([{ key: "k", units: value }])).rejects.toThrow(/^units /);
+  await expect(client.jobs.list({ limit: value })).rejects.toThrow(/^limit /);
+  await expect(client.start({ units: value, failOpen: true })).rejects.toThrow(RangeError);
+  await expect(client.links.update("a", { expiresAtMs: new Date(value) as never })).rejects.toThrow(
+    RangeError,
+  );
+  expect(fetch).not.toHaveBeenCalled();
+});
+
+test("aborts a job on the local clock when no heartbeat gets through", async () => {
+  const { client, fetch } = setUp();
+  const admitted = { job: { id: "j", status: "running", leaseMs: 10_000, usedUnits: 0 } };
+  fetch.mockImplementation(hang).mockResolvedValueOnce(Response.json(admitted));
+  const job = await client.start({ units: 1 });
+  await vi.advanceTimersByTimeAsync(9_999);
+  expect(job.signal.aborted).toBe(false);
+  await vi.advanceTimersByTimeAsync(1);
+  expect(job.signal.reason).toMatchObject({ code: "lease_lost" });
+  expect(vi.getTimerCount()).toBe(0);
+});

@@ -1,0 +1,225 @@
+import { SignJWT } from "jose";
+import { beforeEach, describe, expect, test } from "vitest";
+import { answerBrowserToken, type RenewalTurn } from "../../../../lib/server/auth/browser-token.ts";
+import type { LogEvent } from "../../../../lib/server/deps.ts";
+import type { PlainRequest } from "../../../../lib/server/http/messages.ts";
+import { SMALL_BODY_BYTES_MAX } from "../../../../lib/server/http/small-body.ts";
+import { readSessionToken, readTokenCookie } from "../../../../lib/server/auth/session-token.ts";
+
+/** What `/api/session` answers when the provider renews, refuses, is down, or says something else. */
+
+const NOW_MS = Date.UTC(2026, 5, 1);
+const DAY_S = 24 * 60 * 60;
+const SECRET = "s".repeat(48);
+const ENV = {
+  KINDE_ISSUER_URL: "https://acme.kinde.com",
+  KINDE_CLIENT_ID: "web",
+  KINDE_CLIENT_SECRET: SECRET,
+  KINDE_SITE_URL: "https://app.example.com",
+};
+
+const tokenFor = (lifeS: number, claims: object = {}): Promise<string> =>
+  new SignJWT({ sub: "kp_1", ...claims })
+    .setProtectedHeader({ alg: "HS256" })
+    .setExpirationTime(NOW_MS / 1000 + lifeS)
+    .sign(new Uint8Array(32));
+
+const [good, ending, renewed] = [await tokenFor(DAY_S / 2), await tokenFor(15), await tokenFor(DAY_S)];
+
+interface Asked {
+  readonly url: string;
+  readonly form: URLSearchParams;
+}
+let asked: Asked[] = [];
+let logged: LogEvent[] = [];
+let provider: () => Response | Promise<Response>;
+beforeEach(() => {
+  asked = [];
+  logged = [];
+  provider = () => Response.json({ access_token: renewed, id_token: "id.2.x", refresh_token: "rt/2" });
+});
+
+const cookieOf = (accessToken: string, refreshToken: string | null = "rt%2F1") =>
+  `access_token=${accessToken}; id_token=id.1.x${refreshToken === null ? "" : `; refresh_token=${refreshToken}`}`;
+
+interface Sent {
+  readonly body?: string;
+  readonly siteUrl?: string;
+  readonly turn?: RenewalTurn;
+  readonly headers?: Record<string, string>;
+}
+
+async function ask(cookie: string | null, sentWith: Sent = {}) {
+  const { body = '{"force":true}', headers = {}, siteUrl = ENV.KINDE_SITE_URL } = sentWith;
+  const { turn = { kind: "turn", end: () => undefined } } = sentWith;
+  const sent = new Headers(headers);
+  if (cookie !== null) sent.set("cookie", cookie);
+  const request = new Request("http://localhost/api/session", { method: "POST", headers: sent, body });
+  const answer = await answerBrowserToken(request, {
+    env: { ...ENV, KINDE_SITE_URL: siteUrl },
+    nowMs: () => NOW_MS,
+    takeTurn: () => Promise.resolve(turn),
+    log: (event) => logged.push(event),
+    fetch: async (...args) => {
+      const sentOn = new Request(...args);
+      asked.push({ url: sentOn.url, form: new URLSearchParams(await sentOn.text()) });
+      return await provider();
+    },
+  });
+  const json = (await answer.json()) as { accessToken?: string; expiresAtMs?: number; code?: string };
+  return { status: answer.status, json, lines: answer.headers.getSetCookie() };
+}
+
+describe("a session whose provider answers", () => {
+  test("gets its token as it is while that has a while left, and a new one when it asks for it", async () => {
+    expect(await ask(cookieOf(good), { body: "{}" })).toMatchObject({
+      status: 200,
+      json: { accessToken: good, expiresAtMs: NOW_MS + (DAY_S / 2) * 1000 },
+      lines: [],
+    });
+    expect(asked).toEqual([]);
+    for (const [cookie, body] of [
+      [cookieOf(good), '{"force":true}'],
+      [cookieOf(ending), "{}"],
+      ["refresh_token=rt%2F1", ""],
+    ] as const) {
+      const answer = await ask(cookie, { body });
+      expect(answer).toMatchObject({
+        status: 200,
+        json: { accessToken: renewed, expiresAtMs: NOW_MS + DAY_S * 1000 },
+      });
+    }
+    expect(asked.map(({ url }) => url)).toEqual(Array(3).fill("https://acme.kinde.com/oauth2/token"));
+    expect(Object.fromEntries(asked[0]!.form)).toEqual({
+      grant_type: "refresh_token",
+      client_id: "web",
+      client_secret: SECRET,
+      refresh_token: "rt/1",
+    });
+  });
+
+  test("keeps the new tokens in cookies as the sign-in library reads them", async () => {
+    const long = await tokenFor(DAY_S, { permissions: "p".repeat(4_000) });
+    provider = () => Response.json({ access_token: long, refresh_token: "rt/2" });
+    const before = `${cookieOf(good)}; access_token1=x; access_token2=y; access_token_payload=z`;
+    const { lines } = await ask(before);
+    const rules = "Path=/; HttpOnly; Secure; SameSite=Lax";
+    expect(lines).toEqual([
+      `access_token=${long.slice(0, 3000)}; Max-Age=2505600; ${rules}`,
+      `access_token1=${long.slice(3000)}; Max-Age=2505600; ${rules}`,
+      `access_token2=; Max-Age=0; ${rules}`,
+      `refresh_token=rt%2F2; Max-Age=2505600; ${rules}`,
+    ]);
+    const cookie = lines.map((line) => line.split(";")[0]).join("; ");
+    const next = { headers: new Headers({ cookie }) };
+    expect([readSessionToken(next), readTokenCookie(next, "refresh_token")]).toEqual([long, "rt/2"]);
+  });
+
+  test("keeps them without Secure where the site is http: Safari would drop them", async () => {
+    const { lines } = await ask(cookieOf(good), { siteUrl: "http://localhost:3000" });
+    expect(lines).toHaveLength(3);
+    expect(lines.join()).not.toContain("Secure");
+  });
+
+  test("ends with the browser for whoever does not want to be remembered", async () => {
+    const brief = await tokenFor(DAY_S, { ksp: { persistent: false } });
+    provider = () => Response.json({ access_token: brief, refresh_token: "rt2" });
+    expect((await ask(cookieOf(good))).lines.join()).not.toContain("Max-Age");
+  });
+
+  test("is over when its token has ended and the provider refuses it: 401, and its cookies go", async () => {
+    provider = () => Response.json({ error: "invalid_grant", error_description: "revoked" }, { status: 400 });
+    expect(await ask(cookieOf(good))).toMatchObject({ status: 200, json: { accessToken: good }, lines: [] });
+    const { status, json, lines } = await ask(cookieOf(ending));
+    expect([status, json]).toEqual([401, { code: "unauthorized" }]);
+    expect(lines.map((line) => line.split("; ").slice(0, 2))).toEqual(
+      ["access_token=", "id_token=", "refresh_token="].map((pair) => [pair, "Max-Age=0"]),
+    );
+  });
+});
+
+describe("a provider that says nothing about the session ends none", () => {
+  const json = (status: number, body: object) => () => Response.json(body, { status });
+  test.each<[name: string, code: string, answer: () => Response | Promise<Response>]>([
+    ["no connection", "unreachable", () => Promise.reject(new TypeError("fetch failed"))],
+    ["an error page", "bad_answer", () => new Response("<html>", { status: 502 })],
+    ["too many requests", "bad_answer", json(429, { errors: [{ code: "TOO_MANY" }] })],
+    ["busy, as OAuth says it", "temporarily_unavailable", json(503, { error: "temporarily_unavailable" })],
+    ["busy, with the code of a refusal", "invalid_grant", json(500, { error: "invalid_grant" })],
+    ["a wrong secret of ours", "invalid_client", json(401, { error: "invalid_client" })],
+    ["success without a token", "bad_answer", json(200, {})],
+    ["success with something else", "bad_answer", json(200, { access_token: "opaque" })],
+    ["an error that quotes the request", "bad_answer", json(400, { error: `no ${SECRET}` })],
+  ])("%s", async (_name, code, answer) => {
+    provider = answer;
+    expect(await ask(cookieOf(good))).toMatchObject({ status: 200, json: { accessToken: good }, lines: [] });
+    const ended = await ask(cookieOf(ending));
+    expect(ended).toEqual({ status: 503, json: { code: "unavailable" }, lines: [] });
+    expect(logged.map((event) => [event.event, event["code"]])).toEqual([
+      ["session_not_renewed", code],
+      ["session_not_renewed", code],
+    ]);
+  });
+});
+
+describe("the provider is not asked", () => {
+  test.each<[name: string, cookie: string | null, status: number]>([
+    ["for somebody without a session", null, 401],
+    ["without a refresh token", cookieOf(ending, null), 401],
+    ["with an empty one", cookieOf(ending, ""), 401],
+    ["without a refresh token, while the access token serves", cookieOf(good, null), 200],
+  ])("%s", async (_name, cookie, status) => {
+    expect((await ask(cookie)).status).toBe(status);
+    expect(asked).toEqual([]);
+  });
+
+  test.each<[turn: RenewalTurn, status: number, code: string]>([
+    [{ kind: "wait", waitMs: 1 }, 429, "too_many_requests"],
+    [{ kind: "busy" }, 503, "unavailable"],
+  ])("without a turn, %o", async (turn, status, code) => {
+    expect(await ask(cookieOf(ending), { turn })).toMatchObject({ status, json: { code } });
+    expect((await ask(cookieOf(good), { turn })).status).toBe(200);
+    expect(asked).toEqual([]);
+  });
+
+  test("for another site", async () => {
+    const answer = await ask(cookieOf(good), { headers: { "sec-fetch-site": "cross-site" } });
+    expect([answer.status, answer.json, asked]).toEqual([403, { code: "forbidden" }, []]);
+  });
+});
+
+describe("a long body is refused before it is parsed or held", () => {
+  /** A body without an end, as a client can send one in chunks; counts what was taken of it. */
+  function endless() {
+    const taken = { bytes: 0 };
+    async function* chunks() {
+      for (;;) {
+        taken.bytes += 512;
+        yield Buffer.alloc(512, "[");
+      }
+    }
+    return { taken, body: chunks() };
+  }
+  const post = (headers: Record<string, string>, body: PlainRequest["body"]) =>
+    answerBrowserToken(
+      { method: "POST", url: "http://localhost/api/session", headers: new Headers(headers), body },
+      { env: ENV },
+    );
+
+  test.each<[name: string, headers: Record<string, string>, takenMax: number]>([
+    ["that says its length", { "content-length": "300000000" }, 0],
+    ["that says none", {}, SMALL_BODY_BYTES_MAX + 512],
+    ["that says a false one", { "content-length": "2" }, SMALL_BODY_BYTES_MAX + 512],
+  ])("%s", async (_name, headers, takenMax) => {
+    const { taken, body } = endless();
+    expect((await post(headers, body)).status).toBe(413);
+    expect(taken.bytes).toBe(takenMax);
+  });
+
+  test("and one of the greatest length is read", async () => {
+    const body = `{"force":true${" ".repeat(SMALL_BODY_BYTES_MAX - 14)}}`;
+    expect(body).toHaveLength(SMALL_BODY_BYTES_MAX);
+    expect((await ask(cookieOf(good), { body })).json.accessToken).toBe(renewed);
+    expect((await ask(cookieOf(good), { body: `${body} ` })).status).toBe(413);
+  });
+});

@@ -1,0 +1,123 @@
+import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { SESSION_RENEWALS } from "../../../../lib/server/rate-limit/client-limits.ts";
+import { createSessionCheck } from "../../../../lib/server/auth/session-check.ts";
+import { askNext } from "../../../helpers/next-request.ts";
+import { startTestIssuer, type TestIssuer, makeKey } from "../../../helpers/test-issuer.ts";
+
+/** What a screen that is asked for with any cookies costs the provider. */
+
+const SITE = "https://app.example";
+const SIGN_IN = `${SITE}/api/auth/login?post_login_redirect_url=%2Fapp%3Fa%3D1`;
+
+let issuer: TestIssuer;
+let ask: (cookie: string) => Promise<Response>;
+/** The Set-Cookie lines of the last answer. */
+let cookieLines: readonly string[] = [];
+beforeAll(async () => {
+  issuer = await startTestIssuer();
+  const settings = {
+    KINDE_ISSUER_URL: issuer.url,
+    KINDE_CLIENT_ID: "web",
+    KINDE_CLIENT_SECRET: "s".repeat(48),
+    KINDE_SITE_URL: SITE,
+  };
+  for (const [name, value] of Object.entries(settings)) vi.stubEnv(name, value);
+  const { proxy } = await import("../../../../proxy.ts");
+  ask = async (cookie) => {
+    const asked = await askNext(`${SITE}/app?a=1`, { cookie, host: "app.example" }, proxy);
+    ({ cookieLines } = asked);
+    return asked.answer;
+  };
+});
+afterAll(async () => {
+  vi.unstubAllEnvs();
+  await issuer.close();
+});
+beforeEach(async () => {
+  // The keys are known from here on.
+  await ask(sessionOf(await issuer.sign()));
+  issuer.asked.length = 0;
+});
+
+const jarOf = (tokens: Record<string, string>) => ({
+  get: (name: string) => (tokens[name] === undefined ? undefined : { value: tokens[name] }),
+});
+
+const sessionOf = (token: string, refreshToken = "") =>
+  `access_token=${token}; id_token=${token}; refresh_token=${refreshToken}`;
+
+test("a session is let in, and costs nothing", async () => {
+  const answer = await ask(sessionOf(await issuer.sign(), "x"));
+  expect([answer.status, answer.headers.get("x-middleware-next"), issuer.asked]).toEqual([200, "1", []]);
+});
+
+test.each([[[]], [["other"]], ["other"], [undefined]])(
+  "a token for %j is told as what it is, not as a session that is over",
+  async (aud) => {
+    const answer = await ask(sessionOf(await issuer.sign({ aud })));
+    expect(answer.status).toBe(503);
+    expect(await answer.text()).toContain("authorize the web application for that API");
+  },
+);
+
+test("made-up tokens lead to the sign-in, and the keys that all share stay", async () => {
+  const [header, , signature] = (await issuer.sign()).split(".");
+  const good = await issuer.sign();
+  const made = [
+    sessionOf("a.b.c"),
+    sessionOf(`${header}.e30.${signature}`),
+    `access_token=${good}; id_token=a.b.c`,
+    `access_token=a.b.c; id_token=${good}`,
+    "access_token=a.b.c",
+    "",
+    // What one reader of cookies takes and another does not.
+    "access_token=; id_token=; access_token=a.b.c; id_token=a.b.c",
+    `access_token=${good}; id_token=${good}; access_token=a.b.c; id_token=a.b.c`,
+    "access_token=a.b.c; access_token1=%; id_token=a.b.c; id_token1=%",
+  ];
+  for (const cookie of made) expect((await ask(cookie)).headers.get("location")).toBe(SIGN_IN);
+  expect(issuer.asked).toEqual([]);
+});
+
+test("an old token without a refresh token is not renewed", async () => {
+  const old = await issuer.sign({ sub: "kp_old", exp: 1 });
+  expect((await ask(sessionOf(old))).headers.get("location")).toBe(SIGN_IN);
+  expect(issuer.asked).toEqual([]);
+});
+
+test("a renewal that goes wrong takes no cookie from the pages that are open", async () => {
+  const old = await issuer.sign({ exp: 1 });
+  // The issuer answers 404 with an error in its JSON.
+  expect((await ask(sessionOf(old, "x"))).headers.get("location")).toBe(SIGN_IN);
+  expect(issuer.asked).toEqual(["/oauth2/token"]);
+  expect(cookieLines.filter((line) => /=;|max-age=0/i.test(line))).toEqual([]);
+});
+
+test("old tokens of one person are renewed as often as the burst says, then once in a while", async () => {
+  let nowMs = Date.now();
+  const mayBeRead = createSessionCheck(issuer.url, () => nowMs);
+  const old = await issuer.sign({ sub: "kp_old", exp: 1 });
+  const check = (token: string, refreshToken: string) =>
+    mayBeRead(jarOf({ access_token: token, id_token: token, refresh_token: refreshToken }));
+  const many = Array.from({ length: SESSION_RENEWALS.burst + 20 }, (_, index) => check(old, `x${index}`));
+  expect((await Promise.all(many)).filter(Boolean)).toHaveLength(SESSION_RENEWALS.burst);
+  expect(await check(old, "x")).toBe(false);
+  expect(await check(await issuer.sign({ sub: "kp_other", exp: 1 }), "x")).toBe(true);
+  expect(await check(await issuer.sign({ sub: "kp_old" }), "x")).toBe(true);
+  nowMs += SESSION_RENEWALS.everyMs;
+  expect([await check(old, "x"), await check(old, "x")]).toEqual([true, false]);
+});
+
+test("a key replaced under the same id is accepted after one rate-limited refetch", async () => {
+  const own = await startTestIssuer();
+  onTestFinished(() => own.close());
+  let nowMs = Date.now();
+  const check = createSessionCheck(own.url, () => nowMs);
+  const old = jarOf({ access_token: await own.sign() });
+  expect(await check(old)).toBe(true);
+  own.keys = [await makeKey(own.keys[0]!.kid)];
+  nowMs += 30_000;
+  expect(await check(jarOf({ access_token: await own.sign() }))).toBe(true);
+  expect(await check(old)).toBe(false);
+  expect(own.asked).toHaveLength(2);
+});

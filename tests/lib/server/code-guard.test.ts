@@ -1,0 +1,43 @@
+import { expect, test } from "vitest";
+import { UNKNOWN_CODES } from "../../../lib/server/rate-limit/client-limits.ts";
+import { codeGuard, type Pass } from "../../../lib/server/rate-limit/guards.ts";
+
+const visit = {
+  request: { method: "GET", url: "http://localhost/x", headers: { get: () => null }, body: null },
+  pathname: "/x",
+  client: () => "the proxy of everybody",
+  nowMs: () => 0,
+  hasLeft: () => false,
+};
+
+test("who shares an address with a scan of codes still finds his link, and the scan finds nothing more", async () => {
+  const guard = codeGuard(() => false);
+  const look = () => guard.admit(visit) as Pass | Promise<Pass>;
+  for (let index = 0; index < UNKNOWN_CODES.burst; index += 1) {
+    expect((await look()).answered(404)).toBeNull();
+  }
+  const [guess, real, ...others] = Array.from({ length: 9 }, look);
+  // Eight are looked up at once; the next has its turn after one of them.
+  expect(others.at(-1)).toBeInstanceOf(Promise);
+  expect((await real!).answered(302)).toBeNull();
+  expect((await guess!).answered(404)).toMatchObject({ status: 429 });
+  expect((await others.at(-1)!).answered(302)).toBeNull();
+});
+
+test("with an engine that hangs nobody waits long, and who has left is not looked up and billed when it is back", async () => {
+  let nowMs = 0;
+  let hasLeft = false;
+  const guard = codeGuard(() => false);
+  const look = (more: object = {}) => guard.admit({ ...visit, nowMs: () => nowMs, ...more });
+  const passes = Array.from({ length: UNKNOWN_CODES.burst }, () => look() as Pass);
+  const late = look();
+  nowMs = 6_000;
+  const left = look({ hasLeft: () => hasLeft });
+  const there = look();
+  hasLeft = true;
+  nowMs = 7_000;
+  passes[0]!.answered(302);
+  expect(await late).toMatchObject({ status: 503, headers: { "retry-after": "2" } });
+  expect(await left).toMatchObject({ status: 503 });
+  expect(await there).toHaveProperty("answered");
+});

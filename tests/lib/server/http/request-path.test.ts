@@ -1,0 +1,99 @@
+import { describe, expect, test } from "vitest";
+import { API_PREFIX, OWN_IDS, routes } from "../../../../lib/server/api/router.ts";
+import { readPath } from "../../../../lib/server/http/request-path.ts";
+
+describe("a path that is spelt as clients of ours spell it stays as it is", () => {
+  test.each([
+    "/",
+    "/abc",
+    "/-abc_",
+    "/api/v1/usage",
+    "/api/v1/jobs/k57f/charge",
+    "/api/auth/kinde_callback",
+    "/_next/static/chunks/0a~b-c.js",
+    "/robots.txt",
+    "/.well-known/security.txt",
+    "/...",
+    "/a..b/..c",
+    "/app/events/a:b@c;d=e,f",
+  ])("%s", (pathname) => {
+    expect(readPath(pathname)).toEqual({ kind: "plain", pathname, search: "" });
+    expect(readPath(`${pathname}?a=/../%2e#b`)).toEqual({ kind: "plain", pathname, search: "?a=/../%2e#b" });
+  });
+});
+
+describe("another spelling of such a path leads to it", () => {
+  test.each([
+    ["/api/v1/./usage", "/api/v1/usage"],
+    ["/api/v1/x/../usage", "/api/v1/usage"],
+    ["/api/v1/%75sage", "/api/v1/usage"],
+    ["/api/v1/%2e/usage", "/api/v1/usage"],
+    ["/api/x/%2E./v1/usage", "/api/v1/usage"],
+    ["//api/v1/usage", "/api/v1/usage"],
+    ["/api///v1/usage", "/api/v1/usage"],
+    ["/api/v1/usage/", "/api/v1/usage"],
+    ["/\\api\\v1/usage", "/api/v1/usage"],
+    ["/api/./auth/login", "/api/auth/login"],
+    ["/api/v1/customers/%2e%2E/grants/k", "/api/v1/grants/k"],
+    ["/api/v1/customers/a%40b/grants/..", "/api/v1/customers/a%40b"],
+    ["/%7aCODE", "/zCODE"],
+    ["/CODE/", "/CODE"],
+    ["/a%5fb%2Dc", "/a_b-c"],
+    ["/..", "/"],
+    ["/../../x", "/x"],
+    ["//", "/"],
+    ["//evil.example/x", "/evil.example/x"],
+    ["/\\/evil.example", "/evil.example"],
+    ["/.//evil.example", "/evil.example"],
+  ])("%s: %s", (target, to) => {
+    expect(readPath(target)).toEqual({ kind: "moved", to });
+    expect(readPath(`${target}?q=1`)).toEqual({ kind: "moved", to: `${to}?q=1` });
+    expect(readPath(to).kind).toBe("plain");
+  });
+});
+
+describe("what is no path here is none", () => {
+  test.each([
+    "",
+    "*",
+    "usage",
+    "http://example.test/api/v1/usage",
+    "\\api/v1/usage",
+    "/api/v1/usage#x",
+    "/x#/usage",
+    "/api/v1%2fusage",
+    "/api%2Fv1%2Fusage",
+    "/api%5cv1/usage",
+    "/%2575sage",
+    "/api/v1/customers/a%40b/other",
+    "/abc%20",
+    "/abc%00",
+    "/abc%",
+    "/abc%zz",
+    "/%E0%A4%A",
+    "/caf%C3%A9",
+    "/caf\u00e9",
+    "/a|b",
+    "/a b",
+    // Next's own ways to other paths: its image optimizer asks for the one in its query, its data files name one.
+    "/_next/image",
+    "/_next/data/build/abc.json",
+    "/_next/data/build/api/auth/login.json",
+  ])("%s", (target) => expect(readPath(target)).toEqual({ kind: "none" }));
+
+  test("however it is spelt", () => {
+    const moved = readPath("/_next/static/../data/build/abc.json");
+    expect(moved).toEqual({ kind: "moved", to: "/_next/data/build/abc.json" });
+    expect(readPath("/_next/data/build/abc.json").kind).toBe("none");
+  });
+});
+
+const OWN_ID = new RegExp([...OWN_IDS].join("|").replaceAll(/[{}]/g, "\\$&"), "g");
+const pathsWithOwnIds = new Set(routes.map(({ path }) => path).filter((path) => path.match(OWN_ID)));
+
+test.each([...pathsWithOwnIds])("%s accepts percent-encoded ids", (path) => {
+  for (const id of ["ada@example.com", "auth0|42", "gid://shop/Order/1", "100%", "März 東京", "..."]) {
+    const pathname = API_PREFIX + path.replaceAll(OWN_ID, encodeURIComponent(id));
+    expect(readPath(pathname)).toEqual({ kind: "plain", pathname, search: "" });
+  }
+});

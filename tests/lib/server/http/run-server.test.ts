@@ -1,0 +1,239 @@
+import { once } from "node:events";
+import type { IncomingMessage, RequestListener, Server, ServerResponse } from "node:http";
+import { type AddressInfo, connect, type Socket } from "node:net";
+import { text } from "node:stream/consumers";
+import { setImmediate } from "node:timers/promises";
+import { afterEach, describe, expect, test } from "vitest";
+import type { LogEvent } from "../../../../lib/server/deps.ts";
+import type { Answer } from "../../../../lib/server/http/messages.ts";
+import {
+  commonHeaders,
+  createWebServer,
+  sendAnswer,
+  toRequest,
+} from "../../../../lib/server/http/node-http.ts";
+import { runServer } from "../../../../lib/server/http/run-server.ts";
+import { readAnswers, sendRaw } from "../../../scripts/raw-http.ts";
+
+/** More than the system keeps for both sides of a connection while nobody reads. */
+const LONG_ANSWER = Buffer.alloc(16 * 1024 * 1024);
+const GET = "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n";
+
+interface Running {
+  readonly port: number;
+  readonly server: Server;
+  readonly stop: () => void;
+  readonly ended: Promise<void>;
+  readonly logged: LogEvent[];
+}
+
+let running: Running | null = null;
+afterEach(async () => {
+  running?.stop();
+  running?.server.closeAllConnections();
+  await running?.ended;
+  running = null;
+});
+
+/** A server that runs until its test is over. Answers under way may take longer than any test unless it says otherwise. */
+async function run(server: Server, limits: { answersWaitMs?: number; connectionsMax?: number } = {}) {
+  const stopping = new AbortController();
+  const logged: LogEvent[] = [];
+  const ended = runServer(server, {
+    hostname: "127.0.0.1",
+    port: 0,
+    stop: stopping.signal,
+    answersWaitMs: 3_600_000,
+    log: (event) => void logged.push(event),
+    ...limits,
+  });
+  await once(server, "listening");
+  const { port } = server.address() as AddressInfo;
+  running = { port, server, ended, logged, stop: () => stopping.abort() };
+  return running;
+}
+
+/** Gives the answers to the test instead of sending them. */
+function heldAnswers(): { listener: RequestListener; next: () => Promise<ServerResponse> } {
+  const held: ServerResponse[] = [];
+  let wake: () => void = () => undefined;
+  return {
+    listener(_incoming, outgoing) {
+      held.push(outgoing);
+      wake();
+    },
+    async next() {
+      while (held.length === 0) await new Promise<void>((resolve) => (wake = resolve));
+      return held.shift()!;
+    },
+  };
+}
+
+function ask(port: number): Socket {
+  const socket = connect({ host: "127.0.0.1", port }).setEncoding("latin1");
+  socket.write(GET);
+  return socket;
+}
+
+/** When it has been told to stop, and has heard of it. */
+async function stopNow({ stop }: Running): Promise<void> {
+  stop();
+  await setImmediate();
+}
+
+describe("a stop", () => {
+  test("finishes the answers under way and tells their clients to ask elsewhere", async () => {
+    const { listener, next } = heldAnswers();
+    const here = await run(createWebServer(listener));
+    const answer = text(ask(here.port));
+    const outgoing = await next();
+    await stopNow(here);
+    outgoing.writeHead(200, { "content-length": "4" }).end("done");
+    await here.ended;
+    expect(readAnswers(await answer)).toMatchObject([{ headers: { connection: "close" }, body: "done" }]);
+  });
+
+  test("ends a connection whose answer had begun before", async () => {
+    const { listener, next } = heldAnswers();
+    const here = await run(createWebServer(listener));
+    const answer = text(ask(here.port));
+    const outgoing = await next();
+    outgoing.writeHead(200, { "content-length": "4" }).write("do");
+    await stopNow(here);
+    outgoing.end("ne");
+    await here.ended;
+    expect(readAnswers(await answer)).toMatchObject([
+      { headers: { connection: "keep-alive" }, body: "done" },
+    ]);
+  });
+
+  test("cuts off no answer that its client still takes", async () => {
+    const { listener, next } = heldAnswers();
+    const here = await run(createWebServer(listener));
+    const socket = ask(here.port);
+    const outgoing = await next();
+    outgoing.end(LONG_ANSWER);
+    await stopNow(here);
+    await once(socket.resume(), "close");
+    expect(socket.bytesRead).toBeGreaterThan(LONG_ANSWER.length);
+    await here.ended;
+  });
+
+  test("waits no longer than it may for an answer that does not come", async () => {
+    const { listener, next } = heldAnswers();
+    const { port, stop, ended } = await run(createWebServer(listener), { answersWaitMs: 20 });
+    const answer = text(ask(port));
+    await next();
+    stop();
+    await ended;
+    expect(await answer).toBe("");
+  });
+});
+
+describe("a server that runs", () => {
+  const hello: RequestListener = (_incoming, outgoing) => void outgoing.end("hello");
+
+  test("goes on after connections that it could not take", async () => {
+    const { port, server, logged } = await run(createWebServer(hello));
+    for (const message of ["accept EMFILE", "accept ECONNABORTED"]) server.emit("error", new Error(message));
+    expect(await (await fetch(`http://127.0.0.1:${port}/`)).text()).toBe("hello");
+    expect(logged.map(({ message }) => message)).toEqual(["accept EMFILE", "accept ECONNABORTED"]);
+  });
+
+  test("does not begin where another listens", async () => {
+    const { port } = await run(createWebServer(hello));
+    const options = { hostname: "127.0.0.1", port, answersWaitMs: 0, log: () => undefined };
+    const second = runServer(createWebServer(hello), { ...options, stop: new AbortController().signal });
+    await expect(second).rejects.toMatchObject({ code: "EADDRINUSE" });
+  });
+
+  test("keeps a connection longer than load balancers do, so that they are the ones to close it", async () => {
+    const { port } = await run(createWebServer(hello));
+    const socket = ask(port);
+    const [first] = (await once(socket, "data")) as [string];
+    const [, seconds] = /keep-alive: timeout=(\d+)/i.exec(first) ?? [];
+    expect(Number(seconds)).toBeGreaterThan(60);
+    socket.destroy();
+  });
+
+  test("has room for the next when all connections only rest", async () => {
+    const { port, logged } = await run(createWebServer(hello), { connectionsMax: 2 });
+    const resting = [ask(port), ask(port)];
+    const closed = resting.map((socket) => once(socket, "close"));
+    await Promise.all(resting.map((socket) => once(socket, "data")));
+    await once(connect({ host: "127.0.0.1", port }).resume(), "close");
+    await Promise.all(closed);
+    expect(await (await fetch(`http://127.0.0.1:${port}/`)).text()).toBe("hello");
+    expect(logged).toEqual([{ event: "too_many_connections", connectionsMax: 2 }]);
+  });
+
+  /** As the sign-in library writes them, by whatever way the head goes out. */
+  const COOKIES = ["state=a; Path=/; Secure; HttpOnly; SameSite=lax", "secure=Secure; Path=/; secure"];
+  test.each([
+    ["http://localhost:3000", ["state=a; Path=/; HttpOnly; SameSite=lax", "secure=Secure; Path=/"]],
+    ["https://app.example.com", COOKIES],
+    [undefined, COOKIES],
+  ])("sends cookies that Safari keeps too, for the site %s", async (siteUrl, expected) => {
+    const listener: RequestListener = ({ url }, outgoing) => {
+      outgoing.setHeader("set-cookie", COOKIES);
+      if (url === "/explicit") outgoing.writeHead(307, { location: "/" });
+      outgoing.end();
+    };
+    const { port } = await run(createWebServer(listener, { siteUrl }));
+    for (const path of ["/explicit", "/implicit"]) {
+      const { headers } = await fetch(`http://127.0.0.1:${port}${path}`, { redirect: "manual" });
+      expect(headers.getSetCookie()).toEqual(expected);
+    }
+  });
+
+  test("closes the connection of a client that never reads", async () => {
+    const { listener, next } = heldAnswers();
+    const { port } = await run(createWebServer(listener, { stillMsMax: 1_000 }));
+    const socket = connect({ host: "127.0.0.1", port }).on("error", () => undefined);
+    socket.write(GET);
+    const outgoing = await next();
+    outgoing.end(LONG_ANSWER);
+    await once(outgoing, "close");
+    expect(outgoing.req.socket.destroyed).toBe(true);
+    socket.destroy();
+  });
+});
+
+describe("a body of many megabytes that is refused half-way", () => {
+  const MEGABYTE = "a".repeat(1024 * 1024);
+  /** More than the system takes from the client before the server has read any of it. */
+  const MEGABYTES = 32;
+  const CHUNKS = `${`100000\r\n${MEGABYTE}\r\n`.repeat(MEGABYTES)}0\r\n\r\n`;
+  const head = (rest: string) => `POST / HTTP/1.1\r\nHost: localhost\r\n${rest}\r\n\r\n`;
+
+  const plain = (status: number): Answer => ({ status, headers: {}, text: "answer" });
+  async function refuse(incoming: IncomingMessage, outgoing: ServerResponse, answer = plain): Promise<void> {
+    const { body } = toRequest(incoming);
+    // One chunk is enough to see that it is too large.
+    if (body !== null) for await (const _chunk of body) break;
+    await sendAnswer(answer(incoming.method === "POST" ? 413 : 200), outgoing, commonHeaders({}));
+  }
+  const listener: RequestListener = (incoming, outgoing) => void refuse(incoming, outgoing);
+
+  test.each([
+    ["in chunks", "Transfer-Encoding: chunked", CHUNKS],
+    ["of a length", `Content-Length: ${MEGABYTE.length * MEGABYTES}`, MEGABYTE.repeat(MEGABYTES)],
+  ])("%s: all of it is taken from the client, who gets his answer", async (_name, framing, body) => {
+    const { port, server } = await run(createWebServer(listener));
+    const connected = once(server, "connection") as Promise<[Socket]>;
+    const bytes = head(`Connection: close\r\n${framing}`) + body;
+    expect(readAnswers(await sendRaw(port, bytes))).toMatchObject([{ status: 413, body: "answer" }]);
+    const [connection] = await connected;
+    expect(connection.bytesRead).toBe(bytes.length);
+  });
+
+  test.each<[name: string, answer: (status: number) => Answer]>([
+    ["a finished answer", plain],
+    ["one that streams", (status) => new Response("answer", { status })],
+  ])("after %s the next request on the connection is answered", async (_name, answer) => {
+    const { port } = await run(createWebServer((...asked) => void refuse(...asked, answer)));
+    const next = "GET / HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n";
+    const stream = await sendRaw(port, head("Transfer-Encoding: chunked") + CHUNKS + next);
+    expect(readAnswers(stream).map(({ status }) => status)).toEqual([413, 200]);
+  });
+});

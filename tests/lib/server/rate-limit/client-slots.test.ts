@@ -1,0 +1,123 @@
+import { describe, expect, test } from "vitest";
+import { type Asking, ClientTurns, type Turn } from "../../../../lib/server/rate-limit/client-slots.ts";
+
+const RULE = { burst: 3, everyMs: 1_000 };
+const GUESS: Asking = { mayProve: false, hasLeft: () => false };
+const HOPEFUL: Asking = { ...GUESS, mayProve: true };
+
+/** Takes a turn that has to be given at once. */
+function taken(turns: ClientTurns, asking = GUESS, client = "a"): Turn {
+  const turn = turns.take(client, asking, 0);
+  if (turn === null || turn === "busy" || turn instanceof Promise) throw new Error("no turn at once");
+  return turn;
+}
+
+/** What has become of a request by now. */
+async function stateOf(taking: ReturnType<ClientTurns["take"]>) {
+  const turn = await Promise.race([taking, Promise.resolve("waits" as const)]);
+  if (turn === null) return "refused";
+  return typeof turn === "string" ? turn : turn.isBeyond ? "beyond" : "within";
+}
+
+/** Lets promises that are settled reach those who wait for them. */
+const settle = () => new Promise((resolve) => setImmediate(resolve));
+
+describe("a request under way counts as a failure until it proves good", () => {
+  test("what is beyond the burst waits, and is refused when those before it failed", async () => {
+    const turns = new ClientTurns(RULE);
+    const first = [taken(turns), taken(turns), taken(turns)];
+    const later = Array.from({ length: 20 }, () => turns.take("a", GUESS, 0));
+    expect(await stateOf(later[0]!)).toBe("waits");
+    for (const turn of first) turn.end(true, 0);
+    await settle();
+    expect(await Promise.all(later.map(stateOf))).toEqual(Array(20).fill("refused"));
+    expect([turns.take("a", GUESS, 0), turns.size]).toEqual([null, 0]);
+    expect(turns.limits.waitMs("a", 0)).toBe(1_000);
+  });
+
+  test("what proves good gives its place back, and costs nothing", async () => {
+    const turns = new ClientTurns(RULE);
+    const first = [taken(turns), taken(turns), taken(turns)];
+    const later = Array.from({ length: 5 }, () => turns.take("a", GUESS, 0));
+    for (const turn of first) turn.end(false, 0);
+    await settle();
+    expect(await Promise.all(later.map(stateOf))).toEqual(["within", "within", "within", "waits", "waits"]);
+    for (const turn of later) void Promise.resolve(turn).then((it) => (it as Turn | null)?.end(false, 0));
+    await settle();
+    expect([turns.size, turns.limits.size, turns.limits.triesLeft("a", 0)]).toEqual([0, 0, 3]);
+  });
+
+  test("a client waits for nobody else", () => {
+    const turns = new ClientTurns(RULE);
+    for (let count = 0; count < 3; count += 1) taken(turns);
+    expect(taken(turns, GUESS, "b").isBeyond).toBe(false);
+  });
+});
+
+describe("a client without a try", () => {
+  const spent = () => {
+    const turns = new ClientTurns(RULE);
+    for (let count = 0; count < 3; count += 1) taken(turns).end(true, 0);
+    return turns;
+  };
+
+  test("is looked at where it may prove good, eight at once, whatever becomes of them", async () => {
+    const turns = spent();
+    const under = Array.from({ length: 8 }, () => taken(turns, HOPEFUL));
+    expect(under.every(({ isBeyond }) => isBeyond)).toBe(true);
+    const later = Array.from({ length: 100 }, () => turns.take("a", HOPEFUL, 0));
+    expect(await stateOf(later[0]!)).toBe("waits");
+    for (const turn of under) turn.end(true, 0);
+    await settle();
+    expect((await Promise.all(later.map(stateOf))).filter((state) => state === "beyond")).toHaveLength(8);
+    // It was said once that there is no try left; that is not said again for each.
+    expect(turns.limits.waitMs("a", 0)).toBe(1_000);
+  });
+
+  test("gets its try when the time has come", () => {
+    const turns = spent();
+    expect(turns.take("a", GUESS, 999)).toBe(null);
+    expect(turns.take("a", GUESS, 1_000)).toMatchObject({ isBeyond: false });
+  });
+});
+
+describe("who waited in vain is not looked at", () => {
+  test("nor refused for what he did: his turn came too late, that of those behind him did not", async () => {
+    const turns = new ClientTurns(RULE);
+    const first = [taken(turns), taken(turns), taken(turns)];
+    const early = [turns.take("a", GUESS, 0), turns.take("a", GUESS, 999)];
+    const inTime = turns.take("a", GUESS, 1_000);
+    first[0]!.end(false, 3_000);
+    await settle();
+    expect(await Promise.all([...early, inTime].map(stateOf))).toEqual(["busy", "busy", "within"]);
+  });
+
+  test("nor is who has left meanwhile", async () => {
+    const turns = new ClientTurns(RULE);
+    const first = [taken(turns), taken(turns), taken(turns)];
+    let hasLeft = false;
+    const gone = turns.take("a", { ...GUESS, hasLeft: () => hasLeft }, 0);
+    const next = turns.take("a", GUESS, 0);
+    hasLeft = true;
+    first[0]!.end(false, 1);
+    await settle();
+    expect([await stateOf(gone), await stateOf(next)]).toEqual(["busy", "within"]);
+    for (const turn of [first[1]!, first[2]!, (await next) as Turn]) turn.end(false, 1);
+    expect(turns.size).toBe(0);
+  });
+});
+
+test("who waits is bounded; others who fill the room are not held against a client", () => {
+  const turns = new ClientTurns(RULE);
+  for (let count = 0; count < 3; count += 1) taken(turns);
+  const waiting = Array.from({ length: 1_000 }, () => turns.take("a", HOPEFUL, 0));
+  expect(waiting.filter((turn) => turn instanceof Promise)).toHaveLength(995);
+  for (let count = 0; count < 5; count += 1) expect(turns.take("a", HOPEFUL, 0)).toBeInstanceOf(Promise);
+  expect(turns.take("a", HOPEFUL, 0)).toBe(null);
+  for (const client of "bcde") {
+    for (let count = 0; count < 8 + 1_000; count += 1) void turns.take(client, HOPEFUL, 0);
+  }
+  expect(turns.take("f", HOPEFUL, 0)).toMatchObject({ isBeyond: false });
+  for (let count = 0; count < 7; count += 1) void turns.take("f", HOPEFUL, 0);
+  expect(turns.take("f", HOPEFUL, 0)).toBe("busy");
+});

@@ -1,0 +1,104 @@
+import { describe, expect, test } from "vitest";
+
+import { answerPolicy, livePolicy, sitePolicy } from "../../../lib/server/http/content-security.ts";
+import { originOf, siteRedirect } from "../../../lib/server/site.ts";
+
+const TARGET = { pathname: "/app/x", search: "?a=1" };
+const asked = (host: string | null, forwardedHost?: string) =>
+  new Headers({
+    ...(host === null ? {} : { host }),
+    ...(forwardedHost === undefined ? {} : { "x-forwarded-host": forwardedHost }),
+  });
+
+test.each([
+  ["localhost:3000", null],
+  ["LOCALHOST:3000", null],
+  ["127.0.0.1:3000", "http://localhost:3000/app/x?a=1"],
+  ["localhost:3001", "http://localhost:3000/app/x?a=1"],
+  [null, null],
+])("a screen asked for at %s belongs at %s", (host, expected) => {
+  expect(siteRedirect(asked(host), TARGET, "http://localhost:3000")).toBe(expected);
+});
+
+describe("behind a proxy nobody is sent where he came from", () => {
+  const SITE = "https://app.example.com";
+  const MOVED = `${SITE}/app/x?a=1`;
+
+  test.each([
+    ["nginx without a word on headers", "127.0.0.1:3000", undefined],
+    ["nginx with an upstream block", "holdfast", undefined],
+    ["a container", "web:3000", undefined],
+    ["another machine", "10.0.0.5:3000", undefined],
+    ["Apache", "127.0.0.1:3000", "app.example.com"],
+    ["two Apaches", "inner.example.net", "app.example.com, middle.example.net"],
+    ["a client that adds a name of its own", "127.0.0.1:3000", "evil.example, app.example.com"],
+    ["a port of the proxy's own", "APP.example.com:8080", undefined],
+    ["no host at all", null, undefined],
+  ])("%s", (_name, host, forwarded) => {
+    expect(siteRedirect(asked(host, forwarded), TARGET, SITE)).toBeNull();
+  });
+
+  test.each([
+    ["in Host", "www.example.com", undefined],
+    ["in X-Forwarded-Host", "127.0.0.1:3000", "www.example.com"],
+    ["that only begins like the site's", "app.example.com.evil.example", undefined],
+  ])("another name of the site is still sent to it: %s", (_name, host, forwarded) => {
+    expect(siteRedirect(asked(host, forwarded), TARGET, SITE)).toBe(MOVED);
+  });
+
+  test("a site on an odd port is known by its name, when the proxy leaves the port out", () => {
+    expect(siteRedirect(asked("app.example.com"), TARGET, `${SITE}:8443`)).toBeNull();
+  });
+});
+
+test("what is no screen is answered under any host", () => {
+  for (const pathname of ["/", "/application", "/api/v1/usage", "/abc1234"]) {
+    expect(
+      siteRedirect(asked("127.0.0.1:3000"), { pathname, search: "" }, "http://localhost:3000"),
+    ).toBeNull();
+  }
+});
+
+test("a site that is not configured redirects nobody", () => {
+  expect(siteRedirect(asked("127.0.0.1:3000"), TARGET, undefined)).toBeNull();
+  expect(siteRedirect(asked("127.0.0.1:3000"), TARGET, "localhost")).toBeNull();
+});
+
+test("a live screen may talk to its Convex deployment over HTTP and WebSocket, and runs scripts by nonce", () => {
+  const policy = livePolicy("abc", "https://happy-otter-1.convex.cloud", { isDevelopment: false });
+  expect(policy).toContain(
+    "connect-src 'self' https://happy-otter-1.convex.cloud wss://happy-otter-1.convex.cloud",
+  );
+  expect(policy).toContain("script-src 'self' 'nonce-abc' 'strict-dynamic'");
+  expect(policy).not.toContain("unsafe-eval");
+});
+
+test("a page without a session talks to this origin alone", () => {
+  for (const other of [answerPolicy({ isDevelopment: false }), sitePolicy("abc", { isDevelopment: false })]) {
+    expect(other).toMatch(/connect-src 'self'(?:;|$)/);
+    expect(other).toMatch(/script-src 'self'(?! 'unsafe-inline')/);
+  }
+});
+
+const LIVE = "https://usage.example.com/";
+test.each([
+  ["the host of the request", "http://localhost:3000", { host: "127.0.0.1:4310" }, "http://127.0.0.1:4310"],
+  [
+    "https behind TLS",
+    LIVE,
+    { host: "a.example.org", "x-forwarded-proto": "https" },
+    "https://a.example.org",
+  ],
+  ["an IPv6 address", "http://localhost:3000", { host: "[::1]:3000" }, "http://[::1]:3000"],
+  ["the site, for what is no host", LIVE, { host: '";echo' }, "https://usage.example.com"],
+  ["the site, without a host", LIVE, { accept: "*/*" }, "https://usage.example.com"],
+  ["the site, for a proxy's own name", LIVE, { host: "127.0.0.1:3000" }, "https://usage.example.com"],
+  [
+    "what the proxy was asked by",
+    LIVE,
+    { host: "127.0.0.1:3000", "x-forwarded-host": "a.example.org", "x-forwarded-proto": "https, http" },
+    "https://a.example.org",
+  ],
+])("the commands of a page name %s", (_name, site, headers, origin) => {
+  expect(originOf(new Headers(headers), site)).toBe(origin);
+});

@@ -1,0 +1,44 @@
+import { join } from "node:path";
+
+import { buildFunctions } from "../../../lib/local-convex/bundle.ts";
+import { simulate, type Outcome } from "../../../scripts/dev/simulator/run.ts";
+import { makeSteps } from "../../../scripts/dev/simulator/steps.ts";
+import type { Functions } from "../../../scripts/dev/simulator/world.ts";
+
+const functionsDir = join(import.meta.dirname, "../../../convex");
+
+/** The product's own functions, built once for all tests of a file. */
+export async function builtFunctions(): Promise<Functions> {
+  return { functionsDir, build: await buildFunctions(functionsDir) };
+}
+
+const NAME = /[A-Za-z_]\w*/g;
+
+/** The same with a bug: `text` must occur once in the bundle. The bundler appends digits to names that clash. */
+export function sabotaged(functions: Functions, text: string, by: string): Functions {
+  const pattern = new RegExp(text.replaceAll(/[^\w ]/g, "\\$&").replaceAll(NAME, "$&\\d*"), "g");
+  const bundles = functions.build.functions.map((bundle) => {
+    const found = bundle.code.match(pattern) ?? [];
+    if (found.length !== 1) throw new Error(`${text} is in the bundle ${found.length} times`);
+    const names = new Map(found[0].match(NAME)!.map((name) => [name.replace(/\d+$/, ""), name]));
+    const replacement = by.replaceAll(NAME, (name) => names.get(name) ?? name);
+    return { ...bundle, code: bundle.code.replace(pattern, () => replacement) };
+  });
+  return { functionsDir, build: { ...functions.build, functions: bundles } };
+}
+
+export const run = (seed: number, steps: number, functions: Functions): Promise<Outcome> =>
+  simulate(seed, makeSteps(seed, steps), functions);
+
+/** The violations of some seeds, until one has one. */
+export async function firstViolation(
+  seeds: readonly number[],
+  steps: number,
+  functions: Functions,
+): Promise<Error | null> {
+  for (const seed of seeds) {
+    const { violation } = await run(seed, steps, functions);
+    if (violation !== null) return violation;
+  }
+  return null;
+}

@@ -1,0 +1,319 @@
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+
+import { OPERATOR_PERMISSION } from "../../lib/providers/kinde/permissions.ts";
+import { canonicalPath } from "../../lib/local-convex/modules.ts";
+import { signOperatorToken } from "../../lib/server/auth/operator-token.ts";
+import { SERVER_SECRET } from "../helpers/backend.ts";
+import { connect, querySet, subscribed, wireClient } from "../helpers/sync-wire.ts";
+import { argumentsFor, type Door, listFunctions, type PublicFunction } from "./function-list.ts";
+import {
+  createCustomer,
+  createService,
+  type Customer,
+  openWorld,
+  OPERATOR_KEYS,
+  type World,
+} from "./world.ts";
+
+/** Who gets through the door of each function: every one is tried, from the list of what is deployed. */
+const { publicOnes, internalOnes } = await listFunctions();
+
+const { keyHash: OPERATOR_KEY_HASH } = OPERATOR_KEYS;
+
+let world: World;
+let customer: Customer;
+let operatorToken: string;
+let serviceKeys: object;
+beforeAll(async () => {
+  world = await openWorld();
+  customer = await createCustomer(world);
+  serviceKeys = (await createService(world)).keys;
+  operatorToken = await world.issuer.sign({ sub: "kp_operator", permissions: [OPERATOR_PERMISSION] });
+});
+afterAll(() => world.close());
+
+const VALUES: Readonly<Record<string, string>> = { groupBy: "day", amount: "1", currency: "USD" };
+
+/** Only the shape of arguments counts: nobody here should get as far as having them read. */
+const argumentsOf = (fn: PublicFunction) =>
+  argumentsFor(fn, (name, isOptional) =>
+    isOptional || name === "cursor" ? undefined : (customer.ids[name] ?? VALUES[name] ?? "x"),
+  );
+
+const through = (...doors: Door[]) =>
+  publicOnes.filter(({ door }) => doors.includes(door)).map((fn) => [fn.path, fn] as const);
+
+async function refusalOf(fn: PublicFunction, more: object, token?: string): Promise<string> {
+  const { body, text } = await world.call(fn.kind, fn.path, { ...argumentsOf(fn), ...more }, token);
+  if (body.status === "success") return `let in: ${text}`;
+  return body.errorData?.code ?? body.code ?? text;
+}
+
+const WRONG_SECRETS = [
+  "",
+  "c".repeat(64),
+  SERVER_SECRET.slice(1),
+  `${SERVER_SECRET} `,
+  `${SERVER_SECRET}\u0000`,
+];
+
+describe("functions of our server alone", () => {
+  test.each(through("server"))("%s", async (_path, fn) => {
+    for (const token of [undefined, customer.token, operatorToken]) {
+      expect(await refusalOf(fn, {}, token)).toContain("ArgumentValidationError");
+      for (const serverSecret of WRONG_SECRETS) {
+        expect(await refusalOf(fn, { serverSecret }, token)).toBe("server_refused");
+      }
+    }
+    // The arguments above are good ones: with the secret the door opens.
+    const answer = await refusalOf(fn, { serverSecret: SERVER_SECRET });
+    expect(answer).not.toBe("server_refused");
+    expect(answer).not.toContain("ArgumentValidationError");
+  });
+});
+
+describe("functions of an account", () => {
+  test.each(through("account"))("%s", async (_path, fn) => {
+    const { keyHash } = customer.keys;
+    expect(await refusalOf(fn, {})).toBe("unauthorized");
+    expect(await refusalOf(fn, { keyHash })).toBe("server_refused");
+    expect(await refusalOf(fn, { serverSecret: SERVER_SECRET })).toBe("unauthorized");
+    for (const serverSecret of WRONG_SECRETS) {
+      expect(await refusalOf(fn, { serverSecret, keyHash })).toBe("server_refused");
+      expect(await refusalOf(fn, { serverSecret, keyHash }, customer.token)).toBe("server_refused");
+    }
+    for (const other of [OPERATOR_KEY_HASH, "f".repeat(64), "", customer.secret]) {
+      expect(await refusalOf(fn, { serverSecret: SERVER_SECRET, keyHash: other })).toBe("unauthorized");
+    }
+    expect(await refusalOf(fn, { asAccount: customer.accountId }, customer.token)).toBe("server_refused");
+    expect(await refusalOf(fn, { onBehalfOf: "other" }, customer.token)).toBe("forbidden");
+    expect(await refusalOf(fn, { ...customer.keys, onBehalfOf: "other" })).toBe("forbidden");
+    // A signed-in operator without an account of their own has nobody's rows either.
+    expect(await refusalOf(fn, {}, operatorToken)).toBe("no_account");
+  });
+});
+
+describe("functions of the service", () => {
+  test.each(through("service"))("%s", async (_path, fn) => {
+    for (const token of [undefined, customer.token, operatorToken])
+      expect(await refusalOf(fn, {}, token)).toBe("unauthorized");
+    for (const keys of [customer.keys, OPERATOR_KEYS]) expect(await refusalOf(fn, keys)).toBe("forbidden");
+    expect(await refusalOf(fn, { ...serviceKeys, serverSecret: "wrong" })).toBe("server_refused");
+    expect(await refusalOf(fn, serviceKeys)).toMatch(/^let in|^not_found$|^invalid$/);
+  });
+});
+
+test.each(through("operatorOrService"))("%s accepts only an operator or a service key", async (_path, fn) => {
+  expect(await refusalOf(fn, {})).toBe("unauthorized");
+  expect([await refusalOf(fn, {}, customer.token), await refusalOf(fn, customer.keys)]).toEqual([
+    "forbidden",
+    "forbidden",
+  ]);
+  expect(await refusalOf(fn, { ...serviceKeys, serverSecret: "wrong" })).toBe("server_refused");
+  // The statements of `customer` cannot be adjusted, because Kinde bills it.
+  const { account } = await world.inside.mutation<{ account: { id: string } }>("accounts:create", {
+    ...OPERATOR_KEYS,
+    name: "local",
+  });
+  const target = fn.path === "statements:adjust" ? { accountId: account.id } : {};
+  for (const keys of [serviceKeys, OPERATOR_KEYS])
+    expect(await refusalOf(fn, { ...keys, ...target })).toMatch(/^let in|^not_found$/);
+});
+
+describe("functions of operators", () => {
+  const notQuite: [claims: string, permissions: unknown][] = [
+    ["none", undefined],
+    ["an empty list", []],
+    ["the permission as a text", OPERATOR_PERMISSION],
+    ["a longer one", [`${OPERATOR_PERMISSION}:x`]],
+    ["another case", [OPERATOR_PERMISSION.toUpperCase()]],
+    ["a list in the list", [[OPERATOR_PERMISSION]]],
+    ["an object of it", { 0: OPERATOR_PERMISSION, length: 1 }],
+  ];
+
+  test.each(through("operator"))("%s", async (_path, fn) => {
+    expect(await refusalOf(fn, {})).toBe("unauthorized");
+    expect(await refusalOf(fn, {}, customer.token)).toBe("forbidden");
+    expect(await refusalOf(fn, customer.keys)).toBe("forbidden");
+    expect(await refusalOf(fn, serviceKeys)).toBe("forbidden");
+    expect(await refusalOf(fn, { keyHash: OPERATOR_KEY_HASH })).toBe("server_refused");
+    for (const serverSecret of WRONG_SECRETS) {
+      expect(await refusalOf(fn, { serverSecret, keyHash: OPERATOR_KEY_HASH }, operatorToken)).toBe(
+        "server_refused",
+      );
+    }
+    for (const keyHash of ["", "0", OPERATOR_KEY_HASH.toUpperCase(), `${OPERATOR_KEY_HASH}0`]) {
+      expect(await refusalOf(fn, { serverSecret: SERVER_SECRET, keyHash })).toBe("forbidden");
+    }
+    for (const token of tokens) expect(await refusalOf(fn, {}, token)).toBe("forbidden");
+  });
+
+  let tokens: string[];
+  beforeAll(async () => {
+    tokens = await Promise.all(
+      notQuite.map(([, permissions]) => world.issuer.sign({ sub: "kp_almost", permissions })),
+    );
+  });
+
+  test("the permission in the token opens them, in any other claim it does not", async () => {
+    const health = publicOnes.find(({ path }) => path === "health:forOperators")!;
+    expect(await refusalOf(health, {}, operatorToken)).toMatch(/^let in/);
+    for (const claim of ["permission", "scope", "roles", "x-hasura-permissions", "isOperator"]) {
+      const token = await world.issuer.sign({ sub: "kp_almost", [claim]: [OPERATOR_PERMISSION] });
+      expect(await refusalOf(health, {}, token)).toBe("forbidden");
+    }
+  });
+});
+
+describe("a session of the operator key", () => {
+  const openSession = async () => {
+    const sessionId = await world.inside.mutation<string>("operatorSessions:open", OPERATOR_KEYS);
+    return await signOperatorToken(SERVER_SECRET, sessionId, Date.now());
+  };
+  let openToken: string;
+  let endedToken: string;
+  beforeAll(async () => {
+    [openToken, endedToken] = [await openSession(), await openSession()];
+    await world.call("mutation", "operatorSessions:close", {}, endedToken);
+  });
+
+  test.each(through("operator", "operatorOrService"))(
+    "cannot call %s after signing out",
+    async (_path, fn) => {
+      expect(await refusalOf(fn, {}, endedToken)).toBe("unauthorized");
+    },
+  );
+
+  test.each(through("account", "signedIn", "service"))("cannot call %s", async (_path, fn) => {
+    expect(await refusalOf(fn, {}, openToken)).toBe(fn.door === "service" ? "unauthorized" : "forbidden");
+  });
+
+  test.each([
+    ["health:forOperators", /^let in/],
+    ["ops:sweep", /^let in/],
+    ["operatorSessions:open", /^forbidden$/],
+  ])("calls %s with the result %s", async (name, result) => {
+    expect(
+      await refusalOf(
+        publicOnes.find(({ path }) => path === name)!,
+        {},
+        openToken,
+      ),
+    ).toMatch(result);
+  });
+});
+
+describe("a named operator key", () => {
+  /** Webhook URLs often contain tokens. */
+  const PRIVATE_READS = /^(?:webhooks:|access\/operatorKeys:list$)/;
+  const create = async (name: string, role: string, digit: string) => {
+    const keys = { serverSecret: SERVER_SECRET, keyHash: digit.repeat(64) };
+    const { operatorKey } = await world.inside.mutation<{ operatorKey: { id: string } }>(
+      "access/operatorKeys:create",
+      { ...OPERATOR_KEYS, name, role, keyHashNew: keys.keyHash, prefix: "hf_op_test" },
+    );
+    const sessionId = await world.inside.mutation<string>("operatorSessions:open", keys);
+    return { id: operatorKey.id, keys, token: await signOperatorToken(SERVER_SECRET, sessionId, Date.now()) };
+  };
+  let reader: Awaited<ReturnType<typeof create>>;
+  let revoked: typeof reader;
+  beforeAll(async () => {
+    [reader, revoked] = [await create("reader", "read_only", "1"), await create("gone", "admin", "2")];
+    await world.inside.mutation("access/operatorKeys:revoke", { ...OPERATOR_KEYS, keyId: revoked.id });
+  });
+
+  test.each(through("operator", "operatorOrService"))(
+    "calls %s only to read if it is read-only, and not at all once revoked",
+    async (path, fn) => {
+      expect(await refusalOf(fn, revoked.keys)).toMatch(/^(?:forbidden|unauthorized)$/);
+      expect(await refusalOf(fn, {}, revoked.token)).toBe("unauthorized");
+      if (path.startsWith("operatorSessions:")) return;
+      const isDenied = fn.kind !== "query" || PRIVATE_READS.test(path);
+      for (const answer of [await refusalOf(fn, reader.keys), await refusalOf(fn, {}, reader.token)])
+        expect(answer === "forbidden").toBe(isDenied);
+    },
+  );
+
+  test.each(through("account", "service"))("cannot call %s", async (_path, fn) => {
+    expect(await refusalOf(fn, reader.keys)).toBe(fn.door === "service" ? "forbidden" : "unauthorized");
+  });
+
+  test("has its sign-ins logged, and cannot end another's session by signing in often", async () => {
+    const other = await create("other", "admin", "3");
+    for (let count = 0; count < 105; count++)
+      await world.inside.mutation("operatorSessions:open", reader.keys);
+    const { body } = await world.call("query", "ops:auditLog", { cursor: null, limit: 1 }, other.token);
+    expect(body.value).toMatchObject({
+      entries: [{ action: "operator_signed_in", actor: "operator key reader" }],
+    });
+  });
+});
+
+describe("functions of whoever signed in", () => {
+  test.each(through("signedIn"))("%s", async (_path, fn) => {
+    expect(await refusalOf(fn, {})).toBe("unauthorized");
+    expect(await refusalOf(fn, customer.keys)).toContain("ArgumentValidationError");
+  });
+});
+
+describe("internal functions", () => {
+  test("there are some, and no public one is among them", () => {
+    expect(internalOnes.length).toBeGreaterThan(50);
+    const known = new Set(publicOnes.map(({ path }) => path));
+    expect(internalOnes.filter(({ path }) => known.has(path))).toEqual([]);
+  });
+
+  test("are not there for anybody, over HTTP: with no token, a customer's, an operator's or the server's secret", async () => {
+    for (const { path, kind } of internalOnes) {
+      const [file, name] = path.split(":");
+      const spellings = [path, canonicalPath(path), `${file}.js:${name}`];
+      for (const token of [undefined, customer.token, operatorToken]) {
+        for (const spelling of spellings) {
+          const { body } = await world.call(kind, spelling, { serverSecret: SERVER_SECRET }, token);
+          expect(body.errorMessage).toContain("Could not find public function");
+        }
+      }
+      const run = await fetch(`${world.url}/api/run/${file}/${name}`, {
+        method: "POST",
+        body: '{"args":{}}',
+      });
+      expect(await run.text()).toContain("Could not find public function");
+      const any = await fetch(`${world.url}/api/function`, {
+        method: "POST",
+        body: JSON.stringify({ path }),
+      });
+      expect(await any.text()).toContain("Could not find public function");
+    }
+  });
+
+  test("nor over the WebSocket, as queries and as calls", async () => {
+    const client = await wireClient(world.url);
+    const queries = internalOnes.map(({ path }) => ({ path }));
+    const { modifications } = await subscribed(client, queries);
+    expect(modifications).toHaveLength(internalOnes.length);
+    for (const change of modifications) {
+      expect(change.type).toBe("QueryFailed");
+      expect(JSON.stringify(change)).toMatch(/Could not find public function/);
+    }
+    for (const [requestId, { path, kind }] of internalOnes.entries()) {
+      const type = kind === "action" ? "Action" : "Mutation";
+      client.send({ type, requestId, udfPath: path, args: [{ serverSecret: SERVER_SECRET }] });
+      const answer = await client.next(`${type}Response`, (frame) => frame.requestId === requestId);
+      expect(answer).toMatchObject({ success: false });
+      expect(JSON.stringify(answer)).toMatch(/Could not find public function/);
+    }
+    client.socket.terminate();
+  });
+
+  test.each(["", "x", "test|x", "convex"])("the admin key %j is none", async (key) => {
+    const headers = { authorization: `Convex ${key}`, "content-type": "application/json" };
+    const body = JSON.stringify({ path: internalOnes[0]!.path, args: {} });
+    const answer = await fetch(`${world.url}/api/function`, { method: "POST", headers, body });
+    expect([401, 403]).toContain(answer.status);
+    const client = await wireClient(world.url);
+    client.send(connect(), { type: "Authenticate", baseVersion: 0, tokenType: "Admin", value: key });
+    client.send(querySet(0, [{ path: internalOnes[0]!.path }]));
+    await client.closed;
+    expect(client.received.map(({ type }) => type)).toEqual(["AuthError"]);
+  });
+});
