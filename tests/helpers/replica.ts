@@ -26,9 +26,10 @@ export async function startBucket() {
   mkdirSync(join(folder, "bucket"));
   const address = `127.0.0.1:${await freePort()}`;
   const key = `${S3_ENV.AWS_ACCESS_KEY_ID},${S3_ENV.AWS_SECRET_ACCESS_KEY}`;
+  // Tests change the folder directly, so the cache must be short. Without any cache, rclone can hang in an upload for a minute.
   const server = spawn(
     "rclone",
-    ["serve", "s3", folder, "--addr", address, "--auth-key", key, "--dir-cache-time", "0s"],
+    ["serve", "s3", folder, "--addr", address, "--auth-key", key, "--dir-cache-time", "100ms"],
     {
       stdio: "ignore",
     },
