@@ -49,7 +49,7 @@ export async function termStartOf(
   earlier: { readonly plan?: string | null; readonly seats?: number | null },
   nowMs: number,
 ): Promise<TermStart | null> {
-  if (!account.hadYearlyFee || account.stripeSubscription !== undefined) return null;
+  if (!account.hadYearlyFee || decidingSubscription(account) !== undefined) return null;
   const { plan = account.localPlanKey ?? null, seats = account.seats } = earlier;
   const terms =
     plan === account.localPlanKey
@@ -66,7 +66,7 @@ export async function checkTerm(
   nowMs: number,
   { correct }: { readonly correct?: boolean } = {},
 ): Promise<void> {
-  if (!after.hadYearlyFee || after.stripeSubscription !== undefined) return;
+  if (!after.hadYearlyFee || decidingSubscription(after) !== undefined) return;
   const terms = await new AccountReader(ctx, after, nowMs).plan();
   const conflict = (account: Account, problem: string): never =>
     refuse(

@@ -278,6 +278,27 @@ test("a year on statements is not sold again in Checkout", async () => {
   });
 });
 
+test("a subscriber whose price is unknown is bound by a yearly fee that the backend sets", async () => {
+  const { signUp, stripe, ok, operator, deliver, days } = await openStripeShop();
+  await ok(operator("PUT /plans/big-yearly", yearly("pro", "1200")));
+  const acme = await signUp();
+  const subscription = await acme.subscribe("pro");
+  await deliver();
+  const price = stripe.addPrice({ currency: "usd", unit_amount: 1, recurring: { interval: "month" } });
+  await deliver([
+    stripe.update(subscription, { items: { data: [{ ...subscription.items.data[0]!, price }] } }),
+  ]);
+  const statuses = [];
+  for (const plan of ["big-yearly", "pro", "big-yearly"]) {
+    statuses.push((await acme.put({ plan })).status);
+    await days(0.01);
+  }
+  expect({ statuses, total: (await acme.statement()).total }).toEqual({
+    statuses: [200, 409, 200],
+    total: "1220.00",
+  });
+});
+
 test("a subscriber that is unlinked and keeps its plan owes no second year", async () => {
   const { acme, days } = await open("pro-yearly");
   await days(40);
