@@ -1,4 +1,5 @@
 import { expect, onTestFinished } from "vitest";
+import { expectNothingRepaired } from "./audit.ts";
 import { openProduct, openReceiver } from "./product.ts";
 
 /** One customer, `acme`, on a local plan. The clock starts on 2026-10-10 at noon UTC. The audit must find nothing when the test ends. */
@@ -13,7 +14,7 @@ export async function openPriced(
     expect(await operator("PUT /plans/pro", { name: "Pro", ...plan })).toMatchObject({ status: 200 });
   const acme = await product.customer("acme", { plan: plan && "pro", ...customerFields });
   onTestFinished(async () => {
-    expect(await operator("POST /ops/audit")).toMatchObject({ repaired: 0 });
+    await expectNothingRepaired(backend, await operator("POST /ops/audit"));
   });
   let count = 0;
   const hold = (units: number, fields: object = {}) =>

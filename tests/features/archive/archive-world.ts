@@ -10,6 +10,7 @@ import { type ArchiveServer, runArchive, type RunOptions } from "../../../lib/ru
 import { sumParts } from "../../../lib/rules/ledger/parts.ts";
 import { hashApiKey } from "../../../lib/server/auth/api-keys.ts";
 import { DAY_MS } from "../../../lib/shared/durations.ts";
+import { expectNothingRepaired } from "../../helpers/audit.ts";
 import { SERVER_SECRET } from "../../helpers/backend.ts";
 import { openPriced } from "../../helpers/pricing.ts";
 
@@ -69,7 +70,7 @@ export async function openArchive(options: Parameters<typeof openPriced>[2] = {}
     },
     /** After an audit and a reconciliation, files and live rows add up to every meter. */
     expectWhole: async () => {
-      expect(await operator("POST /ops/audit")).toMatchObject({ repaired: 0 });
+      await expectNothingRepaired(backend, await operator("POST /ops/audit"));
       expect(await operator("POST /ops/reconcile")).toMatchObject({ status: 200 });
       const rows = [...filed().flatMap(({ entry }) => entry ?? []), ...(await live())];
       const entries = [...new Map(rows.map((row) => [row._id, row])).values()];

@@ -3,6 +3,7 @@ import type { Doc } from "../../../convex/_generated/dataModel";
 import { cyclesBetween } from "../../../lib/rules/dashboard/months.ts";
 import { DAY_MS, HOUR_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
 import type { Subscription } from "../../../lib/emulators/stripe/objects.ts";
+import { expectNothingRepaired } from "../../helpers/audit.ts";
 import { seededRandom } from "../../helpers/random-values.ts";
 import { sized } from "../../helpers/size.ts";
 import { type Buyer, openStripeShop, PLANS } from "../../helpers/stripe-shop.ts";
@@ -224,7 +225,7 @@ async function runStories(seed: number) {
     0,
     DAILY_UNITS,
   ]);
-  expect(await operator("POST /ops/audit"), `seed ${seed}`).toMatchObject({ repaired: 0 });
+  await expectNothingRepaired(shop.backend, await operator("POST /ops/audit"), `seed ${seed}`);
   const marks = stripe.invoiceItems.flatMap(({ metadata }) => metadata["holdfast_item"] ?? []);
   expect(marks, `seed ${seed}`).toEqual([...new Set(marks)]);
   expect(

@@ -2,6 +2,7 @@ import { expect, onTestFinished } from "vitest";
 import type { Doc } from "../../../convex/_generated/dataModel";
 import { hashApiKey } from "../../../lib/server/auth/api-keys.ts";
 import { MINUTE_MS } from "../../../lib/shared/durations.ts";
+import { expectNothingRepaired } from "../../helpers/audit.ts";
 import { SERVER_SECRET } from "../../helpers/backend.ts";
 import { openStripe } from "../../helpers/stripe.ts";
 
@@ -34,7 +35,7 @@ export async function openShop(customer: object) {
   const acme = world.as("acme");
   const now = () => world.backend().nowMs();
   await world.pass(10 * MINUTE_MS);
-  onTestFinished(async () => expect(await operator("POST /ops/audit")).toMatchObject({ repaired: 0 }));
+  onTestFinished(async () => expectNothingRepaired(world.backend(), await operator("POST /ops/audit")));
 
   let count = 0;
   const event = async (units: number, fields: object = {}, client = acme) =>

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { DAY_MS } from "../../../lib/shared/durations.ts";
+import { expectNothingRepaired } from "../../helpers/audit.ts";
 import { type Buyer, openStripeShop, type StripeShop, successUrl } from "../../helpers/stripe-shop.ts";
 
 type Steps = (shop: StripeShop, acme: Buyer) => Promise<unknown>;
@@ -62,7 +63,7 @@ test.each(PURCHASES)("a pack: %s", async (_title, steps, grants, ...reviews) => 
   expect(await acme.grants()).toEqual(grants);
   const details = (await shop.reviews()).map(({ detail }: { detail: string }) => detail);
   expect(details).toEqual(reviews.map((text) => expect.stringContaining(text)));
-  expect(await shop.operator("POST /ops/audit")).toMatchObject({ repaired: 0 });
+  await expectNothingRepaired(shop.backend, await shop.operator("POST /ops/audit"));
 });
 
 test("a pack on the free plan pays after the free units, sends nothing and expires", async () => {

@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { DAY_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
 import type { Subscription } from "../../../lib/emulators/stripe/objects.ts";
+import { expectNothingRepaired } from "../../helpers/audit.ts";
 import { type Buyer, openStripeShop, type StripeShop } from "../../helpers/stripe-shop.ts";
 
 /* Each case starts with `acme`, which subscribed to Pro a day after signing up. Its first paid cycle is 2026-10.2. */
@@ -26,12 +27,23 @@ async function renew({ tick, backend, subscription, deliver }: Scene): Promise<v
   await deliver();
 }
 
-async function resultOf({ acme, reviews, stripe, subscription, report, tick, operator, logged }: Scene) {
+async function resultOf({
+  acme,
+  reviews,
+  stripe,
+  subscription,
+  report,
+  tick,
+  operator,
+  logged,
+  backend,
+}: Scene) {
   await tick(MINUTE_MS);
   await report();
   const { plan, nextPlan, seats, cycleAnchorMs, stripeCustomerId, subscription: shown } = await acme.get();
   const { cycle, total } = await acme.statement();
-  expect([await operator("POST /ops/audit"), logged]).toMatchObject([{ repaired: 0 }, []]);
+  await expectNothingRepaired(backend, await operator("POST /ops/audit"));
+  expect(logged).toEqual([]);
   return {
     plan,
     nextPlan,

@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 
 import { GATE_BATCH_MAX } from "../../../../lib/rules/gate/batch.ts";
+import { expectNothingRepaired } from "../../../helpers/audit.ts";
 import { seededRandom } from "../../../helpers/random-values.ts";
 import { type Backend, createBackend, SERVER_SECRET } from "../../../helpers/backend.ts";
 import { createTenant, operatorOf, type Tenant } from "../../../helpers/tenant.ts";
@@ -138,7 +139,7 @@ describe("a batch", () => {
       { key: lapsed, units: 2 },
       { key: old, units: 7 },
     ]);
-    expect(await operatorOf(backend).audit()).toMatchObject({ repaired: 0 });
+    await expectNothingRepaired(backend, await operatorOf(backend).audit());
   });
 
   test("writes the first budget row of a cycle once, also when it is written before the end", async () => {
@@ -286,7 +287,7 @@ test.each([1, 2, 3, 4])(
       await backend.advanceMs(below(4_000));
     }
     expect(withoutIds(await together.usage())).toEqual(withoutIds(await alone.usage()));
-    expect(await operatorOf(backend).audit()).toMatchObject({ repaired: 0 });
+    await expectNothingRepaired(backend, await operatorOf(backend).audit());
   },
 );
 

@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 
+import { expectNothingRepaired } from "../../../helpers/audit.ts";
 import { type Backend, createBackend, type StoredRow } from "../../../helpers/backend.ts";
 import { createTenant, operatorOf, type Tenant } from "../../../helpers/tenant.ts";
 
@@ -179,7 +180,9 @@ test("A04: after 500 random operations across a cycle boundary every budget equa
   ]);
   expect(entries.length).toBeGreaterThan(50);
   expect(await backend.readAll("refusals")).not.toEqual([]);
-  expect(await operatorOf(backend).audit()).toMatchObject({ budgets: 2, repaired: 0 });
+  const audited = await operatorOf(backend).audit();
+  expect(audited.budgets).toBe(2);
+  await expectNothingRepaired(backend, audited);
 });
 
 function leaseLeftMs(job: ModelJob): number {

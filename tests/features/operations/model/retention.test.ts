@@ -6,6 +6,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 
 import { RETENTION } from "../../../../lib/rules/operations/retention.ts";
 import { DAY_MS } from "../../../../lib/shared/durations.ts";
+import { expectNothingRepaired } from "../../../helpers/audit.ts";
 import { type Backend, createBackend, START_MS, type StoredRow } from "../../../helpers/backend.ts";
 import {
   creditsByPeriod,
@@ -302,7 +303,7 @@ test("the books are as they were: balances, entries, keys of jobs and clicks, af
   await sleepUntil(START_MS + 400 * DAY_MS);
   await clean();
   expect(await counts("refusals")).toEqual({ refusals: 0 });
-  expect(await operatorOf(backend).audit()).toMatchObject({ repaired: 0 });
+  await expectNothingRepaired(backend, await operatorOf(backend).audit());
   expect(await tenant.admit(request)).toMatchObject({
     kind: "admitted",
     replayed: true,
