@@ -1,21 +1,17 @@
 import { v } from "convex/values";
 import { metadataValidator } from "../lib/rules/gate/validators";
 import { internalQuery } from "./_generated/server";
+import { requireServiceKey, serviceActor, vouchedArgs } from "./lib/callers";
 import {
-  accountArgs,
   accountMutation,
   accountQuery,
   operatorMutation,
   operatorQuery,
-  refuse,
-  requireCustomer,
-  requireServiceKey,
-  resolvePrincipal,
-  serviceActor,
   serviceMutation,
   serviceQuery,
-  vouchedArgs,
 } from "./lib/functions";
+import { accountArgs, requireCustomer, resolvePrincipal } from "./lib/principal";
+import { refuse } from "./lib/refuse";
 import { findSurvivor, nextCursor } from "./lib/lookups";
 import { notFoundValidator, scopeValidator } from "./tables/validators";
 import {

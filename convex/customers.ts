@@ -1,6 +1,7 @@
 import { v } from "convex/values";
 import { internal } from "./_generated/api";
-import { requireCustomer, serviceAction, serviceMutation, serviceQuery } from "./lib/functions";
+import { serviceAction, serviceMutation, serviceQuery } from "./lib/functions";
+import { requireCustomer } from "./lib/principal";
 import { findStripeAccount, nextCursor } from "./lib/lookups";
 import {
   changeCustomer,

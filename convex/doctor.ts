@@ -2,7 +2,8 @@ import { v } from "convex/values";
 
 import { sharedSettings } from "../lib/doctor/shared-settings";
 import { inboxFaults } from "../lib/providers/kinde/inbox/environment";
-import { refuse, serverQuery } from "./lib/functions";
+import { serverQuery } from "./lib/functions";
+import { refuse } from "./lib/refuse";
 import { meteredFeatures } from "./model/catalog/features";
 
 export const experimental_reuseContext = true;

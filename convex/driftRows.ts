@@ -8,7 +8,8 @@ import { internalMutation, internalQuery } from "./_generated/server";
 import { customerState } from "./model/inbox/customerState";
 import { tellOfOtherCycle } from "./model/ledger/cycleAnchor";
 import { writeEffects } from "./model/inbox/effects";
-import { operatorQuery, refuse } from "./lib/functions";
+import { operatorQuery } from "./lib/functions";
+import { refuse } from "./lib/refuse";
 import { nextCursor } from "./lib/lookups";
 import { dropSighting } from "./model/accounts/softDelete";
 import {

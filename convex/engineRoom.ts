@@ -4,7 +4,8 @@ import { checkUnits } from "../lib/shared/units";
 import { internal } from "./_generated/api";
 import { allowances } from "./model/accounts/allowances";
 import { planAndBalance } from "./model/labs/engineRoomState";
-import { operatorMutation, operatorQuery, refuse } from "./lib/functions";
+import { operatorMutation, operatorQuery } from "./lib/functions";
+import { refuse } from "./lib/refuse";
 import { topPlan, openAccount, runViewValidator, viewRun } from "./model/labs/engineRoomRuns";
 
 export const experimental_reuseContext = true;

@@ -2,7 +2,8 @@ import { stream } from "convex-helpers/server/stream";
 import { v } from "convex/values";
 
 import { checkUnits } from "../lib/shared/units";
-import { operatorQuery, refuse } from "./lib/functions";
+import { operatorQuery } from "./lib/functions";
+import { refuse } from "./lib/refuse";
 import { livePage } from "./lib/pagination";
 import schema from "./schema";
 import { evidenceStatusValidator, verdictValidator } from "./tables/validators";

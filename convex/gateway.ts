@@ -5,10 +5,10 @@ import {
   accountQuery,
   operatorMutation,
   operatorQuery,
-  refuse,
   serviceMutation,
   serviceQuery,
 } from "./lib/functions";
+import { refuse } from "./lib/refuse";
 import { findCustomerAccount } from "./lib/lookups";
 import { saveCustomer } from "./model/customers/customers";
 import { listNames, namesValidator } from "./model/catalog/modelAccess";

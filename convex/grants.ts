@@ -1,5 +1,6 @@
 import { v } from "convex/values";
-import { requireCustomer, serviceMutation, serviceQuery } from "./lib/functions";
+import { serviceMutation, serviceQuery } from "./lib/functions";
+import { requireCustomer } from "./lib/principal";
 import {
   grantArgs,
   grantValidator,

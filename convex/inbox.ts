@@ -1,7 +1,8 @@
 import { v } from "convex/values";
 import { followsStripe } from "../lib/providers/stripe/settings";
 import { internal } from "./_generated/api";
-import { refuse, serverMutation } from "./lib/functions";
+import { serverMutation } from "./lib/functions";
+import { refuse } from "./lib/refuse";
 import { deliveryFlagValidator, parsedBodyValidator } from "./tables/inboxValidators";
 import { wakesSoon, store } from "./model/inbox/intake";
 import { storeStripeEvent } from "./model/inbox/stripeIntake";

@@ -6,7 +6,9 @@ import { checkLab, LAB_JOBS_MAX, LAB_STEPS_OF_ALL_MAX } from "../lib/rules/labs/
 import { internal } from "./_generated/api";
 import { insertAccount } from "./model/accounts/accounts";
 import { createKey } from "./model/accounts/apiKeys";
-import { findApiKey, operatorMutation, operatorQuery, refuse } from "./lib/functions";
+import { findApiKey } from "./lib/callers";
+import { operatorMutation, operatorQuery } from "./lib/functions";
+import { refuse } from "./lib/refuse";
 import { Removal, removeWarmUp } from "./model/labs/removal";
 import { livePage } from "./lib/pagination";
 import schema from "./schema";

@@ -2,7 +2,8 @@ import { v } from "convex/values";
 
 import { OPERATOR_SESSION_MS } from "../lib/shared/operator-token";
 import { equalInConstantTime } from "../lib/shared/secrets";
-import { operatorMutation, operatorQuery, refuse } from "./lib/functions";
+import { operatorMutation, operatorQuery } from "./lib/functions";
+import { refuse } from "./lib/refuse";
 import { operatorSessionId } from "./lib/operators";
 import { recordAct } from "./model/records/auditLog";
 

@@ -6,7 +6,8 @@ import { settleDebts } from "./model/providers/stripe/debts";
 import { recordAct } from "./model/records/auditLog";
 import { customerState, settleFacts } from "./model/inbox/customerState";
 import { writeEffects } from "./model/inbox/effects";
-import { operatorMutation, refuse } from "./lib/functions";
+import { operatorMutation } from "./lib/functions";
+import { refuse } from "./lib/refuse";
 import { findSurvivor } from "./lib/lookups";
 import { notFoundValidator } from "./tables/validators";
 

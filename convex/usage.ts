@@ -1,12 +1,7 @@
 import { v } from "convex/values";
 import { pagedMutation } from "./lib/background";
-import {
-  accountMutation,
-  accountQuery,
-  operatorOrServiceQuery,
-  operatorQuery,
-  refuse,
-} from "./lib/functions";
+import { accountMutation, accountQuery, operatorOrServiceQuery, operatorQuery } from "./lib/functions";
+import { refuse } from "./lib/refuse";
 import { findAccount } from "./lib/lookups";
 import { transaction } from "./model/gate/calls";
 import { refundArgs, refundResultValidator, refundUsage } from "./model/usage/refunds";

@@ -1,6 +1,7 @@
 import { stream } from "convex-helpers/server/stream";
 import { v } from "convex/values";
-import { operatorMutation, operatorQuery, refuse } from "./lib/functions";
+import { operatorMutation, operatorQuery } from "./lib/functions";
+import { refuse } from "./lib/refuse";
 import { checkPageSize, livePage } from "./lib/pagination";
 import {
   addEndpoint,

@@ -1,6 +1,7 @@
 import { v } from "convex/values";
 import { internalMutation } from "../_generated/server";
-import { requireCustomer, serviceMutation, serviceQuery } from "../lib/functions";
+import { serviceMutation, serviceQuery } from "../lib/functions";
+import { requireCustomer } from "../lib/principal";
 import { customerStateValidator, publishState, readState } from "../model/customers/state";
 import { closedStatusOf, isCustomer } from "../model/records/customerIndex";
 import { afterArgs } from "../tables/validators";

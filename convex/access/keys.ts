@@ -1,5 +1,6 @@
 import { v } from "convex/values";
-import { requireKeyUnlessOperator, serverQuery } from "../lib/functions";
+import { requireKeyUnlessOperator } from "../lib/callers";
+import { serverQuery } from "../lib/functions";
 
 export const experimental_reuseContext = true;
 

@@ -1,6 +1,7 @@
 import { v } from "convex/values";
 import { internalQuery } from "../_generated/server";
-import { operatorMutation, operatorQuery, requireOperator, vouchedArgs } from "../lib/functions";
+import { requireOperator, vouchedArgs } from "../lib/callers";
+import { operatorMutation, operatorQuery } from "../lib/functions";
 import { operatorValidator } from "../lib/operators";
 import {
   createOperatorKey,

@@ -1,5 +1,6 @@
 import { v } from "convex/values";
-import { requireCustomer, serviceMutation, serviceQuery } from "../lib/functions";
+import { serviceMutation, serviceQuery } from "../lib/functions";
+import { requireCustomer } from "../lib/principal";
 import { AccountReader } from "../model/pricing/reader";
 import { addedValidator, addItem, itemValidator, listItems, removeItem } from "../model/usage/quantities";
 

@@ -1,6 +1,7 @@
 import { v } from "convex/values";
 import { forEachRow, scheduledMutation } from "../lib/background";
-import { operatorOrServiceMutation, requireCustomer } from "../lib/functions";
+import { operatorOrServiceMutation } from "../lib/functions";
+import { requireCustomer } from "../lib/principal";
 import { customerValidator, viewCustomer } from "../model/customers/customers";
 import { stopOnRequest } from "../model/providers/stripe/topUpRules";
 import { followPack } from "../model/subscriptions/topUps/consent";

@@ -1,7 +1,8 @@
 import { v } from "convex/values";
 import type { Session } from "../../lib/providers/stripe/checkout";
 import { checked } from "../../lib/providers/stripe/client";
-import { refuse, serviceAction } from "../lib/functions";
+import { serviceAction } from "../lib/functions";
+import { refuse } from "../lib/refuse";
 import { customerValidator } from "../model/customers/customers";
 import { attachChoice, type Attached, attachedValidator, saleArgs } from "../model/subscriptions/attach";
 import { cancel } from "../model/subscriptions/changes";

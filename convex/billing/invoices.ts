@@ -1,7 +1,8 @@
 import { v } from "convex/values";
 import { itemViewValidator } from "../../lib/providers/stripe/invoice-items";
 import { invoiceViewValidator } from "../../lib/providers/stripe/invoices";
-import { operatorOrServiceQuery, operatorQuery, requireCustomer } from "../lib/functions";
+import { operatorOrServiceQuery, operatorQuery } from "../lib/functions";
+import { requireCustomer } from "../lib/principal";
 import { listInvoices } from "../model/invoices/store";
 import { listWaived, waivedValidator } from "../model/invoices/waived";
 import { recentItems, viewItem } from "../model/providers/stripe/invoiceItems";

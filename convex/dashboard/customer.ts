@@ -15,7 +15,8 @@ import {
   stripeSettings,
 } from "../../lib/providers/stripe/settings";
 import { internal } from "../_generated/api";
-import { operatorAction, operatorMutation, operatorQuery, refuse } from "../lib/functions";
+import { operatorAction, operatorMutation, operatorQuery } from "../lib/functions";
+import { refuse } from "../lib/refuse";
 import { findAccount } from "../lib/lookups";
 import { planValidator, viewPlan } from "../model/catalog/plans";
 import {

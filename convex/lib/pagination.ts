@@ -1,7 +1,7 @@
 import type { QueryStream } from "convex-helpers/server/stream";
 import { parseJson } from "../../lib/shared/json";
 import { checkUnits } from "../../lib/shared/units";
-import { refuse } from "./functions";
+import { refuse } from "./refuse";
 import { nextCursor } from "./lookups";
 
 export const INVALID_CURSOR = "Invalid cursor. Use a cursor returned by the same query";

@@ -23,7 +23,7 @@ describe("keys", () => {
     const indexes = schema.tables.apiKeys[" indexes"]().map(({ fields }) => fields[0]);
     expect(indexes).toContain("keyHash");
     const lookups = sources.filter(([, text]) => /\.query\("apiKeys"\)[\s\S]{0,80}by_key_hash/.test(text));
-    expect(lookups.map(([path]) => path)).toEqual(["convex/lib/functions.ts"]);
+    expect(lookups.map(([path]) => path)).toEqual(["convex/lib/callers.ts"]);
   });
 
   test("are hashed with SHA-256, so stored hashes stay valid", () => {
@@ -48,8 +48,8 @@ describe("shared secrets", () => {
   });
 
   test("are all compared, so that which one it was does not show either", () => {
-    const functions = sources.find(([path]) => path === "convex/lib/functions.ts")![1];
-    expect(functions).toMatch(/accepted\.map\(\(secret\) => equalInConstantTime\(secret, serverSecret\)\)/);
+    const callers = sources.find(([path]) => path === "convex/lib/callers.ts")![1];
+    expect(callers).toMatch(/accepted\.map\(\(secret\) => equalInConstantTime\(secret, serverSecret\)\)/);
   });
 
   test.each([

@@ -6,7 +6,7 @@ import { checkUnits } from "../../../lib/shared/units";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { allowances } from "./allowances";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { fixedAgreement } from "../../../lib/rules/billing/provider";
 import { indexCustomer } from "../records/customerIndex";
 

@@ -2,7 +2,8 @@ import { type Metadata, metadataError } from "../../../lib/rules/usage/metadata"
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { recordAct } from "../records/auditLog";
-import { findApiKey, refuse } from "../../lib/functions";
+import { findApiKey } from "../../lib/callers";
+import { refuse } from "../../lib/refuse";
 import { hidesLabels, liveKeysOf } from "../../lib/lookups";
 import { findNamedKey } from "../../lib/operators";
 import type { Scope } from "../../tables/validators";

@@ -2,7 +2,7 @@ import { type Infer, type ObjectType, v } from "convex/values";
 import { OPERATOR_KEY_NAME, OPERATOR_KEY_NAME_RULE } from "../../../lib/shared/operator-token";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { operatorRoleValidator, sessionTables } from "../../tables/sessions";
 import { recordAct } from "../records/auditLog";
 import { checkSecret } from "./apiKeys";

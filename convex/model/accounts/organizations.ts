@@ -1,7 +1,7 @@
 import { v } from "convex/values";
 import { internal } from "../../_generated/api";
 import { type ActionCtx, internalMutation } from "../../_generated/server";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { findAccountOfUser, findOrganization } from "../../lib/lookups";
 import type { CustomerSearch } from "../providers/directory";
 import { ownerDirectory } from "../providers/providers";

@@ -10,7 +10,7 @@ import { DAY_MS } from "../../../lib/shared/durations";
 import { checkUnits } from "../../../lib/shared/units";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { lastArchivedDay } from "../records/archiveCut";
 import { recordAct } from "../records/auditLog";
 import { nextDayMs } from "./lines";

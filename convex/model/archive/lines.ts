@@ -5,7 +5,7 @@ import { isSameValue } from "../../../lib/shared/same-value";
 import { eventEntryKey, lateEventKey } from "../../../lib/rules/usage/event";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { findOwnJob } from "../../lib/lookups";
 import { correctionsOf, findEntryByKey } from "../ledger/entries";
 

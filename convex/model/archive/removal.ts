@@ -15,7 +15,7 @@ import {
   type MutationCtx,
   type QueryCtx,
 } from "../../_generated/server";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { findCheckpoint } from "../ledger/entrySums";
 import { findRollupState } from "../records/customerIndex";
 import { advanceCheckpoints, isCovered, type Need, needsOf, needValidator } from "./checkpoints";

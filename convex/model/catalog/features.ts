@@ -10,7 +10,7 @@ import {
 import { checkUnits } from "../../../lib/shared/units";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { recordAct } from "../records/auditLog";
 
 /** Built-in and added features of both kinds, sorted by key. */

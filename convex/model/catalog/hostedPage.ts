@@ -1,6 +1,6 @@
 import { type HostedPage, sellerError } from "../../../lib/rules/dashboard/hosted-page";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { recordAct } from "../records/auditLog";
 
 /** The seller's settings for the hosted page. Until it saves some, the page is anonymous and sells nothing. */

@@ -6,7 +6,7 @@ import { checkUnits } from "../../../lib/shared/units";
 import { METADATA_VALUE_LENGTH_MAX } from "../../../lib/rules/usage/metadata";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { recordAct } from "../records/auditLog";
 import { requireFeature } from "./features";
 

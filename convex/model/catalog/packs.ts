@@ -7,7 +7,7 @@ import { type Pack, packValidator } from "../../../lib/providers/stripe/purchase
 import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { formatAmount } from "../../../lib/shared/unit-text";
 import { isAgreedPack } from "../../../lib/providers/stripe/auto-top-up";
 import { recordAct } from "../records/auditLog";

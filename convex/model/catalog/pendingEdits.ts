@@ -6,7 +6,7 @@ import { DAY_MS } from "../../../lib/shared/durations";
 import { isSameValue } from "../../../lib/shared/same-value";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { planEdits } from "./history";
 
 /** The older versions of a plan that its customers still have, because they await a deferred edit. */

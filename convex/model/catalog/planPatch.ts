@@ -3,7 +3,7 @@ import { type ObjectType, v } from "convex/values";
 import { type Fee, feeValidator, limitsValidator, RECORD_FIELDS } from "../../../lib/rules/pricing/fields";
 import { patchedRecords, recordPatchArgs } from "../../../lib/rules/pricing/requests";
 import type { QueryCtx } from "../../_generated/server";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { latestEditOf } from "./latestEdit";
 import { findLocalPlan, planArgs } from "./plans";
 

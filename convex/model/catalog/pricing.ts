@@ -1,7 +1,7 @@
 import { FIELD_NAMES, FIELDS } from "../../../lib/rules/pricing/fields";
 import type { FieldChanges } from "../../../lib/rules/pricing/requests";
 import type { QueryCtx } from "../../_generated/server";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { checkLimits, featureError, meteredFeatures } from "./features";
 
 /** Checks the fields that a request sets on a plan or a customer. Throws `invalid`. */

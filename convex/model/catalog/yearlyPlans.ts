@@ -1,7 +1,7 @@
 import { isYearly } from "../../../lib/rules/pricing/fees";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { customersOfPlan, firstJoining } from "./pendingEdits";
 
 type Plan = Pick<Doc<"plans">, "key" | "currency" | "fee" | "isDefault">;

@@ -4,7 +4,7 @@ import { internal } from "../../_generated/api";
 import type { Id } from "../../_generated/dataModel";
 import { type ActionCtx, internalMutation, internalQuery } from "../../_generated/server";
 import { internalAction } from "../../lib/conflictRetry";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { findCustomerAccount } from "../../lib/lookups";
 import { refreshLimit } from "../providers/limitRefresh";
 import { ownerDirectory } from "../providers/providers";

@@ -22,7 +22,7 @@ import { autoTopUpValidator } from "../../../lib/providers/stripe/auto-top-up";
 import { followsStripe } from "../../../lib/providers/stripe/settings";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { agreementsOf, findBilling, findCustomerAccount, findLimit } from "../../lib/lookups";
 import { providerValidator } from "../../../lib/rules/gate/validators";
 import { changedModels } from "../catalog/models";

@@ -5,7 +5,7 @@ import type { Replaced } from "../../../lib/rules/pricing/substitution";
 import { isSameValue } from "../../../lib/shared/same-value";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { accountSubject, lastRowBefore, replacedAfter, replacedBy } from "../catalog/history";
 import type { ReplacedChange } from "../catalog/latestEdit";
 

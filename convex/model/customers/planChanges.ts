@@ -5,7 +5,7 @@ import { must } from "../../../lib/shared/assert";
 import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import { internalMutation, type MutationCtx } from "../../_generated/server";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { meteredFeatures } from "../catalog/features";
 import {
   accountSubject,

@@ -2,7 +2,7 @@ import { followsStripe } from "../../../lib/providers/stripe/settings";
 import { isSameRhythm } from "../../../lib/providers/stripe/subscriptions";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { defaultPlanKey } from "../catalog/plans";
 import { endSubscriberPrices } from "./subscriberPrices";
 import type { SubscriptionChange } from "./subscription";

@@ -9,7 +9,7 @@ import { DAY_MS, SECOND_MS } from "../../../lib/shared/durations";
 import { checkUnits } from "../../../lib/shared/units";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { anchorFrom } from "../accounts/accounts";
 import { hasUsage } from "../accounts/merge";
 import { findLocalPlan, requirePlan } from "../catalog/plans";

@@ -4,7 +4,7 @@ import { periodAt, type Timeline } from "../../../lib/rules/pricing/timeline";
 import { must } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { findLocalPlan, findPlanOf } from "../catalog/plans";
 import { AccountReader } from "../pricing/reader";
 import { decidingSubscription } from "./stripeRules";

@@ -5,7 +5,7 @@ import { amountsValidator, totalsValidator } from "../../../lib/rules/dashboard/
 import { must } from "../../../lib/shared/assert";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { livePage } from "../../lib/pagination";
 import schema from "../../schema";
 import { cycleValidator } from "../../tables/validators";

@@ -3,7 +3,7 @@ import { requestArgs, settleOutcomeValidator, waitArgs } from "../../../lib/rule
 import { checkUnits } from "../../../lib/shared/units";
 import { modelUseError, modelUseValidator, storeUse } from "../../../lib/rules/usage/model-use";
 import type { MutationCtx } from "../../_generated/server";
-import { type Principal, withKeyMetadata } from "../../lib/functions";
+import { type Principal, withKeyMetadata } from "../../lib/principal";
 import { type AdmitAnswer, admitJob } from "./admission";
 import { refuseCall } from "./callError";
 import { type ExtendAnswer, extendJob } from "./extension";

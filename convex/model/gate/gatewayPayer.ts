@@ -1,7 +1,7 @@
 import { ConvexError, type Infer, v } from "convex/values";
 import { metadataValidator } from "../../../lib/rules/gate/validators";
 import { modelValidator } from "../../../lib/rules/gateway/model";
-import { authorizeNamed, namedKeyValidator, type Principal } from "../../lib/functions";
+import { authorizeNamed, namedKeyValidator, type Principal } from "../../lib/principal";
 import { findAllowedModel } from "../catalog/modelAccess";
 import { viewModel } from "../catalog/models";
 import { modelsOf } from "../pricing/models";

@@ -10,7 +10,7 @@ import { remainingUnits } from "../../../lib/rules/gate/quota";
 import { checkUnits } from "../../../lib/shared/units";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { nextCursor } from "../../lib/lookups";
 import { requireFeature } from "../catalog/features";
 import { recordAct } from "../records/auditLog";

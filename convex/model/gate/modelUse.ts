@@ -2,7 +2,7 @@ import type { JobView } from "../../../lib/rules/gate/job-view";
 import { must } from "../../../lib/shared/assert";
 import { hasUse, type ModelUse, type StoredUse, viewUse } from "../../../lib/rules/usage/model-use";
 import type { Doc } from "../../_generated/dataModel";
-import { type Principal } from "../../lib/functions";
+import type { Principal } from "../../lib/principal";
 import { termsOfJob } from "../pricing/jobTerms";
 import { refuseCall } from "./callError";
 import type { UnitOfWork } from "./unitOfWork";

@@ -4,7 +4,7 @@ import type { RequestInput } from "../../../lib/rules/gate/types";
 import type { OutOfRange } from "../../../lib/shared/units";
 import { metadataError } from "../../../lib/rules/usage/metadata";
 import type { Doc } from "../../_generated/dataModel";
-import { type Principal } from "../../lib/functions";
+import type { Principal } from "../../lib/principal";
 import { findJobsThatTellCost } from "../../lib/lookups";
 import { featureError } from "../catalog/features";
 import { refuseCall } from "./callError";

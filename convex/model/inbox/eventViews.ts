@@ -6,7 +6,7 @@ import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { recordAct } from "../records/auditLog";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { loadPayload, progressOf } from "./storedEvents";
 import { deliveryFlagValidator, eventStatusValidator } from "../../tables/inboxValidators";
 import { nextCursor } from "../../lib/lookups";

@@ -9,7 +9,7 @@ import { itemRequestValidator } from "../../../lib/providers/stripe/invoice-item
 import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import { internalMutation, type MutationCtx, type QueryCtx } from "../../_generated/server";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { nextDue } from "../../lib/leases";
 import { agreementsOf, findSurvivor } from "../../lib/lookups";
 import { findRun, markFinished, markGoodRun } from "../../lib/runs";

@@ -8,7 +8,7 @@ import {
 } from "../../../lib/rules/billing/cycle";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { findBudget } from "../../lib/lookups";
 
 /** A job counts toward the limit and summary of the cycle in which it starts, but is billed in the one in which it ends. */

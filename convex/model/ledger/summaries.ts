@@ -18,7 +18,7 @@ import {
 import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { findOwnJob } from "../../lib/lookups";
 import { cycleValidator, groupValidator, useTotalFields } from "../../tables/validators";
 import { cycleDifferenceFields, cycleDifferenceOf, requireCycle } from "./cycles";

@@ -2,7 +2,7 @@ import { type Infer, v } from "convex/values";
 import { type Block, currentBlock, reasonError, withBlock } from "../../../lib/rules/links/blocks";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { recordAct } from "../records/auditLog";
 
 /*

@@ -1,7 +1,7 @@
 import { shortLinksFrom, type ShortLinks } from "../../../lib/rules/links/short-links";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 
 /** Look-ups and counters of links, for links.ts and clicks.ts. */
 

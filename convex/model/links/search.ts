@@ -2,7 +2,7 @@ import { type QueryStream, stream } from "convex-helpers/server/stream";
 import { type LinkSearch, matchesPrefix } from "../../../lib/rules/links/search";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { INVALID_CURSOR, livePage } from "../../lib/pagination";
 import schema from "../../schema";
 import { findSpellings } from "./codes";

@@ -14,7 +14,7 @@ import { DECISIONS } from "../../../lib/rules/reviews/kind";
 import { must } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { recordInMeter } from "../ledger/ledger";
 import { meterFinderOf, openMeter } from "../ledger/meters";
 import {

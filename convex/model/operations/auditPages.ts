@@ -1,7 +1,7 @@
 import { type Infer, type ObjectType, v } from "convex/values";
 
 import type { QueryCtx } from "../../_generated/server";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { findAccount, nextCursor } from "../../lib/lookups";
 import { checkPageSize } from "../../lib/pagination";
 import { operationTables } from "../../tables/operations";

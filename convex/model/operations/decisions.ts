@@ -4,7 +4,7 @@ import { decisionsOf } from "../../../lib/rules/reviews/kinds";
 import { must } from "../../../lib/shared/assert";
 import { OBSTACLE_TEXTS } from "../../../lib/providers/stripe/invoice-comparison";
 import { internalMutation, internalQuery, type MutationCtx, type QueryCtx } from "../../_generated/server";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { notFoundValidator } from "../../tables/validators";
 import { externalIdOf } from "../accounts/accounts";
 import { removeReviewedOverrides } from "../customers/overrides";

@@ -1,6 +1,6 @@
 import { v } from "convex/values";
 import { internalMutation } from "../../_generated/server";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { requireOpenAccount } from "../customers/openAccount";
 import { inUnitOfWork } from "../gate/unitOfWork";
 import { withRefundWindow } from "../records/archiveCut";

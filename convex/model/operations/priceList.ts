@@ -7,7 +7,7 @@ import { packValidator } from "../../../lib/providers/stripe/purchases";
 import { internal } from "../../_generated/api";
 import { internalMutation, type MutationCtx } from "../../_generated/server";
 import { rollBack, rolledBack } from "../../lib/dryRun";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { lastRowBefore, planSubject } from "../catalog/history";
 import { allModels, saveModel, viewModel } from "../catalog/models";
 import { listPacks, packArgs, savePack, topUpWarning } from "../catalog/packs";

@@ -8,7 +8,7 @@ import {
 } from "../../../lib/providers/stripe/checkout-settings";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { recordAct } from "./auditLog";
 
 type Reader = Pick<QueryCtx, "db">;

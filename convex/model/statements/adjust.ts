@@ -17,7 +17,7 @@ import { DAY_MS } from "../../../lib/shared/durations";
 import { isWholeMinor } from "../../../lib/providers/stripe/amounts";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { freezeAnchor } from "../ledger/cycleAnchor";
 import { collectorOf } from "../providers/collector";
 import { isSettledByHand, itemsOfCycle, requestInvoiceItem } from "../providers/stripe/invoiceItems";

@@ -12,7 +12,8 @@ import type { QueryCtx } from "../../_generated/server";
 import { requireCycle } from "../ledger/cycles";
 import { meteredFeatures } from "../catalog/features";
 import { entryReader, whyFactsOf } from "./entryViews";
-import { type Principal, refuse } from "../../lib/functions";
+import type { Principal } from "../../lib/principal";
+import { refuse } from "../../lib/refuse";
 import { archivedBeforeMs } from "../records/archiveCut";
 
 /** A page looks through this many rows at most: a cycle may hold long runs of rows that count for nothing. */

@@ -4,7 +4,7 @@ import { must } from "../../../lib/shared/assert";
 import { internal } from "../../_generated/api";
 import { type MutationCtx, type QueryCtx } from "../../_generated/server";
 import { forEachRow } from "../../lib/background";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { findFeature } from "../catalog/features";
 import { markMeter } from "../ledger/marks";
 import { recordAct } from "../records/auditLog";

@@ -1,7 +1,7 @@
 import { type Infer, type ObjectType, v } from "convex/values";
 import { type Feature, FEATURE_KINDS } from "../../../lib/rules/billing/features";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { allFeatures, saveFeature } from "../catalog/features";
 import { listSentFeatures, setEventName } from "./eventNames";
 

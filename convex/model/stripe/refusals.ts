@@ -1,5 +1,5 @@
 import { isKeyRefused } from "../../../lib/providers/stripe/client";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 
 /** Fails an API request with an `error` of `failureOf`. The SDK retries `unavailable`, but not `invalid`. */
 export function refuseForStripe(error: string, context: string = ""): never {

@@ -21,7 +21,7 @@ import { isPaymentReturned } from "../../../lib/providers/stripe/invoice-reads";
 import { feeOf, paidFee } from "../../../lib/providers/stripe/offers";
 import { withSeats } from "../../../lib/providers/stripe/schedules";
 import { internal } from "../../_generated/api";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import type { LocalPlan } from "../catalog/plans";
 import { changeToPlan, type Current, keepingMove } from "./changes";
 import { flushUsage } from "./finish";

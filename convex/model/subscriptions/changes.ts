@@ -13,7 +13,7 @@ import {
 import { checked } from "../../../lib/providers/stripe/client";
 import { readScheduled } from "../../../lib/providers/stripe/schedules";
 import { internal } from "../../_generated/api";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import type { LocalPlan } from "../catalog/plans";
 import type { Buyer, changedValidator } from "./requests";
 import { type Ctx, refreshed, type Wanted } from "./selling";

@@ -4,7 +4,7 @@ import { checked } from "../../../lib/providers/stripe/client";
 import { internal } from "../../_generated/api";
 import { type ActionCtx, internalMutation } from "../../_generated/server";
 import { internalAction } from "../../lib/conflictRetry";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { findHostedPurchase } from "../../lib/lookups";
 import { recordAct } from "../records/auditLog";
 import { countAttempt } from "./hostedPurchase";

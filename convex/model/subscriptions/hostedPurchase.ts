@@ -8,7 +8,7 @@ import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
 import { type ActionCtx, internalMutation } from "../../_generated/server";
 import { internalAction } from "../../lib/conflictRetry";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { findHostedPurchase } from "../../lib/lookups";
 import { type PurchaseResult, purchaseResultValidator } from "../../tables/validators";
 import { viewNextPlan } from "../customers/subscription";

@@ -4,7 +4,7 @@ import type { Item } from "../../../lib/providers/stripe/changes";
 import { listActiveMeters } from "../../../lib/providers/stripe/client";
 import type { MeteredFeature } from "../../../lib/providers/stripe/plan-prices";
 import { itemsOf, matchPrices } from "../../../lib/providers/stripe/prices";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import type { LocalPlan } from "../catalog/plans";
 
 /** The items that charge what a plan lists today. */

@@ -14,7 +14,7 @@ import {
 } from "../../../lib/providers/stripe/offers";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { findSurvivor } from "../../lib/lookups";
 import { listFeatures } from "../catalog/features";
 import { readHostedPage } from "../catalog/hostedPage";

@@ -2,7 +2,7 @@ import { v } from "convex/values";
 import { Stripe } from "stripe";
 import { readCustomerState } from "../../../lib/providers/stripe/reads";
 import { internalAction } from "../../lib/conflictRetry";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { cancel } from "./changes";
 import { changePlan } from "./planChange";
 import { withStripe } from "./refresh";

@@ -6,7 +6,7 @@ import { subscribedFee } from "../../../lib/rules/pricing/subscriber";
 import { must } from "../../../lib/shared/assert";
 import { feeOf, paidFee } from "../../../lib/providers/stripe/offers";
 import { internal } from "../../_generated/api";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { type Changed, checkChangeable, type Current, readCurrent } from "./changes";
 import { correctionTo, riseOf, type Step, stepTo, type Target } from "./changeSteps";
 import { withEarlierPrices } from "./finish";

@@ -13,7 +13,7 @@ import {
 } from "../../../lib/providers/stripe/changes";
 import { withSeats } from "../../../lib/providers/stripe/schedules";
 import { internal } from "../../_generated/api";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { type Changed, changeToPlan, checkChangeable, type Current, readCurrent, storeMove } from "./changes";
 import { checkSeats, itemsFor } from "./items";
 import { addMissingItems, correctNextPlan } from "./moveRepairs";

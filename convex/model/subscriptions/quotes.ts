@@ -11,7 +11,7 @@ import { must } from "../../../lib/shared/assert";
 import { invoicesOfCycle, isCharged } from "../../../lib/providers/stripe/invoice-comparison";
 import { estimateProration, type Shopper } from "../../../lib/providers/stripe/offers";
 import { internalQuery } from "../../_generated/server";
-import { requireCustomer } from "../../lib/functions";
+import { requireCustomer } from "../../lib/principal";
 import { findLocalPlan, listPlans } from "../catalog/plans";
 import { isCycleOfStripe } from "../customers/stripeRules";
 import { GateState } from "../gate/state";

@@ -8,7 +8,7 @@ import { hasEnded } from "../../../lib/providers/stripe/subscriptions";
 import { findTopUpId, readTopUp } from "../../../lib/providers/stripe/top-up-calls";
 import { internal } from "../../_generated/api";
 import type { ActionCtx } from "../../_generated/server";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import type { Claimed } from "../inbox/worker";
 import { storeNewPrices } from "../stripe/prices";
 import { refuseForStripe } from "../stripe/refusals";

@@ -9,7 +9,7 @@ import { createCustomer, sellPack, sellPlan, type Session } from "../../../lib/p
 import { checked } from "../../../lib/providers/stripe/client";
 import { internal } from "../../_generated/api";
 import type { ActionCtx } from "../../_generated/server";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { itemsFor } from "./items";
 import { refresh } from "./refresh";
 import type { Buyer } from "./requests";

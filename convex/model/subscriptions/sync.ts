@@ -6,7 +6,7 @@ import { matchPrices, syncPrice, syncProductName } from "../../../lib/providers/
 import { followsStripe, stripeMode } from "../../../lib/providers/stripe/settings";
 import { internal } from "../../_generated/api";
 import type { ActionCtx } from "../../_generated/server";
-import { refuse } from "../../lib/functions";
+import { refuse } from "../../lib/refuse";
 import { storeNewPrices } from "../stripe/prices";
 
 export const syncedValidator = v.object({

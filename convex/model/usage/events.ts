@@ -18,7 +18,8 @@ import {
   type UsageEvent,
 } from "../../../lib/rules/usage/event";
 import { modelUseValidator, storeUse, viewUse } from "../../../lib/rules/usage/model-use";
-import { type Principal, refuse, withKeyMetadata } from "../../lib/functions";
+import { type Principal, withKeyMetadata } from "../../lib/principal";
+import { refuse } from "../../lib/refuse";
 import { refreshNeededValidator, refreshPendingValidator } from "../../tables/validators";
 import { expireLapsedJobs } from "../gate/jobEnds";
 import { checkMaySupply } from "../gate/modelUse";

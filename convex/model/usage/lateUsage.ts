@@ -1,7 +1,8 @@
 import type { ObjectType } from "convex/values";
 import { must } from "../../../lib/shared/assert";
 import { lateEventKey } from "../../../lib/rules/usage/event";
-import { type Principal, refuse } from "../../lib/functions";
+import type { Principal } from "../../lib/principal";
+import { refuse } from "../../lib/refuse";
 import { findOwnJob } from "../../lib/lookups";
 import { settle, type settleArgs } from "../gate/calls";
 import { addLateUnits } from "../gate/jobEnds";

@@ -9,7 +9,7 @@ import {
   OVER_LIMIT_EVENTS_DEFAULT,
   parseOverLimitEvents,
 } from "../../../lib/rules/gate/over-limit";
-import type { Principal } from "../../lib/functions";
+import type { Principal } from "../../lib/principal";
 import type { BudgetRow } from "../gate/state";
 import type { UnitOfWork } from "../gate/unitOfWork";
 import { lastKnownUnits } from "../pricing/limits";

@@ -5,7 +5,8 @@ import { negateParts, type Parts, sumParts, usageOf } from "../../../lib/rules/l
 import { must } from "../../../lib/shared/assert";
 import { eventEntryKey, eventKeyOf, lateEventKey } from "../../../lib/rules/usage/event";
 import type { Doc } from "../../_generated/dataModel";
-import { type Principal, refuse } from "../../lib/functions";
+import type { Principal } from "../../lib/principal";
+import { refuse } from "../../lib/refuse";
 import { findOwnJob } from "../../lib/lookups";
 import type { UnitOfWork } from "../gate/unitOfWork";
 import { recordRefund } from "../ledger/reversals";

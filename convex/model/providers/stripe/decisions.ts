@@ -7,7 +7,7 @@ import { lastDeltaMs } from "../../../../lib/providers/stripe/span";
 import type { Outbox } from "../../../../lib/providers/stripe/validators";
 import type { Doc } from "../../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../../_generated/server";
-import { refuse } from "../../../lib/functions";
+import { refuse } from "../../../lib/refuse";
 import { markMeter } from "../../ledger/marks";
 import { findStripeMeter, loadStripeMeter, type StripeMeter } from "./destination";
 import { saveOutbox } from "./outbox";

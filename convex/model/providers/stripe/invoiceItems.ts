@@ -1,7 +1,7 @@
 import type { ItemView } from "../../../../lib/providers/stripe/invoice-items";
 import type { Doc, Id } from "../../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../../_generated/server";
-import { refuse } from "../../../lib/functions";
+import { refuse } from "../../../lib/refuse";
 import { newestReview } from "../../reviews/reads";
 import { requestInvoiceRead } from "./invoiceQueue";
 

@@ -2,7 +2,7 @@ import { followsStripe, stripeMode, stripeSettings } from "../../../../lib/provi
 import { internal } from "../../../_generated/api";
 import type { Doc, Id } from "../../../_generated/dataModel";
 import type { MutationCtx } from "../../../_generated/server";
-import { refuse } from "../../../lib/functions";
+import { refuse } from "../../../lib/refuse";
 import { agreementsOf, findStripeAccount } from "../../../lib/lookups";
 import { isAtProvider } from "../../../../lib/rules/billing/provider";
 import { setFinding } from "../../reviews/findings";

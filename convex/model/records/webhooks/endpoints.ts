@@ -12,7 +12,7 @@ import {
 import { parseWebhookSecret, webhookUrlError } from "../../../../lib/rules/webhooks/request";
 import type { Doc } from "../../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../../_generated/server";
-import { refuse } from "../../../lib/functions";
+import { refuse } from "../../../lib/refuse";
 import { endpointDisabledValidator, webhookEventValidator } from "../../../tables/validators";
 import { recordAct } from "../auditLog";
 import { allEndpoints, ENDPOINTS_MAX, payloadOf, queueWebhook, wakeSender } from "./queue";

@@ -13,7 +13,7 @@ import { must } from "../../../../lib/shared/assert";
 import { internal } from "../../../_generated/api";
 import type { Doc } from "../../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../../_generated/server";
-import { refuse } from "../../../lib/functions";
+import { refuse } from "../../../lib/refuse";
 import { listFeatures } from "../../catalog/features";
 import { readPack } from "../../catalog/packs";
 import { findGrant } from "../../gate/grants";

@@ -1,0 +1,135 @@
+import { v } from "convex/values";
+
+import { isOrgCode } from "../../lib/rules/accounts/owner";
+import { grantsBilling, grantsOperator, OPERATOR_PERMISSION } from "../../lib/providers/kinde/permissions";
+import { MINUTE_MS } from "../../lib/shared/durations";
+import { OPERATOR_ISSUER } from "../../lib/shared/operator-token";
+import { equalInConstantTime } from "../../lib/shared/secrets";
+
+import type { Doc } from "../_generated/dataModel";
+import type { MutationCtx, QueryCtx } from "../_generated/server";
+import { findOperator, findSessionOperator, type Operator, operatorSessionId } from "./operators";
+import { refuse } from "./refuse";
+
+/** Authenticates a caller by the server secret, a key or a token. */
+
+/** What the sign-in provider vouches for in a token. */
+export interface SignedIn {
+  readonly kindeUserId: string;
+  readonly isOperator: boolean;
+  readonly orgCode: string | null;
+  readonly canManageBilling: boolean;
+}
+
+export interface NeedsRole {
+  readonly allowReadOnly?: true;
+}
+
+/** Both from our server, or neither from a caller with a token. */
+export const vouchedArgs = { serverSecret: v.optional(v.string()), keyHash: v.optional(v.string()) };
+
+interface Vouched {
+  readonly serverSecret?: string;
+  readonly keyHash?: string;
+}
+
+/** `lastUsedAtMs` of a key is a hint for its owner, not a log: one write a minute keeps it off the hot path. */
+const LAST_USED_EVERY_MS = MINUTE_MS;
+
+export function checkServer(serverSecret: string): void {
+  const listed = (process.env.HOLDFAST_SERVER_SECRETS ?? "").split(",").map((secret) => secret.trim());
+  const accepted = listed.filter((secret) => secret !== "");
+  // Every accepted secret is compared, so that the time taken does not tell which one it was.
+  const matches = accepted.map((secret) => equalInConstantTime(secret, serverSecret));
+  if (!matches.includes(true)) refuse("server_refused", "Invalid server secret");
+}
+
+/** The key that our server vouches for; null when the caller brings a token instead. */
+export function vouchedKey({ serverSecret, keyHash }: Vouched): string | null {
+  if (serverSecret === undefined && keyHash === undefined) return null;
+  checkServer(serverSecret ?? "");
+  return keyHash ?? refuse("unauthorized", "An API key is required");
+}
+
+/** Throws `unauthorized` without a valid token. */
+export async function requireSignedIn(ctx: Pick<QueryCtx, "auth">): Promise<SignedIn> {
+  const identity = await ctx.auth.getUserIdentity();
+  if (identity === null) refuse("unauthorized", "Sign in to continue");
+  if (identity.issuer === OPERATOR_ISSUER) refuse("forbidden", "An operator session has no customer account");
+  const orgCode = identity["org_code"];
+  return {
+    kindeUserId: identity.subject,
+    isOperator: grantsOperator(identity["permissions"]),
+    orgCode: typeof orgCode === "string" && isOrgCode(orgCode) ? orgCode : null,
+    canManageBilling: grantsBilling(identity["permissions"]),
+  };
+}
+
+async function identifyOperator(ctx: QueryCtx, keyHash: string | null): Promise<Operator> {
+  if (keyHash !== null)
+    return (await findOperator(ctx, keyHash)) ?? refuse("forbidden", "The operator key is required");
+  const sessionId = await operatorSessionId(ctx);
+  if (sessionId !== null)
+    return (
+      (await findSessionOperator(ctx, sessionId)) ??
+      refuse("unauthorized", "Your session has ended. Sign in again")
+    );
+  const signedIn = await requireSignedIn(ctx);
+  if (!signedIn.isOperator) refuse("forbidden", `The ${OPERATOR_PERMISSION} permission is required`);
+  return { actor: signedIn.kindeUserId, role: "admin" };
+}
+
+/** `keyHash` is null when the caller has a session instead of a key. */
+export async function requireOperator(
+  ctx: QueryCtx,
+  args: Vouched,
+  { allowReadOnly }: NeedsRole,
+): Promise<Operator & { keyHash: string | null }> {
+  const keyHash = vouchedKey(args);
+  const operator = await identifyOperator(ctx, keyHash);
+  if (operator.role !== "admin" && !allowReadOnly)
+    refuse("forbidden", "This operator key is read-only. Use one with the admin role");
+  return { ...operator, keyHash };
+}
+
+/** The key with this hash, revoked or not. */
+export async function findApiKey(ctx: Pick<QueryCtx, "db">, keyHash: string): Promise<Doc<"apiKeys"> | null> {
+  return await ctx.db
+    .query("apiKeys")
+    .withIndex("by_key_hash", (q) => q.eq("keyHash", keyHash))
+    .unique();
+}
+
+export async function requireLiveKey(ctx: Pick<QueryCtx, "db">, keyHash: string): Promise<Doc<"apiKeys">> {
+  return (
+    (await requireKeyUnlessOperator(ctx, keyHash)) ??
+    refuse("unauthorized", "This route needs a service key or an account's API key, not the operator key")
+  );
+}
+
+/** Null for an operator key. */
+export async function requireKeyUnlessOperator(
+  ctx: Pick<QueryCtx, "db">,
+  keyHash: string,
+): Promise<Doc<"apiKeys"> | null> {
+  const apiKey = await findApiKey(ctx, keyHash);
+  if (apiKey !== null && apiKey.revokedAtMs === null) return apiKey;
+  if ((await findOperator(ctx, keyHash)) !== null) return null;
+  return refuse("unauthorized", "The API key is invalid or has been revoked");
+}
+
+export async function requireServiceKey(ctx: Pick<QueryCtx, "db">, args: Vouched): Promise<Doc<"apiKeys">> {
+  const keyHash = vouchedKey(args) ?? refuse("unauthorized", "A service key is required");
+  const apiKey = await requireKeyUnlessOperator(ctx, keyHash);
+  return apiKey?.accountId === null
+    ? apiKey
+    : refuse("forbidden", "This route needs a service key. Create one with POST /api/v1/service-keys");
+}
+
+export const serviceActor = ({ prefix }: Doc<"apiKeys">): string => `service key ${prefix}`;
+
+export async function noteUse(ctx: MutationCtx, apiKey: Doc<"apiKeys">): Promise<void> {
+  const nowMs = Date.now();
+  if (apiKey.lastUsedAtMs !== null && nowMs - apiKey.lastUsedAtMs < LAST_USED_EVERY_MS) return;
+  await ctx.db.patch(apiKey._id, { lastUsedAtMs: nowMs });
+}

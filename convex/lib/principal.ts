@@ -1,0 +1,169 @@
+import { type Infer, type ObjectType, v } from "convex/values";
+
+import { billsOrganizations, isOrgCode } from "../../lib/rules/accounts/owner";
+import { BILLING_PERMISSION } from "../../lib/providers/kinde/permissions";
+import type { Metadata } from "../../lib/rules/usage/metadata";
+
+import type { Doc, Id } from "../_generated/dataModel";
+import type { MutationCtx, QueryCtx } from "../_generated/server";
+import type { Scope } from "../tables/validators";
+import {
+  checkServer,
+  noteUse,
+  requireLiveKey,
+  requireSignedIn,
+  serviceActor,
+  type SignedIn,
+  vouchedArgs,
+  vouchedKey,
+} from "./callers";
+import { findAccountOfUser, findCustomerAccount, findOrganization, findSurvivor } from "./lookups";
+import { refuse } from "./refuse";
+
+/** Resolves the account that a caller acts for, and checks the caller's scope and permissions. */
+
+/** Who a call speaks for. */
+export interface Principal {
+  readonly accountId: Id<"accounts">;
+  readonly account: Doc<"accounts">;
+  /** The developer's backend or our own server acts for the customer. */
+  readonly isService: boolean;
+  /** Set for a service key alone. Our own server also acts for hosted pages, whose readers are customers. */
+  readonly seesCosts?: true;
+  /** For the audit log: "customer", or the team member or service key that acted. */
+  readonly actor: string;
+  /** The fixed metadata of the API key. */
+  readonly keyMetadata?: Metadata;
+}
+
+/** A request with the key's fixed metadata in place of its own values. */
+export function withKeyMetadata<Input extends { readonly metadata?: Metadata }>(
+  { keyMetadata }: Principal,
+  input: Input,
+): Input {
+  return keyMetadata === undefined ? input : { ...input, metadata: { ...input.metadata, ...keyMetadata } };
+}
+
+export interface NeedsScope {
+  /** What an API key needs. Null: no key may do this, only the signed-in customer. */
+  readonly scope: Scope | null;
+  /** Members of a team need the billing permission for this. */
+  readonly needsBilling?: boolean;
+}
+
+export const accountArgs = {
+  ...vouchedArgs,
+  /** With a service key: the customer's external id. */
+  onBehalfOf: v.optional(v.string()),
+  /** Instead of a key: our server does the work for this account itself, as the service. */
+  asAccount: v.optional(v.string()),
+};
+
+export const namedKeyValidator = v.object({ keyHash: v.string(), onBehalfOf: v.optional(v.string()) });
+export const namedCallerValidator = v.union(namedKeyValidator, v.object({ asAccount: v.string() }));
+type NamedCaller = Infer<typeof namedCallerValidator>;
+
+interface Identified {
+  readonly principal: Principal;
+  readonly apiKey: Doc<"apiKeys"> | null;
+}
+
+export async function requireCustomer(
+  ctx: Pick<QueryCtx, "db">,
+  externalId: string,
+): Promise<Doc<"accounts">> {
+  return (
+    (await findCustomerAccount(ctx, externalId)) ??
+    refuse(
+      "not_found",
+      `No such customer: ${JSON.stringify(externalId)}. Create it with PUT /api/v1/customers/{externalId}`,
+    )
+  );
+}
+
+/**
+ * The owner that a session acts for, and its account. Every token names an organization, so that alone does not make it
+ * a team: it must have been linked as a customer, or the installation bills organizations. Unless it was linked, Kinde
+ * must also have confirmed that it is not the default organization, whose members are strangers. Until then the session
+ * is `isUnchecked` and has no account.
+ */
+export async function sessionOwner(
+  ctx: Pick<QueryCtx, "db">,
+  { kindeUserId, orgCode }: Pick<SignedIn, "kindeUserId" | "orgCode">,
+): Promise<{ ownerId: string; account: Doc<"accounts"> | null; isUnchecked?: true }> {
+  if (orgCode !== null) {
+    const account = await findAccountOfUser(ctx, orgCode);
+    if (account?.externalId !== undefined) return { ownerId: orgCode, account };
+    if (account !== null || billsOrganizations(process.env)) {
+      const organization = await findOrganization(ctx, orgCode);
+      if (organization === null) return { ownerId: orgCode, account: null, isUnchecked: true };
+      if (!organization.isDefault) return { ownerId: orgCode, account };
+    }
+  }
+  return { ownerId: kindeUserId, account: await findAccountOfUser(ctx, kindeUserId) };
+}
+
+/** Who the call acts for, and the key if it came with one. */
+export async function resolvePrincipal(
+  ctx: Pick<QueryCtx, "db" | "auth">,
+  args: ObjectType<typeof accountArgs>,
+  needs: NeedsScope,
+): Promise<Identified> {
+  if (args.asAccount === undefined) vouchedKey(args);
+  else checkServer(args.serverSecret ?? "");
+  return await identify(ctx, args, needs);
+}
+
+/** Authorizes a caller that our server names within a call of its own. The server secret must have been checked. */
+export async function authorizeNamed(
+  ctx: MutationCtx,
+  caller: NamedCaller,
+  scope: Scope,
+): Promise<Principal> {
+  const { principal, apiKey } = await identify(ctx, caller, { scope });
+  if (apiKey !== null) await noteUse(ctx, apiKey);
+  return principal;
+}
+
+async function identify(
+  ctx: Pick<QueryCtx, "db" | "auth">,
+  { keyHash, onBehalfOf, asAccount }: ObjectType<typeof accountArgs>,
+  { scope, needsBilling = false }: NeedsScope,
+): Promise<Identified> {
+  if (asAccount !== undefined)
+    return { principal: principalOf(await findSurvivor(ctx, asAccount), true, "server"), apiKey: null };
+  const apiKey = keyHash === undefined ? null : await requireLiveKey(ctx, keyHash);
+  if (onBehalfOf !== undefined && apiKey?.accountId !== null)
+    refuse("forbidden", "Acting for a customer needs a service key");
+  if (apiKey === null) return { principal: await sessionPrincipal(ctx, needsBilling), apiKey };
+
+  if (scope === null) refuse("forbidden", "This action requires a signed-in user, not an API key");
+  if (apiKey.accountId === null) {
+    if (onBehalfOf === undefined)
+      refuse("invalid", "A service key must name a customer in the Holdfast-Customer header");
+    const principal = principalOf(await requireCustomer(ctx, onBehalfOf), true, serviceActor(apiKey));
+    return { principal: { seesCosts: true, ...principal }, apiKey };
+  }
+  if (!apiKey.scopes.includes(scope)) refuse("forbidden", `The API key is missing the scope ${scope}`);
+  const principal = principalOf(await ctx.db.get(apiKey.accountId), false, "customer");
+  return { principal: { keyMetadata: apiKey.metadata, ...principal }, apiKey };
+}
+
+async function sessionPrincipal(
+  ctx: Pick<QueryCtx, "db" | "auth">,
+  needsBilling: boolean,
+): Promise<Principal> {
+  const signedIn = await requireSignedIn(ctx);
+  const { ownerId, account } = await sessionOwner(ctx, signedIn);
+  if (account === null) refuse("no_account", "This user has no account yet");
+  if (!isOrgCode(ownerId)) return principalOf(account, false, "customer");
+  if (needsBilling && !signedIn.canManageBilling)
+    refuse("forbidden", `Team members need the permission ${BILLING_PERMISSION} for this`);
+  return principalOf(account, false, signedIn.kindeUserId);
+}
+
+function principalOf(account: Doc<"accounts"> | null, isService: boolean, actor: string): Principal {
+  if (account === null) refuse("unauthorized", "The account no longer exists");
+  if (account.deletedAtMs !== null) refuse("forbidden", "This customer was deleted");
+  return { accountId: account._id, account, isService, actor };
+}
