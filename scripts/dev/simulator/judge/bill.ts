@@ -1,10 +1,8 @@
 /** One customer's bill, replayed from its operations by the rules in the docs. It uses none of the product's code. */
 import { DAY_MS } from "../../../../lib/shared/durations.ts";
-import { groupBy } from "../../../../lib/shared/group-by.ts";
 import { Sums } from "../sums.ts";
 import { type Charge, Charges } from "./charges.ts";
-import type { Cycle } from "./cycles.ts";
-import { type Day, dayAt, Days } from "./days.ts";
+import { Days } from "./days.ts";
 import type {
   CapSetting,
   EventRequest,
@@ -16,18 +14,8 @@ import type {
 } from "./operations.ts";
 import { priceIn } from "./plans.ts";
 import { prorates } from "./purchases.ts";
-import { Rollover } from "./rollover.ts";
+import { heldIn, type Room, Rooms } from "./rooms.ts";
 import { capsOf, limitOf, type Line, linkOf, type Terms, Timeline } from "./terms.ts";
-
-interface Room {
-  /** The cycle's own and rolled units. */
-  readonly included: number | undefined;
-  readonly day: Day | undefined;
-  readonly dailyLeft: number;
-  readonly limitUnits: number;
-  /** 0 unless the terms have rollover. */
-  readonly rolledUnits: number;
-}
 
 interface Usage extends Room {
   readonly line: Line;
@@ -66,16 +54,11 @@ export class Bill {
   /** What each balance has given, by names such as `used tokens 2026-10` and `grant top-up`. */
   readonly spent: Sums = new Sums();
   readonly days: Days = new Days();
-  /** By feature and cycle. */
-  private readonly givenWithRollover = new Map<string, number>();
   private readonly revoked = new Set<string>();
   /** Of running jobs. */
-  private holds: HoldWithTerms[] = [];
+  holds: HoldWithTerms[] = [];
   private readonly refundable = new Map<string, { charge: Charge; draws: Draw[]; budgetCycle: string }>();
-  private readonly rollover = new Rollover(this.timeline, (feature, cycle) => {
-    const holds = this.holds.filter((hold) => hold.feature === feature && hold.budgetCycle === cycle);
-    return this.givenOfCycle(feature, cycle) + heldIn(holds, null);
-  });
+  readonly rooms: Rooms = new Rooms(this);
 
   constructor(stripeFeatures: readonly string[]) {
     this.charges = new Charges(this.timeline, stripeFeatures);
@@ -99,7 +82,7 @@ export class Bill {
           ...operation,
           terms: timeline.current,
           budgetCycle: timeline.cycleAt(operation.atMs),
-          limitUnits: this.roomOf(
+          limitUnits: this.rooms.of(
             operation.feature,
             timeline.cycles.at(operation.atMs),
             timeline.current,
@@ -113,7 +96,7 @@ export class Bill {
         return this.settle(operation);
       case "refund": {
         const { charge, draws, budgetCycle } = this.refundable.get(operation.entryId)!;
-        this.rollover.protectLater(charge.feature, this.cycleNamed(budgetCycle));
+        this.rooms.rollover.protectLater(charge.feature, timeline.cycleNamed(budgetCycle));
         const dailyUnits = charge.share
           ? this.days.refund(charge.share, this.charges.replacesBillable(charge))
           : 0;
@@ -121,15 +104,7 @@ export class Bill {
         const budget = `${charge.feature} ${budgetCycle}`;
         for (const [name, units] of draws) this.spent.add(name, -units);
         this.spent.add(`included ${budget}`, -charge.includedUnits);
-        const givenUnits = this.givenWithRollover.get(budget);
-        const rolls = timeline.newest(charge.terms.plan?.key)?.rollover?.[charge.feature] !== undefined;
-        if (givenUnits !== undefined) {
-          const leftUnits = givenUnits - (rolls ? charge.includedUnits - dailyUnits : 0);
-          this.givenWithRollover.set(
-            budget,
-            Math.max(0, Math.min(leftUnits, this.givenOfCycle(charge.feature, budgetCycle))),
-          );
-        }
+        this.rooms.refund(charge, budgetCycle, dailyUnits);
         return this.charges.refund(charge, operation.atMs);
       }
       case "accept":
@@ -142,98 +117,7 @@ export class Bill {
   private correct(operation: Extract<Operation, { kind: "plan" | "customer" }>): void {
     const { timeline, follow } = this.timeline.corrected(operation);
     for (const charge of this.charges.all) Object.assign(charge, follow(charge));
-    this.timeline = this.charges.timeline = this.rollover.timeline = timeline;
-  }
-
-  private costsMoney(feature: string, terms: Terms): boolean {
-    return this.charges.costsMoney(this.timeline.lineOf(terms, feature, this.timeline.latestMs));
-  }
-
-  /** A customer's own value is a spending cap, so it needs a price or no plan at all. */
-  private maxOverageOf(feature: string, terms: Terms): number {
-    const own = terms.plan === null || this.costsMoney(feature, terms) ? terms.own.maxOverage : {};
-    return { ...terms.plan?.maxOverage, ...own }[feature] ?? Infinity;
-  }
-
-  /** The billable units of a budget that cost nothing, then and now. */
-  private freeUnitsIn(feature: string, { name: cycle }: Cycle): number {
-    return this.charges.all
-      .filter((each) => each.feature === feature && each.budgetCycle === cycle && each.freeUnits)
-      .filter((each) => !this.timeline.priceOf({ ...each, cycle, stripeCustomerId: null, link: null }).price)
-      .reduce((sum, { freeUnits = 0 }) => sum + freeUnits, 0);
-  }
-
-  /** The included units that a cycle has given, apart from daily ones. */
-  givenOfCycle(feature: string, cycle: string): number {
-    return Math.max(0, this.spent.of(`included ${feature} ${cycle}`) - this.days.givenIn(feature, cycle));
-  }
-
-  /** The jobs of a cycle that ended on the day keep what they hold beyond that cycle's room for overage. */
-  private dailyLeft(feature: string, cycle: Cycle, terms: Terms, day: Day | undefined): number {
-    if (day === undefined) return 0;
-    const earlier = this.holds.filter(
-      (hold) =>
-        hold.feature === feature &&
-        hold.budgetCycle < cycle.name &&
-        this.cycleNamed(hold.budgetCycle).endMs > day.number * DAY_MS,
-    );
-    let keptUnits = 0;
-    for (const [name, holds] of groupBy(earlier, (hold) => hold.budgetCycle)) {
-      const billable =
-        this.spent.of(`used ${feature} ${name}`) - this.spent.of(`included ${feature} ${name}`);
-      keptUnits += Math.max(
-        0,
-        heldIn(holds, null) - Math.max(0, this.maxOverageOf(feature, terms) - billable),
-      );
-    }
-    return Math.max(0, day.units - this.days.givenOn(feature, day.number) - keptUnits);
-  }
-
-  /** The included units and the limit of a cycle under some terms, with daily units, rollover and `maxOverage`. */
-  roomOf(
-    feature: string,
-    cycle: Cycle,
-    terms: Terms,
-    atMs: number,
-    { bought, rolls, perDay }: { bought: number | undefined; rolls?: boolean; perDay: number | undefined } = {
-      bought: this.timeline.included(feature, cycle, terms),
-      perDay: terms.plan?.includedPerDay?.[feature],
-    },
-  ): Room {
-    const { timeline, rollover, spent } = this;
-    const allRolled = rollover.into(feature, cycle);
-    const hasRollover = rolls || terms.plan?.rollover?.[feature] !== undefined;
-    const rolled = hasRollover
-      ? allRolled
-      : Math.min(allRolled, this.givenWithRollover.get(`${feature} ${cycle.name}`) ?? 0);
-    const units = (bought ?? 0) + rolled;
-    const spareUnits = Math.max(0, (timeline.included(feature, cycle) ?? 0) + allRolled - units);
-    const included = Math.max(0, units - Math.max(0, rollover.protectLater(feature, cycle) - spareUnits));
-    const given = spent.of(`included ${feature} ${cycle.name}`);
-    const billable = spent.of(`used ${feature} ${cycle.name}`) - given;
-    const freeUnits = this.costsMoney(feature, terms)
-      ? Math.min(billable, this.freeUnitsIn(feature, cycle))
-      : 0;
-    const maxOverage = this.maxOverageOf(feature, terms) + freeUnits;
-    const day = dayAt(Math.max(cycle.startMs, Math.min(atMs, cycle.endMs - 1)), perDay);
-    const dailyLeft = this.dailyLeft(feature, cycle, terms, day);
-    const isSet = bought !== undefined || rolled > 0;
-    const cycleLeft = included - this.givenOfCycle(feature, cycle.name);
-    const all = day ? given + Math.max(0, cycleLeft) + dailyLeft : isSet ? given + cycleLeft : 0;
-    const hasRoom = given < all || billable < maxOverage;
-    const most = hasRoom ? Math.max(given, all) + Math.max(billable, maxOverage) : all + maxOverage;
-    const limit = limitOf(terms, feature);
-    return {
-      included: isSet || day ? included : undefined,
-      day,
-      dailyLeft,
-      limitUnits: Math.min(most, limit && limit + rolled),
-      rolledUnits: hasRollover ? rolled : 0,
-    };
-  }
-
-  private cycleNamed(name: string): Cycle {
-    return this.timeline.cycles.until(this.timeline.latestMs).find((cycle) => cycle.name === name)!;
+    this.timeline = this.charges.timeline = this.rooms.rollover.timeline = timeline;
   }
 
   /** A plan change does not make a running job free. */
@@ -244,7 +128,7 @@ export class Bill {
     const dailyUnits =
       days.givenIn(feature, admitted.budgetCycle) +
       Math.max(0, (now.plan?.includedPerDay?.[feature] ?? 0) - givenToday);
-    const maxOverage = this.maxOverageOf(feature, now);
+    const maxOverage = this.rooms.maxOverageOf(feature, now);
     const most = Math.min(
       limitOf(now, feature),
       (timeline.included(feature, timeline.cycles.at(atMs), now) ?? 0) + dailyUnits + maxOverage,
@@ -276,7 +160,7 @@ export class Bill {
     this.pay({
       line,
       terms,
-      ...this.roomOf(feature, line.span, terms, datedMs ?? nowMs, {
+      ...this.rooms.of(feature, line.span, terms, datedMs ?? nowMs, {
         bought: timeline.included(feature, line.span, terms),
         perDay: perDay && (hasLapsed ? 0 : perDay),
       }),
@@ -304,7 +188,7 @@ export class Bill {
     const line = { ...timeline.lineOf(timeline.current, feature, atMs), terms: billed };
     const terms = { ...billed, own: timeline.now(atMs).own };
     const { budgetCycle } = first;
-    const started = this.cycleNamed(budgetCycle);
+    const started = timeline.cycleNamed(budgetCycle);
     const hasEnded = budgetCycle !== line.cycle;
     const isLaterPlan =
       hasEnded &&
@@ -319,7 +203,7 @@ export class Bill {
           : monthlyUnits(billed, feature, terms.own),
       hasEnded ? timeline.included(feature, started) : undefined,
     ].filter((amount) => amount !== undefined);
-    const room = this.roomOf(feature, started, terms, atMs, {
+    const room = this.rooms.of(feature, started, terms, atMs, {
       perDay: (isLaterPlan ? timeline.lastOf(started) : billed).plan?.includedPerDay?.[feature],
       bought: amounts.length === 0 ? undefined : Math.max(...amounts),
       rolls: timeline.lastOf(started).plan?.rollover?.[feature] !== undefined,
@@ -390,7 +274,7 @@ export class Bill {
         ...[...planWindows].map(([name, size]) => left(name, size)),
       );
     const includedLeft =
-      Math.max(0, (included ?? 0) - this.givenOfCycle(feature, budgetCycle)) + usage.dailyLeft;
+      Math.max(0, (included ?? 0) - this.rooms.givenOfCycle(feature, budgetCycle)) + usage.dailyLeft;
     const costsMoney = this.charges.costsMoney(line);
     const isListed =
       (monthlyUnits(terms, feature, terms.own) ?? terms.plan?.includedPerDay?.[feature]) !== undefined;
@@ -429,14 +313,8 @@ export class Bill {
       ownUnits: plan === undefined ? 0 : dailyUnits,
     };
     if (share) this.days.give(share, dailyUnits);
-    const givenUnits = this.givenWithRollover.get(budget);
-    if (recorded !== null && usage.rolledUnits > 0 && this.spent.of(`included ${budget}`) > 0)
-      this.givenWithRollover.set(
-        budget,
-        givenUnits === undefined
-          ? this.givenOfCycle(feature, budgetCycle)
-          : givenUnits + includedUnits - dailyUnits,
-      );
+    if (recorded !== null && usage.rolledUnits > 0)
+      this.rooms.giveWithRollover(feature, budgetCycle, includedUnits - dailyUnits);
     draw(`prepaid ${budget}`, prepaidUnits);
     for (const [name, counted] of usage.countOthers(units - shortUnits)) draw(name, counted);
 
@@ -499,12 +377,4 @@ function cycleCapsOf(terms: Terms, feature: string): CapSetting[] {
 
 function isOpen({ key, expiresAtMs }: GrantRequest, atMs: number, revoked: ReadonlySet<string>): boolean {
   return !revoked.has(key) && atMs < (expiresAtMs ?? Infinity);
-}
-
-/** In one grant, in the budget for null, or else in total. */
-function heldIn(holds: readonly Hold[], key?: string | null): number {
-  const parts = holds
-    .flatMap((hold) => hold.parts)
-    .filter(({ grantKey }) => key === undefined || grantKey === key);
-  return parts.reduce((total, { units }) => total + units, 0);
 }

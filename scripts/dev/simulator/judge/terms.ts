@@ -328,6 +328,10 @@ export class Timeline {
     return this.cycles.at(atMs).name;
   }
 
+  cycleNamed(name: string): Cycle {
+    return this.cycles.until(this.latestMs).find((cycle) => cycle.name === name)!;
+  }
+
   lineOf(terms: Terms, feature: string, atMs: number): Line {
     return {
       feature,

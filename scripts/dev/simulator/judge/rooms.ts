@@ -1,0 +1,166 @@
+import { DAY_MS } from "../../../../lib/shared/durations.ts";
+import { groupBy } from "../../../../lib/shared/group-by.ts";
+import type { Sums } from "../sums.ts";
+import type { Charge, Charges } from "./charges.ts";
+import type { Cycle } from "./cycles.ts";
+import { type Day, dayAt, type Days } from "./days.ts";
+import type { Hold } from "./operations.ts";
+import { Rollover } from "./rollover.ts";
+import { limitOf, type Terms, type Timeline } from "./terms.ts";
+
+export interface Room {
+  /** The cycle's own and rolled units. */
+  readonly included: number | undefined;
+  readonly day: Day | undefined;
+  readonly dailyLeft: number;
+  readonly limitUnits: number;
+  /** 0 unless the terms have rollover. */
+  readonly rolledUnits: number;
+}
+
+/** The current state of the bill. */
+interface BillState {
+  readonly timeline: Timeline;
+  readonly charges: Charges;
+  readonly spent: Sums;
+  readonly days: Days;
+  readonly holds: readonly (Hold & { readonly budgetCycle: string })[];
+}
+
+/** Computes how many units a customer can still use in a cycle. */
+export class Rooms {
+  readonly rollover: Rollover;
+  /** By feature and cycle. */
+  private readonly givenWithRollover = new Map<string, number>();
+
+  constructor(private readonly bill: BillState) {
+    this.rollover = new Rollover(bill.timeline, (feature, cycle) => {
+      const holds = bill.holds.filter((hold) => hold.feature === feature && hold.budgetCycle === cycle);
+      return this.givenOfCycle(feature, cycle) + heldIn(holds, null);
+    });
+  }
+
+  private costsMoney(feature: string, terms: Terms): boolean {
+    return this.bill.charges.costsMoney(
+      this.bill.timeline.lineOf(terms, feature, this.bill.timeline.latestMs),
+    );
+  }
+
+  /** A customer's own value is a spending cap, so it needs a price or no plan at all. */
+  maxOverageOf(feature: string, terms: Terms): number {
+    const own = terms.plan === null || this.costsMoney(feature, terms) ? terms.own.maxOverage : {};
+    return { ...terms.plan?.maxOverage, ...own }[feature] ?? Infinity;
+  }
+
+  /** The billable units of a budget that cost nothing, then and now. */
+  private freeUnitsIn(feature: string, { name: cycle }: Cycle): number {
+    return this.bill.charges.all
+      .filter((each) => each.feature === feature && each.budgetCycle === cycle && each.freeUnits)
+      .filter(
+        (each) => !this.bill.timeline.priceOf({ ...each, cycle, stripeCustomerId: null, link: null }).price,
+      )
+      .reduce((sum, { freeUnits = 0 }) => sum + freeUnits, 0);
+  }
+
+  /** The included units that a cycle has given, apart from daily ones. */
+  givenOfCycle(feature: string, cycle: string): number {
+    return Math.max(
+      0,
+      this.bill.spent.of(`included ${feature} ${cycle}`) - this.bill.days.givenIn(feature, cycle),
+    );
+  }
+
+  /** The jobs of a cycle that ended on the day keep what they hold beyond that cycle's room for overage. */
+  private dailyLeft(feature: string, cycle: Cycle, terms: Terms, day: Day | undefined): number {
+    if (day === undefined) return 0;
+    const earlier = this.bill.holds.filter(
+      (hold) =>
+        hold.feature === feature &&
+        hold.budgetCycle < cycle.name &&
+        this.bill.timeline.cycleNamed(hold.budgetCycle).endMs > day.number * DAY_MS,
+    );
+    let keptUnits = 0;
+    for (const [name, holds] of groupBy(earlier, (hold) => hold.budgetCycle)) {
+      const billable =
+        this.bill.spent.of(`used ${feature} ${name}`) - this.bill.spent.of(`included ${feature} ${name}`);
+      keptUnits += Math.max(
+        0,
+        heldIn(holds, null) - Math.max(0, this.maxOverageOf(feature, terms) - billable),
+      );
+    }
+    return Math.max(0, day.units - this.bill.days.givenOn(feature, day.number) - keptUnits);
+  }
+
+  /** The included units and the limit of a cycle under some terms, with daily units, rollover and `maxOverage`. */
+  of(
+    feature: string,
+    cycle: Cycle,
+    terms: Terms,
+    atMs: number,
+    { bought, rolls, perDay }: { bought: number | undefined; rolls?: boolean; perDay: number | undefined } = {
+      bought: this.bill.timeline.included(feature, cycle, terms),
+      perDay: terms.plan?.includedPerDay?.[feature],
+    },
+  ): Room {
+    const { rollover } = this;
+    const { timeline, spent } = this.bill;
+    const allRolled = rollover.into(feature, cycle);
+    const hasRollover = rolls || terms.plan?.rollover?.[feature] !== undefined;
+    const rolled = hasRollover
+      ? allRolled
+      : Math.min(allRolled, this.givenWithRollover.get(`${feature} ${cycle.name}`) ?? 0);
+    const units = (bought ?? 0) + rolled;
+    const spareUnits = Math.max(0, (timeline.included(feature, cycle) ?? 0) + allRolled - units);
+    const included = Math.max(0, units - Math.max(0, rollover.protectLater(feature, cycle) - spareUnits));
+    const given = spent.of(`included ${feature} ${cycle.name}`);
+    const billable = spent.of(`used ${feature} ${cycle.name}`) - given;
+    const freeUnits = this.costsMoney(feature, terms)
+      ? Math.min(billable, this.freeUnitsIn(feature, cycle))
+      : 0;
+    const maxOverage = this.maxOverageOf(feature, terms) + freeUnits;
+    const day = dayAt(Math.max(cycle.startMs, Math.min(atMs, cycle.endMs - 1)), perDay);
+    const dailyLeft = this.dailyLeft(feature, cycle, terms, day);
+    const isSet = bought !== undefined || rolled > 0;
+    const cycleLeft = included - this.givenOfCycle(feature, cycle.name);
+    const all = day ? given + Math.max(0, cycleLeft) + dailyLeft : isSet ? given + cycleLeft : 0;
+    const hasRoom = given < all || billable < maxOverage;
+    const most = hasRoom ? Math.max(given, all) + Math.max(billable, maxOverage) : all + maxOverage;
+    const limit = limitOf(terms, feature);
+    return {
+      included: isSet || day ? included : undefined,
+      day,
+      dailyLeft,
+      limitUnits: Math.min(most, limit && limit + rolled),
+      rolledUnits: hasRollover ? rolled : 0,
+    };
+  }
+
+  /** Records included units, other than daily ones, that were used under terms with rollover. */
+  giveWithRollover(feature: string, cycle: string, units: number): void {
+    const budget = `${feature} ${cycle}`;
+    if (this.bill.spent.of(`included ${budget}`) <= 0) return;
+    const givenUnits = this.givenWithRollover.get(budget);
+    this.givenWithRollover.set(
+      budget,
+      givenUnits === undefined ? this.givenOfCycle(feature, cycle) : givenUnits + units,
+    );
+  }
+
+  /** Call it after the charge's included units have been returned to the bill. */
+  refund({ feature, terms, includedUnits }: Charge, cycle: string, dailyUnits: number): void {
+    const budget = `${feature} ${cycle}`;
+    const givenUnits = this.givenWithRollover.get(budget);
+    if (givenUnits === undefined) return;
+    const rolls = this.bill.timeline.newest(terms.plan?.key)?.rollover?.[feature] !== undefined;
+    const leftUnits = givenUnits - (rolls ? includedUnits - dailyUnits : 0);
+    this.givenWithRollover.set(budget, Math.max(0, Math.min(leftUnits, this.givenOfCycle(feature, cycle))));
+  }
+}
+
+/** In one grant, in the budget for null, or else in total. */
+export function heldIn(holds: readonly Hold[], key?: string | null): number {
+  const parts = holds
+    .flatMap((hold) => hold.parts)
+    .filter(({ grantKey }) => key === undefined || grantKey === key);
+  return parts.reduce((total, { units }) => total + units, 0);
+}
