@@ -1,6 +1,7 @@
 "use client";
 
 import type { FunctionReturnType } from "convex/server";
+import { useEffect } from "react";
 import { api } from "../../convex/_generated/api";
 import { FEATURE_CLICKS, FEATURE_TOKENS } from "../../lib/rules/billing/features.ts";
 import { proofText, wasMerelyDue } from "../../lib/rules/metering/proof.ts";
@@ -10,7 +11,6 @@ import { formatInstant, formatUnits } from "../components/format.ts";
 import { Figure, Figures, Panel } from "../components/panel.tsx";
 import { Loading } from "../components/states.tsx";
 import { Instant } from "../components/time.tsx";
-import { useArrival } from "../components/use-arrival.ts";
 import { useFeatureName } from "../components/use-features.ts";
 import { useUntilEnd } from "../components/use-until-end.ts";
 import { CheckMeters } from "./check-meters.tsx";
@@ -20,7 +20,11 @@ type Meter = FunctionReturnType<typeof api.screensUsage.meters>["meters"][number
 
 /** Whether the meters that the account is billed by show what the ledger has. */
 export function MetersPanel() {
-  useArrival("meters");
+  // The browser looks for the URL's fragment only once, possibly before this panel has rendered.
+  useEffect(() => {
+    if (window.location.hash === "#meters")
+      document.getElementById("meters")?.closest("section")?.scrollIntoView();
+  }, []);
   const found = useUntilEnd(api.screensUsage.meters, {}, ({ cycle }) => cycle.endMs);
   return (
     <Panel
