@@ -12,7 +12,7 @@ import { Empty, Loading } from "../../components/states.tsx";
 import { useFilter, useTextFilter } from "../../components/use-filter.ts";
 import { BillingPermissionNotice, useCanManageBilling } from "../billing-permission.tsx";
 import { FirstCall } from "./first-call.tsx";
-import { type KeyView, KeyTable } from "./key-table.tsx";
+import { type KeyView, ApiKeyTable } from "./api-key-table.tsx";
 import { NewKeyDialog } from "./new-key-dialog.tsx";
 import { SecretDialog } from "./secret-dialog.tsx";
 import { useMadeKeys } from "./use-made-keys.ts";
@@ -58,7 +58,7 @@ export function KeysScreen() {
         {listed === undefined || shown === undefined ? (
           <Loading what="your keys" />
         ) : shown.length > 0 ? (
-          <KeyTable isReadOnly={!canManage} keys={shown} onRotated={show} />
+          <ApiKeyTable isReadOnly={!canManage} keys={shown} onRotated={show} />
         ) : (
           <Empty
             icon={KeyRound}

@@ -8,57 +8,25 @@ import { api } from "../../../convex/_generated/api";
 import { SecretDialog } from "../../app/keys/secret-dialog.tsx";
 import { useMadeKeys } from "../../app/keys/use-made-keys.ts";
 import { makeApiKey } from "../../components/api-key.ts";
-import { Badge } from "../../components/badge.tsx";
 import { Button } from "../../components/button.tsx";
-import { ConfirmDialog } from "../../components/dialog.tsx";
 import { SelectField, TextField } from "../../components/field.tsx";
 import { FormDialog, formText } from "../../components/form-dialog.tsx";
+import { type KeyAction, KeyTable } from "../../components/key-table.tsx";
 import { Panel, ScreenHead } from "../../components/panel.tsx";
 import { Empty, Loading } from "../../components/states.tsx";
-import { type Column, Table } from "../../components/table.tsx";
+import type { Column } from "../../components/table.tsx";
 import { Instant } from "../../components/time.tsx";
 import { toast } from "../../components/toast.tsx";
-import { useKept } from "../../components/use-kept.ts";
 import { Actor } from "../actor.tsx";
 
 type Key = FunctionReturnType<typeof api.access.operatorKeys.list>["operatorKeys"][number];
 
 const ROLES: Readonly<Record<Key["role"], string>> = { read_only: "Read-only", admin: "Admin" };
 
-const columnsOf = (onRevoke: (key: Key) => void): readonly Column<Key>[] => [
-  {
-    name: "Key",
-    cell: ({ name, prefix }) => (
-      <span className="wrap-anywhere">
-        <span className="font-medium">{name}</span>{" "}
-        <code className="font-mono text-xs text-muted">{prefix}…</code>
-      </span>
-    ),
-  },
+const DETAILS: readonly Column<Key>[] = [
   { name: "Role", cell: ({ role }) => ROLES[role] },
   { name: "Created", cell: ({ createdAtMs }) => <Instant ms={createdAtMs} /> },
   { name: "Created by", cell: ({ createdBy }) => <Actor actor={createdBy} account={null} /> },
-  {
-    name: "Status",
-    cell: ({ revokedAtMs }) =>
-      revokedAtMs === null ? (
-        <Badge tone="good">Active</Badge>
-      ) : (
-        <span className="text-muted">
-          Revoked <Instant ms={revokedAtMs} />
-        </span>
-      ),
-  },
-  {
-    name: "Actions",
-    isActions: true,
-    cell: (key) =>
-      key.revokedAtMs === null && (
-        <Button size="sm" look="danger" onClick={() => onRevoke(key)}>
-          Revoke<span className="sr-only"> {key.name}</span>
-        </Button>
-      ),
-  },
 ];
 
 export function OperatorKeysScreen(): ReactNode {
@@ -66,8 +34,6 @@ export function OperatorKeysScreen(): ReactNode {
   const create = useMutation(api.access.operatorKeys.create);
   const revoke = useMutation(api.access.operatorKeys.revoke);
   const [isCreating, setIsCreating] = useState(false);
-  const [revoking, setRevoking] = useState<Key>();
-  const shown = useKept(revoking);
   const { made, show, close } = useMadeKeys();
 
   async function submit(form: FormData): Promise<null> {
@@ -78,11 +44,14 @@ export function OperatorKeysScreen(): ReactNode {
     return null;
   }
 
-  async function onRevoke(): Promise<void> {
-    if (revoking === undefined) return;
-    await revoke({ keyId: revoking.id });
-    toast.done(`${revoking.name} revoked`);
-  }
+  const revocation: KeyAction<Key> = {
+    verb: "Revoke",
+    warning: "The key and its dashboard sessions stop working immediately. Keys that it created stay active.",
+    async run({ id, name }) {
+      await revoke({ keyId: id });
+      toast.done(`${name} revoked`);
+    },
+  };
 
   return (
     <>
@@ -100,7 +69,13 @@ export function OperatorKeysScreen(): ReactNode {
         ) : keys.length === 0 ? (
           <Empty icon={KeyRound} title="No named keys" />
         ) : (
-          <Table label="Operator keys" columns={columnsOf(setRevoking)} rows={keys} keyOf={({ id }) => id} />
+          <KeyTable
+            label="Operator keys"
+            keys={keys}
+            nameClass={() => "wrap-anywhere"}
+            details={DETAILS}
+            actions={[revocation]}
+          />
         )}
       </Panel>
       <FormDialog
@@ -130,15 +105,6 @@ export function OperatorKeysScreen(): ReactNode {
         </SelectField>
       </FormDialog>
       <SecretDialog made={made} onClose={close} />
-      <ConfirmDialog
-        isOpen={revoking !== undefined}
-        onClose={() => setRevoking(undefined)}
-        title={`Revoke ${shown?.name ?? ""}?`}
-        confirm="Revoke key"
-        act={onRevoke}
-      >
-        <p>The key and its dashboard sessions stop working immediately. Keys that it created stay active.</p>
-      </ConfirmDialog>
     </>
   );
 }

@@ -4,7 +4,7 @@ import { useMutation, useQuery } from "convex/react";
 import { KeyRound } from "lucide-react";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api.js";
-import { KeyTable } from "../../app/keys/key-table.tsx";
+import { ApiKeyTable } from "../../app/keys/api-key-table.tsx";
 import { SecretDialog } from "../../app/keys/secret-dialog.tsx";
 import { useMadeKeys } from "../../app/keys/use-made-keys.ts";
 import { makeApiKey } from "../../components/api-key.ts";
@@ -40,7 +40,7 @@ export function ServiceKeysPanel(): ReactNode {
       ) : keys.length === 0 ? (
         <Empty icon={KeyRound} title="No service keys" />
       ) : (
-        <KeyTable isService keys={keys} onRotated={show} />
+        <ApiKeyTable isService keys={keys} onRotated={show} />
       )}
       <FormDialog
         title="Create service key"

@@ -3,7 +3,7 @@
 import { useQuery } from "convex/react";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
-import { KeyTable } from "../../../app/keys/key-table.tsx";
+import { ApiKeyTable } from "../../../app/keys/api-key-table.tsx";
 import { NewKeyDialog } from "../../../app/keys/new-key-dialog.tsx";
 import { SecretDialog } from "../../../app/keys/secret-dialog.tsx";
 import { useMadeKeys } from "../../../app/keys/use-made-keys.ts";
@@ -41,7 +41,7 @@ export function KeysPanel({ accountId }: { accountId: string }): ReactNode {
       ) : keys.length === 0 ? (
         <p className="text-sm text-muted">This customer has no keys.</p>
       ) : (
-        <KeyTable accountId={accountId} keys={keys} isReadOnly={isReadOnly} onRotated={show} />
+        <ApiKeyTable accountId={accountId} keys={keys} isReadOnly={isReadOnly} onRotated={show} />
       )}
       <SecretDialog made={made} onClose={close} />
     </Panel>
