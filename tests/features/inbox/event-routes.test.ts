@@ -1,45 +1,53 @@
-import { describe, expect, test } from "vitest";
-import { apiHarness } from "../../lib/server/helpers/api.ts";
-import { billingEvent, EVENT_ID } from "../../lib/server/helpers/samples.ts";
+import { expect, test } from "vitest";
+import { customerEvent, deliver, settle } from "../../helpers/inbox.ts";
+import { openAccount, UNKNOWN_ID } from "../../lib/server/helpers/api.ts";
 
-const api = await apiHarness();
-
-describe.each([
-  [`/events/${EVENT_ID}/replay`, "inboxEvents:replay"],
-  [`/ops/events/${EVENT_ID}/replay`, "inboxEvents:replayAny"],
-])("POST %s", (path, convexPath) => {
-  test.each([
-    ["running", { ...billingEvent, status: "processing" }, 409, "event_running"],
-    ["forbidden", { ...billingEvent, status: "quarantined" }, 403, "forbidden"],
-  ])("%s shows the event", async (kind, event, status, code) => {
-    api.convex.on(convexPath, { value: { kind, event } });
-    const answer = await api.call(path, { method: "POST" });
-    expect(answer).toMatchObject({ status, json: { code, event } });
-  });
-
-  test("one that is not there, or somebody else's, is a 404", async () => {
-    api.convex.on(convexPath, { value: { kind: "not_found" } });
-    expect(await api.call(path, { method: "POST" })).toMatchObject({
-      status: 404,
-      json: { code: "not_found" },
+test.each([
+  ["/events", "own", "processing", 409, "event_running"],
+  ["/ops/events", "operator", "processing", 409, "event_running"],
+  ["/events", "own", "quarantined", 403, "forbidden"],
+] as const)(
+  "a replay in %s by the %s key of a %s event is a %i that shows the event",
+  async (path, caller, state, status, code) => {
+    const { backend, accountId, [caller]: client } = await openAccount();
+    await deliver(
+      backend,
+      customerEvent("payment_succeeded", "event_1", new Date(backend.nowMs()).toISOString()),
+    );
+    await settle(backend);
+    const id = (await backend.readAll("inboxEvents"))[0]!._id;
+    await backend.patchRow(id, { accountId, status: state, nextAttemptAtMs: backend.nowMs() + 10_000 });
+    expect(await client(`POST ${path}/${id}/replay`)).toMatchObject({
+      status,
+      code,
+      event: { id, status: state },
     });
-  });
+  },
+);
+
+test("a replay of an unknown event is a 404", async () => {
+  const { own, operator } = await openAccount();
+  const notFound = { status: 404, code: "not_found" };
+  expect(await own(`POST /events/${UNKNOWN_ID}/replay`)).toMatchObject(notFound);
+  expect(await operator(`POST /ops/events/${UNKNOWN_ID}/replay`)).toMatchObject(notFound);
 });
 
 test("an operator who asks for an event that is not there gets a 404", async () => {
-  api.convex.on("inboxEvents:get", { value: null });
-  expect(await api.call(`/ops/events/${EVENT_ID}`)).toMatchObject({ status: 404 });
+  const { operator } = await openAccount();
+  expect(await operator(`GET /ops/events/${UNKNOWN_ID}`)).toMatchObject({ status: 404 });
 });
 
 test("a status that does not exist is a 400 that names it, and a customer cannot ask by status", async () => {
-  const wrong = await api.call("/ops/events?status=lost");
-  expect(wrong).toMatchObject({ status: 400, json: { errors: [{ path: "status" }] } });
-  expect(await api.call("/events?status=dead")).toMatchObject({ status: 400 });
-  expect(api.convex.calls).toEqual([]);
+  const { operator, own, calls } = await openAccount();
+  expect(await operator("GET /ops/events?status=lost")).toMatchObject({
+    status: 400,
+    errors: [{ path: "status" }],
+  });
+  expect(await own("GET /events?status=dead")).toMatchObject({ status: 400 });
+  expect(calls()).toEqual([]);
 });
 
 test("a key that is no operator's is a 403", async () => {
-  const errorData = { code: "forbidden", message: "The operator key is required" };
-  api.convex.on("inboxEvents:listAll", { errorData });
-  expect(await api.call("/ops/events")).toMatchObject({ status: 403, json: { code: "forbidden" } });
+  const { own } = await openAccount();
+  expect(await own("GET /ops/events")).toMatchObject({ status: 403, code: "forbidden" });
 });

@@ -1,10 +1,9 @@
 // What passes between a route and its Convex function. examples.test.ts runs every route on the real functions.
 import { expect, test } from "vitest";
 import { hashApiKey } from "../../../lib/server/auth/api-keys.ts";
-import { API_KEY, SERVER_SECRET, apiHarness } from "../../lib/server/helpers/api.ts";
-import { ACCOUNT_ID, apiKey, job, JOB_ID, limit, REVIEW_ID } from "../../lib/server/helpers/samples.ts";
+import { API_KEY, openAccount, SERVER_SECRET, stubbedApi, UNKNOWN_ID } from "../../lib/server/helpers/api.ts";
 
-const api = await apiHarness();
+const api = await stubbedApi();
 
 test.each([
   ["/jobs?status=running&limit=2", "gate:listJobs", { status: "running", limit: 2, cursor: null }],
@@ -16,7 +15,7 @@ test.each([
   ["/ops/events?status=dead", "inboxEvents:listAll", { status: "dead" }],
   ["/ops/reviews?status=decided", "reviews:list", { status: "decided" }],
   ["/ops/audit-log?since=1970-01-01T00:00:01Z", "ops:auditLog", { sinceMs: 1_000 }],
-  [`/ops/evidence?accountId=${ACCOUNT_ID}`, "evidence:list", { accountId: ACCOUNT_ID }],
+  [`/ops/evidence?accountId=${UNKNOWN_ID}`, "evidence:list", { accountId: UNKNOWN_ID }],
   ["/ops/alerts?status=given_up", "alerts:list", { status: "given_up" }],
 ])("GET %s makes one call to %s, with its filters and credentials", async (url, path, args) => {
   api.convex.on(path, { value: { customers: [], links: [], entries: [], cursor: null } });
@@ -32,46 +31,47 @@ test.each([
 });
 
 test("an admission that repeats its key answers 200 instead of 201", async () => {
-  api.convex.on("gate:admit", { value: { kind: "admitted", job, replayed: true, limit } });
-  const answer = await api.call("/jobs", { method: "POST", body: { key: "job-1", units: 1000 } });
-  expect(answer.status).toBe(200);
-  expect(answer.json).toEqual({ job, replayed: true, limit });
+  const { own } = await openAccount();
+  const { job, limit } = await own("POST /jobs", { key: "job-1", units: 1000 });
+  expect(await own("POST /jobs", { key: "job-1", units: 1000 })).toEqual({
+    status: 200,
+    job,
+    replayed: true,
+    limit,
+  });
 });
 
 test("a capped charge is a 200 with capped: true", async () => {
-  const capped = { ...job, status: "capped", usedUnits: 1000 };
-  api.convex.on("gate:charge", {
-    value: { kind: "charged", job: capped, chargedUnits: 5, capped: true, replayed: false },
-  });
-  const body = { step: 1, units: 80, fence: 1 };
-  const answer = await api.call(`/jobs/${JOB_ID}/charge`, { method: "POST", body });
-  expect(answer.status).toBe(200);
-  expect(answer.json).toMatchObject({ capped: true, chargedUnits: 5, job: { status: "capped" } });
+  const { own } = await openAccount();
+  const { job } = await own("POST /jobs", { key: "job-1", units: 5 });
+  const charged = await own(`POST /jobs/${job.id}/charge`, { step: 1, units: 80, fence: 1 });
+  expect(charged).toMatchObject({ status: 200, capped: true, chargedUnits: 5, job: { status: "capped" } });
 });
 
 test("a new key is answered in full once, and only its hash and prefix reach Convex", async () => {
-  api.convex.on("apiKeys:create", { value: { kind: "created", apiKey } });
-  const { json } = await api.call(`/accounts/${ACCOUNT_ID}/keys`, { method: "POST", body: {} });
-  expect(json.secret).toMatch(/^hf_live_[\w-]{43}$/);
-  const [call] = api.convex.calls;
-  expect(call?.args.keyHashNew).toBe(hashApiKey(json.secret));
-  expect(call?.args.prefix).toBe(json.secret.slice(0, 12));
-  expect(JSON.stringify(call)).not.toContain(json.secret);
+  const { operator, accountId, calls } = await openAccount();
+  const { secret } = await operator(`POST /accounts/${accountId}/keys`, {});
+  expect(secret).toMatch(/^hf_live_[\w-]{43}$/);
+  expect(calls()).toMatchObject([{ args: { keyHashNew: hashApiKey(secret), prefix: secret.slice(0, 12) } }]);
+  expect(JSON.stringify(calls())).not.toContain(secret);
 });
 
 test("a preview that would be refused answers 200 with the refusal", async () => {
-  const refusal = { code: "rate_limited", limitPerMinute: 120, retryAfterMs: 900 };
-  api.convex.on("gate:preview", { value: { kind: "would_refuse", refusal } });
-  const answer = await api.call("/jobs/preview", { method: "POST", body: { units: 5 } });
-  expect(answer.status).toBe(200);
-  expect(answer.json).toEqual({ kind: "would_refuse", refusal });
+  const { operator, own, accountId } = await openAccount();
+  await operator(`PATCH /accounts/${accountId}`, { jobsPerMinute: 0 });
+  const refusal = { code: "rate_limited", feature: "tokens", limitPerMinute: 0, retryAfterMs: 60_000 };
+  expect(await own("POST /jobs/preview", { units: 5 })).toEqual({
+    status: 200,
+    kind: "would_refuse",
+    refusal,
+  });
 });
 
 test("a decision that the numbers do not allow is a 409 with its reason", async () => {
   const refused = { kind: "refused", code: "numbers_changed", message: "the ledger has 12 by now" };
   api.convex.on("reviews:decide", { value: refused });
   const body = { decision: "write_off" };
-  const answer = await api.call(`/ops/reviews/${REVIEW_ID}/decide`, { method: "POST", body });
+  const answer = await api.call(`/ops/reviews/${UNKNOWN_ID}/decide`, { method: "POST", body });
   expect(answer.status).toBe(409);
   expect(answer.json).toMatchObject({ code: "review_conflict", reason: "numbers_changed" });
 });

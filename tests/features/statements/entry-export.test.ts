@@ -5,10 +5,28 @@ import { createFrontDoor } from "../../../lib/server/http/fast-path.ts";
 import { handleApi } from "../../../lib/server/api/router.ts";
 import type { PlainRequest } from "../../../lib/server/http/messages.ts";
 import { exportResponse, wantedFormat } from "../../../lib/server/api/statements/entry-export.ts";
-import { API_KEY, apiHarness } from "../../lib/server/helpers/api.ts";
-import { entry, entryPage } from "../../lib/server/helpers/samples.ts";
+import { API_KEY, openAccount, stubbedApi, UNKNOWN_ID } from "../../lib/server/helpers/api.ts";
 
-const api = await apiHarness();
+const api = await stubbedApi();
+
+const entry = {
+  id: UNKNOWN_ID,
+  agreementId: "agreement_1",
+  feature: "clicks",
+  cycle: "2026-10",
+  units: 1,
+  atMs: 1_790_000_000_000,
+  bookedAtMs: 1_790_000_000_100,
+  origin: {
+    kind: "click",
+    code: "sale",
+    class: "billable",
+    rule: "no rule against it",
+    referrer: "https://news.example/item/1",
+    agent: "Mozilla/5.0",
+  },
+};
+const entryPage = { cycle: { name: "2026-10" }, entries: [entry], cursor: null };
 
 /** A page of `count` rows that differ in their key and id. */
 function page(number: number, count: number, cursor: string | null) {
@@ -176,8 +194,8 @@ test.each(["?cycle=2026-13", "?cycle=october", "?feature=", "?limit=101", "?limi
 );
 
 test("an entry of nobody's, or of another account, is a 404", async () => {
-  api.convex.on("entries:why", { value: null });
-  const answer = await api.call(`/usage/entries/${entry.id}`);
+  const { call } = await openAccount();
+  const answer = await call(`/usage/entries/${entry.id}`);
   expect(answer.status).toBe(404);
 });
 

@@ -2,15 +2,15 @@ import { describe, expect, test } from "vitest";
 import { createConvexGateway } from "../../../lib/server/backend/convex.ts";
 import { handleApi } from "../../../lib/server/api/router.ts";
 import { toResponse } from "../../../lib/server/http/messages.ts";
-import { API_KEY, SERVER_SECRET, apiHarness } from "./helpers/api.ts";
+import { API_KEY, SERVER_SECRET, stubbedApi, UNKNOWN_ID } from "./helpers/api.ts";
 import { hashApiKey } from "../../../lib/server/auth/api-keys.ts";
-import { JOB_ID, job, limit } from "./helpers/samples.ts";
 
-const api = await apiHarness();
+const api = await stubbedApi();
 
 const admit = () => api.call("/jobs", { method: "POST", body: { key: "k", units: 50 } });
 const conflict = { status: 503, code: "OptimisticConcurrencyControlFailure", message: "Documents changed" };
-const admitted = { value: { kind: "admitted", job, replayed: false, limit } };
+const job = { id: UNKNOWN_ID };
+const admitted = { value: { kind: "admitted", job, replayed: false } };
 /** As Convex words it: its own line first, then what the function failed with. */
 const serverError = (text: string) => ({
   errorMessage: `[Request ID: 6af7c0de1a2b3c4d] Server Error${text}`,
@@ -51,7 +51,7 @@ describe("a write conflict is repeated where that is safe", () => {
     "HTTP %i %j for a write without a key is %s after %i attempts",
     async (status, code, problem, attempts, events) => {
       api.convex.on("gate:extend", { status, code, message: "Try later" });
-      const answer = await api.call(`/jobs/${JOB_ID}/extend`, {
+      const answer = await api.call(`/jobs/${UNKNOWN_ID}/extend`, {
         method: "POST",
         body: { units: 5, fence: 1 },
       });
@@ -109,16 +109,16 @@ describe("a backend that does not do the work is unavailable, with Retry-After (
   const SETTLED = "It is safe to retry: an ended job returns its outcome.";
   test.each<[method: string, path: string, body: object | undefined, func: string, advice: string]>([
     ["POST", "/jobs", { key: "k", units: 1 }, "gate:admit", ONCE],
-    ["POST", `/jobs/${JOB_ID}/charge`, { step: 1, units: 1, fence: 1 }, "gate:charge", ONCE],
-    ["POST", `/jobs/${JOB_ID}/heartbeat`, { fence: 1 }, "gate:heartbeat", RENEWED],
-    ["POST", `/jobs/${JOB_ID}/extend`, { units: 1, heldUnits: 1, fence: 1 }, "gate:extend", EXTENDED],
-    ["POST", `/jobs/${JOB_ID}/settle`, { outcome: "completed" }, "gate:settle", SETTLED],
+    ["POST", `/jobs/${UNKNOWN_ID}/charge`, { step: 1, units: 1, fence: 1 }, "gate:charge", ONCE],
+    ["POST", `/jobs/${UNKNOWN_ID}/heartbeat`, { fence: 1 }, "gate:heartbeat", RENEWED],
+    ["POST", `/jobs/${UNKNOWN_ID}/extend`, { units: 1, heldUnits: 1, fence: 1 }, "gate:extend", EXTENDED],
+    ["POST", `/jobs/${UNKNOWN_ID}/settle`, { outcome: "completed" }, "gate:settle", SETTLED],
     ["POST", "/reminders", { key: "k", text: "t", dueAtMs: 1 }, "reminders:create", ONCE],
     ["GET", "/links", undefined, "links:list", READ],
     ["POST", "/links", { target: "https://example.com/" }, "links:create", LOOK],
     ["POST", "/accounts", { name: "A" }, "accounts:create", LOOK],
-    ["POST", `/accounts/${JOB_ID}/keys`, {}, "apiKeys:create", LOOK],
-    ["DELETE", `/links/${JOB_ID}`, undefined, "links:remove", LOOK],
+    ["POST", `/accounts/${UNKNOWN_ID}/keys`, {}, "apiKeys:create", LOOK],
+    ["DELETE", `/links/${UNKNOWN_ID}`, undefined, "links:remove", LOOK],
   ])("%s %s says whether repeating is safe", async (method, path, body, func, advice) => {
     api.convex.on(func, { cut: true });
     const { json } = await api.call(path, { method, body });
@@ -222,7 +222,10 @@ describe("the limit is read when the gate asks for it", () => {
   test("an extension goes the same way", async () => {
     api.convex.on("gate:extend", needed, { value: { kind: "extended", job } });
     api.convex.on("limits:refresh", { value: { kind: "refreshed" } });
-    const answer = await api.call(`/jobs/${JOB_ID}/extend`, { method: "POST", body: { units: 5, fence: 1 } });
+    const answer = await api.call(`/jobs/${UNKNOWN_ID}/extend`, {
+      method: "POST",
+      body: { units: 5, fence: 1 },
+    });
     expect(answer.status).toBe(200);
   });
 

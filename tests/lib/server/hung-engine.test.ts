@@ -9,8 +9,7 @@ import { toResponse } from "../../../lib/server/http/messages.ts";
 import { readSessionToken } from "../../../lib/server/auth/session-token.ts";
 import { LinksUnavailableError, createLinkCache } from "../../../lib/server/redirect/link-cache.ts";
 import { after } from "../../../lib/server/redirect/timers.ts";
-import { API_KEY } from "./helpers/api.ts";
-import { JOB_ID } from "./helpers/samples.ts";
+import { API_KEY, UNKNOWN_ID } from "./helpers/api.ts";
 
 /* An engine that takes every call and answers none, as one that was stopped does. Time is the test's. */
 
@@ -101,7 +100,7 @@ test("every admission of one key is told in time to ask again, however many wait
 }, 60_000);
 
 test("so are the steps of a worker, and reads", async () => {
-  const charge = () => ask(`/jobs/${JOB_ID}/charge`, { step: 1, units: 1, fence: 1 });
+  const charge = () => ask(`/jobs/${UNKNOWN_ID}/charge`, { step: 1, units: 1, fence: 1 });
   expect(summed(await arriving(100, 97, (index) => (index % 2 === 0 ? charge() : ask("/usage"))))).toEqual(
     ALL_UNAVAILABLE,
   );

@@ -2,9 +2,9 @@ import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest"
 import { POST as postToGateway } from "../../../app/api/gateway/v1/[[...path]]/route.ts";
 import { GET, POST } from "../../../app/api/v1/[[...path]]/route.ts";
 import { processRedirects } from "../../../lib/server/redirect/deps.ts";
-import { apiHarness, SERVER_SECRET } from "./helpers/api.ts";
+import { SERVER_SECRET, stubbedApi } from "./helpers/api.ts";
 
-const api = await apiHarness();
+const api = await stubbedApi();
 
 beforeEach(() => {
   vi.stubEnv("CONVEX_URL", api.convex.url);

@@ -7,9 +7,9 @@ import {
   processRequestCounts,
   requestLine,
 } from "../../../lib/server/observability/request-counts.ts";
-import { API_KEY, apiHarness } from "./helpers/api.ts";
+import { API_KEY, stubbedApi } from "./helpers/api.ts";
 
-const api = await apiHarness();
+const api = await stubbedApi();
 const UUID_OF_THE_TEST = "error-id-1";
 
 describe("a request", () => {

@@ -1,33 +1,11 @@
 import { Validator } from "@seriousme/openapi-schema-validator";
 import { Ajv2020 } from "ajv/dist/2020.js";
 import { describe, expect, test } from "vitest";
+import samples from "../../../../app/(site)/docs/api/sample-responses.json";
 import { PROBLEM_FIELDS } from "../../../../lib/server/api/problem-schemas.ts";
 import { openApiDocument, routes } from "../../../../lib/server/api/router.ts";
 import { makeProblem, PROBLEMS } from "../../../../lib/shared/problem.ts";
-import { CHECKOUT_DEFAULTS } from "../../../../lib/providers/stripe/checkout-settings.ts";
-import { apiHarness, SERVER_SECRET } from "../helpers/api.ts";
-import {
-  account,
-  alertPage,
-  apiKey,
-  billingEvent,
-  driftChecked,
-  driftPage,
-  entry,
-  entryFacts,
-  entryPage,
-  estimate,
-  eventDetail,
-  job,
-  limit,
-  link,
-  linkStats,
-  meterResult,
-  reminder,
-  review,
-  room,
-  usage,
-} from "../helpers/samples.ts";
+import { SERVER_SECRET, stubbedApi } from "../helpers/api.ts";
 import { runRoutes } from "../../../../lib/server/api/operations/run-routes.ts";
 
 type Json = Record<string, unknown>;
@@ -38,7 +16,7 @@ interface Operation {
   readonly responses: Record<string, Json>;
 }
 
-const api = await apiHarness();
+const api = await stubbedApi();
 const document = openApiDocument();
 const paths = document.paths as Record<string, Record<string, Operation>>;
 const operations = Object.entries(paths).flatMap(([path, item]) =>
@@ -138,84 +116,25 @@ ajv.addSchema({ ...document, $id: "holdfast" });
 const compile = (pointer: string) => ajv.compile({ $ref: `holdfast${pointer}` });
 const escape = (key: string): string => encodeURIComponent(key.replaceAll("~", "~0").replaceAll("/", "~1"));
 
-/** Bodies as the handlers answer them; examples.test.ts checks that they do. */
+const room = {
+  requestedUnits: 50,
+  usedUnits: 20,
+  heldUnits: 80,
+  limitUnits: 100,
+  freeUnits: 0,
+  nextCycleStartMs: 1,
+};
+
+/** Real responses, recorded by examples.test.ts. */
 const ANSWERS: Readonly<Record<string, unknown>> = {
-  startJob: { job, replayed: false, limit },
+  ...samples,
   previewJob: { kind: "would_refuse", refusal: { code: "limit_reached", ...room } },
-  listJobs: { jobs: [job], cursor: null },
-  listEstimates: { kinds: [estimate] },
-  getJob: { job },
-  chargeStep: { job, chargedUnits: 1, capped: false, replayed: false },
-  renewLease: { job },
-  extendHold: { job },
-  settleJob: { job, replayed: true },
-  killRunner: { job },
-  getUsage: usage,
-  listEntries: entryPage,
-  getEntry: { entry, ...entryFacts, why: { title: "Billed: 1 click", reasons: [] } },
-  createLink: { link },
-  listLinks: { links: [link], cursor: "next", accountBlock: null },
-  getLink: { link },
-  updateLink: { link },
-  removeLink: { linkId: link.id, removed: true },
-  getLinkStats: linkStats,
-  findLink: { accountId: account.id, linkId: link.id },
-  createReminder: { reminder, replayed: true },
-  listReminders: { reminders: [reminder], cursor: "next" },
-  cancelReminder: { reminder },
-  listEvents: { events: [billingEvent], cursor: "next" },
-  replayEvent: { event: billingEvent },
-  listAllEvents: { events: [billingEvent], cursor: null },
-  getEvent: eventDetail,
-  replayAnyEvent: { event: billingEvent },
-  createAccount: { account },
-  listAccounts: { accounts: [account], cursor: "next" },
-  getAccount: { account },
-  setRate: { account },
-  setLimit: { accountId: account.id, feature: "tokens", limitUnits: null, setAtMs: 1 },
-  postLimit: { accountId: account.id, feature: "tokens", limitUnits: 5, setAtMs: 1 },
-  removeLimit: { accountId: account.id, removed: true },
-  createApiKey: { apiKey, secret: "hf_live_x" },
-  listApiKeys: { apiKeys: [apiKey] },
-  revokeApiKey: { apiKey },
-  rotateApiKey: { apiKey, secret: "hf_live_x" },
-  sweep: { expired: 1, batches: 1, broken: 0 },
-  audit: { budgets: 1, repaired: 0, isWhole: true },
-  report: { counts: { sent: 1 } },
-  reconcile: { status: "good", counts: { match: 1 }, meters: [meterResult] },
-  listReviews: { reviews: [review], cursor: null },
-  decideReview: { review, entries: 2 },
-  listAuditLog: { entries: [], cursor: null },
-  listEvidence: {
-    evidence: [{ ...meterResult, id: "e1", counterUnits: 10, atMs: 1, seenAtMs: 2 }],
-    cursor: null,
-  },
-  getRun: {
-    run: {
-      id: "run",
-      operation: "audit",
-      accountId: null,
-      status: "running",
-      startedAtMs: 1,
-      finishedAtMs: null,
-      progress: { budgets: 3 },
-      result: null,
-      error: null,
-    },
-  },
-  checkDrift: driftChecked,
-  listDrift: driftPage,
-  listAlerts: alertPage,
-  getSettings: { overdueBlockDays: null, checkout: CHECKOUT_DEFAULTS },
-  setSettings: { overdueBlockDays: 14, checkout: CHECKOUT_DEFAULTS },
-  settleOverdue: { accountId: "a", wasOverdueSinceMs: 1 },
   getOpenApi: document,
 };
 
 describe("the schemas of the document take what the routes answer, and refuse less", () => {
   test.each(
     operations
-      // The other operations are checked against real responses by tests/helpers/product.ts.
       .filter(({ operation }) => operation.operationId in ANSWERS)
       .map(({ path, method, operation }) => [operation.operationId, path, method, operation] as const),
   )("%s", (operationId, path, method, operation) => {

@@ -1,13 +1,21 @@
 import { describe, expect, test } from "vitest";
-import { PROBLEMS, type ProblemCode } from "../../../../lib/shared/problem.ts";
-import { apiHarness } from "../helpers/api.ts";
-import { ACCOUNT_ID, JOB_ID, KEY_ID, job, room } from "../helpers/samples.ts";
+import { refusalResponse } from "../../../../lib/server/api/outcomes.ts";
+import { toResponse } from "../../../../lib/server/http/messages.ts";
+import { PROBLEMS } from "../../../../lib/shared/problem.ts";
+import { openProduct } from "../../../helpers/product.ts";
+import { openAccount, UNKNOWN_ID } from "../helpers/api.ts";
 
-const api = await apiHarness();
-const ended = { ...job, status: "expired", endedAtMs: 1_790_000_120_000 };
+const room = {
+  requestedUnits: 50,
+  usedUnits: 20,
+  heldUnits: 80,
+  limitUnits: 100,
+  freeUnits: 0,
+  nextCycleStartMs: 1_793_000_000_000,
+};
 
 interface RefusalRow {
-  readonly refusal: { readonly code: ProblemCode; readonly [number: string]: unknown };
+  readonly refusal: Parameters<typeof refusalResponse>[0];
   readonly status: number;
   readonly retryAfter: string | null;
 }
@@ -53,17 +61,24 @@ const REFUSALS: readonly RefusalRow[] = [
   },
 ];
 
+/** An account with a running job that holds 50 units. */
+async function openJob(limitUnits = 100) {
+  const account = await openAccount();
+  await account.operator(`PUT /accounts/${account.accountId}/limits`, { limitUnits });
+  return { ...account, job: (await account.own("POST /jobs", { key: "first", units: 50 })).job };
+}
+
 describe("a refused admission is a problem with its status and the numbers of the refusal", () => {
   test.each(REFUSALS)("$refusal.code", async ({ refusal, status, retryAfter }) => {
-    api.convex.on("gate:admit", { value: { kind: "refused", refusal } });
-    const answer = await api.call("/jobs", { method: "POST", body: { key: "k", units: 50 } });
+    const answer = toResponse(refusalResponse(refusal));
+    const json = await answer.json();
     expect(answer.status).toBe(status);
     expect(answer.headers.get("content-type")).toBe("application/problem+json");
     expect(answer.headers.get("retry-after")).toBe(retryAfter);
     const { message, ...numbers } = { message: undefined, ...refusal };
-    expect(answer.json).not.toHaveProperty("message");
-    expect(answer.json.detail).toContain(message ?? "");
-    expect(answer.json).toMatchObject({
+    expect(json).not.toHaveProperty("message");
+    expect(json.detail).toContain(message ?? "");
+    expect(json).toMatchObject({
       ...numbers,
       type: `urn:holdfast:problem:${refusal.code}`,
       title: PROBLEMS[refusal.code].title,
@@ -73,93 +88,84 @@ describe("a refused admission is a problem with its status and the numbers of th
   });
 
   test("it says what to do next", async () => {
-    const refusal = { code: "held_by_running_jobs", ...room, freeUnits: 7, earliestLeaseExpiresAtMs: 1 };
-    api.convex.on("gate:admit", { value: { kind: "refused", refusal } });
-    const { json } = await api.call("/jobs", { method: "POST", body: { key: "k", units: 50 } });
-    expect(json.next).toBe("Wait for a job to end, or request at most 7.");
+    const { own } = await openJob(57);
+    const refused = await own("POST /jobs", { key: "second", units: 50 });
+    expect(refused).toMatchObject({ status: 402, next: "Wait for a job to end, or request at most 7." });
   });
 
   test("an extension is refused in the same words", async () => {
-    api.convex.on("gate:extend", { value: { kind: "refused", refusal: { code: "limit_reached", ...room } } });
-    const answer = await api.call(`/jobs/${JOB_ID}/extend`, {
-      method: "POST",
-      body: { units: 50, fence: 1 },
-    });
-    expect(answer.status).toBe(402);
-    expect(answer.json).toMatchObject({ code: "limit_reached", freeUnits: 0, limitUnits: 100 });
+    const { own, job } = await openJob(50);
+    const refused = await own(`POST /jobs/${job.id}/extend`, { units: 60, fence: 1 });
+    expect(refused).toMatchObject({ status: 402, code: "limit_reached", freeUnits: 0, limitUnits: 50 });
   });
 });
 
 describe("a job that moved on is a 409 or 404 that shows the stored job", () => {
   const charge = { step: 1, units: 5, fence: 1 };
-  test.each<
-    [path: string, body: unknown, convexPath: string, value: Record<string, unknown>, status: number]
-  >([
-    ["charge", charge, "gate:charge", { kind: "lease_lost", job: ended }, 409],
-    ["charge", charge, "gate:charge", { kind: "not_running", job: ended }, 409],
-    ["charge", charge, "gate:charge", { kind: "step_conflict", job, expectedStep: 4 }, 409],
-    ["charge", charge, "gate:charge", { kind: "not_found" }, 404],
-    ["heartbeat", { fence: 1 }, "gate:heartbeat", { kind: "lease_lost", job }, 409],
-    ["heartbeat", { fence: 1 }, "gate:heartbeat", { kind: "not_running", job: ended }, 409],
-    ["heartbeat", { fence: 1, takeOver: true }, "gate:heartbeat", { kind: "not_found" }, 404],
-    ["extend", { units: 5, fence: 1 }, "gate:extend", { kind: "lease_lost", job: ended }, 409],
-    ["extend", { units: 5, fence: 1 }, "gate:extend", { kind: "not_running", job: ended }, 409],
-    ["settle", { outcome: "failed", fence: 9 }, "gate:settle", { kind: "lease_lost", job }, 409],
-    ["settle", { outcome: "failed" }, "gate:settle", { kind: "not_found" }, 404],
-    ["kill", {}, "runner:kill", { kind: "not_running", job: ended }, 409],
-    ["kill", {}, "runner:kill", { kind: "not_found" }, 404],
-  ])("%s %j: %s %j", async (path, body, convexPath, value, status) => {
-    api.convex.on(convexPath, { value });
-    const answer = await api.call(`/jobs/${JOB_ID}/${path}`, { method: "POST", body });
-    const { kind, ...members } = value;
-    expect(answer.status).toBe(status);
-    expect(answer.json).toMatchObject({ code: kind, status, ...members });
+  test.each<[path: string, body: object, code: string, fields?: object]>([
+    ["charge", { ...charge, fence: 9 }, "lease_lost"],
+    ["charge", charge, "not_running"],
+    ["charge", { ...charge, step: 4 }, "step_conflict", { expectedStep: 1 }],
+    ["heartbeat", { fence: 9 }, "lease_lost"],
+    ["heartbeat", { fence: 1 }, "not_running"],
+    ["extend", { units: 5, fence: 9 }, "lease_lost"],
+    ["extend", { units: 5, fence: 1 }, "not_running"],
+    ["settle", { outcome: "failed", fence: 9 }, "lease_lost"],
+    ["kill", {}, "not_running"],
+  ])("%s %j: %s", async (path, body, code, fields) => {
+    const { own, job: started } = await openJob();
+    const url = `/jobs/${started.id}`;
+    if (code === "not_running") await own(`POST ${url}/settle`, { outcome: "completed" });
+    const { job } = await own(`GET ${url}`);
+    expect(await own(`POST ${url}/${path}`, body)).toMatchObject({ status: 409, code, job, ...fields });
   });
 
   test("a kill of a job that no step runner works on says so", async () => {
-    api.convex.on("runner:kill", { value: { kind: "not_running", job } });
-    const answer = await api.call(`/jobs/${JOB_ID}/kill`, { method: "POST" });
-    expect(answer.json).toMatchObject({
+    const { own, job } = await openJob();
+    expect(await own(`POST /jobs/${job.id}/kill`)).toMatchObject({
       code: "not_running",
       detail: "This job has no active step runner.",
     });
   });
 
-  test("a job of another account is not found", async () => {
-    api.convex.on("gate:getJob", { value: null });
-    const answer = await api.call(`/jobs/${JOB_ID}`);
-    expect(answer.status).toBe(404);
-    expect(answer.json.code).toBe("not_found");
+  test.each([
+    ["GET", "", undefined],
+    ["POST", "/charge", charge],
+    ["POST", "/heartbeat", { fence: 1, takeOver: true }],
+    ["POST", "/settle", { outcome: "failed" }],
+    ["POST", "/kill", {}],
+  ])("%s /jobs/{jobId}%s of another account is not found", async (method, path, body) => {
+    const { job, customer } = await openJob();
+    const other = await customer("other", {});
+    expect(await other(`${method} /jobs/${job.id}${path}`, body)).toMatchObject({
+      status: 404,
+      code: "not_found",
+    });
   });
 });
 
 describe("what the operator names and is not there is a 404", () => {
-  const notFound = { value: { kind: "not_found" } };
   test.each([
-    ["PATCH", `/accounts/${ACCOUNT_ID}`, { jobsPerMinute: 1 }, "accounts:setRate"],
-    ["PUT", `/accounts/${ACCOUNT_ID}/limits`, { limitUnits: 1 }, "accounts:setLimit"],
-    ["DELETE", `/accounts/${ACCOUNT_ID}/limits`, undefined, "accounts:removeLimit"],
-    ["POST", `/accounts/${ACCOUNT_ID}/overdue/settle`, { note: "voided" }, "overdue:settle"],
-    ["POST", `/accounts/${ACCOUNT_ID}/keys`, {}, "apiKeys:create"],
-    ["DELETE", `/accounts/${ACCOUNT_ID}/keys/${KEY_ID}`, undefined, "apiKeys:revoke"],
-    ["POST", `/accounts/${ACCOUNT_ID}/keys/${KEY_ID}/rotate`, {}, "apiKeys:rotate"],
-  ])("%s %s", async (method, path, body, convexPath) => {
-    api.convex.on(convexPath, notFound);
-    const answer = await api.call(path, { method, body });
-    expect(answer.status).toBe(404);
-    expect(answer.json.code).toBe("not_found");
-    expect(answer.text).not.toContain("hf_");
+    ["GET", "", undefined],
+    ["PATCH", "", { jobsPerMinute: 1 }],
+    ["PUT", "/limits", { limitUnits: 1 }],
+    ["DELETE", "/limits", undefined],
+    ["POST", "/overdue/settle", { note: "voided" }],
+    ["POST", "/keys", {}],
+    ["DELETE", `/keys/${UNKNOWN_ID}`, undefined],
+    ["POST", `/keys/${UNKNOWN_ID}/rotate`, {}],
+  ])("%s /accounts/{accountId}%s", async (method, path, body) => {
+    const { operator } = await openProduct();
+    const problem = await operator(`${method} /accounts/${UNKNOWN_ID}${path}`, body);
+    expect(problem).toMatchObject({ status: 404, code: "not_found" });
+    expect(JSON.stringify(problem)).not.toContain("hf_");
   });
 
   test.each(["PUT", "POST"])("%s of a limit where the plan sets it is a 409", async (method) => {
-    api.convex.on("accounts:setLimit", { value: { kind: "limit_of_plan" } });
-    const answer = await api.call(`/accounts/${ACCOUNT_ID}/limits`, { method, body: { limitUnits: 1 } });
-    expect(answer.status).toBe(409);
-    expect(answer.json.code).toBe("limit_of_plan");
-  });
-
-  test("GET of an account", async () => {
-    api.convex.on("accounts:get", { value: null });
-    expect((await api.call(`/accounts/${ACCOUNT_ID}`)).status).toBe(404);
+    const { backend, operator } = await openProduct();
+    const user = { kindeUserId: "kp_a", customerId: "customer_a", email: "user@example.com" };
+    const accountId = await backend.mutation<string>("signIn:link", user);
+    const problem = await operator(`${method} /accounts/${accountId}/limits`, { limitUnits: 1 });
+    expect(problem).toMatchObject({ status: 409, code: "limit_of_plan" });
   });
 });

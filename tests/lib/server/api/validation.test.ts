@@ -1,9 +1,8 @@
 import { RUNNER_STEPS_MAX } from "../../../../lib/rules/gate/request.ts";
 import { describe, expect, test } from "vitest";
-import { apiHarness } from "../helpers/api.ts";
-import { ACCOUNT_ID, JOB_ID, job, limit, LINK_ID, REVIEW_ID } from "../helpers/samples.ts";
+import { openAccount, stubbedApi, UNKNOWN_ID } from "../helpers/api.ts";
 
-const api = await apiHarness();
+const api = await stubbedApi();
 const JSON_TYPE = { "content-type": "application/json" };
 const BODY_BYTES_MAX = 65_536;
 const UNITS_MAX = 9_007_199_254_740_991;
@@ -17,10 +16,10 @@ describe("text with half of a surrogate pair is invalid, and names the field: no
     ["POST", "/links", `{"target":"https://example.com/","title":"${HALF}"}`, "title"],
     ["POST", "/links", `{"target":"https://example.com/","code":"${HALF}"}`, "code"],
     ["POST", "/links", `{"target":"https://example.com/","overCapTarget":"${HALF}"}`, "overCapTarget"],
-    ["PATCH", `/links/${LINK_ID}`, `{"title":"${HALF}"}`, "title"],
+    ["PATCH", `/links/${UNKNOWN_ID}`, `{"title":"${HALF}"}`, "title"],
     ["POST", "/reminders", `{"key":"k","text":"${HALF}","dueAtMs":1}`, "text"],
     ["POST", "/accounts", `{"name":"${HALF}"}`, "name"],
-    ["POST", `/ops/reviews/${REVIEW_ID}/decide`, `{"decision":"accept","note":"${HALF}"}`, "note"],
+    ["POST", `/ops/reviews/${UNKNOWN_ID}/decide`, `{"decision":"accept","note":"${HALF}"}`, "note"],
     [
       "POST",
       "/jobs",
@@ -85,7 +84,7 @@ describe("a bad body is a 400 that names the path, and reaches nothing", () => {
 });
 
 test.each([{}, { takeOver: false }])("a heartbeat %j that is no take-over needs the fence", async (body) => {
-  const answer = await api.call(`/jobs/${JOB_ID}/heartbeat`, { method: "POST", body });
+  const answer = await api.call(`/jobs/${UNKNOWN_ID}/heartbeat`, { method: "POST", body });
   expect(answer.status).toBe(400);
   expect(answer.json).toMatchObject({
     code: "invalid",
@@ -95,12 +94,10 @@ test.each([{}, { takeOver: false }])("a heartbeat %j that is no take-over needs 
 });
 
 test("a worker that takes over needs no fence: the answer gives it one", async () => {
-  api.convex.on("gate:heartbeat", { value: { kind: "renewed", job } });
-  const body = { takeOver: true };
-  const answer = await api.call(`/jobs/${JOB_ID}/heartbeat`, { method: "POST", body });
-  expect(answer.status).toBe(200);
-  expect(answer.json.job.fence).toBe(job.fence);
-  expect(api.convex.calls[0]?.args).toMatchObject({ jobId: JOB_ID, takeOver: true });
+  const { own } = await openAccount();
+  const { job } = await own("POST /jobs", goodBody);
+  const renewed = await own(`POST /jobs/${job.id}/heartbeat`, { takeOver: true });
+  expect(renewed).toMatchObject({ status: 200, job: { id: job.id, fence: job.fence + 1 } });
 });
 
 describe("a number outside its range is out_of_range with field, minimum and maximum (A23)", () => {
@@ -121,11 +118,11 @@ describe("a number outside its range is out_of_range with field, minimum and max
       1,
       RUNNER_STEPS_MAX,
     ],
-    [`/jobs/${JOB_ID}/charge`, "step", '{"step":0,"units":5,"fence":1}', 1, UNITS_MAX],
-    [`/jobs/${JOB_ID}/charge`, "units", '{"step":1,"units":-5,"fence":1}', 0, UNITS_MAX],
-    [`/jobs/${JOB_ID}/extend`, "units", '{"units":0.1,"fence":1}', 1, UNITS_MAX],
-    [`/jobs/${JOB_ID}/settle`, "usedUnits", '{"outcome":"failed","usedUnits":1e16}', 0, UNITS_MAX],
-    [`/accounts/${ACCOUNT_ID}/limits`, "limitUnits", '{"limitUnits":-1}', 0, UNITS_MAX],
+    [`/jobs/${UNKNOWN_ID}/charge`, "step", '{"step":0,"units":5,"fence":1}', 1, UNITS_MAX],
+    [`/jobs/${UNKNOWN_ID}/charge`, "units", '{"step":1,"units":-5,"fence":1}', 0, UNITS_MAX],
+    [`/jobs/${UNKNOWN_ID}/extend`, "units", '{"units":0.1,"fence":1}', 1, UNITS_MAX],
+    [`/jobs/${UNKNOWN_ID}/settle`, "usedUnits", '{"outcome":"failed","usedUnits":1e16}', 0, UNITS_MAX],
+    [`/accounts/${UNKNOWN_ID}/limits`, "limitUnits", '{"limitUnits":-1}', 0, UNITS_MAX],
   ])("%s %s in %s", async (path, field, json, minimum, maximum) => {
     const answer = await api.call(path, { method: "POST", raw: json, headers: JSON_TYPE });
     expect(answer.status).toBe(400);
@@ -140,10 +137,11 @@ describe("a number outside its range is out_of_range with field, minimum and max
   });
 
   test.each([UNITS_MAX, 1])("%d units pass as they are", async (units) => {
-    api.convex.on("gate:admit", { value: { kind: "admitted", job, replayed: false, limit } });
-    const answer = await api.call("/jobs", { method: "POST", body: { key: "k", units } });
-    expect(answer.status).toBe(201);
-    expect(api.convex.calls[0]?.args.units).toBe(units);
+    const { own } = await openAccount();
+    expect(await own("POST /jobs", { key: "k", units })).toMatchObject({
+      status: 201,
+      job: { requestedUnits: units },
+    });
   });
 
   test("another fault beside it makes the whole answer invalid", async () => {
@@ -157,53 +155,45 @@ describe("a number outside its range is out_of_range with field, minimum and max
     ["-0", 0],
     ["5.50e1", 55],
   ])("a whole number written as %s is that number", async (written, units) => {
-    api.convex.on("gate:charge", {
-      value: { kind: "charged", job, chargedUnits: units, capped: false, replayed: false },
-    });
+    const { own, call, calls } = await openAccount();
+    const { job } = await own("POST /jobs", goodBody);
     const raw = `{"step":1,"units":${written},"fence":1}`;
-    const answer = await api.call(`/jobs/${JOB_ID}/charge`, { method: "POST", raw, headers: JSON_TYPE });
+    const answer = await call(`/jobs/${job.id}/charge`, { method: "POST", raw, headers: JSON_TYPE });
     expect(answer.status).toBe(200);
-    expect(Object.is(api.convex.calls[0]?.args.units, units)).toBe(true);
+    expect(calls().at(-1)?.args).toMatchObject({ units });
   });
 });
 
 describe("a cycle anchor", () => {
-  const create = (cycleAnchor: string) =>
-    api.call("/accounts", { method: "POST", body: { name: "A", cycleAnchor } });
-
   test.each(["2026-01-31", "2026-01-31T23:30+11:00", "2026-01-31T23:30:05.123456789Z"])(
     "may be written as %s, and goes on as it is (B36)",
     async (cycleAnchor) => {
-      api.convex.on("accounts:create", { value: { account: {} } });
-      expect((await create(cycleAnchor)).status).toBe(201);
-      expect(api.convex.calls[0]?.args.cycleAnchor).toBe(cycleAnchor);
+      const { operator, calls } = await openAccount();
+      expect((await operator("POST /accounts", { name: "A", cycleAnchor })).status).toBe(201);
+      expect(calls()).toMatchObject([{ args: { cycleAnchor } }]);
     },
   );
 
   test.each(["2026-01-31T23:30", "2026-02-31", "2026-13-01", "31.01.2026", "tomorrow", ""])(
     "is not %j",
     async (cycleAnchor) => {
-      const answer = await create(cycleAnchor);
+      const answer = await api.call("/accounts", { method: "POST", body: { name: "A", cycleAnchor } });
       expect(answer.status).toBe(400);
       expect(answer.json.errors[0].path).toBe("cycleAnchor");
     },
   );
 
   test("that the backend cannot read is refused by the backend as invalid", async () => {
-    const message = "cycleAnchor Must be an ISO date, or a date-time with a UTC offset";
-    api.convex.on("accounts:create", { errorData: { code: "invalid", message } });
-    const answer = await create("2026-01-31T25:00Z");
-    expect(answer.status).toBe(400);
-    expect(answer.json).toMatchObject({ code: "invalid", detail: `${message}.` });
+    const { operator } = await openAccount();
+    const detail = "cycleAnchor has an invalid time or UTC offset.";
+    const problem = await operator("POST /accounts", { name: "A", cycleAnchor: "2026-01-31T25:00Z" });
+    expect(problem).toMatchObject({ status: 400, code: "invalid", detail });
   });
 });
 
 test("a cursor that Convex does not know is a 400 that names it", async () => {
-  api.convex.on("gate:listJobs", {
-    errorData: { isConvexSystemError: true, paginationError: "InvalidCursor" },
-    errorMessage: "InvalidCursor: Tried to run a query starting from a cursor of another query",
-  });
-  const answer = await api.call("/jobs?cursor=abc");
+  const { call } = await openAccount();
+  const answer = await call("/events?cursor=abc");
   expect(answer.status).toBe(400);
   expect(answer.json).toMatchObject({ code: "invalid", errors: [{ path: "cursor" }] });
 });
@@ -232,9 +222,9 @@ describe("a body that is not JSON is a 400 invalid", () => {
   });
 
   test("a charset beside the content type is fine", async () => {
-    api.convex.on("gate:admit", { value: { kind: "admitted", job, replayed: false, limit } });
+    const { call } = await openAccount();
     const headers = { "content-type": "application/json; charset=utf-8" };
-    const answer = await api.call("/jobs", { method: "POST", body: goodBody, headers });
+    const answer = await call("/jobs", { method: "POST", body: goodBody, headers });
     expect(answer.status).toBe(201);
   });
 });
@@ -243,8 +233,8 @@ describe("a body over 64 KB is a 413", () => {
   const padded = (bytes: number): string => JSON.stringify(goodBody).padEnd(bytes, " ");
 
   test("64 KB pass", async () => {
-    api.convex.on("gate:admit", { value: { kind: "admitted", job, replayed: false, limit } });
-    const answer = await api.call("/jobs", {
+    const { call } = await openAccount();
+    const answer = await call("/jobs", {
       method: "POST",
       raw: padded(BODY_BYTES_MAX),
       headers: JSON_TYPE,
@@ -321,9 +311,9 @@ describe("a path or method that is not there", () => {
     ["GET", "/jobs/"],
     ["GET", "/jobs/not-an-id"],
     ["GET", "/jobs/%00"],
-    ["GET", `/jobs/${JOB_ID}/nothing`],
+    ["GET", `/jobs/${UNKNOWN_ID}/nothing`],
     ["POST", "/jobs/short/charge"],
-    ["GET", `/jobs/${JOB_ID.toUpperCase()}`],
+    ["GET", `/jobs/${UNKNOWN_ID.toUpperCase()}`],
   ])("%s %s is a 404 problem", async (method, path) => {
     const answer = await api.call(path, { method });
     expect(answer.status).toBe(404);
@@ -335,8 +325,8 @@ describe("a path or method that is not there", () => {
     ["DELETE", "/jobs", "GET, HEAD, OPTIONS, POST"],
     ["GET", "/jobs/preview", "OPTIONS, POST"],
     ["POST", "/usage", "GET, HEAD, OPTIONS"],
-    ["PUT", `/jobs/${JOB_ID}`, "GET, HEAD, OPTIONS"],
-    ["GET", `/accounts/${ACCOUNT_ID}/limits`, "DELETE, OPTIONS, POST, PUT"],
+    ["PUT", `/jobs/${UNKNOWN_ID}`, "GET, HEAD, OPTIONS"],
+    ["GET", `/accounts/${UNKNOWN_ID}/limits`, "DELETE, OPTIONS, POST, PUT"],
   ])("%s %s is a 405 that lists what is allowed", async (method, path, allow) => {
     const answer = await api.call(path, { method });
     expect(answer.status).toBe(405);
@@ -351,8 +341,9 @@ describe("a path or method that is not there", () => {
   });
 
   test("HEAD is GET without the body", async () => {
-    api.convex.on("gate:getJob", { value: job });
-    const answer = await api.call(`/jobs/${JOB_ID}`, { method: "HEAD" });
+    const { own, call } = await openAccount();
+    const { job } = await own("POST /jobs", goodBody);
+    const answer = await call(`/jobs/${job.id}`, { method: "HEAD" });
     expect(answer.status).toBe(200);
     expect(answer.text).toBe("");
   });

@@ -1,12 +1,11 @@
 import { describe, expect, test } from "vitest";
 import { createApiKey, hashApiKey, readCredential } from "../../../../lib/server/auth/api-keys.ts";
 import { routes } from "../../../../lib/server/api/router.ts";
-import { API_KEY, SERVER_SECRET, apiHarness } from "../helpers/api.ts";
-import { JOB_ID } from "../helpers/samples.ts";
+import { API_KEY, SERVER_SECRET, stubbedApi, UNKNOWN_ID } from "../helpers/api.ts";
 
-const api = await apiHarness();
+const api = await stubbedApi();
 
-const fill = (path: string): string => path.replaceAll(/\{\w+\}/g, JOB_ID);
+const fill = (path: string): string => path.replaceAll(/\{\w+\}/g, UNKNOWN_ID);
 
 const guarded = routes.filter((route) => route.path !== "/openapi.json");
 

@@ -2,10 +2,9 @@ import { describe, expect, test } from "vitest";
 import { NextRequest } from "next/server";
 import { handleApi } from "../../../../lib/server/api/router.ts";
 import { readSessionToken } from "../../../../lib/server/auth/session-token.ts";
-import { API_KEY, apiHarness, SERVER_SECRET } from "../helpers/api.ts";
-import { entryPage, usage } from "../helpers/samples.ts";
+import { API_KEY, SERVER_SECRET, stubbedApi } from "../helpers/api.ts";
 
-const api = await apiHarness();
+const api = await stubbedApi();
 const TOKEN = `eyJhbGciOiJSUzI1NiJ9.${"a".repeat(4000)}.signature`;
 /** As the sign-in SDK splits it. */
 const COOKIE = `id_token=other; access_token=${TOKEN.slice(0, 3000)}; access_token1=${TOKEN.slice(3000)}; a=b`;
@@ -43,7 +42,7 @@ describe("the token in the cookies", () => {
 
 describe("a read that a page links to", () => {
   test("is answered to the session: its token goes to Convex, and no secret of ours vouches for it", async () => {
-    api.convex.on("entries:list", { value: entryPage });
+    api.convex.on("entries:list", { value: { entries: [], cursor: null } });
     const answer = await api.call("/usage/entries", asSession({ "sec-fetch-site": "same-origin" }));
     expect(answer.status).toBe(200);
     const [call] = api.convex.calls;
@@ -59,7 +58,7 @@ describe("a read that a page links to", () => {
   });
 
   test("an Authorization header decides, a wrong one too", async () => {
-    api.convex.on("entries:list", { value: entryPage });
+    api.convex.on("entries:list", { value: { entries: [], cursor: null } });
     await api.call("/usage/entries", { headers: { cookie: COOKIE }, key: API_KEY });
     expect(api.convex.calls[0]?.args).toHaveProperty("keyHash");
     expect(api.convex.calls[0]?.authorization).toBeUndefined();
@@ -82,7 +81,6 @@ describe("a read that a page links to", () => {
   });
 
   test("no other route looks at the cookies", async () => {
-    api.convex.on("gate:usage", { value: usage });
     const answer = await api.call("/usage", asSession());
     expect(answer.status).toBe(401);
     expect(api.convex.calls).toEqual([]);

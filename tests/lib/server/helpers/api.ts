@@ -1,15 +1,20 @@
-import { afterAll, beforeEach } from "vitest";
+import { getFunctionName } from "convex/server";
+import { beforeEach, vi } from "vitest";
+import { scope } from "../../../../lib/server/api/answer-schemas.ts";
 import { handleApi } from "../../../../lib/server/api/router.ts";
 import { createConvexGateway } from "../../../../lib/server/backend/convex.ts";
 import { toResponse } from "../../../../lib/server/http/messages.ts";
 import { readSessionToken } from "../../../../lib/server/auth/session-token.ts";
 import type { LogEvent, ServerDeps } from "../../../../lib/server/deps.ts";
-import { startFakeConvex, type FakeConvex } from "./fake-convex.ts";
+import { openProduct } from "../../../helpers/product.ts";
+import { startConvexStub } from "./convex-stub.ts";
 
 export const SERVER_SECRET = "server-secret-of-the-test-0123456789abcdef";
 export const API_KEY = "hf_live_testtesttesttesttesttesttesttesttesttesttes";
+/** Has the format of an id, but no row has it. */
+export const UNKNOWN_ID = "j57000820c20a1g7104gm2rc1m70ynr8";
 
-export interface CallOptions {
+interface CallOptions {
   readonly method?: string;
   readonly body?: unknown;
   readonly raw?: BodyInit;
@@ -17,40 +22,61 @@ export interface CallOptions {
   readonly key?: string | null;
 }
 
-export interface Answer {
-  readonly status: number;
-  readonly headers: Headers;
-  readonly text: string;
-  // oxlint-disable-next-line typescript/no-explicit-any -- tests look into answers of many shapes
-  readonly json: any;
+/** Unlike the clients of `openProduct`, it can send malformed requests and returns the headers. */
+const rawClient =
+  (deps: ServerDeps, defaultKey: string) =>
+  async (path: string, { method = "GET", body, raw, headers = {}, key = defaultKey }: CallOptions = {}) => {
+    const sent: Record<string, string> = { ...headers };
+    if (key !== null) sent.authorization ??= `Bearer ${key}`;
+    if (body !== undefined) sent["content-type"] ??= "application/json";
+    const payload = raw ?? (body === undefined ? null : JSON.stringify(body));
+    const request = new Request(`http://localhost:3000/api/v1${path}`, {
+      method,
+      headers: sent,
+      body: payload,
+      ...(payload instanceof ReadableStream ? { duplex: "half" } : {}),
+    });
+    const response = toResponse(await handleApi(request, deps));
+    const bytes = Buffer.from(await response.arrayBuffer());
+    const text = bytes.toString();
+    const json =
+      text !== "" && response.headers.get("content-type")?.includes("json") ? JSON.parse(text) : undefined;
+    return { status: response.status, headers: response.headers, bytes, text, json };
+  };
+
+/** `openProduct` with an account that has no limit and a key with every scope. */
+export async function openAccount() {
+  const product = await openProduct();
+  const { operator, deps } = product;
+  const accountId: string = (await operator("POST /accounts", { name: "First account" })).account.id;
+  await operator(`PUT /accounts/${accountId}/limits`, { limitUnits: null });
+  const key: string = (await operator(`POST /accounts/${accountId}/keys`, { scopes: scope.options })).secret;
+  const spies = [vi.spyOn(deps.convex, "query"), vi.spyOn(deps.convex, "mutation")];
+  return {
+    ...product,
+    accountId,
+    key,
+    own: product.client(key),
+    call: rawClient(deps, key),
+    /** The queries since the set-up, then the mutations. */
+    calls: () =>
+      spies.flatMap(({ mock }) =>
+        mock.calls.map(([ref, args, caller]) => ({ path: getFunctionName(ref), args, caller })),
+      ),
+  };
 }
 
-export interface ApiHarness {
-  readonly convex: FakeConvex;
-  readonly logged: LogEvent[];
-  /** Waits that a handler asked for; they pass at once on the harness's clock. */
-  readonly sleptMs: number[];
-  readonly deps: ServerDeps;
-  call(path: string, options?: CallOptions): Promise<Answer>;
-}
-
-/** The handlers against a fake Convex on a real socket, with a clock that only sleeping moves. */
-export async function apiHarness(): Promise<ApiHarness> {
-  const convex = await startFakeConvex();
+/** The handlers on a stub of Convex. Sleeping advances the clock and returns immediately. */
+export async function stubbedApi() {
+  const convex = await startConvexStub();
   const logged: LogEvent[] = [];
   const sleptMs: number[] = [];
-  const startedAtMs = Date.UTC(2026, 9, 1);
-  let clockMs = startedAtMs;
   const deps: ServerDeps = {
     convex: createConvexGateway({ url: convex.url, serverSecret: SERVER_SECRET }),
     serverSecret: SERVER_SECRET,
     readSessionToken,
-    nowMs: () => clockMs,
-    // oxlint-disable-next-line require-await -- stands in for a real wait
-    sleep: async (ms) => {
-      sleptMs.push(ms);
-      clockMs += ms;
-    },
+    nowMs: () => sleptMs.reduce((sum, ms) => sum + ms, Date.UTC(2026, 9, 1)),
+    sleep: (ms) => Promise.resolve(void sleptMs.push(ms)),
     random: () => 0.5,
     elapsedMs: () => 0,
     answered: () => undefined,
@@ -58,37 +84,8 @@ export async function apiHarness(): Promise<ApiHarness> {
     log: (event) => void logged.push(event),
   };
   beforeEach(() => {
-    convex.reset();
     logged.length = 0;
     sleptMs.length = 0;
-    clockMs = startedAtMs;
   });
-  afterAll(() => convex.close());
-
-  return {
-    convex,
-    logged,
-    sleptMs,
-    deps,
-    async call(path, { method = "GET", body, raw, headers = {}, key = API_KEY } = {}) {
-      const sent: Record<string, string> = { ...headers };
-      if (key !== null) sent.authorization ??= `Bearer ${key}`;
-      if (body !== undefined) sent["content-type"] ??= "application/json";
-      const payload = raw ?? (body === undefined ? null : JSON.stringify(body));
-      const request = new Request(`http://localhost:3000/api/v1${path}`, {
-        method,
-        headers: sent,
-        body: payload,
-        ...(payload instanceof ReadableStream ? { duplex: "half" } : {}),
-      });
-      const response = toResponse(await handleApi(request, deps));
-      const text = await response.text();
-      return {
-        status: response.status,
-        headers: response.headers,
-        text,
-        json: text === "" ? undefined : JSON.parse(text),
-      };
-    },
-  };
+  return { convex, logged, sleptMs, deps, call: rawClient(deps, API_KEY) };
 }

@@ -6,9 +6,9 @@ import { formatClockState } from "../../../../lib/shared/clock.ts";
 import { checkHealth } from "../../../../lib/server/observability/health.ts";
 import { healthResponse } from "../../../../lib/server/observability/health-response.ts";
 import { toResponse } from "../../../../lib/server/http/messages.ts";
-import { SERVER_SECRET, apiHarness } from "../helpers/api.ts";
+import { SERVER_SECRET, stubbedApi } from "../helpers/api.ts";
 
-const api = await apiHarness();
+const api = await stubbedApi();
 const NOW_MS = 1_790_000_000_000;
 
 const run = (name: string, agoMs: number) => ({
