@@ -4,7 +4,6 @@ import { join } from "node:path";
 import { describe, expect, test } from "vitest";
 
 import schema from "../../convex/schema";
-import { hashApiKey } from "../../lib/server/auth/api-keys.ts";
 import { equalInConstantTime } from "../../lib/shared/secrets.ts";
 
 /** That no secret is compared in a way that tells, by the time it takes, how far a guess was right. */
@@ -24,10 +23,6 @@ describe("keys", () => {
     expect(indexes).toContain("keyHash");
     const lookups = sources.filter(([, text]) => /\.query\("apiKeys"\)[\s\S]{0,80}by_key_hash/.test(text));
     expect(lookups.map(([path]) => path)).toEqual(["convex/lib/callers.ts"]);
-  });
-
-  test("are hashed with SHA-256, so stored hashes stay valid", () => {
-    expect(hashApiKey("abc")).toBe("ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad");
   });
 });
 
