@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { customerEvent, deliver, settle } from "../../helpers/inbox.ts";
+import { customerEvent, deliver } from "../../helpers/inbox.ts";
 import { openAccount, UNKNOWN_ID } from "../../lib/server/helpers/api.ts";
 
 test.each([
@@ -14,7 +14,7 @@ test.each([
       backend,
       customerEvent("payment_succeeded", "event_1", new Date(backend.nowMs()).toISOString()),
     );
-    await settle(backend);
+    await backend.advanceMs(0);
     const id = (await backend.readAll("inboxEvents"))[0]!._id;
     await backend.patchRow(id, { accountId, status: state, nextAttemptAtMs: backend.nowMs() + 10_000 });
     expect(await client(`POST ${path}/${id}/replay`)).toMatchObject({
