@@ -1,6 +1,6 @@
 // Opens each release's database with today's functions. Later releases recorded their own statements, wrong amounts included:
 // a cycle that closed before the upgrade has been invoiced, so corrected rules must not change it.
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { deserialize } from "node:v8";
 import { expect, test } from "vitest";
@@ -8,8 +8,12 @@ import { apiServer } from "../../lib/rules/archive/api-server.ts";
 import { ArchiveFolder } from "../../lib/rules/archive/folder.ts";
 import { runArchive } from "../../lib/rules/archive/run.ts";
 import { systemHost } from "../../lib/local-convex/host.ts";
+import { Settlements } from "../../lib/server/gateway/settlements.ts";
+import { UsageFiles } from "../../lib/server/gateway/usage-files.ts";
 import { DAY_MS, MINUTE_MS } from "../../lib/shared/durations.ts";
-import { openProduct } from "../helpers/product.ts";
+import { thisRelease } from "../../scripts/stack/release.ts";
+import { localBackend } from "../helpers/local-backend.ts";
+import { openProduct, statuses } from "../helpers/product.ts";
 import { StripeEmulator } from "../../lib/emulators/stripe/emulator.ts";
 import { addMonths } from "../../lib/emulators/stripe/periods.ts";
 import { STRIPE_ENV } from "../helpers/stripe.ts";
@@ -62,6 +66,7 @@ async function upgrade(commit: string, afterMs = 0) {
   const product = await openProduct({
     dataFile,
     startMs,
+    release: thisRelease(),
     env: {
       ...STRIPE_ENV,
       ...(stripe.subscriptions.length > 0 && { HOLDFAST_STRIPE_WEBHOOK_SECRET: "whsec_release" }),
@@ -259,112 +264,222 @@ const TOTALS_6B028155: Readonly<Record<string, readonly string[]>> = {
   subscriber: ["45.00", "30.00", "35.00"],
 };
 
-test("6b028155: statements keep their corrections and adjustments, and closed ones also after later edits", async () => {
-  const { recorded, backend, operator, service, statement, webhooks } = await upgrade("6b028155");
-  await operator("POST /webhook-endpoints", {
-    url: "http://127.0.0.1:9/hook",
-    events: ["statement.closed", "statement.corrected"],
-  });
-  const expectUnchanged = async (cycles: string[]): Promise<void> => {
-    for (const [customer, totals] of Object.entries(TOTALS_6B028155))
-      for (const [index, cycle] of cycles.entries()) {
-        const released = recorded.billing.statements[`${customer} ${cycle}`];
-        const { accountId, fees, adjustments, invoicing } = released;
-        expect.soft(await statement(accountId, cycle), `${customer} ${cycle}`).toMatchObject({
-          ...billOf(released),
-          fees,
-          adjustments,
-          total: totals[index],
-          ...(invoicing && {
-            invoicing: { status: invoicing.status, invoicedAmount: invoicing.invoicedAmount },
-          }),
-        });
-      }
-  };
-  await expectUnchanged(["2026-10", "2026-11", "2026-12"]);
+/** ff699ed6 has the same customers, and more. */
+const TOTALS: Readonly<Record<string, typeof TOTALS_6B028155>> = {
+  "6b028155": TOTALS_6B028155,
+  ff699ed6: {
+    ...TOTALS_6B028155,
+    // $200 a year, and 500 and 100 units of overage.
+    annual: ["225.00", "0", "5.00"],
+    daily: ["5.00", "5.00", "5.00"],
+    // With `correct` in December: 5 seats instead of 500, and a price of $0.05 instead of $5.
+    "seats-replaced": ["76.00", "76.00", "94.39"],
+    "price-replaced": ["20.00", "20.00", "25.00"],
+    // A subscriber with adjustments of $7.50 and -$5.
+    credited: ["20.00", "20.00", "22.50"],
+  },
+};
+const SINCE_6B028155 = Object.keys(TOTALS);
 
-  const edit = { fee: { amount: "7" }, prices: { tokens: "7" }, included: { tokens: 1 }, correctFee: true };
-  for (const key of ["starter", "mistyped", "big", "rolling", "team"])
-    expect(await operator(`PATCH /plans/${key}`, edit)).toMatchObject({ status: 200 });
-  for (const customer of ["seats-corrected", "move-corrected", "rolled", "archived"])
-    expect(
-      await service(`PUT /customers/${customer}`, { plan: "free", seats: 1, correctFee: true }),
-    ).toMatchObject({
-      status: 200,
+test.each(SINCE_6B028155)(
+  "%s: statements keep their corrections and adjustments, and closed ones also after later edits",
+  async (commit) => {
+    const { recorded, backend, operator, service, statement, webhooks } = await upgrade(commit);
+    await operator("POST /webhook-endpoints", {
+      url: "http://127.0.0.1:9/hook",
+      events: ["statement.closed", "statement.corrected"],
     });
-  await backend.advanceMs(3 * MINUTE_MS);
-  await expectUnchanged(["2026-10", "2026-11"]);
-  expect(webhooks).toEqual([]);
+    const expectUnchanged = async (cycles: string[]): Promise<void> => {
+      for (const [customer, totals] of Object.entries(TOTALS[commit]!))
+        for (const [index, cycle] of cycles.entries()) {
+          const released = recorded.billing.statements[`${customer} ${cycle}`];
+          const { accountId, fees, adjustments, invoicing } = released;
+          expect.soft(await statement(accountId, cycle), `${customer} ${cycle}`).toMatchObject({
+            ...billOf(released),
+            fees,
+            adjustments,
+            total: totals[index],
+            ...(invoicing && {
+              invoicing: { status: invoicing.status, invoicedAmount: invoicing.invoicedAmount },
+            }),
+          });
+        }
+    };
+    await expectUnchanged(["2026-10", "2026-11", "2026-12"]);
+
+    const edit = { fee: { amount: "7" }, prices: { tokens: "7" }, included: { tokens: 1 }, correctFee: true };
+    for (const key of ["starter", "mistyped", "big", "rolling", "team"])
+      expect(await operator(`PATCH /plans/${key}`, edit)).toMatchObject({ status: 200 });
+    for (const customer of ["seats-corrected", "move-corrected", "rolled", "archived"])
+      expect(
+        await service(`PUT /customers/${customer}`, { plan: "free", seats: 1, correctFee: true }),
+      ).toMatchObject({
+        status: 200,
+      });
+    await backend.advanceMs(3 * MINUTE_MS);
+    await expectUnchanged(["2026-10", "2026-11"]);
+    expect(webhooks).toEqual([]);
+  },
+);
+
+test.each(SINCE_6B028155)(
+  "%s: its job, rollover, scheduled downgrade and invoice checks continue",
+  async (commit) => {
+    const { recorded, backend, operator, service, as, stripe } = await upgrade(commit);
+    const { operatorResponses, serviceResponses, heldJobId } = recorded.billing;
+    expect(await operator("GET /plans")).toMatchObject(operatorResponses["/plans"]);
+    // `openProduct` adds the feature `images`.
+    for (const [path, { usage, ...response }] of Object.entries<Fields>(serviceResponses))
+      expect(await service(`GET ${path}`)).toMatchObject({
+        ...response,
+        ...(usage && { usage: [{ feature: "images" }, ...usage] }),
+      });
+    const scheduled = async (kind: string): Promise<Fields[]> =>
+      (await backend.readAll<Fields & { _id: string; _creationTime: number }>("_scheduled_functions"))
+        .filter(({ state }) => state.kind === kind)
+        .map(({ _id, name }) => ({ _id, name }));
+    const pending = await scheduled("pending");
+    expect(pending.map(({ name }) => name)).toEqual(
+      expect.arrayContaining([
+        "access/balances.js:checkExpiry",
+        "model/customers/planChanges.js:applyNextPlan",
+        "reminders.js:deliver",
+      ]),
+    );
+    const { accountId } = serviceResponses["/customers/adjusted"].customer;
+    const credit = { cycle: "2026-10", amount: "-17.40", currency: "USD", reason: "Outage" };
+    await operator(`PUT /accounts/${accountId}/adjustments/outage`, credit);
+    expect(await as("adjusted")("GET /usage/statement?cycle=2026-10")).toMatchObject({ total: "32.60" });
+
+    // With 300 rolled units, 1,100 included units are left.
+    await as("rolled")(`POST /jobs/${heldJobId}/settle`, { outcome: "completed", usedUnits: 1200, fence: 1 });
+    expect(await as("rolled")("GET /usage/statement")).toMatchObject({ total: "25.00" });
+    await as("subscriber")("POST /usage/events", { events: [{ key: "upgraded", units: 100 }] });
+    await backend.advanceMs(3 * MINUTE_MS);
+    // The engine removes a finished function after a week.
+    const finished = await scheduled("success");
+
+    backend.clock.advanceMs(27 * DAY_MS);
+    stripe.catchUp();
+    await backend.advanceMs(10 * MINUTE_MS);
+    expect(await as("leaving")("GET /usage/statement")).toMatchObject({ total: "20.00" });
+    expect(await as("subscriber")("GET /usage/statement?cycle=2026-12")).toMatchObject({
+      total: "40.00",
+      invoicing: { status: "matches", invoicedAmount: "20.00" },
+    });
+    expect([...finished, ...(await scheduled("success"))]).toEqual(expect.arrayContaining(pending));
+    expect(await operator("GET /ops/reviews?status=open")).toMatchObject({ reviews: [] });
+    expect(await operator("POST /ops/audit")).toMatchObject({ repaired: 0 });
+  },
+);
+
+test.each(SINCE_6B028155)(
+  "%s: its archive files verify, and a later run continues after them",
+  async (commit) => {
+    const { folder, recorded, backend, operator, as } = await upgrade(commit, 10 * DAY_MS);
+    const files = new ArchiveFolder(join(folder, "archive"));
+    const server = apiServer((method, path, body) => operator(`${method} ${path}`, body));
+    const { days } = await server.status();
+    expect(days).toMatchObject(recorded.billing.operatorResponses["/ops/archives"].days);
+    expect(await Promise.all(days.map((day) => files.faultOf(day)))).toEqual(days.map(() => null));
+    expect(await as("archived")("POST /usage/refunds", { eventKey: "refunded" })).toMatchObject({
+      replayed: true,
+    });
+    // The service's event with this key is archived, and the customer has an own one.
+    expect(await as("archived")("POST /usage/refunds", { eventKey: "shared" })).toMatchObject({
+      status: 404,
+    });
+
+    const archived = await runArchive(server, files, { keepDays: 40, nowMs: () => backend.nowMs() });
+    expect(archived.filter(({ lines }) => lines > 0)).toMatchObject([
+      { dayMs: Date.UTC(2026, 10, 6), doneLines: 3 },
+    ]);
+    expect(await operator("POST /ops/audit")).toMatchObject({ repaired: 0 });
+    expect(await operator("POST /ops/reconcile")).toMatchObject({ status: 200 });
+    expect(await operator("GET /ops/reviews?status=open")).toMatchObject({ reviews: [] });
+    expect(await as("archived")("GET /usage/statement?cycle=2026-10")).toMatchObject({ total: "33.00" });
+    expect(await as("archived")("GET /usage/statement?cycle=2026-11")).toMatchObject({ total: "25.00" });
+  },
+);
+
+test("ff699ed6: its yearly term, daily units and corrections continue", async () => {
+  const { recorded, backend, operator, service, as } = await upgrade("ff699ed6");
+  const total = async (customer: string) => (await as(customer)("GET /usage/statement")).total;
+  expect(await service("PUT /customers/annual", { plan: "starter" })).toMatchObject({
+    code: "customer_conflict",
+  });
+
+  // Another correction replaces the release's, so the sixth seat is owed from the day of the mistake.
+  await service("PUT /customers/seats-replaced", { seats: 6, correct: true });
+  expect(await total("seats-replaced")).toBe("112.77");
+  await operator("PATCH /plans/repriced", { prices: { tokens: "0.07" }, correct: true });
+  expect(await total("price-replaced")).toBe("27.00");
+
+  // 60 of the cycle's units are left, and 2 of today's 5.
+  const events = [63, 62].map((units) => ({ key: `${units} units`, units, enforce: true }));
+  expect(statuses(await as("daily")("POST /usage/events", { events }))).toEqual(["refused", "recorded"]);
+  backend.clock.advanceMs(DAY_MS);
+  expect(await as("daily")("GET /usage")).toMatchObject({ freeUnits: 5 });
+
+  const { termEndMs } = recorded.billing.serviceResponses["/customers/annual"].customer;
+  backend.clock.setMs(termEndMs - 1);
+  expect(await total("annual")).toBe("0");
+  backend.clock.setMs(termEndMs);
+  expect(await total("annual")).toBe("200.00");
 });
 
-test("6b028155: its job, rollover, scheduled downgrade and invoice checks continue", async () => {
-  const { recorded, backend, operator, service, as, stripe } = await upgrade("6b028155");
-  const { operatorResponses, serviceResponses, heldJobId } = recorded.billing;
-  expect(await operator("GET /plans")).toMatchObject(operatorResponses["/plans"]);
-  // `openProduct` adds the feature `images`.
-  for (const [path, { usage, ...response }] of Object.entries<Fields>(serviceResponses))
-    expect(await service(`GET ${path}`)).toMatchObject({
-      ...response,
-      ...(usage && { usage: [{ feature: "images" }, ...usage] }),
-    });
-  const scheduled = async (kind: string): Promise<Fields[]> =>
-    (await backend.readAll<Fields & { _id: string; _creationTime: number }>("_scheduled_functions"))
-      .filter(({ state }) => state.kind === kind)
-      .map(({ _id, name }) => ({ _id, name }));
-  const pending = await scheduled("pending");
-  expect(pending.map(({ name }) => name)).toEqual(
-    expect.arrayContaining([
-      "access/balances.js:checkExpiry",
-      "model/customers/planChanges.js:applyNextPlan",
-      "reminders.js:deliver",
-    ]),
-  );
-  const { accountId } = serviceResponses["/customers/adjusted"].customer;
-  const credit = { cycle: "2026-10", amount: "-17.40", currency: "USD", reason: "Outage" };
-  await operator(`PUT /accounts/${accountId}/adjustments/outage`, credit);
-  expect(await as("adjusted")("GET /usage/statement?cycle=2026-10")).toMatchObject({ total: "32.60" });
+test("ff699ed6: its top-up rule buys one pack, and each waiting item is invoiced once", async () => {
+  // Stripe answered the unsent item with a 503, which it replays for a day.
+  const { recorded, backend, service, as, stripe } = await upgrade("ff699ed6", DAY_MS);
+  const { items } = recorded.billing.serviceResponses["/customers/credited/invoices"];
+  expect(statuses({ results: items })).toEqual(["unsent", "pending"]);
 
-  // With 300 rolled units, 1,100 included units are left.
-  await as("rolled")(`POST /jobs/${heldJobId}/settle`, { outcome: "completed", usedUnits: 1200, fence: 1 });
-  expect(await as("rolled")("GET /usage/statement")).toMatchObject({ total: "25.00" });
-  await as("subscriber")("POST /usage/events", { events: [{ key: "upgraded", units: 100 }] });
-  await backend.advanceMs(3 * MINUTE_MS);
-  // The engine removes a finished function after a week.
-  const finished = await scheduled("success");
+  // 550 units are left, and the release bought one of the month's two automatic packs.
+  for (const [key, prepaidUnits] of [
+    ["buys", 550],
+    ["over the maximum", 50],
+  ] as const) {
+    await as("topped-up")("POST /usage/events", { events: [{ key, units: 500 }] });
+    await backend.advanceMs(2 * MINUTE_MS);
+    expect(await as("topped-up")("GET /usage")).toMatchObject({ prepaidUnits });
+  }
+  expect(stripe.invoices.filter(({ metadata }) => metadata["holdfast_top_up"])).toMatchObject([
+    { status: "paid", total: 1000 },
+    { status: "paid", total: 1000 },
+  ]);
 
   backend.clock.advanceMs(27 * DAY_MS);
   stripe.catchUp();
-  await backend.advanceMs(10 * MINUTE_MS);
-  expect(await as("leaving")("GET /usage/statement")).toMatchObject({ total: "20.00" });
-  expect(await as("subscriber")("GET /usage/statement?cycle=2026-12")).toMatchObject({
-    total: "40.00",
-    invoicing: { status: "matches", invoicedAmount: "20.00" },
+  await backend.advanceMs(3 * MINUTE_MS);
+  const sent = stripe.invoiceItems.filter(({ metadata }) => metadata["holdfast_item"]);
+  expect(sent).toMatchObject([{ amount: 750 }, { amount: -500 }]);
+  const renewal = stripe.invoicesOf(sent[0]!.customer).at(-1)!;
+  expect(renewal.total).toBe(2250);
+  expect(await service("GET /customers/credited/invoices")).toMatchObject({
+    items: items.map(({ key }: Fields) => ({ key, status: "invoiced", invoiceId: renewal.id })),
   });
-  expect([...finished, ...(await scheduled("success"))]).toEqual(expect.arrayContaining(pending));
-  expect(await operator("GET /ops/reviews?status=open")).toMatchObject({ reviews: [] });
-  expect(await operator("POST /ops/audit")).toMatchObject({ repaired: 0 });
 });
 
-test("6b028155: its archive files verify, and a later run continues after them", async () => {
-  const { folder, recorded, backend, operator, as } = await upgrade("6b028155", 10 * DAY_MS);
-  const files = new ArchiveFolder(join(folder, "archive"));
-  const server = apiServer((method, path, body) => operator(`${method} ${path}`, body));
-  const { days } = await server.status();
-  expect(days).toMatchObject(recorded.billing.operatorResponses["/ops/archives"].days);
-  expect(await Promise.all(days.map((day) => files.faultOf(day)))).toEqual([null, null]);
-  expect(await as("archived")("POST /usage/refunds", { eventKey: "refunded" })).toMatchObject({
-    replayed: true,
-  });
-  // The service's event with this key is archived, and the customer has an own one.
-  expect(await as("archived")("POST /usage/refunds", { eventKey: "shared" })).toMatchObject({ status: 404 });
+test("ff699ed6: its spooled usage is billed once, even after the job has expired", async () => {
+  const { folder, recorded, backend, deps, client } = await upgrade("ff699ed6", DAY_MS);
+  await backend.advanceMs(MINUTE_MS);
+  const { apiKey, usedUnits } = recorded.spooledUsage;
+  // The backup has a copy of the same file.
+  for (const source of ["data", "backup"]) {
+    const files = new UsageFiles(join(folder, source, "spool"));
+    expect(files.jobIds()).toHaveLength(1);
+    await new Settlements(files).billFiles(deps);
+    expect(files.jobIds()).toEqual([]);
+    expect(await client(apiKey)("GET /usage")).toMatchObject({ usedUnits, heldUnits: 0 });
+  }
+});
 
-  const archived = await runArchive(server, files, { keepDays: 40, nowMs: () => backend.nowMs() });
-  expect(archived.filter(({ lines }) => lines > 0)).toMatchObject([
-    { dayMs: Date.UTC(2026, 10, 6), doneLines: 3 },
-  ]);
-  expect(await operator("POST /ops/audit")).toMatchObject({ repaired: 0 });
-  expect(await operator("POST /ops/reconcile")).toMatchObject({ status: 200 });
-  expect(await operator("GET /ops/reviews?status=open")).toMatchObject({ reviews: [] });
-  expect(await as("archived")("GET /usage/statement?cycle=2026-10")).toMatchObject({ total: "33.00" });
-  expect(await as("archived")("GET /usage/statement?cycle=2026-11")).toMatchObject({ total: "25.00" });
+test("ff699ed6: its `release` row stops an older version that would lose its scheduled work", async () => {
+  const folder = unpack("ff699ed6-data.tar.gz");
+  const functionsDir = join(folder, "empty");
+  mkdirSync(functionsDir);
+  const release = { ...thisRelease(), version: "0.3.0" };
+  await expect(
+    localBackend({ functionsDir, dataFile: join(folder, "data/convex.sqlite"), release }),
+  ).rejects.toThrow(/written by Holdfast 0\.4\.0.*pending call/);
 });

@@ -9,6 +9,7 @@ import fifth from "./6b028155.json" with { type: "json" };
 import first from "./89bf7d2.json" with { type: "json" };
 import third from "./99a81782.json" with { type: "json" };
 import second from "./dd609f6e.json" with { type: "json" };
+import sixth from "./ff699ed6.json" with { type: "json" };
 
 type Lists = Readonly<Record<string, string>>;
 
@@ -41,6 +42,7 @@ export const RELEASES: readonly Release[] = [
   { commit: "99a81782", ...third },
   { commit: "5cf0195e", ...fourth },
   { commit: "6b028155", ...fifth },
+  { commit: "ff699ed6", ...sixth },
 ];
 
 export const missing = (released: readonly string[], current: readonly string[]): string[] =>

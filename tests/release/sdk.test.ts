@@ -10,7 +10,7 @@ import { startProxiedHoldfast } from "../lib/sdk/holdfast-server.ts";
 import { startModel, WORD } from "../lib/sdk/model-server.ts";
 import { unpack } from "./releases.ts";
 
-test.each(["dd609f6e", "99a81782", "5cf0195e", "6b028155"])(
+test.each(["dd609f6e", "99a81782", "5cf0195e", "6b028155", "ff699ed6"])(
   "the packed SDK of %s works against the current server",
   async (commit) => {
     const folder = unpack(`${commit}-sdk.tgz`);
@@ -69,7 +69,7 @@ test.each(["dd609f6e", "99a81782", "5cf0195e", "6b028155"])(
       data: { customer, threshold: 80, usedUnits: 900 },
     });
 
-    // This SDK does not know the type.
+    // SDKs before ff699ed6 do not know the type.
     const newer = await server.operator.call("createWebhookEndpoint", {
       url: receiver.url,
       events: ["customer.updated"],

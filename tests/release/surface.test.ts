@@ -196,6 +196,7 @@ expectTypeOf<
     sdk.PackKey<sdk.PriceList>,
     sdk.PlanKey<sdk.PriceList>,
     sdk.Offers,
+    sdk.LinkBlockedProblem,
     ai.MiddlewareOptions,
     ai.ModelUsage,
   ]

@@ -1,10 +1,34 @@
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { systemHost } from "../../lib/local-convex/host.ts";
 import { DAY_MS, MINUTE_MS } from "../../lib/shared/durations.ts";
 import { openProduct } from "../helpers/product.ts";
+import { openStripeShop } from "../helpers/stripe-shop.ts";
 import { missing, pathsOf, RELEASES } from "./releases.ts";
 
 const ALERT_URL = "http://127.0.0.1:9/alerts";
+const HOOK_URL = "http://127.0.0.1:9/hook";
+
+/** A subscriber with a scheduled downgrade, whose card is declined for a top-up and then for the renewal. */
+async function sendSubscriberEvents(receive: typeof fetch): Promise<void> {
+  const { stripe, operator, signUp, deliver, days } = await openStripeShop();
+  const callStripe = stripe.fetch;
+  vi.spyOn(stripe, "fetch").mockImplementation((input, init) =>
+    (input === HOOK_URL ? receive : callStripe)(input, init),
+  );
+  await operator("POST /webhook-endpoints", {
+    url: HOOK_URL,
+    events: ["customer.updated", "auto_top_up.paused"],
+  });
+  const buyer = await signUp();
+  const { customer } = await buyer.subscribe("max");
+  await buyer.agree();
+  await deliver();
+  await buyer.change({ plan: "pro" });
+  stripe.declining.add(customer);
+  await buyer.use(5450);
+  await deliver();
+  await days(32);
+}
 
 test("webhooks and alerts keep their released fields", async () => {
   const bodies: Record<string, object[]> = {};
@@ -19,7 +43,7 @@ test("webhooks and alerts keep their released fields", async () => {
     host: { ...systemHost, fetch: receive },
   });
   const startMs = backend.nowMs();
-  const { endpoint } = await operator("POST /webhook-endpoints", { url: "http://127.0.0.1:9/hook" });
+  const { endpoint } = await operator("POST /webhook-endpoints", { url: HOOK_URL });
   await operator(`POST /webhook-endpoints/${endpoint.id}/test`);
   await operator("PUT /plans/pro", {
     name: "Pro",
@@ -58,6 +82,13 @@ test("webhooks and alerts keep their released fields", async () => {
     currency: "USD",
     reason: "Setup",
   });
+  await operator("PUT /plans/yearly", {
+    name: "Yearly",
+    limits: {},
+    currency: "USD",
+    fee: { amount: "200", per: "year" },
+  });
+  await customer("annual", { plan: "yearly" });
   await acme("POST /reminders", { key: "due", text: "Hello", dueAtMs: startMs + MINUTE_MS });
   await backend.advanceMs(3 * MINUTE_MS);
 
@@ -68,6 +99,7 @@ test("webhooks and alerts keep their released fields", async () => {
   const credit = { cycle: "2026-10", amount: "-1", currency: "USD", reason: "Outage" };
   await operator(`PUT /accounts/${team.accountId}/adjustments/late`, credit);
   await backend.advanceMs(3 * MINUTE_MS);
+  await sendSubscriberEvents(receive);
 
   for (const [type, fields] of RELEASES.flatMap(({ webhooks = {} }) => Object.entries(webhooks)))
     expect.soft([type, missing(fields.split(" "), pathsOf(bodies[type]))]).toEqual([type, []]);

@@ -5,6 +5,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 
+import { UsageFiles } from "../../lib/server/gateway/usage-files.ts";
 import { MINUTE_MS } from "../../lib/shared/durations.ts";
 import { startTempStack, type TempStack } from "../../scripts/support/temp/stack.ts";
 import { clockFile, replaceClock } from "../../scripts/stack/test-clock.ts";
@@ -35,15 +36,20 @@ interface Recorded {
   readonly responses: Responses;
   /** Only in dd609f6e. `tests/release/billing.test.ts` checks the local customers of later releases. */
   readonly product?: Product;
+  /** Since ff699ed6: a blocked link, and a link of a blocked account. */
+  readonly blockedCodes?: readonly string[];
+  /** Since ff699ed6: a model call that ended while the database was away, and a key of its customer. */
+  readonly spooledUsage?: { readonly apiKey: string; readonly usedUnits: number };
 }
 
-/** The token limit of each archive's Kinde customer, and its HEAD requests, which are clicks without a referrer. */
-const EXPECTED: Readonly<Record<string, { limitUnits: number; headClicks: null[] }>> = {
-  "89bf7d2": { limitUnits: 100_000, headClicks: [] },
-  dd609f6e: { limitUnits: 10_000, headClicks: [null] },
-  "5cf0195e": { limitUnits: 100_000, headClicks: [null] },
-  "6b028155": { limitUnits: 100_000, headClicks: [null] },
-  "99a81782": { limitUnits: 100_000, headClicks: [null] },
+/** The token limit of each archive's Kinde customer, and its clicks without a referrer: HEAD requests and a blocked link's. */
+const EXPECTED: Readonly<Record<string, { limitUnits: number; bareClicks: null[] }>> = {
+  "89bf7d2": { limitUnits: 100_000, bareClicks: [] },
+  dd609f6e: { limitUnits: 10_000, bareClicks: [null] },
+  "5cf0195e": { limitUnits: 100_000, bareClicks: [null] },
+  "6b028155": { limitUnits: 100_000, bareClicks: [null] },
+  "99a81782": { limitUnits: 100_000, bareClicks: [null] },
+  ff699ed6: { limitUnits: 100_000, bareClicks: [null, null] },
 };
 const SOURCES = ["backup", "data directory"];
 const REFERRERS = ["recorded", "spooled-1", "spooled-2"].map((name) => `https://${name}.example.com/`);
@@ -106,11 +112,10 @@ test.each(
   "a %s of %s opens whole and its pending work completes",
   { timeout: 10 * MINUTE_MS },
   async (source, commit) => {
-    const { dataDir, stoppedAtMs, apiKey, code, runningJobId, accounts, responses, product } = readArchive(
-      commit,
-      source,
-    );
-    const { limitUnits, headClicks } = EXPECTED[commit]!;
+    const archive = readArchive(commit, source);
+    const { dataDir, stoppedAtMs, apiKey, code, runningJobId, accounts, responses, product } = archive;
+    const { blockedCodes = [], spooledUsage } = archive;
+    const { limitUnits, bareClicks } = EXPECTED[commit]!;
     // The endpoint's port is part of the stored data.
     const receiver = await openReceiver(product?.webhook.port);
     // The clock resumes at the kill and stands still, so today's date and the machine's speed do not matter.
@@ -144,10 +149,15 @@ test.each(
     });
     expect((await recordedReferrers(stack.url, apiKey, REFERRERS)).toSorted()).toEqual([
       ...REFERRERS,
-      ...headClicks,
+      ...bareClicks,
     ]);
     const click = await fetch(`${stack.url}/${code}`, { redirect: "manual" });
     expect(click.headers.get("location")).toBe("https://example.com/released");
+    for (const blocked of blockedCodes)
+      expect((await fetch(`${stack.url}/${blocked}`, { redirect: "manual" })).status).toBe(410);
+    await expect.poll(() => new UsageFiles(join(dataDir, "spool")).jobIds()).toEqual([]);
+    for (const { apiKey: key, usedUnits } of spooledUsage ? [spooledUsage] : [])
+      expect(await call("/usage", key)).toMatchObject({ usedUnits, heldUnits: 0 });
 
     expect(await call("/jobs", apiKey, { key: "running", units: 100 })).toMatchObject({
       job: { id: runningJobId },
