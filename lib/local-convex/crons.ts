@@ -23,6 +23,8 @@ interface CronState {
 
 export class Crons {
   private readonly running = new Set<string>();
+  /** The due time of each armed job. It equals the stored one whenever the job is not running. */
+  private readonly dueMsByName = new Map<string, number>();
   private stopped = true;
 
   constructor(private readonly runtime: Runtime) {}
@@ -43,17 +45,14 @@ export class Crons {
   }
 
   /** The earliest due time of all crons, null when there are none. */
-  async nextDueMs(): Promise<number | null> {
-    const { executor, modules } = this.runtime;
-    const { value: times } = await executor.query(async (tx) =>
-      modules.crons.flatMap(({ name }) => this.read(tx, name)?.dueMs ?? []),
-    );
-    return times.length === 0 ? null : Math.min(...times);
+  nextDueMs(): number | null {
+    return this.dueMsByName.size === 0 ? null : Math.min(...this.dueMsByName.values());
   }
 
   private arm(spec: CronSpec, dueMs: number): void {
     const alarm = `cron ${spec.name}`;
     this.runtime.timers.clear(alarm);
+    this.dueMsByName.set(spec.name, dueMs);
     const fire = () => void this.fire(spec.name, dueMs);
     this.runtime.timers.set(alarm, dueMs, fire, () => this.isTooFar(spec, dueMs));
   }
@@ -78,6 +77,7 @@ export class Crons {
       if (!this.stopped) this.runtime.report(`cron ${name}`, error);
     } finally {
       this.running.delete(name);
+      this.runtime.background.emit("ended");
     }
   }
 
@@ -140,6 +140,7 @@ export class Crons {
         const name = document.value["name"] as string;
         if (known.has(name)) continue;
         this.runtime.timers.clear(`cron ${name}`);
+        this.dueMsByName.delete(name);
         tx.update(this.source().table, key.slice(-16), document, null);
       }
     });

@@ -2,6 +2,7 @@
  * The engine in one process: opens the database, loads the functions, runs what is called and what is due.
  * `server.ts` puts HTTP in front of it; tests and benches call it directly.
  */
+import { once } from "node:events";
 import { resolve } from "node:path";
 import { Authenticator } from "./auth.ts";
 import { readAuthConfig, strictEnv } from "./auth-config.ts";
@@ -220,7 +221,7 @@ export class Engine {
 
   /** When the next scheduled function or cron job is due. */
   async nextDueMs(): Promise<number | null> {
-    const times = [await this.runtime.scheduler.nextDueMs(), await this.runtime.crons.nextDueMs()];
+    const times = [await this.runtime.scheduler.nextDueMs(), this.runtime.crons.nextDueMs()];
     const due = times.filter((time): time is number => time !== null);
     return due.length === 0 ? null : Math.min(...due);
   }
@@ -232,8 +233,6 @@ export class Engine {
       const dueMs = await this.nextDueMsAtRest();
       if (dueMs === null || dueMs > targetMs) break;
       clock.setMs(Math.max(dueMs, clock.nowMs()));
-      // What is due starts from a timer, so looking any earlier would be wasted.
-      await sleep(this.runtime.host, 0);
     }
     clock.setMs(targetMs);
     await this.settled();
@@ -245,13 +244,15 @@ export class Engine {
   }
 
   private async nextDueMsAtRest(): Promise<number | null> {
-    const { scheduler, crons, clock, host } = this.runtime;
+    const { scheduler, crons, clock, host, timers, background } = this.runtime;
     const isBusy = (): boolean => scheduler.busy || crons.busy;
     for (;;) {
-      if (!isBusy()) {
-        const nextMs = await this.nextDueMs();
-        if (!isBusy() && (nextMs === null || nextMs > clock.nowMs())) return nextMs;
-      }
+      timers.fireDue();
+      while (isBusy()) await once(background, "ended");
+      const nextMs = await this.nextDueMs();
+      if (isBusy()) continue;
+      if (nextMs === null || nextMs > clock.nowMs()) return nextMs;
+      // Work is due, but has not started. Its alarm normally fires in the next round, unless the engine has stopped.
       await sleep(host, 1);
     }
   }

@@ -2,6 +2,7 @@
  * The engine's working parts in one place, and how a top-level query, mutation or action is run with them.
  * `engine.ts` puts it together and owns its life; nothing here opens files or sockets.
  */
+import { EventEmitter } from "node:events";
 import type { Catalog } from "./catalog.ts";
 import type { EngineClock } from "./clock.ts";
 import type { Crons } from "./crons.ts";
@@ -73,6 +74,8 @@ export class Runtime {
   bytesRead = 0;
   /** Told of every commit, inside it, and of every change of the functions. */
   readonly listeners = new Set<ChangeListener>();
+  /** Emits `ended` when a scheduled function, a cron job or a search for due functions has ended. */
+  readonly background = new EventEmitter<{ ended: [] }>().setMaxListeners(0);
 
   constructor(
     readonly storage: Storage,

@@ -125,6 +125,7 @@ export class Scheduler {
         this.lookAgain = false;
         this.poke();
       }
+      this.runtime.background.emit("ended");
     });
   }
 
@@ -157,6 +158,7 @@ export class Scheduler {
       .finally(() => {
         this.running.delete(job.id);
         this.poke();
+        this.runtime.background.emit("ended");
       });
   }
 

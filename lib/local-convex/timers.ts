@@ -40,6 +40,13 @@ export class Timers {
     this.arm(name, alarm);
   }
 
+  /** Fires the alarms that are due now, without waiting for their timers. */
+  fireDue(): void {
+    const due = [...this.alarms].filter(([, { dueMs }]) => this.clock.realDelayMs(dueMs) === 0);
+    for (const [name] of due) this.clear(name);
+    for (const [, { fire }] of due) fire();
+  }
+
   clear(name: string): void {
     const alarm = this.alarms.get(name);
     if (alarm !== undefined) this.disarm(alarm);
