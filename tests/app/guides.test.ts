@@ -5,7 +5,13 @@ import { expect, test } from "vitest";
 import { docsSections, readGuides } from "../../app/(site)/docs/guides.ts";
 import { renderGuide } from "../../app/(site)/docs/markdown.tsx";
 
-const html = (source: string): string => renderToStaticMarkup(renderGuide({ name: "", title: "", source }));
+const rendered = new Map<string, string>();
+
+function html(source: string): string {
+  if (!rendered.has(source))
+    rendered.set(source, renderToStaticMarkup(renderGuide({ name: "", title: "", source })));
+  return rendered.get(source)!;
+}
 
 test("relative links in the guides lead to existing files and headings", () => {
   const pages = new Map(readGuides().map(({ name, source }) => [join("docs", `${name}.md`), html(source)]));

@@ -9,7 +9,7 @@ interface Page {
 
 let backend: Backend;
 beforeEach(async () => {
-  backend = await createBackend({ testFunctions: true });
+  backend = await createBackend();
 });
 afterEach(() => backend.close());
 

@@ -22,7 +22,6 @@ let writtenTable: string | null;
 beforeEach(async () => {
   losing = lost = writtenTable = null;
   backend = await createBackend({
-    testFunctions: true,
     beforeWrite: (table) => {
       writtenTable = table;
       if (lost === null || lost.table !== table || lost.times === 0) return;

@@ -9,7 +9,7 @@ test("a worker retries a mutation that Convex rejected as overload", async () =>
   const beforeWrite = (table: string): void => {
     if (table === "reports" && rejections.length > 0) throw new Error(rejections.pop());
   };
-  const backend = await createBackend({ testFunctions: true, beforeWrite });
+  const backend = await createBackend({ beforeWrite });
   onTestFinished(() => backend.close());
   const ledger = ledgerOf(backend);
   await ledger.clicks((await createTenant(backend)).accountId, 7);

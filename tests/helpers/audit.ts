@@ -1,4 +1,4 @@
-import { expect } from "vitest";
+import { expect, onTestFinished } from "vitest";
 import type { Doc } from "../../convex/_generated/dataModel";
 import type { Backend } from "./backend.ts";
 
@@ -14,4 +14,18 @@ export async function expectNothingRepaired(
   const log = await backend.readAll<Doc<"audit">>("audit");
   const repairs = log.filter(({ action }) => action === "budget_repaired");
   expect({ audited, repairs }, message).toMatchObject({ audited: { repaired: 0 }, repairs: [] });
+}
+
+/** Calls `expectNothingRepaired` when the test ends. A test that damages a balance on purpose calls the result to excuse its repairs. */
+export function auditAtEnd(
+  backend: () => Pick<Backend, "readAll">,
+  audit: () => Promise<object>,
+): () => void {
+  let areRepairsExpected = false;
+  onTestFinished(async () => {
+    const audited = await audit();
+    if (areRepairsExpected) expect(audited).toMatchObject({ repaired: 0 });
+    else await expectNothingRepaired(backend(), audited);
+  });
+  return () => void (areRepairsExpected = true);
 }

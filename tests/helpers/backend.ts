@@ -1,4 +1,5 @@
 import { holdfastBackend } from "./holdfast-backend.ts";
+import { START_MS } from "./local-backend.ts";
 
 export interface Calls {
   query<Answer>(path: string, args: Record<string, unknown>): Promise<Answer>;
@@ -64,14 +65,11 @@ export interface BackendOptions {
   readonly aheadMs?: () => number;
   /** Environment variables of the functions beside `BACKEND_ENV`. */
   readonly env?: Record<string, string>;
-  /** Deploys tests/helpers/functions beside `convex/`. */
-  readonly testFunctions?: boolean;
   /** Where the rows are kept, for an engine that keeps them; opened again they are there again. */
   readonly dataFile?: string;
 }
 
-/** Well inside a month, so that a test that moves a few minutes stays in its cycle. */
-export const START_MS = Date.UTC(2026, 9, 10, 12);
+export { START_MS };
 
 /**
  * A fresh, empty deployment: on our own engine, or on the official mock when HOLDFAST_TEST_BACKEND is "convex-test".

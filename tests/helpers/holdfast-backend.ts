@@ -1,22 +1,22 @@
-import { join } from "node:path";
-
 import { systemHost } from "../../lib/local-convex/host.ts";
 import { SYSTEM_CALLER } from "../../lib/local-convex/invocation.ts";
 import type { Backend, BackendOptions } from "./backend.ts";
 import { foldersTogether } from "./functions-folder.ts";
-import { localBackend } from "./local-backend.ts";
+import { localBackend, START_MS } from "./local-backend.ts";
+import { settledTemplate } from "./templates.ts";
 
-/** Holdfast's own functions on the local engine. */
+/** Holdfast's functions and those of tests/helpers/functions, on the local engine. */
 export async function holdfastBackend(options: BackendOptions): Promise<Backend> {
-  const { startMs, concurrency = 1, beforeWrite, conflict, env, testFunctions = false, dataFile } = options;
-  const { aheadMs = () => 0 } = options;
+  const { concurrency = 1, beforeWrite, conflict, env, dataFile } = options;
+  const { startMs = START_MS, aheadMs = () => 0 } = options;
   const backend = await localBackend({
-    functionsDir: testFunctions ? foldersTogether() : join(import.meta.dirname, "../../convex"),
+    functionsDir: foldersTogether(),
+    startMs,
+    template: await settledTemplate(startMs, dataFile),
     env: { ...env },
     concurrency,
     modelsQueryCache: true,
     host: { ...systemHost, elapsedMs: () => systemHost.elapsedMs() + aheadMs() },
-    ...(startMs === undefined ? {} : { startMs }),
     ...(dataFile === undefined ? {} : { dataFile }),
     inject: {
       // Reads that take a moment make transactions overlap, which is what lets them conflict.

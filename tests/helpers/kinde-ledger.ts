@@ -19,7 +19,7 @@ export async function openKindeLedger({ aheadMs = 0 }: { aheadMs?: number } = {}
     KINDE_M2M_CLIENT_ID: EMULATOR_ENV["KINDE_M2M_CLIENT_ID"]!,
     KINDE_M2M_CLIENT_SECRET: EMULATOR_ENV["KINDE_M2M_CLIENT_SECRET"]!,
   };
-  const backend = await createBackend({ startMs: emulator.nowMs(), env, testFunctions: true });
+  const backend = await createBackend({ startMs: emulator.nowMs(), env });
   const accountId = await backend.mutation<string>("signIn:link", {
     kindeUserId: customer.userId,
     customerId: customer.customerId,

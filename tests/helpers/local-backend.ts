@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync } from "node:fs";
+import { copyFileSync, existsSync, mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 
 import { ConvexError, convexToJson, jsonToConvex, type Value } from "convex/values";
@@ -13,12 +13,24 @@ import type { JsonObject, JsonValue } from "../../lib/local-convex/values/json.t
 import { decodeId } from "../../lib/local-convex/values/doc-id.ts";
 import { sharedBuild } from "./functions-folder.ts";
 
+/** A saved database that tests copy. */
+export interface Template {
+  readonly file: string;
+  readonly startMs: number;
+  /** Differs from the seeds that wrote the file, so that a copy does not repeat their random keys. */
+  readonly seed: number;
+}
+
 export interface LocalBackendOptions extends Partial<Omit<EngineOptions, "clock">> {
   functionsDir: string;
   /** Where the clock starts. */
   startMs?: number;
   /** Who calls; by default one who may call internal functions too. */
   caller?: Caller;
+  /** What a new database starts from. Default: an empty file. */
+  template?: Template;
+  /** The names of cron jobs that never run. */
+  skippedCrons?: readonly string[];
 }
 
 export interface LocalCalls {
@@ -44,27 +56,38 @@ export interface LocalBackend extends LocalCalls {
   readonly engine: Engine;
   readonly clock: ManualClock;
   readonly dataFile: string;
+  readonly seed: number;
 }
 
-const START_MS = Date.UTC(2026, 9, 10, 12);
+/** Well inside a month, so that a test that moves a few minutes stays in its cycle. */
+export const START_MS = Date.UTC(2026, 9, 10, 12);
 /** As on self-hosted Convex and on the smallest cloud deployment. */
 const SCHEDULER_SLOTS = 8;
 /** Rows read at once by `readAll`. */
 const PAGE_ROWS = 1_000;
 
 export async function localBackend(options: LocalBackendOptions): Promise<LocalBackend> {
-  const { startMs = START_MS, caller = SYSTEM_CALLER, dataFile: givenFile, ...engineOptions } = options;
+  const { template, skippedCrons = [], caller = SYSTEM_CALLER, dataFile: givenFile, ...others } = options;
+  const { startMs = template?.startMs ?? START_MS, seed = template?.seed ?? 1, ...engineOptions } = others;
   const folder = givenFile === undefined ? mkdtempSync(join(inject("runFolder"), "local-convex-")) : null;
   const dataFile = givenFile ?? join(folder!, "data.sqlite");
+  if (template !== undefined && !existsSync(dataFile)) copyFileSync(template.file, dataFile);
   const clock = new ManualClock(startMs);
   const shared = await sharedBuild(options.functionsDir);
   const engine = await createEngine({
-    seed: 1,
+    seed,
     schedulerSlots: SCHEDULER_SLOTS,
     ...shared,
     ...engineOptions,
     dataFile,
     clock,
+    onLoaded(loaded) {
+      // Other engines share the loaded modules, so this one gets a copy.
+      const { modules } = loaded.runtime;
+      const crons = modules.crons.filter(({ name }) => !skippedCrons.includes(name));
+      loaded.runtime.modules = { ...modules, crons };
+      engineOptions.onLoaded?.(loaded);
+    },
   });
   const { storage, catalog, executor } = engine.runtime;
 
@@ -114,6 +137,7 @@ export async function localBackend(options: LocalBackendOptions): Promise<LocalB
     engine,
     clock,
     dataFile,
+    seed,
   };
 }
 

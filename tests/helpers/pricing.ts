@@ -1,5 +1,5 @@
-import { expect, onTestFinished } from "vitest";
-import { expectNothingRepaired } from "./audit.ts";
+import { expect } from "vitest";
+import { auditAtEnd } from "./audit.ts";
 import { openProduct, openReceiver } from "./product.ts";
 
 /** One customer, `acme`, on a local plan. The clock starts on 2026-10-10 at noon UTC. The audit must find nothing when the test ends. */
@@ -13,9 +13,10 @@ export async function openPriced(
   if (plan !== null)
     expect(await operator("PUT /plans/pro", { name: "Pro", ...plan })).toMatchObject({ status: 200 });
   const acme = await product.customer("acme", { plan: plan && "pro", ...customerFields });
-  onTestFinished(async () => {
-    await expectNothingRepaired(backend, await operator("POST /ops/audit"));
-  });
+  const allowRepairs = auditAtEnd(
+    () => backend,
+    () => operator("POST /ops/audit"),
+  );
   let count = 0;
   const hold = (units: number, fields: object = {}) =>
     acme("POST /jobs", { key: `job ${count++}`, units, ...fields });
@@ -24,6 +25,7 @@ export async function openPriced(
   return {
     ...product,
     acme,
+    allowRepairs,
     hold,
     settle,
     use: async (units: number, fields: object = {}) => await settle(await hold(units, fields), units),

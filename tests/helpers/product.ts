@@ -12,23 +12,30 @@ import { readSessionToken } from "../../lib/server/auth/session-token.ts";
 import { createConvexGateway } from "../../lib/server/backend/convex.ts";
 import { gatherGateCalls } from "../../lib/server/backend/gate-batches.ts";
 import type { ServerDeps } from "../../lib/server/deps.ts";
-import { toResponse } from "../../lib/server/http/messages.ts";
+import type { PlainRequest } from "../../lib/server/http/messages.ts";
 import { must } from "../../lib/shared/assert.ts";
 import { BACKEND_ENV, SERVER_SECRET } from "./backend.ts";
 import { foldersTogether } from "./functions-folder.ts";
-import { localBackend, type LocalBackendOptions } from "./local-backend.ts";
+import { localBackend, type LocalBackendOptions, START_MS } from "./local-backend.ts";
+import { settledTemplate } from "./templates.ts";
 
 export const OPERATOR = `hf_op_${"o".repeat(43)}`;
 
+interface ProductOptions extends Partial<LocalBackendOptions> {
+  /** The service key of a `template` that an earlier product wrote. */
+  secret?: string;
+}
+
 /** The real HTTP handlers on the real functions, with a service key. Every response is checked against its schema. */
 export async function openProduct(
-  { env = {}, ...options }: Partial<LocalBackendOptions> = {},
+  { env = {}, secret: savedSecret, ...options }: ProductOptions = {},
   elapsedMs = (): number => 0,
 ) {
   const backend = await localBackend({
     functionsDir: foldersTogether(),
     env: { ...BACKEND_ENV, HOLDFAST_OPERATOR_KEY_HASH: hashApiKey(OPERATOR), ...env },
     ...options,
+    template: options.template ?? (await settledTemplate(options.startMs ?? START_MS, options.dataFile)),
   });
   await backend.engine.settled();
   const server = await startServer(backend.engine, { host: "127.0.0.1", port: 0, adminKey: "a".repeat(40) });
@@ -66,30 +73,29 @@ export async function openProduct(
         ...(customer === undefined ? {} : { "holdfast-customer": customer }),
       };
       let operationId = "";
-      const response = toResponse(
-        await handleApi(
-          new Request(`http://localhost/api/v1${path}`, {
-            method,
-            headers,
-            body: body instanceof Buffer ? new Uint8Array(body) : JSON.stringify(body),
-          }),
-          { ...deps, answered: ({ operation }) => void (operationId = operation) },
-        ),
-      );
-      if (response.headers.get("content-type")?.startsWith("text/csv"))
-        return { text: await response.text() };
-      const json = await response.json();
-      const schema = response.ok
-        ? routes.find((route) => route.operationId === operationId)?.answers[response.status]?.schema
-        : PROBLEM_SCHEMAS[problemSchemaName(json.code)];
+      const request = plainRequest(method!, `http://localhost/api/v1${path}`, headers, body);
+      const response = await handleApi(request, {
+        ...deps,
+        answered: ({ operation }) => void (operationId = operation),
+      });
+      const [type, content] =
+        response instanceof Response
+          ? [response.headers.get("content-type"), await response.text()]
+          : [new Headers(response.headers).get("content-type"), response.text ?? ""];
+      if (type?.startsWith("text/csv")) return { text: content };
+      const json = JSON.parse(content);
+      const schema =
+        response.status < 300
+          ? routes.find((route) => route.operationId === operationId)?.answers[response.status]?.schema
+          : PROBLEM_SCHEMAS[problemSchemaName(json.code)];
       must(schema, `${line} has no schema for ${response.status}`).parse(json);
       return { ...json, status: response.status };
     };
 
   const operator = client(OPERATOR);
-  const { secret } = await operator("POST /service-keys");
+  const secret: string = savedSecret ?? (await operator("POST /service-keys")).secret;
   const service = client(secret);
-  await operator("PUT /features/images", { name: "Images" });
+  if (savedSecret === undefined) await operator("PUT /features/images", { name: "Images" });
   return {
     backend,
     convex,
@@ -108,6 +114,24 @@ export async function openProduct(
     ownKey: async ({ accountId }: { accountId: string }) => {
       return client((await operator(`POST /accounts/${accountId}/keys`)).secret);
     },
+  };
+}
+
+/** As the web server passes a request to its handlers. A fetch `Request` with its stream would cost as much as the handler. */
+function plainRequest(
+  method: string,
+  url: string,
+  headers: Record<string, string>,
+  body: unknown,
+): PlainRequest {
+  async function* chunks() {
+    yield body instanceof Buffer ? body : Buffer.from(JSON.stringify(body));
+  }
+  return {
+    method,
+    url: new URL(url).href,
+    headers: new Headers(headers),
+    body: body === undefined ? null : chunks(),
   };
 }
 

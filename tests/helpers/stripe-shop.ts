@@ -10,7 +10,8 @@ import { openProduct } from "./product.ts";
 import { STRIPE_KEY, STRIPE_LIVE_KEY } from "../../lib/emulators/stripe/api.ts";
 import type { Event } from "../../lib/emulators/stripe/objects.ts";
 import { StripeEmulator } from "../../lib/emulators/stripe/emulator.ts";
-import { STRIPE_ENV } from "./stripe.ts";
+import { save, type Saved, SKIPPED_IN_STORIES, STRIPE_ENV } from "./stripe.ts";
+import { buildOnce } from "./templates.ts";
 
 export const WEBHOOK_SECRET = "whsec_double";
 export const successUrl = "https://shop.test/thanks";
@@ -36,9 +37,42 @@ export const PLANS = {
 
 type Restored = { stripe: StripeEmulator; dataFile: string; startMs: number; taken: number; count: number };
 
+type Env = Record<string, string>;
+
+interface ShopOptions {
+  readonly saved?: Saved & Pick<Restored, "taken" | "count">;
+  readonly restored?: Restored;
+}
+
 /** The product, selling `PLANS` and the pack `small` through the emulator. The clock starts on 2026-10-10 at noon UTC. */
-export async function openStripeShop(moreEnv: Record<string, string> = {}, restored?: Restored) {
+export async function openStripeShop(moreEnv: Env = {}, options: ShopOptions = {}) {
+  if (options.saved ?? options.restored) return await openShop(moreEnv, options);
+  const saved = await buildOnce(["stripe shop", moreEnv], async () => {
+    const { ok, operator, save } = await openShop(moreEnv, {});
+    await ok(operator("PUT /price-list", { plans: PLANS }));
+    for (const key of Object.keys(PLANS)) await ok(operator(`POST /plans/${key}/stripe-sync`));
+    await ok(operator("PUT /packs/small", { units: 500, amount: "10", currency: "USD" }));
+    return await save();
+  });
+  return await openShop(moreEnv, { saved });
+}
+
+/** A shop after `prepare`, which runs once for each key. */
+export async function openPreparedShop(
+  key: readonly unknown[],
+  prepare: (shop: StripeShop) => Promise<void>,
+) {
+  const saved = await buildOnce(key, async () => {
+    const shop = await openStripeShop();
+    await prepare(shop);
+    return await shop.save();
+  });
+  return await openShop({}, { saved });
+}
+
+async function openShop(moreEnv: Env, { saved, restored }: ShopOptions) {
   const stripe = restored?.stripe ?? new StripeEmulator(() => product.backend.nowMs());
+  Object.assign(stripe, structuredClone(saved?.account));
   const env = { ...STRIPE_ENV, HOLDFAST_STRIPE_WEBHOOK_SECRET: `whsec_old, ${WEBHOOK_SECRET}`, ...moreEnv };
   const logged: string[] = [];
   const onReport = (_source: string, text: string) => void logged.push(text);
@@ -46,18 +80,24 @@ export async function openStripeShop(moreEnv: Record<string, string> = {}, resto
   const fetch: typeof stripe.fetch = (...args) =>
     isCutOff ? Promise.reject(new TypeError("fetch failed")) : stripe.fetch(...args);
   const { dataFile, startMs } = restored ?? {};
-  const product = await openProduct({ env, host: { ...systemHost, fetch }, onReport, dataFile, startMs });
+  const { template, secret } = saved ?? {};
+  const host = { ...systemHost, fetch };
+  const product = await openProduct({
+    env,
+    host,
+    onReport,
+    dataFile,
+    startMs,
+    template,
+    secret,
+    skippedCrons: SKIPPED_IN_STORIES,
+  });
   Object.assign(stripe, { nowMs: () => product.backend.nowMs() });
   const { operator, service, backend } = product;
   const ok = async <Response extends { status: number }>(response: Promise<Response>) => {
     expect(await response).toMatchObject({ status: expect.toBeOneOf([200, 201]) });
     return await response;
   };
-  if (restored === undefined) {
-    await ok(operator("PUT /price-list", { plans: PLANS }));
-    for (const key of Object.keys(PLANS)) await ok(operator(`POST /plans/${key}/stripe-sync`));
-    await ok(operator("PUT /packs/small", { units: 500, amount: "10", currency: "USD" }));
-  }
 
   const post = async (payload: string, header: string, deps = product.deps) =>
     toResponse(
@@ -80,14 +120,14 @@ export async function openStripeShop(moreEnv: Record<string, string> = {}, resto
     stripe.catchUp();
     await backend.engine.settled();
   };
-  let taken = restored?.taken ?? 0;
+  let taken = restored?.taken ?? saved?.taken ?? 0;
   /** The events that have not been taken yet. */
   const take = () => stripe.emitted.slice(taken, (taken = stripe.emitted.length));
   const deliver = async (events: Event[] = take()) => {
     for (const event of events) expect((await send(event)).status).toBe(200);
     await tick(2 * SECOND_MS);
   };
-  let count = restored?.count ?? 0;
+  let count = restored?.count ?? saved?.count ?? 0;
 
   return {
     ...product,
@@ -100,6 +140,7 @@ export async function openStripeShop(moreEnv: Record<string, string> = {}, resto
     tick,
     take,
     deliver,
+    save: async () => ({ ...(await save(product, stripe, logged)), taken, count }),
     /** Changes the key from test to live, or back. */
     switchMode(this: void, options?: { isSeparateSandbox: boolean }) {
       stripe.switchMode(options);
@@ -115,11 +156,11 @@ export async function openStripeShop(moreEnv: Record<string, string> = {}, resto
       return file;
     },
     /** Stops the product. Pass the result to `openStripeShop` to go on from a backup, with the same Stripe account. */
-    async stopFor(this: void, backup: string): Promise<Restored> {
+    async stopFor(this: void, backup: string): Promise<{ restored: Restored }> {
       isCutOff = true;
       const stoppedAtMs = backend.nowMs();
       await backend.close();
-      return { stripe, dataFile: backup, startMs: stoppedAtMs, taken, count };
+      return { restored: { stripe, dataFile: backup, startMs: stoppedAtMs, taken, count } };
     },
     report: () => backend.action("reporter:flush"),
     /** Moves the clock, and delivers what Stripe has sent. */

@@ -2,37 +2,82 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { expect, inject, onTestFinished } from "vitest";
 import { systemHost } from "../../lib/local-convex/host.ts";
+import type { WorkerName } from "../../lib/shared/periodic-workers.ts";
 import { screensOf } from "./dashboard.ts";
+import type { LocalBackend, Template } from "./local-backend.ts";
 import { openProduct } from "./product.ts";
+import { sized } from "./size.ts";
+import { buildOnce, saveTemplate } from "./templates.ts";
 import { STRIPE_KEY } from "../../lib/emulators/stripe/api.ts";
 import { StripeEmulator } from "../../lib/emulators/stripe/emulator.ts";
 
 export const STRIPE_ENV = { HOLDFAST_STRIPE_KEY: STRIPE_KEY, HOLDFAST_STRIPE_URL: "http://127.0.0.1:9" };
 
+/** Workers that change no amount. Stories about money skip them, because each jump of the clock would run them all. */
+export const SKIPPED_IN_STORIES: readonly WorkerName[] = sized(["rollup", "audit", "drift", "labPurge"], []);
+
+/** The options of a story that checks the results of those workers. */
+export const ALL_WORKERS: StripeOptions = { skippedCrons: [] };
+
+/** A product and its account at Stripe, after a fixture's set-up. */
+export interface Saved {
+  readonly template: Template;
+  readonly secret: string;
+  readonly account: object;
+}
+
+export async function save(
+  product: { backend: LocalBackend; secret: string },
+  stripe: StripeEmulator,
+  logged: string[],
+): Promise<Saved> {
+  const template = await saveTemplate(product.backend);
+  // Tests see only what their own copy logs.
+  expect(logged).toEqual([]);
+  const data = Object.entries(stripe).filter(([, value]) => typeof value !== "function");
+  return { template, secret: product.secret, account: structuredClone(Object.fromEntries(data)) };
+}
+
+export interface StripeOptions {
+  /** The result of an earlier world's `save`. */
+  readonly saved?: Saved;
+  readonly skippedCrons?: readonly string[];
+}
+
 /** The product, with `tokens` sent to a Stripe emulator. The clock starts on 2026-10-10 at noon UTC. */
-export async function openStripe() {
-  const folder = mkdtempSync(join(inject("runFolder"), "stripe-"));
-  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
-  const stripe = new StripeEmulator(() => product.backend.nowMs(), { summarizesUnknownCustomers: true });
-  stripe.addMeter("api_tokens");
-  const dataFile = join(folder, "data.sqlite");
-  const logged: string[] = [];
-  const onReport = (_source: string, text: string) => void logged.push(text);
-  const fetch: typeof stripe.fetch = (...args) => stripe.fetch(...args);
-  const options = { dataFile, env: STRIPE_ENV, host: { ...systemHost, fetch }, onReport };
-  let product = await openProduct(options);
-  const operator: typeof product.operator = (...args) => product.operator(...args);
-  const service: typeof product.service = (...args) => product.service(...args);
-  const as = (id: string) => product.client(product.secret, id);
-  await operator("PUT /plans/pro", {
+export async function openStripe({ saved, skippedCrons }: StripeOptions = {}) {
+  return await openWorld({ saved: saved ?? (await buildOnce(["stripe"], saveMeteredPlan)), skippedCrons });
+}
+
+async function saveMeteredPlan(): Promise<Saved> {
+  const world = await openWorld({});
+  world.stripe.addMeter("api_tokens");
+  await world.operator("PUT /plans/pro", {
     name: "Pro",
     limits: { tokens: null, images: null },
     currency: "USD",
     prices: { tokens: "0.01" },
   });
-  expect(await operator("PUT /features/tokens", { stripeEventName: "api_tokens" })).toMatchObject({
+  expect(await world.operator("PUT /features/tokens", { stripeEventName: "api_tokens" })).toMatchObject({
     status: 200,
   });
+  return await world.save();
+}
+
+async function openWorld({ saved, skippedCrons = SKIPPED_IN_STORIES }: StripeOptions) {
+  const folder = mkdtempSync(join(inject("runFolder"), "stripe-"));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  const stripe = new StripeEmulator(() => product.backend.nowMs(), { summarizesUnknownCustomers: true });
+  Object.assign(stripe, structuredClone(saved?.account));
+  const dataFile = join(folder, "data.sqlite");
+  const logged: string[] = [];
+  const onReport = (_source: string, text: string) => void logged.push(text);
+  const fetch: typeof stripe.fetch = (...args) => stripe.fetch(...args);
+  const options = { dataFile, env: STRIPE_ENV, host: { ...systemHost, fetch }, onReport, skippedCrons };
+  let product = await openProduct({ ...options, template: saved?.template, secret: saved?.secret });
+  const operator: typeof product.operator = (...args) => product.operator(...args);
+  const service: typeof product.service = (...args) => product.service(...args);
+  const as = (id: string) => product.client(product.secret, id);
   let count = 0;
   const report = async (): Promise<void> => void (await product.backend.action("reporter:flush"));
   return {
@@ -43,6 +88,7 @@ export async function openStripe() {
     service,
     as,
     report,
+    save: () => save(product, stripe, logged),
     backend: () => product.backend,
     secret: () => product.secret,
     client: (key: string) => product.client(key),

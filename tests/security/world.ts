@@ -5,6 +5,7 @@ import { type RunningServer, startServer } from "../../lib/local-convex/server.t
 import { scope } from "../../lib/server/api/answer-schemas.ts";
 import { createApiKey, createServiceKey, hashApiKey } from "../../lib/server/auth/api-keys.ts";
 import { operatorJwks } from "../../lib/server/auth/operator-token.ts";
+import { post } from "../../lib/server/backend/backend-fetch.ts";
 import { must } from "../../lib/shared/assert.ts";
 import { type Backend, BACKEND_ENV, SERVER_SECRET } from "../helpers/backend.ts";
 import { foldersTogether } from "../helpers/functions-folder.ts";
@@ -93,9 +94,8 @@ export async function openWorld(): Promise<World> {
       const headers: Record<string, string> = { "content-type": "application/json" };
       if (token !== undefined) headers["authorization"] = `Bearer ${token}`;
       const body = JSON.stringify({ path, args: [args], format: "convex_encoded_json" });
-      const response = await fetch(`${url}/api/${kind}`, { method: "POST", headers, body });
-      const text = await response.text();
-      return { status: response.status, text, body: JSON.parse(text) as CallAnswer["body"] };
+      const { status, text } = await post(`${url}/api/${kind}`, { headers, body }, 30_000);
+      return { status, text, body: JSON.parse(text) as CallAnswer["body"] };
     },
     async close() {
       await server.close();
@@ -236,9 +236,15 @@ function reviewRow(accountId: string, mark: string, openedAtMs: number): object 
   };
 }
 
+const lastRows = new WeakMap<Customer, { timestamp: bigint; rows: string[] }>();
+
 /** Every row that names the customer or something of the customer's: what nobody else may change. */
-export async function rowsOf({ backend }: World, { accountId, ids }: Customer): Promise<string[]> {
-  const names = [accountId, ...Object.values(ids)];
+export async function rowsOf({ backend }: World, customer: Customer): Promise<string[]> {
+  // Every commit raises the timestamp, and most refused requests commit nothing.
+  const { timestamp } = backend.engine;
+  const last = lastRows.get(customer);
+  if (last?.timestamp === timestamp) return last.rows;
+  const names = [customer.accountId, ...Object.values(customer.ids)];
   const rows: string[] = [];
   const { schema } = backend.engine.runtime.modules;
   for (const { tableName } of must(schema, "no schema").tables) {
@@ -249,5 +255,7 @@ export async function rowsOf({ backend }: World, { accountId, ids }: Customer): 
       if (names.some((name) => text.includes(name))) rows.push(`${tableName} ${text}`);
     }
   }
-  return rows.toSorted();
+  rows.sort();
+  lastRows.set(customer, { timestamp, rows });
+  return rows;
 }

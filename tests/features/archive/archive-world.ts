@@ -10,7 +10,6 @@ import { type ArchiveServer, runArchive, type RunOptions } from "../../../lib/ru
 import { sumParts } from "../../../lib/rules/ledger/parts.ts";
 import { hashApiKey } from "../../../lib/server/auth/api-keys.ts";
 import { DAY_MS } from "../../../lib/shared/durations.ts";
-import { expectNothingRepaired } from "../../helpers/audit.ts";
 import { SERVER_SECRET } from "../../helpers/backend.ts";
 import { openPriced } from "../../helpers/pricing.ts";
 
@@ -24,7 +23,7 @@ const PLAN = {
 
 /** A priced customer with a daily cap, and an empty folder to archive to. */
 export async function openArchive(options: Parameters<typeof openPriced>[2] = {}) {
-  const world = await openPriced(PLAN, {}, options);
+  const world = await openPriced(PLAN, {}, { skippedCrons: ["drift", "labPurge"], ...options });
   const { backend, operator, acme } = world;
   const path = mkdtempSync(join(inject("runFolder"), "archive-"));
   const server = apiServer(async (method, route, body) => {
@@ -70,7 +69,7 @@ export async function openArchive(options: Parameters<typeof openPriced>[2] = {}
     },
     /** After an audit and a reconciliation, files and live rows add up to every meter. */
     expectWhole: async () => {
-      await expectNothingRepaired(backend, await operator("POST /ops/audit"));
+      expect(await operator("POST /ops/audit")).toMatchObject({ repaired: 0 });
       expect(await operator("POST /ops/reconcile")).toMatchObject({ status: 200 });
       const rows = [...filed().flatMap(({ entry }) => entry ?? []), ...(await live())];
       const entries = [...new Map(rows.map((row) => [row._id, row])).values()];

@@ -196,7 +196,8 @@ test.each([
   ["capWindows", "usedUnits"],
   ["shards", "units"],
 ])("a wrong total in %s stops the run until its review is resolved", async (table, field) => {
-  const { backend, archive, live, operator, expectWhole } = await openOld();
+  const { backend, archive, live, operator, expectWhole, allowRepairs } = await openOld();
+  allowRepairs();
   await backend.patchRow((await backend.readAll(table))[0]!._id, { [field]: 1 });
   await expect(archive()).rejects.toThrow("archive_mismatch");
   await expect(archive()).rejects.toThrow("archive_mismatch");
@@ -211,7 +212,8 @@ test.each([
 });
 
 test("one run reports every wrong total, and a resolved review covers only the difference that it showed", async () => {
-  const { backend, archive, live, operator, use, grant, passDays } = await openArchive();
+  const { backend, archive, live, operator, use, grant, passDays, allowRepairs } = await openArchive();
+  allowRepairs();
   await grant("pack", 500);
   await use(200);
   await passDays(41);

@@ -222,7 +222,11 @@ test("a grant reports each threshold once, and every top-up that runs out is rep
 
 test("the audit repairs grants, cap windows and included units", async () => {
   const caps = [{ key: "daily", units: 5000, per: "day" }];
-  const { grant, use, hold, usage, backend, operator } = await openPriced({ ...withIncluded, caps });
+  const { grant, use, hold, usage, backend, operator, allowRepairs } = await openPriced({
+    ...withIncluded,
+    caps,
+  });
+  allowRepairs();
   await grant("pay_1", 500);
   await use(1100);
   await hold(50);

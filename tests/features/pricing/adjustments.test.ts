@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import type { Doc } from "../../../convex/_generated/dataModel";
 import { ADJUSTMENTS_PER_CYCLE_MAX } from "../../../lib/rules/billing/adjustments.ts";
 import { openStripeShop } from "../../helpers/stripe-shop.ts";
+import { ALL_WORKERS } from "../../helpers/stripe.ts";
 import { listenToStatements } from "./announcements.ts";
 import { openShop, priced, type Shop } from "./shop.ts";
 
@@ -114,7 +115,7 @@ const CASES: Case[] = [
 ];
 
 test.each(CASES)("%s", async (_title, steps, amount, webhooks) => {
-  const shop = await openShop({ plan: "metered" });
+  const shop = await openShop({ plan: "metered" }, ALL_WORKERS);
   const announced = await listenToStatements(shop);
   await steps(shop);
   expect(await announced()).toMatchObject(webhooks);

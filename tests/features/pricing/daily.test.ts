@@ -623,6 +623,7 @@ test("the audit rebuilds a budget's days, also from a checkpoint", async () => {
     await step(story);
   expect(await shop.backend().readAll("entrySums")).toMatchObject([{ days: [{ dailyUnits: 5 }] }]);
   const [budget] = await shop.backend().readAll<Doc<"budgets">>("budgets");
+  shop.allowRepairs();
   await shop.backend().patchRow(budget!._id, { days: [] });
   expect(await shop.operator("POST /ops/audit")).toMatchObject({ repaired: 1 });
   expect(await shop.backend().readAll("budgets")).toEqual([budget]);

@@ -1,10 +1,11 @@
-import { expect, onTestFinished } from "vitest";
+import { expect } from "vitest";
 import type { Doc } from "../../../convex/_generated/dataModel";
 import { hashApiKey } from "../../../lib/server/auth/api-keys.ts";
 import { MINUTE_MS } from "../../../lib/shared/durations.ts";
-import { expectNothingRepaired } from "../../helpers/audit.ts";
+import { auditAtEnd } from "../../helpers/audit.ts";
 import { SERVER_SECRET } from "../../helpers/backend.ts";
-import { openStripe } from "../../helpers/stripe.ts";
+import { openStripe, type StripeOptions } from "../../helpers/stripe.ts";
+import { buildOnce } from "../../helpers/templates.ts";
 
 const unlimited = { limits: { tokens: null } };
 export const priced = (price: string) => ({ ...unlimited, currency: "USD", prices: { tokens: price } });
@@ -20,22 +21,35 @@ export const PLANS = {
 /** The customer is created on 2026-10-10 at noon UTC, so its first cycle ends here. */
 export const END_MS = Date.UTC(2026, 10, 10, 12);
 
+async function ok<Response extends { status: number }>(response: Promise<Response>) {
+  expect(await response).toMatchObject({ status: expect.toBeOneOf([200, 201]) });
+  return await response;
+}
+
+async function savePlans() {
+  const { operator, save } = await openStripe();
+  for (const [key, plan] of Object.entries(PLANS))
+    await ok(operator(`PUT /plans/${key}`, { name: key, ...plan }));
+  return await save();
+}
+
+async function saveCustomer(customer: object) {
+  const { service, pass, save } = await openStripe({ saved: await buildOnce(["shop"], savePlans) });
+  const { accountId } = (await ok(service("PUT /customers/acme", customer))).customer;
+  await pass(10 * MINUTE_MS);
+  return { saved: await save(), accountId: accountId as string };
+}
+
 /** One customer, `acme`, and the steps that money cases are written in. The audit must find nothing at the end. */
-export async function openShop(customer: object) {
-  const world = await openStripe();
+export async function openShop(customer: object, options: StripeOptions = {}) {
+  const { saved, accountId } = await buildOnce(["shop", customer], () => saveCustomer(customer));
+  const world = await openStripe({ saved, ...options });
   const { operator, service, stripe } = world;
-  const ok = async <Response extends { status: number }>(response: Promise<Response>) => {
-    expect(await response).toMatchObject({ status: expect.toBeOneOf([200, 201]) });
-    return await response;
-  };
   const put = (key: string, plan: object) => ok(operator(`PUT /plans/${key}`, { name: key, ...plan }));
-  for (const [key, plan] of Object.entries(PLANS)) await put(key, plan);
   const change = (fields: object) => ok(service("PUT /customers/acme", fields));
-  const { accountId } = (await change(customer)).customer;
   const acme = world.as("acme");
   const now = () => world.backend().nowMs();
-  await world.pass(10 * MINUTE_MS);
-  onTestFinished(async () => expectNothingRepaired(world.backend(), await operator("POST /ops/audit")));
+  const allowRepairs = auditAtEnd(world.backend, () => operator("POST /ops/audit"));
 
   let count = 0;
   const event = async (units: number, fields: object = {}, client = acme) =>
@@ -44,6 +58,7 @@ export async function openShop(customer: object) {
   return {
     ...world,
     acme,
+    allowRepairs,
     put,
     change,
     event,

@@ -1,5 +1,7 @@
 import { expect } from "vitest";
 import { DAY_MS, SECOND_MS } from "../../../lib/shared/durations.ts";
+import type { StripeOptions } from "../../helpers/stripe.ts";
+import { buildOnce } from "../../helpers/templates.ts";
 import { openShop } from "./shop.ts";
 
 /* A story is a list of steps for one customer. It is created on 1 November at midnight, so its first cycle has 30 days. */
@@ -22,13 +24,25 @@ const PLANS = {
   team: { ...metered, ...fee("19", true), includedPerSeat: tokens(1000) },
 };
 
-/** `plans` adds plans, or fields to the usual ones. */
-export async function openStory(customer: object, plans: Record<string, object> = {}) {
+async function savePlans(plans: Record<string, object>) {
   const shop = await openShop({});
   const usual: Record<string, object> = PLANS;
   for (const key of Object.keys({ ...usual, ...plans }))
     await shop.put(key, { ...usual[key], ...plans[key] });
   await shop.pass(START_MS - shop.now());
+  return await shop.save();
+}
+
+/** `plans` adds plans, or fields to the usual ones. */
+export async function openStory(
+  customer: object,
+  plans: Record<string, object> = {},
+  options: StripeOptions = {},
+) {
+  const shop = await openShop(
+    {},
+    { ...options, saved: await buildOnce(["story", plans], () => savePlans(plans)) },
+  );
   const { accountId } = (await shop.service("PUT /customers/own", customer)).customer;
   const statement = (cycle = "2026-11") =>
     shop.operator(`GET /accounts/${accountId}/statement?cycle=${cycle}`);

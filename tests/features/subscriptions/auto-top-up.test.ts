@@ -5,7 +5,7 @@ import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from "../../../lib/shared/durat
 import type { StripeFault } from "../../../lib/emulators/stripe/api.ts";
 import { screensOf } from "../../helpers/dashboard.ts";
 import { openStripe } from "../../helpers/stripe.ts";
-import { openStripeShop, type StripeShop } from "../../helpers/stripe-shop.ts";
+import { openPreparedShop, openStripeShop, type StripeShop } from "../../helpers/stripe-shop.ts";
 import { matching, openSubscriber } from "./subscriber.ts";
 
 const SMALL = { units: 500, amount: "10", currency: "USD" };
@@ -57,17 +57,20 @@ async function withAcme(shop: StripeShop) {
 
 /** Acme has only prepaid units. It has bought 500 for $10, and agreed to two more packs a month when it has under 100. */
 async function open({ customer = {}, pack = {}, checkout = {}, agrees = true } = {}) {
-  const shop = await openStripeShop();
-  const { operator, ok } = shop;
-  await ok(operator("PUT /packs/small", { ...SMALL, ...pack }));
-  await ok(operator("PUT /ops/settings", { checkout }));
-  const endpoint = { url: "http://127.0.0.1:9/hook", events: ["auto_top_up.paused"] };
-  await ok(operator("POST /webhook-endpoints", endpoint));
-  const acme = await shop.signUp();
-  await ok(acme.put({ limits: { tokens: 0 }, ...customer }));
-  const session = agrees ? await acme.agree() : "";
-  await shop.deliver();
-  return { ...(await withAcme(shop)), session };
+  const shop = await openPreparedShop(
+    ["top-up", customer, pack, checkout, agrees],
+    async ({ operator, ok, signUp, deliver }) => {
+      await ok(operator("PUT /packs/small", { ...SMALL, ...pack }));
+      await ok(operator("PUT /ops/settings", { checkout }));
+      const endpoint = { url: "http://127.0.0.1:9/hook", events: ["auto_top_up.paused"] };
+      await ok(operator("POST /webhook-endpoints", endpoint));
+      const acme = await signUp();
+      await ok(acme.put({ limits: { tokens: 0 }, ...customer }));
+      if (agrees) await acme.agree();
+      await deliver();
+    },
+  );
+  return { ...(await withAcme(shop)), session: shop.stripe.sessions[0]?.id ?? "" };
 }
 type World = Awaited<ReturnType<typeof withAcme>>;
 

@@ -1,6 +1,6 @@
 import type { Subscription } from "../../../lib/emulators/stripe/objects.ts";
 import { DAY_MS, HOUR_MS } from "../../../lib/shared/durations.ts";
-import { openStripeShop, type StripeShop } from "../../helpers/stripe-shop.ts";
+import { openPreparedShop, openStripeShop, type StripeShop } from "../../helpers/stripe-shop.ts";
 
 /** Adds a price that was made by hand to a plan. */
 export async function listPrice(shop: StripeShop, plan: string, params: object) {
@@ -14,32 +14,41 @@ export async function listPrice(shop: StripeShop, plan: string, params: object) 
 export const metered = ({ stripe }: StripeShop) =>
   ({ recurring: { interval: "month", usage_type: "metered", meter: stripe.meters[0]!.id } }) as const;
 
+async function editPlan({ ok, operator }: StripeShop, key: string, change: object) {
+  await ok(operator(`PATCH /plans/${key}`, change));
+  await ok(operator(`POST /plans/${key}/stripe-sync`));
+}
+
 /** One subscriber, from Checkout or made in Stripe. Pro is $20 with 1,000 tokens, then $0.01. Max is $200 with 50,000, then $0.005. */
 export async function openSubscriber(
   plan: string | ((shop: StripeShop, customer: string) => Promise<Subscription>) = "pro",
   fields = {},
 ) {
-  const shop = await openStripeShop();
-  const { stripe, operator, ok } = shop;
-  const edit = async (key: string, change: object) => {
-    await ok(operator(`PATCH /plans/${key}`, change));
-    await ok(operator(`POST /plans/${key}/stripe-sync`));
+  const prepare = async (shop: StripeShop) => {
+    await editPlan(shop, "max", { fee: { amount: "200" }, included: { tokens: 50_000 } });
+    await shop.ok(shop.operator("PUT /ops/settings", { overdueBlockDays: 0 }));
+    const acme = await shop.signUp();
+    const { customer } = await (typeof plan === "string"
+      ? acme.subscribe(plan, fields)
+      : plan(shop, shop.stripe.addCustomer()));
+    await shop.ok(acme.put({ stripeCustomerId: customer }));
+    await shop.deliver();
+    await shop.days(1);
   };
-  await edit("max", { fee: { amount: "200" }, included: { tokens: 50_000 } });
-  await ok(operator("PUT /ops/settings", { overdueBlockDays: 0 }));
+  const isShared = typeof plan === "string";
+  const shop = isShared
+    ? await openPreparedShop(["subscriber", plan, fields], prepare)
+    : await openStripeShop();
+  if (!isShared) await prepare(shop);
+  const { stripe, operator, ok } = shop;
   const acme = await shop.signUp();
-  const subscription = await (typeof plan === "string"
-    ? acme.subscribe(plan, fields)
-    : plan(shop, stripe.addCustomer()));
-  await ok(acme.put({ stripeCustomerId: subscription.customer }));
-  await shop.deliver();
-  await shop.days(1);
+  const subscription = stripe.subscriptions.at(-1)!;
   let jobs = 0;
   return {
     ...shop,
     acme,
     subscription,
-    edit,
+    edit: (key: string, change: object) => editPlan(shop, key, change),
     async use(this: void, units: number, more = {}) {
       await acme.use(units, more);
       await shop.report();

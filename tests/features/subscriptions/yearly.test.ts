@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { DAY_MS } from "../../../lib/shared/durations.ts";
-import { openStripeShop, PLANS } from "../../helpers/stripe-shop.ts";
+import { openPreparedShop, openStripeShop, PLANS } from "../../helpers/stripe-shop.ts";
 
 const yearly = (plan: keyof typeof PLANS, amount: string, perSeat?: true) => ({
   ...PLANS[plan],
@@ -15,18 +15,23 @@ const YEARLY = {
 
 /** One subscriber. By default it subscribes on 2026-10-10 at noon. */
 async function open(plan: string, fields = {}, at?: string) {
-  const shop = await openStripeShop();
-  const { stripe, operator, ok, backend } = shop;
-  for (const [key, terms] of Object.entries(YEARLY)) {
-    await ok(operator(`PUT /plans/${key}`, terms));
-    await ok(operator(`POST /plans/${key}/stripe-sync`));
-  }
+  const shop = await openPreparedShop(
+    ["yearly", plan, fields, at],
+    async ({ ok, operator, backend, ...setUp }) => {
+      for (const [key, terms] of Object.entries(YEARLY)) {
+        await ok(operator(`PUT /plans/${key}`, terms));
+        await ok(operator(`POST /plans/${key}/stripe-sync`));
+      }
+      if (at !== undefined) await setUp.tick(Date.parse(at) - backend.nowMs());
+      await (await setUp.signUp()).subscribe(plan, fields);
+      await setUp.deliver();
+      await setUp.days(1);
+    },
+  );
+  const { stripe, backend } = shop;
   const until = (time: string) => shop.days((Date.parse(time) - backend.nowMs()) / DAY_MS);
-  if (at !== undefined) await shop.tick(Date.parse(at) - backend.nowMs());
   const acme = await shop.signUp();
-  const subscription = await acme.subscribe(plan, fields);
-  await shop.deliver();
-  await shop.days(1);
+  const subscription = stripe.subscriptions[0]!;
   return {
     ...shop,
     acme,

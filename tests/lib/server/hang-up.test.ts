@@ -1,7 +1,6 @@
 import { once } from "node:events";
 import { request as httpRequest, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
-import { join } from "node:path";
 import { getFunctionName } from "convex/server";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { startServer, type RunningServer } from "../../../lib/local-convex/server.ts";
@@ -20,6 +19,7 @@ import {
   START_MS,
   type StoredRow,
 } from "../../helpers/backend.ts";
+import { foldersTogether } from "../../helpers/functions-folder.ts";
 import { localBackend, type LocalBackend } from "../../helpers/local-backend.ts";
 
 /*
@@ -63,7 +63,7 @@ function holdable(gateway: ConvexGateway): ConvexGateway {
 beforeEach(async () => {
   held = null;
   backend = await localBackend({
-    functionsDir: join(import.meta.dirname, "../../../convex"),
+    functionsDir: foldersTogether(),
     startMs: START_MS,
     env: BACKEND_ENV,
   });

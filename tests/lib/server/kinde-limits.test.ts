@@ -1,4 +1,3 @@
-import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { ServerDeps } from "../../../lib/server/deps.ts";
 import { createApiKey } from "../../../lib/server/auth/api-keys.ts";
@@ -9,6 +8,7 @@ import { toResponse } from "../../../lib/server/http/messages.ts";
 import { readSessionToken } from "../../../lib/server/auth/session-token.ts";
 import { startServer, type RunningServer } from "../../../lib/local-convex/server.ts";
 import { BACKEND_ENV, OPERATOR_KEY_HASH, SERVER_SECRET, type StoredRow } from "../../helpers/backend.ts";
+import { foldersTogether } from "../../helpers/functions-folder.ts";
 import { localBackend, type LocalBackend } from "../../helpers/local-backend.ts";
 import { waitingClock } from "./helpers/waiting-clock.ts";
 import { EMULATOR_ENV } from "../emulators/kinde/emulator-server.ts";
@@ -31,7 +31,7 @@ let failingTable: string | null;
 beforeEach(async () => {
   failingTable = null;
   backend = await localBackend({
-    functionsDir: join(import.meta.dirname, "../../../convex"),
+    functionsDir: foldersTogether(),
     startMs: kinde.emulator.nowMs(),
     env: {
       ...BACKEND_ENV,

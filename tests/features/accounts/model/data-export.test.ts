@@ -40,7 +40,7 @@ let backend: Backend;
 let me: Calls;
 let accountId: string;
 beforeEach(async () => {
-  backend = await createBackend({ testFunctions: true });
+  backend = await createBackend();
   me = backend.as({ subject: "kp_a" });
   const ids = { kindeUserId: "kp_a", customerId: "customer_a", email: "a@example.org" };
   accountId = await backend.mutation<string>("signIn:link", ids);

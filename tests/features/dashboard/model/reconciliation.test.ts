@@ -28,7 +28,7 @@ let operator: ReturnType<typeof operatorOf>;
 let ledger: ReturnType<typeof ledgerOf>;
 let tenant: Tenant;
 beforeEach(async () => {
-  backend = await createBackend({ testFunctions: true });
+  backend = await createBackend();
   operator = operatorOf(backend);
   ledger = ledgerOf(backend);
   tenant = await createTenant(backend);

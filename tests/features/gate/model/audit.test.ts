@@ -12,7 +12,7 @@ interface BudgetRow extends StoredRow {
 let backend: Backend;
 let tenant: Tenant;
 beforeEach(async () => {
-  backend = await createBackend({ testFunctions: true });
+  backend = await createBackend();
   tenant = await createTenant(backend, { limitUnits: 100_000 });
 });
 afterEach(() => backend.close());

@@ -29,7 +29,7 @@ type Told = keyof typeof TYPES;
 let backend: Backend;
 let accountId: string;
 beforeEach(async () => {
-  backend = await createBackend({ testFunctions: true });
+  backend = await createBackend();
   const ids = { kindeUserId: "kp_a", customerId: "customer_a", email: null };
   accountId = await backend.mutation<string>("signIn:link", ids);
 });

@@ -20,7 +20,7 @@ const LAB = { jobs: 3, units: 40, limitUnits: 80, steps: 2, stepMs: 20 };
 let backend: Backend;
 let operator: ReturnType<typeof operatorOf>;
 beforeEach(async () => {
-  backend = await createBackend({ testFunctions: true });
+  backend = await createBackend();
   operator = operatorOf(backend);
 });
 afterEach(() => backend.close());

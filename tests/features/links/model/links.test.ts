@@ -253,7 +253,7 @@ describe("a link", () => {
 
 test("links stored without a folded code match in any case, and twins of two accounts keep working", async () => {
   await backend.close();
-  backend = await createBackend({ testFunctions: true });
+  backend = await createBackend();
   const owners = [await createTenant(backend), await createTenant(backend)] as const;
   for (const [index, code] of [
     "Twin",

@@ -9,7 +9,7 @@ let backend: Backend;
 let ledger: ReturnType<typeof ledgerOf>;
 let tenant: Tenant;
 beforeEach(async () => {
-  backend = await createBackend({ testFunctions: true });
+  backend = await createBackend();
   ledger = ledgerOf(backend);
   tenant = await createTenant(backend);
 });

@@ -9,7 +9,7 @@ import { createTenant, type Tenant } from "../../../helpers/tenant.ts";
 let backend: Backend;
 let tenant: Tenant;
 beforeEach(async () => {
-  backend = await createBackend({ testFunctions: true });
+  backend = await createBackend();
   tenant = await createTenant(backend);
 });
 afterEach(() => backend.close());

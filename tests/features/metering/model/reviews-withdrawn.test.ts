@@ -24,7 +24,7 @@ let ledger: ReturnType<typeof ledgerOf>;
 let tenant: Tenant;
 let agreementId: string;
 beforeEach(async () => {
-  backend = await createBackend({ testFunctions: true, startMs: CYCLE_END_MS - 60_000 });
+  backend = await createBackend({ startMs: CYCLE_END_MS - 60_000 });
   ledger = ledgerOf(backend);
   tenant = await createTenant(backend, { cycleAnchor: "2026-01-01" });
   const [known] = await backend.readAll<StoredRow & { agreementId: string }>("agreements");

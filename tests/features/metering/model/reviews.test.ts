@@ -19,7 +19,7 @@ let backend: Backend;
 let ledger: ReturnType<typeof ledgerOf>;
 let tenant: Tenant;
 beforeEach(async () => {
-  backend = await createBackend({ testFunctions: true, startMs: CYCLE_END_MS - 60_000 });
+  backend = await createBackend({ startMs: CYCLE_END_MS - 60_000 });
   ledger = ledgerOf(backend);
   tenant = await createTenant(backend, { cycleAnchor: "2026-01-01" });
 });

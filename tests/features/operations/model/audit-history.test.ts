@@ -3,6 +3,7 @@ import { openPriced } from "../../../helpers/pricing.ts";
 
 async function openHistory(count: number) {
   const product = await openPriced({ limits: { tokens: null } });
+  product.allowRepairs();
   await product.grant("pack", count);
   const events = Array.from({ length: count }, (_, index) => ({ key: `old ${index}`, units: 2 }));
   await product.acme("POST /usage/events", { events });

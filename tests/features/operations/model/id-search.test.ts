@@ -11,7 +11,7 @@ let backend: Backend;
 let operator: ReturnType<typeof operatorOf>;
 let tenant: Tenant;
 beforeEach(async () => {
-  backend = await createBackend({ testFunctions: true });
+  backend = await createBackend();
   operator = operatorOf(backend);
   tenant = await createTenant(backend);
   const ids = { kindeUserId: "kp_ada", customerId: "customer_ada", email: "ada@example.com" };

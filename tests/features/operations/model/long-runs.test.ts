@@ -17,7 +17,6 @@ beforeEach(async () => {
   slow = null;
   aheadMs = 0;
   backend = await createBackend({
-    testFunctions: true,
     aheadMs: () => aheadMs,
     beforeWrite: (table) => {
       if (slow?.table === table) aheadMs += slow.ms;

@@ -27,8 +27,7 @@ let opened: Backend;
 /** Whichever backend is open now. */
 const backend = new Proxy({} as Backend, { get: (_, name) => Reflect.get(opened, name) as unknown });
 
-const open = (startMs: number) =>
-  createBackend({ startMs, testFunctions: true, dataFile: join(folder, "data.sqlite") });
+const open = (startMs: number) => createBackend({ startMs, dataFile: join(folder, "data.sqlite") });
 /** The same rows at another time, as after a long sleep of the machine: what was due meanwhile runs once. */
 async function sleepUntil(atMs: number): Promise<void> {
   await opened.close();

@@ -88,7 +88,7 @@ describe("C32: a reconciliation that cannot read the meters", () => {
 test("C32: meters that cannot be read keep nobody behind them from being proven", async () => {
   const server = await startScriptedServer();
   const env = { KINDE_ISSUER_URL: server.url, KINDE_M2M_CLIENT_ID: "m", KINDE_M2M_CLIENT_SECRET: "s" };
-  const backend = await createBackend({ env, testFunctions: true });
+  const backend = await createBackend({ env });
   const ok = { code: "OK", message: "Success" };
   server.always("/oauth2/token", { access_token: "t", expires_in: 86_400, token_type: "bearer" });
   server.always("/api/v1/billing/agreements", (response, { query }) => {

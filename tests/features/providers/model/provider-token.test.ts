@@ -28,7 +28,7 @@ test.each([
 test("a run whose totals all find the token ended fetches one", async () => {
   const server = await startScriptedServer();
   const env = { KINDE_ISSUER_URL: server.url, KINDE_M2M_CLIENT_ID: "m", KINDE_M2M_CLIENT_SECRET: "s" };
-  const many = await createBackend({ env, testFunctions: true });
+  const many = await createBackend({ env });
   try {
     const ok = { code: "OK", message: "Success" };
     server.always("/oauth2/token", { access_token: "t", expires_in: 86_400, token_type: "bearer" });
