@@ -6,6 +6,8 @@ const isMock = process.env["HOLDFAST_TEST_BACKEND"] === "convex-test";
 
 /** Pure rules, which need no engine. */
 export const UNIT = "tests/features/*/rules/*.test.ts";
+/** The embedded engine and the emulators. Every other test exercises them too, so only `npm run check` adds these. */
+const STAND_INS = "tests/lib/{local-convex,emulators}/**/*.test.ts";
 /** Tests that need the Next.js build, start the stack or spend their time in child processes. */
 const SYSTEM = "tests/system/**/*.test.ts";
 /**
@@ -55,9 +57,17 @@ function project(
       exclude: [...configDefaults.exclude, ...exclude],
       isolate: false,
       ...options,
-      // Most of what a test allocates dies with it, so a larger young generation saves garbage collections.
+      // Most of what a test allocates dies with it, so a larger heap saves garbage collections.
       // The workers already fill the cores, so the collector's helper threads would only add overhead.
-      execArgv: ["--max-semi-space-size=64", "--single-threaded-gc"],
+      // The tests run much code a few times each, which does not repay inlining it or compiling it twice.
+      execArgv: [
+        "--min-semi-space-size=64",
+        "--max-semi-space-size=64",
+        "--initial-old-space-size=512",
+        "--single-threaded-gc",
+        "--no-turbo-inlining",
+        "--no-flush-bytecode",
+      ],
       testTimeout: 30_000,
       hookTimeout: 60_000,
       // Many polls wait for another process or for the disk.
@@ -72,14 +82,16 @@ export default defineConfig({
       project("unit", UNIT),
       project("integration", "tests/**/*.test.ts", {
         setupFiles,
-        exclude: [UNIT, SYSTEM, ISOLATED, ...unsupported],
+        exclude: [UNIT, STAND_INS, SYSTEM, ISOLATED, ...unsupported],
       }),
       project("isolated", ISOLATED, { setupFiles, exclude: unsupported, isolate: true }),
+      project("stand-ins", STAND_INS, { setupFiles }),
       project("system", SYSTEM, { isolate: true, env: { HOLDFAST_TEST_WARM_UP_JOBS: "5" } }),
     ],
     globalSetup: ["tests/helpers/global-setup.ts"],
-    // Many tests wait for a timer or a process, so it takes four workers to keep two cores busy.
-    maxWorkers: 4,
+    // Many tests wait for a timer or a process, so it takes three workers to keep two cores busy. Each further one
+    // imports and optimizes the same code again.
+    maxWorkers: 3,
     sequence: { sequencer: SlowFirst },
   },
 });

@@ -38,7 +38,7 @@ await runCommand("test:long", USAGE, OPTIONS, ({ only, seeds = freshSeeds(SEEDS)
   const env = { HOLDFAST_TEST_SIZE: "full" };
   const parts: Groups = {
     tests: [
-      { name: "tests", command: npmRun("test"), env },
+      { name: "tests", command: npmRun("test", "--project=stand-ins"), env },
       {
         name: "gate and ledger tests on the Convex library's database",
         command: npmRun(
