@@ -247,12 +247,14 @@ export class Engine {
     const { scheduler, crons, clock, host, timers, background } = this.runtime;
     const isBusy = (): boolean => scheduler.busy || crons.busy;
     for (;;) {
-      timers.fireDue();
       while (isBusy()) await once(background, "ended");
+      // Only at rest: a cron job sets its next alarm just before it ends, and ignores an alarm that fires until then.
+      timers.fireDue();
+      if (isBusy()) continue;
       const nextMs = await this.nextDueMs();
       if (isBusy()) continue;
       if (nextMs === null || nextMs > clock.nowMs()) return nextMs;
-      // Work is due, but has not started. Its alarm normally fires in the next round, unless the engine has stopped.
+      // Work is due but has not started, for example because the engine has stopped.
       await sleep(host, 1);
     }
   }
