@@ -19,6 +19,9 @@ const CHANGE_ADVICE =
 const CORRECTION_ADVICE =
   'The customer had this fee before its latest change, which is all that "correct" replaces. If the fee was a mistake, send "correctFee": true instead. Otherwise, omit "correct" and schedule the change with nextPlan and "at": "term_end"';
 
+/** Whether the plan came from a subscription. With a price that no plan lists, the backend sets the plan and the term applies. */
+const hasStripesPlan = ({ stripeSubscription }: Account): boolean => Boolean(stripeSubscription?.planKey);
+
 /** When the customer's yearly fee renews. Undefined without one. `account` has no scheduled change that is due. */
 export async function termEndOf(ctx: Reader, account: Account, nowMs: number): Promise<number | undefined> {
   if (!account.hadYearlyFee || !isYearly(await findPlanOf(ctx, account))) return undefined;
@@ -49,7 +52,7 @@ export async function termStartOf(
   earlier: { readonly plan?: string | null; readonly seats?: number | null },
   nowMs: number,
 ): Promise<TermStart | null> {
-  if (!account.hadYearlyFee || decidingSubscription(account) !== undefined) return null;
+  if (!account.hadYearlyFee || hasStripesPlan(account)) return null;
   const { plan = account.localPlanKey ?? null, seats = account.seats } = earlier;
   const terms =
     plan === account.localPlanKey
@@ -66,14 +69,16 @@ export async function checkTerm(
   nowMs: number,
   { correct }: { readonly correct?: boolean } = {},
 ): Promise<void> {
-  if (!after.hadYearlyFee || decidingSubscription(after) !== undefined) return;
+  if (!after.hadYearlyFee || hasStripesPlan(after)) return;
   const terms = await new AccountReader(ctx, after, nowMs).plan();
   const conflict = (account: Account, problem: string): never =>
     refuse(
       "customer_conflict",
       `This customer's yearly fee runs until ${new Date(termAt(account, nowMs).endMs).toISOString()}, so ${problem}`,
     );
-  if (start !== null) {
+  const wasSubscriber = start?.account.stripeSubscription !== undefined;
+  // Unlinking a subscriber ends its plan, as the end of its subscription does.
+  if (start !== null && !(wasSubscriber && after.stripeSubscription === undefined)) {
     const { account } = start;
     const obstacle = termObstacle(start, { terms, seats: after.seats ?? 1 });
     if (obstacle !== null) conflict(account, `${obstacle}. ${correct ? CORRECTION_ADVICE : CHANGE_ADVICE}`);
@@ -85,6 +90,8 @@ export async function checkTerm(
       );
   }
   const { nextPlanAtMs: atMs } = after;
+  // Stripe can have scheduled a cancellation for any day.
+  if (wasSubscriber && atMs === start.account.nextPlanAtMs) return;
   if (atMs !== undefined && isYearly(terms) && termAt(after, atMs).startMs !== atMs)
     conflict(after, 'nextPlan.at must be "term_end"');
 }

@@ -304,6 +304,29 @@ test("a subscriber whose price is unknown is bound by a yearly fee that the back
   });
 });
 
+test.each([
+  ["an unknown price", { name: "Acme" }, 200],
+  ["an unknown price", { stripeCustomerId: null }, 200],
+  ["an unknown price", { plan: "free" }, 409],
+  ["no webhook secret", { name: "Acme" }, 200],
+  ["no webhook secret", { plan: "free" }, 200],
+])(
+  "a yearly subscriber with a scheduled cancellation and %s gets %j: %i",
+  async (situation, fields, status) => {
+    const { acme, stripe, subscription, deliver, backend } = await open("pro-yearly");
+    await deliver([
+      stripe.update(subscription, { cancel_at: Math.floor((backend.nowMs() + 50 * DAY_MS) / 1000) }),
+    ]);
+    if (situation === "an unknown price") {
+      const price = stripe.addPrice({ currency: "usd", unit_amount: 1, recurring: { interval: "year" } });
+      await deliver([
+        stripe.update(subscription, { items: { data: [{ ...subscription.items.data[0]!, price }] } }),
+      ]);
+    } else Object.assign(backend.engine.runtime.env, { HOLDFAST_STRIPE_WEBHOOK_SECRET: "" });
+    expect(await acme.put(fields)).toMatchObject({ status });
+  },
+);
+
 test("a subscriber that is unlinked and keeps its plan owes no second year", async () => {
   const { acme, days } = await open("pro-yearly");
   await days(40);
