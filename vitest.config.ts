@@ -5,7 +5,7 @@ import { ENGINE_ONLY } from "./tests/helpers/engine-only.ts";
 const isMock = process.env["HOLDFAST_TEST_BACKEND"] === "convex-test";
 
 /** Pure rules, which need no engine. */
-export const UNIT = "tests/features/*/rules/*.test.ts";
+export const UNIT = "tests/{features/*/rules,lib/providers/kinde/inbox}/*.test.ts";
 /** The embedded engine and the emulators. Every other test exercises them too, so only `npm run check` adds these. */
 const STAND_INS = "tests/lib/{local-convex,emulators}/**/*.test.ts";
 /** Tests that need the Next.js build, start the stack or spend their time in child processes. */

@@ -22,11 +22,14 @@ const RULE_FILES = [
   "links",
   "inbox",
   "webhooks",
-].flatMap((system) =>
-  readdirSync(join(ROOT, "lib/rules", system))
-    .filter((name) => name.endsWith(".ts"))
-    .map((name) => `lib/rules/${system}/${name}`),
-);
+]
+  .map((system) => `lib/rules/${system}`)
+  .concat("lib/providers/kinde/inbox")
+  .flatMap((folder) =>
+    readdirSync(join(ROOT, folder))
+      .filter((name) => name.endsWith(".ts"))
+      .map((name) => `${folder}/${name}`),
+  );
 /** For what no test caught. Most faults of the parts that it runs show in the first. */
 const SEEDS = 4;
 
