@@ -15,9 +15,9 @@ const builds = new Map<string, Promise<FunctionsBuild>>();
 /** The folder that re-exports `convex/` and the test-only functions. `sharedBuild` fills it on first use. */
 export const foldersTogether = (): string => join(inject("runFolder"), "with-test-functions");
 
-/** Bundles `convex/` and fixtures named `*functions` once per test run. Other folders may change, so each load bundles them. */
+/** Bundles `foldersTogether()` and other folders named `*functions` once per test run. Other folders may change, so each load bundles them. */
 export async function sharedBuild(functionsDir: string): Promise<{ build?: FunctionsBuild }> {
-  if (functionsDir !== CONVEX && !functionsDir.endsWith("functions")) return {};
+  if (!functionsDir.endsWith("functions")) return {};
   const build = builds.get(functionsDir) ?? readOrBuild(functionsDir);
   builds.set(functionsDir, build);
   return { build: await build };

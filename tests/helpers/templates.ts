@@ -11,7 +11,12 @@ const built = new Map<string, Promise<unknown>>();
 /** Runs `build` once for each key. The key must contain everything that the result depends on. */
 export function buildOnce<Result>(key: readonly unknown[], build: () => Promise<Result>): Promise<Result> {
   const name = JSON.stringify(key);
-  if (!built.has(name)) built.set(name, build());
+  if (!built.has(name)) {
+    const result = build();
+    built.set(name, result);
+    // The failure belongs to the test that awaits it. The next test tries again.
+    result.catch(() => built.delete(name));
+  }
   return built.get(name) as Promise<Result>;
 }
 
