@@ -1,6 +1,6 @@
 import { defineTable } from "convex/server";
 import { v } from "convex/values";
-import { adjustmentValidator } from "../../lib/rules/billing/adjustments";
+import { adjustmentValidator } from "../../lib/rules/statements/adjustments";
 import { hostedPageValidator } from "../../lib/rules/dashboard/hosted-page";
 import { planTermsFields, storedFields } from "../../lib/rules/pricing/fields";
 import { subscriberPricesValidator } from "../../lib/rules/pricing/subscriber";

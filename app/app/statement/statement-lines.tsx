@@ -3,7 +3,7 @@
 import Link from "next/link";
 import type { ReactNode } from "react";
 import type { Statement } from "../../../convex/model/statements/statement.ts";
-import type { Adjustment } from "../../../lib/rules/billing/adjustments.ts";
+import type { Adjustment } from "../../../lib/rules/statements/adjustments.ts";
 import type { FeeLine } from "../../../lib/rules/pricing/fee-lines.ts";
 import { formatMoney, formatTotal, rounded, times } from "../../../lib/rules/billing/money.ts";
 import { quotedPrice } from "../../../lib/rules/dashboard/price-per.ts";

@@ -3,7 +3,7 @@
 import { ReceiptText } from "lucide-react";
 import { type ReactNode, useMemo } from "react";
 import type { Statement } from "../../../convex/model/statements/statement.ts";
-import { isEmptyStatement } from "../../../lib/rules/billing/statement.ts";
+import { isEmptyStatement } from "../../../lib/rules/statements/statement.ts";
 import { DAY_MS } from "../../../lib/shared/durations.ts";
 import { noChargesText, StatementLines } from "../../app/statement/statement-lines.tsx";
 import { Chart, type ChartData } from "../../components/chart.tsx";

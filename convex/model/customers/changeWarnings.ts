@@ -1,6 +1,6 @@
 import { literals } from "convex-helpers/validators";
 import { type Infer, v } from "convex/values";
-import { netAdjustments } from "../../../lib/rules/billing/adjustments";
+import { netAdjustments } from "../../../lib/rules/statements/adjustments";
 import { lowersEarlierFee, owesHigherFee } from "../../../lib/rules/pricing/corrections";
 import { isLoweredFee } from "../../../lib/rules/pricing/fees";
 import { differences } from "../../../lib/rules/pricing/edit";

@@ -1,6 +1,6 @@
 import type { ObjectType } from "convex/values";
 import { NO_PLAN } from "../../../lib/rules/billing/provider";
-import { isEmptyStatement } from "../../../lib/rules/billing/statement";
+import { isEmptyStatement } from "../../../lib/rules/statements/statement";
 import {
   type CustomerStatus,
   type FeatureBalance,

@@ -1,6 +1,6 @@
 import { type Infer, v } from "convex/values";
 import { cycleByName } from "../../../lib/rules/billing/cycle";
-import { isEmptyStatement } from "../../../lib/rules/billing/statement";
+import { isEmptyStatement } from "../../../lib/rules/statements/statement";
 import { cyclesBetween, monthOf } from "../../../lib/rules/dashboard/months";
 import { largestFirst, NO_TOTALS, replacePart, sumByCurrency } from "../../../lib/rules/dashboard/totals";
 import type { Doc, Id } from "../../_generated/dataModel";

@@ -7,11 +7,11 @@ import {
   adjustmentValidator,
   isReversal,
   netAdjustments,
-} from "../../../lib/rules/billing/adjustments";
+} from "../../../lib/rules/statements/adjustments";
 import { cycleAt } from "../../../lib/rules/billing/cycle";
 import { formatMoney, rounded, times } from "../../../lib/rules/billing/money";
 import { isAtProvider } from "../../../lib/rules/billing/provider";
-import { isEmptyStatement } from "../../../lib/rules/billing/statement";
+import { isEmptyStatement } from "../../../lib/rules/statements/statement";
 import { KEY_LENGTH_MAX } from "../../../lib/rules/gate/request";
 import { DAY_MS } from "../../../lib/shared/durations";
 import { isWholeMinor } from "../../../lib/providers/stripe/amounts";

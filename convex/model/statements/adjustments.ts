@@ -1,4 +1,4 @@
-import { type Adjustment, ADJUSTMENTS_PER_CYCLE_MAX } from "../../../lib/rules/billing/adjustments";
+import { type Adjustment, ADJUSTMENTS_PER_CYCLE_MAX } from "../../../lib/rules/statements/adjustments";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 

@@ -1,5 +1,5 @@
 import { type Bill, billDifference, withKnownTotal } from "../../../lib/rules/statements/changes";
-import { isEmptyStatement } from "../../../lib/rules/billing/statement";
+import { isEmptyStatement } from "../../../lib/rules/statements/statement";
 import { must } from "../../../lib/shared/assert";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";

@@ -1,6 +1,6 @@
 import { type Infer, v } from "convex/values";
 import { CYCLE_NAME_PATTERN, cyclesOfMonth } from "../../../lib/rules/billing/cycle";
-import { isEmptyStatement } from "../../../lib/rules/billing/statement";
+import { isEmptyStatement } from "../../../lib/rules/statements/statement";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { nextCursor } from "../../lib/lookups";

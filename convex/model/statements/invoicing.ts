@@ -1,5 +1,5 @@
 import type { Cycle } from "../../../lib/rules/billing/cycle";
-import { type Charged, invoiceTotal } from "../../../lib/rules/billing/statement";
+import { type Charged, invoiceTotal } from "../../../lib/rules/statements/statement";
 import type { Invoicing } from "../../../lib/providers/stripe/invoices";
 import { findInvoiceCheck } from "../providers/stripe/invoiceQueue";
 import { subscriberChanges } from "../pricing/history";

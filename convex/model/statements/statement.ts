@@ -1,10 +1,10 @@
 import { type Infer, v } from "convex/values";
-import { adjustmentValidator, netAdjustments } from "../../../lib/rules/billing/adjustments";
+import { adjustmentValidator, netAdjustments } from "../../../lib/rules/statements/adjustments";
 import { FEATURE_CLICKS } from "../../../lib/rules/billing/features";
 import { feeLineValidator } from "../../../lib/rules/pricing/fee-lines";
 import { rounded, sum, times } from "../../../lib/rules/billing/money";
 import { priceKey, unitPriceIn } from "../../../lib/rules/billing/prices";
-import { expectedUnits, invoiceTotal, totalOf } from "../../../lib/rules/billing/statement";
+import { expectedUnits, invoiceTotal, totalOf } from "../../../lib/rules/statements/statement";
 import { prepaidUnitsOf } from "../../../lib/rules/gate/quota";
 import { agreementAt } from "../../../lib/rules/ledger/meter";
 import { isEmpty, type Parts, sumParts, usageOf } from "../../../lib/rules/ledger/parts";

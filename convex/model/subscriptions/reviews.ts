@@ -2,7 +2,7 @@ import { v } from "convex/values";
 import { cycleAt } from "../../../lib/rules/billing/cycle";
 import { formatMoney, sum } from "../../../lib/rules/billing/money";
 import { isZeroPrice } from "../../../lib/rules/billing/prices";
-import { invoiceTotal } from "../../../lib/rules/billing/statement";
+import { invoiceTotal } from "../../../lib/rules/statements/statement";
 import { DAY_MS } from "../../../lib/shared/durations";
 import { invoicesOfCycle, isCharged } from "../../../lib/providers/stripe/invoice-comparison";
 import type { Chargeback } from "../../../lib/providers/stripe/invoices";

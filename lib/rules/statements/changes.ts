@@ -1,7 +1,7 @@
 import { isEmpty, negateParts, type Parts, sumParts } from "../ledger/parts.ts";
 import { rounded, sum, times } from "../billing/money.ts";
 import type { Breakdown } from "../billing/prices.ts";
-import { type Charged, invoiceTotal } from "../billing/statement.ts";
+import { type Charged, invoiceTotal } from "./statement.ts";
 
 /** What a statement webhook says about one feature under one plan. */
 export interface BilledLine extends Required<Parts>, Breakdown {

@@ -1,5 +1,5 @@
 import { type Cell, csvRow } from "../../shared/csv.ts";
-import type { Adjustment } from "../billing/adjustments.ts";
+import type { Adjustment } from "./adjustments.ts";
 import type { Cycle } from "../billing/cycle.ts";
 import type { FeeLine } from "../pricing/fee-lines.ts";
 

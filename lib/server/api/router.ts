@@ -29,7 +29,7 @@ import { takedownRoutes } from "./links/takedown-routes.ts";
 import { ledgerOpsRoutes } from "./metering/ledger-ops-routes.ts";
 import { modelRoutes } from "./catalog/model-routes.ts";
 import { operatorKeyRoutes } from "./accounts/operator-key-routes.ts";
-import { operatorRoutes } from "./operations/operator-routes.ts";
+import { operatorRoutes } from "./accounts/operator-routes.ts";
 import { portalRoutes } from "./subscriptions/portal-routes.ts";
 import { priceListRoutes } from "./catalog/price-list-routes.ts";
 import { reminderRoutes } from "./accounts/reminder-routes.ts";

@@ -3,7 +3,11 @@
 import { useMutation, useQuery } from "convex/react";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
-import { type Adjustment, isReversal, REASON_LENGTH_MAX } from "../../../../lib/rules/billing/adjustments.ts";
+import {
+  type Adjustment,
+  isReversal,
+  REASON_LENGTH_MAX,
+} from "../../../../lib/rules/statements/adjustments.ts";
 import { formatMoney, times } from "../../../../lib/rules/billing/money.ts";
 import { readTypedPrice } from "../../../../lib/rules/dashboard/typed-price.ts";
 import { cyclesBefore } from "../../../app/entries/cycles-before.ts";

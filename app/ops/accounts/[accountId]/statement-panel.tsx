@@ -4,7 +4,7 @@ import { useQuery } from "convex/react";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
 import type { Statement } from "../../../../convex/model/statements/statement.ts";
-import { isEmptyStatement } from "../../../../lib/rules/billing/statement.ts";
+import { isEmptyStatement } from "../../../../lib/rules/statements/statement.ts";
 import { cyclesBefore } from "../../../app/entries/cycles-before.ts";
 import {
   moneyText,

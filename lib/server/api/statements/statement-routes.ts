@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { REASON_LENGTH_MAX } from "../../../rules/billing/adjustments.ts";
+import { REASON_LENGTH_MAX } from "../../../rules/statements/adjustments.ts";
 import { CUSTOMER_HEADER, customerRows, ownCsv } from "../../../rules/statements/csv.ts";
 import { KEY_LENGTH_MAX } from "../../../rules/gate/request.ts";
 import { STANDINGS } from "../../../rules/metering/standing.ts";

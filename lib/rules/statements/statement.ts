@@ -1,6 +1,6 @@
 import { DAY_MS } from "../../shared/durations.ts";
 import { UNITS_MAX } from "../../shared/units.ts";
-import { rounded, sum } from "./money.ts";
+import { rounded, sum } from "../billing/money.ts";
 
 /** The further units expected by `untilMs`, at the average rate since `fromMs`. */
 export function expectedUnits(

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
 import type { Doc } from "../../../convex/_generated/dataModel";
-import { ADJUSTMENTS_PER_CYCLE_MAX } from "../../../lib/rules/billing/adjustments.ts";
+import { ADJUSTMENTS_PER_CYCLE_MAX } from "../../../lib/rules/statements/adjustments.ts";
 import { openStripeShop } from "../../helpers/stripe-shop.ts";
 import { ALL_WORKERS } from "../../helpers/stripe.ts";
-import { listenToStatements } from "./announcements.ts";
-import { openShop, priced, type Shop } from "./shop.ts";
+import { listenToStatements } from "../pricing/announcements.ts";
+import { openShop, priced, type Shop } from "../pricing/shop.ts";
 
 const CREDIT = { amount: "-17.40", currency: "USD", reason: "Outage" };
 const cycle = "2026-10";

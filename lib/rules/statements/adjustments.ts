@@ -1,6 +1,6 @@
 import { type Infer, v } from "convex/values";
 import { groupBy } from "../../shared/group-by.ts";
-import { CURRENCY_RULE, isCurrency, rounded, sum, toScaled } from "./money.ts";
+import { CURRENCY_RULE, isCurrency, rounded, sum, toScaled } from "../billing/money.ts";
 
 /* An adjustment adds an amount to one statement. A negative amount is a credit. */
 
