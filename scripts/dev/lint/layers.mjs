@@ -33,6 +33,9 @@ const TREES = [
   { prefix: "convex/model/", layers: MODEL_LAYERS, listedIn: MODEL_README },
 ];
 
+/** @param {string} path */
+const isStandIn = (path) => STAND_INS.some((folder) => path.startsWith(`lib/${folder}/`));
+
 const ENTRY_FILE = /^convex\/(?!(?:_generated|lib|model|tables)\/|schema(?:\.ts)?$)/;
 
 /**
@@ -45,7 +48,7 @@ export function layerError(file, target) {
   if (target.startsWith("scripts/dev/") && !file.startsWith("scripts/dev/"))
     return "Only tools and tests may import scripts/dev, which is not in the package.";
   if (file.startsWith("scripts/")) return null;
-  if (!file.startsWith("lib/") && STAND_INS.some((folder) => target.startsWith(`lib/${folder}/`)))
+  if (isStandIn(target) && !isStandIn(file))
     return "The product must not import a stand-in. Move shared code to lib/shared.";
   const standIn = INDEPENDENT.find((folder) => file.startsWith(folder));
   if (standIn !== undefined && !target.startsWith(standIn) && !target.startsWith("lib/shared/"))
@@ -74,7 +77,11 @@ function create(context) {
   };
   /** @param {{ source?: { value?: string } | null }} node */
   const checkImport = (node) => {
-    if (node.source?.value?.startsWith(".")) check(node, join(dirname(file), node.source.value));
+    const source = node.source?.value ?? "";
+    if (source.startsWith(".")) check(node, join(dirname(file), source));
+    // The package can import itself by name.
+    else if (source === "holdfast/testing") check(node, "lib/testing/start-holdfast.ts");
+    else if (source.startsWith("holdfast/")) check(node, source.slice("holdfast/".length));
   };
   return {
     ImportDeclaration: checkImport,
