@@ -193,7 +193,7 @@ test.each(["?cycle=2026-13", "?cycle=october", "?feature=", "?limit=101", "?limi
   },
 );
 
-test("an entry of nobody's, or of another account, is a 404", async () => {
+test("an unknown entry id returns 404", async () => {
   const { call } = await openAccount();
   const answer = await call(`/usage/entries/${entry.id}`);
   expect(answer.status).toBe(404);
