@@ -1,11 +1,21 @@
 // Plain JavaScript, because start.mjs bundles the supervisor without a TypeScript loader.
-import { randomUUID } from "node:crypto";
-import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { createHash, randomUUID } from "node:crypto";
+import { existsSync, mkdirSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
 
 /** `next build` empties the rest of .next, possibly while another start is about to load this file. */
 export const SUPERVISOR_BUNDLE = ".next/cache/holdfast-start.mjs";
+
+/** Starts the last line of a bundle, which lists its inputs and their hash. */
+const INPUTS_MARK = "// inputs ";
+/** These affect every bundle: esbuild's options, its version and the compiler's settings. */
+const SETTINGS = [
+  "scripts/build/bundle.mjs",
+  "scripts/build/serve-bundle.ts",
+  "node_modules/esbuild/package.json",
+  "tsconfig.json",
+];
 
 /**
  * The installed package ships the build instead of the app's sources, and its folder may be read-only.
@@ -25,7 +35,7 @@ export function bundleSupervisor(root) {
 
 /**
  * Writes `entry` and its imports, except packages, to one file. Both paths are relative to `root`. The file is replaced
- * atomically, and only if it differs, so a built checkout can be read-only.
+ * atomically, and only if one of its inputs has changed, so a built checkout can be read-only.
  * @param {string} root
  * @param {string} entry
  * @param {string} output
@@ -33,12 +43,15 @@ export function bundleSupervisor(root) {
  */
 export function bundle(root, entry, output, external = []) {
   const file = join(root, output);
-  const { outputFiles } = loadEsbuild().buildSync({
+  if (isCurrent(root, file)) return;
+  const startedAtMs = Date.now();
+  const { outputFiles, metafile } = loadEsbuild().buildSync({
     entryPoints: [join(root, entry)],
     absWorkingDir: root,
     outfile: file,
     bundle: true,
     write: false,
+    metafile: true,
     packages: "external",
     external,
     platform: "node",
@@ -49,12 +62,43 @@ export function bundle(root, entry, output, external = []) {
     sourcesContent: false,
     logLevel: "silent",
   });
-  const contents = Buffer.concat(outputFiles.map((each) => each.contents));
+  const paths = Object.keys(metafile.inputs);
+  const inputs = { paths, hash: hashFiles(root, paths) };
+  // If a file was saved during the build, the hash may describe newer code than the bundle has.
+  const wasEdited = paths.some((path) => statSync(join(root, path)).mtimeMs > startedAtMs + 1);
+  const footer = wasEdited ? "" : `${INPUTS_MARK}${JSON.stringify(inputs)}\n`;
+  const contents = Buffer.concat([...outputFiles.map((each) => each.contents), Buffer.from(footer)]);
   if (existsSync(file) && readFileSync(file).equals(contents)) return;
   const draft = `${file}.${randomUUID()}`;
   mkdirSync(dirname(file), { recursive: true });
   writeFileSync(draft, contents);
   renameSync(draft, file);
+}
+
+/**
+ * Whether the bundle was built from the files as they are now. Hashing them takes a tenth of the time of bundling them.
+ * @param {string} root
+ * @param {string} file
+ */
+function isCurrent(root, file) {
+  const text = existsSync(file) ? readFileSync(file, "utf8") : "";
+  const start = text.lastIndexOf(`\n${INPUTS_MARK}`);
+  if (start < 0 || !text.endsWith("}\n")) return false;
+  const { paths, hash } = JSON.parse(text.slice(start + 1 + INPUTS_MARK.length));
+  return hash === hashFiles(root, paths);
+}
+
+/**
+ * @param {string} root
+ * @param {string[]} paths
+ */
+function hashFiles(root, paths) {
+  const hash = createHash("sha256");
+  for (const path of [...SETTINGS, ...paths]) {
+    const content = existsSync(join(root, path)) ? readFileSync(join(root, path)) : null;
+    hash.update(`${path} ${content?.length ?? "missing"}\n`).update(content ?? "");
+  }
+  return hash.digest("hex");
 }
 
 /**

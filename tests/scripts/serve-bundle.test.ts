@@ -1,5 +1,5 @@
 import { spawnSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
@@ -37,4 +37,19 @@ test("it is written anew after a change of the sources, and not touched without 
   writeSources("two");
   bundleServe(root);
   expect(run().stdout).toBe("two\n");
+});
+
+test("esbuild runs only after an input or a setting has changed", () => {
+  const file = join(root, SERVE_FILE);
+  const isRebuilt = () => {
+    writeFileSync(file, `// marked\n${readFileSync(file, "utf8")}`);
+    bundleServe(root);
+    return !readFileSync(file, "utf8").startsWith("// marked");
+  };
+  bundleServe(root);
+  expect(isRebuilt()).toBe(false);
+  writeFileSync(join(root, "tsconfig.json"), "{}");
+  expect([isRebuilt(), isRebuilt()]).toEqual([true, false]);
+  writeSources("two");
+  expect(isRebuilt()).toBe(true);
 });
