@@ -6,7 +6,7 @@ import { DRAIN_SECONDS_DEFAULT } from "../../lib/server/drain.ts";
 import { SECOND_MS } from "../../lib/shared/durations.ts";
 import { thisRelease } from "./release.ts";
 import type { Secrets } from "./secrets.ts";
-import { ENGINE_BUNDLE, SERVE_FILE } from "../build/serve-bundle.ts";
+import { EMULATOR_BUNDLE, ENGINE_BUNDLE, SERVE_FILE } from "../build/serve-bundle.ts";
 import type { Replica } from "../backup/replica.ts";
 import { join, resolve } from "node:path";
 import { SPOOL_FOLDER } from "../backup/files.ts";
@@ -85,13 +85,15 @@ export function emulatorSpec(options: {
   port: number;
   clockFile: string | null;
   env: Record<string, string>;
+  /** Runs the sources, because development has no bundles. */
+  dev: boolean;
 }): ChildSpec {
   return {
     name: EMULATOR,
     args: [
-      "--import",
-      "tsx",
-      "lib/emulators/kinde/main.ts",
+      ...(options.dev
+        ? ["--import", "tsx", "lib/emulators/kinde/main.ts"]
+        : ["--enable-source-maps", EMULATOR_BUNDLE]),
       ...flags({ "data-file": options.dataFile, port: options.port }),
       ...(process.env.KINDE_EMULATOR_CATALOGUE
         ? flags({ catalogue: resolve(process.env.KINDE_EMULATOR_CATALOGUE) })

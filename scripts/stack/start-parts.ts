@@ -174,7 +174,7 @@ async function startEmulator(
   if (emulator === null) return;
   const dataFile = join(options.dataDir, "kinde.sqlite");
   const readyUrl = `${issuerUrl}/.well-known/openid-configuration`;
-  void starting.watch(emulatorSpec({ ...emulator, dataFile, clockFile }), readyUrl);
+  void starting.watch(emulatorSpec({ ...emulator, dataFile, clockFile, dev: options.dev }), readyUrl);
   const waiting = { timeoutMs: HEALTHY_TIMEOUT_MS, signal: starting.signal };
   await waitHealthy(EMULATOR, readyUrl, waiting);
 }

@@ -45,7 +45,11 @@ export interface Catalogue extends z.output<typeof catalogue> {
 }
 export type Feature = Plan["features"][number];
 
-export const DEFAULT_CATALOGUE_FILE = join(import.meta.dirname, "catalogue.json");
+/** The path goes through the root, so that it also holds for the emulator's bundle. */
+export const DEFAULT_CATALOGUE_FILE = join(
+  import.meta.dirname,
+  "../../../lib/emulators/kinde/catalogue.json",
+);
 
 /** Reads the plans on offer. Throws ConfigError, one line with file and field, when the file is no catalogue. */
 export function readCatalogue(file: string): Catalogue {

@@ -74,6 +74,7 @@ export class ChaosStack {
         port: kindePort,
         clockFile,
         env: kinde.emulator?.env ?? {},
+        dev: false,
       }),
       engine: engineSpec({
         dataFile: join(dataDir, "convex.sqlite"),
