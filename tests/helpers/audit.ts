@@ -9,11 +9,14 @@ import type { Backend } from "./backend.ts";
 export async function expectNothingRepaired(
   backend: Pick<Backend, "readAll">,
   audited: object,
-  message?: string,
+  story = "the test",
 ) {
   const log = await backend.readAll<Doc<"audit">>("audit");
   const repairs = log.filter(({ action }) => action === "budget_repaired");
-  expect({ audited, repairs }, message).toMatchObject({ audited: { repaired: 0 }, repairs: [] });
+  expect({ audited, repairs }, `repairs in ${story}`).toMatchObject({
+    audited: { repaired: 0 },
+    repairs: [],
+  });
 }
 
 /** Calls `expectNothingRepaired` when the test ends. A test that damages a balance on purpose calls the result to excuse its repairs. */
