@@ -54,7 +54,7 @@ test(
   "a first part that dies while it starts ends the start with exit code 1, and no other part begins",
   async () => {
     const crash = join(root, "crash.cjs");
-    writeFileSync(crash, 'if (process.argv[1]?.endsWith("emulators/kinde.mjs")) process.exit(1);');
+    writeFileSync(crash, 'if (process.argv[1]?.endsWith("emulators/kinde/main.ts")) process.exit(1);');
     const { ended } = start({ NODE_OPTIONS: `--require ${crash}` });
     expect(await ended).toEqual({
       code: 1,
@@ -84,7 +84,7 @@ test.each([
     // The emulator never gets to its own code.
     writeFileSync(
       hold,
-      `if (process.argv[1]?.endsWith("emulators/kinde.mjs")) {
+      `if (process.argv[1]?.endsWith("emulators/kinde/main.ts")) {
       require("node:fs").writeFileSync(${JSON.stringify(held)}, "");
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);
     }`,
