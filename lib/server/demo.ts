@@ -10,6 +10,7 @@ export const tourStep = z.discriminatedUnion("step", [
   z.object({ step: z.literal("chat"), customer, message: z.string().min(1) }),
   z.object({ step: z.literal("checkout"), customer, plan: z.string() }),
   z.object({ step: z.literal("portal"), customer }),
+  z.object({ step: z.literal("use"), customer, units: z.int().positive() }),
   z.object({ step: z.literal("advance") }),
   z.object({ step: z.literal("agent") }),
   z.object({ step: z.literal("refund"), jobId: z.string() }),
@@ -26,6 +27,10 @@ export interface TourView {
   readonly invoices: Output<"listInvoices">["invoices"];
   /** The statement of the cycle before the latest renewal. Null before the first renewal. */
   readonly statement: Output<"getStatement"> | null;
+  /** While the clock is being advanced, the share of the month that has passed, from 0 to 1. Otherwise null. */
+  readonly advancedShare: number | null;
+  /** Why the latest advance failed, or null if it did not. */
+  readonly advanceError: string | null;
 }
 
 export interface AgentRunView {

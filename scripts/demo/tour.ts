@@ -1,5 +1,6 @@
 // The steps of the guided tour at /ops/demo. Apart from moving the clock, they use only calls that a seller's backend
 // can make.
+import { randomUUID } from "node:crypto";
 import { cycleAt, CYCLES_PER_MONTH_MAX } from "../../lib/rules/billing/cycle.ts";
 import { FEATURE_TOKENS } from "../../lib/rules/billing/features.ts";
 import { tourStep, type TourView } from "../../lib/server/demo.ts";
@@ -15,16 +16,28 @@ import { AGENT_CUSTOMER, runAgent } from "./agent.ts";
 const MONTH_MS = 31 * DAY_MS;
 
 export function createTour(world: DemoEnvironment, siteUrl: string): (body: unknown) => Promise<Response> {
-  let isMoving = false;
+  /** The time at which the running advance started, or null if the clock is not being advanced. */
+  let advanceStartMs: number | null = null;
+  let advanceError: string | null = null;
   return async (body) => {
     const request = tourStep.parse(body);
-    if (request.step === "read") return Response.json(await read(world, request.customer));
-    if (isMoving) return gatewayErrorResponse(409, "The clock is moving. Try again in a few seconds.");
+    if (request.step === "read") {
+      // Take the progress first, so that a view without progress has all the results of the advance.
+      const advancedShare = advanceStartMs && Math.min((world.nowMs() - advanceStartMs) / MONTH_MS, 1);
+      const progress = { advancedShare, advanceError };
+      return Response.json({ ...(await read(world, request.customer)), ...progress } satisfies TourView);
+    }
     if (request.step === "advance") {
-      isMoving = true;
-      await advanceMonth(world).finally(() => (isMoving = false));
+      // Respond at once, because a browser resends a request whose idle connection closes. The page polls the progress.
+      if (advanceStartMs === null) {
+        [advanceStartMs, advanceError] = [world.nowMs(), null];
+        void advanceMonth(world)
+          .catch((error: Error) => (advanceError = error.message))
+          .finally(() => (advanceStartMs = null));
+      }
       return Response.json({});
     }
+    if (advanceStartMs !== null) return gatewayErrorResponse(409, "Wait until the month has passed.");
     if (request.step === "agent") return Response.json(await runAgent(world));
     if (request.step === "refund")
       return Response.json(
@@ -32,6 +45,13 @@ export function createTour(world: DemoEnvironment, siteUrl: string): (body: unkn
       );
     const externalId = request.customer;
     if (request.step === "chat") return await sendDemoChat(world, externalId, request.message, true);
+    if (request.step === "use") {
+      const event = { key: randomUUID(), customer: externalId, units: request.units, enforce: true };
+      const [result] = (await world.service("recordUsageEvents", { events: [event] })).results;
+      return result?.status === "recorded"
+        ? Response.json({})
+        : gatewayErrorResponse(402, "This usage would exceed the plan's limit.");
+    }
     if (request.step === "portal")
       return Response.json(
         await world.service("createPortalSession", { externalId, allowPurchases: true, allowBilling: true }),
@@ -60,7 +80,10 @@ async function advanceMonth(world: DemoEnvironment): Promise<void> {
   await advanceDemoClock(world, world.nowMs() + 3 * MINUTE_MS);
 }
 
-async function read(world: DemoEnvironment, externalId: string): Promise<TourView> {
+async function read(
+  world: DemoEnvironment,
+  externalId: string,
+): Promise<Omit<TourView, "advancedShare" | "advanceError">> {
   const { service } = world;
   const nowMs = world.nowMs();
   const { customer } = await service("getOrCreateCustomer", { externalId, plan: TOUR_PLAN });

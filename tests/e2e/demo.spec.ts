@@ -103,15 +103,21 @@ test("a visitor is refused, upgrades, moves the clock, and gets an invoice that 
   await press(page, "Go to Checkout");
   await press(page, "Pay $5.00");
   await expect(page.getByText("Subscribed to Starter")).toBeVisible();
-  await run(page, "Send");
-  const { usedUnits } = await serviceCall()("getUsage", { customer: "visitor" });
-  expect(usedUnits).toBeGreaterThan(40);
-  const cents = String(Math.round(usedUnits / 10)).padStart(2, "0");
+  await run(page, "Use 1,500,000 tokens");
 
-  await run(page, "Advance one month");
+  // A second request, such as a browser's retry, joins the running advance.
+  await press(page, "Advance one month");
+  await expect(page.getByRole("progressbar", { name: "Share of the month" })).toBeVisible();
+  const repeated = await page.request.post(`${stack.siteUrl}/ops/demo/step`, {
+    headers: { "sec-fetch-site": "same-origin" },
+    data: { step: "advance" },
+  });
+  expect(repeated.status()).toBe(200);
+  await expect(page.getByRole("button", { name: "Advance one month" })).toBeEnabled({ timeout: 90_000 });
   await expect(invoicePanel(page)).toContainText("matches");
-  await expect(invoicePanel(page).getByRole("definition")).toHaveText([`$0.${cents}`, `$0.${cents}`]);
-  await expect(invoicePanel(page).getByRole("listitem")).toContainText([`paid$5.${cents}`, "paid$5.00"]);
+  // Starter includes a million tokens, and the other half million costs $3.
+  await expect(invoicePanel(page).getByRole("definition")).toHaveText(["$3.00", "$3.00"]);
+  await expect(invoicePanel(page).getByRole("listitem")).toContainText(["paid$8.00", "paid$5.00"]);
   expect(await openReviews()).toEqual(["stripe_payment_disputed"]);
   // The sample customer's trial ended during the month that just passed, so its plan's fee is charged from the trial's
   // end.

@@ -6,18 +6,22 @@ import type { TourStep, TourView } from "../../../lib/server/demo.ts";
 import { Badge } from "../../components/badge.tsx";
 import { linkClass } from "../../components/button.tsx";
 import { SelectField } from "../../components/field.tsx";
+import { formatUnits } from "../../components/format.ts";
 import { InvoiceList } from "../../components/invoice-list.tsx";
 import { Notice } from "../../components/notice.tsx";
 import { Figure, Figures, Panel } from "../../components/panel.tsx";
 import { StepButton } from "./step-button.tsx";
 import { sendTourStep } from "./steps.ts";
 
+/** Exceeds the tokens that the demo's Starter includes, so that its next invoice has overage. */
+const HEAVY_USAGE_UNITS = 1_500_000;
+
 async function follow(step: TourStep): Promise<void> {
   const { url } = (await (await sendTourStep(step)).json()) as { url: string };
   window.location.assign(url);
 }
 
-export function UpgradePanel({ view }: { view: TourView }): ReactNode {
+export function UpgradePanel({ view, refresh }: { view: TourView; refresh: () => Promise<void> }): ReactNode {
   const [plan, setPlan] = useState("demo_starter");
   const { externalId: customer, subscription, plan: current } = view.customer;
   return (
@@ -33,12 +37,21 @@ export function UpgradePanel({ view }: { view: TourView }): ReactNode {
             tone="good"
             title={`Subscribed to ${view.plans.find(({ key }) => key === current)?.name ?? "a plan"}`}
           >
-            {view.ownFeature === null ? "Send a few more messages" : "Record some usage"}, so that the next
-            invoice has usage.
+            Use more than the plan includes, so that the next invoice has overage.
           </Notice>
-          <StepButton run={() => follow({ step: "portal", customer })}>
-            Open the hosted billing page
-          </StepButton>
+          <div className="flex flex-wrap gap-2">
+            {view.ownFeature === null && (
+              <StepButton
+                look="primary"
+                run={() => sendTourStep({ step: "use", customer, units: HEAVY_USAGE_UNITS }).then(refresh)}
+              >
+                Use {formatUnits(HEAVY_USAGE_UNITS)} tokens
+              </StepButton>
+            )}
+            <StepButton run={() => follow({ step: "portal", customer })}>
+              Open the hosted billing page
+            </StepButton>
+          </div>
         </>
       ) : (
         <div className="flex flex-wrap items-end gap-2">

@@ -7,6 +7,8 @@ import { Button, type ButtonVariant } from "../../components/button.tsx";
 export function StepButton(props: {
   look?: ButtonVariant;
   run: () => Promise<void>;
+  /** Keeps the button busy while a step continues on the server. */
+  isRunning?: boolean;
   children: ReactNode;
 }): ReactNode {
   const [isBusy, setIsBusy] = useState(false);
@@ -21,7 +23,7 @@ export function StepButton(props: {
   }
   return (
     <div className="flex flex-col items-start gap-2">
-      <Button look={props.look} isBusy={isBusy} onClick={onClick}>
+      <Button look={props.look} isBusy={isBusy || props.isRunning} onClick={onClick}>
         {props.children}
       </Button>
       {error && (

@@ -4,13 +4,12 @@ import { useRouter } from "next/navigation";
 import { type ReactNode, useCallback, useEffect, useState } from "react";
 import type { TourView } from "../../../lib/server/demo.ts";
 import { Button, linkClass } from "../../components/button.tsx";
-import { formatInstant } from "../../components/format.ts";
 import { Notice } from "../../components/notice.tsx";
 import { Panel, ScreenHeader } from "../../components/panel.tsx";
 import { Loading } from "../../components/states.tsx";
 import { InvoicePanel, UpgradePanel } from "./billing-panels.tsx";
 import { ChatPanel } from "./chat-panel.tsx";
-import { StepButton } from "./step-button.tsx";
+import { ClockPanel } from "./clock-panel.tsx";
 import { sendTourStep } from "./steps.ts";
 import { UsagePanel } from "./usage-panel.tsx";
 import { AgentPanel } from "./agent-panel.tsx";
@@ -46,13 +45,6 @@ export function TourScreen({ customer }: { customer: string }): ReactNode {
     return () => clearInterval(timer);
   }, [refresh]);
 
-  async function advance(): Promise<void> {
-    await sendTourStep({ step: "advance" });
-    await refresh();
-    // Rerender the demo banner, which passes the demo clock's new time to the other screens.
-    router.refresh();
-  }
-
   const startOver = (): void => router.push(`/ops/demo?customer=visitor-${crypto.randomUUID().slice(0, 6)}`);
   return (
     <>
@@ -78,15 +70,8 @@ export function TourScreen({ customer }: { customer: string }): ReactNode {
             <UsagePanel usage={view.usage} name={view.ownFeature.name} />
           )}
           <div className="flex flex-col gap-4">
-            <UpgradePanel view={view} />
-            <Panel
-              id="clock"
-              title="3. Move the clock"
-              about={`It is ${formatInstant(view.nowMs)} in the demo.`}
-              aside={<StepButton run={advance}>Advance one month</StepButton>}
-            >
-              {null}
-            </Panel>
+            <UpgradePanel view={view} refresh={refresh} />
+            <ClockPanel view={view} refresh={refresh} />
             <InvoicePanel view={view} />
           </div>
         </div>
