@@ -7,11 +7,16 @@ import { formatMoney } from "../../../lib/rules/billing/money.ts";
 import { type FeatureState } from "../../../lib/rules/dashboard/blocks.ts";
 import { getOwnProperty } from "../../../lib/shared/own-value.ts";
 import { unitName } from "../../../lib/shared/unit-text.ts";
-import { packText, planText, unbilledUsageWarning } from "../../../lib/providers/stripe/offer-text.ts";
+import {
+  packCardText,
+  planCardText,
+  unbilledUsageWarning,
+} from "../../../lib/providers/stripe/offer-text.ts";
 import { Button } from "../../components/button.tsx";
 import { formatInstant } from "../../components/format.ts";
 import { Panel } from "../../components/panel.tsx";
 import { LoadingOrError } from "./loading-or-error.tsx";
+import { OfferTerms } from "./offer-terms.tsx";
 import { type PurchaseChoice, PurchaseDialog } from "./purchase-dialog.tsx";
 import { usePortal } from "./use-portal.ts";
 
@@ -65,7 +70,7 @@ function choicesOf(
       name: offer.plan.name,
       description: offer.plan.description,
       per: offer.isCurrent ? undefined : (offer.plan.fee?.per ?? "month"),
-      ...planText(offer, unitOf),
+      ...planCardText(offer, unitOf),
       ...actionOf(offer),
     })),
     ...packs.map(({ id, pack }): PurchaseChoice => {
@@ -75,7 +80,7 @@ function choicesOf(
         verb: "Buy",
         title: `Buy ${pack.name}`,
         name: pack.name,
-        ...packText(pack, unitOf, state),
+        ...packCardText(pack, unitOf, state),
         refill: allowsAutoTopUp && { pack, unit: unitOf(pack.feature) },
         payment: AT_CHECKOUT,
         confirm: "Continue to payment",
@@ -104,41 +109,45 @@ export function OffersPanel({
   return (
     <>
       {choices.length > 0 && (
-        <Panel id="offers" title="Upgrades and top-ups">
-          {hasSwitch && (
-            <div role="group" aria-label="Billing interval" className="mb-4 flex gap-2">
-              {INTERVALS.map(([value, label]) => (
-                <Button
-                  key={value}
-                  size="sm"
-                  look={value === per ? "primary" : undefined}
-                  aria-pressed={value === per}
-                  onClick={() => setPer(value)}
-                >
-                  {label}
-                </Button>
-              ))}
-            </div>
-          )}
-          <ul className="flex flex-col divide-y divide-line text-sm">
+        <Panel
+          id="offers"
+          title="Upgrades and top-ups"
+          aside={
+            hasSwitch && (
+              <div role="group" aria-label="Billing interval" className="flex rounded-lg bg-sunken p-0.5">
+                {INTERVALS.map(([value, label]) => (
+                  <button
+                    key={value}
+                    type="button"
+                    aria-pressed={value === per}
+                    onClick={() => setPer(value)}
+                    className="cursor-pointer rounded-md px-3 py-1.5 text-sm font-medium text-muted aria-pressed:bg-card aria-pressed:text-ink aria-pressed:shadow-xs"
+                  >
+                    {label}
+                  </button>
+                ))}
+              </div>
+            )
+          }
+        >
+          <ul className="grid gap-4 sm:grid-cols-2">
             {choices.map((choice) => (
-              <li
-                key={choice.id}
-                className="flex items-center justify-between gap-4 py-3 first:pt-0 last:pb-0"
-              >
-                <div className="min-w-0 wrap-anywhere">
-                  <p className="font-medium">
-                    {choice.name} · {choice.price}
-                  </p>
-                  {choice.description && <p>{choice.description}</p>}
-                  <p className="text-muted">{choice.terms}</p>
+              <li key={choice.id} className="flex min-w-0 flex-col gap-4 rounded-lg border border-line p-4">
+                <div className="flex flex-col gap-1 wrap-anywhere">
+                  <h3 className="text-sm font-medium">{choice.name}</h3>
+                  <p className="text-xl font-semibold tracking-tight">{choice.price}</p>
+                  {choice.description && <p className="text-sm text-muted">{choice.description}</p>}
                 </div>
-                <Button
-                  aria-label={choice.title}
-                  onClick={() => choose({ choice, key: crypto.randomUUID() })}
-                >
-                  {choice.verb}
-                </Button>
+                <OfferTerms lines={choice.lines} />
+                <div className="mt-auto grid">
+                  <Button
+                    look={choice.verb === "Upgrade" ? "primary" : undefined}
+                    aria-label={choice.title}
+                    onClick={() => choose({ choice, key: crypto.randomUUID() })}
+                  >
+                    {choice.verb}
+                  </Button>
+                </div>
               </li>
             ))}
           </ul>

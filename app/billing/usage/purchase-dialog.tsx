@@ -2,22 +2,22 @@
 
 import { type ReactNode, useState } from "react";
 import type { PurchaseResult } from "../../../convex/tables/validators.ts";
+import type { CardText } from "../../../lib/providers/stripe/offer-text.ts";
 import { Button, buttonClass } from "../../components/button.tsx";
 import { Dialog, DialogActions } from "../../components/dialog.tsx";
 import { FormError } from "../../components/field.tsx";
 import { Notice } from "../../components/notice.tsx";
 import { type TopUpPack, useAutoTopUp } from "./auto-top-up-fields.tsx";
+import { OfferTerms } from "./offer-terms.tsx";
 import { redirectToStripe, postPortal, reloadPortal } from "./use-portal.ts";
 
 /** An offer, with the texts that the page shows for it. */
-export interface PurchaseChoice {
+export interface PurchaseChoice extends CardText {
   readonly id: string;
   readonly verb: string;
   readonly title: string;
   readonly name: string;
   readonly description?: string;
-  readonly price: string;
-  readonly terms: string;
   readonly payment: string;
   readonly confirm: string;
   /** A plan's billing interval, for the monthly/yearly switch. Undefined if the offer is always shown. */
@@ -74,7 +74,7 @@ export function PurchaseDialog(props: {
       title={choice.title}
     >
       <p className="text-xl font-semibold">{price ?? choice.price}</p>
-      <p className="text-sm">{choice.terms}</p>
+      <OfferTerms lines={choice.lines} note={choice.note} />
       {fields}
       {done === undefined ? (
         <p className="text-sm text-muted">{choice.payment}</p>

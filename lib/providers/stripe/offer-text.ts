@@ -1,7 +1,12 @@
 import { formatMoney } from "../../rules/billing/money.ts";
 import { isFreePlan } from "../../rules/billing/prices.ts";
 import { featureBlockOf, type FeatureState } from "../../rules/dashboard/blocks.ts";
-import { type PlanTerms, describePlanPricing, type UnitName } from "../../rules/dashboard/price-sentence.ts";
+import {
+  type PlanTerms,
+  describePlanPricing,
+  planPricingParts,
+  type UnitName,
+} from "../../rules/dashboard/price-sentence.ts";
 import { feeFor } from "../../rules/pricing/fees.ts";
 import { formatAmount } from "../../shared/unit-text.ts";
 import type { Pack } from "./purchases.ts";
@@ -11,6 +16,13 @@ import type { Pack } from "./purchases.ts";
 export interface OfferText {
   readonly price: string;
   readonly terms: string;
+}
+
+/** An offer on the hosted page: its price once, one line for each feature and cap, and a note that can be empty. */
+export interface CardText {
+  readonly price: string;
+  readonly lines: readonly string[];
+  readonly note: string;
 }
 
 interface QuotedPlan {
@@ -27,14 +39,29 @@ function planPrice({ plan, seats }: QuotedPlan): string {
   return `${formatMoney(amount, currency)} a ${fee?.per ?? "month"}${fee?.perSeat ? ` for ${formatAmount(seats, "seats")}` : ""}`;
 }
 
-export function planText(offer: QuotedPlan, unitOf: UnitName): OfferText {
+function prorationNote(offer: QuotedPlan, unitOf: UnitName): string {
   const prorated = Object.entries(offer.proratedIncluded ?? {})
     .map(([feature, units]) => formatAmount(units, unitOf(feature)))
     .join(" and ");
-  const note =
+  return (
     prorated &&
-    ` The current cycle is prorated: it will include about ${prorated}, counting those you have used.`;
-  return { price: planPrice(offer), terms: describePlanPricing(offer.plan, unitOf) + note };
+    `The current cycle is prorated: it will include about ${prorated}, counting those you have used.`
+  );
+}
+
+export function planText(offer: QuotedPlan, unitOf: UnitName): OfferText {
+  const terms = `${describePlanPricing(offer.plan, unitOf)} ${prorationNote(offer, unitOf)}`;
+  return { price: planPrice(offer), terms: terms.trimEnd() };
+}
+
+export function planCardText(offer: QuotedPlan, unitOf: UnitName): CardText {
+  const { fee, features, caps } = planPricingParts(offer.plan, unitOf);
+  // The price covers all seats, so the fee of one seat is new information only if there are several.
+  const seatFee = offer.plan.fee?.perSeat && offer.seats > 1 ? [fee] : [];
+  const lines = [...seatFee, ...features, ...caps].map(
+    (line) => line.charAt(0).toUpperCase() + line.slice(1),
+  );
+  return { price: planPrice(offer), lines, note: prorationNote(offer, unitOf) };
 }
 
 /**
@@ -49,11 +76,17 @@ export function unbilledUsageWarning(amount: string | null | undefined, currency
 
 /** Returns the text that describes a pack to a buyer. `usage` is the buyer's usage of the pack's feature. */
 export function packText(pack: Pack, unitOf: UnitName, usage: FeatureState | undefined): OfferText {
+  const { price, lines, note } = packCardText(pack, unitOf, usage);
+  return { price, terms: `${lines.join(". ")}. ${note}`.trimEnd() };
+}
+
+export function packCardText(pack: Pack, unitOf: UnitName, usage: FeatureState | undefined): CardText {
   const { amount, currency, units, feature, expiresAfterDays: days } = pack;
   const life = days === undefined ? "with no expiry" : `valid for ${formatAmount(days, "days")}`;
   return {
     price: `${formatMoney(amount, currency)} once`,
-    terms: `${formatAmount(units, unitOf(feature))} prepaid, ${life}.${usage ? capNote(usage) : ""}`,
+    lines: [`${formatAmount(units, unitOf(feature))} prepaid, ${life}`],
+    note: usage ? capNote(usage) : "",
   };
 }
 
@@ -63,6 +96,6 @@ function capNote(usage: FeatureState): string {
   // Check only the caps. If the customer had also reached its limit, and that block lasted longer, `featureBlockOf` would
   // report the limit instead of the cap.
   return featureBlockOf({ ...usage, caps, limit: { limitUnits: null }, isExhausted: undefined }) === null
-    ? " Prepaid units count toward your usage cap, and cannot lift it."
-    : " This does not lift the cap that you have reached.";
+    ? "Prepaid units count toward your usage cap, and cannot lift it."
+    : "This does not lift the cap that you have reached.";
 }

@@ -35,6 +35,15 @@ function shortUnits(units: number): string {
 
 /** A plan as a pricing page would say it: "$20 a month, 1M tokens included, then $3 per million." */
 export function describePlanPricing(plan: PlanTerms, unitName: UnitName): string {
+  const { fee, features, caps } = planPricingParts(plan, unitName);
+  return [[fee, features.join("; ")].filter(Boolean).join(", "), ...caps].join(". ") + ".";
+}
+
+/** Describes a plan's fee, each of its features and each of its caps, without final full stops. */
+export function planPricingParts(
+  plan: PlanTerms,
+  unitName: UnitName,
+): { fee: string; features: string[]; caps: string[] } {
   const { fee, limits, currency = "" } = plan;
   const money = (amount: string): string =>
     isCurrency(currency) ? formatMoney(amount, currency).replace(/\.0+$/, "") : amount;
@@ -82,8 +91,8 @@ export function describePlanPricing(plan: PlanTerms, unitName: UnitName): string
   const start = fee
     ? `${money(fee.amount)} ${fee.perSeat ? "per seat " : ""}a ${fee.per ?? "month"}`
     : "No monthly fee";
-  const caps = (plan.caps ?? []).map((cap) => ` At most ${capText(cap, unitName)}.`);
-  return `${[start, clauses.join("; ")].filter(Boolean).join(", ")}.${caps.join("")}`;
+  const caps = (plan.caps ?? []).map((cap) => `At most ${capText(cap, unitName)}`);
+  return { fee: start, features: clauses, caps };
 }
 
 /** Lists what one of an add-on adds to a plan, such as "3,900 tokens a month". */
