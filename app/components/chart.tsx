@@ -35,7 +35,7 @@ const Canvas = dynamic(() => import("./chart-canvas.tsx"), { ssr: false });
 export function Chart({ label, data }: { label: string; data: ChartData }) {
   const id = useId();
   return (
-    <figure className="flex min-w-0 flex-col gap-3" aria-labelledby={id}>
+    <figure className="mt-auto flex min-w-0 flex-col gap-3" aria-labelledby={id}>
       <figcaption id={id} className="sr-only">
         {label}
       </figcaption>

@@ -25,6 +25,7 @@ type Overview = FunctionReturnType<typeof api.screensOverview.business>;
 export function OverviewScreen(): ReactNode {
   const overview = useQuery(api.screensOverview.business, {});
   const asOfMs = useQuery(api.screensOverview.asOf, {});
+  const months = useQuery(api.dashboard.statements.months, {});
   // If there is no usage yet, also wait for the onboarding progress. Otherwise the checklist prompt would appear late
   // and shift the layout.
   const isUnused = overview?.days.length === 0;
@@ -35,16 +36,21 @@ export function OverviewScreen(): ReactNode {
         Revenue, usage and limits of all customers.
       </ScreenHeader>
       <NeedsAttentionSummary counts={overview?.counts} asOfMs={asOfMs} />
-      {overview === undefined || asOfMs === undefined || (isUnused && progress === undefined) ? (
+      {overview === undefined ||
+      months === undefined ||
+      asOfMs === undefined ||
+      (isUnused && progress === undefined) ? (
         <Loading what="the overview" rows={12} />
       ) : (
         <>
           {progress?.hasUsage === false && <ChecklistPrompt />}
           <Totals overview={overview} />
+          <div className="grid gap-6 xl:auto-cols-fr xl:grid-flow-col">
+            <MonthsPanel newestFirst={months} />
+            <DailyUsagePanel days={overview.days} asOfMs={asOfMs} />
+          </div>
           <RevenuePanels totals={overview} />
           <BusinessMargin />
-          <MonthsPanel />
-          <DailyUsagePanel days={overview.days} asOfMs={asOfMs} />
           <div className="grid gap-6 xl:grid-cols-2">
             <TopCustomersPanel rows={overview.top} />
             <LimitsPanel rows={[...overview.blocked, ...overview.near]} />

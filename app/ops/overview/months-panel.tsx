@@ -1,9 +1,7 @@
 "use client";
 
-import { useQuery } from "convex/react";
 import Link from "next/link";
 import { type ReactNode, useMemo, useState } from "react";
-import { api } from "../../../convex/_generated/api";
 import type { Month } from "../../../convex/model/dashboard/months.ts";
 import { formatTotal } from "../../../lib/rules/billing/money.ts";
 import { monthName, monthsBetween } from "../../../lib/rules/dashboard/months.ts";
@@ -14,7 +12,7 @@ import { FilterField } from "../../components/list-controls.tsx";
 import { Figure, Figures, Panel } from "../../components/panel.tsx";
 
 const MONTHS_CHARTED = 12;
-const MONTHS_LINKED = 3;
+const MONTHS_LINKED = 2;
 const PARTS = [
   { part: "fees", name: "Fees", color: 1 },
   { part: "usage", name: "Usage", color: 2 },
@@ -23,9 +21,8 @@ const PARTS = [
 ] as const;
 
 /** Charts monthly revenue for one currency at a time. Renders nothing until there is revenue. */
-export function MonthsPanel(): ReactNode {
-  const all = useQuery(api.dashboard.statements.months, {});
-  const months = useMemo(() => latestMonths(all ?? []), [all]);
+export function MonthsPanel({ newestFirst }: { newestFirst: readonly Month[] }): ReactNode {
+  const months = useMemo(() => latestMonths(newestFirst), [newestFirst]);
   const currencies = [
     ...new Set(months.toReversed().flatMap(({ total }) => Object.keys(total).toSorted().toReversed())),
   ];
@@ -36,7 +33,7 @@ export function MonthsPanel(): ReactNode {
     <Panel
       id="months"
       title="Revenue by month"
-      about="Statement totals and packs, by the month in which each cycle starts."
+      about="Statement totals and packs."
       aside={
         <div className="flex items-center gap-2">
           {currencies.length > 1 && (
