@@ -21,12 +21,11 @@ export function FeatureCards() {
       </FeatureCard>
       <FeatureCard
         title="Meter usage"
-
         text="The ledger records every job and click as an immutable entry. Totals are reported to the billing provider and reconciled nightly."
       >
         <p className="text-sm text-muted">Example: a report of 1,000 units is sent twice. Units billed:</p>
         <dl className="grid grid-cols-2 gap-4">
-          <Total name="Increments" units={2_000} tone="text-bad" />
+          <Total name="Plain retry" units={2_000} tone="text-bad" />
           <Total name="Holdfast" units={1_000} tone="text-good" />
         </dl>
       </FeatureCard>
@@ -55,7 +54,7 @@ function FeatureCard(props: { title: string; text: string; command?: string; chi
       </div>
       <p className="text-xs text-muted">
         {props.command === undefined ? (
-          "Reports set the total, so retries are safe"
+          "A retried report counts once, at Stripe and at Kinde"
         ) : (
           <>
             Reproduce with <code className="font-mono text-ink">{props.command}</code>

@@ -14,7 +14,7 @@ export default function SiteLayout({ children }: { children: ReactNode }) {
   return (
     <div className="flex min-h-dvh flex-col">
       <header className="border-b border-line bg-card">
-        <div className="mx-auto flex max-w-6xl flex-wrap items-center gap-x-4 gap-y-2 px-4 py-3 sm:px-8">
+        <div className="mx-auto flex max-w-7xl flex-wrap items-center gap-x-4 gap-y-2 px-4 py-3 sm:px-8">
           <Link href="/" className="flex items-center gap-2 font-semibold tracking-tight">
             <Anchor aria-hidden className="size-5 text-accent" />
             Holdfast
@@ -37,7 +37,7 @@ export default function SiteLayout({ children }: { children: ReactNode }) {
       </header>
       <div className="flex-1">{children}</div>
       <footer className="border-t border-line">
-        <div className="mx-auto flex max-w-6xl flex-wrap gap-x-6 gap-y-2 px-4 py-6 text-sm text-muted sm:px-8">
+        <div className="mx-auto flex max-w-7xl flex-wrap gap-x-6 gap-y-2 px-4 py-6 text-sm text-muted sm:px-8">
           <p className="flex-1">Holdfast, MIT licence</p>
           <Link href="/docs/deployment" prefetch={false} className="hover:text-ink">
             Deployment

@@ -2,7 +2,6 @@ import { cookies } from "next/headers";
 import { emulatorControl } from "../../lib/server/backend/emulator-control.ts";
 import type { HealthReport } from "../../lib/server/observability/health.ts";
 import { currentHealth } from "../../lib/server/observability/health-response.ts";
-import { isStandalone } from "../../lib/server/site.ts";
 import { buttonClass, ButtonLink } from "../components/button.tsx";
 import { ACCOUNT_DELETED_COOKIE } from "../components/deleted-cookie.ts";
 import { Notice } from "../components/notice.tsx";
@@ -10,6 +9,7 @@ import { GatewayExample } from "./gateway-example.tsx";
 import { siteOrigin } from "./origin.ts";
 import { ComponentHealth } from "./component-health.tsx";
 import { FeatureCards } from "./feature-cards.tsx";
+import { SellingSteps } from "./selling-steps.tsx";
 
 // The page shows the current health, so it is rendered for every request.
 export const dynamic = "force-dynamic";
@@ -25,11 +25,11 @@ export default async function StartPage() {
   const { web, convex, spool, sweeper, audit } = report.parts;
   const spoolProblem = describeSpoolProblem(spool);
   const headline = HEADLINES[report.status];
-  // Link to the dashboard only in standalone mode or with the Kinde emulator. With a real Kinde tenant, most visitors
-  // are customers, who cannot open the dashboard.
-  const isForOperators = isStandalone(process.env) || emulatorControl(process.env) !== null;
+  // Link to the dashboard only with the Kinde emulator. With a real Kinde tenant, most visitors are customers, who cannot
+  // open the dashboard.
+  const isForOperators = emulatorControl(process.env) !== null;
   return (
-    <main id="main" className="mx-auto flex max-w-6xl flex-col gap-16 px-4 py-12 sm:px-8 sm:py-20">
+    <main id="main" className="mx-auto flex max-w-7xl flex-col gap-16 px-4 py-12 sm:px-8 sm:py-20">
       {cookieStore.has(ACCOUNT_DELETED_COOKIE) && (
         <Notice
           isAnnounced
@@ -46,8 +46,8 @@ export default async function StartPage() {
           Usage-based pricing for AI products and APIs
         </h1>
         <p className="max-w-2xl text-lg text-pretty text-muted">
-          For developers who sell tokens, images or API calls. Holdfast enforces each customer&apos;s limits
-          and prepaid credits before the work starts, and reports what they used to Stripe or Kinde.
+          Write your price list once. Holdfast enforces each customer&apos;s limits before the work starts,
+          sells your plans through Stripe Checkout, and checks the usage on every invoice.
         </p>
         <div className="flex flex-wrap gap-3">
           {isForOperators ? (
@@ -73,9 +73,10 @@ export default async function StartPage() {
         src="/assets/overview.png"
         width={1280}
         height={960}
-        alt="The dashboard with sample data: accrued charges, revenue by kind and plan, and the margin on model calls"
+        alt="The dashboard with sample data: accrued charges, and charts of revenue by month and usage by day"
         className="h-auto w-full rounded-xl border border-line shadow-lg"
       />
+      <SellingSteps />
       <GatewayExample origin={origin} />
       <FeatureCards />
 
