@@ -5,7 +5,7 @@ import { hasOperatorSession } from "./lib/server/auth/operator-session.ts";
 import { readSessionToken } from "./lib/server/auth/session-token.ts";
 import { demoUrl } from "./lib/server/demo.ts";
 import { defaultPolicy, signedInPagePolicy, publicPagePolicy } from "./lib/server/http/content-security.ts";
-import { DATABASE_UNAVAILABLE_PAGE } from "./lib/server/http/notice-page.ts";
+import { DATABASE_UNAVAILABLE_PAGE, STANDALONE_HOME_PAGE } from "./lib/server/http/notice-page.ts";
 import { logLine, processDeps } from "./lib/server/process-deps.ts";
 import { browserConvexUrl, isStandalone, OPERATOR_SIGN_IN_PATH, siteRedirect } from "./lib/server/site.ts";
 
@@ -50,6 +50,8 @@ export async function proxy(request: NextRequest): Promise<NextResponse> {
     return NextResponse.redirect(elsewhere);
   }
   if (request.nextUrl.pathname.startsWith("/api/")) return NextResponse.next();
+  if (request.nextUrl.pathname === "/" && isStandalone(process.env))
+    return new NextResponse(STANDALONE_HOME_PAGE.text, STANDALONE_HOME_PAGE);
   // Return the 404 here. The page itself would respond with 200, because the dashboard's layout renders its children in
   // the browser.
   if (request.nextUrl.pathname === "/ops/demo" && demoUrl(process.env) === null)

@@ -19,7 +19,10 @@ test("in standalone mode, an operator syncs prices, adds a pack and sees Stripe'
     const operator = bearerCaller(`${stack.url}/api/v1`, stack.operatorKey);
     await operator("/plans/pro", { name: "Pro", limits: {}, currency: "USD", fee: { amount: "20" } }, "PUT");
     const press = (name: string) => page.getByRole("button", { name, exact: true }).click();
-    await page.goto(`${stack.siteUrl}/ops`);
+    // The seller's customers can reach the home page, so it does not advertise Holdfast.
+    await page.goto(stack.siteUrl);
+    await expect(page.locator("body")).not.toContainText("Holdfast");
+    await page.getByRole("link", { name: "Operator sign-in" }).click();
     await page.getByLabel("Operator key").fill(stack.operatorKey);
     await press("Sign in");
     await openMenuPage(page, "Stripe");

@@ -49,7 +49,7 @@ export function noticePage({ status, title, text, links, headers }: Notice): Pla
 </head>
 <body>
 <main>
-<p class="code">${status}</p>
+${status >= 400 ? `<p class="code">${status}</p>` : ""}
 <h1>${title}</h1>
 <p>${text}</p>
 ${anchors.join("\n")}
@@ -79,6 +79,14 @@ export const NOT_AN_OPERATOR_PAGE: PlainResponse = noticePage({
     { href: "/app", name: "Go to your account" },
     { href: "/api/auth/logout", name: "Sign out" },
   ],
+});
+
+/** The home page in standalone mode. Its visitors are the seller's customers, so it does not advertise Holdfast. */
+export const STANDALONE_HOME_PAGE: PlainResponse = noticePage({
+  status: 200,
+  title: "Usage and billing",
+  text: "To see your usage or manage your plan, open the billing link in the product that you use.",
+  links: [{ href: "/ops", name: "Operator sign-in" }],
 });
 
 export const DATABASE_UNAVAILABLE_PAGE: PlainResponse = noticePage({
