@@ -2,7 +2,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { renderToStaticMarkup } from "react-dom/server";
 import { expect, test } from "vitest";
-import { docsSections, readGuides } from "../../app/(site)/docs/guides.ts";
+import { docsSections, readGuides, splitAtHeadings } from "../../app/(site)/docs/guides.ts";
 import { renderGuide } from "../../app/(site)/docs/markdown.tsx";
 
 const rendered = new Map<string, string>();
@@ -52,6 +52,17 @@ test("links to guides become site URLs, and links to other repository files beco
   expect(html("[a](sdk.md#x) [b](../README.md) [c](https://example.com/a.md)")).toBe(
     '<p><a href="/docs/sdk#x">a</a> <span>b</span> <a href="https://example.com/a.md">c</a></p>',
   );
+});
+
+test("the listed headings of every guide have the anchors of its page", () => {
+  for (const guide of readGuides()) {
+    const anchors = Array.from(html(guide.source).matchAll(/<h[1-4] id="([^"]*)"/g), ([, id]) => id);
+    expect(splitAtHeadings(guide).map(({ id }) => id)).toEqual(anchors);
+  }
+});
+
+test("an image is loaded from the site's public folder", () => {
+  expect(html("![A page](../public/assets/a.png)")).toContain('<img src="/assets/a.png" alt="A page"');
 });
 
 test("code is highlighted and has a copy button", () => {

@@ -1,5 +1,6 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import GithubSlugger from "github-slugger";
 
 export interface Guide {
   readonly name: string;
@@ -75,6 +76,27 @@ export function docsSections(): DocsSection[] {
       .flatMap((name) => all.filter((page) => page.name === name))
       .map(({ name, title }) => ({ href: `/docs/${name}`, title })),
   }));
+}
+
+export interface GuidePart {
+  readonly id: string;
+  readonly depth: number;
+  readonly heading: string;
+  readonly lines: string[];
+}
+
+/** Splits a guide at its headings. Each `id` is the anchor that rehype-slug gives the heading in the rendered guide. */
+export function splitAtHeadings({ source }: Guide): GuidePart[] {
+  const slugger = new GithubSlugger();
+  const parts: GuidePart[] = [];
+  let isCode = false;
+  for (const line of source.split("\n")) {
+    const [, marks, heading] = (!isCode && /^(#{1,4}) (.+)/.exec(line.replaceAll("`", ""))) || [];
+    if (line.trimStart().startsWith("```")) isCode = !isCode;
+    else if (marks === undefined || heading === undefined) parts.at(-1)?.lines.push(line);
+    else parts.push({ id: slugger.slug(heading), depth: marks.length, heading, lines: [] });
+  }
+  return parts;
 }
 
 /** The site's URL for a link in a guide. Null for a repository file that the site does not serve. */

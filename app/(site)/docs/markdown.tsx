@@ -18,9 +18,17 @@ const components: Components = {
     const target = siteHref(href);
     return target === null ? <span>{children}</span> : <a href={target}>{children}</a>;
   },
+  // A guide names an image by its path in the repository. The site serves the folder `public` at its root.
+  img: ({ src, alt }) => (
+    // oxlint-disable-next-line nextjs/no-img-element -- the server does not run Next's image optimizer
+    <img src={(src as string).replace("../public", "")} alt={alt} className="rounded-lg border border-line" />
+  ),
   pre: ({ node, children }) => (
     <div className="flex items-start rounded-lg border border-line bg-card">
-      <pre tabIndex={0} className="min-w-0 flex-1 overflow-x-auto p-4 text-sm leading-relaxed">
+      <pre
+        tabIndex={0}
+        className="min-w-0 flex-1 overflow-x-auto p-4 text-sm leading-relaxed md:[text-indent:4ch_hanging_each-line] md:whitespace-pre-wrap md:wrap-anywhere"
+      >
         {children}
       </pre>
       <div className="p-1.5">

@@ -4,6 +4,7 @@ import type { ReactElement } from "react";
 import { Toasts } from "../../../components/toast.tsx";
 import { type Guide, readGuides } from "../guides.ts";
 import { renderGuide } from "../markdown.tsx";
+import { PageHeadings } from "./page-headings.tsx";
 
 interface Props {
   params: Promise<{ name: string }>;
@@ -19,9 +20,13 @@ export async function generateMetadata(props: Props): Promise<Metadata> {
 }
 
 export default async function GuidePage(props: Props): Promise<ReactElement> {
+  const guide = await requireGuide(props);
   return (
     <Toasts>
-      <article className="guide">{renderGuide(await requireGuide(props))}</article>
+      <div className="grid grid-cols-1 gap-x-10 gap-y-6 xl:grid-cols-[minmax(0,1fr)_12rem]">
+        <PageHeadings guide={guide} />
+        <article className="guide">{renderGuide(guide)}</article>
+      </div>
     </Toasts>
   );
 }

@@ -1,7 +1,6 @@
-import GithubSlugger from "github-slugger";
 import MiniSearch from "minisearch";
 import { routes } from "../../../../lib/server/api/router.ts";
-import { type Guide, readGuides } from "../guides.ts";
+import { type Guide, readGuides, splitAtHeadings } from "../guides.ts";
 
 /** A guide's text from one heading to the next, or an operation of the API. */
 export interface GuideSection {
@@ -21,18 +20,13 @@ const PREFIX_LENGTH_MIN = 3;
 const RESULTS_MAX = 20;
 const EXCERPT_LENGTH = 200;
 
-function sectionsOf({ name, title, source }: Guide): GuideSection[] {
-  // Generate the same heading anchors as rehype-slug does when it renders the guide.
-  const slugger = new GithubSlugger();
-  const sections: { href: string; heading: string; lines: string[] }[] = [];
-  let isCode = false;
-  for (const line of source.split("\n")) {
-    const heading = isCode ? undefined : /^#{1,4} (.+)/.exec(line)?.[1]?.replaceAll("`", "");
-    if (line.trimStart().startsWith("```")) isCode = !isCode;
-    else if (heading === undefined) sections.at(-1)?.lines.push(line);
-    else sections.push({ href: `/docs/${name}#${slugger.slug(heading)}`, heading, lines: [] });
-  }
-  return sections.map(({ href, heading, lines }) => ({ href, page: title, heading, text: plainText(lines) }));
+function sectionsOf(guide: Guide): GuideSection[] {
+  return splitAtHeadings(guide).map(({ id, heading, lines }) => ({
+    href: `/docs/${guide.name}#${id}`,
+    page: guide.title,
+    heading,
+    text: plainText(lines),
+  }));
 }
 
 function plainText(lines: readonly string[]): string {
