@@ -24,6 +24,7 @@ const config: NextConfig = {
   redirects: () =>
     Promise.resolve([
       { source: "/docs/going-live", destination: "/docs/deployment", permanent: true },
+      { source: "/docs/testing", destination: "/docs/testing-your-app", permanent: true },
       { source: "/docs/how-we-know", destination: "/docs/benchmarks", permanent: true },
     ]),
   rewrites: () => Promise.resolve([{ source: "/docs/:name.md", destination: "/docs/:name/markdown" }]),

@@ -1,3 +1,10 @@
+/*
+ * The user of a deleted account never gets a second one, because the provider keeps their customer and agreement, with
+ * one meter per cycle. Two ledgers would overwrite each other's totals, underbill and appear as drift in
+ * reconciliation. A new free plan would grant the cycle's limit twice, and an event's account would depend on arrival
+ * order. A new user is a new customer, with a separate agreement and meters.
+ */
+
 /** A reason why a customer cannot delete their account yet. */
 export type DeletionObstacle =
   /**

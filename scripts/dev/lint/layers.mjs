@@ -1,7 +1,6 @@
 // An oxlint plugin that enforces the layering of imports. A folder in lib, lib/rules, lib/providers or convex/model may
 // import only the folders listed before it. Product code must not import a stand-in (see `STAND_INS`) or a development
 // tool, and no Convex module may import an entry file.
-import { readFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 
@@ -23,18 +22,18 @@ const RULE_LAYERS = `
   .trim()
   .split(/\s+/);
 
-const MODEL_README = "convex/model/README.md";
-const SECTION = readFileSync(join(ROOT, MODEL_README), "utf8")
-  .split("\n## ")
-  .find((text) => text.startsWith("Layers"));
-const MODEL_LAYERS = [...(SECTION ?? "").matchAll(/^\| `(\w+)` \|/gm)].map(([, folder]) => folder);
+const MODEL_LAYERS = `
+  records reviews catalog pricing ledger gate providers usage links stripe metering statements
+  accounts inbox customers invoices subscriptions dashboard archive operations labs`
+  .trim()
+  .split(/\s+/);
 
 /** An import is checked against the first of these trees that contains both files. */
 const TREES = [
-  { prefix: "lib/rules/", layers: RULE_LAYERS, listedIn: THIS_FILE },
-  { prefix: "lib/providers/", layers: ["kinde", "stripe"], listedIn: THIS_FILE },
-  { prefix: "lib/", layers: [...PRODUCT, ...STAND_INS], listedIn: THIS_FILE },
-  { prefix: "convex/model/", layers: MODEL_LAYERS, listedIn: MODEL_README },
+  { prefix: "lib/rules/", layers: RULE_LAYERS },
+  { prefix: "lib/providers/", layers: ["kinde", "stripe"] },
+  { prefix: "lib/", layers: [...PRODUCT, ...STAND_INS] },
+  { prefix: "convex/model/", layers: MODEL_LAYERS },
 ];
 
 /** @param {string} path */
@@ -64,12 +63,12 @@ export function layerError(file, target) {
     return "Builders and tables must not import convex/model.";
   const tree = TREES.find(({ prefix }) => file.startsWith(prefix) && target.startsWith(prefix));
   if (tree === undefined) return null;
-  const { prefix, layers, listedIn } = tree;
+  const { prefix, layers } = tree;
   const [own = "", used = ""] = [file, target].map((path) => path.slice(prefix.length).split("/")[0]);
   const unlisted = [own, used].find((folder) => !layers.includes(folder));
-  if (unlisted !== undefined) return `Add ${unlisted} to the layers in ${listedIn}.`;
+  if (unlisted !== undefined) return `Add ${unlisted} to the layers in ${THIS_FILE}.`;
   if (layers.indexOf(used) <= layers.indexOf(own)) return null;
-  return `${prefix}${own} cannot use ${used}, which is a later layer. See ${listedIn}.`;
+  return `${prefix}${own} cannot use ${used}, which is a later layer. See ${THIS_FILE}.`;
 }
 
 /** @param {{ filename: string, report(problem: { node: unknown, message: string }): void }} context */

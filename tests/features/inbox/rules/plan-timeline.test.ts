@@ -19,7 +19,7 @@ const STARTED_NS = BigInt(AGREEMENT_START_WINDOW_MS) * MS;
 const REPLACED_NS = BigInt(REPLACEMENT_WINDOW_MS) * MS;
 
 /**
- * A slow but readable reference for the plan rules in lib/rules/inbox/README.md, which recomputes the plan from all
+ * A slow but readable reference for the plan rules in lib/rules/inbox/plan.ts, which recomputes the plan from all
  * stored plan events.
  */
 function planAfter(facts: readonly PlanFact[]): PlanDecision {
