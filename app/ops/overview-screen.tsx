@@ -32,7 +32,7 @@ export function OverviewScreen(): ReactNode {
   const progress = useQuery(api.onboarding.progress, isUnused ? {} : "skip");
   return (
     <>
-      <ScreenHeader title="Overview" docs="usage-and-customers#read-the-overview" action={<RefreshRollup />}>
+      <ScreenHeader title="Overview" docs="dashboard#read-the-overview" action={<RefreshRollup />}>
         Revenue, usage and limits of all customers.
       </ScreenHeader>
       <NeedsAttentionSummary counts={overview?.counts} asOfMs={asOfMs} />

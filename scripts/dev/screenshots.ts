@@ -13,6 +13,8 @@ import { withTempFolder } from "../support/temp/engine.ts";
 const USAGE = "npm run screenshots: starts a temporary demo and regenerates the images in docs/screenshots.";
 
 const FOLDER = "docs/screenshots";
+/** The folder of the images that the site shows too, on the landing page or in a guide. */
+const SERVED_FOLDER = "public/assets";
 const DESKTOP = { width: 1280, height: 800 };
 const PHONE = { width: 390, height: 844 };
 /** How long to wait for charts and live rows to load and stop moving. */
@@ -64,9 +66,9 @@ async function dashboard(page: Page, stack: TempStack): Promise<void> {
   const top = page.getByRole("region", { name: "Top customers" }).getByRole("link", { name: "Acme" });
   await top.waitFor();
   await page.setViewportSize({ ...DESKTOP, height: 960 });
-  await take(page, "overview", "public/assets");
+  await take(page, "overview", SERVED_FOLDER);
   await top.click();
-  await take(page, "customer");
+  await take(page, "customer", SERVED_FOLDER);
   await openMenuPage(page, "Customers");
   await take(page, "customers");
   await openMenuPage(page, "Statements");
@@ -85,11 +87,11 @@ async function tour(page: Page, stack: TempStack): Promise<void> {
   for (let sent = 0; sent < 4; sent += 1) await page.getByRole("button", { name: "Send" }).click();
   await page.getByText("The gateway refused the call").waitFor();
   await take(page, "tour");
-  await page.setViewportSize(PHONE);
+  await page.setViewportSize({ width: 900, height: 700 });
   await page.goto(`${stack.siteUrl}/ops/demo?customer=acme`);
   await page.getByRole("button", { name: "Open the hosted billing page" }).click();
   await page.getByRole("region", { name: "Summary" }).waitFor();
-  await take(page, "hosted-page");
+  await take(page, "hosted-page", SERVED_FOLDER);
 }
 
 async function customer(page: Page, stack: TempStack): Promise<void> {
@@ -152,6 +154,9 @@ async function operator(page: Page, stack: TempStack): Promise<void> {
 
 async function take(page: Page, name: string, folder = FOLDER): Promise<void> {
   await page.waitForTimeout(SETTLE_MS);
+  await page.getByRole("complementary", { name: "Demo" }).evaluateAll((banners) => {
+    for (const banner of banners) banner.style.display = "none";
+  });
   await page.screenshot({ path: join(ROOT, folder, `${name}.png`) });
   console.log(`${folder}/${name}.png`);
 }

@@ -4,6 +4,7 @@ import { renderToStaticMarkup } from "react-dom/server";
 import { expect, test } from "vitest";
 import { docsSections, readGuides, splitAtHeadings } from "../../app/(site)/docs/guides.ts";
 import { renderGuide } from "../../app/(site)/docs/markdown.tsx";
+import { searchDocs } from "../../app/(site)/docs/search/search-docs.ts";
 
 const rendered = new Map<string, string>();
 
@@ -63,6 +64,18 @@ test("the listed headings of every guide have the anchors of its page", () => {
 
 test("an image is loaded from the site's public folder", () => {
   expect(html("![A page](../public/assets/a.png)")).toContain('<img src="/assets/a.png" alt="A page"');
+});
+
+test.each([
+  ["free trial", "/docs/subscriptions#offer-a-free-trial"],
+  ["cancel subscription", "/docs/subscriptions#cancel-a-subscription"],
+  ["coupon", "/docs/stripe#collect-tax-and-accept-coupons"],
+  ["annual billing", "/docs/subscriptions#sell-a-yearly-plan"],
+  ["test mode", "/docs/stripe#try-test-mode-on-a-laptop"],
+  ["email", "/docs/stripe#email-customers"],
+  ["refund pack", "/docs/support#refund-a-pack"],
+])("a seller's search for %j finds its task among the first two results", (query, href) => {
+  expect(searchDocs(query).slice(0, 2)).toContainEqual(expect.objectContaining({ href }));
 });
 
 test("code is highlighted and has a copy button", () => {

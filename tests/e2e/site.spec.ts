@@ -81,10 +81,19 @@ test("a search of the docs leads to the section, also with a typo", async ({ pag
   await expect(page.locator(":target")).toHaveText("Labs");
 });
 
+test("a guide lists its headings, and shows its picture", async ({ page, stack }) => {
+  await page.goto(`${stack.siteUrl}/docs/hosted-page`);
+  await expect(page.getByRole("article").getByRole("img")).not.toHaveJSProperty("naturalWidth", 0);
+  const headings = page.getByRole("navigation", { name: "On this page" });
+  await headings.getByRole("link", { name: "Read the amounts" }).click();
+  await expect(page.locator(":target")).toHaveText("Read the amounts");
+});
+
 test("old guide URLs redirect, and an unknown guide is a 404", async ({ page, stack }) => {
   for (const [from, to] of [
     ["going-live", "deployment"],
     ["how-we-know", "benchmarks"],
+    ["testing", "testing-your-app"],
   ]) {
     await page.goto(`${stack.siteUrl}/docs/${from}`);
     await expect(page).toHaveURL(`${stack.siteUrl}/docs/${to}`);

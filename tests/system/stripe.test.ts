@@ -10,7 +10,7 @@ import { sizeForRun } from "../helpers/size.ts";
 
 const WAIT = { timeout: 30_000, interval: 250 };
 
-const guide = readFileSync("docs/stripe.md", "utf8");
+const guide = readFileSync("docs/subscriptions.md", "utf8");
 const example = /```ts\n(.*?)```/s
   .exec(guide)![1]!
   .replace("@holdfast/sdk", pathToFileURL("lib/sdk/index.ts").href);

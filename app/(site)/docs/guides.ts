@@ -22,19 +22,11 @@ const SECTIONS = {
     "testing-your-app",
   ],
   Price: ["price-lists", "pricing", "entitlements", "plans-as-code"],
-  Bill: [
-    "statements",
-    "stripe",
-    "auto-top-up",
-    "invoices",
-    "stripe-meters",
-    "kinde",
-    "webhooks",
-    "migrating",
-  ],
+  Sell: ["stripe", "subscriptions", "hosted-page", "auto-top-up", "support"],
+  Bill: ["statements", "invoices", "stripe-meters", "kinde", "webhooks", "migrating"],
   Operate: ["deployment", "convex", "dashboard", "operations", "backups", "archive", "security"],
-  Reference: ["billing-rules", "configuration", "api", "errors", "benchmarks"],
-  Extras: ["links", "reminders", "testing"],
+  Reference: ["billing-rules", "stripe-reference", "configuration", "api", "errors", "benchmarks"],
+  Extras: ["links", "reminders"],
 };
 const ORDER = Object.values(SECTIONS).flat();
 const REFERENCES = [

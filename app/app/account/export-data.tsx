@@ -67,7 +67,7 @@ export function ExportData() {
     <Panel
       id="export"
       title="Export"
-      docs="operations#export-an-account"
+      docs="operations#data-retention"
       about="Download your account data as a JSON file."
       aside={
         isRunning ? (

@@ -106,7 +106,7 @@ export function AccountsScreen(): ReactNode {
     <>
       <ScreenHeader
         title="Customers"
-        docs="dashboard#manage-a-customer"
+        docs="support"
         action={
           <div className="flex gap-2">
             <ExportCustomers filter={filter} />

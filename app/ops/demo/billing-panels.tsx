@@ -29,7 +29,7 @@ export function UpgradePanel({ view, refresh }: { view: TourView; refresh: () =>
       id="upgrade"
       title="2. Upgrade"
       about="Checkout runs on the Stripe emulator and needs no card."
-      docs="stripe"
+      docs="subscriptions"
     >
       {subscription ? (
         <>

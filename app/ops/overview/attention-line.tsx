@@ -15,7 +15,7 @@ import { Placeholder } from "../../components/states.tsx";
 import { useServerNow } from "../use-server-now.ts";
 
 const AGE_MS_MAX = 5 * MINUTE_MS;
-const ROLLUP_DOCS = "/docs/usage-and-customers#read-the-overview";
+const ROLLUP_DOCS = "/docs/dashboard#read-the-overview";
 
 interface Props {
   readonly counts: Amounts | undefined;

@@ -41,7 +41,7 @@ export function HostedPagePanel(): ReactNode {
       id="hosted-page"
       title="Hosted usage page"
       about="What customers see when they open a usage link."
-      docs="dashboard#show-customers-their-usage"
+      docs="hosted-page"
     >
       {page === undefined || plans === undefined || packs === undefined ? (
         <Loading what="the hosted page's settings" rows={6} />

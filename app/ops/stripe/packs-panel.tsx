@@ -81,7 +81,7 @@ export function PacksPanel(): ReactNode {
       id="packs"
       title="Packs"
       about="Prepaid units that customers can buy."
-      docs="stripe#top-ups"
+      docs="stripe#sell-packs"
       aside={<Button onClick={() => setEditing(NEW_PACK)}>Add pack</Button>}
     >
       {packs === undefined ? (

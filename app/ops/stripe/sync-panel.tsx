@@ -99,7 +99,7 @@ export function SyncPanel(): ReactNode {
       id="sync"
       title="Prices"
       about="Syncing creates each plan's meters and prices in Stripe. Subscribers keep their prices, also on statements, until you move them."
-      docs="stripe#prices"
+      docs="stripe#sync-prices"
       aside={
         <Button
           look="primary"

@@ -10,7 +10,7 @@ afterAll(() => holdfast.close());
 
 const guide = readFileSync(join(import.meta.dirname, "../../../docs/migrating.md"), "utf8");
 const { code } = await transform(/```ts\n(.*?)```/s.exec(guide)![1]!, { loader: "ts" });
-const { moveIn } = await import(`data:text/javascript,${encodeURIComponent(code)}`);
+const { importCustomer } = await import(`data:text/javascript,${encodeURIComponent(code)}`);
 
 const pro = {
   name: "Pro",
@@ -35,7 +35,7 @@ const RENEWAL_MS = Date.UTC(2026, 9, 14, 9, 30);
 
 test("the guide's steps migrate the cycle, the usage and the balance, even when repeated", async () => {
   for (let run = 0; run < 2; run += 1) {
-    expect(await moveIn(client, { ...OLD, id: "acme", plan: "capped" }, "tokens")).toMatchObject({
+    expect(await importCustomer(client, { ...OLD, id: "acme", plan: "capped" }, "tokens")).toMatchObject({
       cycle: { startMs: Date.UTC(2026, 8, 14, 9, 30), endMs: RENEWAL_MS },
       usedUnits: 1200,
       prepaidUnits: 300,
@@ -61,10 +61,10 @@ test.each([
   ["on Free", "free", 0],
   ["on Free, with usage", "free", 100],
   ["without a plan", null, 0],
-])("a user who signed in first %s is moved in, and keeps its usage", async (id, plan, units) => {
+])("a user who signed in first %s is imported, and keeps its usage", async (id, plan, units) => {
   const cycle = await signIn(id, plan, units);
   for (let run = 0; run < 2; run += 1) {
-    const moved = await moveIn(client, { ...OLD, id }, "tokens");
+    const moved = await importCustomer(client, { ...OLD, id }, "tokens");
     expect(moved).toMatchObject({ cycle: { endMs: RENEWAL_MS }, usedUnits: 1200, prepaidUnits: 300 });
     await holdfast.advanceMs(1000);
   }
@@ -72,14 +72,14 @@ test.each([
   expect(await client.usage.summary({ customer: id, cycle })).toMatchObject({ totalUnits: units });
 });
 
-test("a user who already pays a fee is left unchanged, and can be moved in by the guide's request", async () => {
+test("a user who already pays a fee is left unchanged, and can be imported by the guide's request", async () => {
   const cycle = await signIn("paying", "pro", 100);
   const before = await client.customers.get("paying");
-  await expect(moveIn(client, { ...OLD, id: "paying" }, "tokens")).rejects.toThrow("has other terms");
+  await expect(importCustomer(client, { ...OLD, id: "paying" }, "tokens")).rejects.toThrow("has other terms");
   expect((await client.customers.get("paying")).customer).toEqual(before.customer);
 
   await client.customers.upsert("paying", { plan: "pro", cycleAnchor: OLD.subscribedAt, restartCycle: true });
-  expect(await moveIn(client, { ...OLD, id: "paying" }, "tokens")).toMatchObject({ usedUnits: 1200 });
+  expect(await importCustomer(client, { ...OLD, id: "paying" }, "tokens")).toMatchObject({ usedUnits: 1200 });
   expect(await client.usage.summary({ customer: "paying", cycle })).toMatchObject({ totalUnits: 100 });
 });
 
@@ -87,10 +87,10 @@ test.each([false, true])(
   "a repeat does not undo a later downgrade (restartCycle: %s)",
   async (restartCycle) => {
     const id = `downgraded-${restartCycle}`;
-    await moveIn(client, { ...OLD, id }, "tokens");
+    await importCustomer(client, { ...OLD, id }, "tokens");
     await holdfast.advanceMs(1000);
     await client.customers.upsert(id, { plan: "free", restartCycle });
-    await expect(moveIn(client, { ...OLD, id }, "tokens")).rejects.toThrow("has other terms");
+    await expect(importCustomer(client, { ...OLD, id }, "tokens")).rejects.toThrow("has other terms");
     expect((await client.customers.get(id)).customer.plan).toBe("free");
   },
 );
