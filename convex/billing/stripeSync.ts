@@ -19,5 +19,5 @@ export const movePage = operatorAction({
   args: { key: v.string(), cursor: v.union(v.string(), v.null()), dryRun: v.boolean() },
   returns: priceMovePageValidator,
   handler: (ctx, { key, cursor, dryRun }): Promise<PriceMovePage> =>
-    withStripe((stripe) => moveSubscribersToNewPrices(ctx, stripe, { key, cursor, dryRun })),
+    moveSubscribersToNewPrices(ctx, { key, cursor, dryRun }),
 });

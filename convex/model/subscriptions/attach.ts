@@ -11,7 +11,7 @@ import {
   decidePlanPurchase,
 } from "../../../lib/providers/stripe/attach";
 import { topUpTriggerValidator } from "../../../lib/providers/stripe/auto-top-up";
-import { requireListData } from "../../../lib/providers/stripe/client";
+import { requireListData, writingUntil } from "../../../lib/providers/stripe/client";
 import { idOf } from "../../../lib/providers/stripe/reads";
 import { internal } from "../../_generated/api";
 import { internalMutation } from "../../_generated/server";
@@ -71,27 +71,36 @@ export const attachResultValidator = v.object({
 });
 export type AttachResult = Infer<typeof attachResultValidator>;
 
-/** Takes the customer's purchase lease. Returns the payment page that the customer was just given, if any. */
+const leaseValidator = v.object({ runningUntilMs: v.number(), last: v.optional(paymentPageValidator) });
+type Lease = Infer<typeof leaseValidator>;
+
+/** Takes the customer's purchase lease. `last` is the payment page that the customer was just given, if any. */
 export const begin = internalMutation({
   args: { accountId: v.id("accounts"), leaseMs: v.optional(v.number()) },
-  returns: v.union(paymentPageValidator, v.null()),
-  handler: async (ctx, { accountId, leaseMs }): Promise<PaymentPage | null> => {
-    const [last, nowMs] = [await findHostedPurchase(ctx, accountId), Date.now()];
-    const runningUntilMs = nextPurchaseLeaseEndMs(last, nowMs, leaseMs);
+  returns: leaseValidator,
+  handler: async (ctx, { accountId, leaseMs }): Promise<Lease> => {
+    const [row, nowMs] = [await findHostedPurchase(ctx, accountId), Date.now()];
+    const runningUntilMs = nextPurchaseLeaseEndMs(row, nowMs, leaseMs);
     const empty = { accountId, key: "", offerId: "", windowStartMs: 0, count: 0 };
-    if (last === null) await ctx.db.insert("hostedPurchases", { ...empty, runningUntilMs });
-    else await ctx.db.patch(last._id, { runningUntilMs });
-    return last?.paymentPage && nowMs < last.paymentPage.atMs + SAME_PAGE_MS ? last.paymentPage : null;
+    if (row === null) await ctx.db.insert("hostedPurchases", { ...empty, runningUntilMs });
+    else await ctx.db.patch(row._id, { runningUntilMs });
+    const page = row?.paymentPage;
+    return { runningUntilMs, last: page && nowMs < page.atMs + SAME_PAGE_MS ? page : undefined };
   },
 });
 
+/** Releases the lease, unless it has expired and another request has taken it, or the customer was deleted meanwhile. */
 export const finish = internalMutation({
-  args: { accountId: v.id("accounts"), paymentPage: v.optional(paymentPageValidator) },
+  args: {
+    accountId: v.id("accounts"),
+    runningUntilMs: v.number(),
+    paymentPage: v.optional(paymentPageValidator),
+  },
   returns: v.null(),
-  handler: async (ctx, { accountId, paymentPage }) => {
+  handler: async (ctx, { accountId, runningUntilMs, paymentPage }) => {
     const row = await findHostedPurchase(ctx, accountId);
-    // The row is missing if the customer was deleted meanwhile.
-    if (row !== null) await ctx.db.patch(row._id, { runningUntilMs: undefined, paymentPage });
+    if (row?.runningUntilMs === runningUntilMs)
+      await ctx.db.patch(row._id, { runningUntilMs: undefined, paymentPage });
     return null;
   },
 });
@@ -108,7 +117,8 @@ export const assign = internalMutation({
 
 /**
  * Runs a change of a subscription under the customer's purchase lease. A concurrent change would be planned from items
- * that this one replaces, so it could credit a decrease at once. A dry run takes no lease.
+ * that this one replaces, so it could credit a decrease at once. A change that outlives its lease can no longer write
+ * to Stripe. A dry run takes no lease.
  */
 export async function changeExclusively<Result>(
   ctx: Ctx,
@@ -118,18 +128,19 @@ export async function changeExclusively<Result>(
   const steps = internal.model.subscriptions.attach;
   const buyer = await loadBuyer(ctx, request);
   const { accountId } = buyer;
-  if (!request.dryRun) await ctx.runMutation(steps.begin, { accountId, leaseMs: CHANGE_MS });
+  if (request.dryRun) return await withStripe((stripe) => change(stripe, buyer));
+  const { runningUntilMs }: Lease = await ctx.runMutation(steps.begin, { accountId, leaseMs: CHANGE_MS });
   try {
-    return await withStripe((stripe) => change(stripe, buyer));
+    return await withStripe((stripe) => change(stripe, buyer), writingUntil(runningUntilMs));
   } finally {
-    if (!request.dryRun) await ctx.runMutation(steps.finish, { accountId });
+    await ctx.runMutation(steps.finish, { accountId, runningUntilMs });
   }
 }
 
 export async function purchasePlanOrPack(ctx: Ctx, sale: Sale): Promise<AttachResult> {
   const steps = internal.model.subscriptions.attach;
   const { accountId } = await loadBuyer(ctx, sale);
-  const last: PaymentPage | null = await ctx.runMutation(steps.begin, { accountId });
+  const { runningUntilMs, last }: Lease = await ctx.runMutation(steps.begin, { accountId });
   let paymentPage: PaymentPage | undefined;
   try {
     return await withStripe(async (stripe) => {
@@ -152,7 +163,7 @@ export async function purchasePlanOrPack(ctx: Ctx, sale: Sale): Promise<AttachRe
       return { outcome: outcomeOf(step, { url, customer }, { ...sale, seats }), url, customer };
     });
   } finally {
-    await ctx.runMutation(steps.finish, { accountId, paymentPage });
+    await ctx.runMutation(steps.finish, { accountId, runningUntilMs, paymentPage });
   }
 }
 

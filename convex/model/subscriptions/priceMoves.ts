@@ -17,6 +17,7 @@ import { schedulesOnlyAddOns } from "../../../lib/providers/stripe/offers";
 import { withSeats } from "../../../lib/providers/stripe/schedules";
 import { internal } from "../../_generated/api";
 import { refuse } from "../../lib/refuse";
+import { changeExclusively } from "./attach";
 import {
   type SubscriptionChangeResult,
   buildPlanChange,
@@ -29,7 +30,7 @@ import {
 import { checkSeats, subscriptionItemsOfPlan } from "./items";
 import { addMissingItems, repriceScheduledChange } from "./moveRepairs";
 import type { Buyer } from "./requests";
-import { type Ctx, loadBuyer, refreshBuyer, type SaleRequest } from "./selling";
+import { type Ctx, refreshBuyer, type SaleRequest } from "./selling";
 
 /** Moves subscribers to the prices that their plan lists today, at the end of their periods. */
 
@@ -79,35 +80,48 @@ export async function moveSubscriberToNewPrices(
 
 export async function moveSubscribersToNewPrices(
   ctx: Ctx,
-  stripe: Stripe,
   { dryRun, ...page }: { key: string; cursor: string | null; dryRun: boolean },
 ): Promise<PriceMovePage> {
   const { externalIds, cursor } = await ctx.runQuery(internal.model.subscriptions.requests.subscribers, page);
   const subscribers: PriceMovePage["subscribers"] = [];
   let items: Item[] | undefined;
   for (const externalId of externalIds) {
-    const buyer = await refreshBuyer(ctx, stripe, await loadBuyer(ctx, { externalId }), { externalId });
-    if (buyer.currentPlan?.key !== page.key) continue;
-    items ??= await subscriptionItemsOfPlan(stripe, buyer, buyer.currentPlan, 1, dryRun);
-    let addedPriceIds: string[] | undefined;
     try {
-      const { current, added } = await addMissingItems(ctx, stripe, buyer, items, dryRun);
-      addedPriceIds = added.length > 0 ? added.map(({ price }) => price) : undefined;
-      // In a dry run, leave out the missing items. A real run would have added them by now, and so would not need to
-      // schedule them.
-      const rest = dryRun ? items.filter((item) => !added.includes(item)) : items;
-      subscribers.push({ externalId, status: await move(ctx, stripe, current, rest, dryRun), addedPriceIds });
-    } catch (thrown) {
-      if (!(thrown instanceof ConvexError)) throw thrown;
-      subscribers.push({
-        externalId,
-        status: "skipped",
-        reason: (thrown.data as ContractError).message,
-        addedPriceIds,
+      await changeExclusively(ctx, { externalId, dryRun }, async (stripe, known) => {
+        const buyer = await refreshBuyer(ctx, stripe, known, { externalId });
+        if (buyer.currentPlan?.key !== page.key) return;
+        items ??= await subscriptionItemsOfPlan(stripe, buyer, buyer.currentPlan, 1, dryRun);
+        subscribers.push(await moveOrSkip(ctx, stripe, buyer, items, dryRun));
       });
+    } catch (thrown) {
+      const error = thrown instanceof ConvexError ? (thrown.data as ContractError) : undefined;
+      if (error?.code !== "too_many_requests") throw thrown;
+      subscribers.push({ externalId, status: "skipped", reason: error.message });
     }
   }
   return { subscribers, cursor };
+}
+
+async function moveOrSkip(
+  ctx: Ctx,
+  stripe: Stripe,
+  buyer: Buyer,
+  items: Item[],
+  dryRun: boolean,
+): Promise<PriceMovePage["subscribers"][number]> {
+  const { externalId } = buyer.customer;
+  let addedPriceIds: string[] | undefined;
+  try {
+    const { current, added } = await addMissingItems(ctx, stripe, buyer, items, dryRun);
+    addedPriceIds = added.length > 0 ? added.map(({ price }) => price) : undefined;
+    // In a dry run, leave out the missing items. A real run would have added them by now, and so would not need to
+    // schedule them.
+    const rest = dryRun ? items.filter((item) => !added.includes(item)) : items;
+    return { externalId, status: await move(ctx, stripe, current, rest, dryRun), addedPriceIds };
+  } catch (thrown) {
+    if (!(thrown instanceof ConvexError)) throw thrown;
+    return { externalId, status: "skipped", reason: (thrown.data as ContractError).message, addedPriceIds };
+  }
 }
 
 /**

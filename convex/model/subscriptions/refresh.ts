@@ -1,5 +1,10 @@
 import { Stripe } from "stripe";
-import { connectStripe, failureOf, StripeSetupError } from "../../../lib/providers/stripe/client";
+import {
+  connectStripe,
+  failureOf,
+  StripeSetupError,
+  type WrapClient,
+} from "../../../lib/providers/stripe/client";
 import { kindOfSubject } from "../../../lib/providers/stripe/events";
 import { readChargeback } from "../../../lib/providers/stripe/invoice-reads";
 import { readPrice } from "../../../lib/providers/stripe/price-reads";
@@ -90,9 +95,12 @@ async function refreshCustomer(
  * Runs `work` with a Stripe client, and converts Stripe's errors to API errors. An invalid request or a rejected key is
  * reported as not retryable.
  */
-export async function withStripe<Result>(work: (stripe: Stripe) => Promise<Result>): Promise<Result> {
+export async function withStripe<Result>(
+  work: (stripe: Stripe) => Promise<Result>,
+  wrap?: WrapClient,
+): Promise<Result> {
   try {
-    return await work(connectStripe(process.env));
+    return await work(connectStripe(process.env, wrap));
   } catch (thrown) {
     const isOfStripe = thrown instanceof StripeSetupError || thrown instanceof Stripe.errors.StripeError;
     if (!isOfStripe) throw thrown;

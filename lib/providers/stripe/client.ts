@@ -17,6 +17,7 @@ const ERROR_LENGTH_MAX = 500;
 const REJECTED_STATUSES: ReadonlySet<number> = new Set([400, 401, 403, 404, 429]);
 
 type HttpClient = NonNullable<Stripe.StripeConfig["httpClient"]>;
+export type WrapClient = (client: HttpClient) => HttpClient;
 
 /** The request cannot succeed until a setting changes in Holdfast or in Stripe. */
 export class StripeSetupError extends Error {}
@@ -24,7 +25,7 @@ export class StripeSetupError extends Error {}
 /** Throws `StripeSetupError` if the settings are missing or invalid. The client never retries, unless `wrap` adds that. */
 export function connectStripe(
   env: Readonly<Record<string, string | undefined>>,
-  wrap: (client: HttpClient) => HttpClient = (client) => client,
+  wrap: WrapClient = (client) => client,
 ): Stripe {
   const settings = stripeSettings(env);
   if (settings === null) throw new StripeSetupError("HOLDFAST_STRIPE_KEY is not set");
@@ -39,6 +40,18 @@ export function connectStripe(
     maxNetworkRetries: 0,
     timeout: TIMEOUT_MS,
     telemetry: false,
+  });
+}
+
+/** Makes a client fail each write that could still be running at `endMs`, without sending it. */
+export function writingUntil(endMs: number): WrapClient {
+  return (client) => ({
+    getClientName: () => client.getClientName(),
+    async makeRequest(...request) {
+      const [, , , method] = request;
+      if (method !== "GET" && Date.now() + TIMEOUT_MS > endMs) throw new Error("Stripe responded too slowly");
+      return await client.makeRequest(...request);
+    },
   });
 }
 

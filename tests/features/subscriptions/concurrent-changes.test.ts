@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { MINUTE_MS } from "../../../lib/shared/durations.ts";
 import { openStripeShop } from "../../helpers/stripe-shop.ts";
-import { openAddOnSubscriber } from "./add-on-subscriber.ts";
+import { type AddOnSubscriber, openAddOnSubscriber } from "./add-on-subscriber.ts";
 
 const team = (seats: number, addOns?: object) => ({ plan: "team", seats, addOns });
 
@@ -32,4 +32,57 @@ test("a change that crashed blocks the next one for two minutes", async () => {
   expect(await retry()).toMatchObject({ status: 429 });
   await shop.tick(2 * MINUTE_MS);
   expect(await retry()).toMatchObject({ status: 200, customer: { seats: 2 } });
+});
+
+/** Sends a request, and stops it at its next call to Stripe with this method until `resume` is called. */
+async function stall<Result>({ stripe }: AddOnSubscriber, method: string, send: () => Promise<Result>) {
+  const { delay } = stripe;
+  const reached = new Promise<() => void>((resolve) => {
+    stripe.delay = async (each) => {
+      if (each !== method) return;
+      stripe.delay = delay;
+      await new Promise<void>((resume) => resolve(resume));
+    };
+  });
+  const result = send();
+  const resume = await reached;
+  return {
+    resume() {
+      resume();
+      return result;
+    },
+  };
+}
+
+test("a dry run neither waits for a change nor ends its lease", async () => {
+  const s = await openAddOnSubscriber(team(1));
+  const first = await stall(s, "POST", () => s.acme.change(team(2)));
+  expect(await s.acme.change({ ...team(3), dryRun: true })).toMatchObject({ status: 200 });
+  expect(await s.acme.change(team(3))).toMatchObject({ status: 429 });
+  expect(await first.resume()).toMatchObject({ status: 200 });
+});
+
+test("a change that outlives its lease writes nothing, and leaves the next one's lease alone", async () => {
+  const s = await openAddOnSubscriber(team(1));
+  const slow = await stall(s, "GET", () => s.acme.change(team(2)));
+  s.backend.clock.setMs(s.backend.nowMs() + 2 * MINUTE_MS);
+  const next = await stall(s, "POST", () => s.acme.change(team(5)));
+  const statuses = [(await slow.resume()).status, (await s.acme.cancel()).status];
+  expect([...statuses, (await next.resume()).status]).toEqual([503, 429, 200]);
+  expect(s.invoiced()).toEqual([10, 40]);
+});
+
+test("a move of all subscribers and a change exclude each other", async () => {
+  const s = await openAddOnSubscriber(team(1));
+  await s.reprice("team", { amount: "12", perSeat: true });
+  const moveAll = () => s.ok(s.operator("POST /plans/team/move-subscribers"));
+  const change = await stall(s, "POST", () => s.acme.change(team(2)));
+  const skipped = await moveAll();
+  await change.resume();
+  expect(skipped.subscribers).toMatchObject([{ status: "skipped" }]);
+  const move = await stall(s, "POST", moveAll);
+  const { status } = await s.acme.change(team(5));
+  const moved = await move.resume();
+  expect([status, moved.subscribers[0].status]).toEqual([429, "scheduled"]);
+  expect(await s.renew()).toBe(24);
 });
