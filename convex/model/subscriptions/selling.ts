@@ -1,6 +1,6 @@
 import type { Stripe } from "stripe";
 import { describePlanPricing } from "../../../lib/rules/dashboard/price-sentence";
-import { type AddOns, storedAddOns } from "../../../lib/rules/pricing/add-ons";
+import { type AddOns, isBilledAlike, storedAddOns } from "../../../lib/rules/pricing/add-ons";
 import { isYearly } from "../../../lib/rules/pricing/fees";
 import { must } from "../../../lib/shared/assert";
 import { MINUTE_MS } from "../../../lib/shared/durations";
@@ -102,7 +102,8 @@ export async function checkOut(
     );
   const trialDays = request.firstTrialOnly && buyer.hadTrial ? undefined : request.trialDays;
   // A subscription starts a new period, so a decrease that was scheduled on statements applies to it.
-  const target = plan && addOnTargetOf(buyer, plan, request.addOns, customer.nextPlan?.addOns);
+  const scheduled = isBilledAlike(buyer.currentPlan, plan) ? customer.nextPlan?.addOns : undefined;
+  const target = plan && addOnTargetOf(buyer, plan, request.addOns, scheduled);
   const addOns = storedAddOns(target?.laterAddOns ?? target?.addOns) ?? {};
   if (trialDays !== undefined && Object.keys(addOns).length > 0)
     refuse(

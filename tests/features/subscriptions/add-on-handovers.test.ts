@@ -29,3 +29,13 @@ test.each([
   const { customer } = await s.ok(s.service("PUT /customers/acme", { stripeCustomerId: null, ...fields }));
   expect(customer.addOns).toEqual(addOns);
 });
+
+test("Checkout sells no add-on that is only scheduled", async () => {
+  const shop = await openAddOnShop();
+  const acme = await shop.signUp();
+  const nextPlan = { plan: "big", ...domains(5), at: "cycle_end" };
+  await shop.ok(shop.service("PUT /customers/acme", { nextPlan }));
+  await acme.subscribe("base");
+  await shop.deliver();
+  expect((await acme.get()).addOns).toBeUndefined();
+});
