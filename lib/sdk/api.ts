@@ -71,6 +71,12 @@ const IDEMPOTENT_POSTS: readonly (keyof Operations)[] = [
   "endSubscription",
 ];
 
+function isIdempotent(id: keyof Operations, method: string, fields: Record<string, unknown>): boolean {
+  // Taking back a cancellation restores the change that it replaced, and a repeat would undo that change too.
+  if (id === "updateSubscription") return fields.dryRun === true;
+  return method !== "POST" || IDEMPOTENT_POSTS.includes(id) || (fields.key ?? fields.heldUnits) !== undefined;
+}
+
 export function createCall(options: ApiOptions): Call {
   const apiUrl = apiUrlOf(options.baseUrl);
   const apiKey = options.apiKey?.trim() ?? "";
@@ -107,8 +113,7 @@ export function createCall(options: ApiOptions): Call {
         ...(customer !== undefined && { "holdfast-customer": encodeId("customer", customer) }),
       },
       body,
-      isIdempotent:
-        method !== "POST" || IDEMPOTENT_POSTS.includes(id) || (fields.key ?? fields.heldUnits) !== undefined,
+      isIdempotent: isIdempotent(id, method, fields),
       retryRateLimits: true,
       waitsForJobs: fields.wait !== undefined,
       timeoutMs,

@@ -167,6 +167,9 @@ class Api:
 
 
 def is_idempotent(method: str, path: str, body: Json) -> bool:
+    # Taking back a cancellation restores the change that it replaced, and a repeat would undo that too.
+    if method == "PUT" and re.fullmatch(r"/customers/[^/]+/subscription", path):
+        return body.get("dryRun") is True
     has_key = body.get("key") is not None or body.get("heldUnits") is not None
     return method != "POST" or has_key or IDEMPOTENT_POSTS.fullmatch(path) is not None
 

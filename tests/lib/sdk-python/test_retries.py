@@ -67,6 +67,19 @@ def test_a_write_is_repeated_only_if_that_is_safe(failure, retried_with_key, ret
         assert (raised.value.code, len(sent)) == (code, 1)
 
 
+@pytest.mark.parametrize(
+    ("method", "path", "body", "is_repeated"),
+    [
+        ("PUT", "/customers/acme/subscription", {"plan": "pro"}, False),
+        ("PUT", "/customers/acme/subscription", {"plan": "pro", "dryRun": True}, True),
+        ("DELETE", "/customers/acme/subscription", {}, True),
+        ("PUT", "/customers/subscription", {"plan": "pro"}, True),
+    ],
+)
+def test_a_subscription_change_is_not_repeated(method, path, body, is_repeated):
+    assert is_idempotent(method, path, body) == is_repeated
+
+
 def test_a_retry_waits_for_retry_after():
     client, _ = scripted(problem(429, "0.5"))
     started_at = time.monotonic()

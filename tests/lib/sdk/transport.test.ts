@@ -66,6 +66,21 @@ test("does not repeat a write that has no idempotency key", async () => {
   expect(fetch).toHaveBeenCalledTimes(1);
 });
 
+test.each([
+  [504, {}, 1],
+  [504, { dryRun: true }, 2],
+  [429, {}, 2],
+])("after status %i, a subscription change with %j is sent %i times", async (status, fields, count) => {
+  const { client, fetch } = setUp();
+  fetch.mockResolvedValueOnce(Response.json({ code: "some_code", detail: "Why" }, { status }));
+  const result = Promise.allSettled([client.billing.changePlan("acme", { plan: "pro", ...fields })]);
+  await vi.runAllTimersAsync();
+  expect([(await result)[0].status, fetch.mock.calls.length]).toEqual([
+    count === 1 ? "rejected" : "fulfilled",
+    count,
+  ]);
+});
+
 test.each([200, 301, 404])("rejects an HTML response with status %i", async (status) => {
   const { client } = setUp({ fetch: async () => new Response("<html>", { status }) });
   await expect(client.usage.get()).rejects.toMatchObject({ code: "unexpected_response" });
