@@ -7,7 +7,7 @@ import type { LocalPlan } from "../../../../convex/model/catalog/plans.ts";
 import type { HeldAddOn } from "../../../../convex/model/customers/heldAddOns.ts";
 import type { SubscriptionChangeResult } from "../../../../convex/model/subscriptions/changes.ts";
 import { formatMoney, formatTotal } from "../../../../lib/rules/billing/money.ts";
-import { type AddOns, countOf, hasSameAddOns } from "../../../../lib/rules/pricing/add-ons.ts";
+import { type AddOns, hasSameAddOns, isBilledAlike } from "../../../../lib/rules/pricing/add-ons.ts";
 import { unbilledUsageWarning } from "../../../../lib/providers/stripe/offer-text.ts";
 import { CheckboxField, SelectField } from "../../../components/field.tsx";
 import { FormDialog, readFormText, refusalMessage } from "../../../components/form-dialog.tsx";
@@ -16,7 +16,12 @@ import { toast } from "../../../components/toast.tsx";
 import { useLastDefined } from "../../../components/use-last-defined.ts";
 import { hasSeatFee, priceTexts } from "../../product/plan-terms.tsx";
 import { usePlanName, usePlans, useUnitName } from "../customer-cells.tsx";
-import { INVALID_COUNT_MESSAGE, readAddOnCounts } from "./add-on-counts.ts";
+import {
+  INVALID_COUNT_MESSAGE,
+  readAddOnCounts,
+  undoneDecreases,
+  withScheduledDecreases,
+} from "./add-on-counts.ts";
 import { AddOnChanges, AddOnFields } from "./add-on-fields.tsx";
 import type { Customer } from "./detail-screen.tsx";
 import { DialogButton } from "./detail.tsx";
@@ -26,10 +31,11 @@ type Quote = NonNullable<SubscriptionChangeResult["quote"]>;
 
 interface Previewed {
   readonly request: { externalId: string; plan: string; seats?: number; addOns?: AddOns };
-  /** The add-ons at the time of the preview. */
+  /** The add-ons at the time of the preview, and their scheduled counts. */
   readonly before: AddOns | undefined;
-  /** The add-ons that were not edited, and whose scheduled decrease the request undoes. */
-  readonly undone: readonly HeldAddOn[];
+  readonly scheduled: AddOns | undefined;
+  /** The counts that the operator typed. A correction sends these instead, because it takes only one add-on. */
+  readonly edited: AddOns | undefined;
   readonly result: SubscriptionChangeResult;
   /**
    * The preview of the same change with `correctFee: true`, or the reason why that request would be refused. Null if
@@ -50,6 +56,7 @@ export function ChangeSubscription(props: Props & { label: string; owesHigherFee
   const { customer, plan } = props;
   const change = useAction(api.dashboard.customer.changeSubscription);
   const planName = usePlanName();
+  const nextPlan = usePlans()?.find(({ key }) => key === customer.nextPlan?.plan);
   const [pending, setPending] = useState<Previewed>();
   const shown = useLastDefined(pending);
 
@@ -61,7 +68,11 @@ export function ChangeSubscription(props: Props & { label: string; owesHigherFee
     const key = readFormText(form, "plan");
     const keepsPlan = key === plan.key && (!form.has("seats") || seats === customer.seats);
     // Leave out what was not edited, so that its scheduled decrease can stay.
-    const addOns = hasSameAddOns(counts, customer.addOns) ? undefined : counts;
+    const edited = hasSameAddOns(counts, customer.addOns) ? undefined : counts;
+    // A cancellation, or a move to a plan that the add-ons do not fit, ends them without being a decrease.
+    const isDecrease = customer.subscription?.cancelAtMs === null && isBilledAlike(nextPlan, plan);
+    const scheduled = isDecrease ? customer.nextPlan?.addOns : undefined;
+    const addOns = edited && withScheduledDecreases(customer.addOns, scheduled, edited);
     const request = {
       externalId: customer.externalId,
       plan: key,
@@ -72,18 +83,23 @@ export function ChangeSubscription(props: Props & { label: string; owesHigherFee
     const isSame = key === plan.key && seats === customer.seats && addOns === undefined;
     const mayCorrect = isSame ? props.owesHigherFee : typeof result.quote?.startsAt === "string";
     const corrected = mayCorrect
-      ? await change({ ...request, correctFee: true, dryRun: true }).catch(refusalMessage)
+      ? await change({ ...request, addOns: edited, correctFee: true, dryRun: true }).catch(refusalMessage)
       : null;
-    const undone = props.held.filter(
-      (each) => result.quote?.removesNextPlan && each.next && countOf(addOns, each.key) === each.count,
-    );
-    setPending({ request, before: customer.addOns, undone, result, corrected });
+    setPending({ request, before: customer.addOns, scheduled, edited, result, corrected });
     return null;
   }
 
-  async function confirm({ request, result }: Previewed, correctFee: boolean): Promise<string | null> {
+  async function confirm(
+    { request, edited, result }: Previewed,
+    correctFee: boolean,
+  ): Promise<string | null> {
     const maxCharge = result.quote?.estimatedCharge ?? undefined;
-    const changed = await change({ ...request, correctFee, maxCharge });
+    const changed = await change({
+      ...request,
+      ...(correctFee && { addOns: edited }),
+      correctFee,
+      maxCharge,
+    });
     if (changed.paymentUrl !== null)
       return `The payment did not succeed. The change applies once the customer pays ${changed.paymentUrl}`;
     toast.done(changed.quote?.startsAt ? "Change scheduled" : "Subscription changed");
@@ -111,7 +127,7 @@ export function ChangeSubscription(props: Props & { label: string; owesHigherFee
           onClose={() => setPending(undefined)}
           submit={(form) => confirm(shown, form.has("correctFee"))}
         >
-          <AddOnChanges before={shown.before} after={shown.request.addOns ?? shown.before} />
+          <AddOnChanges before={shown.before} after={shown.edited ?? shown.before} />
           <Effects {...shown} />
         </FormDialog>
       )}
@@ -119,13 +135,14 @@ export function ChangeSubscription(props: Props & { label: string; owesHigherFee
   );
 }
 
-function Effects({ result, corrected, undone }: Previewed): ReactNode {
+function Effects({ request, before, scheduled, edited, result, corrected }: Previewed): ReactNode {
+  const planName = usePlanName();
   const [isMistake, setIsMistake] = useState(false);
   const shown = (isMistake && corrected) || result;
   const [money, ...notes] = typeof shown === "string" || !shown.quote ? [] : quoteTexts(shown.quote);
   const warnings = typeof shown === "string" ? [shown] : shown.warnings.map(({ message }) => `${message}.`);
-  for (const { name } of undone)
-    warnings.push(`${name} keeps its count. Schedule its decrease again afterwards.`);
+  for (const key of undoneDecreases(before, scheduled, isMistake ? edited : request.addOns))
+    warnings.push(`${planName(key)} keeps its count. Schedule its decrease again afterwards.`);
   return (
     <>
       {corrected !== null && (
