@@ -1,4 +1,4 @@
-import { v } from "convex/values";
+import { type Infer, v } from "convex/values";
 
 import { cycleAt, extraCyclesOf } from "../lib/rules/billing/cycle";
 import { FEATURE_CLICKS } from "../lib/rules/billing/features";
@@ -40,6 +40,16 @@ export const accountIdOf = serviceQuery({
   handler: async (ctx, { externalId }) => (await requireCustomer(ctx, externalId))._id,
 });
 
+const planNamesValidator = v.array(v.object({ key: v.string(), name: v.string() }));
+
+/** The names of the account's current and earlier local plans and add-ons, for its statements. */
+export const planNames = accountQuery({
+  scope: "usage:read",
+  args: {},
+  returns: planNamesValidator,
+  handler: (ctx) => planNamesOf(ctx, ctx.principal.account),
+});
+
 export const usage = accountQuery({
   scope: "usage:read",
   args: cacheBustingArgs,
@@ -57,7 +67,7 @@ export const usage = accountQuery({
     autoTopUpObstacle: v.optional(topUpObstacleValidator),
     plan: v.union(v.string(), v.null()),
     addOns: v.optional(v.array(heldAddOnValidator)),
-    plans: v.array(v.object({ key: v.string(), name: v.string() })),
+    plans: planNamesValidator,
     currentCycle: v.string(),
     firstCycle: v.union(v.string(), v.null()),
     extraCycles: v.optional(v.array(v.string())),
@@ -91,9 +101,7 @@ export const usage = accountQuery({
       autoTopUpObstacle: await findTopUpObstacle(ctx, account, autoTopUp, nowMs),
       plan: plan?.key ?? null,
       addOns: reader.account.addOns && (await listHeldAddOns(reader)),
-      plans: [plan, ...(await earlierPlans(ctx, account))].flatMap((each) =>
-        each === null ? [] : { key: each.key, name: each.name },
-      ),
+      plans: await planNamesOf(ctx, account, plan?.key),
       currentCycle: cycleAt(account, nowMs).name,
       firstCycle: await firstCycleOf(ctx, account._id),
       extraCycles: extraCyclesOf(account),
@@ -120,18 +128,18 @@ async function overdueOf(
  */
 const PLAN_CHANGES_READ_MAX = 50;
 
-async function earlierPlans(ctx: QueryCtx, account: Doc<"accounts">): Promise<(Doc<"plans"> | null)[]> {
+async function planNamesOf(
+  ctx: QueryCtx,
+  account: Doc<"accounts">,
+  currentKey: string | undefined = account.localPlanKey,
+): Promise<Infer<typeof planNamesValidator>> {
   const periods = await ctx.db
     .query("priceTerms")
     .withIndex("by_subject", (q) => q.eq("subject", accountSubject(account._id)))
     .order("desc")
     .take(PLAN_CHANGES_READ_MAX);
-  const keys = new Set(
-    periods.flatMap(({ planKey, addOns = {} }) =>
-      planKey === null ? [] : [planKey, ...Object.keys(addOns)],
-    ),
-  );
-  return await Promise.all(
-    [...keys].filter((key) => key !== account.localPlanKey).map((key) => findLocalPlan(ctx, key)),
-  );
+  const earlier = periods.flatMap(({ planKey, addOns = {} }) => [planKey, ...Object.keys(addOns)]);
+  const keys = new Set([currentKey, ...earlier].flatMap((key) => key ?? []));
+  const plans = await Promise.all([...keys].map((key) => findLocalPlan(ctx, key)));
+  return plans.flatMap((plan) => (plan === null ? [] : { key: plan.key, name: plan.name }));
 }

@@ -8,6 +8,7 @@ import { hasExternalProvider } from "../../../lib/rules/billing/provider.ts";
 import { Button, buttonClass } from "../../components/button.tsx";
 import { CycleDifference } from "../../components/cycle-difference.tsx";
 import { cycleDates, cycleMonth } from "../../components/cycle-text.ts";
+import { useKindePlanName } from "../../components/kinde-plans.tsx";
 import { FilterField } from "../../components/list-controls.tsx";
 import { Figure, Figures, Panel, ScreenHeader } from "../../components/panel.tsx";
 import { EmptyState, Loading } from "../../components/states.tsx";
@@ -22,6 +23,10 @@ export function StatementScreen(): ReactNode {
   const current = useUsage()?.cycle.name;
   const me = useQuery(api.signIn.me, {});
   const first = useQuery(api.screensEntries.firstCycle, {});
+  const plans = useQuery(api.portal.planNames, {});
+  const kindePlanName = useKindePlanName();
+  const nameOfPlan = (key: string): string =>
+    plans?.find((plan) => plan.key === key)?.name ?? kindePlanName(key);
   const earlier = current === undefined ? [] : listEarlierCycles(current, first ?? null);
   const [chosen, choose] = useTextFilter("cycle");
   const cycle = earlier.includes(chosen) ? chosen : current;
@@ -73,7 +78,7 @@ export function StatementScreen(): ReactNode {
             )
           }
         >
-          {statement.lines.length === 0 ? (
+          {statement.lines.length + statement.fees.length + statement.adjustments.length === 0 ? (
             <EmptyState icon={ReceiptText} title="No usage in this cycle" />
           ) : (
             <>
@@ -87,7 +92,7 @@ export function StatementScreen(): ReactNode {
                   </Figure>
                 )}
               </Figures>
-              <StatementLines statement={statement} />
+              <StatementLines statement={statement} nameOfPlan={nameOfPlan} />
               <p className="text-xs text-muted">
                 Amounts are rounded; the CSV has every digit. Corrections are units that were written off or
                 carried between cycles.

@@ -1,6 +1,8 @@
+import { createHash } from "node:crypto";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { ReadSet } from "../../../lib/local-convex/read-set.ts";
 import { revenueByPlan } from "../../../lib/rules/dashboard/revenue.ts";
+import { SERVER_SECRET } from "../../helpers/backend.ts";
 import { dashboardHelpers } from "../../helpers/dashboard.ts";
 import { ADD_ON_PLANS, addOn } from "./add-on-story.ts";
 import { day, fee, openStory } from "./story.ts";
@@ -149,4 +151,20 @@ test.each([
   };
   expect(await countReads("own")).toBe(readCount);
   expect(await countReads("other")).toBeGreaterThan(readCount);
+});
+
+test("a customer reads the names of its own current and earlier plans and add-ons", async () => {
+  const story = await open({ plan: "pro", addOns: { sso: 1 } });
+  const { shop } = story;
+  await shop.patch("sso", { name: "Single sign-on" });
+  await day(1)(story);
+  const { customer } = await shop.service("PUT /customers/own", { plan: "max", addOns: {} });
+  const { secret } = await shop.operator(`POST /accounts/${customer.accountId}/keys`, {
+    name: "own",
+    scopes: ["usage:read"],
+  });
+  const keyHash = createHash("sha256").update(secret).digest("hex");
+  expect(
+    await shop.backend().query("portal:planNames", { serverSecret: SERVER_SECRET, keyHash }),
+  ).toMatchObject([{ key: "max" }, { key: "pro" }, { key: "sso", name: "Single sign-on" }]);
 });
