@@ -62,7 +62,7 @@ export function addOnTargetOf(
 }
 
 /**
- * Returns the scheduled plan and seats if a request on the current plan only lowers add-ons. Both wait for the same
+ * Returns the scheduled plan and seats if a request on the current plan and seats lowers an add-on. Both wait for the same
  * renewal, so the decrease joins that move. Throws `customer_conflict` if the add-ons do not fit the scheduled plan,
  * or if its fee is now the higher one.
  */
@@ -71,13 +71,12 @@ export function moveJoinedByDecrease(
   { addOns, seats = buyer.customer.seats }: { readonly addOns?: AddOns; readonly seats?: number },
 ): { to: LocalPlan; seats: number } | undefined {
   const { customer, plan, currentPlan, nextPlan } = buyer;
-  const isOnlyDecrease =
+  const isDecrease =
     plan?.key === currentPlan?.key &&
     seats === customer.seats &&
-    findDecreasedAddOn(customer.addOns, addOns ?? customer.addOns) !== undefined &&
-    findIncreasedAddOn(customer.addOns, addOns) === undefined;
+    findDecreasedAddOn(customer.addOns, addOns ?? customer.addOns) !== undefined;
   const isScheduled = customer.subscription?.cancelAtMs === null && customer.nextPlan?.plan === nextPlan?.key;
-  if (!isOnlyDecrease || !isScheduled || nextPlan === null || nextPlan.key === plan?.key) return undefined;
+  if (!isDecrease || !isScheduled || nextPlan === null || nextPlan.key === plan?.key) return undefined;
   const nextSeats = customer.nextPlan?.seats ?? seats;
   if (
     !isBilledAlike(nextPlan, currentPlan) ||

@@ -86,9 +86,39 @@ test.each<AddOnStory>([
     ],
   ],
   [
+    "correcting a count, even twice, leaves the fee of an earlier plan alone",
+    { plan: "pro" },
+    [
+      day(15),
+      updateCustomer({ plan: "annual" }),
+      day(16),
+      setAddOns({ boost: 200 }),
+      day(17),
+      setAddOns({ boost: 2 }, CORRECT_FEE),
+      expectTotal("2805.22"),
+      setAddOns({ boost: 2 }, CORRECT_FEE),
+      expectTotal("2805.22"),
+    ],
+  ],
+  [
     "a count from an earlier statement is corrected with a credit",
     boosts(200),
     [day(219), setAddOns({ boost: 2 }, CORRECT_FEE, owed("\\$28,908")), expectTotal("0", "2027-06")],
+  ],
+  [
+    "a count that this cycle has renewed needs no credit",
+    boosts(200),
+    [day(370), setAddOns({ boost: 2 }, CORRECT_FEE, owed()), expectTotal("2720.00", "2027-11")],
+  ],
+  [
+    "a monthly count is never corrected, even together with the plan",
+    { plan: "pro", addOns: { domain: 3 } },
+    [
+      day(15),
+      setAddOns({ domain: 1 }, CORRECT_FEE, refusalMatching(/correctFee/)),
+      updateCustomer({ plan: null, ...CORRECT_FEE }),
+      expectTotal("6.00"),
+    ],
   ],
   [
     "each monthly add-on that is removed is named with its fee",

@@ -1,4 +1,6 @@
-import { test } from "vitest";
+import { expect, test } from "vitest";
+import { isWithdrawnCorrection } from "../../../lib/rules/pricing/corrections.ts";
+import type { Change, Period } from "../../../lib/rules/pricing/timeline.ts";
 import { ADD_ON_PLANS } from "./add-on-story.ts";
 import { CORRECT_FEE, day, expectTotal, fee, runStory, type Story, updateCustomer } from "./story.ts";
 
@@ -31,3 +33,15 @@ test.each<Story>([
     [day(15), correctTo({ seats: 80 }), correctTo({ seats: 8 }), expectTotal("100.00")],
   ],
 ])("%s", (title, customer, steps) => runStory([title, customer, steps, PLANS]));
+
+test.each([
+  [2, false],
+  [3, true],
+])("a replaced correction from version %i of the rules is withdrawn: %s", (ruleset, isWithdrawn) => {
+  const terms = { limits: {}, currency: "USD", fee: { amount: "10", perSeat: true } } as const;
+  const withSeats = (seats: number) => ({ planKey: "seat", seats, terms });
+  const periods = [{ billed: withSeats(500) }] as unknown as Period[];
+  expect(isWithdrawnCorrection(periods, { correctsFee: true, ruleset } as Change, withSeats(5))).toBe(
+    isWithdrawn,
+  );
+});

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { updateSubscription } from "../../../lib/emulators/stripe/subscriptions.ts";
 import { DAY_MS, HOUR_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
 import { type AddOnSubscriber, openAddOnSubscriber } from "./add-on-subscriber.ts";
 
@@ -11,6 +12,8 @@ const STEPS = {
   "remove SSO": (s) => s.change({ addOns: DOMAINS }),
   "keep SSO": (s) => s.change({ addOns: ALL }),
   "add a domain": (s) => s.change({ addOns: { ...ALL, domain: 6 } }),
+  "correct the domain": (s) => s.change({ addOns: ALL, correctFee: true }),
+  "remove SSO and a seat": (s) => s.change({ seats: 3, addOns: DOMAINS }),
   downgrade: (s) => s.change({ plan: "pro" }),
   "downgrade without SSO": (s) => s.change({ plan: "pro", addOns: DOMAINS }),
   "drop the fee": (s) => s.change({ plan: "metered" }),
@@ -52,6 +55,9 @@ test.each<[(keyof typeof STEPS)[], string, object | undefined, number]>([
   [["downgrade"], "pro", ALL, 330],
   [["downgrade", "downgrade without SSO"], "pro", DOMAINS, 30],
   [["downgrade", "remove SSO"], "pro", DOMAINS, 30],
+  [["downgrade", "remove SSO and a seat"], "team", DOMAINS, 40],
+  [["add a domain", "downgrade", "correct the domain"], "team", ALL, 350],
+  [["drop the fee", "cancel", "remove SSO", "resume"], "team", DOMAINS, 50],
   [["downgrade", "cancel", "remove SSO", "resume"], "pro", DOMAINS, 30],
   [["remove a seat", "cancel", "remove SSO", "resume"], "team", DOMAINS, 40],
   [["remove SSO", "cancel", "keep SSO"], "team", ALL, 350],
@@ -70,6 +76,7 @@ test.each<[(keyof typeof STEPS)[], string, object | undefined, number]>([
   [["move prices", "remove SSO", "add a seat"], "team", DOMAINS, 70],
   [["move prices", "add a domain"], "team", { ...ALL, domain: 6 }, 360],
   [["downgrade without SSO", "reprice the next plan"], "pro", DOMAINS, 35],
+  [["remove SSO", "decline", "upgrade", "cancel", "resume", "let it expire"], "team", DOMAINS, 50],
   [["remove SSO", "cancel"], "free", undefined, 0],
   [["remove SSO", "cancel", "resume"], "team", DOMAINS, 50],
   [["remove SSO", "cancel", "resume in Stripe"], "team", DOMAINS, 50],
@@ -133,6 +140,8 @@ test("a quote says whether the change replaces what is scheduled", async () => {
     removesNextPlan: false,
   });
   expect(await quoteOf({ addOns: ALL })).toMatchObject({ monthlyAmount: "350", removesNextPlan: true });
+  expect(await quoteOf({ addOns: { domain: 2 } })).toMatchObject({ removesNextPlan: false });
+  expect(await quoteOf({ addOns: { domain: 2, sso: 1 } })).toMatchObject({ removesNextPlan: true });
 });
 
 test.each(["add a seat", "remove a seat", "move prices"] as const)(
@@ -174,11 +183,32 @@ test.each(["remove a seat", "downgrade"] as const)(
   },
 );
 
-test("a decrease of add-ons does not cancel a move to another interval", async () => {
+test.each([
+  ["has another interval", { plan: "yearly", addOns: {} }, "25", 1990],
+  ["now has a higher fee", { plan: "pro" }, "500", 330],
+])("a decrease of add-ons does not cancel a move to a plan that %s", async (_title, move, proFee, total) => {
+  const s = await openAddOnSubscriber({ plan: "big", addOns: ALL });
+  await s.change(move);
+  await s.reprice("pro", { amount: proFee });
+  expect(await s.acme.change({ plan: "big", addOns: {} })).toMatchObject({
+    status: 409,
+    detail: expect.stringContaining("is scheduled"),
+  });
+  expect(await s.renew()).toBe(total);
+});
+
+test("a displaced decrease is not shown once its add-ons were changed in Stripe", async () => {
   const s = await openAddOnSubscriber(SALE);
-  await STEPS["go yearly"](s);
-  expect(await s.acme.change({ plan: "team", addOns: DOMAINS })).toMatchObject({ status: 409 });
-  expect(await s.renew()).toBe(2050);
+  for (const step of ["remove SSO", "decline", "upgrade"] as const) await STEPS[step](s);
+  await s.deliver();
+  s.stripe.setQuantity(s.subscription, await s.priceOf("domain"), 2);
+  updateSubscription(s.stripe, s.subscription, {
+    items: [{ id: s.subscription.items.data[0]!.id, quantity: 9 }],
+    payment_behavior: "pending_if_incomplete",
+    proration_behavior: "always_invoice",
+  });
+  await s.deliver();
+  expect(await s.acme.get()).toMatchObject({ addOns: { domain: 2, sso: 1 }, nextPlan: null });
 });
 
 test("a scheduled decrease is shown while an upgrade is unpaid", async () => {
