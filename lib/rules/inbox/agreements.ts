@@ -30,6 +30,8 @@ export function withAgreementFacts(
     if (started.has(agreementId)) continue;
     const eventId = syntheticEventId(agreementId);
     const endNs = endNsOf.get(agreementId);
+    // An agreement without any duration gets no facts, because its start would be sorted after its end and resume it.
+    if (endNs === undefined && untilMs !== null && untilMs <= fromMs) continue;
     // A stale list from the provider can include a billing agreement that was already cancelled. Date the synthetic
     // start before the cancellation, so that the start does not resume the agreement.
     const atNs = endNs !== undefined && endNs <= nsOfMs(fromMs) ? endNs - 1n : nsOfMs(fromMs);

@@ -92,3 +92,8 @@ test("a cancellation without an agreement id ends no agreement, because it may r
   const stored = [row("a", 100), row("b", 400)];
   expect(changes([...change, fact("agreement_cancelled", null, 405)], stored)).toEqual([]);
 });
+
+// A link to Stripe is such an agreement if it is replaced in the millisecond of its start, or after the clock was set back.
+test.each([500, 400])("an agreement from 500 until %i that no event names stays ended", (untilMs) => {
+  expect(changes([], [row("empty", 500, untilMs), row("next", 400)])).toEqual([]);
+});
