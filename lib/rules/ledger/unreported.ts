@@ -16,7 +16,7 @@ export interface UnreportedLine {
 /**
  * Splits a reported total between a meter's lines, starting from each line's units at the time of the report. Those
  * units may not add up to the total, if no snapshot was stored or an operator confirmed another total. The difference
- * is then assigned to the newest lines.
+ * is then assigned to the newest lines. If the total is 0 instead, no line was reported, not even a credit.
  */
 export function reportedUnitsByLine(
   unitsThen: readonly number[],
@@ -25,6 +25,7 @@ export function reportedUnitsByLine(
 ): number[] {
   const reported = Array.from({ length: lineCount }, (_, line) => unitsThen[line] ?? 0);
   let surplusUnits = reported.reduce((sum, units) => sum + units, 0) - totalUnits;
+  if (totalUnits === 0 && surplusUnits !== 0) return reported.fill(0);
   for (let line = lineCount - 1; line >= 0 && surplusUnits !== 0; line -= 1) {
     const units = reported[line] ?? 0;
     const removedUnits = line === 0 ? surplusUnits : Math.min(surplusUnits, Math.max(0, units));

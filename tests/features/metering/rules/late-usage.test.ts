@@ -72,7 +72,9 @@ test.each([
   [[10, 20], 3, 30, [10, 20, 0]],
   [[10, 20], 2, 4, [4, 0]],
   [[10, 20], 2, 35, [10, 25]],
-  [[10, -5], 2, 0, [5, -5]],
+  [[10, -5], 2, 2, [7, -5]],
+  // Nothing was reported, so a carried credit has not offset usage at another price.
+  [[691, 37, -361], 3, 0, [0, 0, 0]],
 ])(
   "lines that had %j and now number %i divide a reported total of %i as %j",
   (then, count, total, expected) => {
