@@ -142,7 +142,7 @@ function correctedYear(held: readonly Holding[]): Purchase[] {
     ...asChoice(each),
     fromMs: each.fromMs,
     isEdit: each.isEdit,
-    replacesMistake: each.isChange && !each.isCorrection,
+    endsCorrection: each.isChange && !each.isCorrection,
   }));
   const corrections = held.flatMap((each, count) =>
     each.isCorrection ? { atMs: each.fromMs, count, of: asChoice(each) } : [],

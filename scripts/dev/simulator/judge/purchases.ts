@@ -13,8 +13,8 @@ export interface Purchase {
   isWithdrawn?: boolean;
   readonly fromMs: number;
   readonly isEdit?: boolean;
-  /** The purchase took the place of a mistaken one, so it is a change even if it repeats the previous purchase. */
-  readonly replacesMistake?: boolean;
+  /** An earlier fee correction is now final, even if this purchase repeats the previous plan and seats. */
+  readonly endsCorrection?: boolean;
 }
 
 export type Choice = Pick<Purchase, "plan" | "seats">;
@@ -99,8 +99,8 @@ export function applyCorrections<Each extends Purchase>(
         made
           .slice(count, next.count)
           .every(
-            ({ plan, seats, replacesMistake }) =>
-              plan?.key === of.plan?.key && seats === of.seats && !replacesMistake,
+            ({ plan, seats, endsCorrection }) =>
+              plan?.key === of.plan?.key && seats === of.seats && !endsCorrection,
           )
       );
     });

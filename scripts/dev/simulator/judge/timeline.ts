@@ -218,13 +218,13 @@ export class TermsTimeline {
     if (plan !== null && correctsPlan)
       [plan, this.renewsAtMs] = [plansIfStayed.get(plan.key)!, renewalOf(plan, cycle)];
     if (correctsPlan) this.correct(atMs, { plan, seats: own.seats ?? 1 });
-    this.add(atMs, { own, plan }, request.correct);
     const isChange = isPlanChange || !hasSameCounts(before.own.addOns, own.addOns);
+    this.add(atMs, { own, plan }, request.correct || (isChange && !correctsPlan));
     this.addOns.setCounts(atMs, own.addOns, { correctFee, isChange });
   }
 
   /** Appends a version. It never starts before the previous one, even if the clock was set back. */
-  private add(atMs: number, change: Partial<Terms>, replacesMistake?: boolean): void {
+  private add(atMs: number, change: Partial<Terms>, endsCorrection?: boolean): void {
     const fromMs = Math.max(atMs, this.current.fromMs);
     const terms = {
       ...this.current,
@@ -242,7 +242,7 @@ export class TermsTimeline {
       seats: terms.own.seats ?? 1,
       fromMs,
       isEdit: typeof terms.cause === "object",
-      replacesMistake,
+      endsCorrection,
     });
     this.versions.push(terms);
   }
