@@ -19,7 +19,7 @@ import { securityHeaders } from "../lib/server/http/security-headers.ts";
 import { standaloneRoutes } from "../lib/server/http/standalone-routes.ts";
 import { isStandalone } from "../lib/server/site.ts";
 import { SECOND_MS } from "../lib/shared/durations.ts";
-import { CliError, parseOptions, runMain } from "./support/cli.mjs";
+import { CliError, outliveReader, parseOptions, runMain } from "./support/cli.mjs";
 import { ROOT } from "./support/root.ts";
 
 const OPTIONS = {
@@ -42,6 +42,7 @@ const RESPONSES_WAIT_MS = 2_000;
 const FLUSH_WAIT_MS = 2_000;
 
 await runMain("serve", async (argv) => {
+  outliveReader();
   const {
     hostname,
     port,

@@ -3,7 +3,7 @@
 import { resolve } from "node:path";
 import { refuseDemoData } from "./demo/guards.ts";
 import type { SupervisorOptions } from "./stack/options.ts";
-import { type Parsed, runCommand, usageError } from "./support/cli.mjs";
+import { outliveReader, type Parsed, runCommand, usageError } from "./support/cli.mjs";
 import { readEnvFile, unknownVariableWarnings } from "./stack/env-file.ts";
 import { isPrebuilt } from "./build/bundle.mjs";
 import { checkReplicaUrl } from "./backup/replica.ts";
@@ -78,6 +78,7 @@ Set KINDE_ISSUER_URL to use a Kinde tenant instead of the emulator.
 --env-file loads these from a file, as in npm run doctor. --dev also loads .env.local, which npx convex dev writes.`;
 
 async function main(options: Parsed<typeof OPTIONS>): Promise<number> {
+  outliveReader();
   // Load the file into this process's environment, which every process of the stack inherits.
   if (options["env-file"] !== undefined) Object.assign(process.env, readEnvFile(options["env-file"]));
   if (options.dev && isPrebuilt(ROOT)) throw usageError("--dev requires a source checkout");

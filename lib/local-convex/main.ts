@@ -3,10 +3,10 @@
  * HOLDFAST_* and KINDE_* variables are passed to the functions. It prints one line when it is ready, and one line with
  * the reason if it fails.
  */
-import { writeSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { stop as stopBundler } from "esbuild";
+import { writeLogLine } from "../shared/log-line.ts";
 import { fileClock } from "./file-clock.ts";
 import { createEngine, type Engine } from "./engine.ts";
 import { StorageError } from "./errors.ts";
@@ -22,13 +22,10 @@ const LOCK_POLL_MS = 250;
 // Functions run in UTC, as in real Convex.
 process.env["TZ"] = "UTC";
 
-const print = (text: string): void => {
-  writeSync(1, `${text}\n`);
-};
+const print = (text: string): void => writeLogLine("stdout", text);
 
-/** Prints the message and exits. The write is synchronous, so that it completes before the process exits. */
 function exitWithError(message: string): never {
-  writeSync(2, `local-convex: ${message.split("\n")[0]}\n`);
+  writeLogLine("stderr", `local-convex: ${message.split("\n")[0]}`);
   process.exit(1);
 }
 
@@ -101,7 +98,7 @@ async function main(): Promise<void> {
     ...(options["pages-max"] === undefined ? {} : { pagesMax: Number(options["pages-max"]) }),
     litestreamSocket: options["litestream-socket"],
     release: JSON.parse(process.env["LOCAL_CONVEX_RELEASE"] ?? "null") ?? undefined,
-    onReport: (source, text) => writeSync(2, `${source}: ${text}\n`),
+    onReport: (source, text) => writeLogLine("stderr", `${source}: ${text}`),
     // Delay the exit, so that the callers in the failed commit group receive their errors first.
     onFatal(error) {
       hasFailed = true;

@@ -18,8 +18,11 @@ setInterval(() => {
   missedChecks = now === last ? missedChecks + 1 : 0;
   last = now;
   if (missedChecks * workerData.beatMs < workerData.stuckMs) return;
-  writeSync(2, "local-convex: stuck for " + workerData.stuckMs / 1000 + " s in one function; ending the process.\\n");
-  process.kill(process.pid, "SIGKILL");
+  try {
+    writeSync(2, "local-convex: stuck for " + workerData.stuckMs / 1000 + " s in one function; ending the process.\\n");
+  } finally {
+    process.kill(process.pid, "SIGKILL");
+  }
 }, workerData.beatMs);
 `;
 

@@ -253,16 +253,22 @@ export function runCommand(name, usage, specs, main) {
 /** The exit code that a shell reports for a command killed by SIGPIPE. */
 const EXIT_NO_READER = 141;
 
+let needsReader = true;
+
+/** Keeps the script running after the reader of its output has ended. A server calls this, because its output is a log. */
+export function outliveReader() {
+  needsReader = false;
+}
+
 /**
  * Ends the script when the reader of its output closes the pipe, as `| head` does. If the script handles SIGTERM, it
  * shuts down through that handler. Any other write error, such as a full disk under a log file, only loses the line.
  */
 function exitOnBrokenPipe() {
-  let hasReader = true;
   /** @param {NodeJS.ErrnoException} error */
   const onError = (error) => {
-    if (error.code !== "EPIPE" || !hasReader) return;
-    hasReader = false;
+    if (error.code !== "EPIPE" || !needsReader) return;
+    needsReader = false;
     if (process.listenerCount("SIGTERM") === 0) process.exit(EXIT_NO_READER);
     process.kill(process.pid, "SIGTERM");
   };

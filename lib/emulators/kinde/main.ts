@@ -3,18 +3,17 @@
  * from environment variables (see config.ts). It prints one line when it is ready, and one line with the reason if it
  * fails.
  */
-import { writeSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { fileClock } from "../../shared/clock.ts";
+import { writeLogLine } from "../../shared/log-line.ts";
 import { chooseCatalogue } from "./catalogue.ts";
 import { readConfig } from "./config.ts";
 import { isLoopbackHost } from "./loopback.ts";
 import { startEmulator } from "./server.ts";
 import { Storage } from "./storage.ts";
 
-/** Prints the message and exits. The write is synchronous, so that it completes before the process exits. */
 function exitWithError(message: string): never {
-  writeSync(2, `kinde emulator: ${message.split("\n")[0]}\n`);
+  writeLogLine("stderr", `kinde emulator: ${message.split("\n")[0]}`);
   process.exit(1);
 }
 
@@ -56,10 +55,10 @@ async function main(): Promise<void> {
     nowMs: () => clock.nowMs(),
     report: (error) => {
       const text = error instanceof Error ? (error.stack ?? error.message) : String(error);
-      writeSync(2, `kinde emulator: ${text}\n`);
+      writeLogLine("stderr", `kinde emulator: ${text}`);
     },
   });
-  writeSync(1, `kinde emulator listening on ${emulator.issuer}\n`);
+  writeLogLine("stdout", `kinde emulator listening on ${emulator.issuer}`);
 
   let stopping = false;
   const stop = async (): Promise<void> => {
