@@ -74,6 +74,11 @@ export async function startStack(
   const { replicaUrl } = options;
   const replica =
     replicaUrl === null ? null : await prepareReplica(options.dataDir, replicaUrl, isNew, options.takesOver);
+  // This is not an error, because the systemd unit passes --handover at its first start too.
+  if (isNew && options.handover)
+    log(
+      `${options.dataDir} has no data, so --handover replaces no server and starts an empty database; unless this is the first start, stop this server and check --data-dir`,
+    );
   const replicaFolder = join(options.dataDir, REPLICA_FOLDER);
   if (replica === null && options.convexUrl === null && !options.offline && existsSync(replicaFolder))
     log(

@@ -39,6 +39,8 @@ export async function supervise(options: SupervisorOptions, stop: AbortControlle
   const lockPath = lockPathOf(options.dataDir);
   // --handover without a running server is not an error, because the systemd unit passes the flag on every start.
   const hasNoPredecessor = options.handover && lockOwner(lockPath) === null;
+  if (hasNoPredecessor && existsSync(join(options.dataDir, ENGINE_FILE)))
+    console.log(`no server runs on ${options.dataDir}, so --handover has nothing to replace`);
   if (options.handover) await requestHandover(lockPath, lockDetailsOf(options), prepare, stop.signal);
   return report(await new Supervisor(options, children, stop).run(hasNoPredecessor));
 }
