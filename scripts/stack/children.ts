@@ -10,14 +10,14 @@ export interface ChildSpec {
   /** The executable. Defaults to the Node binary that runs this process. */
   readonly program?: string;
   readonly args: readonly string[];
-  /** Stops this child after all the others, even those that were started before it. */
+  /** Stops this child after all the others, even those that were started before it. Until then, it may be restarted. */
   readonly stopsLast?: boolean;
   readonly env?: Readonly<Record<string, string>>;
   /** Opens an IPC channel for `send`. */
   readonly takesMessages?: boolean;
   /** Added to the time between SIGTERM and SIGKILL. */
   readonly extraStopMs?: number;
-  /** Runs just before this child is stopped. It must not reject. */
+  /** Runs when it is this child's turn to stop, even if the child has crashed. It must not reject. */
   readonly beforeStop?: () => Promise<void>;
 }
 
@@ -37,19 +37,19 @@ const STOP_GRACE_MS = 5000;
 
 interface Running {
   readonly name: string;
-  readonly position: number;
   readonly process: ChildProcess;
   readonly exit: Promise<ChildExit>;
   readonly graceMs: number;
-  readonly beforeStop: ChildSpec["beforeStop"];
 }
 
 export class ChildProcesses {
   readonly #folder: string;
   readonly #format: LineFormat;
   readonly #running = new Set<Running>();
-  /** The children's names in the order of their first start, which a restart does not change. */
-  readonly #names: string[] = [];
+  /** The children by name, in the order of their first start, which a restart does not change. */
+  readonly #specs = new Map<string, ChildSpec>();
+  /** The names of the children that `stopAll` has reached. */
+  readonly #ended = new Set<string>();
   #stopped: Promise<void> | null = null;
 
   /** `folder` is the children's working directory. */
@@ -63,11 +63,13 @@ export class ChildProcesses {
    * the supervisor, which controls the shutdown order. Its stdin is an unused pipe, which closes when the supervisor
    * dies for any reason, and so tells the child to exit.
    *
-   * During a shutdown nothing is started, because nothing would stop it. The result is then an immediate exit by
-   * SIGTERM.
+   * During a shutdown, only a child that stops last is restarted, and only before its turn to stop. For any other
+   * child, the result is an immediate exit by SIGTERM.
    */
   start(spec: ChildSpec): Promise<ChildExit> {
-    if (this.stopping) return Promise.resolve({ name: spec.name, code: null, signal: "SIGTERM" });
+    const isRestartable = spec.stopsLast && this.#specs.has(spec.name) && !this.#ended.has(spec.name);
+    if (this.stopping && !isRestartable)
+      return Promise.resolve({ name: spec.name, code: null, signal: "SIGTERM" });
     const child = spawn(spec.program ?? process.execPath, spec.args, {
       cwd: this.#folder,
       env: { ...process.env, ...spec.env },
@@ -80,8 +82,8 @@ export class ChildProcesses {
     child.once("exit", () => {
       if (!this.stopping) killHelpers(child);
     });
-    if (!this.#names.includes(spec.name)) this.#names.push(spec.name);
-    const position = this.#names.indexOf(spec.name);
+    this.#specs.set(spec.name, spec);
+    const position = [...this.#specs.keys()].indexOf(spec.name);
     copyLines(child.stdout, process.stdout, this.#format(spec.name, position, "stdout"));
     copyLines(child.stderr, process.stderr, this.#format(spec.name, position, "stderr"));
     const exit = new Promise<ChildExit>((resolve) => {
@@ -90,14 +92,7 @@ export class ChildProcesses {
       child.once("close", (code, signal) => resolve({ name: spec.name, code, signal }));
     });
     const graceMs = STOP_GRACE_MS + (spec.extraStopMs ?? 0);
-    const running: Running = {
-      name: spec.name,
-      position: spec.stopsLast ? -1 : position,
-      process: child,
-      exit,
-      graceMs,
-      beforeStop: spec.beforeStop,
-    };
+    const running: Running = { name: spec.name, process: child, exit, graceMs };
     this.#running.add(running);
     void exit.then(() => this.#running.delete(running));
     return exit;
@@ -149,15 +144,19 @@ export class ChildProcesses {
   }
 
   async stopExcept(kept: string | null): Promise<void> {
-    const inOrder = [...this.#running]
+    const inOrder = [...this.#specs.values()]
       .filter(({ name }) => name !== kept)
-      .toSorted((a, b) => a.position - b.position);
-    for (const child of inOrder.toReversed()) await endOne(child);
+      .toReversed()
+      .toSorted((a, b) => Number(a.stopsLast === true) - Number(b.stopsLast === true));
+    for (const { name, beforeStop } of inOrder) {
+      await beforeStop?.();
+      if (this.stopping) this.#ended.add(name);
+      for (const running of this.#running) if (running.name === name) await endOne(running);
+    }
   }
 }
 
-async function endOne({ process, exit, graceMs, beforeStop }: Running): Promise<void> {
-  if (beforeStop) await beforeStop();
+async function endOne({ process, exit, graceMs }: Running): Promise<void> {
   signalGroup(process, "SIGTERM");
   const timer = new AbortController();
   const late = await Promise.race([exit.then(() => false), sleepUnless(graceMs, timer.signal)]);

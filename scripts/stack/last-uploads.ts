@@ -11,34 +11,50 @@ const RETRY_MS = 250;
  * because it is 0 even if uploads are missing.
  */
 export class FinalReplicaUploads {
-  #unconfirmed: { socket: string; path: string } | null = null;
-  #untilMs = 0;
+  readonly #stop: AbortSignal;
+  readonly #waitMs: number;
+  readonly #finished = new AbortController();
+  #unconfirmed: { socket: string; path: string; replicating: AbortSignal } | null = null;
+  #untilMs: number | null = null;
 
   constructor(stop: AbortSignal, drainSeconds: number) {
-    stop.addEventListener("abort", () => {
-      this.#untilMs = performance.now() + (drainSeconds + AFTER_DRAIN_SECONDS) * SECOND_MS;
-    });
-  }
-
-  /** Call when Litestream starts to replicate the database at `path`. */
-  track(socket: string, path: string): void {
-    this.#unconfirmed = { socket, path };
+    this.#stop = stop;
+    this.#waitMs = (drainSeconds + AFTER_DRAIN_SECONDS) * SECOND_MS;
+    stop.addEventListener("abort", () => this.#remainingMs());
   }
 
   /**
-   * Waits for Litestream to upload the last writes. Call this after the web process has stopped, but while the engine
-   * still runs and protects its write-ahead log from Litestream's checkpoints. Returns at once in a handover, because
+   * Call when Litestream starts to replicate the database at `path`. Keep Litestream running until the returned signal
+   * aborts, which is at a handover (`retired`) or after the last uploads.
+   */
+  track(socket: string, path: string, retired: AbortSignal): AbortSignal {
+    const replicating = AbortSignal.any([retired, this.#finished.signal]);
+    this.#unconfirmed = { socket, path, replicating };
+    return replicating;
+  }
+
+  /**
+   * Waits for Litestream to upload the last writes. Call this after the web process has stopped, but before stopping
+   * the engine, which protects its write-ahead log from Litestream's checkpoints. Returns at once in a handover, because
    * the new server continues the uploads.
    */
   async wait(): Promise<void> {
-    while (this.#unconfirmed !== null) {
-      const timeoutMs = Math.ceil(this.#untilMs - performance.now());
-      if (timeoutMs <= 0) return;
+    if (!this.#stop.aborted) return;
+    while (this.#unconfirmed?.replicating.aborted === false) {
+      const timeoutMs = this.#remainingMs();
+      if (timeoutMs <= 0) break;
       const { socket, path } = this.#unconfirmed;
       const body = { path, wait: true, timeout: Math.ceil(timeoutMs / SECOND_MS) };
       if ((await callLitestream(socket, "/sync", { body, timeoutMs })) === null) await sleep(RETRY_MS);
       else this.#unconfirmed = null;
     }
+    this.#finished.abort();
+  }
+
+  /** The first call starts the countdown. It can come from `wait`, which an earlier listener of the stop may reach. */
+  #remainingMs(): number {
+    this.#untilMs ??= performance.now() + this.#waitMs;
+    return Math.ceil(this.#untilMs - performance.now());
   }
 
   get failure(): string | null {

@@ -55,7 +55,10 @@ export interface StartupContext {
   readonly watch: (spec: ChildSpec, readyUrl: string) => Promise<void>;
   /** Stops the stack with exit code 1. */
   readonly fail: (reason: string) => void;
+  /** Aborts at a stop or a handover. */
   readonly signal: AbortSignal;
+  /** Aborts only at a handover. */
+  readonly retired: AbortSignal;
   readonly graceMs: number;
 }
 
@@ -202,10 +205,10 @@ async function startEmulator(
 function startReplication(
   dataDir: string,
   replica: Replica,
-  { children, status, uploads, signal, fail }: StartupContext,
+  { children, status, uploads, signal, retired, fail }: StartupContext,
 ): void {
   let hasSynced = false;
-  uploads.track(replica.socket, join(dataDir, ENGINE_FILE));
+  const replicating = uploads.track(replica.socket, join(dataDir, ENGINE_FILE), retired);
   status.publish({ replicatedAtMs: Date.now(), isReplicaCopying: true });
   void keepReplicating({
     start: () => status.run(litestreamSpec(replica.configFile)),
@@ -216,7 +219,7 @@ function startReplication(
       hasSynced = true;
       status.publish({ replicatedAtMs, isReplicaCopying: false });
     },
-    signal,
+    signal: replicating,
     log,
   });
   const onError = (replicaFault: string | null): void => status.publish({ replicaFault });

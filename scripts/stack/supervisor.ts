@@ -134,6 +134,7 @@ class Supervisor {
         this.#watch(spec, readyUrl, spec.name === WEB_PROCESS_NAME ? this.#stop.signal : signal),
       fail: (reason) => this.#fail(reason),
       signal,
+      retired: this.#retired.signal,
       graceMs: this.#lock.takenOver ? ORPHAN_GRACE_MS : 0,
     };
   }
