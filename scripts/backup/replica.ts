@@ -21,6 +21,7 @@ import {
   writeReplicaRole,
 } from "./generations.ts";
 import { describeReplica, runLitestream, requireLitestream } from "./litestream.ts";
+import { discardLocalState, isLocalStateDamaged, localStateFolder } from "./local-state.ts";
 
 /** The longest time that an unresponsive replica can delay a start. */
 const START_CHECK_MS = 3 * SECOND_MS;
@@ -65,7 +66,10 @@ export async function checkReplica(
   return "empty";
 }
 
-/** Writes Litestream's configuration. Throws CliError if this directory may not write to the replica. */
+/**
+ * Writes Litestream's configuration, and repairs its local state. Call this before the engine starts. Throws CliError if
+ * this directory may not write to the replica.
+ */
 export async function prepareReplica(
   dataDir: string,
   url: string,
@@ -76,10 +80,11 @@ export async function prepareReplica(
   if ((await checkReplica(dataDir, url, isNewDatabase)) === "empty") recordReplica(dataDir, url);
   const folder = join(dataDir, REPLICA_FOLDER);
   const generation = await ownGeneration(dataDir, url, takesOver, checkMs);
+  if (isLocalStateDamaged(dataDir)) discardLocalState(dataDir);
   const replica = { url, generation, configFile: join(folder, "config.yml"), socket: socketOf(folder) };
   const database = {
     path: join(dataDir, ENGINE_FILE),
-    "meta-path": join(folder, "state"),
+    "meta-path": localStateFolder(dataDir),
     // The engine decides when Litestream checkpoints: lib/local-convex/replicated-log.ts.
     "min-checkpoint-page-count": CHECKPOINT_PAGES,
     "checkpoint-interval": "0s",

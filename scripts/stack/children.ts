@@ -103,6 +103,11 @@ export class ChildProcesses {
     return this.#find(name)?.pid ?? null;
   }
 
+  /** Resolves when the named child has exited, or at once if it is not running. */
+  async exitOf(name: string): Promise<void> {
+    await [...this.#running].find((running) => running.name === name)?.exit;
+  }
+
   kill(name: string): void {
     signalGroup(this.#find(name) ?? null, "SIGKILL");
   }

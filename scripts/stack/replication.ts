@@ -19,6 +19,8 @@ const listShape = z.object({ databases: z.array(z.object({ last_sync_at: z.strin
 export interface Replication {
   /** Starts Litestream and resolves when it exits. */
   readonly start: () => Promise<ChildExit>;
+  /** Runs before each restart, and repairs whatever the crash has damaged. */
+  readonly repair: () => Promise<void>;
   readonly kill: () => void;
   readonly socket: string;
   /** Called with the time at which the replica was last up to date. */
@@ -41,7 +43,7 @@ export async function keepReplicating(replication: Replication): Promise<void> {
     if (performance.now() - startedAtMs > MINUTE_MS) crashes = 1;
     const delayMs = backoffMs(crashes, DELAY_FIRST_MS, DELAY_MAX_MS);
     log(`${exit.name} crashed (${describeExit(exit)}); restarting in ${delayMs} ms`);
-    await pause(delayMs, signal);
+    if (await pause(delayMs, signal)) await replication.repair().catch((error: Error) => log(error.message));
   }
 }
 

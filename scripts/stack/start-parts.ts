@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ENGINE_FILE, REPLICA_FOLDER } from "../backup/files.ts";
 import { replicaTakenOverMessage, writeReplicaRole } from "../backup/generations.ts";
+import { discardLocalState, isLocalStateDamaged } from "../backup/local-state.ts";
 import { deleteRestoreStaging } from "../backup/replace-data.ts";
 import { prepareReplica, type Replica, resumeReplica } from "../backup/replica.ts";
 import { restoredAtEnv } from "../backup/restored-at.ts";
@@ -113,7 +114,7 @@ export async function startStack(
   if (signal.aborted) return null;
   // Start replicating only after the engine has loaded, so that a database that the engine rejects cannot overwrite the
   // replica.
-  if (replica !== null) startReplication(options.dataDir, replica, starting);
+  if (replica !== null) startReplication(options, replica, starting);
 
   const timeoutMs = options.dev ? HEALTHY_TIMEOUT_DEV_MS : HEALTHY_TIMEOUT_MS;
   if (!(await waitHealthy("the app", `${webUrl}/api/health`, { timeoutMs, signal }))) return null;
@@ -148,7 +149,7 @@ export async function restartAfterHandover(
   startEngine(options, setup, starting, ["--wait-for-lock"]);
   await waitForEngine(convexUrlOf(options), signal);
   await orphansGone;
-  if (replica !== null && !signal.aborted) startReplication(options.dataDir, replica, starting);
+  if (replica !== null && !signal.aborted) startReplication(options, replica, starting);
   return setup;
 }
 
@@ -203,15 +204,24 @@ async function startEmulator(
 }
 
 function startReplication(
-  dataDir: string,
+  options: SupervisorOptions,
   replica: Replica,
   { children, status, uploads, signal, retired, fail }: StartupContext,
 ): void {
+  const { dataDir } = options;
   let hasSynced = false;
   const replicating = uploads.track(replica.socket, join(dataDir, ENGINE_FILE), retired);
   status.publish({ replicatedAtMs: Date.now(), isReplicaCopying: true });
   void keepReplicating({
     start: () => status.run(litestreamSpec(replica.configFile)),
+    async repair() {
+      if (signal.aborted || !isLocalStateDamaged(dataDir)) return;
+      // Restart the engine as after a crash, because it then empties its write-ahead log.
+      children.kill(ENGINE_PROCESS_NAME);
+      await children.exitOf(ENGINE_PROCESS_NAME);
+      await waitForEngine(convexUrlOf(options), signal);
+      if (!signal.aborted) discardLocalState(dataDir);
+    },
     kill: () => children.kill(LITESTREAM_PROCESS_NAME),
     socket: replica.socket,
     onSynced(replicatedAtMs) {

@@ -19,6 +19,7 @@ test("the end of a slow upload does not make the replica up to date", async () =
   const reported: number[] = [];
   await keepReplicating({
     start: () => once(stop.signal, "abort").then(() => ({ name: "litestream", code: 0, signal: null })),
+    repair: () => Promise.resolve(),
     kill: () => stop.abort(),
     socket,
     onSynced: (atMs) => reported.push(atMs),
