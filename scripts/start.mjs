@@ -3,6 +3,10 @@
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { bundleSupervisor, isPrebuilt, SUPERVISOR_BUNDLE } from "./build/bundle.mjs";
+import { outliveReader } from "./support/cli.mjs";
+
+// Bundling can write to stderr before start.ts runs.
+outliveReader();
 
 const root = join(import.meta.dirname, "..");
 

@@ -258,6 +258,8 @@ let needsReader = true;
 /** Keeps the script running after the reader of its output has ended. A server calls this, because its output is a log. */
 export function outliveReader() {
   needsReader = false;
+  // A stream's error is thrown unless it has a listener.
+  for (const stream of [process.stdout, process.stderr]) stream.on("error", () => undefined);
 }
 
 /**
