@@ -1,10 +1,15 @@
+import { ConvexError } from "convex/values";
 import type { QueryStream } from "convex-helpers/server/stream";
+import { contractError } from "../../lib/shared/errors";
 import { parseJson } from "../../lib/shared/json";
 import { checkUnits } from "../../lib/shared/units";
 import { refuse } from "./refuse";
 import { nextCursor } from "./lookups";
 
-export const INVALID_CURSOR = "Invalid cursor. Use a cursor returned by the same query";
+export function refuseCursor(): never {
+  const error = contractError("invalid", "Invalid cursor. Use a cursor returned by the same query");
+  throw new ConvexError({ ...error, field: "cursor" });
+}
 
 interface PageOptions {
   readonly cursor: string | null;
@@ -42,17 +47,24 @@ function decodeCursor(rows: QueryStream<object>, cursor: string): string {
   const matchesQuery =
     key?.length === rows.getIndexFields().length &&
     fixed.every((value, index) => typeof value !== "string" || value === key[index]);
-  return matchesQuery ? text : refuse("invalid", INVALID_CURSOR);
+  return matchesQuery ? text : refuseCursor();
 }
 
 function parseCursor(cursor: string): [text: string, key: readonly unknown[] | null] {
   try {
     const text = decodeURIComponent(atob(cursor.replaceAll("-", "+").replaceAll("_", "/")));
     const key = parseJson(text);
-    return [text, Array.isArray(key) ? key : null];
+    return [text, Array.isArray(key) && key.every(isKeyValue) ? key : null];
   } catch {
     return ["", null];
   }
+}
+
+/** Whether a list's index can hold this value. The database would fail on a malformed object or half a surrogate pair. */
+function isKeyValue(value: unknown): boolean {
+  return typeof value === "string"
+    ? !/\p{Surrogate}/u.test(value)
+    : typeof value !== "object" || value === null;
 }
 
 const PAGE_SIZE_MAX = 100;

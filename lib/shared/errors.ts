@@ -26,6 +26,8 @@ export type ContractCode =
 export interface ContractError {
   readonly code: ContractCode;
   readonly message: string;
+  /** The argument at fault, if the API's request has a field of the same name. */
+  readonly field?: string;
 }
 
 export function contractError(code: ContractCode, message: string): ContractError & Record<string, string> {

@@ -5,6 +5,7 @@ import { isSameValue } from "../../../lib/shared/same-value";
 import { eventEntryKey, lateEventKey } from "../../../lib/rules/usage/event";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
+import { refuseCursor } from "../../lib/pagination";
 import { refuse } from "../../lib/refuse";
 import { findJobOfAccount } from "../../lib/lookups";
 import { correctionsOf, findEntryByKey } from "../ledger/entries";
@@ -57,8 +58,7 @@ export async function readLines(
 ): Promise<LinePage> {
   const [name, position] = cursor.split(":");
   const source = SOURCES.find((each) => each === name);
-  if (source === undefined || !Number.isFinite(Number(position)))
-    refuse("invalid", "Invalid cursor. Use a cursor returned by the same query");
+  if (source === undefined || !Number.isFinite(Number(position))) refuseCursor();
   const dayMs = await nextDayMs(ctx, fromMs);
   if (dayMs === null || dayEndMs({ dayMs }) > beforeMs) return { dayMs: null, lines: [], cursor: null };
 

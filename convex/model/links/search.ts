@@ -2,8 +2,7 @@ import { type QueryStream, stream } from "convex-helpers/server/stream";
 import { type LinkSearch, matchesPrefix } from "../../../lib/rules/links/search";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
-import { refuse } from "../../lib/refuse";
-import { INVALID_CURSOR, readBoundedPage } from "../../lib/pagination";
+import { readBoundedPage, refuseCursor } from "../../lib/pagination";
 import schema from "../../schema";
 import { findCaseVariants } from "./codes";
 import { findLinkByCode } from "./counters";
@@ -57,8 +56,7 @@ export async function searchLinks(
  */
 async function pageOfCode(ctx: QueryCtx, code: string, { cursor, limit }: PageRequest): Promise<Page> {
   const after = /^code\.(.*)$/.exec(cursor ?? "code.")?.[1];
-  if (after === undefined || (after !== "" && after.toLowerCase() !== code.toLowerCase()))
-    refuse("invalid", INVALID_CURSOR);
+  if (after === undefined || (after !== "" && after.toLowerCase() !== code.toLowerCase())) refuseCursor();
   const exact = cursor === null ? await findLinkByCode(ctx, code) : null;
   const others = (await findCaseVariants(ctx, code, limit + 2, after))
     .filter((link) => link.code !== code)
@@ -99,7 +97,7 @@ async function pageOf(
   { cursor, limit }: PageRequest,
 ): Promise<Page> {
   const [, first, position] = /^(\d+)\.(.*)$/.exec(cursor ?? "0.") ?? [];
-  if (!(Number(first) < ranges.length)) refuse("invalid", INVALID_CURSOR);
+  if (!(Number(first) < ranges.length)) refuseCursor();
   const rows: Doc<"links">[] = [];
   for (const [index, range] of ranges.entries()) {
     if (index < Number(first)) continue;

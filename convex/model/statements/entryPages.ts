@@ -13,7 +13,7 @@ import { requireCycle } from "../ledger/cycles";
 import { meteredFeatures } from "../catalog/features";
 import { createEntryViewBuilder, explanationFactsOf } from "./entryViews";
 import type { Principal } from "../../lib/principal";
-import { refuse } from "../../lib/refuse";
+import { refuseCursor } from "../../lib/pagination";
 import { archivedBeforeMs } from "../records/archiveCut";
 
 /** The maximum number of rows scanned per page, because a cycle can have long runs of entries with no units. */
@@ -84,10 +84,6 @@ async function cycleOfEntry(
 ): Promise<string | undefined> {
   const entry = await findEntry(ctx, id);
   return entry?.accountId === account._id ? entry.cycle : undefined;
-}
-
-function refuseCursor(): never {
-  refuse("invalid", "Invalid cursor. Use a cursor returned by the same query");
 }
 
 const positionOf = (row: Doc<"entries">): EntryPosition => ({

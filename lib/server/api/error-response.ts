@@ -91,7 +91,7 @@ function refusedCallResponse(error: BackendError, deps: ServerDeps): PlainRespon
       });
     case "invalid": {
       const message = sentence(error.message, "The request was refused");
-      return problemResponse("invalid", message, { errors: [{ path: "", message }] });
+      return problemResponse("invalid", message, { errors: [{ path: error.field ?? "", message }] });
     }
     case "InvalidCursor": {
       const message = "Must be a cursor returned by the same query.";

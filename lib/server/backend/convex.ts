@@ -38,6 +38,8 @@ export class BackendError extends Error {
   override readonly name = "BackendError";
   readonly fault: BackendErrorKind;
   readonly refusedCode: string | undefined;
+  /** The argument that a refusal names. */
+  readonly field: string | undefined;
   readonly retryAfterMs: number | undefined;
   /** The call certainly did not reach the backend. */
   readonly isUnsent: boolean;
@@ -45,11 +47,12 @@ export class BackendError extends Error {
   constructor(
     fault: BackendErrorKind,
     message: string,
-    options: { refusedCode?: string; retryAfterMs?: number; isUnsent?: boolean } = {},
+    options: { refusedCode?: string; field?: string; retryAfterMs?: number; isUnsent?: boolean } = {},
   ) {
     super(message);
     this.fault = fault;
     this.refusedCode = options.refusedCode;
+    this.field = options.field;
     this.retryAfterMs = options.retryAfterMs;
     this.isUnsent = options.isUnsent ?? false;
   }
@@ -237,7 +240,11 @@ function refusal(errorData: unknown, serverSecret: string): BackendError {
   // If the backend rejects this server's secret, the caller's credentials are not the problem.
   if (code === "server_refused") return new BackendError("failed", message, { refusedCode: code });
   const retryAfterMs = typeof data?.retryAfterMs === "number" ? data.retryAfterMs : undefined;
-  return new BackendError("refused", message, { refusedCode: code, retryAfterMs });
+  return new BackendError("refused", message, {
+    refusedCode: code,
+    field: asText(data?.field) || undefined,
+    retryAfterMs,
+  });
 }
 
 const KEY_OR_HASH = /hf_[\w-]+|whsec_[\w+/=]+|\b[0-9a-f]{64}\b|\beyJ[\w-]+\.[\w-]+\.[\w-]*/g;
