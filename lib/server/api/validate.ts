@@ -5,6 +5,10 @@ import { ApiProblem } from "./responses.ts";
 /** The maximum number of validation errors in one response. A body of 64 KB could otherwise produce thousands. */
 const ERRORS_MAX = 20;
 
+/** Convex's limits on one value. A call whose arguments exceed them fails before its function can validate them. */
+const ITEMS_MAX = 8_192;
+const FIELDS_MAX = 1_024;
+
 /**
  * Validates a request against its schema. Throws `ApiProblem`: `out_of_range`, with the field, minimum and maximum, if
  * every error is a number outside its range, and `invalid` otherwise.
@@ -12,7 +16,7 @@ const ERRORS_MAX = 20;
 export function validate<S extends z.ZodObject>(schema: S, input: unknown): z.output<S> {
   const result = schema.safeParse(input);
   if (result.success) {
-    refuseUnstorableText(input, [], schema);
+    refuseUnstorable(input, [], schema);
     return withoutNegativeZero(result.data);
   }
   const found = result.error.issues.flatMap((issue) => toFieldErrors(issue, schema, input));
@@ -29,21 +33,28 @@ export function validate<S extends z.ZodObject>(schema: S, input: unknown): z.ou
 }
 
 /**
- * Throws `ApiProblem` for text that is valid JSON but cannot be stored: half of a surrogate pair, which no database
- * accepts, and the field name `__proto__`, which zod drops from records. A `z.unknown()` value is skipped, because it
- * is validated separately. The recursion is bounded, because `parseBody` rejects a body deeper than
+ * Throws `ApiProblem` for valid JSON that cannot be stored: a list or an object above the database's limit, half of a
+ * surrogate pair, and the field name `__proto__`, which zod drops from records. A `z.unknown()` value is skipped,
+ * because it is validated separately. The recursion is bounded, because `parseBody` rejects a body deeper than
  * `JSON_LIMITS.depthMax`.
  */
-function refuseUnstorableText(value: unknown, path: string[], schema: z.ZodType | undefined): void {
+function refuseUnstorable(value: unknown, path: string[], schema: z.ZodType | undefined): void {
   if (schema?.type === "unknown") return;
   if (typeof value === "string" && /\p{Surrogate}/u.test(value))
     throw invalidField(path.join("."), "Must be well-formed Unicode.");
   if (typeof value !== "object" || value === null) return;
-  for (const [name, inner] of Object.entries(value)) {
-    refuseUnstorableText(name, path, undefined);
+  const members = Object.entries(value);
+  const [countMax, what] = Array.isArray(value) ? [ITEMS_MAX, "items"] : [FIELDS_MAX, "keys"];
+  if (members.length > countMax)
+    throw invalidField(
+      path.join("."),
+      `Has ${members.length} ${what}, and the database accepts at most ${countMax}.`,
+    );
+  for (const [name, inner] of members) {
+    refuseUnstorable(name, path, undefined);
     path.push(name);
     if (name === "__proto__") throw invalidField(path.join("."), "This name is reserved.");
-    refuseUnstorableText(inner, path, schema && memberOf(schema, name));
+    refuseUnstorable(inner, path, schema && memberOf(schema, name));
     path.pop();
   }
 }
