@@ -8,6 +8,7 @@ import { type ArchiveServer, runArchive, type RunOptions } from "../lib/rules/ar
 import { type Clock, fileClock } from "../lib/shared/clock.ts";
 import { lockOwner } from "../lib/shared/file-lock.ts";
 import { ENGINE_FILE } from "./backup/files.ts";
+import { requireOwner } from "./stack/owner.ts";
 import { clockFile } from "./stack/test-clock.ts";
 import { createApiClient, callOrThrow } from "./support/api-client.mjs";
 import { CliError, runCommand, usageError } from "./support/cli.mjs";
@@ -77,6 +78,7 @@ await runCommand("archive", USAGE, OPTIONS, async (options) => {
 /** Validates the `--to` folder. It creates nothing, so that a dry run can make the same checks. */
 function checkDestination(to: string): void {
   let existing = resolve(to);
+  requireOwner(existing, newestFileIn(existing));
   while (!existsSync(existing)) existing = dirname(existing);
   accessSync(`${existing}/`, constants.W_OK);
   for (let each = realpathSync(existing); each !== dirname(each); each = dirname(each)) {
@@ -84,6 +86,18 @@ function checkDestination(to: string): void {
       throw usageError(
         `--to must be outside the data directory ${each}, because a restore replaces its contents`,
       );
+  }
+}
+
+function newestFileIn(folder: string): string | undefined {
+  try {
+    return readdirSync(folder)
+      .filter((name) => name.endsWith(".ndjson.gz"))
+      .toSorted()
+      .at(-1);
+  } catch {
+    // The folder is new, or the checks that follow report why it cannot be read.
+    return undefined;
   }
 }
 

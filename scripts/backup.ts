@@ -13,7 +13,7 @@ import {
 } from "./backup/files.ts";
 import { openBackupSources, type BackupSources } from "./backup/sources.ts";
 import { CliError, runCommand, usageError } from "./support/cli.mjs";
-import { errorCode, describeFileError } from "./stack/data-dir.ts";
+import { errorCode, describeFileError, requireDataOwner } from "./stack/data-dir.ts";
 import { withFolderCleanup } from "./support/interrupts.ts";
 
 const OPTIONS = {
@@ -29,6 +29,7 @@ await runCommand("backup", USAGE, OPTIONS, async (options) => {
   if (options.to === undefined) throw usageError("--to is required: the backup directory to create");
   const to = resolve(options.to);
   const dataDir = resolve(options["data-dir"]);
+  requireDataOwner(dataDir);
   if (!existsSync(join(dataDir, "server-secret"))) {
     throw new CliError(`${dataDir} is not a Holdfast data directory; check --data-dir`);
   }

@@ -4,6 +4,7 @@ import { join, resolve } from "node:path";
 import { moveClock, parseClockState, CLOCK_RATE_MAX, virtualNowMs } from "../lib/shared/clock.ts";
 import { lockOwner } from "../lib/shared/file-lock.ts";
 import { CliError, runCommand } from "./support/cli.mjs";
+import { requireDataOwner } from "./stack/data-dir.ts";
 import { clockFile, replaceClock } from "./stack/test-clock.ts";
 
 const OPTIONS = {
@@ -21,6 +22,8 @@ const USAGE = "npm run clock -- [options]: adjusts the test clock, or shows it i
 
 await runCommand("clock", USAGE, OPTIONS, async (options) => {
   const dataDir = resolve(options["data-dir"]);
+  const isChange = options.advance !== undefined || options.rate !== undefined;
+  if (isChange) requireDataOwner(dataDir);
   if (lockOwner(join(dataDir, "supervisor.lock"))?.note["testClock"] !== true) {
     throw new CliError(`no server is running with --test-clock on ${dataDir}`);
   }
@@ -28,7 +31,7 @@ await runCommand("clock", USAGE, OPTIONS, async (options) => {
   const before = parseClockState(readFileSync(path, "utf8"));
   const realMs = Date.now();
   const after = moveClock(before, realMs, { advanceMs: options.advance, rate: options.rate });
-  if (options.advance !== undefined || options.rate !== undefined) replaceClock(path, after);
+  if (isChange) replaceClock(path, after);
   console.log(`${new Date(virtualNowMs(after, realMs)).toISOString()} at rate ${after.rate}`);
   return 0;
 });

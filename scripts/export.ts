@@ -8,7 +8,13 @@ import { PRIVATE_FILE_MODE } from "../lib/shared/private-files.ts";
 import { EMULATOR_FILE, ENGINE_FILE, listSpoolSegments } from "./backup/files.ts";
 import { isRestoreIncomplete } from "./backup/replace-data.ts";
 import { unfinishedWork, writeSnapshot } from "./backup/snapshot.ts";
-import { copyInProgressError, errorCode, describeFileError, isHeldByServer } from "./stack/data-dir.ts";
+import {
+  copyInProgressError,
+  errorCode,
+  describeFileError,
+  isHeldByServer,
+  requireDataOwner,
+} from "./stack/data-dir.ts";
 import { CliError, runCommand, usageError } from "./support/cli.mjs";
 import { withFolderCleanup } from "./support/interrupts.ts";
 
@@ -27,6 +33,7 @@ await runCommand("export", USAGE, OPTIONS, async (options) => {
   if (!options.to?.endsWith(".zip")) throw usageError("--to must name a file that ends in .zip");
   const to = resolve(options.to);
   const dataDir = resolve(options["data-dir"]);
+  requireDataOwner(dataDir);
   if (!existsSync(join(dataDir, ENGINE_FILE)))
     throw new CliError(`${dataDir} has no database; check --data-dir`);
   if (existsSync(to)) throw new CliError(`${to} already exists; choose another name`);

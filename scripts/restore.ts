@@ -16,6 +16,7 @@ import {
   describeFileError,
   isHeldByServer,
   openDataDir,
+  requireDataOwner,
 } from "./stack/data-dir.ts";
 import {
   listDataEntries,
@@ -55,6 +56,7 @@ await runCommand("restore", USAGE, OPTIONS, async (options) => {
     throw usageError("--generation requires --replica-url");
   if (options["env-file"] !== undefined) Object.assign(process.env, readEnvFile(options["env-file"]));
   const dataDir = resolve(options["data-dir"]);
+  requireDataOwner(dataDir);
   // Check this first, because verifying a large backup is slow, and the user may have to stop the stack.
   requireStopped(dataDir);
   const source =

@@ -8,11 +8,15 @@ import { restrictToOwner, PRIVATE_FILE_MODE, PRIVATE_FOLDER_MODE } from "../../l
 import { CliError } from "../support/cli.mjs";
 import { ENGINE_FILE, REPLICA_FOLDER } from "../backup/files.ts";
 import { listDataEntries } from "../backup/replace-data.ts";
+import { requireOwner, requireUsableEntries } from "./owner.ts";
 
 /** Matches the files that Holdfast's processes keep in a data directory. Other files are never touched. */
 const OWN_FILE =
   /^(?:(?:convex|kinde)\.sqlite(?:-wal|-shm|-journal|-lock|-closed)?|convex\.flushed|clock\.json|convex-dev\.env|supervisor\.lock|server-secret|operator-key|kinde-(?:client-secret|m2m-secret|control-key))$/;
 const SPOOL = "spool";
+const LOCK_FILE = "supervisor.lock";
+const isOwnEntry = (name: string): boolean =>
+  name === SPOOL || name === REPLICA_FOLDER || OWN_FILE.test(name);
 const STICKY = 0o1000;
 /**
  * The size of the file that tests whether the directory is writable. It exceeds one disk block, so that a full disk is
@@ -33,18 +37,25 @@ const ERROR_DESCRIPTIONS: Readonly<Record<string, string>> = {
   ENOENT: "its parent directory cannot be created",
 };
 
+/** Throws a CliError that names the data's owner, if that is another user. Call this before writing to `dataDir`. */
+export const requireDataOwner = (dataDir: string): void => requireOwner(dataDir, "server-secret");
+
 /**
  * Creates the data directory, checks that it is writable, and removes other users' access to it and to any files that
  * an earlier start left readable. Throws a one-line CliError with the path, the cause and the option to change.
  */
 export function openDataDir(dataDir: string, write: typeof writeFileSync = writeFileSync): void {
+  requireDataOwner(dataDir);
   try {
     makeFolder(dataDir);
     if (!statSync(dataDir).isDirectory())
       throw Object.assign(new Error("not a directory"), { code: "ENOTDIR" });
+    // Another user's lock is no obstacle, because it is replaced.
+    requireUsableEntries(dataDir, (name) => isOwnEntry(name) && name !== LOCK_FILE);
     makeFolderPrivate(dataDir);
     probe(join(dataDir, `write-test.${process.pid}`), write);
   } catch (cause) {
+    if (cause instanceof CliError) throw cause;
     const reason = describeFileError(cause);
     throw new CliError(
       `cannot use the data directory ${dataDir}: ${reason}; fix this, or choose another with --data-dir`,
@@ -69,9 +80,7 @@ function makeFolder(dataDir: string): void {
  */
 function makeFolderPrivate(dataDir: string): void {
   const names = readdirSync(dataDir);
-  const isOurs = listDataEntries(dataDir).every(
-    (name) => name === SPOOL || name === REPLICA_FOLDER || OWN_FILE.test(name),
-  );
+  const isOurs = listDataEntries(dataDir).every(isOwnEntry);
   const isShared = (statSync(dataDir).mode & STICKY) !== 0;
   if (isOurs && !isShared) restrictToOwner(dataDir, PRIVATE_FOLDER_MODE);
   for (const name of names) if (OWN_FILE.test(name)) makeFilePrivate(join(dataDir, name));
@@ -114,7 +123,7 @@ export function needsNewDatabase({ dataDir, dev }: { dataDir: string; dev: boole
   }
 }
 
-export const lockPathOf = (dataDir: string): string => join(dataDir, "supervisor.lock");
+export const lockPathOf = (dataDir: string): string => join(dataDir, LOCK_FILE);
 
 /**
  * Whether a data directory's lock is held by a server. A backup or a restore also takes the lock, but records no engine
