@@ -61,12 +61,12 @@ function withReplica() {
   return {
     dataDir,
     start,
-    async waitForUpload(): Promise<void> {
+    waitForUpload: async (): Promise<void> => {
       const { socket, dbs } = JSON.parse(readFileSync(join(dataDir, "litestream/config.yml"), "utf8"));
       const request = { body: { path: dbs[0].path, wait: true, timeout: 30 }, timeoutMs: 30_000 };
       await expect.poll(() => callLitestream(socket.path, "/sync", request), PATIENT).not.toBeNull();
     },
-    async replicatedAccounts(): Promise<string[]> {
+    replicatedAccounts: async (): Promise<string[]> => {
       const copy = tempFolder();
       await downloadReplica(url, copy);
       const { json } = await (await runStack(copy, ["--api-only", "--offline"])).operator("/accounts");
