@@ -18,8 +18,9 @@ async function runAndStopReading(main: string) {
   const script = join(root, "script.mts");
   writeFileSync(
     script,
-    `import { runMain } from ${JSON.stringify(join(SUPPORT, "cli.mjs"))};
+    `import { outliveReader, runMain } from ${JSON.stringify(join(SUPPORT, "cli.mjs"))};
     import { withTempFolder } from ${JSON.stringify(join(SUPPORT, "temp/engine.ts"))};
+    import { writeLogLine } from ${JSON.stringify(join(SUPPORT, "../../lib/shared/log-line.ts"))};
     const talk = () => new Promise(() => setInterval(() => console.log("more"), 1));
     await runMain("talker", async () => { ${main}; return 0; });`,
   );
@@ -44,4 +45,15 @@ test("a script cleans up before it exits on a closed output", async () => {
   );
   expect(existsSync(firstLine)).toBe(false);
   expect({ exitCode, errors }).toEqual({ exitCode: 143, errors: "" });
+});
+
+test("a server keeps running and logging after its output is closed", async () => {
+  const { exitCode, errors } = await runAndStopReading(`
+    outliveReader();
+    const talking = setInterval(() => console.log("more"), 1);
+    await new Promise((resolve) => process.stdout.once("error", resolve));
+    clearInterval(talking);
+    writeLogLine("stdout", "lost");
+    writeLogLine("stderr", "running")`);
+  expect({ exitCode, errors }).toEqual({ exitCode: 0, errors: "running\n" });
 });
