@@ -6,7 +6,7 @@ import { ITEM_METADATA_KEY } from "../providers/stripe/invoice-items.ts";
 import { listItems } from "../providers/stripe/invoice-reads.ts";
 import { CYCLE_METADATA_KEY } from "../providers/stripe/invoices.ts";
 import { createItem } from "../providers/stripe/item-sends.ts";
-import { idOf } from "../providers/stripe/reads.ts";
+import { idOf } from "../providers/stripe/expandable.ts";
 import { ok, skipped } from "./report.ts";
 import {
   checkAssumption,

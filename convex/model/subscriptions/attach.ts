@@ -12,7 +12,7 @@ import {
 } from "../../../lib/providers/stripe/attach";
 import { topUpTriggerValidator } from "../../../lib/providers/stripe/auto-top-up";
 import { requireListData, writingUntil } from "../../../lib/providers/stripe/client";
-import { idOf } from "../../../lib/providers/stripe/reads";
+import { idOf } from "../../../lib/providers/stripe/expandable";
 import { internal } from "../../_generated/api";
 import { internalMutation } from "../../_generated/server";
 import { requireCustomer } from "../../lib/principal";

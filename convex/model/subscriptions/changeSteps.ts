@@ -33,7 +33,8 @@ import {
   planLowerFee,
 } from "../../../lib/providers/stripe/fee-correction";
 import { scaledMonthlyFee, customerMonthlyFee } from "../../../lib/providers/stripe/offers";
-import { idOf, readInvoiceReturns } from "../../../lib/providers/stripe/reads";
+import { idOf } from "../../../lib/providers/stripe/expandable";
+import { readInvoiceReturns } from "../../../lib/providers/stripe/reads";
 import { withSeats } from "../../../lib/providers/stripe/schedules";
 import { internal } from "../../_generated/api";
 import { refuse } from "../../lib/refuse";

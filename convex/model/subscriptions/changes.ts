@@ -16,7 +16,8 @@ import {
   paidUntil,
 } from "../../../lib/providers/stripe/changes";
 import { requireOkResponse } from "../../../lib/providers/stripe/client";
-import { expandedObject, idOf, isBeingPaid } from "../../../lib/providers/stripe/reads";
+import { expandedObject, idOf } from "../../../lib/providers/stripe/expandable";
+import { isBeingPaid } from "../../../lib/providers/stripe/reads";
 import { classifySchedule, readPhaseItems } from "../../../lib/providers/stripe/schedules";
 import type { SuspendedChange } from "../../../lib/providers/stripe/subscriptions";
 import { internal } from "../../_generated/api";

@@ -2,7 +2,7 @@ import type { ObjectType } from "convex/values";
 import type { Stripe } from "stripe";
 import { cancelNow, withdrawUnpaidChange } from "../../../lib/providers/stripe/changes";
 import { requireOkResponse } from "../../../lib/providers/stripe/client";
-import { expandedObject, idOf } from "../../../lib/providers/stripe/reads";
+import { expandedObject, idOf } from "../../../lib/providers/stripe/expandable";
 import { readUnusedFee } from "../../../lib/providers/stripe/unused-fee";
 import { internal } from "../../_generated/api";
 import { refuse } from "../../lib/refuse";

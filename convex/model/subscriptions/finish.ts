@@ -14,7 +14,8 @@ import {
 } from "../../../lib/providers/stripe/changes";
 import { requireOkResponse, listActiveMeters } from "../../../lib/providers/stripe/client";
 import { itemsOf, matchPrices } from "../../../lib/providers/stripe/prices";
-import { expandedObject, hasScheduleMadeLastChange } from "../../../lib/providers/stripe/reads";
+import { expandedObject } from "../../../lib/providers/stripe/expandable";
+import { hasScheduleMadeLastChange } from "../../../lib/providers/stripe/reads";
 import { withSeats } from "../../../lib/providers/stripe/schedules";
 import { UPGRADE_METADATA_KEY } from "../../../lib/providers/stripe/subscriptions";
 import { internal } from "../../_generated/api";

@@ -11,7 +11,7 @@ import {
 } from "../../../lib/providers/stripe/changes";
 import { requireOkResponse, listActiveMeters } from "../../../lib/providers/stripe/client";
 import { priceIntervalMonths } from "../../../lib/providers/stripe/price-reads";
-import { expandedObject, idOf } from "../../../lib/providers/stripe/reads";
+import { expandedObject, idOf } from "../../../lib/providers/stripe/expandable";
 import { withSeats } from "../../../lib/providers/stripe/schedules";
 import { internal } from "../../_generated/api";
 import {

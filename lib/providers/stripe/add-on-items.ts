@@ -1,7 +1,7 @@
 import type { Stripe } from "stripe";
 import type { AddOns } from "../../rules/pricing/add-ons.ts";
 import type { Item, ItemSwap } from "./changes.ts";
-import { idOf } from "./reads.ts";
+import { idOf } from "./expandable.ts";
 import { addOnsOf, type SoldPlan } from "./subscriptions.ts";
 
 /* An add-on is one licensed item of a subscription, with the count as its quantity. */

@@ -4,7 +4,7 @@ import { feeMonthsOf, type FeeBasis } from "../../rules/pricing/fees.ts";
 import { must } from "../../shared/assert.ts";
 import { requireOkResponse } from "./client.ts";
 import { priceIntervalMonths } from "./price-reads.ts";
-import { idOf } from "./reads.ts";
+import { idOf } from "./expandable.ts";
 import { type itemValidator, UPGRADE_METADATA_KEY } from "./subscriptions.ts";
 
 /* Changes a subscription at Stripe. Holdfast updates its own state by reading the subscription afterwards. */

@@ -2,7 +2,7 @@ import { Stripe } from "stripe";
 import { feeOrUsagePartOf, feeUpdate, type Item, itemOf, type SubscriptionItemsChange } from "./changes.ts";
 import { requireOkResponse } from "./client.ts";
 import { readAll } from "./invoice-reads.ts";
-import { idOf } from "./reads.ts";
+import { idOf } from "./expandable.ts";
 
 /*
  * Lowers the fee of a plan or of one add-on retroactively. The difference, with its tax and discounts, goes to the customer's balance.

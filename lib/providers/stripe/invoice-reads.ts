@@ -10,7 +10,8 @@ import {
   type FetchedInvoice,
   type FetchedInvoiceLine,
 } from "./invoices.ts";
-import { expandedObject, idOf, isBeingPaid, isLate, readInvoiceReturns } from "./reads.ts";
+import { expandedObject, idOf } from "./expandable.ts";
+import { isBeingPaid, isLate, readInvoiceReturns } from "./reads.ts";
 
 /* Reads a customer's invoices. Each function throws if Stripe cannot be read. */
 

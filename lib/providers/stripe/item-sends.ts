@@ -3,7 +3,7 @@ import { fromMinorUnits, toMinorUnits } from "./amounts.ts";
 import { requireOkResponse, failureOf } from "./client.ts";
 import { ITEM_METADATA_KEY, type InvoiceItemResult, type ItemRequest } from "./invoice-items.ts";
 import { CYCLE_METADATA_KEY } from "./invoices.ts";
-import { idOf } from "./reads.ts";
+import { idOf } from "./expandable.ts";
 
 /** Statuses that mean a permanent rejection, which a retry cannot change. */
 const FINAL_STATUSES: ReadonlySet<unknown> = new Set([400, 403, 404]);

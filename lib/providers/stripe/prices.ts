@@ -17,7 +17,7 @@ import {
   type PricedPlan,
 } from "./plan-prices.ts";
 import { priceIntervalMonths } from "./price-reads.ts";
-import { idOf } from "./reads.ts";
+import { idOf } from "./expandable.ts";
 import { SUBSCRIBERS_COUNTED_MAX } from "./subscriptions.ts";
 
 /* A plan has one price at Stripe for its fee, and a monthly one for each feature that costs money. */

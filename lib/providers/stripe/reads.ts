@@ -4,6 +4,7 @@ import { fromMinorUnits } from "./amounts.ts";
 import { parseConsentMetadata, type FetchedPurchase } from "./auto-top-up.ts";
 import { requireOkResponse, requireListData, isMissingResourceError, listActiveMeters } from "./client.ts";
 import { EVENT_TYPES } from "./events.ts";
+import { expandedObject, idOf } from "./expandable.ts";
 import { priceIntervalMonths } from "./price-reads.ts";
 import { parsePurchaseTerms } from "./purchases.ts";
 import { type FetchedCustomer, hasEnded, type Subscription, UPGRADE_METADATA_KEY } from "./subscriptions.ts";
@@ -17,15 +18,6 @@ const FEE_INVOICE_SECONDS = DAY_MS / SECOND_MS;
 const NOT_WITHDRAWN = /^(?:won|prevented|warning_.*)$/;
 
 const msOf = (seconds: number): number => seconds * SECOND_MS;
-
-export const idOf = (object: string | { id: string }): string =>
-  typeof object === "string" ? object : object.id;
-
-export function expandedObject<Value extends object>(
-  field: string | Value | null | undefined,
-): Value | undefined {
-  return typeof field === "object" && field !== null ? field : undefined;
-}
 
 /**
  * Returns a page of subscriptions, newest first. Each includes its Stripe customer, and also its Holdfast account if it

@@ -2,7 +2,7 @@ import type { Stripe } from "stripe";
 import { isAddOnPrice } from "./add-on-items.ts";
 import { buildItemChange, type Item, paidUntil } from "./changes.ts";
 import { requireOkResponse } from "./client.ts";
-import { expandedObject, idOf } from "./reads.ts";
+import { expandedObject, idOf } from "./expandable.ts";
 import type { SoldPlan } from "./subscriptions.ts";
 
 /*

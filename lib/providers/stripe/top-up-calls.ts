@@ -5,7 +5,8 @@ import { CONSENT_METADATA_KEY, TOP_UP_TOGGLED_METADATA_KEY, type FetchedPurchase
 import { requireOkResponse, requireListData, isMissingResourceError } from "./client.ts";
 import { readAll } from "./invoice-reads.ts";
 import { metadataOf, type Pack, parsePurchaseTerms } from "./purchases.ts";
-import { expandedObject, idOf, isBeingPaid, readInvoiceReturns } from "./reads.ts";
+import { expandedObject, idOf } from "./expandable.ts";
+import { isBeingPaid, readInvoiceReturns } from "./reads.ts";
 import { isPayable, type TopUpInvoice } from "./top-up-invoices.ts";
 
 /*
