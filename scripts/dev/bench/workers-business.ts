@@ -28,6 +28,10 @@ export interface LargeBenchBusiness {
   /** Runs a cron's function, and every function that it schedules to run immediately. */
   readonly runCron: (cron: CronSpec) => Promise<void>;
   readonly hasUnreportedUsage: () => Promise<boolean>;
+  /** Makes Stripe take this long to answer each usage report. */
+  readonly delayStripe: (ms: number) => Promise<void>;
+  /** Returns the number of usage reports that Stripe has received. */
+  readonly countReports: () => Promise<number>;
   /** Throws unless Stripe has exactly the usage of the linked customers. */
   readonly checkBilled: () => Promise<void>;
 }
@@ -47,8 +51,10 @@ export function withLargeBenchBusiness<T>(
   return withTempFolder(async (folder) => {
     const clock = new ManualClock(START_MS);
     const child = fork(join(import.meta.dirname, "stripe-process.ts"), { execArgv: ["--import", "tsx"] });
-    const syncStripe = async (): Promise<StripeReply> => {
-      child.send({ nowMs: clock.nowMs() } satisfies StripeRequest);
+    let delayMs = 0;
+    const syncStripe = async (newDelayMs = delayMs): Promise<StripeReply> => {
+      delayMs = newDelayMs;
+      child.send({ nowMs: clock.nowMs(), delayMs } satisfies StripeRequest);
       return ((await once(child, "message")) as [StripeReply])[0];
     };
     let local: LocalEngine | undefined;
@@ -101,7 +107,7 @@ function controlsOf(
   clock: ManualClock,
   service: Service,
   linked: number,
-  syncStripe: () => Promise<StripeReply>,
+  syncStripe: (delayMs?: number) => Promise<StripeReply>,
 ): LargeBenchBusiness {
   const { engine } = local;
   const { scheduler } = engine.runtime;
@@ -130,6 +136,8 @@ function controlsOf(
     },
     hasUnreportedUsage: async () =>
       (await local.query<Backlog>("health:backlog", local.operator)).reporting.pendingMeters > 0,
+    delayStripe: async (ms) => void (await syncStripe(ms)),
+    countReports: async () => (await syncStripe()).reports,
     checkBilled: async () => assert.equal((await syncStripe()).units, linkedUnits),
   };
 }

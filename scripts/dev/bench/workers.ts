@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import type { CronSpec } from "../../../lib/local-convex/modules.ts";
+import { REPORTER_RUN_MS } from "../../../lib/rules/metering/report-state.ts";
 import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from "../../../lib/shared/durations.ts";
 import { CliError, runCommand } from "../../support/cli.mjs";
 import { rounded } from "../../support/statistics.mjs";
@@ -16,6 +17,13 @@ const OPTIONS = {
     maximum: 100,
     default: 0,
     help: "share of the customers that are linked to Stripe",
+  },
+  "stripe-delay-ms": {
+    type: "integer",
+    minimum: 0,
+    maximum: 2_000,
+    default: 0,
+    help: "how long Stripe takes to answer a usage report",
   },
   json: { type: "boolean", help: "print the result as JSON on the last line" },
   save: { type: "boolean", help: "write the result to test-reports/runs" },
@@ -35,7 +43,9 @@ await runCommand("bench:workers", USAGE, OPTIONS, async (options) => {
   const figures: Record<string, object> = {};
   for (const size of options.customers === undefined ? SIZES : [options.customers]) {
     const linked = Math.round((size * options["stripe-percent"]) / 100);
-    figures[`${size} customers`] = await withLargeBenchBusiness(size, linked, (each) => measure(each, size));
+    figures[`${size} customers`] = await withLargeBenchBusiness(size, linked, (each) =>
+      measure(each, size, linked, options["stripe-delay-ms"]),
+    );
   }
   reportBench("workers", figures, options);
   return 0;
@@ -52,17 +62,28 @@ function intervalMsOf({ schedule }: CronSpec): number {
   return seconds * SECOND_MS + minutes * MINUTE_MS + hours * HOUR_MS;
 }
 
-async function measure(business: LargeBenchBusiness, size: number): Promise<object> {
+async function measure(
+  business: LargeBenchBusiness,
+  size: number,
+  linked: number,
+  stripeDelayMs: number,
+): Promise<object> {
   const { local } = business;
   const { crons } = local.engine.runtime.modules;
   const samples = new Map(crons.map((cron): [CronSpec, number[]] => [cron, []]));
+  let reportingMs = 0;
   const sample = async (cron: CronSpec): Promise<void> => {
-    const beforeMs = threadCpuMs();
+    const [beforeMs, startMs] = [threadCpuMs(), performance.now()];
     await business.runCron(cron);
-    // On a busy machine, the reporter can run out of time before it finishes. Count the remaining work in this sample.
-    if (intervalMsOf(cron) === MINUTE_MS)
+    let shareOfOneRun = 1;
+    if (cron.name.includes("reporter")) {
       while (await business.hasUnreportedUsage()) await business.runCron(cron);
-    samples.get(cron)?.push(threadCpuMs() - beforeMs);
+      const elapsedMs = performance.now() - startMs;
+      reportingMs += elapsedMs;
+      // A minute has one run. If the reports needed more, count only the work that fits in one run's time.
+      shareOfOneRun = Math.min(1, REPORTER_RUN_MS / elapsedMs);
+    }
+    samples.get(cron)?.push((threadCpuMs() - beforeMs) * shareOfOneRun);
   };
   const runRound = async (run: (cron: CronSpec) => Promise<void>): Promise<void> => {
     for (let minute = 1; minute <= ROUND_MINUTES; minute++) {
@@ -77,7 +98,12 @@ async function measure(business: LargeBenchBusiness, size: number): Promise<obje
   await runRound(sample);
   await local.action("rollups:refresh", local.operator);
   for (const times of samples.values()) times.length = 0;
+  reportingMs = 0;
+  const warmUpReports = await business.countReports();
+  await business.delayStripe(stripeDelayMs);
   await runRound(sample);
+  const reportsPerMinute =
+    (((await business.countReports()) - warmUpReports) * REPORTER_RUN_MS) / reportingMs;
   for (const cron of crons) if (intervalMsOf(cron) > ROUND_MINUTES * MINUTE_MS) await sample(cron);
   await business.checkBilled();
   const { runs } = await local.query<{ runs: { status: string }[] }>("health:forOperators", local.operator);
@@ -94,5 +120,11 @@ async function measure(business: LargeBenchBusiness, size: number): Promise<obje
   const rows = [...shares, ["all workers", total] as const];
   return {
     "% of the thread": Object.fromEntries(rows.map(([name, percent]) => [name, rounded(percent, 2)])),
+    ...(linked > 0 && {
+      reporter: {
+        "reports per minute, at most": Math.round(reportsPerMinute),
+        "minutes between a busy subscriber's reports": rounded(Math.max(1, linked / reportsPerMinute), 1),
+      },
+    }),
   };
 }
