@@ -8,8 +8,11 @@ export const METER_WRITE = `POST ${METER_PATH}`;
 export const METER_READ = `GET ${METER_PATH}`;
 
 /** Starts a deployment and the Kinde emulator over HTTP, with one customer and synchronized clocks. */
-export async function openKindeLedger({ aheadMs = 0 }: { aheadMs?: number } = {}) {
-  const emulator = await openEmulator();
+export async function openKindeLedger({
+  aheadMs = 0,
+  emulatorEnv,
+}: { aheadMs?: number; emulatorEnv?: Record<string, string> } = {}) {
+  const emulator = await openEmulator({ env: emulatorEnv });
   const customer: Customer = await addCustomer(emulator.url, "grace@example.com");
   // The test starts `aheadMs` after the customer signed up.
   emulator.advance(aheadMs);

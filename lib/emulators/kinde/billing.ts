@@ -93,16 +93,16 @@ export function agreementsOf({ storage }: Emulator, customerId: string): Agreeme
 }
 
 /**
- * Returns the start of the customer's first Kinde billing agreement (subscription). Billing cycles are counted from
- * this time, even after a plan change, and that agreement's webhook events carry the same time. Returns null if the
- * customer has never had a plan.
+ * Returns the time from which a Kinde billing agreement's (subscription's) cycles are counted. That is the start of the
+ * customer's first agreement, or this agreement's own start if a plan change starts a new cycle.
  */
-export function subscribedAtMs({ storage }: Emulator, customerId: string): number | null {
+export function subscribedAtMs({ config, storage }: Emulator, agreement: Agreement): number {
+  if (config.planChange === "new_cycle") return agreement.startedAtMs;
   const row = storage.get<{ at_ms: number | null }>(
     "SELECT min(started_at_ms) AS at_ms FROM agreements WHERE customer_id = ?",
-    customerId,
+    agreement.customerId,
   );
-  return row?.at_ms ?? null;
+  return row?.at_ms ?? agreement.startedAtMs;
 }
 
 export interface Entitlement {

@@ -44,6 +44,11 @@ export interface EmulatorConfig {
   readonly webhookTimeoutMs: number;
   /** Whether webhooks carry an `iss` claim. Kinde's real webhooks reportedly do not. */
   readonly webhookIss: "none" | "tenant";
+  /**
+   * Whether a plan change continues the customer's billing cycle or starts a new one. Kinde's documentation supports
+   * both readings.
+   */
+  readonly planChange: "same_cycle" | "new_cycle";
 }
 
 /** A setting is missing or invalid. The one-line message names the setting and never shows its value. */
@@ -104,6 +109,9 @@ const environment = z.object({
     .transform(Number),
   KINDE_EMULATOR_WEBHOOK_TIMEOUT_SECONDS: seconds(10, 1, 600),
   KINDE_EMULATOR_WEBHOOK_ISS: z.enum(["none", "tenant"], { error: "must be none or tenant" }).default("none"),
+  KINDE_EMULATOR_PLAN_CHANGE: z
+    .enum(["same_cycle", "new_cycle"], { error: "must be same_cycle or new_cycle" })
+    .default("same_cycle"),
 });
 
 /** Reads the settings from environment variables. Throws `ConfigError` for the first missing or invalid setting. */
@@ -133,6 +141,7 @@ export function readConfig(env: Readonly<Record<string, string | undefined>>): E
     webhookTimeScale: values.KINDE_EMULATOR_WEBHOOK_TIME_SCALE,
     webhookTimeoutMs: values.KINDE_EMULATOR_WEBHOOK_TIMEOUT_SECONDS * 1000,
     webhookIss: values.KINDE_EMULATOR_WEBHOOK_ISS,
+    planChange: values.KINDE_EMULATOR_PLAN_CHANGE,
   };
 }
 

@@ -54,10 +54,7 @@ function getEntitlements(emulator: Emulator, call: EmulatorRequest): EmulatorRes
   });
 }
 
-/**
- * Builds the `plans` field of an entitlements response. `subscribed_on` is the start of the customer's first plan,
- * because billing cycles are still counted from that date after a plan change.
- */
+/** Builds the `plans` field of an entitlements response. `subscribed_on` is the time from which cycles are counted. */
 export function subscribedPlans(
   emulator: Emulator,
   agreement: Agreement | null,
@@ -66,12 +63,7 @@ export function subscribedPlans(
 ): Record<string, unknown>[] {
   if (agreement === null) return [];
   const twoDigitOffset = handlerFaults.has("two_digit_offset");
-  const subscribed_on = timestampText(
-    subscribedAtMs(emulator, agreement.customerId) ?? agreement.startedAtMs,
-    {
-      twoDigitOffset,
-    },
-  );
+  const subscribed_on = timestampText(subscribedAtMs(emulator, agreement), { twoDigitOffset });
   return [
     naming === "code"
       ? { code: agreement.planKey, subscribed_on }
@@ -116,8 +108,7 @@ function serializeAgreement(
 ): Record<string, unknown> {
   const { id, planKey, customerId, endedAtMs } = agreement;
   const format = { twoDigitOffset: handlerFaults.has("two_digit_offset") };
-  // Billing cycles are counted from the start of the customer's first plan. A plan change does not start a new cycle.
-  const period = endedAtMs === null ? cycleAt(subscribedAtMs(emulator, customerId), emulator.nowMs()) : null;
+  const period = endedAtMs === null ? cycleAt(subscribedAtMs(emulator, agreement), emulator.nowMs()) : null;
   return {
     id,
     plan_code: planKey,

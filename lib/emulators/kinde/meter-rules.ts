@@ -21,9 +21,8 @@ export type CycleAssignment =
   | { kind: "refused"; code: string; message: string };
 
 /**
- * Assigns a write to a cycle and computes the new total. Cycles are monthly from `anchorMs`, the start of the
- * customer's first plan. Only the current cycle's total can change. That total starts at 0, an absolute write sets it,
- * and a delta adds to it.
+ * Assigns a write to a cycle and computes the new total. Cycles are monthly from `anchorMs`. Only the current
+ * cycle's total can change. That total starts at 0, an absolute write sets it, and a delta adds to it.
  */
 export function assignWriteToCycle(
   write: MeterWrite,

@@ -5,7 +5,6 @@ import { recordChange } from "./changes.ts";
 import type { Emulator } from "./context.ts";
 import { timeOrderedId } from "./ids.ts";
 import { assignWriteToCycle, type MeterType, type MeterWrite } from "./meter-rules.ts";
-import { must } from "../../shared/assert.ts";
 
 export interface MeterRecord {
   readonly id: string;
@@ -40,7 +39,7 @@ export function writeMeter(
     return { kind: "refused", code: "AGREEMENT_ENDED", message: "the agreement has ended before this usage" };
   }
   const nowMs = emulator.nowMs();
-  const anchorMs = anchorOf(emulator, agreement);
+  const anchorMs = subscribedAtMs(emulator, agreement);
   const placed = assignWriteToCycle(write, {
     anchorMs,
     nowMs,
@@ -75,7 +74,7 @@ export function writeMeter(
 
 /** Returns the total of the current cycle, which is 0 before the cycle's first write. */
 export function currentMeterTotal(emulator: Emulator, agreement: Agreement, featureKey: string): number {
-  const { startMs } = cycleAt(anchorOf(emulator, agreement), emulator.nowMs());
+  const { startMs } = cycleAt(subscribedAtMs(emulator, agreement), emulator.nowMs());
   const row = emulator.storage.get<{ total_after: number }>(
     `SELECT total_after FROM meter_records
      WHERE agreement_id = ? AND feature_key = ? AND cycle_start_ms = ? AND total_after IS NOT NULL
@@ -93,7 +92,7 @@ export function meterRecordsOf(
   meter: { readonly agreement: Agreement; readonly featureKey: string },
   options: { readonly allCycles: boolean },
 ): MeterRecord[] {
-  const { startMs } = cycleAt(anchorOf(emulator, meter.agreement), emulator.nowMs());
+  const { startMs } = cycleAt(subscribedAtMs(emulator, meter.agreement), emulator.nowMs());
   return emulator.storage
     .all<Row>(
       `SELECT id, value, type, used_at_ms, total_after FROM meter_records
@@ -121,8 +120,4 @@ export function allMeters(
      FROM meter_records GROUP BY agreement_id, feature_key ORDER BY max(seq) DESC LIMIT ?`,
     limit,
   );
-}
-
-function anchorOf(emulator: Emulator, { customerId }: Agreement): number {
-  return must(subscribedAtMs(emulator, customerId), `${customerId} has no agreement`);
 }

@@ -14,6 +14,7 @@ describe("the settings", () => {
       webhookTimeScale: 1,
       webhookTimeoutMs: 10_000,
       webhookIss: "none",
+      planChange: "same_cycle",
     });
   });
 
@@ -65,6 +66,7 @@ describe("the settings", () => {
       { KINDE_EMULATOR_WEBHOOK_TIMEOUT_SECONDS: "0" },
       "KINDE_EMULATOR_WEBHOOK_TIMEOUT_SECONDS must be a whole number",
     ],
+    [{ KINDE_EMULATOR_PLAN_CHANGE: "new" }, "KINDE_EMULATOR_PLAN_CHANGE must be same_cycle or new_cycle."],
     [{ KINDE_EMULATOR_WEBHOOK_ISS: "mine" }, "KINDE_EMULATOR_WEBHOOK_ISS must be none or tenant."],
     [{ KINDE_M2M_CLIENT_ID: "app_client" }, "KINDE_M2M_CLIENT_ID must differ from KINDE_CLIENT_ID."],
   ])("%j throws a one-line error that names the variable but not its value", (change, line) => {
