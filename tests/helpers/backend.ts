@@ -22,6 +22,8 @@ export interface Backend extends Calls {
   as(identity: Identity): Calls;
   /** Advances the clock, and runs the scheduled functions and crons that become due, in time order. */
   advanceMs(ms: number): Promise<void>;
+  /** Moves the clock in one step, so that the crons in between do not run. */
+  setClockMs(atMs: number): void;
   nowMs(): number;
   /** Returns every row of a table, oldest first. It can also read `_scheduled_functions`. */
   readAll<Row extends StoredRow>(table: string): Promise<Row[]>;

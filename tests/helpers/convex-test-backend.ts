@@ -89,6 +89,9 @@ export async function convexTestBackend({
     async patchRow(id, fields) {
       await deployment.run((ctx) => ctx.db.patch(id as GenericId<"jobs">, fields));
     },
+    setClockMs() {
+      throw new Error("the mock cannot skip crons, so list this test file in engine-only.ts");
+    },
     conflictCount: () => 0,
     functionCalls: () => 0,
     async close() {

@@ -32,6 +32,7 @@ export async function holdfastBackend(options: BackendOptions): Promise<Backend>
       const identity = { tokenIdentifier: `test|${subject}`, issuer: "test", subject, permissions };
       return backend.as({ ...SYSTEM_CALLER, admin: false, identity });
     },
+    setClockMs: (atMs) => backend.clock.setMs(atMs),
     conflictCount: () => backend.engine.counts.conflicts,
   };
 }

@@ -83,6 +83,7 @@ export async function openSecurityTestBackend(): Promise<SecurityTestBackend> {
       const caller: Caller = { ...SYSTEM_CALLER, admin: false, identity };
       return backend.as(caller);
     },
+    setClockMs: (atMs) => backend.clock.setMs(atMs),
     conflictCount: () => backend.engine.counts.conflicts,
   };
   return {

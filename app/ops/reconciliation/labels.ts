@@ -34,7 +34,7 @@ export const METER_STATUS_EXPLANATIONS: Record<MeterSyncState, string> = {
   proven: "The provider's meter matches the ledger.",
   repaired: "The meter was corrected and now matches the ledger.",
   confirmed: "The provider accepted the ledger's total. The next reconciliation will verify it.",
-  on_its_way: "New usage will be reported within a minute.",
+  on_its_way: "New usage is waiting to be reported, which normally takes a minute.",
   failing: "The last report failed and will be retried. If the meter closes first, a review is opened.",
   unreadable: "The meter could not be read. The next run will retry.",
   error: "The repair failed or could not be verified. The next run will retry.",
@@ -139,6 +139,7 @@ export function describeRunCounts(counts: Readonly<Record<string, number>>): {
     [of("kept_here"), "without a provider meter"],
     [of("rebuilt"), "counters rebuilt"],
     [of("unmetered"), "without an agreement"],
+    [of("deferred"), "waiting for the provider's next period"],
   ]
     .filter(([count]) => count !== 0)
     .map(([count, what]) => `${formatUnits(Number(count))} ${what}`);

@@ -65,6 +65,7 @@ export async function reconcileMeter(
     }
     if (!snapshot.isBusy) {
       const { reading, fault } = await readTotal(ctx, target, isClosed);
+      if (fault === "deferred") return run.count("deferred");
       const compared: ComparisonResult = await ctx.runMutation(compare, {
         meterId,
         version,

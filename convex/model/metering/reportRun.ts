@@ -122,6 +122,7 @@ export async function attemptWrite(
   if (Date.now() >= startBeforeMs) return { outcome: { kind: "not_started" }, isRefused: false };
   const write = await writeTotal(ctx, target, totalUnits, startBeforeMs);
   if (write.kind === "set") return { outcome: { kind: "confirmed" }, isRefused: false };
+  if (write.kind === "deferred") return { outcome: write, isRefused: false };
   const failure = { committed: "no", retryAfterMs: null, isRefused: false, ...write } as const;
   const outcome = outcomeOf({ ...failure, kind: "failed", message: write.reason });
   const isZeroRejected = failure.isRefused && totalUnits === 0 && outcome.kind === "failed";
@@ -246,6 +247,7 @@ class Reporter {
       unknown: "unknown",
       failed: "failed",
       not_started: "failed",
+      deferred: "waiting",
     } as const;
     this.counts[names[attempt.kind]] += 1;
     if (attempt.isRefused) this.counts.refused += 1;

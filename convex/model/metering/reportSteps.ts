@@ -36,6 +36,7 @@ export const outcomeValidator = v.union(
     isZeroRejected: v.optional(v.literal(true)),
   }),
   v.object({ kind: v.literal("not_started") }),
+  v.object({ kind: v.literal("deferred"), untilMs: v.number() }),
 );
 
 export const meterReadingValidator = v.union(

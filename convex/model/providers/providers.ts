@@ -98,8 +98,11 @@ export async function writeTotal(
 
 export interface TotalReading {
   readonly reading: MeterReading;
-  /** Why the meter is unreadable: the provider did not respond, rejected the request, or has no total for it. */
-  readonly fault: "no_response" | "rejected" | "no_total" | null;
+  /**
+   * Why the meter is unreadable: the provider did not respond, rejected the request, has no total for it, or is in
+   * another billing period.
+   */
+  readonly fault: "no_response" | "rejected" | "no_total" | "deferred" | null;
 }
 
 /** Reads the total of an open or a closed meter. Never throws. */
@@ -112,6 +115,10 @@ export async function readTotal(
     const provider = meterProvider(ctx, target);
     const read = await (isClosed ? provider.readClosedTotal(target) : provider.readTotal(target));
     if (read.kind === "read") return { reading: read, fault: null };
+    if (read.kind === "deferred") {
+      const error = "the meter's total belongs in another billing period of the provider";
+      return { reading: { kind: "unreadable", error }, fault: "deferred" };
+    }
     const fault = read.kind !== "failed" ? "no_total" : read.isRefused ? "rejected" : "no_response";
     return { reading: { kind: "unreadable", error: read.reason }, fault };
   } catch (thrown) {

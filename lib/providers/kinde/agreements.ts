@@ -15,6 +15,8 @@ export interface Agreement {
   readonly expiresAtMs: number | null;
   /** The start of the billing agreement's current billing cycle. Null if it has none, or if Kinde omits it. */
   readonly periodStartMs: number | null;
+  /** The end of that cycle (exclusive). Also null if Kinde gives only a date. */
+  readonly periodEndMs: number | null;
 }
 
 export interface FetchedAgreements {

@@ -7,13 +7,14 @@ import {
   type TotalReadResult,
   type TotalWriteResult,
 } from "../../rules/billing/provider.ts";
+import { decisiveInstantMs, judgePeriod, type PeriodVerdict } from "./billing-period.ts";
 import type { KindeClient } from "./client.ts";
 import { type CycleTotal, currentCycleTotalOf, closingTotalOfCycle } from "./cycle-total.ts";
 import { type FetchedEntitlements, firstSubscribedMs } from "./entitlements.ts";
 import { limitOf } from "../../rules/billing/entitlements.ts";
 import type { Failure } from "./failure.ts";
 import type { MeterAddress } from "./meters.ts";
-import { CYCLE_MISMATCH_MS_MAX } from "../../rules/metering/report-state.ts";
+import { BOUNDARY_GUARD_MS, CYCLE_MISMATCH_MS_MAX } from "../../rules/metering/report-state.ts";
 import { WAIT_MS_MAX } from "../../shared/due.ts";
 
 export interface KindeProviderDeps {
@@ -29,6 +30,13 @@ export interface KindeProviderDeps {
  * feature is unlimited only if its entitlement exists and has no maximum.
  */
 export function kindeProvider(client: KindeClient, { customerIdOf }: KindeProviderDeps): LimitProvider {
+  async function checkPeriod(meter: MeterRef): Promise<PeriodVerdict | MeterFailure> {
+    const customerId = await customerIdOf(meter.accountId);
+    if (customerId === null) return notWritten("the account has no billing customer");
+    const result = await client.readAgreements({ customerId });
+    return result.kind === "failed" ? meterFailure(result) : judgePeriod(result, meter);
+  }
+
   return {
     async readLimit(accountId, feature) {
       const customerId = await customerIdOf(accountId);
@@ -44,9 +52,18 @@ export function kindeProvider(client: KindeClient, { customerIdOf }: KindeProvid
       };
     },
 
-    async setTotal(meter, totalUnits, startBeforeMs) {
+    async setTotal(meter, totalUnits, deadlineMs) {
       const { agreementId, feature: featureKey } = meter;
       if (agreementId === null) return noAgreement(meter);
+      let startBeforeMs = deadlineMs;
+      // Once a total is confirmed, its period lasts until the decisive instant, so writes before then need no check.
+      if (!meter.hasBegun || deadlineMs > decisiveInstantMs(meter) - BOUNDARY_GUARD_MS) {
+        const period = await checkPeriod(meter);
+        if (period.kind === "not_renewed") return cycleNotStarted(meter);
+        if (period.kind === "ended") return { ...notWritten("the agreement has ended"), isRefused: true };
+        if (period.kind !== "current") return period;
+        startBeforeMs = Math.min(deadlineMs, period.startBeforeMs);
+      }
       if (!meter.hasBegun) {
         const refusal = await checkCycleStarted(client, { agreementId, featureKey }, meter);
         if (refusal !== null) return refusal;
@@ -64,6 +81,9 @@ export function kindeProvider(client: KindeClient, { customerIdOf }: KindeProvid
     async readTotal(meter) {
       const { agreementId, feature: featureKey } = meter;
       if (agreementId === null) return noAgreement(meter);
+      // Until this cycle's period starts, Kinde's meter shows the previous cycle's total.
+      const period = meter.hasBegun ? null : await checkPeriod(meter);
+      if (period?.kind === "deferred") return period;
       const result = await client.readMeter({ agreementId, featureKey });
       return result.kind === "failed" ? meterFailure(result) : readOf(currentCycleTotalOf(result));
     },
@@ -99,13 +119,23 @@ function summarize(plans: FetchedEntitlements["plans"]): {
 async function checkCycleStarted(
   client: KindeClient,
   address: MeterAddress,
-  { cycle, cycleStartMs }: MeterRef,
+  meter: MeterRef,
 ): Promise<MeterFailure | null> {
   const result = await client.readMeter(address);
   if (result.kind === "failed") return result.code === "forbidden" ? null : meterFailure(result);
-  const isBefore = result.records.some(({ usedAtMs }) => usedAtMs < cycleStartMs - CYCLE_MISMATCH_MS_MAX);
-  if (!isBefore) return null;
-  const reason = `the provider has not started cycle ${cycle} yet, so a report would overwrite the previous total`;
+  const isBefore = result.records.some(
+    ({ usedAtMs }) => usedAtMs < meter.cycleStartMs - CYCLE_MISMATCH_MS_MAX,
+  );
+  return isBefore ? cycleNotStarted(meter) : null;
+}
+
+function cycleNotStarted({ cycle }: MeterRef): MeterFailure {
+  return notWritten(
+    `the provider has not started cycle ${cycle} yet, so a report would overwrite the previous total`,
+  );
+}
+
+function notWritten(reason: string): MeterFailure {
   return { kind: "failed", reason, retryAfterMs: null, committed: "no", isRefused: false };
 }
 

@@ -87,12 +87,15 @@ const agreement = z
     plan_code: name.nullish(),
     expires_on: optionalInstantMs,
     current_period_start: optionalInstantMs,
+    // A date without a time does not say when the meters are reset.
+    current_period_end: z.union([z.iso.date().transform(() => null), optionalInstantMs]).default(null),
   })
   .transform((row, ctx) => ({
     id: row.id,
     planKey: keyOrCode(ctx, "plan_code", row.plan_key, row.plan_code),
     expiresAtMs: row.expires_on,
     periodStartMs: row.current_period_start,
+    periodEndMs: row.current_period_end,
   }));
 
 const meterRecord = z

@@ -81,12 +81,22 @@ export interface MeterFailure {
   readonly isRefused: boolean;
 }
 
+/**
+ * The meter's total does not belong in the provider's current billing period, so it can be neither written nor read
+ * before `untilMs`. This is not a failure.
+ */
+export interface DeferredTotal {
+  readonly kind: "deferred";
+  readonly untilMs: number;
+}
+
 /** `set` means that the provider confirmed the write, or reported that it already had it. */
-export type TotalWriteResult = { readonly kind: "set" } | NoMeter | MeterFailure;
+export type TotalWriteResult = { readonly kind: "set" } | DeferredTotal | NoMeter | MeterFailure;
 export type TotalReadResult =
   | { readonly kind: "read"; readonly totalUnits: number }
   /** The provider responded, but the total cannot be determined from the response. Retrying would not help. */
   | { readonly kind: "untold"; readonly reason: string }
+  | DeferredTotal
   | NoMeter
   | MeterFailure;
 

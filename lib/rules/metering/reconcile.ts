@@ -164,6 +164,8 @@ function writeText(totalUnits: number, outcome: SendOutcome, isAsBefore: boolean
       return `${totalUnits} was written`;
     case "not_started":
       return `${totalUnits} was not written: the deadline had passed`;
+    case "deferred":
+      return `${totalUnits} was not written: it belongs in another billing period of the provider`;
     case "failed":
       return `${totalUnits} was not written: ${outcome.error}`;
     case "unknown":

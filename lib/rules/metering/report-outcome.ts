@@ -8,6 +8,7 @@ import {
   reportRetryDelayMs,
   type ReportState,
 } from "./report-state.ts";
+import type { DeferredTotal } from "../billing/provider.ts";
 import { WAIT_MS_MAX } from "../../shared/due.ts";
 
 /** The outcome of sending a total. `not_started` means that the deadline for starting the write had passed. */
@@ -21,7 +22,8 @@ export type SendOutcome =
       readonly isZeroRejected?: true;
     }
   | { readonly kind: "unknown"; readonly retryAfterMs: number | null; readonly error: string }
-  | { readonly kind: "not_started" };
+  | { readonly kind: "not_started" }
+  | DeferredTotal;
 
 /** The provider client's result for a write to a meter. */
 export type MeterWriteResult =
@@ -74,6 +76,10 @@ export function applySendOutcome(
   switch (outcome.kind) {
     case "not_started":
       return settled({ ...finished, resend: true }, nowMs);
+    case "deferred": {
+      const notBeforeMs = Math.min(Math.max(outcome.untilMs, nowMs + FLUSH_EVERY_MS), nowMs + WAIT_MS_MAX);
+      return settled({ ...finished, resend: true, attempts: 0, notBeforeMs, error: null }, notBeforeMs);
+    }
     case "confirmed":
       // If the response arrived after the meter closed, the write may have been counted in either cycle.
       if (nowMs >= meter.closesAtMs) {

@@ -86,7 +86,7 @@ export const CUSTOMER_REVIEW_DEFINITIONS = {
   cycle_differs: defineReviewKind<CycleFacts>({
     name: "Billing period mismatch",
     about:
-      "The provider's billing period differs from Holdfast's monthly cycle, for example after a plan change or on a non-monthly plan. Check the invoice at the provider. This is reported only once.",
+      "The provider's billing period differs from Holdfast's monthly cycle, for example after a plan change or on a non-monthly plan. At Kinde, a cycle's usage is reported in the period in which the cycle ends. Check the invoice at the provider. This is reported only once.",
     describe: (facts) =>
       "anchor" in facts
         ? `The subscription ${facts.subscriptionId} renews from ${facts.anchor}, but the customer has too many cycles this month to restart again.`

@@ -80,7 +80,7 @@ function entitlements(provider: Provider, { query }: ApiRequest): ApiResponse {
 function agreements(provider: Provider, { query }: ApiRequest, listAgeMs: number): ApiResponse {
   const customerId = query.get("customer_id");
   const anchorMs = provider.customerOf(customerId ?? "")?.signedUpAtMs ?? null;
-  const current_period_start = timestampText(cycleAt(anchorMs, provider.nowMs()).startMs, PLAIN);
+  const period = cycleAt(anchorMs, provider.nowMs());
   const mine = provider.listedAt(customerId ?? "", provider.nowMs() - listAgeMs);
   // Count a billing agreement as listed only if the list shows its current state. A stale list can show an ended
   // agreement as active. The server ignores such a list once it has seen newer events.
@@ -94,7 +94,8 @@ function agreements(provider: Provider, { query }: ApiRequest, listAgeMs: number
       id,
       plan_code: planKey,
       expires_on: endedAtMs === null ? null : timestampText(endedAtMs, PLAIN),
-      current_period_start: endedAtMs === null ? current_period_start : null,
+      current_period_start: endedAtMs === null ? timestampText(period.startMs, PLAIN) : null,
+      current_period_end: endedAtMs === null ? timestampText(period.endMs, PLAIN) : null,
     })),
   });
 }

@@ -468,7 +468,7 @@ describe("a plan change", () => {
       cause: MISMATCH_CAUSES.never_sent,
     });
     const [found] = await kinde.ledger.evidence();
-    expect(found?.error).toContain("AGREEMENT_ENDED");
+    expect(found?.error).toContain("the agreement has ended");
     // Once the billing agreement's end is known, the meter is closed.
     await kinde.signIn();
     const { meters } = await kinde.ledger.reconcile(kinde.accountId);
@@ -609,11 +609,30 @@ describe("the end of a cycle", () => {
     },
   );
 
-  test("a total that lands in the next cycle because the provider's clock is ahead is not billed there", async () => {
-    const THEIRS_AHEAD_MS = 3_000;
-    kinde.emulator.advance(THEIRS_AHEAD_MS);
+  test("usage is reviewed instead of sent if the provider's clock is ahead and its next cycle has begun", async () => {
+    await kinde.ledger.report();
+    kinde.emulator.advance(3_000);
     await kinde.advance(118_000);
     await clicks(6);
+    await kinde.ledger.report();
+    await kinde.advance(5 * 60_000);
+    expect(await kinde.records()).not.toContain("7");
+    expect(await kinde.ledger.reviews()).toMatchObject([{ kind: "late_usage", late: { lateUnits: 6 } }]);
+  });
+
+  test("a total that lands in the next cycle because the provider's clock is ahead is not billed there", async () => {
+    await kinde.advance(118_000);
+    await clicks(6);
+    // The provider's cycle ends between the check of its period and the write.
+    const reach = globalThis.fetch;
+    const spy = vi.spyOn(globalThis, "fetch").mockImplementation((url, init) => {
+      if (init?.method === "POST" && String(url).endsWith("/meter_usage")) {
+        spy.mockRestore();
+        kinde.emulator.advance(3_000);
+      }
+      return reach(url, init);
+    });
+    onTestFinished(() => spy.mockRestore());
     await kinde.ledger.report();
     expect(await kinde.total()).toBe(7);
     await kinde.advance(5 * 60_000);

@@ -95,10 +95,21 @@ test("all pages of agreements are read, with their end times", async () => {
           plan_code: "customer_pro_plan",
           expires_on: null,
           current_period_start: "2026-10-05",
+          current_period_end: "2026-11-05",
         },
       ],
     },
-    { ...OK, has_more: false, agreements: [{ id: "agreement_3", plan_key: "customer_starter_plan" }] },
+    {
+      ...OK,
+      has_more: false,
+      agreements: [
+        {
+          id: "agreement_3",
+          plan_key: "customer_starter_plan",
+          current_period_end: "2026-11-05T20:00:00+11",
+        },
+      ],
+    },
   );
   expect(await bench.client().readAgreements({ customerId: "customer_1" })).toEqual({
     kind: "read",
@@ -109,14 +120,22 @@ test("all pages of agreements are read, with their end times", async () => {
         planKey: "customer_free_plan",
         expiresAtMs: Date.UTC(2026, 9, 5, 9),
         periodStartMs: null,
+        periodEndMs: null,
       },
       {
         id: "agreement_2",
         planKey: "customer_pro_plan",
         expiresAtMs: null,
         periodStartMs: Date.UTC(2026, 9, 5),
+        periodEndMs: null,
       },
-      { id: "agreement_3", planKey: "customer_starter_plan", expiresAtMs: null, periodStartMs: null },
+      {
+        id: "agreement_3",
+        planKey: "customer_starter_plan",
+        expiresAtMs: null,
+        periodStartMs: null,
+        periodEndMs: Date.UTC(2026, 10, 5, 9),
+      },
     ],
   });
   expect(bench.server.seen.map(({ query }) => query)).toEqual([

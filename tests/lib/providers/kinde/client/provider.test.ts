@@ -2,6 +2,7 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { fixedProvider, type MeterRef, NO_PLAN_REASON } from "../../../../../lib/rules/billing/provider.ts";
 import { kindeProvider } from "../../../../../lib/providers/kinde/provider.ts";
 import {
+  AGREEMENTS_PATH,
   ENTITLEMENTS_PATH,
   METER_PATH,
   OK,
@@ -88,6 +89,7 @@ test("a failed write reports when to retry and whether it may have been committe
 
 describe("the first total of a cycle", () => {
   const first = { ...meter, hasBegun: false };
+  beforeEach(() => bench.server.script(AGREEMENTS_PATH, { ...OK, has_more: false, agreements: [] }));
   const listed = (usedAt: string) => ({
     ...OK,
     current_usage: 8_457,
@@ -101,7 +103,7 @@ describe("the first total of a cycle", () => {
       committed: "no",
       reason: expect.stringContaining("not started cycle 2026-10"),
     });
-    expect(bench.server.seen.map(({ method }) => method)).toEqual(["GET"]);
+    expect(bench.server.seen.map(({ method }) => method)).toEqual(["GET", "GET"]);
   });
 
   test.each([
@@ -117,6 +119,24 @@ describe("the first total of a cycle", () => {
     bench.server.script(METER_PATH, json(503, {}));
     expect(await provider().setTotal(first, 1, LATER_MS)).toMatchObject({ kind: "failed", committed: "no" });
   });
+});
+
+const periodEndingAt = (endMs: number) => ({
+  ...OK,
+  has_more: false,
+  agreements: [{ id: "agreement_1", plan_code: "pro", current_period_end: new Date(endMs).toISOString() }],
+});
+
+test.each([
+  ["cannot be read", json(503, {}), 30_000],
+  ["should have been renewed", periodEndingAt(START_MS - 1), 70_000],
+  ["ends within a second", periodEndingAt(START_MS + 1_000), 30_000],
+])("a total near a cycle's end is not written if Kinde's period %s", async (_name, answer, leftMs) => {
+  bench.server.script(AGREEMENTS_PATH, answer);
+  const cycleEndMs = START_MS + leftMs;
+  const written = await provider().setTotal({ ...meter, cycleEndMs }, 7, START_MS + 25_000);
+  expect(written).toMatchObject({ kind: "failed", committed: "no" });
+  expect(bench.server.seen.map(({ method }) => method)).toEqual(["GET"]);
 });
 
 test("a write is not sent if its deadline has been reached", async () => {

@@ -1,0 +1,44 @@
+import type { DeferredTotal, MeterRef } from "../../rules/billing/provider.ts";
+import { BOUNDARY_GUARD_MS, CYCLE_MISMATCH_MS_MAX } from "../../rules/metering/report-state.ts";
+import type { FetchedAgreements } from "./agreements.ts";
+
+/*
+ * Kinde applies a total to the billing agreement's current period, and resets the meter when that period ends. If a plan
+ * change starts a new period, Kinde's periods end on another day than Holdfast's cycles. A cycle then spans two periods,
+ * and writing its total in both would bill the usage twice.
+ *
+ * A cycle's total is therefore written in only one period: the one that contains the cycle's decisive instant, which is
+ * just before its end. Each invoice then has the usage of one whole cycle. Holdfast's cycles do not move, so a plan change
+ * grants no new allowance.
+ */
+
+/** A period that ends after this instant counts as ending with the cycle, because the two can differ slightly. */
+export function decisiveInstantMs({ cycleEndMs }: Pick<MeterRef, "cycleEndMs">): number {
+  return cycleEndMs - CYCLE_MISMATCH_MS_MAX;
+}
+
+export type PeriodVerdict =
+  /** The total belongs in the current period, as far as Kinde reports it. A write must start before `startBeforeMs`. */
+  | { readonly kind: "current"; readonly startBeforeMs: number }
+  /** The total belongs in a later period, which should have started but has not. */
+  | { readonly kind: "not_renewed" }
+  /** The billing agreement has ended. */
+  | { readonly kind: "ended" }
+  | DeferredTotal;
+
+/** Decides whether a meter's total belongs in its billing agreement's current period at Kinde. */
+export function judgePeriod({ agreements, sentAtMs }: FetchedAgreements, meter: MeterRef): PeriodVerdict {
+  const agreement = agreements.find(({ id }) => id === meter.agreementId);
+  if ((agreement?.expiresAtMs ?? Infinity) <= sentAtMs) return { kind: "ended" };
+  if (agreement === undefined || agreement.periodEndMs === null)
+    return { kind: "current", startBeforeMs: Infinity };
+  const { periodStartMs, periodEndMs, expiresAtMs } = agreement;
+  const decisiveMs = decisiveInstantMs(meter);
+  // The cycle's period has passed, so the remaining usage is reviewed when the meter closes.
+  if (periodStartMs !== null && periodStartMs > decisiveMs)
+    return { kind: "deferred", untilMs: meter.cycleEndMs };
+  const isLastPeriod = expiresAtMs !== null && expiresAtMs <= periodEndMs;
+  if (periodEndMs > decisiveMs || isLastPeriod)
+    return { kind: "current", startBeforeMs: periodEndMs - BOUNDARY_GUARD_MS };
+  return periodEndMs > sentAtMs ? { kind: "deferred", untilMs: periodEndMs } : { kind: "not_renewed" };
+}
