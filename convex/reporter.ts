@@ -8,9 +8,9 @@ import { finalizeLocalTotals, reportDueMeters, reportNow } from "./model/meterin
 import { sendMeterEventInline } from "./model/providers/stripe/send";
 
 /*
- * Reports the queued meters to their provider, longest waiting first. Each meter's lease is taken just before its
- * request, so no lease expires while the meter waits its turn. If a run dies before it records a response, the next run
- * finds the expired lease.
+ * Reports the queued meters to their provider: first those that are closing, and then the longest waiting. Each meter's
+ * lease is taken just before its request, so no lease expires while the meter waits its turn. If a run dies before it
+ * records a response, the next run finds the expired lease.
  */
 
 export const run = scheduledAction({

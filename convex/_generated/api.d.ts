@@ -243,6 +243,7 @@ import type * as model_links_links from "../model/links/links.js";
 import type * as model_links_search from "../model/links/search.js";
 import type * as model_links_stats from "../model/links/stats.js";
 import type * as model_metering_brokenMeters from "../model/metering/brokenMeters.js";
+import type * as model_metering_closingMeters from "../model/metering/closingMeters.js";
 import type * as model_metering_dueMeters from "../model/metering/dueMeters.js";
 import type * as model_metering_evidence from "../model/metering/evidence.js";
 import type * as model_metering_flushes from "../model/metering/flushes.js";
@@ -692,6 +693,7 @@ declare const fullApi: ApiFromModules<{
   "model/links/search": typeof model_links_search;
   "model/links/stats": typeof model_links_stats;
   "model/metering/brokenMeters": typeof model_metering_brokenMeters;
+  "model/metering/closingMeters": typeof model_metering_closingMeters;
   "model/metering/dueMeters": typeof model_metering_dueMeters;
   "model/metering/evidence": typeof model_metering_evidence;
   "model/metering/flushes": typeof model_metering_flushes;

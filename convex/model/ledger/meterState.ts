@@ -58,6 +58,19 @@ export function metersOfCycle(
     .collect();
 }
 
+export function findMeter(
+  ctx: Reader,
+  accountId: Id<"accounts">,
+  { agreementId, feature, cycle }: Pick<Doc<"meters">, "agreementId" | "feature" | "cycle">,
+): Promise<Doc<"meters"> | null> {
+  return ctx.db
+    .query("meters")
+    .withIndex("by_account_feature_cycle", (q) =>
+      q.eq("accountId", accountId).eq("feature", feature).eq("cycle", cycle).eq("agreementId", agreementId),
+    )
+    .unique();
+}
+
 /** Returns when a meter closes, after which no total can be reported for it. */
 export async function meterClosesAtMs(ctx: Reader, meter: Doc<"meters">): Promise<number> {
   const { agreementId } = meter;

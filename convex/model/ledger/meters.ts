@@ -8,7 +8,7 @@ import type { AccountReader } from "../pricing/reader";
 import type { Terms } from "../pricing/terms";
 import { freezeAnchor, needsAnchorFromProvider } from "./cycleAnchor";
 import { queueMeterReport } from "./marks";
-import { metersOfAccount } from "./meterState";
+import { findMeter, metersOfAccount } from "./meterState";
 
 /** Finds and opens the meter that usage belongs to. */
 
@@ -61,12 +61,7 @@ export async function getOrCreateMeter(
   account: Doc<"accounts">,
   { agreementId, feature, cycle }: Meter,
 ): Promise<Doc<"meters">> {
-  const found = await ctx.db
-    .query("meters")
-    .withIndex("by_account_feature_cycle", (q) =>
-      q.eq("accountId", account._id).eq("feature", feature).eq("cycle", cycle).eq("agreementId", agreementId),
-    )
-    .unique();
+  const found = await findMeter(ctx, account._id, { agreementId, feature, cycle });
   if (found !== null) return found;
   const span = must(cycleByName(account, cycle), `${cycle} is not a cycle of ${account._id}`);
   const { startMs: cycleStartMs, endMs: cycleEndMs } = span;

@@ -10,6 +10,7 @@ import { type DeltaSender, sendDelta } from "../providers/meters";
 import type { MeterReportingContext } from "../providers/meterTarget";
 import { prefetch } from "../providers/prefetch";
 import { readTotal, writeTotal } from "../providers/providers";
+import { listClosingMeters } from "./closingMeters";
 import type { StartedReport } from "./reportRounds";
 import type { Claim } from "./reports";
 
@@ -72,13 +73,20 @@ async function recordRun(
 ): Promise<ReportCounts> {
   const { next } = internal.model.metering.reportRounds;
   try {
-    await reporter.drain(due, (round) => ctx.runMutation(next, { ...round, hadFailed }));
+    const first = await withClosingFirst(ctx, due);
+    await reporter.drain(first, (round) => ctx.runMutation(next, { ...round, hadFailed }));
     if (updatesLocalTotals) await reporter.drainList(() => listOwnCopies(ctx));
     return reporter.result();
   } catch (error) {
     await finishRun(ctx, "reporter", "failed", {});
     throw error;
   }
+}
+
+/** Puts the closing meters ahead of a run's first round, unless that round is small enough to be sent all at once. */
+async function withClosingFirst(ctx: ActionCtx, due: Id<"meters">[]): Promise<Id<"meters">[]> {
+  if (due.length <= SEND_CONCURRENCY) return due;
+  return [...new Set([...(await listClosingMeters(ctx, Date.now())), ...due])];
 }
 
 /** Stores the final total of each closed meter that is reported to no provider, and opens reviews of late usage. */
@@ -103,9 +111,10 @@ export async function reportNow(
   sender?: DeltaSender,
 ): Promise<ReportCounts> {
   const reporter = new Reporter(ctx, sender);
-  await reporter.drainList((nowMs) =>
-    ctx.runQuery(internal.model.metering.dueMeters.list, { nowMs, accountId }),
-  );
+  const list = (nowMs: number): Promise<Id<"meters">[]> =>
+    ctx.runQuery(internal.model.metering.dueMeters.list, { nowMs, accountId });
+  const due = await list(Date.now());
+  await reporter.drainList(list, accountId === null ? await withClosingFirst(ctx, due) : due);
   return reporter.result();
 }
 
@@ -167,8 +176,8 @@ class Reporter {
     return this.counts;
   }
 
-  async drainList(list: (nowMs: number) => Promise<Id<"meters">[]>): Promise<void> {
-    await this.drain(await list(Date.now()), async ({ dueAtMs }) =>
+  async drainList(list: (nowMs: number) => Promise<Id<"meters">[]>, first?: Id<"meters">[]): Promise<void> {
+    await this.drain(first ?? (await list(Date.now())), async ({ dueAtMs }) =>
       dueAtMs === null ? [] : await list(dueAtMs),
     );
   }

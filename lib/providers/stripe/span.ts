@@ -11,7 +11,7 @@ export interface StripeReportingPeriod {
  * How long after a cycle ends new usage (10 minutes) and retries (50 minutes) may still be sent. Both fit in the hour
  * during which Stripe, by default, keeps the cycle's invoice as a draft.
  */
-const NEW_DELTAS_MS = 10 * MINUTE_MS;
+export const NEW_DELTAS_MS = 10 * MINUTE_MS;
 const RETRIES_MS = 50 * MINUTE_MS;
 
 export const newDeltaDeadlineMs = ({ cycleEndMs }: StripeReportingPeriod): number =>
