@@ -272,6 +272,7 @@ import type * as model_operations_missedRuns from "../model/operations/missedRun
 import type * as model_operations_operationRuns from "../model/operations/operationRuns.js";
 import type * as model_operations_operationSteps from "../model/operations/operationSteps.js";
 import type * as model_operations_planChange from "../model/operations/planChange.js";
+import type * as model_operations_planCustomers from "../model/operations/planCustomers.js";
 import type * as model_operations_priceList from "../model/operations/priceList.js";
 import type * as model_operations_recovery from "../model/operations/recovery.js";
 import type * as model_operations_retention from "../model/operations/retention.js";
@@ -722,6 +723,7 @@ declare const fullApi: ApiFromModules<{
   "model/operations/operationRuns": typeof model_operations_operationRuns;
   "model/operations/operationSteps": typeof model_operations_operationSteps;
   "model/operations/planChange": typeof model_operations_planChange;
+  "model/operations/planCustomers": typeof model_operations_planCustomers;
   "model/operations/priceList": typeof model_operations_priceList;
   "model/operations/recovery": typeof model_operations_recovery;
   "model/operations/retention": typeof model_operations_retention;
