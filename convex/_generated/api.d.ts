@@ -265,6 +265,7 @@ import type * as model_operations_auditPages from "../model/operations/auditPage
 import type * as model_operations_backlog from "../model/operations/backlog.js";
 import type * as model_operations_decisions from "../model/operations/decisions.js";
 import type * as model_operations_entryRefund from "../model/operations/entryRefund.js";
+import type * as model_operations_feeReduction from "../model/operations/feeReduction.js";
 import type * as model_operations_idleChecks from "../model/operations/idleChecks.js";
 import type * as model_operations_importedSchedule from "../model/operations/importedSchedule.js";
 import type * as model_operations_keptPrices from "../model/operations/keptPrices.js";
@@ -716,6 +717,7 @@ declare const fullApi: ApiFromModules<{
   "model/operations/backlog": typeof model_operations_backlog;
   "model/operations/decisions": typeof model_operations_decisions;
   "model/operations/entryRefund": typeof model_operations_entryRefund;
+  "model/operations/feeReduction": typeof model_operations_feeReduction;
   "model/operations/idleChecks": typeof model_operations_idleChecks;
   "model/operations/importedSchedule": typeof model_operations_importedSchedule;
   "model/operations/keptPrices": typeof model_operations_keptPrices;

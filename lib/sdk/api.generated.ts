@@ -3641,6 +3641,25 @@ export interface Operations {
         maxAdditionalFee: string;
       };
       /**
+       * Present in a dry run with correct or correctFee
+       */
+      feeReduction?: {
+        /**
+         * The customers whose open cycle owes lower fees. A Stripe subscriber keeps its fee
+         */
+        customers: number;
+        /**
+         * How much less they owe together, by currency. It excludes repriced usage and closed statements
+         */
+        totals: {
+          [k: string]: string;
+        };
+        /**
+         * If false, both are lower bounds. One request compares at most 100 customers
+         */
+        isExact: boolean;
+      };
+      /**
        * Effects that may be unintended. `price_removed`: a feature lost its price. `limit_missing`: it has included units or a price but no limit, so calls are refused. `included_above_limit`: some of its included units cannot be used. `limit_ignores_seats`: its included units grow with seats, and its limit does not. `price_missing`: it is unlimited and has no price. `rollover_without_included`: it has no included units to roll over. `stripe_amount_invalid`: Stripe would refuse its price. `price_changed`, `included_changed` and `rollover_changed`: the plan has customers, and the edit applies to their open cycle. The others have an empty feature. `per_seat_changed`: the fee starts or stops being per seat. `fee_still_owed`: the fee was lowered without a correction. `earlier_fee_lowered`: correctFee reaches further back than the latest edit. `higher_fee_kept`: running yearly terms may have a higher fee that correctFee does not lower. `overage_kept`: usage that was billed because of the corrected mistake needs an adjustment, prepaid units that it spent need a new grant, or an earlier credit for it was too large. `change_reverted`: correct undoes a part of the edit that it replaces. `waits_for_renewal`: the plan is yearly, and its customers get the edit when they renew. `deferred_edit_replaced`: customers still have a value from before a deferred edit, and this edit changes it at once. `proration_unset`: the plan now has a fee and units, but neither rollover nor prorateIncluded
        */
       warnings: {
@@ -4046,6 +4065,25 @@ export interface Operations {
          * The most that the edit adds to the fees of one customer's open cycle. It excludes repriced usage
          */
         maxAdditionalFee: string;
+      };
+      /**
+       * Present in a dry run with correct or correctFee
+       */
+      feeReduction?: {
+        /**
+         * The customers whose open cycle owes lower fees. A Stripe subscriber keeps its fee
+         */
+        customers: number;
+        /**
+         * How much less they owe together, by currency. It excludes repriced usage and closed statements
+         */
+        totals: {
+          [k: string]: string;
+        };
+        /**
+         * If false, both are lower bounds. One request compares at most 100 customers
+         */
+        isExact: boolean;
       };
       /**
        * Effects that may be unintended. `price_removed`: a feature lost its price. `limit_missing`: it has included units or a price but no limit, so calls are refused. `included_above_limit`: some of its included units cannot be used. `limit_ignores_seats`: its included units grow with seats, and its limit does not. `price_missing`: it is unlimited and has no price. `rollover_without_included`: it has no included units to roll over. `stripe_amount_invalid`: Stripe would refuse its price. `price_changed`, `included_changed` and `rollover_changed`: the plan has customers, and the edit applies to their open cycle. The others have an empty feature. `per_seat_changed`: the fee starts or stops being per seat. `fee_still_owed`: the fee was lowered without a correction. `earlier_fee_lowered`: correctFee reaches further back than the latest edit. `higher_fee_kept`: running yearly terms may have a higher fee that correctFee does not lower. `overage_kept`: usage that was billed because of the corrected mistake needs an adjustment, prepaid units that it spent need a new grant, or an earlier credit for it was too large. `change_reverted`: correct undoes a part of the edit that it replaces. `waits_for_renewal`: the plan is yearly, and its customers get the edit when they renew. `deferred_edit_replaced`: customers still have a value from before a deferred edit, and this edit changes it at once. `proration_unset`: the plan now has a fee and units, but neither rollover nor prorateIncluded
@@ -5331,6 +5369,25 @@ export interface Operations {
              */
             adjustmentKey?: string;
           }[];
+        };
+        /**
+         * Present in a dry run, for a plan that correct or correctFee names
+         */
+        feeReduction?: {
+          /**
+           * The customers whose open cycle owes lower fees. A Stripe subscriber keeps its fee
+           */
+          customers: number;
+          /**
+           * How much less they owe together, by currency. It excludes repriced usage and closed statements
+           */
+          totals: {
+            [k: string]: string;
+          };
+          /**
+           * If false, both are lower bounds. One request compares at most 100 customers
+           */
+          isExact: boolean;
         };
         /**
          * Present for a plan that correctFee names

@@ -1,5 +1,5 @@
 import { formatMoney } from "../../lib/rules/billing/money.ts";
-import { describeStatementRemedy } from "../../lib/rules/dashboard/misstated.ts";
+import { describeFeeReduction, describeStatementRemedy } from "../../lib/rules/dashboard/misstated.ts";
 import type { PushResult } from "../../lib/server/api/catalog/price-list-routes.ts";
 
 type Change = PushResult["changes"][number];
@@ -41,7 +41,8 @@ function correctionLines({ replaces, statementsToAdjust, isCountExact, statement
   ];
 }
 
-function linesOf({ type, key, action, fields, correctsFee, correction, preview }: Change): string[] {
+function linesOf(change: Change): string[] {
+  const { type, key, action, fields, correctsFee, correction, preview, feeReduction } = change;
   if (action === "none" && !correctsFee && !correction) return [];
   const lines = fields.map(({ path, before, after, reprices }) => {
     const values = action === "create" ? shown(after) : `${shown(before)} -> ${shown(after)}`;
@@ -60,6 +61,11 @@ function linesOf({ type, key, action, fields, correctsFee, correction, preview }
         `    Only ${customers} were checked. If the fee is per seat, others with more seats can owe more.`,
       );
   }
+  if (
+    feeReduction &&
+    (correctsFee || feeReduction.customers > 0 || fields.some(({ path }) => path[0] === "fee"))
+  )
+    lines.push(`    ${describeFeeReduction(feeReduction)}`);
   if (correction) lines.push(...correctionLines(correction));
   if (correctsFee) lines.push("    The fee is corrected in open cycles. Closed cycles need adjustments.");
   return [`${action === "create" ? "+" : "~"} ${type} ${key}`, ...lines];

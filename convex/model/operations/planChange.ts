@@ -8,6 +8,7 @@ import { rollBack, dryRunResultOf } from "../../lib/dryRun";
 import { findLocalPlan, planArgs, savedPlanValidator, savePlan, viewPlan } from "../catalog/plans";
 import { trackFeeStatements } from "../statements/feeStatements";
 import { correctionValidator, describeCorrection } from "../statements/misstated";
+import { type CorrectedFees, feeReductionOf, feeReductionValidator, readCorrectedFees } from "./feeReduction";
 import { customersReachedSince } from "./planCustomers";
 
 export const experimental_reuseContext = true;
@@ -21,6 +22,7 @@ export const changedPlanValidator = savedPlanValidator.omit("replaced", "warning
     v.union(warningValidator, warningValidator.omit("code").extend({ code: v.literal("overage_kept") })),
   ),
   correction: v.optional(correctionValidator),
+  feeReduction: v.optional(feeReductionValidator),
 });
 export type ChangedPlan = Infer<typeof changedPlanValidator>;
 
@@ -32,15 +34,16 @@ export async function changePlan(
 ): Promise<ChangedPlan> {
   const mistaken = change.correct ? await findLocalPlan(ctx, change.key) : null;
   const { replaced, ...saved } = await savePlan(ctx, change, actor, nowMs);
-  if (replaced === undefined || mistaken === null) return saved;
-  if (change.dryRun) {
+  if (change.dryRun && (change.correct || change.correctFee)) {
     const { changeAndRollBack } = internal.model.operations.planChange;
-    const { correction, warnings } = await dryRunResultOf<ChangedPlan>(
+    const { correction, warnings, fees } = await dryRunResultOf<ChangedPlan & { fees: CorrectedFees }>(
       ctx.runMutation(changeAndRollBack, { change, actor }),
     );
     const kept = warnings.filter(({ code }) => code === "overage_kept");
-    return { ...saved, warnings: [...saved.warnings, ...kept], correction };
+    const feeReduction = await feeReductionOf(ctx, fees, nowMs);
+    return { ...saved, warnings: [...saved.warnings, ...kept], correction, feeReduction };
   }
+  if (replaced === undefined || mistaken === null) return saved;
   const reached = await customersReachedSince(ctx, mistaken, replaced.atMs, nowMs);
   if (saved.plan.fee !== undefined) await watchFormerCustomers(ctx, reached.accounts, change.key, nowMs);
   const isRedated = replaced.effective !== (change.effective ?? "now");
@@ -77,6 +80,11 @@ async function watchFormerCustomers(
 export const changeAndRollBack = internalMutation({
   args: { change: v.object(planArgs), actor: v.string() },
   returns: v.null(),
-  handler: async (ctx, { change, actor }): Promise<null> =>
-    rollBack(await changePlan(ctx, { ...change, dryRun: false }, actor, Date.now())),
+  handler: async (ctx, { change, actor }): Promise<null> => {
+    const nowMs = Date.now();
+    const changed = await changePlan(ctx, { ...change, dryRun: false }, actor, nowMs);
+    const corrected = { plan: changed.plan, sinceMs: changed.correction?.replaces.atMs };
+    const [fees] = await readCorrectedFees(ctx, [corrected], nowMs);
+    return rollBack({ ...changed, fees });
+  },
 });

@@ -20,6 +20,7 @@ import {
   configureFeature,
   featureArgs,
 } from "../stripe/features";
+import { type CorrectedFees, feeReductionOf, readCorrectedFees } from "./feeReduction";
 import { changedPlanValidator, changePlan } from "./planChange";
 import { pricesKeptBySubscribers, retainedPricesValidator } from "./keptPrices";
 
@@ -176,9 +177,13 @@ export async function previewPriceList(
   actor: string,
   nowMs: number,
 ): Promise<PriceListPushResult> {
-  const pushed = await dryRunResultOf<PriceListPushResult>(
+  const { fees, ...pushed } = await dryRunResultOf<PriceListPushResult & { fees: CorrectedFees[] }>(
     ctx.runMutation(internal.model.operations.priceList.pushAndRollBack, { ...list, actor }),
   );
+  for (const plan of pushed.plans) {
+    const corrected = fees.find(({ planKey }) => planKey === plan.after.key);
+    if (corrected !== undefined) plan.feeReduction = await feeReductionOf(ctx, corrected, nowMs);
+  }
   const edited = pushed.plans.filter(
     ({ before, after, correction }) =>
       before && (correction || !isSameValue(before.fee, after.fee) || before.currency !== after.currency),
@@ -200,6 +205,14 @@ export async function previewPriceList(
 export const pushAndRollBack = internalMutation({
   args: { ...priceListArgs, actor: v.string() },
   returns: v.null(),
-  handler: async (ctx, { actor, ...list }): Promise<null> =>
-    rollBack(await pushPriceList(ctx, list, actor, Date.now())),
+  handler: async (ctx, { actor, ...list }): Promise<null> => {
+    const nowMs = Date.now();
+    const pushed = await pushPriceList(ctx, list, actor, nowMs);
+    const corrected = pushed.plans
+      .filter(({ after }) =>
+        list.plans.some((each) => each.key === after.key && (each.correct || each.correctFee)),
+      )
+      .map(({ after, correction }) => ({ plan: after, sinceMs: correction?.replaces.atMs }));
+    return rollBack({ ...pushed, fees: await readCorrectedFees(ctx, corrected, nowMs) });
+  },
 });

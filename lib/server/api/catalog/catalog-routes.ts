@@ -104,6 +104,23 @@ export const savedPlanResponse = {
       })
       .optional()
       .describe("Present in a dry run"),
+    feeReduction: z
+      .object({
+        customers: z
+          .number()
+          .int()
+          .describe("The customers whose open cycle owes lower fees. A Stripe subscriber keeps its fee"),
+        totals: z
+          .record(z.string(), z.string())
+          .describe(
+            "How much less they owe together, by currency. It excludes repriced usage and closed statements",
+          ),
+        isExact: z
+          .boolean()
+          .describe("If false, both are lower bounds. One request compares at most 100 customers"),
+      })
+      .optional()
+      .describe("Present in a dry run with correct or correctFee"),
     warnings: z
       .array(z.object({ code: z.string(), feature: z.string(), message: z.string() }))
       .describe(

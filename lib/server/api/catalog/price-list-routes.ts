@@ -80,6 +80,9 @@ const pushResult = z.object({
         correction: savedPlanResponse.schema.shape.correction.describe(
           "Present for a plan that correct names",
         ),
+        feeReduction: savedPlanResponse.schema.shape.feeReduction.describe(
+          "Present in a dry run, for a plan that correct or correctFee names",
+        ),
         correctsFee: z.literal(true).optional().describe("Present for a plan that correctFee names"),
         warning: z
           .string()
@@ -243,7 +246,7 @@ function changeOf(
 }
 
 function planChange(pushed: PushedPlan, isImmediate: boolean, correctsFee: boolean): Change {
-  const { before, after, correction } = pushed;
+  const { before, after, correction, preview, feeReduction } = pushed;
   const reprices = ({ path }: FieldChange): boolean =>
     (correction !== undefined && ["fee", "prices", "currency"].includes(path[0] ?? "")) ||
     (correctsFee && path[0] === "fee") ||
@@ -255,7 +258,7 @@ function planChange(pushed: PushedPlan, isImmediate: boolean, correctsFee: boole
     withCapsInApiFormat(after),
     reprices,
   );
-  return { ...change, preview: pushed.preview, correction, ...(correctsFee && { correctsFee }) };
+  return { ...change, preview, correction, feeReduction, ...(correctsFee && { correctsFee }) };
 }
 
 function repricesOpenCycle(

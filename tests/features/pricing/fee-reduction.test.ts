@@ -1,0 +1,100 @@
+import { expect, test } from "vitest";
+import { DAY_MS } from "../../../lib/shared/durations.ts";
+import { formatPushReport } from "../../../scripts/push/report.ts";
+import { openPricedProduct } from "../../helpers/pricing.ts";
+import { openSubscriber } from "../subscriptions/subscriber.ts";
+
+const plan = (fee: object, more: object = {}) => ({ name: "Pro", limits: {}, currency: "USD", fee, ...more });
+const less = (customers: number, USD?: string) => ({ customers, totals: USD ? { USD } : {}, isExact: true });
+const OPTIONS = ["correct", "correctFee"] as const;
+
+type Product = Awaited<ReturnType<typeof openPricedProduct>>;
+
+/** Previews a correction, saves it, and checks that the statements fell by exactly the previewed total. */
+async function correct({ operator, service }: Product, key: string, body: object) {
+  const { customers } = await service("GET /customers?limit=100");
+  const owed = async () => {
+    let cents = 0;
+    for (const { accountId } of customers)
+      cents += Math.round(100 * Number((await operator(`GET /accounts/${accountId}/statement`)).total));
+    return cents;
+  };
+  const before = await owed();
+  const { feeReduction } = await operator(`PUT /plans/${key}`, { ...body, dryRun: true });
+  expect(await owed()).toBe(before);
+  expect(await operator(`PUT /plans/${key}`, body)).not.toHaveProperty("feeReduction");
+  expect(before - (await owed())).toBe(Math.round(100 * Number(feeReduction.totals.USD ?? 0)));
+  return feeReduction;
+}
+
+test.for(OPTIONS)("%s counts each seat, and customers that have left the plan", async (option) => {
+  const product = await openPricedProduct(plan({ amount: "2000", perSeat: true }), { seats: 3 });
+  await product.service("PUT /customers/left", { plan: "pro" });
+  await product.service("PUT /customers/left", { plan: null });
+  await product.service("PUT /customers/other", {});
+  const right = plan({ amount: "20", perSeat: true }, { [option]: true });
+  expect(await correct(product, "pro", right)).toEqual(less(2, "7920.00"));
+  expect(await correct(product, "pro", right)).toEqual(less(0));
+});
+
+test.for(OPTIONS)("%s counts only the part of the cycle since the mistake", async (option) => {
+  const product = await openPricedProduct(plan({ amount: "20" }));
+  await product.jumpTo(new Date(product.backend.nowMs() + 21 * DAY_MS).toISOString());
+  await product.operator("PUT /plans/pro", plan({ amount: "330" }));
+  // Ten of the cycle's 31 days remain.
+  expect(await correct(product, "pro", plan({ amount: "20" }, { [option]: true }))).toEqual(
+    less(1, "100.00"),
+  );
+});
+
+test("correctFee counts the higher fee after the right one has been saved", async () => {
+  const product = await openPricedProduct(plan({ amount: "2000" }));
+  await product.operator("PUT /plans/pro", plan({ amount: "20" }));
+  expect(await correct(product, "pro", plan({ amount: "20" }, { correct: true }))).toEqual(less(0));
+  expect(await correct(product, "pro", plan({ amount: "20" }, { correctFee: true }))).toEqual(
+    less(1, "1980.00"),
+  );
+});
+
+test.for(OPTIONS)("%s counts a yearly fee only if it is on an open statement", async (option) => {
+  const product = await openPricedProduct(plan({ amount: "2400", per: "year" }));
+  await product.jumpTo("2026-11-20T12:00:00Z");
+  await product.service("PUT /customers/new", { plan: "pro" });
+  const right = plan({ amount: "240", per: "year" }, { [option]: true });
+  expect(await correct(product, "pro", right)).toEqual(less(1, "2160.00"));
+});
+
+test.for(OPTIONS)("%s counts each of a customer's add-ons, and not its plan", async (option) => {
+  const product = await openPricedProduct(plan({ amount: "20" }));
+  await product.operator("PUT /plans/extra", plan({ amount: "500" }, { isAddOn: true }));
+  await product.service("PUT /customers/acme", { addOns: { extra: 4 } });
+  await product.service("PUT /customers/without", { plan: "pro" });
+  const right = plan({ amount: "5" }, { isAddOn: true, [option]: true });
+  expect(await correct(product, "extra", right)).toEqual(less(1, "1980.00"));
+});
+
+test.for(OPTIONS)("%s counts no Stripe subscriber, because it keeps its fee", async (option) => {
+  const { operator, service, ok } = await openSubscriber();
+  await ok(service("PUT /customers/invoiced", { plan: "pro" }));
+  const edit = { fee: { amount: "2" }, [option]: true, dryRun: true };
+  expect((await operator("PATCH /plans/pro", edit)).feeReduction).toEqual(less(1, "18.00"));
+});
+
+test("with more customers than one request compares, the reduction is a lower bound", async () => {
+  const { operator, service } = await openPricedProduct(plan({ amount: "21" }));
+  for (let index = 0; index < 100; index += 1) await service(`PUT /customers/c${index}`, { plan: "pro" });
+  const edit = plan({ amount: "20" }, { correctFee: true, dryRun: true });
+  expect((await operator("PUT /plans/pro", edit)).feeReduction).toEqual({
+    ...less(100, "100.00"),
+    isExact: false,
+  });
+});
+
+test.for(OPTIONS)("the dry run of a push with %s reports the reduction", async (option) => {
+  const { operator } = await openPricedProduct(plan({ amount: "2000" }));
+  const features = { images: { name: "Images" } };
+  const plans = { pro: plan({ amount: "20" }, { limits: { images: 5 } }) };
+  const result = await operator("PUT /price-list", { features, plans, [option]: ["pro"], dryRun: true });
+  expect(result.changes.at(-1).feeReduction).toEqual(less(1, "1980.00"));
+  expect(formatPushReport(result, "the server")).toContain("1 customer owes $1,980.00 less");
+});
