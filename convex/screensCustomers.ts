@@ -6,6 +6,8 @@ import { operatorMutation, operatorQuery } from "./lib/functions";
 import { refuse } from "./lib/refuse";
 import { findAccount, findAccountByExternalId } from "./lib/lookups";
 import { readBoundedPage } from "./lib/pagination";
+import { changeCustomer } from "./model/customers/changeEffects";
+import { warningValidator } from "./model/customers/changeWarnings";
 import { planOf, saveCustomer } from "./model/customers/customers";
 import { requireAccount, requireExternalId, requireOpenAccount } from "./model/customers/openAccount";
 import { newCustomerErrors } from "../lib/rules/dashboard/new-customer";
@@ -82,7 +84,7 @@ export const standing = operatorQuery({
 export const add = operatorMutation({
   args: { externalId: v.string(), name: v.string(), email: v.string(), plan: nullableString },
   returns: v.union(
-    v.object({ kind: v.literal("created"), accountId: v.string() }),
+    v.object({ kind: v.literal("created"), accountId: v.string(), warnings: v.array(warningValidator) }),
     v.object({ kind: v.literal("invalid"), errors: v.record(v.string(), v.string()) }),
   ),
   handler: async (ctx, fields) => {
@@ -90,8 +92,8 @@ export const add = operatorMutation({
     const errors = newCustomerErrors(fields, (await findAccountByExternalId(ctx, externalId)) !== null);
     if (Object.keys(errors).length > 0) return { kind: "invalid" as const, errors };
     const change = { externalId, name: name || externalId, email: email || null, plan };
-    const { customer } = await saveCustomer(ctx, change, null, ctx.actor, Date.now());
-    return { kind: "created" as const, accountId: customer.accountId };
+    const { customer, warnings } = await changeCustomer(ctx, change, ctx.actor, Date.now());
+    return { kind: "created" as const, accountId: customer.accountId, warnings };
   },
 });
 

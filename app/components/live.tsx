@@ -2,8 +2,8 @@
 
 import { ConvexProviderWithAuth } from "convex/react";
 import { type ReactNode, useCallback, useEffect, useMemo, useState } from "react";
-import { RetryingClient } from "./retrying-client.ts";
 import { fetchToken, onSignOut } from "./session-token.ts";
+import { WarningClient } from "./warning-client.ts";
 
 const OPTIONS = {
   skipConvexDeploymentUrlCheck: true,
@@ -15,7 +15,7 @@ const OPTIONS = {
 
 /** Provides the Convex client for live queries, authenticated with the session's token. */
 export function LiveQueryProvider({ convexUrl, children }: { convexUrl: string; children: ReactNode }) {
-  const [client] = useState(() => new RetryingClient(convexUrl, OPTIONS));
+  const [client] = useState(() => new WarningClient(convexUrl, OPTIONS));
   return (
     // oxlint-disable-next-line react/hooks -- the provider calls it as a hook
     <ConvexProviderWithAuth client={client} useAuth={useSessionToken}>

@@ -2,7 +2,7 @@ import Link from "next/link";
 import type { ReactNode } from "react";
 import type { Correction } from "../../convex/model/statements/misstated.ts";
 import { describeStatementRemedy } from "../../lib/rules/dashboard/misstated.ts";
-import { formatCount, formatInstant, withFormattedInstants } from "../components/format.ts";
+import { formatCount, formatInstant } from "../components/format.ts";
 
 /**
  * Shows the effects of a correction: which earlier change it replaces, and which statements will need an
@@ -36,13 +36,4 @@ export function CorrectionNotes({ correction }: { correction: Correction }): Rea
       )}
     </>
   );
-}
-
-/** Adapts an API warning for the dashboard: it removes the sentences about request parameters, and formats the dates. */
-export function withoutRequestAdvice(message: string): string {
-  const sentences = message
-    .replace(/\.$/, "")
-    .split(". ")
-    .filter((each) => !/"(?:effective|correct|correctFee|at)"|, send |already saved/.test(each));
-  return `${withFormattedInstants(sentences.join(". "))}.`;
 }

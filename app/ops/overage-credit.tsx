@@ -32,10 +32,7 @@ export function useOverageCredit(): (form: FormData, correction: Correction | un
   return async (form, correction) => {
     if (!form.has(FIELD)) return;
     const results = await Promise.allSettled(
-      overageAdjustmentsOf(correction).map(async (adjustment) => {
-        const { warnings } = await adjust(adjustment);
-        for (const { message } of warnings) toast.persistent("Check this adjustment", message);
-      }),
+      overageAdjustmentsOf(correction).map((adjustment) => adjust(adjustment)),
     );
     const failures = results.filter((result) => result.status === "rejected");
     if (failures[0] === undefined) return;

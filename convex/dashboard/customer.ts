@@ -25,7 +25,7 @@ import {
   changedCustomerValidator,
 } from "../model/customers/changeEffects";
 import { collectorOf, collectorValidator, lacksSubscription } from "../model/providers/collector";
-import { customerArgs, customerValidator, saveCustomer, viewCustomer } from "../model/customers/customers";
+import { customerArgs, customerValidator, viewCustomer } from "../model/customers/customers";
 import { heldAddOnValidator, listHeldAddOns } from "../model/customers/heldAddOns";
 import { requireAccount, requireExternalId, requireOpenAccount } from "../model/customers/openAccount";
 import { setPaused } from "../model/customers/pause";
@@ -129,14 +129,15 @@ export const checkStripeCustomer = operatorAction({
   },
 });
 
+/** Changes the customer. Returns null unless the change has warnings. */
 export const update = operatorMutation({
   args: { accountId, seats, nextPlan, caps, maxOverage, stripeCustomerId },
-  returns: v.null(),
-  handler: async (ctx, { accountId: id, ...change }) => {
+  returns: v.nullable(changedCustomerValidator.pick("warnings")),
+  handler: async (ctx, { accountId: id, ...change }): Promise<Pick<ChangedCustomer, "warnings"> | null> => {
     if (typeof change.stripeCustomerId === "string") requireStripeId(change.stripeCustomerId);
     const externalId = requireExternalId(await requireOpenAccount(ctx, id));
-    await saveCustomer(ctx, { ...change, externalId }, null, ctx.actor, Date.now());
-    return null;
+    const { warnings } = await changeCustomer(ctx, { ...change, externalId }, ctx.actor, Date.now());
+    return warnings.length === 0 ? null : { warnings };
   },
 });
 

@@ -2,7 +2,7 @@ import { ConvexError } from "convex/values";
 import { expect, test } from "vitest";
 import { refusalMessage } from "../../app/components/form-dialog.tsx";
 import { formatInstant } from "../../app/components/format.ts";
-import { withoutRequestAdvice } from "../../app/ops/correction-notes.tsx";
+import { withoutRequestAdvice } from "../../app/components/warnings.ts";
 
 const ISO = "2027-12-29T16:30:55.070Z";
 const SHOWN = formatInstant(Date.parse(ISO));

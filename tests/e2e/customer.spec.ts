@@ -78,7 +78,13 @@ test("an operator manages a customer, which upgrades on the hosted page", async 
     await submit("Save");
     await press("Schedule change");
     await dialog.getByLabel("Next plan").selectOption("Pro");
-    await submit("Schedule");
+    await press("Schedule");
+    const warning = page.getByRole("dialog", { name: "Check this change" });
+    await expect(warning).toContainText("nobody invoices it for Pro");
+    // Wait for the form and the success message to go, because they would cover or move the warning's button.
+    await expect(dialog).toHaveCount(1);
+    await warning.getByLabel("Dismiss notification").click();
+    await expect(dialog).toHaveCount(0);
     await expect(details).toContainText("Pro, from");
     expect(await customer()).toMatchObject({ seats: 3, nextPlan: { plan: "pro" } });
     await press("Cancel change");

@@ -11,7 +11,9 @@ import { FormDialog, refusalMessage } from "../../components/form-dialog.tsx";
 import { formatInstant } from "../../components/format.ts";
 import { toast } from "../../components/toast.tsx";
 import { useLastDefined } from "../../components/use-last-defined.ts";
-import { CorrectionNotes, withoutRequestAdvice } from "../correction-notes.tsx";
+import { WarningList } from "../../components/warning-list.tsx";
+import { withoutRequestAdvice } from "../../components/warnings.ts";
+import { CorrectionNotes } from "../correction-notes.tsx";
 import { OverageCreditField, useOverageCredit } from "../overage-credit.tsx";
 import { CheckoutLink } from "./checkout-link.tsx";
 import { usePlanName } from "./customer-cells.tsx";
@@ -142,11 +144,7 @@ function Result({ customer, preview, correction, warnings }: ChangedCustomer): R
           adjustment.
         </p>
       )}
-      {warnings.map(({ message }) => (
-        <p key={message} className="wrap-anywhere text-warn">
-          {withAddOnNames(withoutRequestAdvice(message))}
-        </p>
-      ))}
+      <WarningList warnings={warnings} reword={withAddOnNames} />
       {plan !== null && warnings.some(({ code }) => code === "no_subscription") && (
         <CheckoutLink externalId={externalId} plan={plan} seats={seats} />
       )}

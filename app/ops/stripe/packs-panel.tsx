@@ -56,8 +56,7 @@ export function PacksPanel(): ReactNode {
     if (!(pack.units > 0)) errors["units"] = "Enter at least 1.";
     if (!((pack.expiresAfterDays ?? 1) > 0)) errors["days"] = "Enter at least 1, or nothing.";
     if (Object.keys(errors).length > 0) return errors;
-    for (const { message } of (await save(pack)).warnings)
-      toast.persistent("Pack saved with a warning", message);
+    await save(pack);
     return null;
   }
 

@@ -67,8 +67,7 @@ export function SyncPanel(): ReactNode {
     setFailure(null);
     try {
       for (const { key, name } of plans ?? []) {
-        const { prices, warnings } = await sync({ key, dryRun: false });
-        for (const { message } of warnings) toast.persistent(`Check ${name}`, `${message}.`);
+        const { prices } = await sync({ key, dryRun: false });
         for (const { replaces } of prices) {
           if (replaces !== undefined && replaces.subscribers > 0)
             toast.persistent(

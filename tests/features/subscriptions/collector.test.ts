@@ -77,3 +77,17 @@ test("the API and the screen list the paid plans that Stripe does not invoice, u
   await deliver();
   expect(ids(await list({ only }))).toEqual(["elm", "cedar"]);
 });
+
+test("the dashboard gets the API's warnings when it adds a customer or schedules a plan", async () => {
+  const { backend } = await openStripeShop();
+  const { keys } = dashboardHelpers(backend);
+  type Added = { accountId: string; warnings: { code: string }[] };
+  const add = (externalId: string, plan: string) =>
+    backend.mutation<Added>("screensCustomers:add", { ...keys, externalId, name: "", email: "", plan });
+  expect(codes(await add("birch", "pro"))).toEqual(["no_subscription"]);
+  const { accountId } = await add("cedar", "free");
+  const update = (nextPlan: object | null) =>
+    backend.mutation<Added>("dashboard/customer:update", { ...keys, accountId, nextPlan });
+  expect(codes(await update({ plan: "pro", at: "cycle_end" }))).toEqual(["no_subscription"]);
+  expect(await update(null)).toBeNull();
+});

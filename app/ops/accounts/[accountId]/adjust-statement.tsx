@@ -38,7 +38,7 @@ export function AdjustStatement(props: Props): ReactNode {
     if ("error" in read) return read.error;
     const isCredit = readFormText(form, "type") === "credit";
     const amount = multiplyPrice(read.price, isCredit ? -1 : 1);
-    const { adjustment, warnings } = await adjust({
+    const { adjustment } = await adjust({
       accountId: props.account.id,
       key,
       cycle: readFormText(form, "cycle"),
@@ -51,7 +51,6 @@ export function AdjustStatement(props: Props): ReactNode {
       `${isCredit ? "Credited" : "Charged"} ${formatMoney(read.price, currency)}`,
       adjustment.collector && "Stripe puts it on the next invoice.",
     );
-    for (const { message } of warnings) toast.persistent("Check this adjustment", message);
     return null;
   }
 
@@ -144,7 +143,7 @@ export function ReverseAdjustment({
 
   async function submit(): Promise<null> {
     const full = `Reversed: ${adjustment.reason}`;
-    const { warnings } = await adjust({
+    await adjust({
       accountId,
       key,
       cycle,
@@ -153,7 +152,6 @@ export function ReverseAdjustment({
       reason: full.length > REASON_LENGTH_MAX ? "Reversal" : full,
     });
     toast.done("Adjustment reversed");
-    for (const { message } of warnings) toast.persistent("Check this adjustment", message);
     return null;
   }
 

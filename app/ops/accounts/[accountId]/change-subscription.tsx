@@ -14,6 +14,7 @@ import { FormDialog, readFormText, refusalMessage } from "../../../components/fo
 import { formatCount, formatInstant } from "../../../components/format.ts";
 import { toast } from "../../../components/toast.tsx";
 import { useLastDefined } from "../../../components/use-last-defined.ts";
+import { WarningList } from "../../../components/warning-list.tsx";
 import { hasSeatFee, priceTexts } from "../../product/plan-terms.tsx";
 import { usePlanName, usePlans, useUnitName } from "../customer-cells.tsx";
 import {
@@ -140,9 +141,9 @@ function Effects({ request, before, scheduled, edited, result, corrected }: Prev
   const [isMistake, setIsMistake] = useState(false);
   const shown = (isMistake && corrected) || result;
   const [money, ...notes] = typeof shown === "string" || !shown.quote ? [] : quoteTexts(shown.quote);
-  const warnings = typeof shown === "string" ? [shown] : shown.warnings.map(({ message }) => `${message}.`);
+  const cautions = typeof shown === "string" ? [shown] : [];
   for (const key of undoneDecreases(before, scheduled, isMistake ? edited : request.addOns))
-    warnings.push(`${planName(key)} keeps its count. Schedule its decrease again afterwards.`);
+    cautions.push(`${planName(key)} keeps its count. Schedule its decrease again afterwards.`);
   return (
     <>
       {corrected !== null && (
@@ -158,7 +159,8 @@ function Effects({ request, before, scheduled, edited, result, corrected }: Prev
         {notes.map((text) => (
           <p key={text}>{text}</p>
         ))}
-        {warnings.map((text) => (
+        {typeof shown !== "string" && <WarningList warnings={shown.warnings} />}
+        {cautions.map((text) => (
           <p key={text} className="wrap-anywhere text-warn">
             {text}
           </p>

@@ -29,11 +29,6 @@ export function Refund(props: Props): ReactNode {
     const result = await refund({ accountId: props.accountId, entryId: readFormText(form, "entryId") });
     const amount = formatAmount(result.refund.refundedUnits, unitName(result.refund.feature));
     toast.done(`${result.replayed ? "Already refunded" : "Refunded"} ${amount}`);
-    for (const { code, message } of result.warnings ?? [])
-      toast.persistent(
-        code === "billed_by_stripe" ? "Stripe still bills this usage" : "Check this credit",
-        message,
-      );
     return null;
   }
 

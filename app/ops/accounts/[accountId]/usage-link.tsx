@@ -7,7 +7,7 @@ import { CopyButton } from "../../../components/copy-button.tsx";
 import { Dialog, DialogActions } from "../../../components/dialog.tsx";
 import { CheckboxField } from "../../../components/field.tsx";
 import { formatInstant } from "../../../components/format.ts";
-import { Notice } from "../../../components/notice.tsx";
+import { WarningList } from "../../../components/warning-list.tsx";
 import { toast } from "../../../components/toast.tsx";
 import { useLastDefined } from "../../../components/use-last-defined.ts";
 
@@ -108,11 +108,7 @@ export function HostedPageLinkButton({
           description={`Anyone who has this link can see the customer's usage and statements${shown.allowPurchases ? ", and buy upgrades and top-ups for it," : ""} until ${formatInstant(shown.expiresAtMs)}.${shown.allowBilling ? " They can also open its invoices, change its payment method and cancel its subscription." : ""}`}
         >
           <code className="rounded-md bg-sunken p-3 font-mono text-xs break-all select-all">{shown.url}</code>
-          {shown.warnings?.map(({ code, message }) => (
-            <Notice key={code} tone="warn" title="No offers">
-              {message}
-            </Notice>
-          ))}
+          <WarningList warnings={shown.warnings ?? []} />
           <DialogActions>
             <CopyButton text={shown.url} label="Copy link" />
             <a href={shown.url} target="_blank" rel="noreferrer" className={buttonClass("secondary", "sm")}>
