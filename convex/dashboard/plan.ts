@@ -1,5 +1,7 @@
 import { v } from "convex/values";
 import { operatorQuery } from "../lib/functions";
+import { latestEditOf } from "../model/catalog/latestEdit";
+import { findLocalPlan } from "../model/catalog/plans";
 import { feeTermsValidator, recentFeesOf } from "../model/catalog/recentFees";
 import { cacheBustingArgs } from "../tables/validators";
 
@@ -11,4 +13,26 @@ export const recentFees = operatorQuery({
   args: { key: v.string(), ...cacheBustingArgs },
   returns: v.array(feeTermsValidator),
   handler: (ctx, { key }) => recentFeesOf(ctx, key, Date.now()),
+});
+
+/** Describes a plan's latest edit, from which the plan editor tells how to correct a fee. Null for an unknown plan. */
+export const latestEdit = operatorQuery({
+  allowReadOnly: true,
+  args: { key: v.string() },
+  returns: v.nullable(
+    v.object({
+      /** Null if the plan still has its first terms. */
+      before: v.nullable(feeTermsValidator),
+      isDeferred: v.boolean(),
+    }),
+  ),
+  handler: async (ctx, { key }) => {
+    const plan = await findLocalPlan(ctx, key);
+    if (plan === null) return null;
+    const { earlier, view } = await latestEditOf(ctx, plan);
+    return {
+      before: earlier && { currency: earlier.currency, fee: earlier.fee },
+      isDeferred: view.effective === "next_cycle",
+    };
+  },
 });

@@ -86,15 +86,32 @@ test("an operator sees what a change costs, and undoes each mistake", async ({ p
     await confirm("Confirm", "$10.00", "30.00");
     await page.goto(editor);
     await page.getByLabel("Monthly fee").fill("25");
-    await page.getByLabel("was a mistake").check();
     await press("Save");
+    await expect(dialog).toContainText("Was the fee of $30.00 per seat per month a mistake?");
+    await press("Confirm");
+    await expect(dialog.getByRole("alert")).toContainText("Choose");
+    await dialog.getByLabel("Yes").check();
+    await expect(dialog).toContainText("1 customer owes $5.00 less");
     await expectAccessible(page, "the correction dialog");
     await confirm("Correct", "Replaces", "25.00");
-    await operator("/plans/starter", paid("Starter", "20"), "PUT");
-    await page.goto(editor);
-    await page.getByLabel("Lower every higher fee").check();
+
+    // The operator saves the right fee first, and only then says that the higher one was a mistake.
+    const lowerFee = async (amount: string, owed: string) => {
+      await page.goto(editor);
+      await page.getByLabel("Monthly fee").fill(amount);
+      await press("Save");
+      await dialog.getByLabel("No, it was right").check();
+      await confirm("Confirm", "still owe the higher fee", owed);
+      await page.goto(editor);
+    };
+    await lowerFee("22", "25.00");
+    await page.getByLabel("The latest edit was a mistake").check();
     await press("Save");
-    await confirm("Correct", "$20.00", "20.00");
+    await dialog.getByLabel("Yes").check();
+    await confirm("Correct", "1 customer owes $3.00 less", "22.00");
+    await lowerFee("20", "22.00");
+    await press("Correct that fee");
+    await confirm("Correct", "1 customer owes $2.00 less", "20.00");
 
     await page.goto(editor);
     await page.getByLabel("Tokens included", { exact: true }).fill("50");

@@ -1,99 +1,142 @@
 "use client";
 
-import { useQuery } from "convex/react";
-import type { ReactNode } from "react";
-import { api } from "../../../../convex/_generated/api";
+import { type ReactNode, useState } from "react";
 import type { ChangedPlan } from "../../../../convex/model/operations/planChange.ts";
 import { formatMoney } from "../../../../lib/rules/billing/money.ts";
-import { hasHigherFee, isYearly } from "../../../../lib/rules/pricing/fees.ts";
-import { SEATS_MAX } from "../../../../lib/rules/pricing/seats.ts";
+import { describeFeeReduction } from "../../../../lib/rules/dashboard/misstated.ts";
+import { isYearly } from "../../../../lib/rules/pricing/fees.ts";
 import { needsConfirmation } from "../../../../lib/rules/pricing/confirmation.ts";
-import { CheckboxField } from "../../../components/field.tsx";
+import { CheckboxField, ChoiceField } from "../../../components/field.tsx";
 import { FormDialog } from "../../../components/form-dialog.tsx";
 import { formatCount, formatUnits } from "../../../components/format.ts";
 import { useLastDefined } from "../../../components/use-last-defined.ts";
-import { CorrectionNotes, withoutRequestAdvice } from "../../correction-notes.tsx";
+import { WarningList } from "../../../components/warning-list.tsx";
+import { CorrectionNotes } from "../../correction-notes.tsx";
 import { OverageCreditField } from "../../overage-credit.tsx";
+import { type FeeTerms, feeText } from "./fee-mistake.ts";
 import type { PlanChange } from "./read-draft.ts";
-
-/**
- * Whether to offer a fee correction. True if the edited fee is lower than the plan's current fee or a recent one.
- * Customers may then still owe the higher fee.
- */
-export function useCanCorrectFee({ key, currency, fee, effective }: PlanChange, isNew: boolean): boolean {
-  const recent = useQuery(api.dashboard.plan.recentFees, isNew ? "skip" : { key }) ?? [];
-  const edited = { currency, fee };
-  return (
-    effective === "now" &&
-    recent.some((terms) =>
-      [1, SEATS_MAX].some((seats) => hasHigherFee({ terms, seats }, { terms: edited, seats })),
-    )
-  );
-}
 
 /** A request and the result of its dry run. */
 export interface PreviewedEdit {
-  readonly change: PlanChange & { readonly correct: boolean; readonly correctFee: boolean };
+  readonly change: PlanChange;
   readonly result: ChangedPlan;
+}
+
+export interface PendingEdit {
+  readonly edit: PreviewedEdit;
+  /** Set if the operator must say whether a higher fee was a mistake. */
+  readonly question?: {
+    readonly higher: FeeTerms;
+    /** The request to send if it was, or the reason why that request would be refused. */
+    readonly corrected: PreviewedEdit | string;
+  };
 }
 
 /** Whether an edit needs confirmation, because it changes the charges or included units of open cycles. */
 export function editNeedsConfirmation({ change, result: { preview, warnings } }: PreviewedEdit): boolean {
   const raisesFee = Number(preview?.maxAdditionalFee ?? 0) > 0;
-  return change.correct || change.correctFee || raisesFee || warnings.some(needsConfirmation);
+  return isCorrection(change) || raisesFee || warnings.some(needsConfirmation);
 }
 
-export function isShownBeforeSaving(warning: ChangedPlan["warnings"][number]): boolean {
-  return (
-    needsConfirmation(warning) ||
-    ["change_reverted", "earlier_fee_lowered", "higher_fee_kept", "overage_kept"].includes(warning.code)
-  );
-}
+const isCorrection = ({ correct, correctFee }: PlanChange): boolean => Boolean(correct || correctFee);
 
-/** Asks the operator to confirm a plan edit. The dialog is open while `edit` is set. */
+const ANSWERS = [
+  { value: "mistake", label: "Yes, correct it" },
+  { value: "change", label: "No, it was right" },
+] as const;
+
+/** Asks the operator to confirm a plan edit. The dialog is open while `pending` is set. */
 export function ConfirmEditDialog(props: {
-  edit: PreviewedEdit | undefined;
+  pending: PendingEdit | undefined;
   onClose: () => void;
-  save: (change: PreviewedEdit["change"], form: FormData) => Promise<null>;
+  save: (change: PlanChange, form: FormData) => Promise<null>;
 }): ReactNode {
-  const edit = useLastDefined(props.edit);
-  if (edit === undefined) return null;
-  const { change, result } = edit;
-  const isCorrection = change.correct || change.correctFee;
-  const warnings = result.warnings.filter(isShownBeforeSaving);
-  const submit = (form: FormData): Promise<null> =>
-    props.save(form.has("isDeferred") ? { ...change, effective: "next_cycle" } : change, form);
+  const pending = useLastDefined(props.pending);
+  const [answered, setAnswered] = useState<{ to: PendingEdit; value: string }>();
+  if (pending === undefined) return null;
+  const { edit, question } = pending;
+  const answer = answered?.to === pending ? answered.value : "";
+  const chosen =
+    question === undefined || answer === "change" ? edit : answer === "mistake" ? question.corrected : null;
+  const corrects = chosen !== null && (typeof chosen === "string" || isCorrection(chosen.change));
+
+  async function submit(form: FormData): Promise<string | null> {
+    if (chosen === null) return "Choose whether the higher fee was a mistake.";
+    if (typeof chosen === "string") return "This correction cannot be saved.";
+    const { change } = chosen;
+    return await props.save(form.has("isDeferred") ? { ...change, effective: "next_cycle" } : change, form);
+  }
+
+  const title = corrects ? "Correct the open cycle?" : "Change the open cycle?";
   return (
     <FormDialog
-      title={isCorrection ? "Correct the open cycle?" : "Change the open cycle?"}
-      submitLabel={isCorrection ? "Correct" : "Confirm"}
-      isOpen={props.edit !== undefined}
+      title={question === undefined ? title : `Change the fee to ${feeText(edit.change)}?`}
+      submitLabel={corrects ? "Correct" : "Confirm"}
+      isOpen={props.pending !== undefined}
       onClose={props.onClose}
       submit={submit}
     >
-      <div className="flex flex-col gap-2 text-sm">
-        {result.correction !== undefined && <CorrectionNotes correction={result.correction} />}
-        {change.correctFee && <LoweredFee {...change} />}
-        <FeeRise preview={result.preview} />
-        {warnings.map(({ message }) => (
-          <p key={message} className="wrap-anywhere text-warn">
-            {withoutRequestAdvice(message)}
-          </p>
-        ))}
-        <p className="text-muted">
-          {change.isAddOn
-            ? "Stripe subscribers keep their price for as long as they have the add-on."
-            : "Stripe subscribers keep their fee and prices until you move them."}
-        </p>
-      </div>
-      <OverageCreditField correction={result.correction} />
-      {!isCorrection && (
-        <CheckboxField
-          name="isDeferred"
-          label={`Leave open cycles as they are, and apply this edit from ${isYearly(change) ? "each customer's next renewal" : "the next cycle"}`}
+      {question !== undefined && (
+        <ChoiceField
+          label={`Was the fee of ${feeText(question.higher)} a mistake?`}
+          name="answer"
+          options={ANSWERS}
+          value={answer}
+          onChange={(value) => setAnswered({ to: pending, value })}
         />
       )}
+      <div role="status" className="flex flex-col gap-2 text-sm">
+        {chosen === null ? (
+          <Stakes corrected={question?.corrected} />
+        ) : typeof chosen === "string" ? (
+          <p className="wrap-anywhere text-warn">{chosen}</p>
+        ) : (
+          <Effects {...chosen} />
+        )}
+      </div>
+      {chosen !== null && typeof chosen !== "string" && <Options {...chosen} />}
     </FormDialog>
+  );
+}
+
+/** What depends on the answer, shown until the operator gives one. */
+function Stakes({ corrected }: { corrected: PreviewedEdit | string | undefined }): ReactNode {
+  const reduction = typeof corrected === "object" ? corrected.result.feeReduction : undefined;
+  return (
+    <p className="text-muted">
+      Customers keep owing the higher fee for the time that it covers, unless you correct it.
+      {reduction !== undefined && ` With a correction: ${describeFeeReduction(reduction)}`}
+    </p>
+  );
+}
+
+function Effects({ change, result }: PreviewedEdit): ReactNode {
+  const { correction, feeReduction, preview, warnings } = result;
+  return (
+    <>
+      {feeReduction !== undefined && <p className="font-medium">{describeFeeReduction(feeReduction)}</p>}
+      {correction !== undefined && <CorrectionNotes correction={correction} />}
+      {change.correctFee && <LoweredFee {...change} />}
+      <FeeRise preview={preview} />
+      <WarningList warnings={warnings} />
+      <p className="text-muted">
+        {change.isAddOn
+          ? "Stripe subscribers keep their price for as long as they have the add-on."
+          : "Stripe subscribers keep their fee and prices until you move them."}
+      </p>
+    </>
+  );
+}
+
+function Options({ change, result }: PreviewedEdit): ReactNode {
+  if (isCorrection(change)) return <OverageCreditField correction={result.correction} />;
+  return (
+    change.effective !== "next_cycle" && (
+      <CheckboxField
+        name="isDeferred"
+        label={`Leave open cycles as they are, and apply this edit from ${isYearly(change) ? "each customer's next renewal" : "the next cycle"}`}
+      />
+    )
   );
 }
 

@@ -1,8 +1,7 @@
 "use client";
 
-import { useMutation, useQuery } from "convex/react";
+import { useQuery } from "convex/react";
 import { SearchX } from "lucide-react";
-import { useRouter } from "next/navigation";
 import { type FormEvent, type ReactNode, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
 import type { LocalPlan } from "../../../../convex/model/catalog/plans.ts";
@@ -12,28 +11,20 @@ import { isYearly } from "../../../../lib/rules/pricing/fees.ts";
 import { BackLink } from "../../../components/back-link.tsx";
 import { Button, ButtonLink } from "../../../components/button.tsx";
 import { CheckboxField, FormError, SelectField } from "../../../components/field.tsx";
-import { refusalMessage } from "../../../components/form-dialog.tsx";
+import { Notice } from "../../../components/notice.tsx";
 import { ScreenHeader } from "../../../components/panel.tsx";
 import { useIsFeatureOffered } from "../../../components/standalone.tsx";
 import { EmptyState, Loading } from "../../../components/states.tsx";
-import { toast } from "../../../components/toast.tsx";
-import { useDialogRequest } from "../../../components/use-dialog-request.ts";
 import { useUnitName } from "../../accounts/customer-cells.tsx";
-import { useOverageCredit } from "../../overage-credit.tsx";
 import { AccessSection, CapsSection } from "./access-sections.tsx";
 import { AddOnSection } from "./add-on-section.tsx";
 import { BasicsSection, StripeSection } from "./basic-sections.tsx";
 import { bindTextField, draftPartsOfList, draftPartOfField } from "./bind.ts";
-import {
-  ConfirmEditDialog,
-  isShownBeforeSaving,
-  editNeedsConfirmation,
-  type PreviewedEdit,
-  useCanCorrectFee,
-} from "./confirm-edit.tsx";
 import { toPlanDraft, NEW_ADD_ON, NEW_PLAN, type PlanDraft } from "./draft.ts";
 import { FeatureSection } from "./feature-section.tsx";
-import { parsePlanDraft } from "./read-draft.ts";
+import { earlierFeeOf, type FeeHistory, feeText, type SuspectedFee, suspectedFeeOf } from "./fee-mistake.ts";
+import { parsePlanDraft, type PlanChange } from "./read-draft.ts";
+import { usePlanSave } from "./use-plan-save.tsx";
 
 const PLANS_PATH = "/ops/product";
 
@@ -53,7 +44,12 @@ export function PlanEditor({
 }): ReactNode {
   const plans = useQuery(api.catalog.plans, {})?.plans;
   const features = useQuery(api.catalog.features, {})?.features;
-  if (plans === undefined || features === undefined) return <Loading what="the plan" rows={6} />;
+  const ofPlan = planKey === undefined ? "skip" : { key: planKey };
+  const recent = useQuery(api.dashboard.plan.recentFees, ofPlan);
+  const latest = useQuery(api.dashboard.plan.latestEdit, ofPlan);
+  const isHistoryLoading = planKey !== undefined && (recent === undefined || latest === undefined);
+  if (plans === undefined || features === undefined || isHistoryLoading)
+    return <Loading what="the plan" rows={6} />;
   const empty = isNewAddOn ? NEW_ADD_ON : NEW_PLAN;
   const plan = planKey === undefined ? empty : plans.find(({ key }) => key === planKey);
   if (plan === undefined)
@@ -68,6 +64,12 @@ export function PlanEditor({
     <PlanForm
       key={`${planKey} ${isNewAddOn}`}
       plan={plan}
+      history={{
+        current: plan,
+        beforeLatest: latest?.before ?? null,
+        isLatestDeferred: latest?.isDeferred ?? false,
+        recent: recent ?? [],
+      }}
       features={features.toSorted(
         (a, b) => Number(a.key === FEATURE_CLICKS) - Number(b.key === FEATURE_CLICKS),
       )}
@@ -78,6 +80,7 @@ export function PlanEditor({
 
 function PlanForm(props: {
   plan: LocalPlan;
+  history: FeeHistory;
   features: readonly Feature[];
   taken: readonly string[];
 }): ReactNode {
@@ -85,10 +88,6 @@ function PlanForm(props: {
   const [draft, setDraft] = useState(() => toPlanDraft(stored, props.features));
   // Whether the last attempt to save failed validation. Field errors are shown only then.
   const [isRefused, setIsRefused] = useState(false);
-  const save = useMutation(api.catalog.putPlan);
-  const creditOverage = useOverageCredit();
-  const router = useRouter();
-  const sending = useDialogRequest<string>(() => router.push(PLANS_PATH));
   const unitName = useUnitName();
   const isOffered = useIsFeatureOffered();
   const isNew = stored.key === "";
@@ -99,50 +98,21 @@ function PlanForm(props: {
   const features = draftPartsOfList(draftPartOfField(part, "features")).filter(
     ({ value: { feature } }) => isOffered(feature.key) || feature.key in (stored.prices ?? {}),
   );
-  const canCorrectFee = useCanCorrectFee(plan, isNew);
-  const [mistake, setMistake] = useState<"edit" | "fee" | null>(null);
-  const [previewed, setPreviewed] = useState<PreviewedEdit>();
+  const [isMistake, setIsMistake] = useState(false);
+  const { save, confirmation, isBusy, error } = usePlanSave(isNew, PLANS_PATH);
+  const earlierFee = earlierFeeOf(props.history);
 
-  /**
-   * Saves the plan, or opens the confirmation dialog if the edit needs one. When it opens the dialog, it returns an
-   * empty error message, which keeps the editor open.
-   */
-  async function previewAndSend(): Promise<string | null> {
-    const change = { ...plan, correct: mistake === "edit", correctFee: canCorrectFee && mistake === "fee" };
-    const edit = isNew ? undefined : { change, result: await save({ ...change, dryRun: true }) };
-    if (edit === undefined || !editNeedsConfirmation(edit)) return await send(change);
-    setPreviewed(edit);
-    return "";
-  }
-
-  async function confirm(change: PreviewedEdit["change"], form: FormData): Promise<null> {
-    await send(change, form);
-    sending.close();
-    return null;
-  }
-
-  async function send(change: PreviewedEdit["change"], form: FormData = new FormData()): Promise<null> {
-    const { warnings, correction } = await save(change);
-    await creditOverage(form, correction);
-    toast.done(`${plan.name} saved`);
-    for (const warning of warnings) {
-      if (!isShownBeforeSaving(warning) && warning.code !== "fee_still_owed")
-        toast.persistent("Check this plan", `${warning.message}.`);
-    }
-    return null;
+  function submit(change: PlanChange, suspected: SuspectedFee | null): void {
+    const hasErrors = Object.keys(errors).length > 0;
+    setIsRefused(hasErrors);
+    if (hasErrors) setTimeout(() => document.querySelector<HTMLElement>("[aria-invalid]")?.focus());
+    else save(change, suspected);
   }
 
   function onSubmit(event: FormEvent): void {
     event.preventDefault();
-    const hasErrors = Object.keys(errors).length > 0;
-    setIsRefused(hasErrors);
-    if (hasErrors) setTimeout(() => document.querySelector<HTMLElement>("[aria-invalid]")?.focus());
-    else
-      void sending.send(() => previewAndSend().catch(refusalMessage), {
-        noResponseError: "The request failed. Try again.",
-        onDone: sending.close,
-        onLateError: (message) => toast.failed("Not saved", message),
-      });
+    const change = { ...plan, correct: isMistake };
+    submit(change, suspectedFeeOf(props.history, change));
   }
 
   return (
@@ -159,6 +129,24 @@ function PlanForm(props: {
               : "Limits and prices are per monthly cycle."}
           </ScreenHeader>
         </div>
+        {earlierFee !== null && (
+          <Notice
+            tone="info"
+            title={`Customers may still owe the earlier fee of ${feeText(earlierFee.terms)}`}
+            next={
+              <Button
+                size="sm"
+                className="mt-1"
+                onClick={() => submit({ ...plan, effective: "now", correctFee: true }, null)}
+              >
+                Correct that fee
+              </Button>
+            }
+          >
+            A lower fee applies from each customer’s next {deferredUntil}. If the earlier fee was a mistake,
+            correct it.
+          </Notice>
+        )}
         <BasicsSection part={part} stored={stored} plan={plan} />
         {isAddOn ? (
           <AddOnSection features={features} />
@@ -179,26 +167,15 @@ function PlanForm(props: {
             </output>
             {!isNew && <p className="text-xs text-muted">{describeEffect(draft.effective, deferredUntil)}</p>}
             {!isNew && (
-              <div className="mt-2 flex flex-col gap-1.5">
+              <div className="mt-2">
                 <CheckboxField
                   label="The latest edit was a mistake: replace it with this one"
-                  checked={mistake === "edit"}
-                  onChange={({ target }) => setMistake(target.checked ? "edit" : null)}
+                  checked={isMistake}
+                  onChange={({ target }) => setIsMistake(target.checked)}
                 />
-                {canCorrectFee && (
-                  <CheckboxField
-                    label={
-                      isYearly(plan)
-                        ? "Lower the previous fee to this one in running terms"
-                        : "Lower every higher fee that open cycles still owe to this one"
-                    }
-                    checked={mistake === "fee"}
-                    onChange={({ target }) => setMistake(target.checked ? "fee" : null)}
-                  />
-                )}
               </div>
             )}
-            <FormError error={sending.error} />
+            <FormError error={error} />
           </div>
           {!isNew && (
             <SelectField
@@ -211,12 +188,12 @@ function PlanForm(props: {
             </SelectField>
           )}
           <ButtonLink href={PLANS_PATH}>Cancel</ButtonLink>
-          <Button type="submit" look="primary" isBusy={sending.isBusy}>
+          <Button type="submit" look="primary" isBusy={isBusy}>
             Save
           </Button>
         </div>
       </form>
-      <ConfirmEditDialog edit={previewed} onClose={() => setPreviewed(undefined)} save={confirm} />
+      {confirmation}
     </>
   );
 }

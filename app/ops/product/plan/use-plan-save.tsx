@@ -1,0 +1,87 @@
+"use client";
+
+import { useMutation } from "convex/react";
+import { useRouter } from "next/navigation";
+import { type ReactNode, useState } from "react";
+import { api } from "../../../../convex/_generated/api";
+import { refusalMessage } from "../../../components/form-dialog.tsx";
+import { toast } from "../../../components/toast.tsx";
+import { useDialogRequest } from "../../../components/use-dialog-request.ts";
+import { withoutRequestAdvice } from "../../../components/warnings.ts";
+import { useOverageCredit } from "../../overage-credit.tsx";
+import {
+  ConfirmEditDialog,
+  editNeedsConfirmation,
+  type PendingEdit,
+  type PreviewedEdit,
+} from "./confirm-edit.tsx";
+import type { SuspectedFee } from "./fee-mistake.ts";
+import type { PlanChange } from "./read-draft.ts";
+
+interface PlanSave {
+  /** Saves the plan, or opens `confirmation` first. With `suspected`, it asks whether that fee was a mistake. */
+  readonly save: (change: PlanChange, suspected: SuspectedFee | null) => void;
+  readonly confirmation: ReactNode;
+  readonly isBusy: boolean;
+  readonly error: string | null;
+}
+
+/** Saves a plan from the editor, and then goes to `nextPath`. A new plan needs no confirmation. */
+export function usePlanSave(isNew: boolean, nextPath: string): PlanSave {
+  const put = useMutation(api.catalog.putPlan);
+  const creditOverage = useOverageCredit();
+  const router = useRouter();
+  const sending = useDialogRequest<string>(() => router.push(nextPath));
+  const [pending, setPending] = useState<PendingEdit>();
+
+  const preview = async (change: PlanChange): Promise<PreviewedEdit> => ({
+    change,
+    result: await put({ ...change, dryRun: true }),
+  });
+
+  async function send(change: PlanChange, form: FormData = new FormData()): Promise<null> {
+    const { correction } = await put(change);
+    await creditOverage(form, correction);
+    toast.done(`${change.name} ${change.correct || change.correctFee ? "corrected" : "saved"}`);
+    return null;
+  }
+
+  /** Returns an empty error message when it opens the dialog, which keeps the editor open. */
+  async function previewAndSend(change: PlanChange, suspected: SuspectedFee | null): Promise<string | null> {
+    if (isNew) return await send(change);
+    if (suspected === null) {
+      const edit = await preview(change);
+      if (!editNeedsConfirmation(edit)) return await send(change);
+      setPending({ edit });
+      return "";
+    }
+    const [edit, corrected] = await Promise.all([
+      preview(change),
+      preview({ ...change, correct: false, [suspected.option]: true }).catch((error: unknown) =>
+        withoutRequestAdvice(refusalMessage(error)),
+      ),
+    ]);
+    setPending({ edit, question: { higher: suspected.terms, corrected } });
+    return "";
+  }
+
+  async function confirm(change: PlanChange, form: FormData): Promise<null> {
+    await send(change, form);
+    sending.close();
+    return null;
+  }
+
+  return {
+    save: (change, suspected) =>
+      void sending.send(() => previewAndSend(change, suspected).catch(refusalMessage), {
+        noResponseError: "The request failed. Try again.",
+        onDone: sending.close,
+        onLateError: (message) => toast.failed("Not saved", message),
+      }),
+    confirmation: (
+      <ConfirmEditDialog pending={pending} onClose={() => setPending(undefined)} save={confirm} />
+    ),
+    isBusy: sending.isBusy,
+    error: sending.error,
+  };
+}

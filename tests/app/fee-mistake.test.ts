@@ -1,0 +1,54 @@
+import { expect, test } from "vitest";
+import { earlierFeeOf, type FeeHistory, suspectedFeeOf } from "../../app/ops/product/plan/fee-mistake.ts";
+
+const terms = (amount: number) => ({
+  currency: "USD",
+  fee: amount === 0 ? null : { amount: String(amount) },
+});
+
+/** `fees` has the plan's fee after each edit, oldest first. */
+function historyOf(fees: number[], isLatestDeferred = false): FeeHistory {
+  const recent = fees.map(terms).toReversed();
+  return { current: recent[0]!, beforeLatest: recent[1] ?? null, isLatestDeferred, recent };
+}
+
+const LATER = { effective: "next_cycle" } as const;
+const CORRECT = { correct: true };
+
+test.each<[string, number[], number, object, [number, string] | null]>([
+  ["the first fee falls", [2000], 20, {}, [2000, "correct"]],
+  ["the latest edit raised the fee", [30, 2000], 20, {}, [2000, "correct"]],
+  ["the fee is removed", [0, 2000], 0, {}, [2000, "correct"]],
+  ["another edit followed the rise", [20, 2000, 2000], 20, {}, [2000, "correctFee"]],
+  ["the fee falls a second time", [2000, 200], 20, {}, [200, "correctFee"]],
+  ["the right fee is saved, and called a mistake", [2000, 20], 20, CORRECT, [2000, "correctFee"]],
+  ["the rise itself is replaced", [20, 2000], 25, CORRECT, null],
+  ["the fee rises", [20], 25, {}, null],
+  ["the fee stays", [2000, 20], 20, {}, null],
+  ["the lower fee is deferred", [20, 30], 25, LATER, null],
+])("the question and its correction if %s", (_name, fees, amount, options, expected) => {
+  expect(suspectedFeeOf(historyOf(fees), { ...terms(amount), ...options })).toEqual(
+    expected && { terms: terms(expected[0]), option: expected[1] },
+  );
+});
+
+test("a deferred rise is replaced by a deferred correction", () => {
+  const suspected = suspectedFeeOf(historyOf([20, 2500], true), { ...terms(25), ...LATER });
+  expect(suspected?.option).toBe("correct");
+});
+
+test("a fee that stops being per seat falls, even if its amount rises", () => {
+  const current = { currency: "USD", fee: { amount: "20", perSeat: true } };
+  expect(suspectedFeeOf({ ...historyOf([20]), current }, terms(25))?.terms).toBe(current);
+});
+
+test.each<[number[], boolean, number | null]>([
+  [[2000, 20], false, 2000],
+  [[2000, 20, 20], false, 2000],
+  [[20, 2000], false, null],
+  [[30, 20], true, null],
+])("after the fees %j (deferred: %s), the editor offers to correct %s", (fees, isDeferred, amount) => {
+  expect(earlierFeeOf(historyOf(fees, isDeferred))).toEqual(
+    amount && { terms: terms(amount), option: "correctFee" },
+  );
+});
