@@ -19,7 +19,7 @@ export function CheckoutLink(props: { externalId: string; plan: string; seats: n
   const [failure, setFailure] = useState<string | null>(null);
   const [isBusy, setIsBusy] = useState(false);
   if (hostedPage === undefined || plan === undefined) return null;
-  const successUrl = hostedPage.returnUrl ?? window.location.origin;
+  const successUrl = hostedPage.returnUrl ?? `${window.location.origin}/billing/thank-you`;
   const request = { ...props, seats: hasSeatFee(plan) ? props.seats : 1, successUrl };
 
   async function onClick(): Promise<void> {
@@ -45,7 +45,7 @@ export function CheckoutLink(props: { externalId: string; plan: string; seats: n
           <CopyButton text={url} label="Copy link" />
           <p className="wrap-anywhere text-muted">
             Send this to the customer. It lasts 24 hours. After paying, the customer subscribes to {plan.name}{" "}
-            and goes to {successUrl}.
+            and goes to {hostedPage.returnUrl ?? "a page that says “Thank you”"}.
           </p>
         </>
       )}
