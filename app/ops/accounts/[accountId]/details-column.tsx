@@ -16,6 +16,7 @@ import { CapsDetail } from "./caps-detail.tsx";
 import type { AccountView, Customer, CustomerDetailsView, CustomerStatusView } from "./detail-screen.tsx";
 import { CustomerDetailItem, DialogButton, IdText } from "./detail.tsx";
 import { AccountFacts } from "./facts.tsx";
+import { useDefaultPlanText } from "./plan-after.ts";
 import { PlanDetails } from "./plan-details.tsx";
 import { SubscriptionDetails } from "./subscription-details.tsx";
 
@@ -124,6 +125,7 @@ function StripeDetail({
 }): ReactNode {
   const update = useMutation(api.dashboard.customer.update);
   const check = useAction(api.dashboard.customer.checkStripeCustomer);
+  const defaultPlanText = useDefaultPlanText();
   const { accountId, stripeCustomerId: linked, subscription } = customer;
   if (linked === undefined && !details.canLinkStripe)
     return <CustomerDetailItem name="Stripe customer">Stripe is not connected</CustomerDetailItem>;
@@ -153,7 +155,7 @@ function StripeDetail({
             <p className="text-sm text-muted">
               Usage is no longer sent to Stripe.{" "}
               {subscription !== undefined &&
-                "The customer returns to the default plan, but Stripe keeps charging its subscription until you cancel it there."}
+                `${defaultPlanText} Stripe keeps charging its subscription until you cancel it there.`}
             </p>
           )}
         </FormDialog>

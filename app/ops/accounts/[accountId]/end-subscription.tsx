@@ -1,6 +1,6 @@
 "use client";
 
-import { useAction, useQuery } from "convex/react";
+import { useAction } from "convex/react";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
 import type { EndQuote } from "../../../../convex/model/subscriptions/endQuote.ts";
@@ -11,6 +11,7 @@ import { toast } from "../../../components/toast.tsx";
 import { useLastDefined } from "../../../components/use-last-defined.ts";
 import { usePlanName } from "../customer-cells.tsx";
 import { DialogButton } from "./detail.tsx";
+import { planAfterText, useDefaultPlanText } from "./plan-after.ts";
 
 /**
  * Ends a subscription when its paid period ends, or now after the operator has confirmed the quote. `periodEnd`
@@ -25,14 +26,12 @@ export function EndSubscription({
 }): ReactNode {
   const cancel = useAction(api.dashboard.customer.cancelSubscription);
   const end = useAction(api.dashboard.customer.endSubscription);
-  const plans = useQuery(api.catalog.plans, {})?.plans;
+  const defaultPlanText = useDefaultPlanText();
   const planName = usePlanName();
   const [when, setWhen] = useState("period_end");
   const [pending, setPending] = useState<EndQuote>();
   const shown = useLastDefined(pending);
   const isNow = periodEnd === null || when === "now";
-  const afterwards = (plan: string | null): string =>
-    plan === null ? "The customer then has no plan." : `The customer then has the plan ${planName(plan)}.`;
 
   async function preview(): Promise<string | null> {
     const { quote } = await end({ externalId, dryRun: true });
@@ -67,7 +66,7 @@ export function EndSubscription({
               {isNow
                 ? "It ends now, once you confirm the amounts in the next step."
                 : `It ends ${periodEnd}.`}{" "}
-              {plans && afterwards(plans.find(({ isDefault }) => isDefault)?.key ?? null)}
+              {defaultPlanText}
             </p>
           </FormDialog>
         )}
@@ -80,7 +79,10 @@ export function EndSubscription({
           onClose={() => setPending(undefined)}
           submit={() => confirm(shown)}
         >
-          {[...quoteTexts(shown), `${afterwards(shown.plan)} This cannot be undone.`].map((text) => (
+          {[
+            ...quoteTexts(shown),
+            `${planAfterText(shown.plan && planName(shown.plan))} This cannot be undone.`,
+          ].map((text) => (
             <p key={text} className="text-sm first:font-medium">
               {text}
             </p>
