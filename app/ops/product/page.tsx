@@ -2,17 +2,29 @@ import type { Metadata } from "next";
 import type { ReactNode } from "react";
 
 import { ScreenHeader } from "../../components/panel.tsx";
+import { AdminOnly } from "../read-only.tsx";
 import { FeaturesPanel } from "./features-panel.tsx";
 import { AddOnsPanel, PlansPanel } from "./plans-panel.tsx";
+import { SellPlanPanel } from "./sell-plan-panel.tsx";
 
 export const metadata: Metadata = { title: "Plans" };
 
-export default function ProductPage(): ReactNode {
+export default async function ProductPage({
+  searchParams,
+}: {
+  searchParams: Promise<{ created?: string | string[] }>;
+}): Promise<ReactNode> {
+  const { created } = await searchParams;
   return (
     <>
       <ScreenHeader title="Plans" docs="usage-and-customers">
         What your customers can use, and what it costs.
       </ScreenHeader>
+      {created !== undefined && (
+        <AdminOnly>
+          <SellPlanPanel planKey={created.toString()} />
+        </AdminOnly>
+      )}
       <PlansPanel />
       <AddOnsPanel />
       <FeaturesPanel />
