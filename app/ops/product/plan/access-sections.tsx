@@ -17,6 +17,8 @@ import {
   draftPartOfField,
 } from "./bind.ts";
 import type { CapDraft, PlanDraft } from "./draft.ts";
+import { Fold } from "./fold.tsx";
+import { foldStateOf } from "./summaries.ts";
 
 const WINDOWS = ["day", "week", "cycle", "1h", "5h", "24h"];
 
@@ -65,7 +67,7 @@ export function CapFields(props: {
   const [label, field] = [`Cap ${cap.index + 1}`, `cap ${cap.index}`];
   const { per, counts, overrides = [] } = cap.value;
   return (
-    <div className={`${FIELD_GRID_CLASS} border-t border-line pt-4`}>
+    <div className="grid grid-cols-2 items-start gap-4 border-t border-line pt-4 xl:grid-cols-3">
       <SelectField label={`${label} feature`} disabled={isInherited} {...bindTextField(cap, "feature")}>
         {features.map(({ key, name }) => (
           <option key={key} value={key}>
@@ -119,7 +121,15 @@ export function AccessSection({
   isAddOn: boolean;
 }): ReactNode {
   const flags = draftPartOfField(part, "flags");
-  const { hasAllModels } = part.value;
+  const { hasAllModels, models, jobsPerMinute, maxRunningJobs } = part.value;
+  const state = foldStateOf(
+    [
+      ["Jobs per minute", jobsPerMinute, "jobsPerMinute"],
+      ["Jobs at a time", maxRunningJobs, "maxRunningJobs"],
+      ["Models", hasAllModels ? "" : models.trim() || "none", "models"],
+    ],
+    part.errors,
+  );
   const add = (): void => flags.onChange([...flags.value, { key: "", isOn: true }]);
   return (
     <Panel
@@ -132,27 +142,29 @@ export function AccessSection({
       aside={<Button onClick={add}>Add flag</Button>}
     >
       {!isAddOn && (
-        <div className={FIELD_GRID_CLASS}>
-          <UnitsField
-            label="Jobs per minute"
-            placeholder="Default"
-            {...bindTextField(part, "jobsPerMinute")}
-          />
-          <UnitsField
-            label="Jobs at a time"
-            placeholder="Unlimited"
-            {...bindTextField(part, "maxRunningJobs")}
-          />
-          <div className="flex min-w-0 flex-col gap-1.5">
-            <TextField
-              label="Models"
-              disabled={hasAllModels}
-              placeholder={hasAllModels ? "All" : "Names, separated by commas"}
-              {...bindTextField(part, "models")}
+        <Fold title="Rates and models" emptyText="The default rate, and all models" {...state}>
+          <div className={FIELD_GRID_CLASS}>
+            <UnitsField
+              label="Jobs per minute"
+              placeholder="Default"
+              {...bindTextField(part, "jobsPerMinute")}
             />
-            <CheckboxField label="All models" {...bindCheckbox(part, "hasAllModels")} />
+            <UnitsField
+              label="Jobs at a time"
+              placeholder="Unlimited"
+              {...bindTextField(part, "maxRunningJobs")}
+            />
+            <div className="flex min-w-0 flex-col gap-1.5">
+              <TextField
+                label="Models"
+                disabled={hasAllModels}
+                placeholder={hasAllModels ? "All" : "Names, separated by commas"}
+                {...bindTextField(part, "models")}
+              />
+              <CheckboxField label="All models" {...bindCheckbox(part, "hasAllModels")} />
+            </div>
           </div>
-        </div>
+        </Fold>
       )}
       {draftPartsOfList(flags).map((flag) => (
         <div key={flag.index} className="flex flex-wrap items-end gap-4 border-t border-line pt-4">

@@ -8,7 +8,9 @@ import { Panel } from "../../../components/panel.tsx";
 import { withNameAndKey } from "../key-errors.ts";
 import { bindCheckbox, bindTextField, type DraftPart, FIELD_GRID_CLASS } from "./bind.ts";
 import type { PlanDraft } from "./draft.ts";
+import { Fold } from "./fold.tsx";
 import type { PlanChange } from "./read-draft.ts";
+import { foldStateOf } from "./summaries.ts";
 
 /** The name and fee. `stored` is the plan as the editor loaded it, and `plan` is the parsed draft. */
 export function BasicsSection(props: {
@@ -21,9 +23,18 @@ export function BasicsSection(props: {
   const [isNew, isAddOn] = [stored.key === "", stored.isAddOn === true];
   // An add-on's currency and interval decide which plans it fits, so they cannot change.
   const isBillingFixed = isAddOn && !isNew;
+  const isProrated = !isAddOn && Boolean(plan.rollover ?? plan.prorateIncluded);
+  const more = foldStateOf(
+    [
+      ["Description", draft.description, "description"],
+      ["Order", draft.order, "order"],
+      ["Included units", isProrated ? "prorated" : "", ""],
+    ],
+    part.errors,
+  );
   return (
     <Panel id="plan" title={isAddOn ? "Add-on" : "Plan"}>
-      <div className={FIELD_GRID_CLASS}>
+      <div className="grid grid-cols-2 items-start gap-4 lg:grid-cols-4">
         <TextField
           label="Name"
           maxLength={200}
@@ -34,15 +45,8 @@ export function BasicsSection(props: {
           label="Key"
           maxLength={64}
           disabled={!isNew}
-          hint="Used in API requests. It cannot be changed."
+          hint="For the API. It cannot change."
           {...bindTextField(part, "key")}
-        />
-        <TextField
-          label="Currency"
-          placeholder="e.g. USD"
-          disabled={isBillingFixed}
-          hint={isAddOn ? "The currency and interval cannot be changed." : undefined}
-          {...bindTextField(part, "currency")}
         />
         <div className="flex min-w-0 flex-col gap-1.5">
           <TextField
@@ -57,33 +61,47 @@ export function BasicsSection(props: {
             disabled={isBillingFixed}
             {...bindCheckbox(part, "isYearly")}
           />
-          {!isAddOn && (
-            <>
-              <CheckboxField label="Per seat" {...bindCheckbox(part, "isPerSeat")} />
-              <CheckboxField
-                label={`Prorate included units ${plan.rollover ? "(always with rollover)" : "like the fee"}`}
-                disabled={Boolean(plan.rollover)}
-                checked={Boolean(plan.rollover ?? plan.prorateIncluded)}
-                onChange={({ target }) => setDraft({ ...draft, prorateIncluded: target.checked })}
-              />
-            </>
-          )}
+          {!isAddOn && <CheckboxField label="Per seat" {...bindCheckbox(part, "isPerSeat")} />}
         </div>
         <TextField
-          label="Description"
-          maxLength={500}
-          placeholder="None"
-          hint="Shown to buyers."
-          {...bindTextField(part, "description")}
-        />
-        <TextField
-          label="Order"
-          inputMode="numeric"
-          placeholder="By fee"
-          hint="Offers list the lowest number first."
-          {...bindTextField(part, "order")}
+          label="Currency"
+          placeholder="e.g. USD"
+          disabled={isBillingFixed}
+          hint={isAddOn ? "The currency and interval cannot be changed." : undefined}
+          {...bindTextField(part, "currency")}
         />
       </div>
+      <Fold
+        title="More options"
+        emptyText={isAddOn ? "Description, order" : "Description, order, proration"}
+        className="border-t border-line pt-4"
+        {...more}
+      >
+        <div className={FIELD_GRID_CLASS}>
+          <TextField
+            label="Description"
+            maxLength={500}
+            placeholder="None"
+            hint="Shown to buyers."
+            {...bindTextField(part, "description")}
+          />
+          <TextField
+            label="Order"
+            inputMode="numeric"
+            placeholder="By fee"
+            hint="Offers list the lowest number first."
+            {...bindTextField(part, "order")}
+          />
+        </div>
+        {!isAddOn && (
+          <CheckboxField
+            label={`Prorate included units ${plan.rollover ? "(always with rollover)" : "like the fee"}`}
+            disabled={Boolean(plan.rollover)}
+            checked={isProrated}
+            onChange={({ target }) => setDraft({ ...draft, prorateIncluded: target.checked })}
+          />
+        )}
+      </Fold>
     </Panel>
   );
 }
@@ -95,33 +113,54 @@ export function StripeSection({
   part: DraftPart<PlanDraft>;
   isAddOn: boolean;
 }): ReactNode {
+  const { stripePriceIds, trialSeats, isDefault } = part.value;
+  const priceCount = stripePriceIds.split(/[\s,]+/).filter(Boolean).length;
+  const state = foldStateOf(
+    [
+      ["Price IDs", priceCount === 0 ? "" : String(priceCount), "stripePriceIds"],
+      ["Trial seats", trialSeats, "trialSeats"],
+      ["Default plan", isDefault ? "yes" : "", ""],
+    ],
+    part.errors,
+  );
   return (
     <Panel
       id="stripe"
       title="Stripe"
       about={
         isAddOn
-          ? "Syncing adds this add-on's price. Subscribers keep their price for as long as they have the add-on."
-          : "Syncing adds this plan's prices. List others to give their subscribers this plan. After a price edit, subscribers keep their prices until you run holdfast stripe-sync --move-subscribers."
+          ? "Subscribers keep their price for as long as they have the add-on."
+          : "After a price edit, subscribers keep their prices until you move them."
       }
       docs={isAddOn ? "stripe#sell-add-ons" : "stripe#prices"}
     >
-      <TextField label="Stripe price IDs" placeholder="None" {...bindTextField(part, "stripePriceIds")} />
-      {!isAddOn && (
-        <>
-          <TextField
-            label="Trial seats"
-            inputMode="numeric"
-            placeholder={String(TRIAL_SEATS_DEFAULT)}
-            hint="The most seats that add included units during a trial."
-            {...bindTextField(part, "trialSeats")}
-          />
-          <CheckboxField
-            label="Customers return to this plan when their subscription ends"
-            {...bindCheckbox(part, "isDefault")}
-          />
-        </>
-      )}
+      <Fold
+        title="Subscription options"
+        emptyText={isAddOn ? "Price IDs" : "Price IDs, trial seats, default plan"}
+        {...state}
+      >
+        <TextField
+          label="Stripe price IDs"
+          placeholder="None"
+          hint={`Syncing adds its own prices. List others to give their subscribers this ${isAddOn ? "add-on" : "plan"}.`}
+          {...bindTextField(part, "stripePriceIds")}
+        />
+        {!isAddOn && (
+          <>
+            <TextField
+              label="Trial seats"
+              inputMode="numeric"
+              placeholder={String(TRIAL_SEATS_DEFAULT)}
+              hint="The most seats that add included units during a trial."
+              {...bindTextField(part, "trialSeats")}
+            />
+            <CheckboxField
+              label="Customers return to this plan when their subscription ends"
+              {...bindCheckbox(part, "isDefault")}
+            />
+          </>
+        )}
+      </Fold>
     </Panel>
   );
 }

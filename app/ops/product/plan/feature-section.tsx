@@ -15,60 +15,85 @@ import {
   type DraftPart,
   draftPartOfField,
 } from "./bind.ts";
-import { EMPTY_TIER, type FeatureDraft, type PerFeatureFieldName } from "./draft.ts";
+import { EMPTY_TIER, type FeatureDraft } from "./draft.ts";
+import { Fold } from "./fold.tsx";
+import { featureOptionsState, featureState, FOLDED_FIELDS, type FoldedFieldName } from "./summaries.ts";
 
-const UNITS_FIELDS: Readonly<
-  Record<PerFeatureFieldName, { label: string; hint: string; placeholder?: string; isAfterPrice?: true }>
-> = {
-  included: { label: "included", hint: "The free part of the limit." },
-  includedPerSeat: { label: "included per seat", hint: "Added for each seat." },
-  includedPerDay: { label: "included per day", hint: "Used first. They lapse at midnight UTC." },
-  maxOverage: {
-    label: "maximum overage",
-    hint: "Enter 0 to stop at the included units.",
-    placeholder: "Up to the limit",
-    isAfterPrice: true,
-  },
-  rollover: { label: "rollover cycles", hint: "How long unused included units stay.", isAfterPrice: true },
-  lowBalance: {
-    label: "low balance",
-    hint: "Sends balance.low below this many prepaid units.",
-    isAfterPrice: true,
-  },
-};
+const FEATURE_GRID_CLASS = "grid grid-cols-2 items-start gap-4 lg:grid-cols-4";
+
+/** Every feature of a plan. Those in `openKeys` come first, and the others start folded. */
+export function FeaturesSection(props: {
+  features: readonly DraftPart<FeatureDraft>[];
+  openKeys: ReadonlySet<string>;
+}): ReactNode {
+  const isOpen = ({ value }: DraftPart<FeatureDraft>): boolean => props.openKeys.has(value.feature.key);
+  return (
+    <Panel id="features" title="Features" about="The limit, included units and price of each monthly cycle.">
+      {props.features
+        .toSorted((a, b) => Number(isOpen(b)) - Number(isOpen(a)))
+        .map((part) => (
+          <Fold
+            key={part.value.feature.key}
+            className="border-t border-line pt-4"
+            title={<span className="font-semibold">{part.value.feature.name}</span>}
+            emptyText="Not in this plan"
+            isOpenAtFirst={isOpen(part)}
+            {...featureState(part.value, part.errors)}
+          >
+            <FeatureFields part={part} />
+          </Fold>
+        ))}
+    </Panel>
+  );
+}
 
 /**
  * One feature's limit, included units and price. Clicks have only a price, and a feature of kind `quantity` has only a
  * limit.
  */
-export function FeatureSection({ part }: { part: DraftPart<FeatureDraft> }): ReactNode {
-  const { feature } = part.value;
-  const { key, name } = feature;
-  const isQuantity = feature.kind === "quantity";
+function FeatureFields({ part }: { part: DraftPart<FeatureDraft> }): ReactNode {
+  const { key, name, kind } = part.value.feature;
+  const isQuantity = kind === "quantity";
   const hasAllowance = !isQuantity && key !== FEATURE_CLICKS;
-  const units = (place: "before" | "after"): ReactNode =>
-    hasAllowance &&
-    Object.entries(UNITS_FIELDS)
-      .filter(([, { isAfterPrice }]) => place === (isAfterPrice ? "after" : "before"))
-      .map(([field, { label, hint, placeholder = "None" }]) => (
-        <UnitsField
-          key={field}
-          label={`${name} ${label}`}
-          placeholder={placeholder}
-          hint={hint}
-          {...bindTextField(part, field as PerFeatureFieldName, `${key} ${field}`)}
-        />
-      ));
   return (
-    <Panel id={`feature-${key}`} title={name}>
-      <div className={FIELD_GRID_CLASS}>
+    <div className="flex flex-col gap-4 sm:pl-5.5">
+      <div className={FEATURE_GRID_CLASS}>
         {key !== FEATURE_CLICKS && <LimitField part={part} emptyText="Not available" />}
-        {units("before")}
+        {hasAllowance && (
+          <UnitsField
+            label={`${name} included`}
+            placeholder="None"
+            hint="The free part of the limit."
+            {...bindTextField(part, "included", `${key} included`)}
+          />
+        )}
         {!isQuantity && <PriceFields part={part} />}
-        {units("after")}
       </div>
       {["graduated", "volume"].includes(part.value.pricing) && <Tiers part={part} />}
-    </Panel>
+      {hasAllowance && (
+        <Fold
+          title={
+            <>
+              More options<span className="sr-only"> for {name}</span>
+            </>
+          }
+          emptyText="Seats, daily units, overage, rollover"
+          {...featureOptionsState(part.value, part.errors)}
+        >
+          <div className={FIELD_GRID_CLASS}>
+            {Object.entries(FOLDED_FIELDS).map(([field, { label, hint, placeholder = "None" }]) => (
+              <UnitsField
+                key={field}
+                label={`${name} ${label.toLowerCase()}`}
+                placeholder={placeholder}
+                hint={hint}
+                {...bindTextField(part, field as FoldedFieldName, `${key} ${field}`)}
+              />
+            ))}
+          </div>
+        </Fold>
+      )}
+    </div>
   );
 }
 
@@ -107,6 +132,14 @@ function PriceFields({ part }: { part: DraftPart<FeatureDraft> }): ReactNode {
   const { key, name } = feature;
   return (
     <>
+      {pricing !== "graduated" && pricing !== "volume" && (
+        <TextField
+          label={`${name} price`}
+          inputMode="decimal"
+          placeholder="No price"
+          {...bindTextField(part, "price", `${key} price`)}
+        />
+      )}
       <SelectField label={`${name} priced per`} {...bindTextField(part, "pricing")}>
         <option value="unit">Unit</option>
         <option value="thousand">Thousand</option>
@@ -115,15 +148,6 @@ function PriceFields({ part }: { part: DraftPart<FeatureDraft> }): ReactNode {
         <option value="graduated">Graduated tiers</option>
         <option value="volume">Volume tiers</option>
       </SelectField>
-      {pricing !== "graduated" && pricing !== "volume" && (
-        <TextField
-          label={`${name} price`}
-          inputMode="decimal"
-          placeholder="No price"
-          hint={`Per ${pricing}.`}
-          {...bindTextField(part, "price", `${key} price`)}
-        />
-      )}
       {pricing === "package" && (
         <UnitsField label={`${name} per package`} {...bindTextField(part, "perUnits", `${key} perUnits`)} />
       )}
@@ -135,7 +159,7 @@ function Tiers({ part }: { part: DraftPart<FeatureDraft> }): ReactNode {
   const { feature, tiers, tiersPer, pricing } = part.value;
   const list = draftPartOfField(part, "tiers");
   return (
-    <div className="flex flex-col items-start gap-4 border-t border-line pt-4">
+    <div className="flex flex-col items-start gap-4 rounded-lg bg-sunken/60 p-3 sm:p-4">
       <p className="text-sm text-muted">
         {pricing === "volume"
           ? "Every unit costs the price of the tier that the cycle reaches."
@@ -149,7 +173,7 @@ function Tiers({ part }: { part: DraftPart<FeatureDraft> }): ReactNode {
         ];
         const isLast = tier.index === tiers.length - 1;
         return (
-          <div key={tier.index} className={`${FIELD_GRID_CLASS} w-full`}>
+          <div key={tier.index} className={`${FEATURE_GRID_CLASS} w-full`}>
             <UnitsField
               label={`${label} up to`}
               disabled={isLast}
@@ -163,7 +187,7 @@ function Tiers({ part }: { part: DraftPart<FeatureDraft> }): ReactNode {
               {...bindTextField(tier, "price", `${field} price`)}
             />
             {tiers.length > 1 && (
-              <Button className="justify-self-start xl:mt-6.5" onClick={tier.remove}>
+              <Button className="justify-self-start lg:mt-6.5" onClick={tier.remove}>
                 Remove<span className="sr-only"> {label}</span>
               </Button>
             )}

@@ -21,9 +21,10 @@ import { AddOnSection } from "./add-on-section.tsx";
 import { BasicsSection, StripeSection } from "./basic-sections.tsx";
 import { bindTextField, draftPartsOfList, draftPartOfField } from "./bind.ts";
 import { toPlanDraft, NEW_ADD_ON, NEW_PLAN, type PlanDraft } from "./draft.ts";
-import { FeatureSection } from "./feature-section.tsx";
+import { FeaturesSection } from "./feature-section.tsx";
 import { earlierFeeOf, type FeeHistory, feeText, type SuspectedFee, suspectedFeeOf } from "./fee-mistake.ts";
 import { parsePlanDraft, type PlanChange } from "./read-draft.ts";
+import { usedFeatureKeys } from "./summaries.ts";
 import { usePlanSave } from "./use-plan-save.tsx";
 
 const PLANS_PATH = "/ops/product";
@@ -73,7 +74,7 @@ export function PlanEditor({
       features={features.toSorted(
         (a, b) => Number(a.key === FEATURE_CLICKS) - Number(b.key === FEATURE_CLICKS),
       )}
-      taken={plans.map(({ key }) => key).filter((key) => key !== planKey)}
+      others={plans.filter(({ key }) => key !== planKey)}
     />
   );
 }
@@ -82,10 +83,11 @@ function PlanForm(props: {
   plan: LocalPlan;
   history: FeeHistory;
   features: readonly Feature[];
-  taken: readonly string[];
+  others: readonly LocalPlan[];
 }): ReactNode {
   const [stored] = useState(props.plan);
   const [draft, setDraft] = useState(() => toPlanDraft(stored, props.features));
+  const [openKeys] = useState(() => usedFeatureKeys(stored, props.others, props.features));
   // Whether the last attempt to save failed validation. Field errors are shown only then.
   const [isRefused, setIsRefused] = useState(false);
   const unitName = useUnitName();
@@ -93,13 +95,20 @@ function PlanForm(props: {
   const isNew = stored.key === "";
   const { isAddOn = false } = stored;
   const deferredUntil = isYearly(stored) ? "renewal" : "cycle";
-  const { plan, errors } = parsePlanDraft(draft, stored, props.taken);
+  const { plan, errors } = parsePlanDraft(
+    draft,
+    stored,
+    props.others.map(({ key }) => key),
+  );
   const part = { value: draft, onChange: setDraft, errors: isRefused ? errors : {} };
   const features = draftPartsOfList(draftPartOfField(part, "features")).filter(
     ({ value: { feature } }) => isOffered(feature.key) || feature.key in (stored.prices ?? {}),
   );
   const [isMistake, setIsMistake] = useState(false);
-  const { save, confirmation, isBusy, error } = usePlanSave(isNew, PLANS_PATH);
+  const { save, confirmation, isBusy, error } = usePlanSave(
+    isNew,
+    isNew ? `${PLANS_PATH}?created=${plan.key}` : PLANS_PATH,
+  );
   const earlierFee = earlierFeeOf(props.history);
 
   function submit(change: PlanChange, suspected: SuspectedFee | null): void {
@@ -126,7 +135,7 @@ function PlanForm(props: {
           >
             {isAddOn
               ? "An add-on fits any plan whose fee has the same currency and interval."
-              : "Limits and prices are per monthly cycle."}
+              : "What customers on this plan can use, and what they pay."}
           </ScreenHeader>
         </div>
         {earlierFee !== null && (
@@ -152,9 +161,7 @@ function PlanForm(props: {
           <AddOnSection features={features} />
         ) : (
           <>
-            {features.map((each) => (
-              <FeatureSection key={each.value.feature.key} part={each} />
-            ))}
+            <FeaturesSection features={features} openKeys={openKeys} />
             <CapsSection part={part} />
           </>
         )}

@@ -1,0 +1,55 @@
+"use client";
+
+import { ChevronRight } from "lucide-react";
+import { type ReactNode, useState } from "react";
+
+/**
+ * Fields that are hidden until the operator opens them. While it is closed, it shows `summary`, which must name every
+ * value inside. It opens by itself for an error, and stays open until the error is fixed.
+ */
+export function Fold(props: {
+  title: ReactNode;
+  summary: readonly string[];
+  /** Shown instead of an empty summary. */
+  emptyText: string;
+  hasError: boolean;
+  isOpenAtFirst?: boolean;
+  className?: string;
+  children: ReactNode;
+}): ReactNode {
+  const { summary, hasError } = props;
+  const [isOpen, setIsOpen] = useState(props.isOpenAtFirst ?? false);
+  if (hasError && !isOpen) setIsOpen(true);
+  return (
+    <div className={`flex flex-col gap-4 ${props.className ?? ""}`}>
+      <button
+        type="button"
+        aria-expanded={isOpen}
+        onClick={() => setIsOpen(!isOpen)}
+        className="group -m-1.5 flex cursor-pointer items-start gap-1.5 rounded-md p-1.5 text-left text-sm"
+      >
+        <ChevronRight
+          aria-hidden
+          className={`mt-0.5 size-4 shrink-0 text-muted transition-transform group-hover:text-ink ${isOpen ? "rotate-90" : ""}`}
+        />
+        <span className="flex min-w-0 flex-wrap items-baseline gap-x-3 gap-y-1">
+          <span className="font-medium group-hover:text-accent">{props.title}</span>{" "}
+          {!isOpen && summary.length === 0 && <span className="text-muted">{props.emptyText}</span>}
+          {!isOpen && summary.length > 0 && (
+            <span className="flex min-w-0 flex-wrap gap-1.5">
+              {summary.map((text) => (
+                <span
+                  key={text}
+                  className="max-w-64 truncate rounded-full bg-accent-soft px-2 py-0.5 text-xs font-medium text-accent"
+                >
+                  {text}
+                </span>
+              ))}
+            </span>
+          )}
+        </span>
+      </button>
+      {isOpen && props.children}
+    </div>
+  );
+}
