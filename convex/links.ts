@@ -21,6 +21,7 @@ import {
   toLinkView,
   optionalLinkFields,
 } from "./model/links/links";
+import { recordOrigins } from "./model/links/origins";
 import { accountBlockOf, blockOf, blockValidator, refuseIfBlocked } from "./model/links/blocks";
 import { findConflictingLink, findVisitedLink, generateUnusedCode } from "./model/links/codes";
 import { importedLinkValidator, importLink, importOutcomeValidator } from "./model/links/importLink";
@@ -156,6 +157,7 @@ export const update = accountMutation({
     if (checked.kind === "refused") return invalidFieldsResult(checked.errors);
     const switched = isActive === undefined ? {} : { inactiveSinceMs: inactiveSince(link, isActive) };
     await ctx.db.patch(link._id, { ...checked.fields, ...switched });
+    await recordOrigins(ctx, checked.fields);
     if (given.capUnits !== undefined) await releaseReservations(ctx, link._id);
     return { kind: "updated" as const, link: await toLinkView(ctx, (await ctx.db.get(link._id))!, account) };
   },

@@ -11,6 +11,7 @@ import {
 } from "./model/dashboard/recompute";
 import { REFRESH_RUN_LIMITS, rollUp, SCHEDULED_RUN_LIMITS } from "./model/dashboard/rollupRun";
 import { finishRollup, getOrCreateRollupState, wakeRollup } from "./model/dashboard/rollupState";
+import { resumeOriginScan } from "./model/links/origins";
 import { findRollupState } from "./model/records/customerIndex";
 
 export const experimental_reuseContext = true;
@@ -20,7 +21,13 @@ export const experimental_reuseContext = true;
  * may safely overlap, because each step checks that its input is unchanged before it writes.
  */
 
-export const wake = scheduledMutation({ args: {}, handler: (ctx) => wakeRollup(ctx, Date.now()) });
+export const wake = scheduledMutation({
+  args: {},
+  handler: async (ctx) => {
+    await resumeOriginScan(ctx, Date.now());
+    await wakeRollup(ctx, Date.now());
+  },
+});
 
 export const run = scheduledAction({
   args: { customersMax: v.optional(v.number()) },

@@ -12,6 +12,7 @@ import { accountBlockOf, blockValidator, setAccountBlock, setLinkBlock } from ".
 import { findLink } from "./model/links/clicks";
 import { shortLinks } from "./model/links/counters";
 import { linkValidator, toLinkView } from "./model/links/links";
+import { isOriginScanPending } from "./model/links/origins";
 import { searchLinks } from "./model/links/search";
 import schema from "./schema";
 
@@ -46,13 +47,19 @@ async function requireOwner(ctx: QueryCtx, accountId: string): Promise<Doc<"acco
 export const search = operatorQuery({
   allowReadOnly: true,
   args: { query: v.string(), ...pageArgs },
-  returns: v.object({ ...pageFields, error: v.optional(v.string()) }),
+  returns: v.object({
+    ...pageFields,
+    error: v.optional(v.string()),
+    isIndexing: v.optional(v.literal(true)),
+  }),
   handler: async (ctx, { query, ...request }) => {
     checkPageSize(request.limit);
     const parsed = parseLinkSearch(query, shortLinks().ownHosts);
     if (parsed.kind === "invalid") return { links: [], cursor: null, error: parsed.message };
     const { rows, cursor } = await searchLinks(ctx, parsed, request);
-    return { links: await Promise.all(rows.map((link) => viewOwned(ctx, link))), cursor };
+    const links = await Promise.all(rows.map((link) => viewOwned(ctx, link)));
+    const isIndexing = ("domainKey" in parsed && (await isOriginScanPending(ctx))) || undefined;
+    return { links, cursor, isIndexing };
   },
 });
 

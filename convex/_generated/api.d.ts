@@ -240,6 +240,7 @@ import type * as model_links_codes from "../model/links/codes.js";
 import type * as model_links_counters from "../model/links/counters.js";
 import type * as model_links_importLink from "../model/links/importLink.js";
 import type * as model_links_links from "../model/links/links.js";
+import type * as model_links_origins from "../model/links/origins.js";
 import type * as model_links_search from "../model/links/search.js";
 import type * as model_links_stats from "../model/links/stats.js";
 import type * as model_metering_brokenMeters from "../model/metering/brokenMeters.js";
@@ -692,6 +693,7 @@ declare const fullApi: ApiFromModules<{
   "model/links/counters": typeof model_links_counters;
   "model/links/importLink": typeof model_links_importLink;
   "model/links/links": typeof model_links_links;
+  "model/links/origins": typeof model_links_origins;
   "model/links/search": typeof model_links_search;
   "model/links/stats": typeof model_links_stats;
   "model/metering/brokenMeters": typeof model_metering_brokenMeters;

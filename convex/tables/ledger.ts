@@ -297,6 +297,22 @@ export const ledgerTables = {
     .index("by_account", ["accountId", "deletedAtMs"])
     .index("by_owner", ["accountId"]),
 
+  /**
+   * Each origin that a URL field of a link has had. `key` starts with the host's labels in reverse. Written by
+   * model/links/origins.ts.
+   */
+  linkOrigins: defineTable({
+    key: v.string(),
+    origin: v.string(),
+    field: v.union(v.literal("location"), v.literal("overCapLocation"), v.literal("expiredLocation")),
+  }).index("by_key", ["key"]),
+
+  /**
+   * The progress of filling `linkOrigins` from the links of earlier releases. `after` is the creation time of the last
+   * link read, or null once all are. Written by model/links/origins.ts.
+   */
+  linkOriginScan: defineTable({ after: v.union(v.number(), v.null()), steppedAtMs: v.number() }),
+
   /** A link's billable clicks, in `LINK_SHARDS` counters. Written in the transaction that records the click. */
   linkTotals: defineTable({
     linkId: v.id("links"),

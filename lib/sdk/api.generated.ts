@@ -6979,7 +6979,7 @@ export interface Operations {
       cursor?: string;
       limit?: number;
       /**
-       * A code, a short URL, or the host or URL of a target or fallback
+       * A code, a short URL, or the host or URL of a target or fallback. A host alone also finds its subdomains
        */
       query: string;
     };
@@ -7031,6 +7031,10 @@ export interface Operations {
         deletedAtMs: number | null;
       }[];
       cursor: string | null;
+      /**
+       * Present shortly after an upgrade, while the subdomains of older links may be missing
+       */
+      isIndexing?: true;
     };
   };
   blockLink: {

@@ -21,6 +21,7 @@ export const DROPPABLE_FUNCTION_PATHS: readonly string[] = [
   "drift:goOn",
   "drift:retry",
   "inboxWorker:kick",
+  "model/links/origins:scanNextPage",
   "model/subscriptions/catchUp:recount",
   "reconciler:goOn",
   "reconciler:retry",
@@ -47,7 +48,7 @@ export const DROPPABLE_FUNCTION_PATTERN: RegExp = new RegExp(`^(?:${DROPPABLE_FU
 /**
  * Groups of tables that a rollback can empty. They hold a cached credential and the workers' status. Idle workers are
  * recorded in `idleChecks` instead of `runs`, so those two tables are emptied together. `scheduleScan` and
- * `watchedCalls` are rebuilt by reading the scheduled functions again. The ledger's checkpoints are not listed, because
+ * `watchedCalls` are rebuilt by reading the scheduled functions again, and `linkOrigins` by reading the links. The ledger's checkpoints are not listed, because
  * they cannot be rebuilt once their entries are archived.
  */
 const CACHES: readonly (readonly TableNames[])[] = [
@@ -55,6 +56,7 @@ const CACHES: readonly (readonly TableNames[])[] = [
   ["runs", "idleChecks"],
   ["runHistory"],
   ["scheduleScan", "watchedCalls"],
+  ["linkOrigins", "linkOriginScan"],
 ];
 
 export function thisRelease(): Release {

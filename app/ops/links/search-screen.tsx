@@ -30,9 +30,15 @@ export function LinkSearchScreen(): ReactNode {
             onSearch={setQuery}
           />
         </ListControls>
+        {list.page?.isIndexing && (
+          <p className="text-sm text-warn">
+            Older links are still being indexed, so some subdomains may be missing.
+          </p>
+        )}
         {query === "" ? (
           <EmptyState icon={Link2} title="Search for a link">
-            Paste a short URL, or enter a host such as example.com to find the links that lead there.
+            Paste a short URL, or enter a domain such as example.com to find the links to it and its
+            subdomains.
           </EmptyState>
         ) : (
           <ListBody
@@ -43,7 +49,7 @@ export function LinkSearchScreen(): ReactNode {
             noMatches={
               <EmptyState icon={SearchX} title="No matching links">
                 {error === undefined
-                  ? "Enter the whole code or host, including any subdomain. Paths are case-sensitive, so also try the host alone."
+                  ? "Enter the whole code or domain. Paths are case-sensitive, so also try the domain alone."
                   : `${error}.`}
                 {list.hasMore && " The next page may have some."}
               </EmptyState>

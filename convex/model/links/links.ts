@@ -5,6 +5,7 @@ import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { blockOf, blockValidator } from "./blocks";
 import { countBillableClicks, shortLinks } from "./counters";
+import { recordOrigins } from "./origins";
 import type { StoredLinkFields } from "../../../lib/rules/links/link-fields";
 
 export const optionalLinkFields = {
@@ -47,12 +48,13 @@ export function customCodeErrors(wanted: string | undefined): FieldError[] {
   return checked.kind === "ok" ? [] : [{ path: "code", message: `code ${checked.message}` }];
 }
 
-export function insertLink(
+export async function insertLink(
   ctx: MutationCtx,
   link: StoredLinkFields & Pick<Doc<"links">, "accountId" | "code" | "createdAtMs" | "inactiveSinceMs">,
 ): Promise<Id<"links">> {
   const defaults = { location: "", displayHost: "", title: "", capUnits: null, overCapLocation: null };
-  return ctx.db.insert("links", {
+  await recordOrigins(ctx, link);
+  return await ctx.db.insert("links", {
     ...defaults,
     ...link,
     foldedCode: link.code.toLowerCase(),

@@ -1,15 +1,16 @@
 import { type QueryStream, stream } from "convex-helpers/server/stream";
-import { type LinkSearch, matchesPrefix } from "../../../lib/rules/links/search";
+import { domainKeyOf, type LinkSearch, matchesPrefix, originOfTarget } from "../../../lib/rules/links/search";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { readBoundedPage, refuseCursor } from "../../lib/pagination";
 import schema from "../../schema";
 import { findCaseVariants } from "./codes";
 import { findLinkByCode } from "./counters";
+import { URL_FIELDS, type UrlField } from "./origins";
 
 /**
- * Lets operators search all short links. The indexed fields exist on links from every release, so the search needs no
- * migration.
+ * Lets operators search all short links. The indexed fields exist on links from every release. Only the search for
+ * subdomains needs the list in origins.ts.
  */
 
 /** The indexed URL fields. Fallback URLs are searched too, because they also redirect visitors. */
@@ -23,9 +24,13 @@ const INDEXES = {
  * below the 16 MiB that a query may read.
  */
 const RANGE_ROWS_MAX = 70;
+/** The maximum number of links read for subdomains. A search for a host reads 12 other ranges, which leaves 12. */
+const SUBDOMAIN_ROWS_MAX = 12 * RANGE_ROWS_MAX;
+/** The maximum number of subdomains' origins that one page visits. Each costs a query. */
+const ORIGINS_MAX = 200;
 
 interface Range {
-  readonly field: keyof typeof INDEXES;
+  readonly field: UrlField;
   readonly prefix: string;
 }
 
@@ -46,6 +51,8 @@ export async function searchLinks(
 ): Promise<Page> {
   if (search.kind === "code") return await pageOfCode(ctx, search.code, request);
   const ranges = rangesOf(search.prefixes);
+  const { domainKey } = search;
+  if (domainKey !== undefined) return await pageOfDomain(ctx, domainKey, ranges, request);
   const isWider = search.widerPrefixes.length > 0 && !(await hasMatch(ctx, ranges));
   return await pageOf(ctx, isWider ? rangesOf(search.widerPrefixes) : ranges, request);
 }
@@ -68,8 +75,7 @@ async function pageOfCode(ctx: QueryCtx, code: string, { cursor, limit }: PageRe
 }
 
 function rangesOf(prefixes: readonly string[]): Range[] {
-  const fields = Object.keys(INDEXES) as Range["field"][];
-  return fields.flatMap((field) => prefixes.map((prefix) => ({ field, prefix })));
+  return URL_FIELDS.flatMap((field) => prefixes.map((prefix) => ({ field, prefix })));
 }
 
 /**
@@ -114,6 +120,62 @@ async function pageOf(
     });
     rows.push(...page.rows);
     if (page.cursor !== null) return { rows, cursor: `${index}.${page.cursor}` };
+  }
+  return { rows, cursor: null };
+}
+
+/** Returns the links to a host, which are in `ranges`, and then those to its subdomains. */
+async function pageOfDomain(
+  ctx: QueryCtx,
+  domainKey: string,
+  ranges: readonly Range[],
+  request: PageRequest,
+): Promise<Page> {
+  if (request.cursor?.startsWith("sub.")) return await pageOfSubdomains(ctx, domainKey, ranges, request);
+  const own = await pageOf(ctx, ranges, request);
+  if (own.cursor !== null) return own;
+  const limit = request.limit - own.rows.length;
+  const below = await pageOfSubdomains(ctx, domainKey, ranges, { cursor: null, limit });
+  return { rows: [...own.rows, ...below.rows], cursor: below.cursor };
+}
+
+/** Reads the origins below a domain in order. A cursor is an origin's id and a position among its links. */
+async function pageOfSubdomains(
+  ctx: QueryCtx,
+  domainKey: string,
+  ownRanges: readonly Range[],
+  { cursor, limit }: PageRequest,
+): Promise<Page> {
+  const [, firstId = "", position] = /^sub\.(\w+)\.(.*)$/.exec(cursor ?? "") ?? [];
+  const id = ctx.db.normalizeId("linkOrigins", firstId);
+  const first = id && (await ctx.db.get(id));
+  if (cursor !== null && !first?.key.startsWith(domainKey)) refuseCursor();
+  // The keys of the domain itself continue with a space, which sorts before "!".
+  const origins = await ctx.db
+    .query("linkOrigins")
+    .withIndex("by_key", (q) => q.gte("key", first?.key ?? `${domainKey}!`).lt("key", `${domainKey}\u007f`))
+    .take(ORIGINS_MAX + 1);
+  const rows: Doc<"links">[] = [];
+  let readCount = 0;
+  for (const [index, { _id, origin, field }] of origins.entries()) {
+    const isOwn = ownRanges.some(({ prefix }) => prefix === origin);
+    if (isOwn && index < ORIGINS_MAX) continue;
+    if (rows.length === limit || index === ORIGINS_MAX || readCount + RANGE_ROWS_MAX > SUBDOMAIN_ROWS_MAX)
+      return { rows, cursor: `sub.${_id}.` };
+    const matches = rowsOf(ctx, { field, prefix: origin }).filterWith((link) => {
+      readCount += 1;
+      // List a link only once: with the domain itself, or else under its first URL that is on a subdomain.
+      const listedField = URL_FIELDS.find((each) => domainKeyOf(link[each] ?? "").startsWith(domainKey));
+      const isListedHere = listedField === field && originOfTarget(link[field]) === origin;
+      return Promise.resolve(isListedHere && !ownRanges.some((range) => isIn(link, range)));
+    });
+    const page = await readBoundedPage(matches, {
+      cursor: (index === 0 && position) || null,
+      numItems: limit - rows.length,
+      maximumRowsRead: RANGE_ROWS_MAX,
+    });
+    rows.push(...page.rows);
+    if (page.cursor !== null) return { rows, cursor: `sub.${_id}.${page.cursor}` };
   }
   return { rows, cursor: null };
 }

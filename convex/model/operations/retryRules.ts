@@ -10,6 +10,7 @@ export const NEVER_RETRIED_FUNCTIONS: ReadonlySet<string> = new Set([
   "alerts:send",
   "alerts:sendAll",
   "inboxWorker:kick",
+  "model/links/origins:scanNextPage",
   "reporter:flush",
   "rollups:run",
   // These actions are not safe to repeat. The operator who started one sees that it failed.

@@ -13,6 +13,8 @@ export type LinkSearch =
        * target. Empty if the text has no query or fragment.
        */
       readonly widerPrefixes: readonly string[];
+      /** Set if the text is only a host. The `domainKeyOf` of each of its subdomains starts with this key. */
+      readonly domainKey?: string;
     }
   | { readonly kind: "invalid"; readonly message: string };
 
@@ -42,9 +44,16 @@ export function parseLinkSearch(typed: string, ownHosts: readonly string[]): Lin
   if (checked.kind === "ok") {
     const whole = checkTarget(scheme + text, ownHosts);
     const wider = prefixesOf(checked.target.location);
-    return whole.kind === "ok" && text !== bare
-      ? { kind: "target", prefixes: prefixesOf(whole.target.location), widerPrefixes: wider }
-      : { kind: "target", prefixes: wider, widerPrefixes: [] };
+    if (whole.kind === "ok" && text !== bare)
+      return { kind: "target", prefixes: prefixesOf(whole.target.location), widerPrefixes: wider };
+    const { location } = checked.target;
+    const isHost = /^https?:\/\/[^/:]+\/?$/.test(location);
+    return {
+      kind: "target",
+      prefixes: wider,
+      widerPrefixes: [],
+      ...(isHost && { domainKey: domainKeyOf(location) }),
+    };
   }
   if (checked.code !== "own_host") return invalid("must be a code, a short URL, or a target's host or URL");
   const segments = (scheme + bare).split("/").slice(3);
@@ -60,6 +69,17 @@ export function matchesPrefix(location: string | null | undefined, prefix: strin
   return (
     location?.startsWith(prefix) === true && /^[)'.,;!]*(?:$|[/?#:&])/.test(location.slice(prefix.length))
   );
+}
+
+/** Returns a target's scheme and host, without the port. Null if there is no target, or its host is an IPv6 address. */
+export function originOfTarget(location: string | null | undefined): string | null {
+  return /^https?:\/\/[^/?#:[]+/.exec(location ?? "")?.[0] ?? null;
+}
+
+/** Returns a target's host with its labels reversed, such as `com.example.login.` for `https://login.example.com/a`. */
+export function domainKeyOf(location: string): string {
+  const host = originOfTarget(location)?.replace(/^https?:\/\//, "") ?? "";
+  return `${host.replace(/\.$/, "").split(".").toReversed().join(".")}.`;
 }
 
 function prefixesOf(location: string): string[] {

@@ -71,6 +71,8 @@ export const RETENTION = {
     "each meter's latest result is kept, as are all mismatches, repairs and results sent for review",
   ),
   links: forever("the code of a deleted link is never reused"),
+  linkOrigins: forever("one per host that links have led to, for the search by domain"),
+  linkOriginScan: bounded("one"),
   linkTotals: bounded("64 per link"),
   linkBreakdowns: bounded("16 per link"),
   linkStats: forever("chart data; never more rows than clicks"),

@@ -67,6 +67,7 @@ const BOUNDS: Readonly<Record<string, { readonly by: string; readonly each: numb
   customerTerms: { by: "accounts", each: 6 },
   usageSummaries: { by: "budgets", each: 32 },
   linkBreakdowns: { by: "links", each: 16 },
+  linkOriginScan: 1,
   features: 32,
   plans: 200,
   packs: 200,

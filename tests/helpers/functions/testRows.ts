@@ -13,3 +13,12 @@ export const insert = internalMutation({
     return ids;
   },
 });
+
+export const clear = internalMutation({
+  args: { table: v.string() },
+  returns: v.null(),
+  handler: async (ctx, { table }) => {
+    for (const { _id } of await ctx.db.query(table as TableNames).collect()) await ctx.db.delete(_id);
+    return null;
+  },
+});

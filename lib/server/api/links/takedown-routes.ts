@@ -36,12 +36,19 @@ export const takedownRoutes: readonly Route[] = [
         .string()
         .min(1)
         .max(SEARCH_CHARS_MAX)
-        .describe("A code, a short URL, or the host or URL of a target or fallback"),
+        .describe(
+          "A code, a short URL, or the host or URL of a target or fallback. A host alone also finds its subdomains",
+        ),
     }),
     responses: {
       200: {
         description: "Matching links, including deleted ones. A page may be short and still have a cursor",
-        schema: linkPage,
+        schema: linkPage.extend({
+          isIndexing: z
+            .literal(true)
+            .optional()
+            .describe("Present shortly after an upgrade, while the subdomains of older links may be missing"),
+        }),
       },
     },
     async handle({ query, backend }) {
