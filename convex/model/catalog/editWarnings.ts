@@ -207,8 +207,12 @@ async function earlierFeeLowered(
   nowMs: number,
 ): Promise<Warning[]> {
   if (isYearly(plan)) return [];
-  const earlier = (await recentFeesOf(ctx, key, nowMs)).slice(1).find((each) => isLower(each, plan));
-  if (earlier?.fee === undefined) return [];
-  const message = `This also lowers the fee of ${earlier.fee.amount} ${earlier.currency} from before the latest edit. If that fee was right, use "correct": true instead of correctFee, which replaces only the latest edit`;
+  const earlier = (await recentFeesOf(ctx, key, nowMs))
+    .slice(1)
+    .flatMap((each) =>
+      each.fee && each.currency && isLower(each, plan) ? formatMoney(each.fee.amount, each.currency) : [],
+    );
+  if (earlier.length === 0) return [];
+  const message = `This also lowers the fee of ${[...new Set(earlier)].join(" and of ")} from before the latest edit. If that fee was right, use "correct": true instead of correctFee, which replaces only the latest edit`;
   return [{ code: "earlier_fee_lowered", feature: "", message }];
 }

@@ -98,3 +98,12 @@ test.for(OPTIONS)("the dry run of a push with %s reports the reduction", async (
   expect(result.changes.at(-1).feeReduction).toEqual(less(1, "1980.00"));
   expect(formatPushReport(result, "the server")).toContain("1 customer owes $1,980.00 less");
 });
+
+test("correctFee names every earlier fee that it lowers, including one from before the mistake", async () => {
+  const { operator } = await openPricedProduct(plan({ amount: "30" }));
+  for (const amount of ["2000", "20"]) await operator("PUT /plans/pro", plan({ amount }));
+  const { warnings } = await operator("PUT /plans/pro", plan({ amount: "20" }, { correctFee: true }));
+  expect(warnings).toMatchObject([
+    { code: "earlier_fee_lowered", message: expect.stringMatching(/\$2,000\.00.*\$30\.00/) },
+  ]);
+});
