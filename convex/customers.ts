@@ -60,7 +60,7 @@ export const list = serviceQuery({
     cursor: v.union(v.string(), v.null()),
     limit: v.number(),
     query: v.optional(v.string()),
-    only: v.optional(v.literal("no_subscription")),
+    only: v.optional(v.union(v.literal("no_subscription"), v.literal("uninvoiced"))),
     ...cacheBustingArgs,
   },
   returns: v.object({ customers: v.array(customerValidator), cursor: v.union(v.string(), v.null()) }),
@@ -69,7 +69,7 @@ export const list = serviceQuery({
     if (linked !== null) return { customers: [await viewCustomer(ctx, linked, Date.now())], cursor: null };
     if (query.trim() !== "" || only !== undefined) {
       const accounts =
-        only === undefined ? matchingAccounts(ctx, query) : await accountsWithoutSubscription(ctx);
+        only === undefined ? matchingAccounts(ctx, query) : await accountsWithoutSubscription(ctx, only);
       if (accounts === null) return { customers: [], cursor: null };
       const matches = accounts.map(async (account) =>
         account.externalId === undefined ? null : await viewCustomer(ctx, account, Date.now()),

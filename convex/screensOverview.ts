@@ -2,6 +2,8 @@ import { v } from "convex/values";
 
 import type { QueryCtx } from "./_generated/server";
 import { operatorQuery } from "./lib/functions";
+import { readBoundedPage } from "./lib/pagination";
+import { accountsWithoutSubscription } from "./model/customers/withoutSubscription";
 import { allEndpoints } from "./model/records/webhooks/queue";
 import {
   overviewValidator,
@@ -75,6 +77,21 @@ export const waiting = operatorQuery({
     isAlertConfigured: (process.env.HOLDFAST_ALERT_URL ?? "") !== "",
     driftSightings: (await ctx.db.query("driftSightings").take(COUNTED_MAX)).length,
   }),
+});
+
+/** The maximum number of accounts read to count the uninvoiced ones. */
+const ACCOUNTS_READ_MAX = 5 * COUNTED_MAX;
+
+/** Counts the customers whose paid plan nobody invoices, up to the cap of `waiting`. */
+export const uninvoiced = operatorQuery({
+  allowReadOnly: true,
+  args: {},
+  returns: v.number(),
+  handler: async (ctx) => {
+    const accounts = await accountsWithoutSubscription(ctx, "uninvoiced");
+    const size = { cursor: null, numItems: COUNTED_MAX, maximumRowsRead: ACCOUNTS_READ_MAX };
+    return accounts === null ? 0 : (await readBoundedPage(accounts, size)).rows.length;
+  },
 });
 
 type Reader = Pick<QueryCtx, "db">;

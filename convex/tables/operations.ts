@@ -120,6 +120,8 @@ export const operationTables = {
     stripeCustomersCreated: v.optional(v.number()),
     /** The key of a row of `plans`. */
     localPlanKey: v.optional(v.string()),
+    /** The seller invoices this plan itself, under a contract. A change of plan clears it. */
+    isContract: v.optional(v.literal(true)),
     /** Set during a trial. The customer pays no fee or prices, and cannot use more than the plan's included units. */
     isTrial: v.optional(v.literal(true)),
     /** When `localPlanKey` or `isTrial` last changed. Older releases did not always set it. */
@@ -258,6 +260,7 @@ export const operationTables = {
     .index("by_local_plan", ["localPlanKey", "deletedAtMs"])
     .index("by_add_ons", ["hadAddOns", "deletedAtMs"])
     .index("by_subscription_plan", ["stripeSubscription", "localPlanKey", "deletedAtMs"])
+    .index("by_contract", ["isContract", "stripeSubscription", "localPlanKey", "deletedAtMs"])
     .index("by_next_plan", ["nextPlanKey"])
     .index("by_email", ["email"])
     .index("by_throw_away", ["isThrowAway"])

@@ -1209,7 +1209,7 @@ export interface Operations {
       };
       created: boolean;
       /**
-       * Effects that may be unintended. `not_sent_to_stripe`: Stripe invoices the customer, but this adjustment will not reach an invoice. `total_negative`: after this credit, the statement's total is below 0
+       * Effects that may be unintended. `not_sent_to_stripe`: Stripe invoices the customer or charges only its packs, and this adjustment will not reach an invoice. `total_negative`: after this credit, the statement's total is below 0
        */
       warnings: {
         code: string;
@@ -1371,6 +1371,10 @@ export interface Operations {
        * Billable usage from now on is sent to this Stripe customer. null unlinks it
        */
       stripeCustomerId?: string | null;
+      /**
+       * Marks the plan as one that you invoice yourself, so that it does not count as uninvoiced. A change of plan removes the mark, unless the same request sends it
+       */
+      isContract?: boolean;
       kindeUserId?: string;
       kindeOrgCode?: string;
     };
@@ -1730,6 +1734,10 @@ export interface Operations {
        * Billable usage from now on is sent to this Stripe customer. null unlinks it
        */
       stripeCustomerId?: string | null;
+      /**
+       * Marks the plan as one that you invoice yourself, so that it does not count as uninvoiced. A change of plan removes the mark, unless the same request sends it
+       */
+      isContract?: boolean;
     };
     output: {
       customer: Customer;
@@ -1748,9 +1756,9 @@ export interface Operations {
        */
       query?: string;
       /**
-       * Lists the customers on a paid plan whose collector is the seller, newest first
+       * no_subscription lists the customers on a paid plan whose collector is the seller, newest first. uninvoiced leaves out those with isContract, and is empty unless you sell a plan through Stripe
        */
-      only?: "no_subscription";
+      only?: "no_subscription" | "uninvoiced";
     };
     output: {
       customers: Customer[];
@@ -9542,6 +9550,10 @@ export interface Customer {
    * Who collects the fees and usage charges. `seller`: you invoice them from the statements
    */
   collector: "seller" | "stripe" | "kinde";
+  /**
+   * Present while the plan is marked as a contract
+   */
+  isContract?: true;
   /**
    * Cycles start on this day and time of each month, in UTC
    */

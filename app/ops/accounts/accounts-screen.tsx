@@ -32,6 +32,7 @@ const FILTERS = {
   overdue: "Overdue",
   no_plan: "No allowance",
   no_subscription: "Paid plan, no subscription",
+  uninvoiced: "Paid plan, not invoiced",
   deleted: "Deleted",
 } as const;
 
@@ -129,7 +130,7 @@ export function AccountsScreen(): ReactNode {
             ...(plans.length > 0 ? [filterBy("Plan filter", planOptions, plan, setPlan)] : []),
             // Hide the sort control where the order is fixed: search results are ordered by the matched text, and
             // customers without a subscription newest first.
-            ...(text === "" && only !== "no_subscription"
+            ...(text === "" && only !== "no_subscription" && only !== "uninvoiced"
               ? [{ ...filterBy("Sort by", optionsOf(SORTS), sort, setSort), isActive: false }]
               : []),
           ]}

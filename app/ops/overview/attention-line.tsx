@@ -55,9 +55,11 @@ export function NeedsAttentionSummary(props: Props): ReactNode {
 function useItems({ counts, asOfMs }: Props): Item[] | undefined {
   const health = useQuery(api.health.forOperators, {});
   const waiting = useQuery(api.screensOverview.waiting, {});
+  const uninvoiced = useQuery(api.screensOverview.uninvoiced, {});
   const nowMs = useServerNow(health?.nowMs);
   if (health === undefined || waiting === undefined || counts === undefined || nowMs === null)
     return undefined;
+  if (uninvoiced === undefined) return undefined;
   const needingAttention = PERIODIC_WORKERS.filter((worker) => {
     const run = health.runs.find(({ name }) => name === worker.name);
     return workerNeedsAttention(workerState(worker, run, nowMs, health.workersSinceMs));
@@ -78,6 +80,7 @@ function useItems({ counts, asOfMs }: Props): Item[] | undefined {
     ...open(waiting.quarantinedEvents, "quarantined event", "/ops/inbox?status=quarantined"),
     ...open(waiting.failingEndpoints, "failing webhook endpoint", "/ops/webhooks"),
     ...open(waiting.alertsGivenUp, "failed alert", "/ops/settings"),
+    ...open(uninvoiced, "uninvoiced paid plan", "/ops/accounts?only=uninvoiced"),
     ...customers(STATUS_GROUPS.overdue, "overdue", "/ops/accounts?only=overdue"),
     ...customers(STATUS_GROUPS.blocked, "blocked", "/ops/accounts?only=blocked"),
     ...customers(["failed"], "not updated", ROLLUP_DOCS),

@@ -124,6 +124,7 @@ export async function missingSubscriptionWarnings(
   for (const field of ["localPlanKey", "nextPlanKey"] as const) {
     const key = account[field];
     if (key === undefined || key === before?.[field]) continue;
+    if (account.isContract && key === account.localPlanKey) continue;
     const plan = await findLocalPlan(ctx, key);
     const message = `This customer has no Stripe subscription, so nobody invoices it for ${plan?.name}. Invoice it yourself, or have it subscribe in Checkout`;
     if (lacksSubscription(account, plan)) return [{ code: "no_subscription", message }];

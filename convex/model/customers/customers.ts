@@ -100,6 +100,7 @@ export const customerValidator = v.object({
   autoTopUp: v.optional(autoTopUpValidator),
   provider: providerValidator,
   collector: collectorValidator,
+  isContract: v.optional(v.literal(true)),
   cycleAnchorMs: v.number(),
   createdAtMs: v.number(),
 });
@@ -113,6 +114,7 @@ export const customerArgs = {
   ...fieldChangeValidators(CUSTOMER_FIELDS),
   limits: v.optional(limitsValidator),
   stripeCustomerId: v.optional(nullableString),
+  isContract: v.optional(v.boolean()),
 };
 export type CustomerChange = ObjectType<typeof customerArgs> &
   SubscriptionChange & {
@@ -152,6 +154,7 @@ export async function viewCustomer(
     autoTopUp: await viewAutoTopUp(ctx, account, nowMs),
     provider,
     collector: collectorOf(account),
+    isContract: account.isContract,
     cycleAnchorMs: account.cycleAnchorMs,
     createdAtMs,
   };
@@ -270,7 +273,10 @@ async function saveOwnFields(
           own,
           change.replaces?.fromMs ?? nowMs,
         );
-  const fields = { externalId, name, email, ...overrides, termsSinceMs };
+  if (change.isContract && stored.localPlanKey === undefined)
+    refuse("invalid", "isContract marks the customer's local plan as a contract, and this customer has none");
+  const isContract = (change.isContract ?? stored.isContract) || undefined;
+  const fields = { externalId, name, email, ...overrides, termsSinceMs, isContract };
   const account = { ...stored, ...fields };
   // Skip the write if nothing changed, because every request from the customer reads this row and would conflict with
   // it.
@@ -337,7 +343,7 @@ async function recordLatestChange(
  * customer's deletion.
  */
 function auditDetails(customer: SavedCustomer["customer"]): Doc<"audit">["details"] {
-  const { plan, nextPlan, seats, addOns, stripeCustomerId } = customer;
+  const { plan, nextPlan, seats, addOns, stripeCustomerId, isContract } = customer;
   return {
     plan,
     ...(nextPlan && { nextPlan: JSON.stringify(nextPlan) }),
@@ -345,6 +351,7 @@ function auditDetails(customer: SavedCustomer["customer"]): Doc<"audit">["detail
     ...(addOns && { addOns: JSON.stringify(addOns) }),
     ...describeFields(customer),
     ...(stripeCustomerId && { stripeCustomerId }),
+    ...(isContract && { isContract }),
   };
 }
 

@@ -71,7 +71,7 @@ export async function recordPlanChange(
     revisedAtMs: Math.max(atMs, newest?.fromMs ?? 0),
     allowance: undefined,
     latestChange: undefined,
-    ...(plan !== previousPlan && { onPlanSinceMs: undefined }),
+    ...(plan !== previousPlan && { onPlanSinceMs: undefined, isContract: undefined }),
     ...(plans.some(isYearly) && { hadYearlyFee: true as const }),
   });
   if (plans.some((each) => each?.hadFee)) {

@@ -71,6 +71,7 @@ export const listArgs = {
       v.literal("overdue"),
       v.literal("no_plan"),
       v.literal("no_subscription"),
+      v.literal("uninvoiced"),
       v.literal("deleted"),
     ),
   ),
@@ -142,11 +143,10 @@ export function matchingAccounts(ctx: Reader, text: string): QueryStream<Doc<"ac
 /** Lists customers without a subscription. It reads accounts instead of rollups, so it supports only one sort order. */
 async function listWithoutSubscription(
   ctx: Reader,
-  text: string,
-  plan: string | undefined,
+  { only, text, plan }: { only: "no_subscription" | "uninvoiced"; text: string; plan: string | undefined },
   size: { cursor: string | null; numItems: number },
 ): Promise<{ customers: CustomerRow[]; cursor: string | null }> {
-  const accounts = await accountsWithoutSubscription(ctx, plan);
+  const accounts = await accountsWithoutSubscription(ctx, only, plan);
   if (accounts === null) return { customers: [], cursor: null };
   const start = normalizeSearchText(text);
   const rows = accounts.map(async (account) =>
@@ -163,7 +163,8 @@ export async function listCustomers(
   { text = "", only, plan, sort = "newest", cursor }: ObjectType<typeof listArgs>,
   numItems: number,
 ): Promise<{ customers: CustomerRow[]; cursor: string | null }> {
-  if (only === "no_subscription") return await listWithoutSubscription(ctx, text, plan, { cursor, numItems });
+  if (only === "no_subscription" || only === "uninvoiced")
+    return await listWithoutSubscription(ctx, { only, text, plan }, { cursor, numItems });
   const statuses: readonly CustomerStatus[] = STATUS_GROUPS[only ?? "all"];
   if (text.trim() === "") {
     const page = await readBoundedPage(sortedRollups(ctx, statuses, sort, plan), { cursor, numItems });

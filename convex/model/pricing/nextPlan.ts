@@ -28,6 +28,7 @@ export function accountAt(account: Doc<"accounts">, nowMs: number): Doc<"account
     localPlanKey: account.nextPlanKey,
     isTrial: undefined,
     planChangedAtMs: account.nextPlanAtMs,
+    ...(account.nextPlanKey !== account.localPlanKey && { isContract: undefined }),
     ...(nextSeats !== undefined && { seats: nextSeats === 1 ? undefined : nextSeats }),
     ...(nextAddOns !== undefined && { addOns: storedAddOns(nextAddOns) }),
   };

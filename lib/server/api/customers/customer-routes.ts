@@ -74,6 +74,7 @@ export const customerSchema = z
       .describe("Present once the customer has agreed to automatic top-up"),
     provider: account.shape.provider,
     collector: paymentCollector,
+    isContract: z.literal(true).optional().describe("Present while the plan is marked as a contract"),
     cycleAnchorMs: account.shape.cycleAnchorMs,
     createdAtMs: z.number(),
   })
@@ -126,6 +127,12 @@ export const customerBody = z
       .nullable()
       .optional()
       .describe("Billable usage from now on is sent to this Stripe customer. null unlinks it"),
+    isContract: z
+      .boolean()
+      .optional()
+      .describe(
+        "Marks the plan as one that you invoice yourself, so that it does not count as uninvoiced. A change of plan removes the mark, unless the same request sends it",
+      ),
     kindeUserId: text(NAME_LENGTH_MAX)
       .refine((id) => !isOrgCode(id), "Send an organization code as kindeOrgCode")
       .optional(),
@@ -246,9 +253,11 @@ export const customerRoutes: readonly Route[] = [
             "Lists customers whose name, email or external id starts with this text, ignoring case. A whole Stripe id finds its customer",
           ),
         only: z
-          .literal("no_subscription")
+          .enum(["no_subscription", "uninvoiced"])
           .optional()
-          .describe("Lists the customers on a paid plan whose collector is the seller, newest first"),
+          .describe(
+            "no_subscription lists the customers on a paid plan whose collector is the seller, newest first. uninvoiced leaves out those with isContract, and is empty unless you sell a plan through Stripe",
+          ),
       })
       .refine(({ query, only }) => query === undefined || only === undefined, {
         path: ["only"],
