@@ -305,6 +305,7 @@ import type * as model_providers_kinde_directory from "../model/providers/kinde/
 import type * as model_providers_limitRefresh from "../model/providers/limitRefresh.js";
 import type * as model_providers_meterTarget from "../model/providers/meterTarget.js";
 import type * as model_providers_meters from "../model/providers/meters.js";
+import type * as model_providers_packBuyers from "../model/providers/packBuyers.js";
 import type * as model_providers_prefetch from "../model/providers/prefetch.js";
 import type * as model_providers_providers from "../model/providers/providers.js";
 import type * as model_providers_stripe_adapter from "../model/providers/stripe/adapter.js";
@@ -758,6 +759,7 @@ declare const fullApi: ApiFromModules<{
   "model/providers/limitRefresh": typeof model_providers_limitRefresh;
   "model/providers/meterTarget": typeof model_providers_meterTarget;
   "model/providers/meters": typeof model_providers_meters;
+  "model/providers/packBuyers": typeof model_providers_packBuyers;
   "model/providers/prefetch": typeof model_providers_prefetch;
   "model/providers/providers": typeof model_providers_providers;
   "model/providers/stripe/adapter": typeof model_providers_stripe_adapter;

@@ -31,6 +31,7 @@ import { requireAccount, requireExternalId, requireOpenAccount } from "../model/
 import { setPaused } from "../model/customers/pause";
 import { isCycleAlignedWithStripe } from "../model/customers/stripeRules";
 import { listInvoices } from "../model/invoices/store";
+import { buysOnlyPacks } from "../model/providers/packBuyers";
 import { writeAuditLog } from "../model/records/auditLog";
 import { endArgs, type EndResult, endResultValidator } from "../model/subscriptions/endQuote";
 import { subscriptionChangeResultValidator, changeOptionArgs } from "../model/subscriptions/requests";
@@ -48,7 +49,7 @@ export const experimental_reuseContext = true;
  */
 
 const accountId = v.string();
-const { seats, nextPlan, caps, maxOverage, stripeCustomerId } = customerArgs;
+const { seats, nextPlan, caps, maxOverage, stripeCustomerId, isContract } = customerArgs;
 
 export const details = operatorQuery({
   allowReadOnly: true,
@@ -62,6 +63,7 @@ export const details = operatorQuery({
     subscriber: v.optional(subscriberPricesValidator),
     collector: v.union(collectorValidator, v.null()),
     lacksSubscription: v.boolean(),
+    buysOnlyPacks: v.boolean(),
     /** The root URL of Stripe's Dashboard, in test or live mode to match the Stripe key. */
     stripeUrl: v.string(),
     canLinkStripe: v.boolean(),
@@ -87,6 +89,7 @@ export const details = operatorQuery({
       subscriber: reader === null ? undefined : await currentSubscriberPrices(reader),
       collector: account && collectorOf(account),
       lacksSubscription: account !== null && lacksSubscription(account, plan),
+      buysOnlyPacks: reader !== null && (await buysOnlyPacks(reader)),
       stripeUrl: dashboardUrl(process.env, ""),
       canLinkStripe: stripeSettings(process.env) !== null,
       canSell: usesStripeSubscriptions(process.env),
@@ -131,7 +134,7 @@ export const checkStripeCustomer = operatorAction({
 
 /** Changes the customer. Returns null unless the change has warnings. */
 export const update = operatorMutation({
-  args: { accountId, seats, nextPlan, caps, maxOverage, stripeCustomerId },
+  args: { accountId, seats, nextPlan, caps, maxOverage, stripeCustomerId, isContract },
   returns: v.nullable(changedCustomerValidator.pick("warnings")),
   handler: async (ctx, { accountId: id, ...change }): Promise<Pick<ChangedCustomer, "warnings"> | null> => {
     if (typeof change.stripeCustomerId === "string") requireStripeId(change.stripeCustomerId);

@@ -21,6 +21,7 @@ import { refuse } from "../../lib/refuse";
 import { hasStripeSubscription } from "../../lib/subscribers";
 import { freezeAnchor } from "../ledger/cycleAnchor";
 import { collectorOf } from "../providers/collector";
+import { buysOnlyPacks } from "../providers/packBuyers";
 import { isResolvedManually, itemsOfCycle, requestInvoiceItem } from "../providers/stripe/invoiceItems";
 import { writeAuditLog } from "../records/auditLog";
 import { queueCustomerRollup } from "../records/customerIndex";
@@ -129,10 +130,17 @@ async function notSentToStripe(
   { cycle, amount, currency, collector }: Adjustment,
   nowMs: number,
 ): Promise<SavedAdjustment["warnings"]> {
-  if (collector !== undefined || collectorOf(account) !== "stripe") return [];
+  if (collector !== undefined) return [];
+  const isPackBuyer = await buysOnlyPacks(new AccountReader(ctx, account, nowMs));
+  if (!isPackBuyer && collectorOf(account) !== "stripe") return [];
   const unsent = (await adjustmentsOf(ctx, account, cycle)).filter((each) => !each.collector);
   // An adjustment and its reversal leave nothing to collect.
   if (!isReversal(unsent, { amount: multiplyPrice(amount, -1), currency })) return [];
+  if (isPackBuyer) {
+    const message =
+      "Stripe charges this customer only for its packs, so no invoice pays out or collects this adjustment. Unless you settle the amount yourself, reverse it. To give something back, grant units or refund a pack in Stripe";
+    return [{ code: "not_sent_to_stripe", message }];
+  }
   const remedy = !hasStripeSubscription(account)
     ? "Credit or charge the customer in Stripe, or settle the amount yourself"
     : `To put the amount on the next invoice, reverse the adjustment and add a new one to the open cycle, ${cycleAt(account, nowMs).name}. Otherwise, collect or pay it yourself`;

@@ -91,3 +91,36 @@ test("the dashboard gets the API's warnings when it adds a customer or schedules
   expect(codes(await update({ plan: "pro", at: "cycle_end" }))).toEqual(["no_subscription"]);
   expect(await update(null)).toBeNull();
 });
+
+test.for<[string, (acme: Buyer) => Promise<unknown>, boolean]>([
+  ["only a pack", (acme) => acme.buy(), true],
+  ["no purchase", async () => undefined, false],
+  ["a pack and a paid plan", (acme) => acme.buy().then(() => acme.put({ plan: "pro" })), false],
+  ["a pack and a subscription", (acme) => acme.buy().then(() => acme.subscribe("pro")), false],
+])(
+  "whether an adjustment warns that nothing collects it, for a customer with %s",
+  async ([, arrange, isWarned]) => {
+    const { backend, signUp, deliver } = await openStripeShop();
+    const { keys } = dashboardHelpers(backend);
+    const acme = await signUp();
+    await arrange(acme);
+    await deliver();
+    const { accountId } = await acme.get();
+    const adjust = async (key: string, amount: string) =>
+      codes(
+        await backend.mutation("statements:adjust", {
+          ...keys,
+          accountId,
+          key,
+          amount,
+          currency: "USD",
+          reason: "Outage",
+        }),
+      );
+    expect(await backend.query("dashboard/customer:details", { ...keys, accountId })).toMatchObject({
+      buysOnlyPacks: isWarned,
+    });
+    expect((await adjust("credit", "-5")).includes("not_sent_to_stripe")).toBe(isWarned);
+    expect(await adjust("reversal", "5")).toEqual([]);
+  },
+);

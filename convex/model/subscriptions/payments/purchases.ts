@@ -6,6 +6,7 @@ import { formatAmount, unitName } from "../../../../lib/shared/unit-text";
 import type { Doc } from "../../../_generated/dataModel";
 import { listFeatures } from "../../catalog/features";
 import type { AccountReader } from "../../pricing/reader";
+import { SOLD_GRANT_PREFIXES } from "../../providers/packBuyers";
 
 /** The packs that a customer has bought, in Checkout or by automatic top-up. */
 
@@ -32,9 +33,8 @@ export const purchasesValidator = v.object({
 type Purchases = Infer<typeof purchasesValidator>;
 
 /**
- * Finds the grants that the customer bought, by the prefix of their keys. A purchased grant's key is the id of a
- * Checkout Session or of an automatic top-up's invoice. Grants have no index by date, because every job that spends a
- * grant would have to update that index.
+ * Finds the grants that the customer bought, by the prefix of their keys. Grants have no index by date, because
+ * every job that spends a grant would have to update that index.
  */
 export async function soldGrants(reader: AccountReader): Promise<Doc<"grants">[]> {
   const { ctx, account } = reader;
@@ -46,10 +46,9 @@ export async function soldGrants(reader: AccountReader): Promise<Doc<"grants">[]
         q.eq("accountId", account._id).gt("key", prefix).lt("key", `${prefix}~`),
       )
       .collect();
-  return await reader.once("sold grants", async () => [
-    ...(await withPrefix("cs_")),
-    ...(await withPrefix("in_")),
-  ]);
+  return await reader.once("sold grants", async () =>
+    (await Promise.all(SOLD_GRANT_PREFIXES.map(withPrefix))).flat(),
+  );
 }
 
 /** Writes each sum with all digits of its currency's minor unit. */

@@ -249,7 +249,7 @@ const savedAdjustment = z.object({
   warnings: z
     .array(z.object({ code: z.string(), message: z.string() }))
     .describe(
-      "Effects that may be unintended. `not_sent_to_stripe`: Stripe invoices the customer, but this adjustment will not reach an invoice. `total_negative`: after this credit, the statement's total is below 0",
+      "Effects that may be unintended. `not_sent_to_stripe`: Stripe invoices the customer or charges only its packs, and this adjustment will not reach an invoice. `total_negative`: after this credit, the statement's total is below 0",
     ),
 });
 const adjustmentParams = z.object({ accountId: z.string(), key: textField(KEY_LENGTH_MAX) });
