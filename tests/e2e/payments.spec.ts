@@ -153,6 +153,17 @@ test("subscribers, a pack buyer and a debtor see what they pay, and support sees
       await check(id, "Payments");
     }
     await expect(region("Payments")).toContainText(/Open invoices.*open\$45\.00.*open\$20\.00/);
+
+    await page.goto(`${stack.siteUrl}/ops/accounts/${(await customer("packs")).accountId}`);
+    await expect(region("Details")).toContainText(/Collected by\s*Stripe, for each pack/);
+    await page.getByRole("button", { name: "Adjust statement" }).click();
+    const advice = page.getByRole("dialog", { name: "This customer buys only packs" });
+    await expect(advice.getByRole("link", { name: "Refund a pack" })).toHaveAttribute(
+      "href",
+      /customers\/cus_/,
+    );
+    await advice.getByRole("button", { name: "Grant credits" }).click();
+    await expect(page.getByRole("dialog", { name: "Grant credits" })).toBeVisible();
   } finally {
     await stack.stop();
     await close();

@@ -10,6 +10,7 @@ import { locateTableRows, openTab } from "./stack.ts";
 
 test("support sends a Checkout link, previews a seat change and reverses a mistaken increase", async ({
   page,
+  browser,
 }) => {
   test.slow();
   const { stripe, env, deliver, close } = await serveStripe();
@@ -50,6 +51,11 @@ test("support sends a Checkout link, previews a seat change and reverses a mista
     await press("Create Checkout link");
     const url = await dialog.locator("code").innerText();
     await leave("Cancel");
+    const buyer = await (await browser.newContext()).newPage();
+    await buyer.goto(String(stripe.sessions.at(-1)?.success_url));
+    await expect(buyer.getByRole("heading", { level: 1 })).toHaveText("Thank you");
+    await expect(buyer.getByText("Holdfast")).toHaveCount(0);
+    await expectAccessible(buyer, "the page after Checkout");
     stripe.complete(url.split("/").at(-1)!);
     await deliver(stack.url);
     await expect(details).toContainText(/Collected by\s*Stripe/, { timeout: 20_000 });
@@ -75,13 +81,29 @@ test("support sends a Checkout link, previews a seat change and reverses a mista
     const [, charge] = totals();
     expect(totals()).toEqual([24_000, charge, -charge!]);
 
-    await page.goto(`${stack.siteUrl}/ops/accounts?only=no_subscription`);
+    await press("End subscription");
+    await expect(dialog).toContainText("The customer then has no plan.");
+    await leave("Cancel");
+    await press("Unlink from Stripe");
+    await expect(dialog).toContainText("The customer then has no plan.");
+    await leave("Cancel");
+
+    await page.goto(`${stack.siteUrl}/ops`);
+    await page.getByRole("link", { name: "1 uninvoiced paid plan" }).click();
     await expect(locateTableRows(page, "Customers")).toHaveText([/Birch Books/]);
     await page.getByRole("link", { name: "Birch Books" }).click();
     await expect(details).toContainText("Stripe does not invoice it for Team");
     await press("Create Checkout link");
     await expect(details.getByRole("button", { name: "Copy link" })).toBeVisible();
     expect(await scrollWidth(page)).toBeLessThanOrEqual(390);
+    for (const [button, count] of [
+      ["Mark as contract", 0],
+      ["Unmark contract", 1],
+    ] as const) {
+      await press(button);
+      await leave("Confirm");
+      expect((await service("/customers?only=uninvoiced")).json.customers).toHaveLength(count);
+    }
   } finally {
     await stack.stop();
     await close();

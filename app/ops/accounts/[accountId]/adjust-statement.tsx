@@ -14,21 +14,26 @@ import { listEarlierCycles } from "../../../app/entries/cycles-before.ts";
 import { totalText } from "../../../app/statement/statement-lines.tsx";
 import { Button } from "../../../components/button.tsx";
 import { cycleMonth } from "../../../components/cycle-text.ts";
+import { Dialog, DialogActions } from "../../../components/dialog.tsx";
+import { ExternalLink } from "../../../components/external-link.tsx";
 import { SelectField, TextField } from "../../../components/field.tsx";
 import { FormDialog, readFormText } from "../../../components/form-dialog.tsx";
 import { toast } from "../../../components/toast.tsx";
-import type { AccountView } from "./detail-screen.tsx";
-import { DialogButton } from "./detail.tsx";
+import type { AccountView, CustomerDetailsView } from "./detail-screen.tsx";
+import { DialogButton, type DialogState } from "./detail.tsx";
 import { newManualIdempotencyKey } from "./grant-credits.tsx";
 
 interface Props {
   readonly account: AccountView;
-  readonly planCurrency: string | undefined;
+  readonly details: CustomerDetailsView;
+  /** Opens the dialog that grants credits. Undefined for a deleted customer. */
+  readonly onGrant: (() => void) | undefined;
 }
 
 export function AdjustStatement(props: Props): ReactNode {
   const adjust = useMutation(api.statements.adjust);
   const [isOpen, setIsOpen] = useState(false);
+  const [isAdvising, setIsAdvising] = useState(false);
   // The idempotency key is kept until the adjustment is confirmed, so that a retry cannot add it twice.
   const [key, setKey] = useState(newManualIdempotencyKey);
 
@@ -56,7 +61,15 @@ export function AdjustStatement(props: Props): ReactNode {
 
   return (
     <>
-      <Button onClick={() => setIsOpen(true)}>Adjust statement</Button>
+      <Button onClick={() => (props.details.buysOnlyPacks ? setIsAdvising : setIsOpen)(true)}>
+        Adjust statement
+      </Button>
+      <PackAdvice
+        {...props}
+        isOpen={isAdvising}
+        onClose={() => setIsAdvising(false)}
+        onAdjust={() => setIsOpen(true)}
+      />
       <FormDialog
         title="Adjust a statement"
         submitLabel="Add adjustment"
@@ -70,7 +83,37 @@ export function AdjustStatement(props: Props): ReactNode {
   );
 }
 
-function Fields({ account, planCurrency }: Props): ReactNode {
+/** Comes before the adjustment's form if the customer buys only packs, and offers what does reach the customer. */
+function PackAdvice(props: Props & DialogState & { onAdjust: () => void }): ReactNode {
+  const { details, isOpen, onClose, onGrant } = props;
+  const leaveFor = (next: () => void) => (): void => {
+    onClose();
+    next();
+  };
+  return (
+    <Dialog isOpen={isOpen} onClose={onClose} isForReading title="This customer buys only packs">
+      <p className="text-sm text-muted">
+        Stripe charges each pack when it is bought. No invoice follows, so nothing would pay out or collect an
+        adjustment. To give something back, grant credits, or refund the pack in Stripe.
+      </p>
+      <p className="text-sm">
+        <ExternalLink href={`${details.stripeUrl}customers/${details.customer?.stripeCustomerId}`}>
+          Refund a pack in Stripe
+        </ExternalLink>
+      </p>
+      <DialogActions>
+        <Button onClick={leaveFor(props.onAdjust)}>Adjust anyway</Button>
+        {onGrant !== undefined && (
+          <Button look="primary" onClick={leaveFor(onGrant)}>
+            Grant credits
+          </Button>
+        )}
+      </DialogActions>
+    </Dialog>
+  );
+}
+
+function Fields({ account, details }: Props): ReactNode {
   const accountId = account.id;
   const [cycle, setCycle] = useState(account.cycle.name);
   const [currency, setCurrency] = useState<string>();
@@ -84,7 +127,7 @@ function Fields({ account, planCurrency }: Props): ReactNode {
           label="Currency"
           name="currency"
           required
-          value={currency ?? statement?.currency ?? planCurrency ?? ""}
+          value={currency ?? statement?.currency ?? details.plan?.currency ?? ""}
           onChange={({ target }) => setCurrency(target.value)}
         />
         <SelectField label="Type" name="type" hint="A credit lowers the total.">

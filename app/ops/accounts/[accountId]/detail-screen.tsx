@@ -7,7 +7,7 @@ import { api } from "../../../../convex/_generated/api";
 import { FEATURE_TOKENS } from "../../../../lib/rules/billing/features.ts";
 import { hasExternalProvider, NO_PLAN_REASON } from "../../../../lib/rules/billing/provider.ts";
 import { BackLink } from "../../../components/back-link.tsx";
-import { ButtonLink } from "../../../components/button.tsx";
+import { Button, ButtonLink } from "../../../components/button.tsx";
 import { Notice } from "../../../components/notice.tsx";
 import { ScreenHeader } from "../../../components/panel.tsx";
 import { EmptyState, Loading } from "../../../components/states.tsx";
@@ -23,7 +23,7 @@ import { LimitAndRatePanel, SettleOverduePayment } from "./limit-and-rate-panel.
 import { AdjustStatement } from "./adjust-statement.tsx";
 import { DetailsColumn } from "./details-column.tsx";
 import { FeatureUsagePanel, UsagePanels } from "./feature-usage-panel.tsx";
-import { GrantCredits } from "./grant-credits.tsx";
+import { GrantCreditsDialog } from "./grant-credits.tsx";
 import { GrantsPanel } from "./grants-panel.tsx";
 import { InvoicesPanel } from "./invoices-panel.tsx";
 import { CreateKey, KeysPanel } from "./keys-panel.tsx";
@@ -56,6 +56,7 @@ export function CustomerDetailScreen({ accountId }: { accountId: string }): Reac
     ({ cycleEndMs }) => cycleEndMs,
   );
   const isReadOnly = useIsReadOnly();
+  const [isGranting, setIsGranting] = useState(false);
   const [chosen, choose] = useState<string>();
   if (account === undefined || standing === undefined || rows === undefined || details === undefined)
     return <Loading what="the customer" rows={6} />;
@@ -117,7 +118,11 @@ export function CustomerDetailScreen({ accountId }: { accountId: string }): Reac
     </>
   );
   const adjust = !hasExternalProvider(account) && (
-    <AdjustStatement account={account} planCurrency={details.plan?.currency} />
+    <AdjustStatement
+      account={account}
+      details={details}
+      onGrant={isOpen ? () => setIsGranting(true) : undefined}
+    />
   );
   const keys = <KeysPanel accountId={accountId} />;
   const activity = <ActivityPanels accountId={accountId} cycle={cycle} />;
@@ -142,7 +147,14 @@ export function CustomerDetailScreen({ accountId }: { accountId: string }): Reac
                   isSubscriber={details.customer?.subscription !== undefined}
                 />
                 {adjust}
-                <GrantCredits accountId={accountId} feature={feature} rows={rows} />
+                <Button look="primary" onClick={() => setIsGranting(true)}>
+                  Grant credits
+                </Button>
+                <GrantCreditsDialog
+                  {...{ accountId, feature, rows }}
+                  isOpen={isGranting}
+                  onClose={() => setIsGranting(false)}
+                />
               </div>
             ) : (
               adjust

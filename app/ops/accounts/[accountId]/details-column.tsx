@@ -10,9 +10,9 @@ import { FormDialog, readFormText } from "../../../components/form-dialog.tsx";
 import { formatCount } from "../../../components/format.ts";
 import { Panel } from "../../../components/panel.tsx";
 import { toast } from "../../../components/toast.tsx";
-import { CheckoutLink } from "../checkout-link.tsx";
 import { AutoTopUpDetail } from "./auto-top-up-detail.tsx";
 import { CapsDetail } from "./caps-detail.tsx";
+import { CollectorDetail } from "./collector-detail.tsx";
 import type { AccountView, Customer, CustomerDetailsView, CustomerStatusView } from "./detail-screen.tsx";
 import { CustomerDetailItem, DialogButton, IdText } from "./detail.tsx";
 import { AccountFacts } from "./facts.tsx";
@@ -21,12 +21,6 @@ import { PlanDetails } from "./plan-details.tsx";
 import { SubscriptionDetails } from "./subscription-details.tsx";
 
 const LIST = "grid gap-4 text-sm sm:grid-cols-2 xl:grid-cols-1";
-
-const COLLECTORS = {
-  seller: "You, with your own invoices",
-  stripe: "Stripe",
-  kinde: "Kinde",
-} as const;
 
 /** Shows a customer's settings. Each button appears only if its change is valid for this customer. */
 export function DetailsColumn(props: {
@@ -65,25 +59,6 @@ export function DetailsColumn(props: {
         <AccountFacts account={account} isCycleOfStripe={details.isCycleOfStripe} />
       </dl>
     </Panel>
-  );
-}
-
-function CollectorDetail({ details, isOpen }: { details: CustomerDetailsView; isOpen: boolean }): ReactNode {
-  const { collector, customer, plan } = details;
-  if (collector === null) return null;
-  if (!isOpen || !details.lacksSubscription || customer === null || plan === null)
-    return <CustomerDetailItem name="Collected by">{COLLECTORS[collector]}</CustomerDetailItem>;
-  const { externalId, seats } = customer;
-  const link = (
-    <CheckoutLink key={`${plan.key} ${seats}`} externalId={externalId} plan={plan.key} seats={seats} />
-  );
-  return (
-    <CustomerDetailItem name="Collected by" actions={link}>
-      {COLLECTORS[collector]}
-      <span className="block text-warn">
-        This customer has no subscription, so Stripe does not invoice it for {plan.name}.
-      </span>
-    </CustomerDetailItem>
   );
 }
 

@@ -8,7 +8,6 @@ import { FEATURE_CLICKS, FEATURE_TOKENS } from "../../../../lib/rules/billing/fe
 import { describeCap } from "../../../../lib/rules/gate/refusal-text.ts";
 import { DAY_MS } from "../../../../lib/shared/durations.ts";
 import { formatAmount } from "../../../../lib/shared/unit-text.ts";
-import { Button } from "../../../components/button.tsx";
 import { CheckboxField, SelectField, TextField } from "../../../components/field.tsx";
 import { type FieldErrors, FieldsDialog } from "../../../components/fields-dialog.tsx";
 import { readFormText } from "../../../components/form-dialog.tsx";
@@ -20,17 +19,19 @@ import { UnitsField } from "../../../components/units-field.tsx";
 import { useFeatures } from "../../../components/use-features.ts";
 import { currentServerTimeMs } from "../../../components/use-now.ts";
 import { useUnitName } from "../customer-cells.tsx";
+import type { DialogState } from "./detail.tsx";
 
 export const newManualIdempotencyKey = (): string =>
   `manual_${Array.from(crypto.getRandomValues(new Uint8Array(6)), (byte) => byte.toString(16).padStart(2, "0")).join("")}`;
 
 type Rows = FunctionReturnType<typeof api.usage.ofAccount>;
 
-export function GrantCredits(props: { accountId: string; feature: string; rows: Rows }): ReactNode {
-  const { accountId, feature, rows } = props;
+export function GrantCreditsDialog(
+  props: DialogState & { accountId: string; feature: string; rows: Rows },
+): ReactNode {
+  const { accountId, feature, rows, isOpen, onClose } = props;
   const grant = useMutation(api.screensCustomers.grant);
   const unitName = useUnitName();
-  const [isOpen, setIsOpen] = useState(false);
   // The idempotency key is kept until the grant is confirmed, even if the dialog is closed while offline, so that a
   // retry cannot grant twice.
   const [key, setKey] = useState(newManualIdempotencyKey);
@@ -56,20 +57,9 @@ export function GrantCredits(props: { accountId: string; feature: string; rows: 
   }
 
   return (
-    <>
-      <Button look="primary" onClick={() => setIsOpen(true)}>
-        Grant credits
-      </Button>
-      <FieldsDialog
-        title="Grant credits"
-        submitLabel="Grant"
-        isOpen={isOpen}
-        onClose={() => setIsOpen(false)}
-        submit={submit}
-      >
-        {(errors) => <Fields first={feature} rows={rows} errors={errors} />}
-      </FieldsDialog>
-    </>
+    <FieldsDialog title="Grant credits" submitLabel="Grant" isOpen={isOpen} onClose={onClose} submit={submit}>
+      {(errors) => <Fields first={feature} rows={rows} errors={errors} />}
+    </FieldsDialog>
   );
 }
 
