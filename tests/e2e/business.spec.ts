@@ -42,6 +42,7 @@ test("an operator prices a plan, adds a customer, finds it blocked and unblocks 
 
   await signUp(page, stack, { isOperator: true, target: "/ops/product" });
   await press("Add plan");
+  await press("Tokens Not in this plan");
   const plan = {
     Key: "pro",
     Name: "Pro",

@@ -32,6 +32,39 @@ test("in standalone mode, an operator syncs prices, adds a pack and sees Stripe'
     await expect(prices).toContainText("OK");
     expect(stripe.prices).toMatchObject([{ unit_amount_decimal: "2000" }]);
 
+    await openMenuPage(page, "Plans");
+    await press("Add plan");
+    const plan = {
+      Name: "Max",
+      "Monthly fee": "80",
+      Currency: "USD",
+      "Tokens per cycle": "10",
+      "Tokens included": "20",
+    };
+    for (const [label, value] of Object.entries(plan))
+      await page.getByLabel(label, { exact: true }).fill(value);
+    // A folded field shows its value, and opens for its error.
+    const more = page.getByRole("button", { name: "More options for Tokens" });
+    const rollover = page.getByLabel("Tokens rollover cycles");
+    await more.click();
+    await rollover.fill("999");
+    await more.click();
+    await expect(more).toContainText("Rollover cycles: 999");
+    await press("Save");
+    await expect(rollover).toBeFocused();
+    await rollover.fill("");
+    await press("Save");
+    // The included units exceed the limit, and the API warns about that.
+    await expect(page.getByText("Check Max").first()).toBeVisible();
+    const steps = page.getByRole("region", { name: "Sell Max" });
+    await press("Sync to Stripe");
+    await press("Put on sale");
+    await expect(steps).toContainText("Customers can buy it now");
+    expect(stripe.prices.at(-1)).toMatchObject({ unit_amount_decimal: "8000" });
+    await page.goto(`${stack.siteUrl}/ops/settings`);
+    await expect(page.getByLabel("Max", { exact: true })).toBeChecked();
+
+    await openMenuPage(page, "Stripe");
     await press("Add pack");
     const fields = { Key: "small", Name: "Small", Units: "500k", Price: "10", Currency: "usd" };
     for (const [label, value] of Object.entries(fields))

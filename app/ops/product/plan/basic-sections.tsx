@@ -45,7 +45,7 @@ export function BasicsSection(props: {
           label="Key"
           maxLength={64}
           disabled={!isNew}
-          hint="For the API. It cannot change."
+          hint="Permanent, for the API."
           {...bindTextField(part, "key")}
         />
         <div className="flex min-w-0 flex-col gap-1.5">

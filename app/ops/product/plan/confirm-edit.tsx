@@ -70,7 +70,7 @@ export function ConfirmEditDialog(props: {
   const title = corrects ? "Correct the open cycle?" : "Change the open cycle?";
   return (
     <FormDialog
-      title={question === undefined ? title : `Change the fee to ${feeText(edit.change)}?`}
+      title={question === undefined ? title : "Correct the higher fee?"}
       submitLabel={corrects ? "Correct" : "Confirm"}
       isOpen={props.pending !== undefined}
       onClose={props.onClose}
@@ -104,8 +104,8 @@ function Stakes({ corrected }: { corrected: PreviewedEdit | string | undefined }
   const reduction = typeof corrected === "object" ? corrected.result.feeReduction : undefined;
   return (
     <p className="text-muted">
-      Customers keep owing the higher fee for the time that it covers, unless you correct it.
-      {reduction !== undefined && ` With a correction: ${describeFeeReduction(reduction)}`}
+      Open cycles keep the higher fee unless you correct it.
+      {reduction !== undefined && ` If you do: ${describeFeeReduction(reduction)}`}
     </p>
   );
 }

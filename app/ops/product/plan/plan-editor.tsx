@@ -2,7 +2,7 @@
 
 import { useQuery } from "convex/react";
 import { SearchX } from "lucide-react";
-import { type FormEvent, type ReactNode, useState } from "react";
+import { type FormEvent, type ReactNode, useEffect, useRef, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
 import type { LocalPlan } from "../../../../convex/model/catalog/plans.ts";
 import { type Feature, FEATURE_CLICKS } from "../../../../lib/rules/billing/features.ts";
@@ -12,7 +12,7 @@ import { BackLink } from "../../../components/back-link.tsx";
 import { Button, ButtonLink } from "../../../components/button.tsx";
 import { CheckboxField, FormError, SelectField } from "../../../components/field.tsx";
 import { Notice } from "../../../components/notice.tsx";
-import { ScreenHeader } from "../../../components/panel.tsx";
+import { Panel, ScreenHeader } from "../../../components/panel.tsx";
 import { useIsFeatureOffered } from "../../../components/standalone.tsx";
 import { EmptyState, Loading } from "../../../components/states.tsx";
 import { useUnitName } from "../../accounts/customer-cells.tsx";
@@ -167,40 +167,55 @@ function PlanForm(props: {
         )}
         <AccessSection part={part} isAddOn={isAddOn} />
         <StripeSection part={part} isAddOn={isAddOn} />
-        <div className="flex flex-wrap items-end justify-end gap-x-4 gap-y-2 rounded-lg border border-line bg-card p-4 shadow-lg sm:sticky sm:bottom-4">
-          <div className="min-w-0 flex-1 basis-64 self-center">
-            <output aria-label="Preview" aria-live="off" className="text-sm font-medium">
-              {(isAddOn ? describeAddOn : describePlanPricing)(plan, unitName)}
-            </output>
-            {!isNew && <p className="text-xs text-muted">{describeEffect(draft.effective, deferredUntil)}</p>}
-            {!isNew && (
-              <div className="mt-2">
-                <CheckboxField
-                  label="The latest edit was a mistake: replace it with this one"
-                  checked={isMistake}
-                  onChange={({ target }) => setIsMistake(target.checked)}
-                />
-              </div>
-            )}
-            <FormError error={error} />
-          </div>
-          {!isNew && (
+        {!isNew && (
+          <Panel id="timing" title="Timing" about={describeEffect(draft.effective, deferredUntil)}>
             <SelectField
               label="Apply this edit"
-              className="max-sm:w-full"
+              className="sm:max-w-xs"
               {...bindTextField(part, "effective")}
             >
               <option value="now">Now</option>
               <option value="next_cycle">From the next {deferredUntil}</option>
             </SelectField>
-          )}
-          <ButtonLink href={PLANS_PATH}>Cancel</ButtonLink>
-          <Button type="submit" look="primary" isBusy={isBusy}>
-            Save
-          </Button>
-        </div>
+            <CheckboxField
+              label="The latest edit was a mistake: replace it with this one"
+              checked={isMistake}
+              onChange={({ target }) => setIsMistake(target.checked)}
+            />
+          </Panel>
+        )}
+        <SaveBar error={error} isBusy={isBusy}>
+          {(isAddOn ? describeAddOn : describePlanPricing)(plan, unitName)}
+        </SaveBar>
       </form>
       {confirmation}
     </>
+  );
+}
+
+/** The form's buttons, beside a sentence that describes the plan as it is typed. */
+function SaveBar(props: { error: string | null; isBusy: boolean; children: ReactNode }): ReactNode {
+  const { error } = props;
+  const bar = useRef<HTMLDivElement>(null);
+  // On a phone the bar does not stick, so an error could be off the screen.
+  useEffect(() => {
+    if (error) bar.current?.scrollIntoView({ block: "nearest" });
+  }, [error]);
+  return (
+    <div
+      ref={bar}
+      className="flex flex-wrap items-center justify-end gap-x-2 gap-y-3 rounded-xl border border-line bg-card px-4 py-3 shadow-lg sm:sticky sm:bottom-4 sm:px-6"
+    >
+      <div className="min-w-0 flex-1 basis-64 pr-4">
+        <output aria-label="Preview" aria-live="off" className="block text-sm">
+          {props.children}
+        </output>
+        <FormError error={error} />
+      </div>
+      <ButtonLink href={PLANS_PATH}>Cancel</ButtonLink>
+      <Button type="submit" look="primary" isBusy={props.isBusy}>
+        Save
+      </Button>
+    </div>
   );
 }
