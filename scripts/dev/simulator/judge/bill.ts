@@ -120,6 +120,8 @@ export class Bill {
       }
       case "accept":
         return this.charges.accept(operation.meterId);
+      case "report":
+        return this.charges.offsetAcrossPlans(operation.meterId);
       case "decide":
         return this.charges.decide(operation);
     }

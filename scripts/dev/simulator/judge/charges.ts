@@ -164,6 +164,26 @@ export class Charges {
   }
 
   /**
+   * Lets each refund that Stripe has billed offset unsent usage under another plan at the same price. The offset is
+   * final, even if an edit later gives the two plans different prices.
+   */
+  offsetAcrossPlans(meterId: string): void {
+    for (const group of this.groupsOf(meterId)) {
+      const sent = group.filter((charge) => this.isSentToStripe(charge));
+      const ofPlan = ({ terms }: Charge): Charge[] =>
+        sent.filter((each) => each.terms.plan?.key === terms.plan?.key);
+      const leftOf = (charge: Charge, sign: 1 | -1): number =>
+        Math.max(0, Math.min(sign * unbilledUnits([charge]), sign * unbilledUnits(ofPlan(charge))));
+      for (const refunded of sent)
+        for (const unsent of sent) {
+          const units = Math.min(leftOf(refunded, -1), leftOf(unsent, 1));
+          refunded.billedUnits -= units;
+          unsent.billedUnits += units;
+        }
+    }
+  }
+
+  /**
    * Whether a decision on this meter has no single right result. If a refund offsets part of several late charges, the
    * rules do not say which charge the decision removes units from.
    */

@@ -50,6 +50,11 @@ export class OperationHistory {
   /** Drops the operations whose commits were lost in a crash. */
   reopened(mirror: DatabaseMirror): void {
     this.facts = this.facts.filter(({ operation: { kind }, proof: { table, id, after } }) => {
+      // A later snapshot of the same meter can have replaced the proof of a report.
+      if (kind === "report")
+        return [...mirror.rows(table).values()].some(
+          (row) => row["meterId"] === after!["meterId"] && createdAtMsOf(row) >= createdAtMsOf(after!),
+        );
       const row = mirror.rows(table).get(id);
       if (row === undefined) return false;
       if (kind === "hold") return wholeHoldOf(row as JobRow) >= wholeHoldOf(after as JobRow);
@@ -64,7 +69,9 @@ export class OperationHistory {
     );
     const facts = changes.flatMap((proof) =>
       this.read(mirror, proof, entries).map((operation) => ({
-        accountId: proof.after!["accountId"],
+        accountId: (operation.kind === "report"
+          ? mirror.rows("meters").get(operation.meterId)
+          : proof.after)!["accountId"],
         operation,
         proof,
       })),
@@ -95,6 +102,8 @@ export class OperationHistory {
     if (table === "jobs")
       return readJob(mirror, before as JobRow | null, after as JobRow, entries, this.jobs.get(after._id));
     if (table === "entries") return this.readEvent(after as EntryRow, entries);
+    if (table === "reportSnapshots" && !after["isAcceptance"])
+      return [{ kind: "report", meterId: after["meterId"] as string }];
     if (table !== "grants") return [];
     const key = after["key"] as string;
     if (before === null) return [{ kind: "grant", request: this.grants.get(key)! }];
@@ -146,6 +155,8 @@ export class OperationHistory {
     }
   }
 }
+
+const createdAtMsOf = (row: Row): number => row["_creationTime"] as number;
 
 function readJob(
   mirror: DatabaseMirror,

@@ -128,6 +128,8 @@ export type Operation =
   /** Records only that the clock has reached this time. */
   | { readonly kind: "time"; readonly atMs: number }
   | { readonly kind: "accept"; readonly atMs: number; readonly meterId: string }
+  /** The reporter has looked at the meter, so its refunds have offset later usage at the price of that moment. */
+  | { readonly kind: "report"; readonly meterId: string }
   | { readonly kind: "plan"; readonly atMs: number; readonly request: PlanRequest }
   | { readonly kind: "customer"; readonly atMs: number; readonly request: CustomerRequest }
   | { readonly kind: "grant"; readonly request: GrantRequest }
