@@ -41,6 +41,10 @@ const countsOf = (holdings: Holdings) =>
     Object.entries(holdings).flatMap(([key, { count }]) => (count > 0 ? [[key, count]] : [])),
   );
 
+/** The second case is a paid upgrade whose metered prices Stripe has failed to replace. A repeat tries that again. */
+const isTemporary = ({ status, detail }: { status: number; detail?: string }) =>
+  status === 503 || (status === 409 && /upgrade .* is not finished/.test(detail ?? ""));
+
 async function runStories(seed: number) {
   let shop = await openAddOnShop();
   const [{ stripe }, random] = [shop, seededRandom(seed)];
@@ -111,7 +115,7 @@ async function runStories(seed: number) {
         // End the crashed request's lease. Waiting for that would shift the time from which a fee is prorated.
         for (const { _id: id } of await shop.backend.readAll("hostedPurchases"))
           await shop.backend.patchRow(id, { runningUntilMs: 0 });
-      } else if (response.status !== 503 || attempt === ATTEMPTS_MAX)
+      } else if (!isTemporary(response) || attempt === ATTEMPTS_MAX)
         return expect(response, `seed ${seed}: ${JSON.stringify(response)}`).toMatchObject({ status: 200 });
     }
   }
