@@ -626,7 +626,7 @@ describe("the end of a cycle", () => {
     // The provider's cycle ends between the check of its period and the write.
     const reach = globalThis.fetch;
     const spy = vi.spyOn(globalThis, "fetch").mockImplementation((url, init) => {
-      if (init?.method === "POST" && String(url).endsWith("/meter_usage")) {
+      if (init?.method === "POST" && new Request(url).url.endsWith("/meter_usage")) {
         spy.mockRestore();
         kinde.emulator.advance(3_000);
       }
