@@ -39,9 +39,8 @@ test("every guide is in a section", () => {
 test("the screens link to existing guides and headings", () => {
   const links = readdirSync("app", { recursive: true, encoding: "utf8" })
     .filter((file) => file.endsWith(".tsx"))
-    .flatMap((file) => [
-      ...readFileSync(join("app", file), "utf8").matchAll(/ docs="([\w-]+)(?:#([\w-]+))?"/g),
-    ]);
+    .flatMap((file) => readFileSync(join("app", file), "utf8").match(/ docs=(?:"[^"]*"|\{[^}]*\})/g) ?? [])
+    .flatMap((property) => [...property.matchAll(/"([\w-]+)(?:#([\w-]+))?"/g)]);
   expect(links.length).toBeGreaterThan(0);
   for (const [, name, anchor] of links) {
     const source = readFileSync(join("docs", `${name}.md`), "utf8");

@@ -132,7 +132,7 @@ export function StripeSection({
           ? "Subscribers keep their price for as long as they have the add-on."
           : "After a price edit, subscribers keep their prices until you move them."
       }
-      docs={isAddOn ? "stripe#sell-add-ons" : "stripe#prices"}
+      docs={isAddOn ? "subscriptions#sell-add-ons" : "stripe#sync-prices"}
     >
       <Fold
         title="Subscription options"
