@@ -48,6 +48,7 @@ test("support sends a Checkout link, previews a seat change and reverses a mista
     await press("Change plan");
     await press("Switch to Team");
     await expect(dialog.getByRole("status")).toContainText("nobody invoices it for Team");
+    await expect(dialog.getByRole("button", { name: "Confirm without payment" })).toBeVisible();
     await press("Create Checkout link");
     const url = await dialog.locator("code").innerText();
     await leave("Cancel");

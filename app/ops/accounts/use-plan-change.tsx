@@ -89,7 +89,7 @@ export function usePlanChange(): {
   const confirmation = shown !== undefined && (
     <FormDialog
       title={shown.question}
-      submitLabel="Confirm"
+      submitLabel={lacksSubscription(shown.result) ? "Confirm without payment" : "Confirm"}
       isOpen={pending !== undefined}
       onClose={() => setPending(undefined)}
       submit={(form) => apply(shown, form)}
@@ -99,6 +99,11 @@ export function usePlanChange(): {
     </FormDialog>
   );
   return { request, confirmation };
+}
+
+/** Whether the change gives the customer a paid plan that Stripe does not invoice. */
+function lacksSubscription(result: Pick<ChangedCustomer, "warnings"> | string): boolean {
+  return typeof result !== "string" && result.warnings.some(({ code }) => code === "no_subscription");
 }
 
 function isUneventful({ preview, warnings }: ChangedCustomer): boolean {
@@ -145,7 +150,7 @@ function Result({ customer, preview, correction, warnings }: ChangedCustomer): R
         </p>
       )}
       <WarningList warnings={warnings} reword={withAddOnNames} />
-      {plan !== null && warnings.some(({ code }) => code === "no_subscription") && (
+      {plan !== null && lacksSubscription({ warnings }) && (
         <CheckoutLink externalId={externalId} plan={plan} seats={seats} />
       )}
     </>
