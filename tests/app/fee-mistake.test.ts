@@ -14,6 +14,7 @@ function historyOf(fees: number[], isLatestDeferred = false): FeeHistory {
 
 const LATER = { effective: "next_cycle" } as const;
 const CORRECT = { correct: true };
+const PRICED = { prices: { tokens: "0.05" } };
 
 test.each<[string, number[], number, object, [number, string] | null]>([
   ["the first fee falls", [2000], 20, {}, [2000, "correct"]],
@@ -23,6 +24,12 @@ test.each<[string, number[], number, object, [number, string] | null]>([
   ["the fee falls a second time", [2000, 200], 20, {}, [200, "correctFee"]],
   ["the right fee is saved, and called a mistake", [2000, 20], 20, CORRECT, [2000, "correctFee"]],
   ["the rise itself is replaced", [20, 2000], 25, CORRECT, null],
+  // `correct` would also backdate the new price, and `correctFee` would leave the mistaken edit's price in place.
+  ["the first fee falls and a price is added", [2000], 20, PRICED, [2000, "correctFee"]],
+  ["an edit is replaced to change its price", [2000, 20], 20, { ...CORRECT, ...PRICED }, null],
+  ["the form sends an empty field", [2000], 20, { included: null, limits: {} }, [2000, "correct"]],
+  ["the currency changes", [20], 20, { currency: "EUR" }, null],
+  ["the fee becomes yearly", [20], 20, { fee: { amount: "200", per: "year" } }, null],
   ["the fee rises", [20], 25, {}, null],
   ["the fee stays", [2000, 20], 20, {}, null],
   ["the lower fee is deferred", [20, 30], 25, LATER, null],
@@ -51,4 +58,9 @@ test.each<[number[], boolean, number | null]>([
   expect(earlierFeeOf(historyOf(fees, isDeferred))).toEqual(
     amount && { terms: terms(amount), option: "correctFee" },
   );
+});
+
+test("a fee in an earlier currency is not offered for correction, because nobody owes it", () => {
+  const current = { ...terms(20), currency: "EUR" };
+  expect(earlierFeeOf({ ...historyOf([20]), current, recent: [current, terms(20)] })).toBeNull();
 });

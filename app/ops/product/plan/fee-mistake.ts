@@ -1,7 +1,9 @@
 import { formatMoney } from "../../../../lib/rules/billing/money.ts";
-import { hasHigherFee } from "../../../../lib/rules/pricing/fees.ts";
-import type { Fee } from "../../../../lib/rules/pricing/fields.ts";
+import { differences } from "../../../../lib/rules/pricing/edit.ts";
+import { hasHigherFee, isYearly } from "../../../../lib/rules/pricing/fees.ts";
+import { type Fee, FIELD_NAMES, type FieldValues, mapFields } from "../../../../lib/rules/pricing/fields.ts";
 import { SEATS_MAX } from "../../../../lib/rules/pricing/seats.ts";
+import type { PlanChange } from "./read-draft.ts";
 
 /* Decides when the plan editor asks whether a higher fee was a mistake, and which kind of correction undoes it. */
 
@@ -11,7 +13,7 @@ export interface FeeTerms {
 }
 
 export interface FeeHistory {
-  readonly current: FeeTerms;
+  readonly current: Partial<PlanChange>;
   /** The terms from before the plan's latest edit. Null if the plan still has its first terms. */
   readonly beforeLatest: FeeTerms | null;
   readonly isLatestDeferred: boolean;
@@ -24,25 +26,39 @@ export interface SuspectedFee {
   readonly option: "correct" | "correctFee";
 }
 
-const isHigher = (one: FeeTerms, other: FeeTerms): boolean =>
-  [1, SEATS_MAX].some((seats) => hasHigherFee({ terms: one, seats }, { terms: other, seats }));
+/** Whether `one` is a higher fee. A fee in another currency or interval replaces it, so that nobody still owes it. */
+function isHigher(one: FeeTerms, other: FeeTerms): boolean {
+  if (other.fee && (one.currency !== other.currency || isYearly(one) !== isYearly(other))) return false;
+  return [1, SEATS_MAX].some((seats) => hasHigherFee({ terms: one, seats }, { terms: other, seats }));
+}
+
+function changesOnlyFee(current: Partial<PlanChange>, edit: Partial<PlanChange>): boolean {
+  const termsOf = (plan: Partial<PlanChange>): FieldValues =>
+    mapFields(FIELD_NAMES, (name) => plan[name] ?? undefined) as FieldValues;
+  return differences(termsOf(current), termsOf(edit)).every(
+    ({ field }) => field === "fee" || field === "currency",
+  );
+}
 
 /**
  * Returns the higher fee that customers would still owe after this edit, if a correction can undo it. `correct` is
  * chosen if the latest edit set that fee, because it leaves the fees from before the mistake alone.
+ *
+ * The operator's answer is only about the fee, so it must not decide whether the edit's other changes are backdated.
+ * `correct` backdates them, and `correctFee` does not.
  */
 export function suspectedFeeOf(
   { current, beforeLatest, isLatestDeferred }: FeeHistory,
-  edit: FeeTerms & { readonly effective?: "now" | "next_cycle"; readonly correct?: boolean },
+  edit: Partial<PlanChange>,
 ): SuspectedFee | null {
-  const isNow = edit.effective !== "next_cycle";
+  const [isNow, isOnlyFee] = [edit.effective !== "next_cycle", changesOnlyFee(current, edit)];
   if (edit.correct)
-    return isNow && beforeLatest !== null && isHigher(beforeLatest, edit)
+    return isNow && isOnlyFee && beforeLatest !== null && isHigher(beforeLatest, edit)
       ? { terms: beforeLatest, option: "correctFee" }
       : null;
   if (!isHigher(current, edit)) return null;
-  if (beforeLatest === null || isHigher(current, beforeLatest))
-    return isNow || isLatestDeferred ? { terms: current, option: "correct" } : null;
+  const isFromLatest = beforeLatest === null || isHigher(current, beforeLatest);
+  if (isFromLatest && (isNow ? isOnlyFee : isLatestDeferred)) return { terms: current, option: "correct" };
   return isNow ? { terms: current, option: "correctFee" } : null;
 }
 
