@@ -28,8 +28,10 @@ export const feeReductionValidator = v.object({
 });
 export type FeeReduction = Infer<typeof feeReductionValidator>;
 
+type FeeSource = Pick<LocalPlan, "key" | "isAddOn">;
+
 export type CorrectedFees = {
-  readonly planKey: string;
+  readonly plan: FeeSource;
   readonly customers: { readonly accountId: Id<"accounts">; readonly fees: Amounts }[];
   readonly isExact: boolean;
 };
@@ -56,9 +58,9 @@ export async function readCorrectedFees(
     const customers: CorrectedFees["customers"] = [];
     for (const reader of readers.slice(0, Math.ceil(COMPARED_MAX / plans.length))) {
       if (!(await mayRead())) break;
-      customers.push({ accountId: reader.stored._id, fees: await openFeesOf(reader) });
+      customers.push({ accountId: reader.stored._id, fees: await openFeesOf(reader, plan) });
     }
-    all.push({ planKey: plan.key, customers, isExact: !hasMore && customers.length === readers.length });
+    all.push({ plan, customers, isExact: !hasMore && customers.length === readers.length });
   }
   return all;
 }
@@ -66,12 +68,12 @@ export async function readCorrectedFees(
 /** Compares the corrected fees with those that the same customers owe without the correction. */
 export async function feeReductionOf(
   ctx: MutationCtx,
-  { customers, isExact }: CorrectedFees,
+  { plan, customers, isExact }: CorrectedFees,
   nowMs: number,
 ): Promise<FeeReduction> {
   const reductions: { accountId: string; currency: string; amount: string }[] = [];
   for (const { accountId, fees } of customers) {
-    const before = await openFeesOf(await readAccount(ctx, accountId, nowMs));
+    const before = await openFeesOf(await readAccount(ctx, accountId, nowMs), plan);
     for (const [currency, owed] of Object.entries(before)) {
       const amount = sum([owed, multiplyPrice(fees[currency] ?? "0", -1)]);
       if (Number(amount) > 0) reductions.push({ accountId, currency, amount });
@@ -98,8 +100,13 @@ function mayOweLess(ctx: MutationCtx, accounts: readonly Doc<"accounts">[], nowM
     );
 }
 
-async function openFeesOf(reader: AccountReader): Promise<Amounts> {
-  return sumByCurrency(await feesOf(reader, reader.cycle));
+/**
+ * Sums only the fees that this correction can change, because a push can also correct others. A plan's correction can
+ * change the fee of the plan that a customer moved to, but not that of an add-on.
+ */
+async function openFeesOf(reader: AccountReader, { key, isAddOn }: FeeSource): Promise<Amounts> {
+  const lines = await feesOf(reader, reader.cycle);
+  return sumByCurrency(lines.filter((line) => (isAddOn ? line.plan === key : !line.isAddOn)));
 }
 
 /** Returns a check that passes until half of the spare reads are spent. The second reading needs the other half. */

@@ -181,7 +181,7 @@ export async function previewPriceList(
     ctx.runMutation(internal.model.operations.priceList.pushAndRollBack, { ...list, actor }),
   );
   for (const plan of pushed.plans) {
-    const corrected = fees.find(({ planKey }) => planKey === plan.after.key);
+    const corrected = fees.find((each) => each.plan.key === plan.after.key);
     if (corrected !== undefined) plan.feeReduction = await feeReductionOf(ctx, corrected, nowMs);
   }
   const edited = pushed.plans.filter(

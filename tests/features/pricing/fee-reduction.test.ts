@@ -107,3 +107,23 @@ test("correctFee names every earlier fee that it lowers, including one from befo
     { code: "earlier_fee_lowered", message: expect.stringMatching(/\$2,000\.00.*\$30\.00/) },
   ]);
 });
+
+test("a push that corrects a plan and an add-on reports each one's own reduction", async () => {
+  const { operator, service } = await openPricedProduct(plan({ amount: "2000" }));
+  for (const key of ["extra", "other"])
+    await operator(`PUT /plans/${key}`, plan({ amount: "500" }, { isAddOn: true }));
+  await service("PUT /customers/acme", { addOns: { extra: 1, other: 1 } });
+  const addOn = (amount: string) => plan({ amount }, { isAddOn: true });
+  const { changes } = await operator("PUT /price-list", {
+    features: { images: { name: "Images" } },
+    plans: { pro: plan({ amount: "20" }), extra: addOn("5"), other: addOn("50") },
+    correctFee: ["pro", "extra", "other"],
+    dryRun: true,
+  });
+  const reductionOf = (key: string) => changes.find((each: { key: string }) => each.key === key).feeReduction;
+  expect(["pro", "extra", "other"].map(reductionOf)).toEqual([
+    less(1, "1980.00"),
+    less(1, "495.00"),
+    less(1, "450.00"),
+  ]);
+});
