@@ -4,6 +4,7 @@ import { NEW_DELTAS_MS } from "../../../lib/providers/stripe/span";
 import { cycleAt } from "../../../lib/rules/billing/cycle";
 import { FLUSH_SPAN_MS, REPORTER_RUN_MS } from "../../../lib/rules/metering/report-state";
 import { isDue } from "../../../lib/shared/due";
+import { SECOND_MS } from "../../../lib/shared/durations";
 import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import { type ActionCtx, internalQuery, type QueryCtx } from "../../_generated/server";
@@ -23,13 +24,16 @@ export const experimental_reuseContext = true;
 /** How far ahead a meter counts as closing: its flushes must not begin during a run that has left it in the backlog. */
 const AHEAD_MS = FLUSH_SPAN_MS + REPORTER_RUN_MS;
 /**
- * Page sizes that stay below Convex's 4,096 index ranges per transaction. A meter takes one range. An agreement takes
+ * Page sizes that stay below Convex's 4,096 index ranges and 1,000 concurrent reads. A meter takes one range. An agreement takes
  * up to two for each of 32 features.
  */
 const METERS_PAGE = 500;
 const AGREEMENTS_PAGE = 50;
-/** Bounds the search's duration. It covers 50,000 meters and 5,000 agreements. Any others keep their place in the queue. */
-const PAGES_MAX = 100;
+/**
+ * How long each source is searched. All calendar cycles end at the same instant, and reading their meters must not use
+ * up the run. Meters that are not reached keep their place in the queue.
+ */
+const SEARCH_MS_MAX = 5 * SECOND_MS;
 
 const SOURCES = ["cycles", "agreements"] as const;
 
@@ -54,15 +58,15 @@ export async function listClosingMeters(ctx: ActionCtx, nowMs: number): Promise<
   const found: Closing[] = [];
   for (const source of SOURCES) {
     let cursor: string | null = null;
-    for (let pages = 0; pages < PAGES_MAX; pages += 1) {
+    const untilMs = performance.now() + SEARCH_MS_MAX;
+    do {
       const read: { due: Closing[]; cursor: string | null } = await ctx.runQuery(
         internal.model.metering.closingMeters.page,
         { source, nowMs, cursor },
       );
       found.push(...read.due);
       cursor = read.cursor;
-      if (cursor === null) break;
-    }
+    } while (cursor !== null && performance.now() < untilMs);
   }
   const rankOf = ({ deadlineMs }: Closing): number =>
     deadlineMs > nowMs ? deadlineMs : Number.MAX_SAFE_INTEGER;
@@ -77,9 +81,10 @@ export const page = internalQuery({
     const span = { fromMs: nowMs - NEW_DELTAS_MS, untilMs: nowMs + AHEAD_MS };
     const read = await (source === "cycles" ? ofEndingCycles : ofEndingAgreements)(ctx, span, cursor);
     const due: Closing[] = [];
-    for (const { meter, closesAtMs } of read.meters) {
-      const mark = await findReportQueueRow(ctx, meter._id);
-      if (mark === null || mark.isOwnCopy || !isDue(mark.dueAtMs, nowMs)) continue;
+    const marks = await Promise.all(read.meters.map(({ meter }) => findReportQueueRow(ctx, meter._id)));
+    for (const [index, { meter, closesAtMs }] of read.meters.entries()) {
+      const mark = marks[index];
+      if (!mark || mark.isOwnCopy || !isDue(mark.dueAtMs, nowMs)) continue;
       // Only Stripe accepts usage after its meter has closed.
       const graceMs = meter.agreementId?.startsWith("stripe:") ? NEW_DELTAS_MS : 0;
       due.push({ meterId: meter._id, deadlineMs: closesAtMs + graceMs, dueAtMs: mark.dueAtMs });

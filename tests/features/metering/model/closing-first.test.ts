@@ -1,5 +1,7 @@
-import { describe, expect, onTestFinished, test } from "vitest";
-import { SEND_CONCURRENCY } from "../../../../lib/rules/metering/report-state.ts";
+import { describe, expect, onTestFinished, test, vi } from "vitest";
+import type { ActionCtx } from "../../../../convex/_generated/server";
+import { listClosingMeters } from "../../../../convex/model/metering/closingMeters.ts";
+import { REPORTER_RUN_MS, SEND_CONCURRENCY } from "../../../../lib/rules/metering/report-state.ts";
 import { MINUTE_MS, SECOND_MS } from "../../../../lib/shared/durations.ts";
 import type { Backend, StoredRow } from "../../../helpers/backend.ts";
 import { openKindeLedger } from "../../../helpers/kinde-ledger.ts";
@@ -35,6 +37,11 @@ async function openBacklog(endsInMs: Record<string, number>) {
 /** Lists the meters in the order of their first claim, which creates a meter's report. */
 async function claimOrder(backend: Pick<Backend, "readAll">): Promise<string[]> {
   return (await backend.readAll<StoredRow & { meterId: string }>("reports")).map(({ meterId }) => meterId);
+}
+
+function setElapsedTime(elapsedMs: () => number): void {
+  const spy = vi.spyOn(performance, "now").mockImplementation(elapsedMs);
+  onTestFinished(() => spy.mockRestore());
 }
 
 describe.each(RUNS)("%s", (run) => {
@@ -99,6 +106,21 @@ test("a due meter is found behind more idle meters with the same end than one tr
   const row = { ...meter, feature: "idle", cycleEndMs };
   for (let batch = 0; batch < 5; batch += 1)
     await backend.mutation("testRows:insert", { table: "meters", row, times: 1_000 });
+  // The search has a time limit, which must not depend on the machine here.
+  const stoppedAtMs = performance.now();
+  setElapsedTime(() => stoppedAtMs);
   await backend.action("reporter:flush");
   expect((await claimOrder(backend))[0]).toBe(closing[0]!._id);
+});
+
+test("a slow search leaves most of the run for reporting, and returns what it has found", async () => {
+  let elapsedMs = 0;
+  setElapsedTime(() => elapsedMs);
+  const runQuery = async (_page: unknown, { source }: { source: string }) => {
+    elapsedMs += SECOND_MS;
+    const due = [{ meterId: source, deadlineMs: 1, dueAtMs: 0 }];
+    return { due, cursor: elapsedMs < 10 * MINUTE_MS ? "more" : null };
+  };
+  expect(await listClosingMeters({ runQuery } as unknown as ActionCtx, 0)).toEqual(["cycles", "agreements"]);
+  expect(elapsedMs).toBeLessThan(REPORTER_RUN_MS / 2);
 });
