@@ -37,8 +37,11 @@ export function judgePeriod({ agreements, sentAtMs }: FetchedAgreements, meter: 
   // The cycle's period has passed, so the remaining usage is reviewed when the meter closes.
   if (periodStartMs !== null && periodStartMs > decisiveMs)
     return { kind: "deferred", untilMs: meter.cycleEndMs };
+  // An agreement's last period takes the total, unless that would overwrite the previous cycle's.
   const isLastPeriod = expiresAtMs !== null && expiresAtMs <= periodEndMs;
-  if (periodEndMs > decisiveMs || isLastPeriod)
+  const hasPreviousCycle =
+    (periodStartMs ?? Infinity) <= decisiveInstantMs({ cycleEndMs: meter.cycleStartMs });
+  if (periodEndMs > decisiveMs || (isLastPeriod && !hasPreviousCycle))
     return { kind: "current", startBeforeMs: periodEndMs - BOUNDARY_GUARD_MS };
   return periodEndMs > sentAtMs ? { kind: "deferred", untilMs: periodEndMs } : { kind: "not_renewed" };
 }

@@ -83,7 +83,7 @@ export function kindeProvider(client: KindeClient, { customerIdOf }: KindeProvid
       if (agreementId === null) return noAgreement(meter);
       // Until this cycle's period starts, Kinde's meter shows the previous cycle's total.
       const period = meter.hasBegun ? null : await checkPeriod(meter);
-      if (period?.kind === "deferred") return period;
+      if (period?.kind === "deferred" || period?.kind === "failed") return period;
       const result = await client.readMeter({ agreementId, featureKey });
       return result.kind === "failed" ? meterFailure(result) : readOf(currentCycleTotalOf(result));
     },

@@ -33,6 +33,16 @@ test.each<[string, Partial<Agreement>, PeriodVerdict]>([
     { kind: "deferred", untilMs: END },
   ],
   ["is the agreement's last", { periodEndMs: END - DAY_MS, expiresAtMs: END - DAY_MS }, until(END - DAY_MS)],
+  [
+    "is the agreement's last, and began with the cycle",
+    { periodStartMs: meter.cycleStartMs - SECOND_MS, periodEndMs: END - DAY_MS, expiresAtMs: END - DAY_MS },
+    until(END - DAY_MS),
+  ],
+  [
+    "is the agreement's last, but has the previous cycle's total",
+    { periodStartMs: meter.cycleStartMs - DAY_MS, periodEndMs: END - DAY_MS, expiresAtMs: END - DAY_MS },
+    { kind: "deferred", untilMs: END - DAY_MS },
+  ],
   ["should have been renewed", { periodEndMs: NOW }, { kind: "not_renewed" }],
   ["belongs to an ended agreement", { expiresAtMs: NOW }, { kind: "ended" }],
   ["is not reported", {}, until(Infinity)],

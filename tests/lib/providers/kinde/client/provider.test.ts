@@ -139,6 +139,13 @@ test.each([
   expect(bench.server.seen.map(({ method }) => method)).toEqual(["GET"]);
 });
 
+test("a total that was never written is not read if Kinde's period cannot be", async () => {
+  bench.server.script(AGREEMENTS_PATH, json(503, {}));
+  expect(await provider().readTotal({ ...meter, hasBegun: false })).toMatchObject({ kind: "failed" });
+  // The meter could show the previous cycle's total, so it is not requested.
+  expect(bench.server.seen).toHaveLength(1);
+});
+
 test("a write is not sent if its deadline has been reached", async () => {
   expect(await provider().setTotal(meter, 7, START_MS)).toMatchObject({ kind: "failed", committed: "no" });
   expect(bench.server.seen).toEqual([]);
