@@ -97,6 +97,21 @@ export async function reviewCycleMismatch(
 }
 
 /**
+ * Opens a review if a meter's total waits for a period that starts in its cycle's last day. Nothing is then reported
+ * for almost the whole cycle, although `reviewCycleMismatch` takes such a difference for rounding.
+ */
+export async function reviewLongDeferral(
+  ctx: MutationCtx,
+  { accountId, cycleEndMs }: Doc<"meters">,
+  untilMs: number,
+  nowMs: number,
+): Promise<void> {
+  if (untilMs >= cycleEndMs || untilMs < cycleEndMs - DAY_MS) return;
+  const facts = { providerEnd: new Date(untilMs).toISOString(), ourEnd: new Date(cycleEndMs).toISOString() };
+  await setReviewFinding(ctx, "cycle_differs", { subject: accountId, accountId }, facts, nowMs);
+}
+
+/**
  * Whether a new read of the provider must leave the cycle anchor (the time from which cycles are counted) unchanged.
  * That is the case if an operator set the anchor, or if it came from an earlier read of the subscription.
  */

@@ -7,7 +7,7 @@ import { MINUTE_MS } from "../../../lib/shared/durations";
 import type { Doc } from "../../_generated/dataModel";
 import { internalMutation, type MutationCtx } from "../../_generated/server";
 import { agreementsOf } from "../../lib/lookups";
-import { needsAnchorFromProvider } from "../ledger/cycleAnchor";
+import { needsAnchorFromProvider, reviewLongDeferral } from "../ledger/cycleAnchor";
 import { setReportDueTime } from "../ledger/marks";
 import { meterClosesAtMs, ledgerUnitsOf, meterAndAccount, reportStateOf } from "../ledger/meterState";
 import { deltaClaimValidator, findDeltaMeter } from "../providers/meters";
@@ -124,6 +124,7 @@ export const settleSend = internalMutation({
       { closesAtMs },
       nowMs,
     );
+    if (outcome.kind === "deferred") await reviewLongDeferral(ctx, meter, outcome.untilMs, nowMs);
     return await applyWriteOutcome(ctx, meter, settled, nowMs);
   },
 });

@@ -2,7 +2,10 @@ import { defineReviewKind, ONE_REVIEW_PER_SUBJECT } from "./kind.ts";
 
 /* Reviews about customers, their plans and the events that change them. */
 
-type CycleFacts = { providerStart: string; ourStart: string } | { subscriptionId: string; anchor: string };
+type CycleFacts =
+  | { providerStart: string; ourStart: string }
+  | { providerEnd: string; ourEnd: string }
+  | { subscriptionId: string; anchor: string };
 type MissedFacts = { change: string } | { silentSince: string } | { isDisabled: true };
 
 export const CUSTOMER_REVIEW_DEFINITIONS = {
@@ -90,7 +93,9 @@ export const CUSTOMER_REVIEW_DEFINITIONS = {
     describe: (facts) =>
       "anchor" in facts
         ? `The subscription ${facts.subscriptionId} renews from ${facts.anchor}, but the customer has too many cycles this month to restart again.`
-        : `The provider's billing cycle started at ${facts.providerStart}, but Holdfast's started at ${facts.ourStart}.`,
+        : "providerEnd" in facts
+          ? `The provider's billing period ends at ${facts.providerEnd}, but Holdfast's cycle ends at ${facts.ourEnd}. The cycle's usage is reported only between those times, and is invoiced a month later.`
+          : `The provider's billing cycle started at ${facts.providerStart}, but Holdfast's started at ${facts.ourStart}.`,
     identity: ONE_REVIEW_PER_SUBJECT,
   }),
   default_organization: defineReviewKind<{ code: string }>({

@@ -240,3 +240,26 @@ test("a total that waits for Kinde's next period is no failure, and is sent when
   expect(await story.invoices()).toEqual([3, 5]);
   expect(await story.openReviews()).toMatchObject([{ kind: "cycle_differs" }]);
 });
+
+test.each([
+  ["nine hours after", -9 * HOUR_MS, []],
+  ["30 seconds after", -30 * SECOND_MS, []],
+  ["30 seconds before", 30 * SECOND_MS, []],
+  ["five minutes before", 5 * MINUTE_MS, ["cycle_differs"]],
+  ["nine hours before", 9 * HOUR_MS, ["cycle_differs"]],
+])(
+  "if Kinde's periods end %s the cycles, usage is billed once, and a review explains a long wait",
+  async (_name, offsetMs, reviews) => {
+    const story = await openStory("same_cycle", "never");
+    const { accountId, backend, ledger } = story.kinde;
+    await backend.patchRow(accountId, { cycleAnchorMs: backend.nowMs() + offsetMs });
+    for (const [index, date] of ["2026-10-10", "2026-11-10"].entries()) {
+      await story.passTo(at(date));
+      await ledger.clicks(accountId, 1, { units: 3 + index });
+      await ledger.report();
+      expect((await story.openReviews()).map(({ kind }) => kind)).toEqual(reviews);
+    }
+    await story.passTo(at("2026-12-10"));
+    expect(await story.invoices()).toEqual([3, 4]);
+  },
+);
