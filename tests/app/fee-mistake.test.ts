@@ -23,6 +23,7 @@ test.each<[string, number[], number, object, [number, string] | null]>([
   ["another edit followed the rise", [20, 2000, 2000], 20, {}, [2000, "correctFee"]],
   ["the fee falls a second time", [2000, 200], 20, {}, [200, "correctFee"]],
   ["the right fee is saved, and called a mistake", [2000, 20], 20, CORRECT, [2000, "correctFee"]],
+  ["an edit is replaced from the next cycle", [2000, 20], 20, { ...CORRECT, ...LATER }, null],
   ["the rise itself is replaced", [20, 2000], 25, CORRECT, null],
   // `correct` would also backdate the new price, and `correctFee` would leave the mistaken edit's price in place.
   ["the first fee falls and a price is added", [2000], 20, PRICED, [2000, "correctFee"]],

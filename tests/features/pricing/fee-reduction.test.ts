@@ -1,6 +1,7 @@
 import { expect, test } from "vitest";
 import { DAY_MS } from "../../../lib/shared/durations.ts";
 import { formatPushReport } from "../../../scripts/push/report.ts";
+import { dashboardHelpers } from "../../helpers/dashboard.ts";
 import { openPricedProduct } from "../../helpers/pricing.ts";
 import { openSubscriber } from "../subscriptions/subscriber.ts";
 
@@ -88,6 +89,52 @@ test("with more customers than one request compares, the reduction is a lower bo
     ...less(100, "100.00"),
     isExact: false,
   });
+});
+
+test("if customers that left the plan may have been missed, the reduction is a lower bound", async () => {
+  const { operator, service } = await openPricedProduct(plan({ amount: "21" }));
+  await operator("PUT /plans/other", plan({ amount: "5" }));
+  for (let index = 0; index < 200; index += 1) await service(`PUT /customers/c${index}`, { plan: "other" });
+  const edit = plan({ amount: "20" }, { correctFee: true, dryRun: true });
+  expect((await operator("PUT /plans/pro", edit)).feeReduction).toEqual({
+    ...less(1, "1.00"),
+    isExact: false,
+  });
+});
+
+test("a push that corrects many plans of a busy installation stays within the read limits", async () => {
+  const { operator, service } = await openPricedProduct(plan({ amount: "21" }));
+  const keys = Array.from({ length: 30 }, (_, index) => `plan${index}`);
+  for (const key of keys) await operator(`PUT /plans/${key}`, plan({ amount: "21" }));
+  for (let index = 0; index < 200; index += 1) await service(`PUT /customers/c${index}`, { plan: "pro" });
+  const result = await operator("PUT /price-list", {
+    features: { images: { name: "Images" } },
+    plans: Object.fromEntries(keys.map((key) => [key, plan({ amount: "20" })])),
+    correctFee: keys,
+    dryRun: true,
+  });
+  expect(result).toMatchObject({ status: 200 });
+  expect(result.changes.at(-1).feeReduction).toEqual({ ...less(0), isExact: false });
+});
+
+test.for(OPTIONS)("%s subtracts the fee of the plan that a customer has moved to", async (option) => {
+  const product = await openPricedProduct(plan({ amount: "2000" }));
+  await product.operator("PUT /plans/max", plan({ amount: "50" }));
+  await product.service("PUT /customers/acme", { plan: "max" });
+  const right = plan({ amount: "20" }, { [option]: true });
+  expect(await correct(product, "pro", right)).toEqual(less(1, "1950.00"));
+});
+
+test("the editor learns the fee from before a plan's latest edit, and whether that edit is deferred", async () => {
+  const { operator, backend } = await openPricedProduct(plan({ amount: "20" }));
+  const latest = () =>
+    backend.query("dashboard/plan:latestEdit", { ...dashboardHelpers(backend).keys, key: "pro" });
+  const before = (amount: string) => ({ currency: "USD", fee: { amount } });
+  expect(await latest()).toEqual({ before: null, isDeferred: false });
+  await operator("PUT /plans/pro", plan({ amount: "30" }));
+  expect(await latest()).toEqual({ before: before("20"), isDeferred: false });
+  await operator("PUT /plans/pro", plan({ amount: "40" }, { effective: "next_cycle" }));
+  expect(await latest()).toEqual({ before: before("30"), isDeferred: true });
 });
 
 test.for(OPTIONS)("the dry run of a push with %s reports the reduction", async (option) => {

@@ -92,18 +92,20 @@ test("the dashboard gets the API's warnings when it adds a customer or schedules
   expect(await update(null)).toBeNull();
 });
 
-test.for<[string, (acme: Buyer) => Promise<unknown>, boolean]>([
+test.for<[string, (acme: Buyer, shop: StripeShop) => Promise<unknown>, boolean]>([
   ["only a pack", (acme) => acme.buy(), true],
   ["no purchase", async () => undefined, false],
+  ["an ended subscription", async (acme, { stripe }) => stripe.cancel(await acme.subscribe("pro")), false],
   ["a pack and a paid plan", (acme) => acme.buy().then(() => acme.put({ plan: "pro" })), false],
   ["a pack and a subscription", (acme) => acme.buy().then(() => acme.subscribe("pro")), false],
 ])(
   "whether an adjustment warns that nothing collects it, for a customer with %s",
   async ([, arrange, isWarned]) => {
-    const { backend, signUp, deliver } = await openStripeShop();
+    const shop = await openStripeShop();
+    const { backend, signUp, deliver } = shop;
     const { keys } = dashboardHelpers(backend);
     const acme = await signUp();
-    await arrange(acme);
+    await arrange(acme, shop);
     await deliver();
     const { accountId } = await acme.get();
     const adjust = async (key: string, amount: string) =>
@@ -124,3 +126,18 @@ test.for<[string, (acme: Buyer) => Promise<unknown>, boolean]>([
     expect(await adjust("reversal", "5")).toEqual([]);
   },
 );
+
+test("a pack's buyer pays for more than packs once it subscribes to a price that no plan lists", async () => {
+  const { backend, signUp, deliver, stripe } = await openStripeShop();
+  const acme = await signUp();
+  await acme.buy();
+  await deliver();
+  const { accountId, stripeCustomerId } = await acme.get();
+  stripe.subscribe(stripeCustomerId, [{ price: stripe.addPrice({ currency: "usd", unit_amount: 900 }).id }]);
+  await deliver();
+  const { keys } = dashboardHelpers(backend);
+  expect(await backend.query("dashboard/customer:details", { ...keys, accountId })).toMatchObject({
+    collector: "stripe",
+    buysOnlyPacks: false,
+  });
+});

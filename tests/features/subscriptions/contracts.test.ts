@@ -1,4 +1,6 @@
 import { expect, test } from "vitest";
+import type { Doc } from "../../../convex/_generated/dataModel";
+import { accountAt } from "../../../convex/model/pricing/nextPlan.ts";
 import { DAY_MS } from "../../../lib/shared/durations.ts";
 import { dashboardHelpers } from "../../helpers/dashboard.ts";
 import { openPricedProduct } from "../../helpers/pricing.ts";
@@ -46,6 +48,21 @@ test.for<[string, object[], boolean]>([
   await shop.tick(32 * DAY_MS);
   expect((await shop.service("GET /customers/birch")).customer.isContract === true).toBe(isKept);
   expect(await uninvoiced(shop)).toEqual(isKept ? [] : ["birch"]);
+});
+
+test("a contract gets a warning when another paid plan is scheduled, because its mark will end", async () => {
+  const { service } = await openStripeShop();
+  await service("PUT /customers/birch", { plan: "team", isContract: true });
+  const { warnings } = await service("PUT /customers/birch", { nextPlan: { plan: "max", at: "cycle_end" } });
+  expect(warnings).toMatchObject([{ code: "no_subscription" }]);
+});
+
+test.each([
+  ["team", true],
+  ["max", undefined],
+])("a due change from team to %s leaves the mark %s before it is stored", (nextPlanKey, isContract) => {
+  const account = { localPlanKey: "team", isContract: true, nextPlanKey, nextPlanAtMs: 1 };
+  expect(accountAt(account as Doc<"accounts">, 1).isContract).toBe(isContract);
 });
 
 test("a customer without a plan cannot be marked", async () => {
