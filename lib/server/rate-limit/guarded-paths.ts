@@ -24,7 +24,11 @@ export const guardedPaths: readonly GuardedPaths[] = [
   // Signed-in pages and static files have no rate limit. Without a session, a signed-in page only returns a redirect.
   // Static files are exempt because many visitors can share an address, and one refused script breaks a page.
   { matches: /^\/(?:app|ops)(?:\/|$)/, guard: null },
-  { matches: /^\/(?:_next\/static\/.*|favicon\.ico|icon\.svg|assets\/overview\.png)$/, guard: null },
+  {
+    matches:
+      /^\/(?:_next\/static\/.*|favicon\.ico|icon\.svg|assets\/(?:overview|customer|hosted-page)\.png)$/,
+    guard: null,
+  },
   // Any other path renders a page, even if it is only the "not found" page.
   { matches: /^\//, guard: pageGuard(PAGE_CPU_COST_MS.page) },
 ];
