@@ -1,9 +1,10 @@
 import { type Infer, v } from "convex/values";
 import { formatMoney } from "../../../lib/rules/billing/money";
+import { addedTexts } from "../../../lib/rules/dashboard/price-sentence";
 import { asSeatTerms, isBilledAlike } from "../../../lib/rules/pricing/add-ons";
 import { must } from "../../../lib/shared/assert";
 import { sortPlansForDisplay } from "../../../lib/providers/stripe/offers";
-import { formatAmount, unitName } from "../../../lib/shared/unit-text";
+import { unitName } from "../../../lib/shared/unit-text";
 import { allFeatures } from "../catalog/features";
 import type { LocalPlan } from "../catalog/plans";
 import { currentAddOnsAsPaid } from "../pricing/addOns";
@@ -33,20 +34,15 @@ export async function listAddOnOffers(
   const fitting = addOns.filter((each) => versions.every((own) => isBilledAlike(own, each)));
   if (fitting.length === 0) return [];
   const [held, features] = [await currentAddOnsAsPaid(reader), await allFeatures(ctx)];
-  const describe = (feature: string, units: number | null): string => {
-    const unit = unitName(features.find(({ key }) => key === feature)?.name ?? feature);
-    return units === null ? `unlimited ${unit}` : formatAmount(units, unit);
-  };
+  const unitOf = (feature: string): string =>
+    unitName(features.find(({ key }) => key === feature)?.name ?? feature);
   return sortPlansForDisplay(fitting, 1).map((listed) => {
     const { key, name, description = null } = listed;
     const own = held.find(({ planKey }) => planKey === key);
     const terms = own?.terms ?? asSeatTerms(listed);
     const { amount, per = "month" } = must(terms.fee, `the add-on ${key} has no fee`);
     const currency = must(terms.currency, `the add-on ${key} has no currency`);
-    const added = [
-      ...Object.entries(terms.includedPerSeat ?? {}).map((each) => `${describe(...each)} a month`),
-      ...Object.entries(terms.limits).map((each) => describe(...each)),
-    ];
+    const added = addedTexts({ included: terms.includedPerSeat, limits: terms.limits }, unitOf);
     return {
       key,
       name,
