@@ -11,7 +11,7 @@ import { FormDialog, refusalMessage } from "../../components/form-dialog.tsx";
 import { formatInstant } from "../../components/format.ts";
 import { toast } from "../../components/toast.tsx";
 import { useLastDefined } from "../../components/use-last-defined.ts";
-import { WarningList } from "../../components/warning-list.tsx";
+import { WarningList } from "../warning-list.tsx";
 import { withoutRequestAdvice } from "../../components/warnings.ts";
 import { CorrectionNotes } from "../correction-notes.tsx";
 import { OverageCreditField, useOverageCredit } from "../overage-credit.tsx";

@@ -14,7 +14,7 @@ import { FormDialog, readFormText, refusalMessage } from "../../../components/fo
 import { formatCount, formatInstant } from "../../../components/format.ts";
 import { toast } from "../../../components/toast.tsx";
 import { useLastDefined } from "../../../components/use-last-defined.ts";
-import { WarningList } from "../../../components/warning-list.tsx";
+import { WarningList } from "../../warning-list.tsx";
 import { hasSeatFee, priceTexts } from "../../product/plan-terms.tsx";
 import { usePlanName, usePlans, useUnitName } from "../customer-cells.tsx";
 import {

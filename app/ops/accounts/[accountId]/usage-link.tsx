@@ -7,7 +7,7 @@ import { CopyButton } from "../../../components/copy-button.tsx";
 import { Dialog, DialogActions } from "../../../components/dialog.tsx";
 import { CheckboxField } from "../../../components/field.tsx";
 import { formatInstant } from "../../../components/format.ts";
-import { WarningList } from "../../../components/warning-list.tsx";
+import { WarningList } from "../../warning-list.tsx";
 import { toast } from "../../../components/toast.tsx";
 import { useLastDefined } from "../../../components/use-last-defined.ts";
 

@@ -10,10 +10,10 @@ import { CheckboxField, ChoiceField } from "../../../components/field.tsx";
 import { FormDialog } from "../../../components/form-dialog.tsx";
 import { formatCount, formatUnits } from "../../../components/format.ts";
 import { useLastDefined } from "../../../components/use-last-defined.ts";
-import { WarningList } from "../../../components/warning-list.tsx";
+import { WarningList } from "../../warning-list.tsx";
 import { CorrectionNotes } from "../../correction-notes.tsx";
 import { OverageCreditField } from "../../overage-credit.tsx";
-import { type FeeTerms, feeText } from "./fee-mistake.ts";
+import { type FeeTerms, feeText } from "./mistakes.ts";
 import type { PlanChange } from "./read-draft.ts";
 
 /** A request and the result of its dry run. */

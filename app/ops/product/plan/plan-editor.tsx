@@ -22,7 +22,7 @@ import { BasicsSection, StripeSection } from "./basic-sections.tsx";
 import { bindTextField, draftPartsOfList, draftPartOfField } from "./bind.ts";
 import { toPlanDraft, NEW_ADD_ON, NEW_PLAN, type PlanDraft } from "./draft.ts";
 import { FeaturesSection } from "./feature-section.tsx";
-import { earlierFeeOf, type FeeHistory, feeText, type SuspectedFee, suspectedFeeOf } from "./fee-mistake.ts";
+import { earlierFeeOf, type FeeHistory, feeText, type SuspectedFee, suspectedFeeOf } from "./mistakes.ts";
 import { parsePlanDraft, type PlanChange } from "./read-draft.ts";
 import { usedFeatureKeys } from "./summaries.ts";
 import { usePlanSave } from "./use-plan-save.tsx";

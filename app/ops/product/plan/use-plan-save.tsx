@@ -15,7 +15,7 @@ import {
   type PendingEdit,
   type PreviewedEdit,
 } from "./confirm-edit.tsx";
-import type { SuspectedFee } from "./fee-mistake.ts";
+import type { SuspectedFee } from "./mistakes.ts";
 import type { PlanChange } from "./read-draft.ts";
 
 interface PlanSave {

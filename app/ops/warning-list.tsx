@@ -1,7 +1,7 @@
 "use client";
 
 import { type ReactNode, useEffect } from "react";
-import { type ApiWarning, markOnScreen, withoutRequestAdvice } from "./warnings.ts";
+import { type ApiWarning, markOnScreen, withoutRequestAdvice } from "../components/warnings.ts";
 
 /** Lists warnings in a dialog. A request that is sent from that dialog does not repeat them as toasts. */
 export function WarningList(props: {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { earlierFeeOf, type FeeHistory, suspectedFeeOf } from "../../app/ops/product/plan/fee-mistake.ts";
+import { earlierFeeOf, type FeeHistory, suspectedFeeOf } from "../../app/ops/product/plan/mistakes.ts";
 
 const terms = (amount: number) => ({
   currency: "USD",
