@@ -1,5 +1,6 @@
 import { defineSchema } from "convex/server";
 
+import { accountTables } from "./tables/accounts";
 import { dashboardTables } from "./tables/business";
 import { catalogTables } from "./tables/catalog";
 import { gateTables } from "./tables/gate";
@@ -34,6 +35,7 @@ export default defineSchema({
   ...gateTables,
   ...ledgerTables,
   ...inboxTables,
+  ...accountTables,
   ...operationTables,
   ...sessionTables,
   ...dashboardTables,

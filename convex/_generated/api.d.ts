@@ -442,6 +442,7 @@ import type * as signUp_customers from "../signUp/customers.js";
 import type * as statements from "../statements.js";
 import type * as stripe from "../stripe.js";
 import type * as sweeper from "../sweeper.js";
+import type * as tables_accounts from "../tables/accounts.js";
 import type * as tables_business from "../tables/business.js";
 import type * as tables_catalog from "../tables/catalog.js";
 import type * as tables_gate from "../tables/gate.js";
@@ -896,6 +897,7 @@ declare const fullApi: ApiFromModules<{
   statements: typeof statements;
   stripe: typeof stripe;
   sweeper: typeof sweeper;
+  "tables/accounts": typeof tables_accounts;
   "tables/business": typeof tables_business;
   "tables/catalog": typeof tables_catalog;
   "tables/gate": typeof tables_gate;
