@@ -87,8 +87,9 @@ const agreement = z
     plan_code: name.nullish(),
     expires_on: optionalInstantMs,
     current_period_start: optionalInstantMs,
-    // A date without a time does not say when the meters are reset.
-    current_period_end: z.union([z.iso.date().transform(() => null), optionalInstantMs]).default(null),
+    // A date without a time does not say when the meters are reset. Neither does an invalid value, which must not
+    // prevent usage from being reported.
+    current_period_end: z.union([z.iso.date().transform(() => null), optionalInstantMs]).catch(null),
   })
   .transform((row, ctx) => ({
     id: row.id,

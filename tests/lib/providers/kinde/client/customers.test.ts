@@ -82,6 +82,18 @@ test("a 404 from the token endpoint is not treated as a missing user", async () 
   expect(await find()).toMatchObject({ kind: "failed", code: "unauthorized", status: 404 });
 });
 
+test.each(["", "next month", 1_793_869_200, {}])(
+  "an agreement whose period ends at %j is read without that end",
+  async (end) => {
+    const agreements = [{ id: "agreement_1", plan_code: "pro", current_period_end: end }];
+    bench.server.script(AGREEMENTS_PATH, { ...OK, has_more: false, agreements });
+    expect(await bench.client().readAgreements({ customerId: "customer_1" })).toMatchObject({
+      kind: "read",
+      agreements: [{ id: "agreement_1", periodEndMs: null }],
+    });
+  },
+);
+
 test("all pages of agreements are read, with their end times", async () => {
   bench.server.script(
     AGREEMENTS_PATH,
