@@ -34,7 +34,7 @@ export const experimental_reuseContext = true;
 
 /**
  * Gives a customer the plan or pack that it chose, through a checkout or a subscription change. The action is chosen
- * after a fresh read from Stripe, so a request is safe to repeat.
+ * after a fresh read from Stripe, so a repeated request charges nothing twice.
  */
 
 /**

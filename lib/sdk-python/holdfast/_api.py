@@ -30,7 +30,7 @@ NEVER_CONNECTED = (httpx.ConnectError, httpx.ConnectTimeout, httpx.PoolTimeout)
 # POST routes that are safe to repeat without a `key` field.
 IDEMPOTENT_POSTS = re.compile(
     r"/jobs/preview|/jobs/[^/]+/(charge|heartbeat|settle|keys)|/usage/(events|refunds)"
-    r"|/customers/[^/]+(/billing-portal-sessions|/attach|/subscription/end)?"
+    r"|/customers/[^/]+(/billing-portal-sessions|/subscription/end)?"
 )
 # The number of open connections has no limit, so that a heartbeat never waits behind slow requests.
 POOL_LIMITS = httpx.Limits(max_connections=None, max_keepalive_connections=20)
@@ -170,6 +170,8 @@ def is_idempotent(method: str, path: str, body: Json) -> bool:
     # Taking back a cancellation restores the change that it replaced, and a repeat would undo that too.
     if method == "PUT" and re.fullmatch(r"/customers/[^/]+/subscription", path):
         return body.get("dryRun") is True
+    if method == "POST" and re.fullmatch(r"/customers/[^/]+/attach", path):
+        return body.get("plan") is None
     has_key = body.get("key") is not None or body.get("heldUnits") is not None
     return method != "POST" or has_key or IDEMPOTENT_POSTS.fullmatch(path) is not None
 

@@ -67,13 +67,15 @@ test("does not repeat a write that has no idempotency key", async () => {
 });
 
 test.each([
-  [504, {}, 1],
-  [504, { dryRun: true }, 2],
-  [429, {}, 2],
-])("after status %i, a subscription change with %j is sent %i times", async (status, fields, count) => {
+  [504, "changePlan", { plan: "pro" }, 1],
+  [504, "changePlan", { plan: "pro", dryRun: true }, 2],
+  [429, "changePlan", { plan: "pro" }, 2],
+  [504, "attach", { plan: "pro" }, 1],
+  [504, "attach", { pack: "small" }, 2],
+] as const)("after status %i, %s with %j is sent %i times", async (status, method, fields, count) => {
   const { client, fetch } = setUp();
   fetch.mockResolvedValueOnce(Response.json({ code: "some_code", detail: "Why" }, { status }));
-  const result = Promise.allSettled([client.billing.changePlan("acme", { plan: "pro", ...fields })]);
+  const result = Promise.allSettled([client.billing[method]("acme", fields as never)]);
   await vi.runAllTimersAsync();
   expect([(await result)[0].status, fetch.mock.calls.length]).toEqual([
     count === 1 ? "rejected" : "fulfilled",

@@ -21,6 +21,9 @@ const common = {
   repeatAdvice: "It is safe to retry.",
 } as const;
 
+export const SUBSCRIPTION_REPEAT_ADVICE =
+  "Read the customer before you retry: a repeat can undo a scheduled change that this request restored.";
+
 const URL_LENGTH_MAX = 2048;
 export const TRIAL_DAYS_MAX = 730;
 
@@ -159,6 +162,7 @@ export const checkoutRoutes: readonly Route[] = [
     method: "PUT",
     path: "/customers/{externalId}/subscription",
     operationId: "updateSubscription",
+    repeatAdvice: SUBSCRIPTION_REPEAT_ADVICE,
     summary: "Change a subscription's plan, seats or add-ons",
     body: z
       .strictObject({

@@ -4,7 +4,12 @@ import { PURCHASE_OBSTACLE_TEXTS } from "../../../providers/stripe/attach.ts";
 import { convexApi } from "../../backend/convex-functions.ts";
 import { jsonResponse } from "../responses.ts";
 import { CUSTOMER_HEADER, readCustomerHeader } from "../caller.ts";
-import { purchaseBodySchema, TRIAL_DAYS_MAX, unbilledUsage } from "./checkout-routes.ts";
+import {
+  purchaseBodySchema,
+  TRIAL_DAYS_MAX,
+  unbilledUsage,
+  SUBSCRIPTION_REPEAT_ADVICE,
+} from "./checkout-routes.ts";
 import { customerParams, customerSchema } from "../customers/customer-routes.ts";
 import { withCapsInApiFormat } from "../catalog/pricing-schemas.ts";
 import { type Route, route } from "../route.ts";
@@ -155,7 +160,7 @@ export const offerRoutes: readonly Route[] = [
       },
     },
     problems: ["not_found", "customer_conflict", "too_many_requests"],
-    repeatAdvice: "It is safe to retry.",
+    repeatAdvice: SUBSCRIPTION_REPEAT_ADVICE,
     async handle({ params, body, backend }) {
       const attached = await backend.action(checkout.attach, {
         ...body,
