@@ -14,8 +14,7 @@ import {
 import { cancelBuyerSubscription } from "../model/subscriptions/changes";
 import { endSubscriptionNow } from "../model/subscriptions/endNow";
 import { endArgs, type EndResult, endResultValidator } from "../model/subscriptions/endQuote";
-import { changePlan } from "../model/subscriptions/planChange";
-import { moveSubscriberToNewPrices } from "../model/subscriptions/priceMoves";
+import { changePlanOrPrices } from "../model/subscriptions/priceMoves";
 import { withStripe } from "../model/subscriptions/refresh";
 import {
   type Buyer,
@@ -39,18 +38,9 @@ export const createSession = serviceAction({
 });
 
 export const changeSubscription = serviceAction({
-  args: {
-    externalId,
-    plan: v.string(),
-    seats,
-    prices: v.optional(v.literal("current")),
-    ...changeOptionArgs,
-  },
+  args: { externalId, plan: v.string(), seats, ...changeOptionArgs },
   returns: subscriptionChangeResultValidator,
-  handler: async (ctx, request): ReturnType<typeof changePlan> => {
-    const change = request.prices === undefined ? changePlan : moveSubscriberToNewPrices;
-    return await changeExclusively(ctx, request, (stripe, buyer) => change(ctx, stripe, buyer, request));
-  },
+  handler: (ctx, request): ReturnType<typeof changePlanOrPrices> => changePlanOrPrices(ctx, request),
 });
 
 export const cancelSubscription = serviceAction({
@@ -67,8 +57,7 @@ export const cancelSubscription = serviceAction({
 export const endSubscription = serviceAction({
   args: endArgs,
   returns: endResultValidator,
-  handler: (ctx, request): Promise<EndResult> =>
-    withStripe((stripe) => endSubscriptionNow(ctx, stripe, request)),
+  handler: (ctx, request): Promise<EndResult> => endSubscriptionNow(ctx, request),
 });
 
 export const createPortalSession = serviceAction({

@@ -6,24 +6,29 @@ import { expandedObject, idOf } from "../../../lib/providers/stripe/expandable";
 import { readUnusedFee } from "../../../lib/providers/stripe/unused-fee";
 import { internal } from "../../_generated/api";
 import { refuse } from "../../lib/refuse";
+import { changeExclusively } from "./attach";
 import { checkWithdrawable } from "./changes";
 import type { endArgs, EndQuote, EndResult } from "./endQuote";
 import { flushUsage } from "./finish";
 import type { Buyer } from "./requests";
-import { type Ctx, loadBuyer, refreshBuyer } from "./selling";
+import { type Ctx, refreshBuyer } from "./selling";
 
 /**
  * Ends a subscription now, with a final invoice for its usage. The request names the subscription, so that a late repeat
  * cannot end one that the customer has bought since.
  */
-export async function endSubscriptionNow(
+export function endSubscriptionNow(ctx: Ctx, request: ObjectType<typeof endArgs>): Promise<EndResult> {
+  if (!request.dryRun && request.subscriptionId === undefined)
+    refuse("invalid", "Send the subscriptionId to end. A request with dryRun returns it, with the amounts");
+  return changeExclusively(ctx, request, (stripe, buyer) => end(ctx, stripe, buyer, request));
+}
+
+async function end(
   ctx: Ctx,
   stripe: Stripe,
+  known: Buyer,
   { externalId, subscriptionId, dryRun }: ObjectType<typeof endArgs>,
 ): Promise<EndResult> {
-  if (!dryRun && subscriptionId === undefined)
-    refuse("invalid", "Send the subscriptionId to end. A request with dryRun returns it, with the amounts");
-  const known = await loadBuyer(ctx, { externalId });
   // A dry run skips the fresh read, because that read can finish an earlier change at Stripe.
   const buyer = dryRun ? known : await refreshBuyer(ctx, stripe, known, { externalId });
   const { customer, accountId } = buyer;

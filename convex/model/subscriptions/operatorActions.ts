@@ -7,7 +7,7 @@ import { changeExclusively } from "./attach";
 import { cancelBuyerSubscription } from "./changes";
 import { endSubscriptionNow } from "./endNow";
 import { endArgs, type EndResult, endResultValidator } from "./endQuote";
-import { changePlan } from "./planChange";
+import { changePlanOrPrices } from "./priceMoves";
 import { withStripe } from "./refresh";
 import { subscriptionChangeResultValidator, changeOptionArgs } from "./requests";
 import { checkOut, loadBuyer } from "./selling";
@@ -44,11 +44,8 @@ export const changeSubscription = internalAction({
     actor: v.string(),
   },
   returns: subscriptionChangeResultValidator,
-  handler: async (ctx, { actor, ...request }): ReturnType<typeof changePlan> => {
-    return await changeExclusively({ ...ctx, actor }, request, (stripe, buyer) =>
-      changePlan({ ...ctx, actor }, stripe, buyer, request),
-    );
-  },
+  handler: (ctx, { actor, ...request }): ReturnType<typeof changePlanOrPrices> =>
+    changePlanOrPrices({ ...ctx, actor }, request),
 });
 
 export const createCheckoutLink = internalAction({
@@ -80,6 +77,5 @@ export const cancelSubscription = internalAction({
 export const endSubscription = internalAction({
   args: { ...endArgs, actor: v.string() },
   returns: endResultValidator,
-  handler: (ctx, { actor, ...request }): Promise<EndResult> =>
-    withStripe((stripe) => endSubscriptionNow({ ...ctx, actor }, stripe, request)),
+  handler: (ctx, { actor, ...request }): Promise<EndResult> => endSubscriptionNow({ ...ctx, actor }, request),
 });

@@ -1,5 +1,5 @@
 import { literals } from "convex-helpers/validators";
-import { ConvexError, type Infer, v } from "convex/values";
+import { ConvexError, type Infer, type ObjectType, v } from "convex/values";
 import type { Stripe } from "stripe";
 import { hasSameAddOns } from "../../../lib/rules/pricing/add-ons";
 import type { ContractError } from "../../../lib/shared/errors";
@@ -29,7 +29,8 @@ import {
 } from "./changes";
 import { checkSeats, subscriptionItemsOfPlan } from "./items";
 import { addMissingItems, repriceScheduledChange } from "./moveRepairs";
-import type { Buyer } from "./requests";
+import { changePlan } from "./planChange";
+import type { Buyer, changeOptionArgs } from "./requests";
 import { type Ctx, refreshBuyer, type SaleRequest } from "./selling";
 
 /** Moves subscribers to the prices that their plan lists today, at the end of their periods. */
@@ -47,7 +48,17 @@ export const priceMovePageValidator = v.object({
 });
 export type PriceMovePage = Infer<typeof priceMovePageValidator>;
 
-export async function moveSubscriberToNewPrices(
+type SubscriptionChange = SaleRequest & ObjectType<typeof changeOptionArgs> & { seats?: number };
+
+/** Makes a request's price move if it has `prices`, and otherwise its change of plan, seats or add-ons. */
+export function changePlanOrPrices(ctx: Ctx, request: SubscriptionChange): Promise<SubscriptionChangeResult> {
+  if (request.prices !== undefined && (request.dryRun || request.correctFee))
+    refuse("invalid", "prices charges nothing now, and cannot be combined with dryRun or correctFee");
+  const change = request.prices === undefined ? changePlan : moveSubscriberToNewPrices;
+  return changeExclusively(ctx, request, (stripe, buyer) => change(ctx, stripe, buyer, request));
+}
+
+async function moveSubscriberToNewPrices(
   ctx: Ctx,
   stripe: Stripe,
   known: Buyer,

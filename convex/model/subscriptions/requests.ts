@@ -301,6 +301,7 @@ export const changeOptionArgs = {
   dryRun: v.optional(v.boolean()),
   correctFee: v.optional(v.boolean()),
   maxCharge: v.optional(v.string()),
+  prices: v.optional(v.literal("current")),
 };
 
 /** Null if only Stripe knows the amount. */

@@ -62,6 +62,16 @@ test("a dry run neither waits for a change nor ends its lease", async () => {
   expect(await first.resume()).toMatchObject({ status: 200 });
 });
 
+test("ending a subscription and a change exclude each other", async () => {
+  const s = await openAddOnSubscriber(team(1));
+  const end = () =>
+    s.service("POST /customers/acme/subscription/end", { subscriptionId: s.stripe.subscriptions.at(-1)!.id });
+  const change = await stall(s, "POST", () => s.acme.change(team(2)));
+  expect([(await end()).status, (await change.resume()).status]).toEqual([429, 200]);
+  const ending = await stall(s, "DELETE", end);
+  expect([(await s.acme.change(team(3))).status, (await ending.resume()).status]).toEqual([429, 200]);
+});
+
 test("a change that outlives its lease writes nothing, and leaves the next one's lease alone", async () => {
   const s = await openAddOnSubscriber(team(1));
   const slow = await stall(s, "GET", () => s.acme.change(team(2)));

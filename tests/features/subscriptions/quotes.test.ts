@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { dashboardHelpers } from "../../helpers/dashboard.ts";
 import {
   addStripePriceToPlan,
   matchingInvoiceFields,
@@ -121,8 +122,11 @@ test("maxCharge refuses a charge that a renewal has raised since the dry run", a
 });
 
 test("a move to the present prices has no dry run, so it is refused instead of made", async () => {
-  const { acme } = await openTeam();
-  expect(await acme.change({ plan: "team", prices: "current", dryRun: true })).toMatchObject({ status: 400 });
+  const { acme, backend } = await openTeam();
+  const request = { plan: "team", prices: "current", dryRun: true };
+  expect(await acme.change(request)).toMatchObject({ status: 400 });
+  const asOperator = { ...request, ...dashboardHelpers(backend).keys, externalId: "acme" };
+  await expect(backend.action("dashboard/customer:changeSubscription", asOperator)).rejects.toThrow(/dryRun/);
 });
 
 test.for<[string, object, (shop: Subscriber) => Promise<unknown>]>([
