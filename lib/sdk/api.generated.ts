@@ -3649,15 +3649,34 @@ export interface Operations {
         maxAdditionalFee: string;
       };
       /**
-       * Present in a dry run with correct or correctFee
+       * Present in a dry run with correct or correctFee. It counts only fees
        */
       feeReduction?: {
         /**
-         * The customers whose open cycle owes lower fees. A Stripe subscriber keeps its fee
+         * The customers whose open cycle owes less. A Stripe subscriber keeps its fee and prices
          */
         customers: number;
         /**
-         * How much less they owe together, by currency. It excludes repriced usage and closed statements
+         * How much less they owe together, by currency. It excludes closed statements
+         */
+        totals: {
+          [k: string]: string;
+        };
+        /**
+         * If false, both are lower bounds. One request compares at most 100 customers
+         */
+        isExact: boolean;
+      };
+      /**
+       * Present in a dry run with correct that changes a usage price. It counts only usage
+       */
+      usageReduction?: {
+        /**
+         * The customers whose open cycle owes less. A Stripe subscriber keeps its fee and prices
+         */
+        customers: number;
+        /**
+         * How much less they owe together, by currency. It excludes closed statements
          */
         totals: {
           [k: string]: string;
@@ -4075,15 +4094,34 @@ export interface Operations {
         maxAdditionalFee: string;
       };
       /**
-       * Present in a dry run with correct or correctFee
+       * Present in a dry run with correct or correctFee. It counts only fees
        */
       feeReduction?: {
         /**
-         * The customers whose open cycle owes lower fees. A Stripe subscriber keeps its fee
+         * The customers whose open cycle owes less. A Stripe subscriber keeps its fee and prices
          */
         customers: number;
         /**
-         * How much less they owe together, by currency. It excludes repriced usage and closed statements
+         * How much less they owe together, by currency. It excludes closed statements
+         */
+        totals: {
+          [k: string]: string;
+        };
+        /**
+         * If false, both are lower bounds. One request compares at most 100 customers
+         */
+        isExact: boolean;
+      };
+      /**
+       * Present in a dry run with correct that changes a usage price. It counts only usage
+       */
+      usageReduction?: {
+        /**
+         * The customers whose open cycle owes less. A Stripe subscriber keeps its fee and prices
+         */
+        customers: number;
+        /**
+         * How much less they owe together, by currency. It excludes closed statements
          */
         totals: {
           [k: string]: string;
@@ -5383,11 +5421,30 @@ export interface Operations {
          */
         feeReduction?: {
           /**
-           * The customers whose open cycle owes lower fees. A Stripe subscriber keeps its fee
+           * The customers whose open cycle owes less. A Stripe subscriber keeps its fee and prices
            */
           customers: number;
           /**
-           * How much less they owe together, by currency. It excludes repriced usage and closed statements
+           * How much less they owe together, by currency. It excludes closed statements
+           */
+          totals: {
+            [k: string]: string;
+          };
+          /**
+           * If false, both are lower bounds. One request compares at most 100 customers
+           */
+          isExact: boolean;
+        };
+        /**
+         * Present in a dry run with correct that changes a usage price. It counts only usage
+         */
+        usageReduction?: {
+          /**
+           * The customers whose open cycle owes less. A Stripe subscriber keeps its fee and prices
+           */
+          customers: number;
+          /**
+           * How much less they owe together, by currency. It excludes closed statements
            */
           totals: {
             [k: string]: string;

@@ -1,5 +1,5 @@
 import { formatMoney } from "../../lib/rules/billing/money.ts";
-import { describeFeeReduction, describeStatementRemedy } from "../../lib/rules/dashboard/misstated.ts";
+import { describeReduction, describeStatementRemedy } from "../../lib/rules/dashboard/misstated.ts";
 import type { PushResult } from "../../lib/server/api/catalog/price-list-routes.ts";
 
 type Change = PushResult["changes"][number];
@@ -42,7 +42,8 @@ function correctionLines({ replaces, statementsToAdjust, isCountExact, statement
 }
 
 function linesOf(change: Change): string[] {
-  const { type, key, action, fields, correctsFee, correction, preview, feeReduction } = change;
+  const { type, key, action, fields, correctsFee, correction, preview, feeReduction, usageReduction } =
+    change;
   if (action === "none" && !correctsFee && !correction) return [];
   const lines = fields.map(({ path, before, after, reprices }) => {
     const values = action === "create" ? shown(after) : `${shown(before)} -> ${shown(after)}`;
@@ -65,7 +66,8 @@ function linesOf(change: Change): string[] {
     feeReduction &&
     (correctsFee || feeReduction.customers > 0 || fields.some(({ path }) => path[0] === "fee"))
   )
-    lines.push(`    ${describeFeeReduction(feeReduction)}`);
+    lines.push(`    ${describeReduction(feeReduction, "fees")}`);
+  if (usageReduction) lines.push(`    ${describeReduction(usageReduction, "usage charges")}`);
   if (correction) lines.push(...correctionLines(correction));
   if (correctsFee) lines.push("    The fee is corrected in open cycles. Closed cycles need adjustments.");
   return [`${action === "create" ? "+" : "~"} ${type} ${key}`, ...lines];

@@ -19,7 +19,8 @@ import { recentFeesOf } from "./recentFees";
 const CHANGES: Partial<Record<FieldName, { code: Warning["code"]; effect: string }>> = {
   prices: {
     code: "price_changed",
-    effect: "The new price also applies to usage so far in the open cycle, except for Stripe subscribers",
+    effect:
+      "The new price also applies to usage so far in the open cycle, except for Stripe subscribers and customers that have left the plan",
   },
   currency: {
     code: "price_changed",

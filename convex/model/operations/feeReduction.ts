@@ -1,22 +1,29 @@
 import { type Infer, v } from "convex/values";
 import { multiplyPrice, roundAmount, sum } from "../../../lib/rules/billing/money";
 import { type Amounts, amountsValidator, sumByCurrency } from "../../../lib/rules/dashboard/totals";
+import { differences } from "../../../lib/rules/pricing/edit";
+import type { PlanTerms } from "../../../lib/rules/pricing/fields";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { isFeeCollectedByStripe } from "../../lib/subscribers";
 import { CYCLE_MS_MAX } from "../catalog/pendingEdits";
 import type { LocalPlan } from "../catalog/plans";
+import { chargeOfGroup, groupsOf, pricedLinesOf, unitsOfGroup } from "../ledger/lines";
+import { metersOfCycle } from "../ledger/meterState";
 import { feesOf } from "../pricing/fees";
 import { changedAtMs } from "../pricing/history";
 import { AccountReader, readAccount } from "../pricing/reader";
 import { customersReachedSince } from "./planCustomers";
 
 /*
- * Measures how much less customers owe after a plan's correction. A dry run reads their fees after it has saved the
- * correction, and again after it has rolled back. The fees are those of the statement, so every billing rule applies.
+ * Measures how much less customers owe after a plan's correction. A dry run reads their charges after it has saved the
+ * correction, and again after it has rolled back. The charges are those of the statement, so every billing rule applies.
  */
 
-/** The maximum number of customers that one request compares, because a mutation is limited to one second. */
+/**
+ * The maximum number of customers that one request compares, because a mutation is limited to one second. Corrected
+ * plans and prices share it.
+ */
 const COMPARED_MAX = 100;
 /** How much of the transaction's read limits the comparison leaves for the rest of the request. */
 const RESERVE = { databaseQueries: 600, documentsRead: 8_000, bytesRead: 6 * 1024 * 1024 } as const;
@@ -26,23 +33,29 @@ export const feeReductionValidator = v.object({
   totals: amountsValidator,
   isExact: v.boolean(),
 });
-export type FeeReduction = Infer<typeof feeReductionValidator>;
+type Reduction = Infer<typeof feeReductionValidator>;
 
-type FeeSource = Pick<LocalPlan, "key" | "isAddOn">;
+type Compared = Pick<LocalPlan, "key" | "isAddOn"> & {
+  /** The features whose price the correction changes. */
+  readonly repriced: string[];
+};
+
+type Charges = Record<"fees" | "usage", Amounts>;
 
 export type CorrectedFees = {
-  readonly plan: FeeSource;
-  readonly customers: { readonly accountId: Id<"accounts">; readonly fees: Amounts }[];
+  readonly plan: Compared;
+  readonly customers: ({ readonly accountId: Id<"accounts"> } & Charges)[];
   readonly isExact: boolean;
 };
 
 interface CorrectedPlan {
-  readonly plan: LocalPlan;
+  readonly before: PlanTerms | undefined;
+  readonly after: LocalPlan;
   /** The time of the edit that `correct` replaced. Undefined for `correctFee`. */
   readonly sinceMs: number | undefined;
 }
 
-/** Reads the fees of the open cycle for the customers of plans that this transaction has just corrected. */
+/** Reads the charges of the open cycle for the customers of plans that this transaction has just corrected. */
 export async function readCorrectedFees(
   ctx: MutationCtx,
   plans: readonly CorrectedPlan[],
@@ -50,63 +63,99 @@ export async function readCorrectedFees(
 ): Promise<CorrectedFees[]> {
   const mayRead = await halfOfRemainingReads(ctx);
   const all: CorrectedFees[] = [];
-  for (const { plan, sinceMs = 0 } of plans) {
+  for (const { before, after, sinceMs } of plans) {
+    const changed = before && sinceMs !== undefined ? differences(before, after) : [];
+    const repriced = changed.flatMap(({ field, key }) => (field === "prices" ? key : []));
+    const plan = { key: after.key, isAddOn: after.isAddOn, repriced };
     const { accounts, hasMore } = (await mayRead())
-      ? await customersReachedSince(ctx, plan, Math.max(sinceMs, nowMs - CYCLE_MS_MAX), nowMs)
+      ? await customersReachedSince(ctx, plan, Math.max(sinceMs ?? 0, nowMs - CYCLE_MS_MAX), nowMs)
       : { accounts: [], hasMore: true };
-    const readers = mayOweLess(ctx, accounts, nowMs);
+    const readers = mayOweLess(ctx, accounts, plan, nowMs);
     const customers: CorrectedFees["customers"] = [];
-    for (const reader of readers.slice(0, Math.ceil(COMPARED_MAX / plans.length))) {
+    const count = Math.ceil(COMPARED_MAX / plans.length / (1 + repriced.length));
+    for (const reader of readers.slice(0, count)) {
       if (!(await mayRead())) break;
-      customers.push({ accountId: reader.stored._id, fees: await openFeesOf(reader, plan) });
+      customers.push({ accountId: reader.stored._id, ...(await openChargesOf(reader, plan)) });
     }
     all.push({ plan, customers, isExact: !hasMore && customers.length === readers.length });
   }
   return all;
 }
 
-/** Compares the corrected fees with those that the same customers owe without the correction. */
-export async function feeReductionOf(
+/** Compares the corrected charges with those that the same customers owe without the correction. */
+export async function reductionsOf(
   ctx: MutationCtx,
   { plan, customers, isExact }: CorrectedFees,
   nowMs: number,
-): Promise<FeeReduction> {
-  const reductions: { accountId: string; currency: string; amount: string }[] = [];
-  for (const { accountId, fees } of customers) {
-    const before = await openFeesOf(await readAccount(ctx, accountId, nowMs), plan);
-    for (const [currency, owed] of Object.entries(before)) {
-      const amount = sum([owed, multiplyPrice(fees[currency] ?? "0", -1)]);
-      if (Number(amount) > 0) reductions.push({ accountId, currency, amount });
-    }
-  }
-  const totals = Object.entries(sumByCurrency(reductions));
+): Promise<{ feeReduction: Reduction; usageReduction?: Reduction }> {
+  const pairs: { accountId: string; before: Charges; after: Charges }[] = [];
+  for (const { accountId, ...after } of customers)
+    pairs.push({
+      accountId,
+      after,
+      before: await openChargesOf(await readAccount(ctx, accountId, nowMs), plan),
+    });
+  const reductionOf = (kind: keyof Charges): Reduction => {
+    const reductions = pairs.flatMap(({ accountId, before, after }) =>
+      Object.entries(before[kind]).flatMap(([currency, owed]) => {
+        const amount = sum([owed, multiplyPrice(after[kind][currency] ?? "0", -1)]);
+        return Number(amount) > 0 ? { accountId, currency, amount } : [];
+      }),
+    );
+    const totals = Object.entries(sumByCurrency(reductions));
+    return {
+      customers: new Set(reductions.map(({ accountId }) => accountId)).size,
+      totals: Object.fromEntries(totals.map(([currency, total]) => [currency, roundAmount(total, currency)])),
+      isExact,
+    };
+  };
   return {
-    customers: new Set(reductions.map(({ accountId }) => accountId)).size,
-    totals: Object.fromEntries(totals.map(([currency, total]) => [currency, roundAmount(total, currency)])),
-    isExact,
+    feeReduction: reductionOf("fees"),
+    usageReduction: plan.repriced.length > 0 ? reductionOf("usage") : undefined,
   };
 }
 
 /**
- * Leaves out the customers whose fee Stripe has collected for the whole cycle. Other subscribers come last, because
- * only the time before their subscription can change.
+ * Puts Stripe subscribers last, because only their time before the subscription, or a feature that it has no item for,
+ * can change. If no price changes, it leaves out those whose fee Stripe has collected for the whole cycle.
  */
-function mayOweLess(ctx: MutationCtx, accounts: readonly Doc<"accounts">[], nowMs: number): AccountReader[] {
+function mayOweLess(
+  ctx: MutationCtx,
+  accounts: readonly Doc<"accounts">[],
+  { repriced }: Compared,
+  nowMs: number,
+): AccountReader[] {
   return accounts
     .map((account) => new AccountReader(ctx, account, nowMs))
-    .filter(({ account, cycle }) => !isFeeCollectedByStripe(account) || changedAtMs(account) > cycle.startMs)
+    .filter(
+      ({ account, cycle }) =>
+        repriced.length > 0 || !isFeeCollectedByStripe(account) || changedAtMs(account) > cycle.startMs,
+    )
     .toSorted(
       (a, b) => Number(isFeeCollectedByStripe(a.account)) - Number(isFeeCollectedByStripe(b.account)),
     );
 }
 
 /**
- * Sums only the fees that this correction can change, because a push can also correct others. A plan's correction can
- * change the fee of the plan that a customer moved to, but not that of an add-on.
+ * Sums only the charges that this correction can change, because a push can also correct others. A plan's correction
+ * can change the fee of the plan that a customer moved to, but not that of an add-on.
  */
-async function openFeesOf(reader: AccountReader, { key, isAddOn }: FeeSource): Promise<Amounts> {
-  const lines = await feesOf(reader, reader.cycle);
-  return sumByCurrency(lines.filter((line) => (isAddOn ? line.plan === key : !line.isAddOn)));
+async function openChargesOf(reader: AccountReader, { key, isAddOn, repriced }: Compared): Promise<Charges> {
+  const fees = await feesOf(reader, reader.cycle);
+  const usage: { currency: string; amount: string }[] = [];
+  for (const feature of repriced)
+    for (const meter of await metersOfCycle(reader.ctx, reader.stored._id, feature, reader.cycle.name)) {
+      const groups = groupsOf(await pricedLinesOf(reader, meter));
+      for (const group of groups) {
+        const [[{ plan, price }], charge] = [group, chargeOfGroup(groups, group, unitsOfGroup)];
+        if (plan === key && price && charge)
+          usage.push({ currency: price.currency, amount: roundAmount(charge.amount, price.currency) });
+      }
+    }
+  return {
+    fees: sumByCurrency(fees.filter((line) => (isAddOn ? line.plan === key : !line.isAddOn))),
+    usage: sumByCurrency(usage),
+  };
 }
 
 /** Returns a check that passes until half of the spare reads are spent. The second reading needs the other half. */

@@ -8,7 +8,7 @@ import { rollBack, dryRunResultOf } from "../../lib/dryRun";
 import { findLocalPlan, planArgs, savedPlanValidator, savePlan, viewPlan } from "../catalog/plans";
 import { trackFeeStatements } from "../statements/feeStatements";
 import { correctionValidator, describeCorrection } from "../statements/misstated";
-import { type CorrectedFees, feeReductionOf, feeReductionValidator, readCorrectedFees } from "./feeReduction";
+import { type CorrectedFees, feeReductionValidator, readCorrectedFees, reductionsOf } from "./feeReduction";
 import { customersReachedSince } from "./planCustomers";
 
 export const experimental_reuseContext = true;
@@ -23,6 +23,7 @@ export const changedPlanValidator = savedPlanValidator.omit("replaced", "warning
   ),
   correction: v.optional(correctionValidator),
   feeReduction: v.optional(feeReductionValidator),
+  usageReduction: v.optional(feeReductionValidator),
 });
 export type ChangedPlan = Infer<typeof changedPlanValidator>;
 
@@ -40,8 +41,8 @@ export async function changePlan(
       ctx.runMutation(changeAndRollBack, { change, actor }),
     );
     const kept = warnings.filter(({ code }) => code === "overage_kept");
-    const feeReduction = await feeReductionOf(ctx, fees, nowMs);
-    return { ...saved, warnings: [...saved.warnings, ...kept], correction, feeReduction };
+    const reductions = await reductionsOf(ctx, fees, nowMs);
+    return { ...saved, warnings: [...saved.warnings, ...kept], correction, ...reductions };
   }
   if (replaced === undefined || mistaken === null) return saved;
   const reached = await customersReachedSince(ctx, mistaken, replaced.atMs, nowMs);
@@ -82,8 +83,9 @@ export const changeAndRollBack = internalMutation({
   returns: v.null(),
   handler: async (ctx, { change, actor }): Promise<null> => {
     const nowMs = Date.now();
+    const before = (await findLocalPlan(ctx, change.key)) ?? undefined;
     const changed = await changePlan(ctx, { ...change, dryRun: false }, actor, nowMs);
-    const corrected = { plan: changed.plan, sinceMs: changed.correction?.replaces.atMs };
+    const corrected = { before, after: changed.plan, sinceMs: changed.correction?.replaces.atMs };
     const [fees] = await readCorrectedFees(ctx, [corrected], nowMs);
     return rollBack({ ...changed, fees });
   },

@@ -20,7 +20,7 @@ import {
   configureFeature,
   featureArgs,
 } from "../stripe/features";
-import { type CorrectedFees, feeReductionOf, readCorrectedFees } from "./feeReduction";
+import { type CorrectedFees, readCorrectedFees, reductionsOf } from "./feeReduction";
 import { changedPlanValidator, changePlan } from "./planChange";
 import { pricesKeptBySubscribers, retainedPricesValidator } from "./keptPrices";
 
@@ -182,7 +182,7 @@ export async function previewPriceList(
   );
   for (const plan of pushed.plans) {
     const corrected = fees.find((each) => each.plan.key === plan.after.key);
-    if (corrected !== undefined) plan.feeReduction = await feeReductionOf(ctx, corrected, nowMs);
+    if (corrected !== undefined) Object.assign(plan, await reductionsOf(ctx, corrected, nowMs));
   }
   const edited = pushed.plans.filter(
     ({ before, after, correction }) =>
@@ -212,7 +212,7 @@ export const pushAndRollBack = internalMutation({
       .filter(({ after }) =>
         list.plans.some((each) => each.key === after.key && (each.correct || each.correctFee)),
       )
-      .map(({ after, correction }) => ({ plan: after, sinceMs: correction?.replaces.atMs }));
+      .map(({ before, after, correction }) => ({ before, after, sinceMs: correction?.replaces.atMs }));
     return rollBack({ ...pushed, fees: await readCorrectedFees(ctx, corrected, nowMs) });
   },
 });

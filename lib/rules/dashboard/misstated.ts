@@ -34,24 +34,27 @@ export function describeStatementRemedy({ currency, amount, hasWrongIncluded }: 
   return [adjustment, hasWrongIncluded && "check its included units"].filter(Boolean).join(", and ");
 }
 
-interface FeeReduction {
+interface Reduction {
   readonly customers: number;
   readonly totals: Readonly<Record<string, string>>;
   readonly isExact: boolean;
 }
 
 /** Says how many customers owe how much less after a plan's correction. */
-export function describeFeeReduction({ customers, totals, isExact }: FeeReduction): string {
+export function describeReduction(
+  { customers, totals, isExact }: Reduction,
+  kind: "fees" | "usage charges",
+): string {
   if (customers === 0)
     return isExact
-      ? "No customer owes lower fees for its open cycle."
-      : "Not all customers were checked. None of those that were owes lower fees for its open cycle.";
+      ? `No customer owes lower ${kind} for its open cycle.`
+      : `Not all customers were checked. None of those that were owes lower ${kind} for its open cycle.`;
   const total = Object.entries(totals)
     .map(([currency, amount]) => formatMoney(amount, currency))
     .join(" and ");
   const sentence =
     customers === 1
-      ? `1 customer owes ${total} less in fees for its open cycle.`
-      : `${customers} customers together owe ${total} less in fees for their open cycles.`;
+      ? `1 customer owes ${total} less in ${kind} for its open cycle.`
+      : `${customers} customers together owe ${total} less in ${kind} for their open cycles.`;
   return isExact ? sentence : `${sentence} Not all customers were checked, so there may be more.`;
 }

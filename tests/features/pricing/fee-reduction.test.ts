@@ -91,6 +91,36 @@ test("with more customers than one request compares, the reduction is a lower bo
   });
 });
 
+test("subscribers do not take the place of customers that can owe less", async () => {
+  const { operator, service, renew } = await openSubscriber();
+  for (let index = 0; index < 100; index += 1) await service(`PUT /customers/c${index}`, { plan: "pro" });
+  const preview = async (more = {}) => {
+    await operator("PATCH /plans/pro", { fee: { amount: "30" } });
+    const right = { fee: { amount: "20" }, correct: true, dryRun: true, ...more };
+    return (await operator("PATCH /plans/pro", right)).feeReduction;
+  };
+  // The subscriber began to pay in this cycle, so it is the 101st customer to compare.
+  expect(await preview()).toMatchObject({ customers: 100, isExact: false });
+  expect(await preview({ prices: { tokens: "0.001" } })).toMatchObject({ customers: 50, isExact: false });
+  await renew();
+  expect(await preview()).toMatchObject({ customers: 100, isExact: true });
+});
+
+test("correct counts a subscriber's usage of a feature that its subscription has no item for", async () => {
+  const { operator, acme, renew, ok } = await openSubscriber();
+  await renew();
+  await ok(operator("PUT /features/photos", { name: "Photos" }));
+  const priced = (photos: string) => ({ limits: { photos: null }, prices: { photos } });
+  await ok(operator("PATCH /plans/pro", priced("4")));
+  await acme.use(100, { feature: "photos" });
+  const { usageReduction } = await operator("PATCH /plans/pro", {
+    ...priced("0.04"),
+    correct: true,
+    dryRun: true,
+  });
+  expect(usageReduction).toEqual(less(1, "396.00"));
+});
+
 test("if customers that left the plan may have been missed, the reduction is a lower bound", async () => {
   const { operator, service } = await openPricedProduct(plan({ amount: "21" }));
   await operator("PUT /plans/other", plan({ amount: "5" }));
@@ -173,4 +203,37 @@ test("a push that corrects a plan and an add-on reports each one's own reduction
     less(1, "495.00"),
     less(1, "450.00"),
   ]);
+});
+
+test.each<[string, unknown, string]>([
+  ["per unit", "0.03", "5910.00"],
+  ["per package", { price: "10", perUnits: 600 }, "5940.00"],
+])("correct counts usage that is repriced %s, also of a customer that left", async (_name, price, total) => {
+  const priced = (tokens: unknown, more = {}) =>
+    plan({ amount: "20" }, { limits: { tokens: null }, prices: { tokens }, ...more });
+  const { operator, service } = await openPricedProduct(priced("2"));
+  await operator("PUT /plans/other", priced("1"));
+  const use = (customer: string, key: string, units: number) =>
+    service("POST /usage/events", { events: [{ customer, key, feature: "tokens", units }] });
+  await service("PUT /customers/left", { plan: "pro" });
+  await use("left", "a", 1000);
+  await service("PUT /customers/left", { plan: "other" });
+  await use("left", "b", 500);
+  await use("acme", "c", 2000);
+  const expected = { feeReduction: less(0), usageReduction: less(2, total) };
+  expect(await operator("PUT /plans/pro", priced(price, { correct: true, dryRun: true }))).toMatchObject(
+    expected,
+  );
+  const pushed = await operator("PUT /price-list", {
+    plans: { pro: priced(price) },
+    correct: ["pro"],
+    dryRun: true,
+  });
+  expect(pushed.changes.at(-1)).toMatchObject(expected);
+  expect(formatPushReport(pushed, "the server")).toMatch(
+    /2 customers together owe \$5,9\d0\.00 less in usage/,
+  );
+  expect(
+    await operator("PUT /plans/pro", priced(price, { correctFee: true, dryRun: true })),
+  ).not.toHaveProperty("usageReduction");
 });

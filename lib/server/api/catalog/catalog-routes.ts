@@ -80,6 +80,19 @@ export const planBody = z.strictObject({
   ...planTermsBody,
   ...planChange,
 });
+const reductionSchema = z.object({
+  customers: z
+    .number()
+    .int()
+    .describe("The customers whose open cycle owes less. A Stripe subscriber keeps its fee and prices"),
+  totals: z
+    .record(z.string(), z.string())
+    .describe("How much less they owe together, by currency. It excludes closed statements"),
+  isExact: z
+    .boolean()
+    .describe("If false, both are lower bounds. One request compares at most 100 customers"),
+});
+
 export const savedPlanResponse = {
   description: "The plan",
   schema: z.object({
@@ -104,23 +117,12 @@ export const savedPlanResponse = {
       })
       .optional()
       .describe("Present in a dry run"),
-    feeReduction: z
-      .object({
-        customers: z
-          .number()
-          .int()
-          .describe("The customers whose open cycle owes lower fees. A Stripe subscriber keeps its fee"),
-        totals: z
-          .record(z.string(), z.string())
-          .describe(
-            "How much less they owe together, by currency. It excludes repriced usage and closed statements",
-          ),
-        isExact: z
-          .boolean()
-          .describe("If false, both are lower bounds. One request compares at most 100 customers"),
-      })
+    feeReduction: reductionSchema
       .optional()
-      .describe("Present in a dry run with correct or correctFee"),
+      .describe("Present in a dry run with correct or correctFee. It counts only fees"),
+    usageReduction: reductionSchema
+      .optional()
+      .describe("Present in a dry run with correct that changes a usage price. It counts only usage"),
     warnings: z
       .array(z.object({ code: z.string(), feature: z.string(), message: z.string() }))
       .describe(

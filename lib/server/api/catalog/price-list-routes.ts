@@ -83,6 +83,7 @@ const pushResult = z.object({
         feeReduction: savedPlanResponse.schema.shape.feeReduction.describe(
           "Present in a dry run, for a plan that correct or correctFee names",
         ),
+        usageReduction: savedPlanResponse.schema.shape.usageReduction,
         correctsFee: z.literal(true).optional().describe("Present for a plan that correctFee names"),
         warning: z
           .string()
@@ -246,7 +247,7 @@ function changeOf(
 }
 
 function planChange(pushed: PushedPlan, isImmediate: boolean, correctsFee: boolean): Change {
-  const { before, after, correction, preview, feeReduction } = pushed;
+  const { before, after, correction, preview, feeReduction, usageReduction } = pushed;
   const reprices = ({ path }: FieldChange): boolean =>
     (correction !== undefined && ["fee", "prices", "currency"].includes(path[0] ?? "")) ||
     (correctsFee && path[0] === "fee") ||
@@ -258,7 +259,14 @@ function planChange(pushed: PushedPlan, isImmediate: boolean, correctsFee: boole
     withCapsInApiFormat(after),
     reprices,
   );
-  return { ...change, preview, correction, feeReduction, ...(correctsFee && { correctsFee }) };
+  return {
+    ...change,
+    preview,
+    correction,
+    feeReduction,
+    usageReduction,
+    ...(correctsFee && { correctsFee }),
+  };
 }
 
 function repricesOpenCycle(
