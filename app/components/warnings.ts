@@ -41,7 +41,7 @@ export async function showingWarnings<Result>(
 }
 
 /**
- * Adapts an API message for the dashboard: it removes the sentences about request parameters, and formats the dates.
+ * Adapts an API message for the dashboard: it removes the sentences about request parameters, and formats the dates and field names.
  * The first sentence always stays, because it says what happened.
  */
 export function withoutRequestAdvice(message: string): string {
@@ -49,5 +49,23 @@ export function withoutRequestAdvice(message: string): string {
   const kept = others.filter(
     (each) => !/"(?:effective|correct|correctFee|at)"|, send |already saved/.test(each),
   );
-  return `${withFormattedInstants([first, ...kept].join(". "))}.`;
+  return `${withFieldNames(withFormattedInstants([first, ...kept].join(". ")))}.`;
+}
+
+const FIELD_TEXTS: Readonly<Record<string, string>> = {
+  prices: "the price of",
+  limits: "the limit of",
+  included: "the included",
+  includedPerSeat: "each seat's included",
+  includedPerDay: "each day's included",
+  rollover: "the rollover cycles of",
+  maxOverage: "the maximum overage of",
+};
+const FIELD_PATH = new RegExp(String.raw`(?<=^| )(${Object.keys(FIELD_TEXTS).join("|")})\.(?=\w)`, "g");
+
+/** Rewrites the API's description of an edit, such as `prices.tokens from "5"`, as "the price of tokens from 5". */
+export function withFieldNames(text: string): string {
+  return text
+    .replaceAll(FIELD_PATH, (_match, field: string) => `${FIELD_TEXTS[field]} `)
+    .replaceAll(/(?<= (?:from|to) )"(\d+(?:\.\d+)?)"/g, "$1");
 }

@@ -3,6 +3,7 @@ import type { ReactNode } from "react";
 import type { Correction } from "../../convex/model/statements/misstated.ts";
 import { describeStatementRemedy } from "../../lib/rules/dashboard/misstated.ts";
 import { formatCount, formatInstant } from "../components/format.ts";
+import { withFieldNames } from "../components/warnings.ts";
 
 /**
  * Shows the effects of a correction: which earlier change it replaces, and which statements will need an
@@ -13,7 +14,8 @@ export function CorrectionNotes({ correction }: { correction: Correction }): Rea
   return (
     <>
       <p className="wrap-anywhere">
-        <strong>Replaces, from {formatInstant(replaces.atMs)}:</strong> {replaces.description}.
+        <strong>Replaces, from {formatInstant(replaces.atMs)}:</strong> {withFieldNames(replaces.description)}
+        .
       </p>
       {statementsToAdjust > 0 && (
         <p className="text-warn">

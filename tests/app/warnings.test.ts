@@ -58,3 +58,17 @@ test.each([
 ])("removing the advice for requests never empties a warning: %s", (message, shown) => {
   expect(withoutRequestAdvice(message)).toBe(shown);
 });
+
+test.each([
+  ['This changes prices.tokens from "0.05" to "5"', "This changes the price of tokens from 0.05 to 5."],
+  [
+    "This changes includedPerSeat.images from none to 50",
+    "This changes each seat's included images from none to 50.",
+  ],
+  [
+    'The key "prices.tokens" keeps its prices. It is "5"',
+    'The key "prices.tokens" keeps its prices. It is "5".',
+  ],
+])("a warning names a plan's fields in words: %s", (message, shown) => {
+  expect(withoutRequestAdvice(message)).toBe(shown);
+});

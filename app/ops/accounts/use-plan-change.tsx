@@ -16,7 +16,6 @@ import { withoutRequestAdvice } from "../../components/warnings.ts";
 import { CorrectionNotes } from "../correction-notes.tsx";
 import { OverageCreditField, useOverageCredit } from "../overage-credit.tsx";
 import { CheckoutLink } from "./checkout-link.tsx";
-import { usePlanName } from "./customer-cells.tsx";
 
 interface ChangeRequest {
   readonly change: {
@@ -136,9 +135,6 @@ function Effects({ result, corrected }: Previewed): ReactNode {
 
 function Result({ customer, preview, correction, warnings }: ChangedCustomer): ReactNode {
   const { externalId, plan, seats } = customer;
-  const planName = usePlanName();
-  const withAddOnNames = (text: string): string =>
-    text.replaceAll(/the add-on "([^"]+)"/g, (_match, key: string) => planName(key));
   return (
     <>
       {preview !== undefined && <p className="font-medium">{totalsText(preview)}</p>}
@@ -149,7 +145,7 @@ function Result({ customer, preview, correction, warnings }: ChangedCustomer): R
           adjustment.
         </p>
       )}
-      <WarningList warnings={warnings} reword={withAddOnNames} />
+      <WarningList warnings={warnings} />
       {plan !== null && lacksSubscription({ warnings }) && (
         <CheckoutLink externalId={externalId} plan={plan} seats={seats} />
       )}
