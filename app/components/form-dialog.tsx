@@ -5,6 +5,7 @@ import type { FormEvent, ReactNode } from "react";
 import type { ContractError } from "../../lib/shared/errors.ts";
 import { Button } from "./button.tsx";
 import { Dialog, DialogActions } from "./dialog.tsx";
+import type { RequestHandlers } from "./dialog-request.ts";
 import { FormError } from "./field.tsx";
 import { withFormattedInstants } from "./format.ts";
 import { toast } from "./toast.tsx";
@@ -17,6 +18,7 @@ import { useDialogRequest } from "./use-dialog-request.ts";
 export function FormDialog(props: {
   title: string;
   submitLabel?: string;
+  closeLabel?: string;
   isWide?: boolean;
   isOpen: boolean;
   onClose: () => void;
@@ -28,11 +30,7 @@ export function FormDialog(props: {
   function onSubmit(event: FormEvent<HTMLFormElement>): void {
     event.preventDefault();
     const form = new FormData(event.currentTarget);
-    void sending.send(() => props.submit(form).catch(refusalMessage), {
-      noResponseError: "The request failed. Try again.",
-      onDone: props.onClose,
-      onLateError: (message) => toast.failed("Not saved", message),
-    });
+    void sending.send(() => props.submit(form).catch(refusalMessage), saveHandlers(props.onClose));
   }
 
   return (
@@ -48,7 +46,7 @@ export function FormDialog(props: {
         <FormError error={sending.error} />
         <DialogActions>
           <Button onClick={sending.close} disabled={sending.mustStayOpen}>
-            Cancel
+            {props.closeLabel ?? "Cancel"}
           </Button>
           <Button type="submit" look="primary" isBusy={sending.isBusy}>
             {props.submitLabel ?? "Save"}
@@ -58,6 +56,13 @@ export function FormDialog(props: {
     </Dialog>
   );
 }
+
+/** Handles a request that saves something. If it fails after the user has left, the error becomes a toast. */
+export const saveHandlers = (onDone: () => void): RequestHandlers<string> => ({
+  noResponseError: "The request failed. Try again.",
+  onDone,
+  onLateError: (message) => toast.failed("Not saved", message),
+});
 
 export const readFormText = (form: FormData, name: string): string => (form.get(name) as string).trim();
 

@@ -9,12 +9,13 @@ import { CopyButton } from "../../components/copy-button.tsx";
 import { FormError } from "../../components/field.tsx";
 import { refusalMessage } from "../../components/form-dialog.tsx";
 import { hasSeatFee } from "../product/plan-terms.tsx";
+import { usePlans } from "./customer-cells.tsx";
 
 /** Creates a Checkout link for a plan, which the operator sends to the customer. */
 export function CheckoutLink(props: { externalId: string; plan: string; seats: number }): ReactNode {
   const create = useAction(api.dashboard.customer.createCheckoutLink);
   const hostedPage = useQuery(api.hosted.settings.get, {});
-  const plan = useQuery(api.catalog.plans, {})?.plans.find(({ key }) => key === props.plan);
+  const plan = usePlans()?.find(({ key }) => key === props.plan);
   const [url, setUrl] = useState<string>();
   const [failure, setFailure] = useState<string | null>(null);
   const [isBusy, setIsBusy] = useState(false);

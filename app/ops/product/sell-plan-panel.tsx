@@ -7,9 +7,8 @@ import { api } from "../../../convex/_generated/api";
 import { isFreePlan } from "../../../lib/rules/billing/prices.ts";
 import { Button } from "../../components/button.tsx";
 import { FormError } from "../../components/field.tsx";
-import { refusalMessage } from "../../components/form-dialog.tsx";
+import { refusalMessage, saveHandlers } from "../../components/form-dialog.tsx";
 import { Panel } from "../../components/panel.tsx";
-import { toast } from "../../components/toast.tsx";
 import { useDialogRequest } from "../../components/use-dialog-request.ts";
 
 /**
@@ -61,11 +60,7 @@ function Step(props: {
   const sending = useDialogRequest<string>(() => undefined);
   const Icon = isDone ? CircleCheck : Circle;
   const onClick = (): void =>
-    void sending.send(() => props.run().then(() => null, refusalMessage), {
-      noResponseError: "The request failed. Try again.",
-      onDone: sending.close,
-      onLateError: (message) => toast.failed("Not saved", message),
-    });
+    void sending.send(() => props.run().then(() => null, refusalMessage), saveHandlers(sending.close));
   return (
     <li className="flex items-center gap-3 py-3 text-sm first:pt-0 last:pb-0">
       <Icon aria-hidden className={`size-5 shrink-0 ${isDone ? "text-good" : "text-muted"}`} />

@@ -14,7 +14,7 @@ import { isProrated } from "../../../lib/rules/pricing/allowance.ts";
 import type { PlanTerms } from "../../../lib/rules/pricing/fields.ts";
 import { Button } from "../../components/button.tsx";
 import { CheckboxField, FormError, TextField } from "../../components/field.tsx";
-import { readFormText, refusalMessage } from "../../components/form-dialog.tsx";
+import { readFormText, refusalMessage, saveHandlers } from "../../components/form-dialog.tsx";
 import { Panel } from "../../components/panel.tsx";
 import { SellerLogo } from "../../components/seller-logo.tsx";
 import { Loading } from "../../components/states.tsx";
@@ -97,11 +97,7 @@ function Form({ page, plans, packs }: { page: HostedPage; plans: Item[]; packs: 
     const offersAutoTopUp = form.has("offersAutoTopUp") || undefined;
     void sending.send(
       () => save({ name, logo, returnUrl, ...forSale, offersAutoTopUp }).catch(refusalMessage),
-      {
-        noResponseError: "The request failed. Try again.",
-        onDone: () => toast.done("Hosted page saved"),
-        onLateError: (message) => toast.failed("Not saved", message),
-      },
+      saveHandlers(() => toast.done("Hosted page saved")),
     );
   }
 
