@@ -1,4 +1,5 @@
 import { v } from "convex/values";
+import { storedFieldValidators } from "../../lib/rules/pricing/fields";
 import { operatorQuery } from "../lib/functions";
 import { latestEditOf } from "../model/catalog/latestEdit";
 import { findLocalPlan } from "../model/catalog/plans";
@@ -15,14 +16,14 @@ export const recentFees = operatorQuery({
   handler: (ctx, { key }) => recentFeesOf(ctx, key, Date.now()),
 });
 
-/** Describes a plan's latest edit, from which the plan editor tells how to correct a fee. Null for an unknown plan. */
+/** Describes a plan's latest edit, from which the plan editor tells how to correct a mistake. Null for an unknown plan. */
 export const latestEdit = operatorQuery({
   allowReadOnly: true,
   args: { key: v.string() },
   returns: v.nullable(
     v.object({
       /** Null if the plan still has its first terms. */
-      before: v.nullable(feeTermsValidator),
+      before: v.nullable(v.object(storedFieldValidators(["currency", "fee", "prices"]))),
       isDeferred: v.boolean(),
     }),
   ),
@@ -31,7 +32,7 @@ export const latestEdit = operatorQuery({
     if (plan === null) return null;
     const { earlier, view } = await latestEditOf(ctx, plan);
     return {
-      before: earlier && { currency: earlier.currency, fee: earlier.fee },
+      before: earlier && { currency: earlier.currency, fee: earlier.fee, prices: earlier.prices },
       isDeferred: view.effective === "next_cycle",
     };
   },

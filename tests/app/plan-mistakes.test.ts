@@ -1,5 +1,9 @@
 import { expect, test } from "vitest";
-import { earlierFeeOf, type FeeHistory, suspectedFeeOf } from "../../app/ops/product/plan/mistakes.ts";
+import {
+  earlierFeeOf,
+  type PricingHistory,
+  suspectedMistakeOf,
+} from "../../app/ops/product/plan/mistakes.ts";
 
 const terms = (amount: number) => ({
   currency: "USD",
@@ -7,7 +11,7 @@ const terms = (amount: number) => ({
 });
 
 /** `fees` has the plan's fee after each edit, oldest first. */
-function historyOf(fees: number[], isLatestDeferred = false): FeeHistory {
+function historyOf(fees: number[], isLatestDeferred = false): PricingHistory {
   const recent = fees.map(terms).toReversed();
   return { current: recent[0]!, beforeLatest: recent[1] ?? null, isLatestDeferred, recent };
 }
@@ -35,19 +39,19 @@ test.each<[string, number[], number, object, [number, string] | null]>([
   ["the fee stays", [2000, 20], 20, {}, null],
   ["the lower fee is deferred", [20, 30], 25, LATER, null],
 ])("the question and its correction if %s", (_name, fees, amount, options, expected) => {
-  expect(suspectedFeeOf(historyOf(fees), { ...terms(amount), ...options })).toEqual(
+  expect(suspectedMistakeOf(historyOf(fees), { ...terms(amount), ...options })).toEqual(
     expected && { terms: terms(expected[0]), option: expected[1] },
   );
 });
 
 test("a deferred rise is replaced by a deferred correction", () => {
-  const suspected = suspectedFeeOf(historyOf([20, 2500], true), { ...terms(25), ...LATER });
+  const suspected = suspectedMistakeOf(historyOf([20, 2500], true), { ...terms(25), ...LATER });
   expect(suspected?.option).toBe("correct");
 });
 
 test("a fee that stops being per seat falls, even if its amount rises", () => {
   const current = { currency: "USD", fee: { amount: "20", perSeat: true } };
-  expect(suspectedFeeOf({ ...historyOf([20]), current }, terms(25))?.terms).toBe(current);
+  expect(suspectedMistakeOf({ ...historyOf([20]), current }, terms(25))?.terms).toEqual(current);
 });
 
 test.each<[number[], boolean, number | null]>([
@@ -56,12 +60,43 @@ test.each<[number[], boolean, number | null]>([
   [[20, 2000], false, null],
   [[30, 20], true, null],
 ])("after the fees %j (deferred: %s), the editor offers to correct %s", (fees, isDeferred, amount) => {
-  expect(earlierFeeOf(historyOf(fees, isDeferred))).toEqual(
-    amount && { terms: terms(amount), option: "correctFee" },
-  );
+  expect(earlierFeeOf(historyOf(fees, isDeferred))).toEqual(amount === null ? undefined : terms(amount));
 });
 
 test("a fee in an earlier currency is not offered for correction, because nobody owes it", () => {
   const current = { ...terms(20), currency: "EUR" };
-  expect(earlierFeeOf({ ...historyOf([20]), current, recent: [current, terms(20)] })).toBeNull();
+  expect(earlierFeeOf({ ...historyOf([20]), current, recent: [current, terms(20)] })).toBeUndefined();
+});
+
+const tiered = (price: string) => ({
+  tiers: [
+    { upTo: 5000, price: "0.01" },
+    { upTo: null, price },
+  ],
+});
+const priced = (tokens: unknown, amount = 20) => ({ ...terms(amount), prices: { images: "1", tokens } });
+
+test.each<[string, object | null, object, object, object | null]>([
+  ["the first price falls", null, priced("2"), priced("0.02"), { prices: { tokens: "2" } }],
+  ["the latest edit raised it", priced("0.01"), priced("2"), priced("0.02"), { prices: { tokens: "2" } }],
+  [
+    "a later tier falls",
+    null,
+    priced(tiered("2")),
+    priced(tiered("0.02")),
+    { prices: { tokens: tiered("2") } },
+  ],
+  ["the fee falls too", null, priced("2", 2000), priced("0.02"), { ...terms(2000), prices: { tokens: "2" } }],
+  ["a package becomes dearer per unit", null, priced({ price: "10", perUnits: 1000 }), priced("0.05"), null],
+  ["the price rises", null, priced("2"), priced("3"), null],
+  ["another edit followed the rise", priced("2"), priced("2"), priced("0.02"), null],
+  ["the fee rises with it", null, priced("2"), priced("0.02", 25), null],
+  ["included units change with it", null, priced("2"), { ...priced("0.02"), included: { tokens: 5 } }, null],
+  ["the lower price is deferred", null, priced("2"), { ...priced("0.02"), ...LATER }, null],
+  ["the edit is already a correction", null, priced("2"), { ...priced("0.02"), ...CORRECT }, null],
+])("the question about a price if %s", (_name, beforeLatest, current, edit, expected) => {
+  const history = { current, beforeLatest, isLatestDeferred: false, recent: [] };
+  expect(suspectedMistakeOf(history, edit)).toEqual(
+    expected && { terms: { currency: "USD", ...expected }, option: "correct" },
+  );
 });

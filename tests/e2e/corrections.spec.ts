@@ -87,7 +87,7 @@ test("an operator sees what a change costs, and undoes each mistake", async ({ p
     await page.goto(editor);
     await page.getByLabel("Monthly fee").fill("25");
     await press("Save");
-    await expect(dialog).toContainText("Was the fee of $30.00 per seat per month a mistake?");
+    await expect(dialog).toContainText("Was the fee of $30.00 per seat a month a mistake?");
     await press("Confirm");
     await expect(dialog.getByRole("alert")).toContainText("Choose");
     await dialog.getByLabel("Yes").check();
@@ -112,6 +112,19 @@ test("an operator sees what a change costs, and undoes each mistake", async ({ p
     await lowerFee("20", "22.00");
     await press("Correct that fee");
     await confirm("Correct", "1 customer owes $2.00 less", "20.00");
+
+    // A customer that has left the plan keeps a mistyped price, unless the edit is a correction.
+    await operator("/plans/starter", { prices: { tokens: "2" } }, "PATCH");
+    const left = (await service("/customers/left", { plan: "starter" }, "PUT")).json.customer;
+    await service("/usage/events", { events: [{ customer: "left", key: "a", units: 100 }] });
+    await service("/customers/left", { plan: null }, "PUT");
+    await page.goto(editor);
+    await page.getByLabel("Tokens price", { exact: true }).fill("0.02");
+    await press("Save");
+    await expect(dialog).toContainText("Was the price of $2.00 each for tokens a mistake?");
+    await dialog.getByLabel("Yes").check();
+    await confirm("Correct", "1 customer owes $198.00 less in usage charges", "20.00");
+    expect((await operator(`/accounts/${left.accountId}/statement`)).json.total).toBe("22.00");
 
     await page.goto(editor);
     await page.getByLabel("Tokens included", { exact: true }).fill("50");

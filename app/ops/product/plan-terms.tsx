@@ -11,6 +11,7 @@ import { formatAmount, unitNameForCount } from "../../../lib/shared/unit-text.ts
 import { formatCount, formatUnits } from "../../components/format.ts";
 import { formatLimitValue } from "../../components/limit-text.ts";
 import type { Column } from "../../components/table.tsx";
+import type { Pricing } from "./plan/mistakes.ts";
 
 /** Describes a plan's limits, included units and prices, with one text per feature. */
 
@@ -54,16 +55,20 @@ export function describeProrationAndRollover(plan: LocalPlan, unitName: UnitName
   return ["prorated", ...rolled];
 }
 
-export function priceTexts({ prices = {}, currency, fee, isAddOn }: LocalPlan, unitName: UnitName): string[] {
+type PricedTerms = Pricing & { readonly isAddOn?: boolean | null };
+
+/** Describes a plan's or an add-on's fee, such as "$20.00 per seat a month". */
+export function planFeeText({ fee, currency, isAddOn }: PricedTerms): string {
+  if (!fee || !currency) return "no fee";
+  return `${formatMoney(fee.amount, currency)} ${fee.perSeat ? "per seat " : ""}a ${fee.per ?? "month"}${isAddOn ? " each" : ""}`;
+}
+
+export function priceTexts(plan: PricedTerms, unitName: UnitName): string[] {
+  const { prices, currency, fee } = plan;
   if (currency === undefined) return [];
-  const fees = fee
-    ? [
-        `${formatMoney(fee.amount, currency)} ${fee.perSeat ? "per seat " : ""}a ${fee.per ?? "month"}${isAddOn ? " each" : ""}`,
-      ]
-    : [];
   return [
-    ...fees,
-    ...Object.entries(prices).map(([feature, rule]) => priceText(rule, currency, unitName(feature))),
+    ...(fee ? [planFeeText(plan)] : []),
+    ...Object.entries(prices ?? {}).map(([feature, rule]) => priceText(rule, currency, unitName(feature))),
   ];
 }
 

@@ -3,7 +3,7 @@
 import { type ReactNode, useState } from "react";
 import type { ChangedPlan } from "../../../../convex/model/operations/planChange.ts";
 import { formatMoney } from "../../../../lib/rules/billing/money.ts";
-import { describeFeeReduction } from "../../../../lib/rules/dashboard/misstated.ts";
+import { describeReduction } from "../../../../lib/rules/dashboard/misstated.ts";
 import { isYearly } from "../../../../lib/rules/pricing/fees.ts";
 import { needsConfirmation } from "../../../../lib/rules/pricing/confirmation.ts";
 import { CheckboxField, ChoiceField } from "../../../components/field.tsx";
@@ -11,9 +11,11 @@ import { FormDialog } from "../../../components/form-dialog.tsx";
 import { formatCount, formatUnits } from "../../../components/format.ts";
 import { useLastDefined } from "../../../components/use-last-defined.ts";
 import { WarningList } from "../../warning-list.tsx";
+import { useUnitName } from "../../accounts/customer-cells.tsx";
 import { CorrectionNotes } from "../../correction-notes.tsx";
 import { OverageCreditField } from "../../overage-credit.tsx";
-import { type FeeTerms, feeText } from "./mistakes.ts";
+import { planFeeText, priceTexts } from "../plan-terms.tsx";
+import type { Pricing } from "./mistakes.ts";
 import type { PlanChange } from "./read-draft.ts";
 
 /** A request and the result of its dry run. */
@@ -24,9 +26,9 @@ export interface PreviewedEdit {
 
 export interface PendingEdit {
   readonly edit: PreviewedEdit;
-  /** Set if the operator must say whether a higher fee was a mistake. */
+  /** Set if the operator must say whether a higher fee or price was a mistake. */
   readonly question?: {
-    readonly higher: FeeTerms;
+    readonly higher: Pricing;
     /** The request to send if it was, or the reason why that request would be refused. */
     readonly corrected: PreviewedEdit | string;
   };
@@ -53,15 +55,17 @@ export function ConfirmEditDialog(props: {
 }): ReactNode {
   const pending = useLastDefined(props.pending);
   const [answered, setAnswered] = useState<{ to: PendingEdit; value: string }>();
+  const unitName = useUnitName();
   if (pending === undefined) return null;
   const { edit, question } = pending;
+  const subject = question?.higher.prices ? "price" : "fee";
   const answer = answered?.to === pending ? answered.value : "";
   const chosen =
     question === undefined || answer === "change" ? edit : answer === "mistake" ? question.corrected : null;
   const corrects = chosen !== null && (typeof chosen === "string" || isCorrection(chosen.change));
 
   async function submit(form: FormData): Promise<string | null> {
-    if (chosen === null) return "Choose whether the higher fee was a mistake.";
+    if (chosen === null) return `Choose whether the higher ${subject} was a mistake.`;
     if (typeof chosen === "string") return "This correction cannot be saved.";
     const { change } = chosen;
     return await props.save(form.has("isDeferred") ? { ...change, effective: "next_cycle" } : change, form);
@@ -70,7 +74,7 @@ export function ConfirmEditDialog(props: {
   const title = corrects ? "Correct the open cycle?" : "Change the open cycle?";
   return (
     <FormDialog
-      title={question === undefined ? title : "Correct the higher fee?"}
+      title={question === undefined ? title : `Correct the higher ${subject}?`}
       submitLabel={corrects ? "Correct" : "Confirm"}
       isOpen={props.pending !== undefined}
       onClose={props.onClose}
@@ -78,7 +82,7 @@ export function ConfirmEditDialog(props: {
     >
       {question !== undefined && (
         <ChoiceField
-          label={`Was the fee of ${feeText(question.higher)} a mistake?`}
+          label={`Was the ${subject} of ${priceTexts(question.higher, unitName).join(" plus ")} a mistake?`}
           name="answer"
           options={ANSWERS}
           value={answer}
@@ -87,7 +91,7 @@ export function ConfirmEditDialog(props: {
       )}
       <div role="status" className="flex flex-col gap-2 text-sm">
         {chosen === null ? (
-          <Stakes corrected={question?.corrected} />
+          question && <Stakes {...question} />
         ) : typeof chosen === "string" ? (
           <p className="wrap-anywhere text-warn">{chosen}</p>
         ) : (
@@ -99,22 +103,35 @@ export function ConfirmEditDialog(props: {
   );
 }
 
+/** Says how much less customers owe after a correction. Fees are left out if only usage costs less. */
+function reductionText({ feeReduction: fees, usageReduction: usage }: ChangedPlan): string {
+  return [
+    fees && (!usage || fees.customers > 0) && describeReduction(fees, "fees"),
+    usage && describeReduction(usage, "usage charges"),
+  ]
+    .filter(Boolean)
+    .join(" ");
+}
+
 /** What depends on the answer, shown until the operator gives one. */
-function Stakes({ corrected }: { corrected: PreviewedEdit | string | undefined }): ReactNode {
-  const reduction = typeof corrected === "object" ? corrected.result.feeReduction : undefined;
+function Stakes({ higher, corrected }: NonNullable<PendingEdit["question"]>): ReactNode {
+  // The usage figure is left out, because an ordinary edit also lowers the price for the plan's current customers.
+  const fees = typeof corrected === "object" ? corrected.result.feeReduction : undefined;
   return (
     <p className="text-muted">
-      Open cycles keep the higher fee unless you correct it.
-      {reduction !== undefined && ` If you do: ${describeFeeReduction(reduction)}`}
+      {higher.prices &&
+        "Unless you correct it, customers that have left the plan keep the higher price. If you removed the price, all usage so far keeps it. "}
+      {higher.fee && "Open cycles keep the higher fee unless you correct it."}
+      {higher.fee && fees && ` If you do: ${describeReduction(fees, "fees")}`}
     </p>
   );
 }
 
 function Effects({ change, result }: PreviewedEdit): ReactNode {
-  const { correction, feeReduction, preview, warnings } = result;
+  const { correction, preview, warnings } = result;
   return (
     <>
-      {feeReduction !== undefined && <p className="font-medium">{describeFeeReduction(feeReduction)}</p>}
+      {isCorrection(change) && <p className="font-medium">{reductionText(result)}</p>}
       {correction !== undefined && <CorrectionNotes correction={correction} />}
       {change.correctFee && <LoweredFee {...change} />}
       <FeeRise preview={preview} />
@@ -122,7 +139,7 @@ function Effects({ change, result }: PreviewedEdit): ReactNode {
       <p className="text-muted">
         {change.isAddOn
           ? "Stripe subscribers keep their price for as long as they have the add-on."
-          : "Stripe subscribers keep their fee and prices until you move them."}
+          : "Stripe subscribers keep their fee and prices until you choose “Move to current prices” on their page."}
       </p>
     </>
   );
@@ -146,7 +163,7 @@ function FeeRise({ preview }: Pick<ChangedPlan, "preview">): ReactNode {
   return (
     <p>
       {hasMoreCustomers && "At least "}
-      {formatCount(affectedCustomers, "customer")} will {affectedCustomers !== 1 && "each "}owe up to{" "}
+      {formatCount(affectedCustomers, "customer")} may {affectedCustomers !== 1 && "each "}owe up to{" "}
       <strong>{formatMoney(maxAdditionalFee, currency)}</strong> more for the open cycle.
       {hasMoreCustomers &&
         ` Only ${formatUnits(customers)} were checked. If the fee is per seat, others with more seats can owe more.`}
@@ -154,11 +171,9 @@ function FeeRise({ preview }: Pick<ChangedPlan, "preview">): ReactNode {
   );
 }
 
-function LoweredFee({ fee, currency, isAddOn }: PlanChange): ReactNode {
-  const owed =
-    fee && currency
-      ? `at most ${formatMoney(fee.amount, currency)}${fee.perSeat ? " per seat" : isAddOn ? " each" : ""} per ${fee.per ?? "month"}`
-      : "no fee";
+function LoweredFee(change: PlanChange): ReactNode {
+  const { fee, isAddOn } = change;
+  const owed = `${fee ? "at most " : ""}${planFeeText(change)}`;
   return (
     <p>
       Customers {fee?.per === "year" && "whose term has the previous fee "}will owe <strong>{owed}</strong>{" "}

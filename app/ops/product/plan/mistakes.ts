@@ -1,75 +1,105 @@
-import { formatMoney } from "../../../../lib/rules/billing/money.ts";
-import { differences } from "../../../../lib/rules/pricing/edit.ts";
+import { toScaled } from "../../../../lib/rules/billing/money.ts";
+import { chargeFor, type PriceRule } from "../../../../lib/rules/billing/prices.ts";
+import { type Difference, differences } from "../../../../lib/rules/pricing/edit.ts";
 import { hasHigherFee, isYearly } from "../../../../lib/rules/pricing/fees.ts";
 import { type Fee, FIELD_NAMES, type FieldValues, mapFields } from "../../../../lib/rules/pricing/fields.ts";
 import { SEATS_MAX } from "../../../../lib/rules/pricing/seats.ts";
+import { getOwnProperty } from "../../../../lib/shared/own-value.ts";
 import type { PlanChange } from "./read-draft.ts";
 
-/* Decides when the plan editor asks whether a higher fee was a mistake, and which kind of correction undoes it. */
+/* Decides when the plan editor asks whether a higher fee or price was a mistake, and which kind of correction undoes it. */
 
-export interface FeeTerms {
+export interface Pricing {
   readonly currency?: string;
   readonly fee?: Fee | null;
+  readonly prices?: Readonly<Record<string, PriceRule>> | null;
 }
 
-export interface FeeHistory {
+export interface PricingHistory {
   readonly current: Partial<PlanChange>;
   /** The terms from before the plan's latest edit. Null if the plan still has its first terms. */
-  readonly beforeLatest: FeeTerms | null;
+  readonly beforeLatest: Pricing | null;
   readonly isLatestDeferred: boolean;
   /** The fees that open cycles may still owe, newest first. */
-  readonly recent: readonly FeeTerms[];
+  readonly recent: readonly Pricing[];
 }
 
-export interface SuspectedFee {
-  readonly terms: FeeTerms;
+export interface SuspectedMistake {
+  /** Only the fee and the prices that may be mistakes. */
+  readonly terms: Pricing;
   readonly option: "correct" | "correctFee";
 }
 
+/** The amounts of usage at which two prices are compared, because tiers and packages have no single unit price. */
+const COMPARED_UNITS = Array.from({ length: 13 }, (_, power) => 10 ** power);
+
 /** Whether `one` is a higher fee. A fee in another currency or interval replaces it, so that nobody still owes it. */
-function isHigher(one: FeeTerms, other: FeeTerms): boolean {
+function isHigher(one: Pricing, other: Pricing): boolean {
   if (other.fee && (one.currency !== other.currency || isYearly(one) !== isYearly(other))) return false;
   return [1, SEATS_MAX].some((seats) => hasHigherFee({ terms: one, seats }, { terms: other, seats }));
 }
 
-function changesOnlyFee(current: Partial<PlanChange>, edit: Partial<PlanChange>): boolean {
-  const termsOf = (plan: Partial<PlanChange>): FieldValues =>
-    mapFields(FIELD_NAMES, (name) => plan[name] ?? undefined) as FieldValues;
-  return differences(termsOf(current), termsOf(edit)).every(
-    ({ field }) => field === "fee" || field === "currency",
-  );
+function hasHigherPrice(one: Pricing, other: Pricing, feature: string): boolean {
+  const charge = ({ prices }: Pricing, units: number): bigint => {
+    const rule = getOwnProperty(prices ?? {}, feature) ?? "0";
+    return toScaled(chargeFor(rule, { beforeUnits: 0, units, afterUnits: 0 }).amount);
+  };
+  return COMPARED_UNITS.some((units) => charge(one, units) > charge(other, units));
 }
 
+function changesOf(current: Partial<PlanChange>, edit: Partial<PlanChange>): Difference[] {
+  const termsOf = (plan: Partial<PlanChange>): FieldValues =>
+    mapFields(FIELD_NAMES, (name) => plan[name] ?? undefined) as FieldValues;
+  return differences(termsOf(current), termsOf(edit));
+}
+
+const suspectedFee = ({ currency, fee }: Pricing, option: SuspectedMistake["option"]): SuspectedMistake => ({
+  terms: { currency, fee },
+  option,
+});
+
 /**
- * Returns the higher fee that customers would still owe after this edit, if a correction can undo it. `correct` is
- * chosen if the latest edit set that fee, because it leaves the fees from before the mistake alone.
+ * Returns the higher fee or prices that customers would still owe after this edit, if a correction can undo them.
+ * `correct` is chosen if the latest edit set them, because it leaves the time before the mistake alone.
  *
- * The operator's answer is only about the fee, so it must not decide whether the edit's other changes are backdated.
- * `correct` backdates them, and `correctFee` does not.
+ * The operator's answer is only about those values, so it must not decide whether the edit's other changes are
+ * backdated. `correct` backdates them, and `correctFee` does not.
  */
-export function suspectedFeeOf(
-  { current, beforeLatest, isLatestDeferred }: FeeHistory,
+export function suspectedMistakeOf(
+  history: PricingHistory,
   edit: Partial<PlanChange>,
-): SuspectedFee | null {
-  const [isNow, isOnlyFee] = [edit.effective !== "next_cycle", changesOnlyFee(current, edit)];
+): SuspectedMistake | null {
+  const { current, beforeLatest, isLatestDeferred } = history;
+  const changes = changesOf(current, edit);
+  const isNow = edit.effective !== "next_cycle";
+  const isOnlyFee = changes.every(({ field }) => field === "fee" || field === "currency");
   if (edit.correct)
     return isNow && isOnlyFee && beforeLatest !== null && isHigher(beforeLatest, edit)
-      ? { terms: beforeLatest, option: "correctFee" }
+      ? suspectedFee(beforeLatest, "correctFee")
       : null;
-  if (!isHigher(current, edit)) return null;
   const isFromLatest = beforeLatest === null || isHigher(current, beforeLatest);
-  if (isFromLatest && (isNow ? isOnlyFee : isLatestDeferred)) return { terms: current, option: "correct" };
-  return isNow ? { terms: current, option: "correctFee" } : null;
+  const undoesRise = ({ field, key }: Difference): boolean =>
+    field === "prices"
+      ? hasHigherPrice(current, edit, key) &&
+        !hasHigherPrice(edit, current, key) &&
+        hasHigherPrice(current, beforeLatest ?? {}, key)
+      : field === "fee" && isFromLatest && isHigher(current, edit);
+  if (!isOnlyFee && isNow && !isLatestDeferred && changes.every(undoesRise)) {
+    const prices = Object.entries(current.prices ?? {}).filter(([key]) =>
+      changes.some((each) => each.key === key),
+    );
+    const fee = isHigher(current, edit) ? current.fee : undefined;
+    return {
+      terms: { currency: current.currency, fee, prices: Object.fromEntries(prices) },
+      option: "correct",
+    };
+  }
+  if (!isHigher(current, edit)) return null;
+  if (isFromLatest && (isNow ? isOnlyFee : isLatestDeferred)) return suspectedFee(current, "correct");
+  return isNow ? suspectedFee(current, "correctFee") : null;
 }
 
 /** Returns a higher fee that an ordinary edit has already replaced, and that open cycles may still owe. */
-export function earlierFeeOf({ current, recent, isLatestDeferred }: FeeHistory): SuspectedFee | null {
-  const terms = isLatestDeferred ? undefined : recent.find((each) => isHigher(each, current));
-  return terms === undefined ? null : { terms, option: "correctFee" };
-}
-
-/** Describes a fee, such as "$20.00 per seat per month". */
-export function feeText({ fee, currency }: FeeTerms): string {
-  if (!fee || !currency) return "no fee";
-  return `${formatMoney(fee.amount, currency)}${fee.perSeat ? " per seat" : ""} per ${fee.per ?? "month"}`;
+export function earlierFeeOf({ current, recent, isLatestDeferred }: PricingHistory): Pricing | undefined {
+  return isLatestDeferred ? undefined : recent.find((each) => isHigher(each, current));
 }

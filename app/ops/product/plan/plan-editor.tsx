@@ -16,13 +16,14 @@ import { Panel, ScreenHeader } from "../../../components/panel.tsx";
 import { useIsFeatureOffered } from "../../../components/standalone.tsx";
 import { EmptyState, Loading } from "../../../components/states.tsx";
 import { useUnitName } from "../../accounts/customer-cells.tsx";
+import { planFeeText } from "../plan-terms.tsx";
 import { AccessSection, CapsSection } from "./access-sections.tsx";
 import { AddOnSection } from "./add-on-section.tsx";
 import { BasicsSection, StripeSection } from "./basic-sections.tsx";
 import { bindTextField, draftPartsOfList, draftPartOfField } from "./bind.ts";
 import { toPlanDraft, NEW_ADD_ON, NEW_PLAN, type PlanDraft } from "./draft.ts";
 import { FeaturesSection } from "./feature-section.tsx";
-import { earlierFeeOf, type FeeHistory, feeText, type SuspectedFee, suspectedFeeOf } from "./mistakes.ts";
+import { earlierFeeOf, type PricingHistory, type SuspectedMistake, suspectedMistakeOf } from "./mistakes.ts";
 import { parsePlanDraft, type PlanChange } from "./read-draft.ts";
 import { usedFeatureKeys } from "./summaries.ts";
 import { usePlanSave } from "./use-plan-save.tsx";
@@ -81,7 +82,7 @@ export function PlanEditor({
 
 function PlanForm(props: {
   plan: LocalPlan;
-  history: FeeHistory;
+  history: PricingHistory;
   features: readonly Feature[];
   others: readonly LocalPlan[];
 }): ReactNode {
@@ -111,7 +112,7 @@ function PlanForm(props: {
   );
   const earlierFee = earlierFeeOf(props.history);
 
-  function submit(change: PlanChange, suspected: SuspectedFee | null): void {
+  function submit(change: PlanChange, suspected: SuspectedMistake | null): void {
     const hasErrors = Object.keys(errors).length > 0;
     setIsRefused(hasErrors);
     if (hasErrors) setTimeout(() => document.querySelector<HTMLElement>("[aria-invalid]")?.focus());
@@ -121,7 +122,7 @@ function PlanForm(props: {
   function onSubmit(event: FormEvent): void {
     event.preventDefault();
     const change = { ...plan, correct: isMistake };
-    submit(change, suspectedFeeOf(props.history, change));
+    submit(change, suspectedMistakeOf(props.history, change));
   }
 
   return (
@@ -138,10 +139,10 @@ function PlanForm(props: {
               : "What customers on this plan can use, and what they pay."}
           </ScreenHeader>
         </div>
-        {earlierFee !== null && (
+        {earlierFee !== undefined && (
           <Notice
             tone="info"
-            title={`Customers may still owe the earlier fee of ${feeText(earlierFee.terms)}`}
+            title={`Customers may still owe the earlier fee of ${planFeeText(earlierFee)}`}
             next={
               <Button
                 size="sm"
@@ -153,7 +154,8 @@ function PlanForm(props: {
             }
           >
             A lower fee applies from each customer’s next {deferredUntil}. If the earlier fee was a mistake,
-            correct it.
+            correct it. If the lower fee is the mistake, enter the right one and select “The latest edit was a
+            mistake” instead.
           </Notice>
         )}
         <BasicsSection part={part} stored={stored} plan={plan} />

@@ -4,7 +4,7 @@ import { useMutation } from "convex/react";
 import { useRouter } from "next/navigation";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
-import { refusalMessage } from "../../../components/form-dialog.tsx";
+import { refusalMessage, saveHandlers } from "../../../components/form-dialog.tsx";
 import { toast } from "../../../components/toast.tsx";
 import { useDialogRequest } from "../../../components/use-dialog-request.ts";
 import { withoutRequestAdvice } from "../../../components/warnings.ts";
@@ -15,12 +15,12 @@ import {
   type PendingEdit,
   type PreviewedEdit,
 } from "./confirm-edit.tsx";
-import type { SuspectedFee } from "./mistakes.ts";
+import type { SuspectedMistake } from "./mistakes.ts";
 import type { PlanChange } from "./read-draft.ts";
 
 interface PlanSave {
-  /** Saves the plan, or opens `confirmation` first. With `suspected`, it asks whether that fee was a mistake. */
-  readonly save: (change: PlanChange, suspected: SuspectedFee | null) => void;
+  /** Saves the plan, or opens `confirmation` first. With `suspected`, it asks whether those terms were a mistake. */
+  readonly save: (change: PlanChange, suspected: SuspectedMistake | null) => void;
   readonly confirmation: ReactNode;
   readonly isBusy: boolean;
   readonly error: string | null;
@@ -47,7 +47,10 @@ export function usePlanSave(isNew: boolean, nextPath: string): PlanSave {
   }
 
   /** Returns an empty error message when it opens the dialog, which keeps the editor open. */
-  async function previewAndSend(change: PlanChange, suspected: SuspectedFee | null): Promise<string | null> {
+  async function previewAndSend(
+    change: PlanChange,
+    suspected: SuspectedMistake | null,
+  ): Promise<string | null> {
     if (isNew) return await send(change);
     if (suspected === null) {
       const edit = await preview(change);
@@ -73,11 +76,10 @@ export function usePlanSave(isNew: boolean, nextPath: string): PlanSave {
 
   return {
     save: (change, suspected) =>
-      void sending.send(() => previewAndSend(change, suspected).catch(refusalMessage), {
-        noResponseError: "The request failed. Try again.",
-        onDone: sending.close,
-        onLateError: (message) => toast.failed("Not saved", message),
-      }),
+      void sending.send(
+        () => previewAndSend(change, suspected).catch(refusalMessage),
+        saveHandlers(sending.close),
+      ),
     confirmation: (
       <ConfirmEditDialog pending={pending} onClose={() => setPending(undefined)} save={confirm} />
     ),
