@@ -111,7 +111,9 @@ test("a customer goes from Checkout to a paid renewal, and its statement matches
     await expect(region("Monthly recurring revenue")).toContainText("Pro 1 customer$20.00");
     await check("overview");
     await page.goto(`${stack.siteUrl}/ops/accounts/${accountId}?tab=credits`);
-    await expect(locateTableRows(page, "Grants")).toContainText("Pack for $10.00");
+    await expect(locateTableRows(page, "Grants")).toContainText(
+      /Pack for \$10\.00.*unused part cost \$10\.00/,
+    );
     await page.getByRole("tab", { name: "Statement" }).click();
     await page.getByLabel("Statement cycle").selectOption({ index: 1 });
     await expect(locateTableRows(page, "Charges")).toHaveText([

@@ -3,7 +3,7 @@
 import { useMutation } from "convex/react";
 import type { FunctionReturnType } from "convex/server";
 import { type ReactNode, useState } from "react";
-import { formatMoney } from "../../../../lib/rules/billing/money.ts";
+import { formatMoney, roundAmount } from "../../../../lib/rules/billing/money.ts";
 import { formatAmount, unitNameForCount } from "../../../../lib/shared/unit-text.ts";
 import { api } from "../../../../convex/_generated/api";
 import { Badge } from "../../../components/badge.tsx";
@@ -20,7 +20,8 @@ import { useUnitName } from "../customer-cells.tsx";
 
 type Grant = FunctionReturnType<typeof api.screensCustomers.grants>["grants"][number];
 
-function Origin({ grant: { key, sale, createdAtMs } }: { grant: Grant }): ReactNode {
+function Origin({ grant }: { grant: Grant }): ReactNode {
+  const { key, sale, createdAtMs, units, freeUnits, status } = grant;
   return (
     <>
       {sale && (
@@ -28,6 +29,13 @@ function Origin({ grant: { key, sale, createdAtMs } }: { grant: Grant }): ReactN
           Pack for {formatMoney(sale.amount, sale.currency)}
           {sale.netAmount !== sale.amount &&
             `, ${formatMoney(sale.netAmount, sale.currency)} after refunds and disputes`}
+        </span>
+      )}
+      {sale && status === "active" && freeUnits > 0 && (
+        <span className="block text-xs text-muted">
+          The unused part cost{" "}
+          {formatMoney(roundAmount(sale.netAmount, sale.currency, freeUnits, units), sale.currency)}, before
+          tax
         </span>
       )}
       <code className="font-mono text-xs wrap-anywhere">{key}</code>
