@@ -74,13 +74,27 @@ test("support sends a Checkout link, previews a seat change and reverses a mista
     await page.setViewportSize({ width: 390, height: 844 });
     await preview("8");
     await expect(dialog).toContainText(/charges nothing now.*\$240\.00 a month, starting on/);
-    await dialog.getByLabel("The last increase was a mistake").check();
+    await dialog.getByLabel("The higher fee was a mistake").check();
     await expect(dialog).toContainText(/credits the customer about \$26,7\d\d\.\d\d now/);
     expect(await scrollWidth(page)).toBeLessThanOrEqual(390);
     await leave("Confirm");
     await expect(details).toContainText(/Seats\s*8/);
     const [, charge] = totals();
     expect(totals()).toEqual([24_000, charge, -charge!]);
+
+    // The second price move undoes the first.
+    for (const [amount, renewal] of [
+      ["300", "$2,400.00"],
+      ["30", "$240.00"],
+    ]) {
+      await operator("/plans/team", { fee: { amount, perSeat: true } }, "PATCH");
+      await operator("/plans/team/stripe-sync", {});
+      await press("Move to current prices");
+      await expect(dialog).toContainText(`$${amount}.00 per seat a month`);
+      await leave("Move");
+      await expect(page.getByRole("region", { name: "Payments" })).toContainText(`for ${renewal}`);
+    }
+    expect(totals()).toHaveLength(3);
 
     await press("End subscription");
     await expect(dialog).toContainText("The customer then has no plan.");

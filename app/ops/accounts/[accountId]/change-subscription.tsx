@@ -149,13 +149,18 @@ function Effects({ request, before, scheduled, edited, result, corrected }: Prev
       {corrected !== null && (
         <CheckboxField
           name="correctFee"
-          label="The last increase was a mistake: take it back now"
+          label="The higher fee was a mistake: correct it now"
           checked={isMistake}
           onChange={({ target }) => setIsMistake(target.checked)}
         />
       )}
       <div role="status" className="flex flex-col gap-2 text-sm">
         {money !== undefined && <p className="font-medium">{money}</p>}
+        {isMistake && money !== undefined && (
+          <p>
+            The correction goes back to the last increase or, without one, to the start of the paid period.
+          </p>
+        )}
         {notes.map((text) => (
           <p key={text}>{text}</p>
         ))}

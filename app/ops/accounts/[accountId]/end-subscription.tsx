@@ -20,9 +20,11 @@ import { planAfterText, useDefaultPlanText } from "./plan-after.ts";
 export function EndSubscription({
   externalId,
   periodEnd,
+  isTrial,
 }: {
   externalId: string;
   periodEnd: string | null;
+  isTrial: boolean;
 }): ReactNode {
   const cancel = useAction(api.dashboard.customer.cancelSubscription);
   const end = useAction(api.dashboard.customer.endSubscription);
@@ -58,7 +60,7 @@ export function EndSubscription({
           >
             {periodEnd !== null && (
               <SelectField label="When" value={when} onChange={({ target }) => setWhen(target.value)}>
-                <option value="period_end">At the end of the paid period</option>
+                <option value="period_end">At the end of the {isTrial ? "trial" : "paid period"}</option>
                 <option value="now">Now</option>
               </SelectField>
             )}

@@ -261,6 +261,7 @@ export function NextPlan(props: {
           {...dialog}
           title="Cancel the scheduled change?"
           submitLabel="Keep current plan"
+          closeLabel="Close"
           submit={submit}
         >
           <p className="text-sm text-muted">The customer keeps its plan: {planName(plan)}.</p>

@@ -14,6 +14,7 @@ import { ChangeSubscription } from "./change-subscription.tsx";
 import type { Customer, CustomerDetailsView } from "./detail-screen.tsx";
 import { CustomerDetailItem } from "./detail.tsx";
 import { EndSubscription } from "./end-subscription.tsx";
+import { MovePrices } from "./move-prices.tsx";
 import { NextPlan, YearlyTermEndDetail } from "./plan-details.tsx";
 
 function ownPriceTexts(
@@ -46,8 +47,9 @@ export function SubscriptionDetails(props: {
   const change = useAction(api.dashboard.customer.changeSubscription);
   if (plan === null) return null;
 
+  const isTrial = subscription.status === "trialing";
   const periodEnd =
-    (subscriber?.feeMonths ?? 1) > 1 && customer.termEndMs === undefined
+    !isTrial && (subscriber?.feeMonths ?? 1) > 1 && customer.termEndMs === undefined
       ? "after the period that the fee has paid for"
       : `on ${formatInstant(customer.termEndMs ?? subscription.periodEndMs)}`;
   // Sending the counts undoes their decrease, which taking back a cancellation must restore instead.
@@ -61,7 +63,7 @@ export function SubscriptionDetails(props: {
         {plan.name}{" "}
         <span className="text-muted">(Stripe subscription, {subscription.status.replace("_", " ")})</span>
       </CustomerDetailItem>
-      <CustomerDetailItem name="Subscription">
+      <CustomerDetailItem name="Subscription" actions={<MovePrices customer={customer} isTrial={isTrial} />}>
         {ownPrices.map((text) => (
           <span key={text} className="block">
             {text}
@@ -76,6 +78,7 @@ export function SubscriptionDetails(props: {
       >
         <EndSubscription
           externalId={externalId}
+          isTrial={isTrial}
           periodEnd={subscription.cancelAtMs === null ? periodEnd : null}
         />
       </NextPlan>

@@ -1,0 +1,49 @@
+"use client";
+
+import { useAction } from "convex/react";
+import type { ReactNode } from "react";
+import { api } from "../../../../convex/_generated/api";
+import { FormDialog } from "../../../components/form-dialog.tsx";
+import { toast } from "../../../components/toast.tsx";
+import { priceTexts } from "../../product/plan-terms.tsx";
+import { usePlans, useUnitName } from "../customer-cells.tsx";
+import type { Customer } from "./detail-screen.tsx";
+import { DialogButton } from "./detail.tsx";
+
+/**
+ * Moves a subscriber to the prices that its plan lists today. It is offered to one that has them too, because that undoes
+ * a scheduled price move.
+ */
+export function MovePrices({ customer, isTrial }: { customer: Customer; isTrial: boolean }): ReactNode {
+  const change = useAction(api.dashboard.customer.changeSubscription);
+  const plan = usePlans()?.find(({ key }) => key === customer.plan);
+  const unitName = useUnitName();
+  const isLeaving = customer.nextPlan !== null && customer.nextPlan.plan !== customer.plan;
+  if (plan === undefined || isLeaving) return null;
+
+  const submit = async (): Promise<null> => {
+    await change({ externalId: customer.externalId, plan: plan.key, prices: "current" });
+    toast.done("Subscriber moved to current prices");
+    return null;
+  };
+  return (
+    <DialogButton label="Move to current prices">
+      {(dialog) => (
+        <FormDialog
+          {...dialog}
+          title={`Move to the current prices of ${plan.name}?`}
+          submitLabel="Move"
+          submit={submit}
+        >
+          <p className="text-sm font-medium">{priceTexts(plan, unitName).join(" · ")}</p>
+          <p className="text-sm text-muted">
+            {isTrial
+              ? "These prices apply when the trial ends."
+              : "These prices apply when the paid period ends, in place of any earlier price move. A newly priced feature is billed from this cycle. Nothing is refunded, so return an overpayment with a credit note in Stripe."}{" "}
+            If you have edited the plan, first sync it under Plans &gt; Stripe.
+          </p>
+        </FormDialog>
+      )}
+    </DialogButton>
+  );
+}
