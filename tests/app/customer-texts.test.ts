@@ -1,6 +1,7 @@
 import { createElement } from "react";
 import { renderToStaticMarkup } from "react-dom/server";
 import { expect, test } from "vitest";
+import { StatementFigures } from "../../app/app/statement/statement-figures.tsx";
 import { noChargesText, StatementLines, totalText } from "../../app/app/statement/statement-lines.tsx";
 import { KindePlans } from "../../app/components/kinde-plans.tsx";
 import { capTermsText } from "../../app/ops/accounts/[accountId]/caps-detail.tsx";
@@ -110,4 +111,25 @@ test.each([
 ])("the note on a $20 invoice with %j is %s", (fields, note) => {
   const invoice = { status: "paid", total: "20.00", amountRemaining: "0.00", currency: "USD" };
   expect(paymentNoteOf({ ...invoice, ...fields })).toBe(note);
+});
+
+test.each([
+  ["a fee and no usage", { projectedAmount: "0", lines: [] }, ["$20.00"]],
+  ["a fee and usage", { projectedAmount: "9", lines: [usd] }, ["$20.00", "$9.00"]],
+  [
+    "too little time for a projection",
+    { projectedAmount: "9", lines: [usd], isProjectionEarly: true },
+    ["$20.00"],
+  ],
+])("the figures of a statement with %s", (_, fields, amounts) => {
+  const statement = {
+    isOpen: true,
+    total: "20.00",
+    currency: "USD",
+    adjustments: [],
+    ...fields,
+  } as unknown as Statement;
+  expect(renderToStaticMarkup(createElement(StatementFigures, { statement })).match(/\$[\d.]+/g)).toEqual(
+    amounts,
+  );
 });

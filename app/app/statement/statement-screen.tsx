@@ -10,13 +10,14 @@ import { CycleDifference } from "../../components/cycle-difference.tsx";
 import { cycleDates, cycleMonth } from "../../components/cycle-text.ts";
 import { useKindePlanName } from "../../components/kinde-plans.tsx";
 import { FilterField } from "../../components/list-controls.tsx";
-import { Figure, Figures, Panel, ScreenHeader } from "../../components/panel.tsx";
+import { Panel, ScreenHeader } from "../../components/panel.tsx";
 import { EmptyState, Loading } from "../../components/states.tsx";
 import { useTextFilter } from "../../components/use-filter.ts";
 import { CheckMetersButton } from "../check-meters.tsx";
 import { listEarlierCycles } from "../entries/cycles-before.ts";
 import { useUsage } from "../use-usage.ts";
-import { moneyText, StatementLines, totalText } from "./statement-lines.tsx";
+import { StatementFigures } from "./statement-figures.tsx";
+import { StatementLines, totalText } from "./statement-lines.tsx";
 
 export function StatementScreen(): ReactNode {
   // `useUsage` also refreshes the entitlements from the provider, which include the prices.
@@ -59,8 +60,9 @@ export function StatementScreen(): ReactNode {
           </div>
         }
       >
-        Estimated usage charges, excluding subscription fees, discounts and taxes. The provider&apos;s invoice
-        is final.
+        {me == null || hasExternalProvider(me)
+          ? "Estimated usage charges, excluding subscription fees, discounts and taxes. The provider's invoice is final."
+          : "Estimated charges, excluding discounts and taxes. Your invoice is final."}
       </ScreenHeader>
       {statement === undefined || me == null ? (
         <Loading what="the statement" rows={6} />
@@ -82,16 +84,7 @@ export function StatementScreen(): ReactNode {
             <EmptyState icon={ReceiptText} title="No usage in this cycle" />
           ) : (
             <>
-              <Figures>
-                <Figure name={statement.isOpen ? "Estimated so far" : "Estimated total"}>
-                  {totalText(statement) ?? "Unknown"}
-                </Figure>
-                {statement.isOpen && !statement.isProjectionEarly && (
-                  <Figure name="Projected total" note="At your average rate so far">
-                    {moneyText(statement.projectedAmount, statement.currency)}
-                  </Figure>
-                )}
-              </Figures>
+              <StatementFigures statement={statement} />
               <StatementLines statement={statement} nameOfPlan={nameOfPlan} />
               <p className="text-xs text-muted">
                 Amounts are rounded; the CSV has every digit. Corrections are units that were written off or
