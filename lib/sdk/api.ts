@@ -67,13 +67,14 @@ const IDEMPOTENT_POSTS: readonly (keyof Operations)[] = [
   "refundUsage",
   "getOrCreateCustomer",
   "createBillingPortalSession",
+  "attach",
   "endSubscription",
 ];
 
 function isIdempotent(id: keyof Operations, method: string, fields: Record<string, unknown>): boolean {
   // Taking back a cancellation restores the change that it replaced, and a repeat would undo that change too.
   if (id === "updateSubscription") return fields.dryRun === true;
-  if (id === "attach") return fields.plan === undefined;
+  if (id === "attach" && fields.plan !== undefined) return false;
   return method !== "POST" || IDEMPOTENT_POSTS.includes(id) || (fields.key ?? fields.heldUnits) !== undefined;
 }
 
