@@ -110,10 +110,10 @@ function PlanForm(props: {
     isNew,
     isNew ? `${PLANS_PATH}?created=${plan.key}` : PLANS_PATH,
   );
+  const hasErrors = Object.keys(errors).length > 0;
   const earlierFee = earlierFeeOf(props.history);
 
   function submit(change: PlanChange, suspected: SuspectedMistake | null): void {
-    const hasErrors = Object.keys(errors).length > 0;
     setIsRefused(hasErrors);
     if (hasErrors) setTimeout(() => document.querySelector<HTMLElement>("[aria-invalid]")?.focus());
     else save(change, suspected);
@@ -122,7 +122,8 @@ function PlanForm(props: {
   function onSubmit(event: FormEvent): void {
     event.preventDefault();
     const change = { ...plan, correct: isMistake };
-    submit(change, suspectedMistakeOf(props.history, change));
+    // An invalid price, such as a package without a size, cannot be compared.
+    submit(change, hasErrors ? null : suspectedMistakeOf(props.history, change));
   }
 
   return (
