@@ -67,5 +67,6 @@ const FIELD_PATH = new RegExp(String.raw`(?<=^| )(${Object.keys(FIELD_TEXTS).joi
 export function withFieldNames(text: string): string {
   return text
     .replaceAll(FIELD_PATH, (_match, field: string) => `${FIELD_TEXTS[field]} `)
+    .replaceAll(" own the ", " own ")
     .replaceAll(/(?<= (?:from|to) )"(\d+(?:\.\d+)?)"/g, "$1");
 }

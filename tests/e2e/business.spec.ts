@@ -127,7 +127,7 @@ test("an operator prices a plan, adds a customer, finds it blocked and unblocks 
   await expect(locateTableRows(page, "Customers")).toHaveCount(1);
   await page.getByRole("button", { name: "change plan" }).click();
   await press("Switch to Pro");
-  await expect(dialog.getByText(/keeps its own limits\.images/)).toBeVisible();
+  await expect(dialog.getByText(/keeps its own limit of images/)).toBeVisible();
   await press("Confirm");
   await expect(dialog).toHaveCount(0);
   await page.getByRole("link", { name: "painter" }).click();

@@ -86,7 +86,7 @@ test("the warning about a higher fee counts no subscribers", async ({ page }) =>
   await enter(page, "/ops/product/plan?key=demo_pro");
   await page.getByLabel("Monthly fee").fill("300");
   await press(page, "Save");
-  await expect(page.getByRole("dialog")).toContainText("1 customer will owe up to");
+  await expect(page.getByRole("dialog")).toContainText("1 customer may owe up to");
   await serviceCall()("putCustomer", { externalId: "invoiced", plan: "demo_free" });
 });
 
