@@ -27,6 +27,7 @@ export const warningValidator = v.object({
     "waits_for_renewal",
     "proration_unset",
     "deferred_edit_replaced",
+    "add_on_price_removed",
   ),
   /** Empty unless the warning is about one feature. */
   feature: v.string(),

@@ -19,7 +19,7 @@ import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/refuse";
 import { planSaleFields } from "../../tables/validators";
 import { writeAuditLog } from "../records/auditLog";
-import { checkAddOnPlan } from "./addOns";
+import { checkAddOnPlan, removedAddOnPrices } from "./addOns";
 import { checkKeyAndName, quantityFeatures } from "./features";
 import { withdrawFromSale } from "./hostedPage";
 import { editWarnings } from "./editWarnings";
@@ -166,7 +166,10 @@ export async function savePlan(
     );
   await checkAddOnPlan(ctx, row, plan);
   await checkYearlyPlan(ctx, row, plan, !(correct || correctFee || isDeferred));
-  const warnings = planWarnings(base, plan, await quantityFeatures(ctx));
+  const warnings = [
+    ...planWarnings(base, plan, await quantityFeatures(ctx)),
+    ...removedAddOnPrices(row, plan),
+  ];
   if (row !== null && !isDeferred)
     warnings.push(
       ...(await checkImmediateEdit(

@@ -278,6 +278,30 @@ test("a price that nothing lists is kept and ignored, until an add-on lists it",
   expect((await s.acme.get()).addOns).toEqual({ domain: 5, sso: 1 });
 });
 
+test("unlisting an add-on's price warns, and listing it again restores the add-on", async () => {
+  const s = await openAddOnSubscriber(SSO);
+  const [sso, domain] = [await s.priceOf("sso"), await s.priceOf("domain")];
+  const list = async (key: string, stripePriceIds: string[] | null, more = {}) =>
+    (await s.ok(s.operator(`PATCH /plans/${key}`, { stripePriceIds, ...more }))).warnings;
+  const warned = [{ code: "add_on_price_removed", message: expect.stringContaining(sso) }];
+  // No customer has had `domain`, and a plan's subscriber keeps its plan.
+  expect([await list("domain", []), await list("pro", [], { dryRun: true })]).toEqual([[], []]);
+  expect(await list("sso", [sso, domain])).toEqual([]);
+  for (const more of [
+    { dryRun: true },
+    { dryRun: true, effective: "next_cycle" },
+    { dryRun: true, correct: true },
+  ])
+    expect(await list("sso", [domain], more)).toMatchObject(warned);
+
+  expect(await list("sso", null)).toMatchObject(warned);
+  for (const days of [1, 1]) await s.days(days);
+  expect((await s.acme.get()).addOns).toBeUndefined();
+  expect(await list("sso", [sso])).toEqual([]);
+  for (const days of [1, 1]) await s.days(days);
+  expect((await s.acme.get()).addOns).toEqual({ sso: 1 });
+});
+
 test("more than ten kinds in Stripe do not stop the subscription from being followed or changed", async () => {
   const s = await openAddOnSubscriber();
   const keys = Array.from({ length: 11 }, (_, index) => `extra${index}`);
