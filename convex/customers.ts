@@ -11,12 +11,11 @@ import {
 import { accountsWithoutSubscription } from "./model/customers/withoutSubscription";
 import {
   customerArgs,
-  customerValidator,
   deleteCustomer,
   type SavedCustomer,
   savedCustomerValidator,
-  viewCustomer,
 } from "./model/customers/customers";
+import { customerValidator, viewCustomer } from "./model/customers/view";
 import { clickUsage } from "./model/usage/clickUsage";
 import { featureUsageValidator, usageOfAllFeatures } from "./model/usage/featureUsage";
 import { cacheBustingArgs } from "./tables/validators";

@@ -142,6 +142,7 @@ import type * as model_customers_state from "../model/customers/state.js";
 import type * as model_customers_stripeRules from "../model/customers/stripeRules.js";
 import type * as model_customers_subscriberPrices from "../model/customers/subscriberPrices.js";
 import type * as model_customers_subscription from "../model/customers/subscription.js";
+import type * as model_customers_view from "../model/customers/view.js";
 import type * as model_customers_withoutSubscription from "../model/customers/withoutSubscription.js";
 import type * as model_customers_yearlyTerm from "../model/customers/yearlyTerm.js";
 import type * as model_dashboard_changes from "../model/dashboard/changes.js";
@@ -597,6 +598,7 @@ declare const fullApi: ApiFromModules<{
   "model/customers/stripeRules": typeof model_customers_stripeRules;
   "model/customers/subscriberPrices": typeof model_customers_subscriberPrices;
   "model/customers/subscription": typeof model_customers_subscription;
+  "model/customers/view": typeof model_customers_view;
   "model/customers/withoutSubscription": typeof model_customers_withoutSubscription;
   "model/customers/yearlyTerm": typeof model_customers_yearlyTerm;
   "model/dashboard/changes": typeof model_dashboard_changes;

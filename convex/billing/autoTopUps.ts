@@ -2,7 +2,7 @@ import { v } from "convex/values";
 import { forEachRow, scheduledMutation } from "../lib/background";
 import { operatorOrServiceMutation } from "../lib/functions";
 import { requireCustomer } from "../lib/principal";
-import { customerValidator, viewCustomer } from "../model/customers/customers";
+import { customerValidator, viewCustomer } from "../model/customers/view";
 import { stopTopUpOnRequest } from "../model/providers/stripe/topUpRules";
 import { syncTopUpRuleWithPack } from "../model/subscriptions/topUps/consent";
 

@@ -3,7 +3,7 @@ import type { Session } from "../../lib/providers/stripe/checkout";
 import { requireOkResponse } from "../../lib/providers/stripe/client";
 import { serviceAction } from "../lib/functions";
 import { refuse } from "../lib/refuse";
-import { customerValidator } from "../model/customers/customers";
+import { customerValidator } from "../model/customers/view";
 import {
   changeExclusively,
   purchasePlanOrPack,

@@ -25,7 +25,8 @@ import {
   changedCustomerValidator,
 } from "../model/customers/changeEffects";
 import { collectorOf, collectorValidator, lacksSubscription } from "../model/providers/collector";
-import { customerArgs, customerValidator, viewCustomer } from "../model/customers/customers";
+import { customerArgs } from "../model/customers/customers";
+import { customerValidator, viewCustomer } from "../model/customers/view";
 import { heldAddOnValidator, listHeldAddOns } from "../model/customers/heldAddOns";
 import { requireAccount, requireExternalId, requireOpenAccount } from "../model/customers/openAccount";
 import { setPaused } from "../model/customers/pause";

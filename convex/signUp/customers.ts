@@ -1,11 +1,7 @@
 import { serviceMutation } from "../lib/functions";
 import { findAccountByExternalId } from "../lib/lookups";
-import {
-  customerArgs,
-  saveCustomer,
-  savedCustomerValidator,
-  viewCustomer,
-} from "../model/customers/customers";
+import { customerArgs, saveCustomer, savedCustomerValidator } from "../model/customers/customers";
+import { viewCustomer } from "../model/customers/view";
 
 export const experimental_reuseContext = true;
 

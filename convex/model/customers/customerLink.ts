@@ -11,12 +11,11 @@ import { ownerDirectory } from "../providers/providers";
 import {
   customerArgs,
   type CustomerChange,
-  customerValidator,
   saveCustomer,
   type SavedCustomer,
   savedCustomerValidator,
-  viewCustomer,
 } from "./customers";
+import { customerValidator, viewCustomer } from "./view";
 import { kindeOwnerValidator } from "./linkOwner";
 
 export const experimental_reuseContext = true;

@@ -1,42 +1,25 @@
 import { type Infer, type ObjectType, v } from "convex/values";
-import { FEATURE_TOKENS } from "../../../lib/rules/billing/features";
 import { hasExternalProvider } from "../../../lib/rules/billing/provider";
 import { JOBS_PER_MINUTE_DEFAULT } from "../../../lib/rules/gate/rate";
-import { viewOwner } from "../../../lib/rules/accounts/owner";
-import { addOnsValidator } from "../../../lib/rules/pricing/add-ons";
-import {
-  ACCOUNT_FIELDS,
-  CUSTOMER_FIELDS,
-  limitsValidator,
-  pickFields,
-  storedFieldValidators,
-} from "../../../lib/rules/pricing/fields";
-import {
-  fieldChangeValidators,
-  changedFields,
-  describeFields,
-  nextPlanValidator,
-} from "../../../lib/rules/pricing/requests";
+import { ACCOUNT_FIELDS, CUSTOMER_FIELDS, limitsValidator } from "../../../lib/rules/pricing/fields";
+import { fieldChangeValidators, changedFields, describeFields } from "../../../lib/rules/pricing/requests";
 import { must } from "../../../lib/shared/assert";
 import { isSameValue } from "../../../lib/shared/same-value";
-import { autoTopUpValidator } from "../../../lib/providers/stripe/auto-top-up";
 import { usesStripeSubscriptions } from "../../../lib/providers/stripe/settings";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/refuse";
-import { agreementsOf, findBilling, findAccountByExternalId, findLimit } from "../../lib/lookups";
+import { agreementsOf, findBilling, findAccountByExternalId } from "../../lib/lookups";
 import { planSettingSubscriptionOf } from "../../lib/subscribers";
-import { providerValidator } from "../../../lib/rules/gate/validators";
 import { resolveModelListChange } from "../catalog/models";
 import type { LocalPlan } from "../catalog/plans";
 import { checkPricing } from "../catalog/pricing";
 import { storeAllowance } from "../pricing/allowance";
-import { limitOverrideRows, limitOverrideUnits } from "../pricing/limits";
+import { limitOverrideRows } from "../pricing/limits";
 import { customJobRateOf } from "../pricing/rate";
 import { writeAuditLog } from "../records/auditLog";
 import { insertAccount } from "../accounts/accounts";
 import { readAccount } from "../pricing/reader";
-import { collectorOf, collectorValidator } from "../providers/collector";
 import { obstaclesOf } from "./deletion";
 import { type KindeOwner, linkOwner } from "./linkOwner";
 import {
@@ -54,9 +37,7 @@ import { hasUsage, mergeAccounts } from "../accounts/merge";
 import { markDeleted } from "../accounts/softDelete";
 import { accountSubject, recordCustomerTermsEdit } from "../catalog/history";
 import { linkStripeCustomer, scheduleStripeEmailSync } from "../providers/stripe/links";
-import { viewAutoTopUp } from "../providers/stripe/topUpRules";
 import { indexCustomer } from "../records/customerIndex";
-import { accountAt } from "../pricing/nextPlan";
 import { queueStripeCheck } from "../inbox/stripeIntake";
 import { decideCustomerChange, decideSubscription } from "./decision";
 import { applyDuePlan, endSubscription } from "./planChanges";
@@ -66,54 +47,20 @@ import {
   saveSubscription,
   type SubscriptionChange,
   subscriptionArgs,
-  viewNextPlan,
 } from "./subscription";
-import { termEndOf } from "./yearlyTerm";
+import { customerValidator, viewCustomer } from "./view";
 
 /** Accounts that the developer's backend addresses by its own ids. */
-
-const nullableString = v.union(v.string(), v.null());
-
-export const customerValidator = v.object({
-  externalId: v.string(),
-  accountId: v.string(),
-  name: v.string(),
-  email: nullableString,
-  plan: nullableString,
-  nextPlan: v.union(nextPlanValidator, v.null()),
-  termEndMs: v.optional(v.number()),
-  seats: v.number(),
-  addOns: v.optional(addOnsValidator),
-  ...storedFieldValidators(CUSTOMER_FIELDS),
-  limits: limitsValidator,
-  kindeUserId: nullableString,
-  kindeOrgCode: nullableString,
-  stripeCustomerId: v.optional(v.string()),
-  subscription: v.optional(
-    v.object({
-      id: v.string(),
-      status: v.string(),
-      periodEndMs: v.number(),
-      cancelAtMs: v.union(v.number(), v.null()),
-    }),
-  ),
-  autoTopUp: v.optional(autoTopUpValidator),
-  provider: providerValidator,
-  collector: collectorValidator,
-  isContract: v.optional(v.literal(true)),
-  cycleAnchorMs: v.number(),
-  createdAtMs: v.number(),
-});
 
 /** The arguments for creating or updating a customer. An omitted field keeps its stored value. */
 export const customerArgs = {
   externalId: v.string(),
   name: v.optional(v.string()),
-  email: v.optional(nullableString),
+  email: v.optional(v.union(v.string(), v.null())),
   ...subscriptionArgs,
   ...fieldChangeValidators(CUSTOMER_FIELDS),
   limits: v.optional(limitsValidator),
-  stripeCustomerId: v.optional(nullableString),
+  stripeCustomerId: v.optional(v.union(v.string(), v.null())),
   isContract: v.optional(v.boolean()),
 };
 export type CustomerChange = ObjectType<typeof customerArgs> &
@@ -127,55 +74,6 @@ export type CustomerChange = ObjectType<typeof customerArgs> &
 
 export const savedCustomerValidator = v.object({ customer: customerValidator, created: v.boolean() });
 export type SavedCustomer = Infer<typeof savedCustomerValidator>;
-
-export async function viewCustomer(
-  ctx: Pick<QueryCtx, "db">,
-  stored: Doc<"accounts">,
-  nowMs: number,
-): Promise<Infer<typeof customerValidator>> {
-  const account = accountAt(stored, nowMs);
-  const { _id: accountId, name, email, provider, createdAtMs } = account;
-  return {
-    externalId: must(account.externalId, `account ${accountId} has no external id`),
-    accountId,
-    name,
-    email,
-    plan: await planOf(ctx, account),
-    nextPlan: viewNextPlan(account),
-    termEndMs: await termEndOf(ctx, account, nowMs),
-    seats: account.seats ?? 1,
-    addOns: account.addOns,
-    limits: await limitOverrideUnits(ctx, accountId),
-    ...pickFields(ACCOUNT_FIELDS, account),
-    jobsPerMinute: customJobRateOf(await findBilling(ctx, accountId)),
-    ...viewOwner(account.kindeUserId),
-    stripeCustomerId: account.stripeCustomerId,
-    subscription: viewSubscription(account),
-    autoTopUp: await viewAutoTopUp(ctx, account, nowMs),
-    provider,
-    collector: collectorOf(account),
-    isContract: account.isContract,
-    cycleAnchorMs: account.cycleAnchorMs,
-    createdAtMs,
-  };
-}
-
-function viewSubscription(account: Doc<"accounts">): SavedCustomer["customer"]["subscription"] {
-  const subscription = planSettingSubscriptionOf(account);
-  if (subscription === undefined) return undefined;
-  const { id, status, periodEndMs, cancelAtMs } = subscription;
-  return { id, status, periodEndMs, cancelAtMs };
-}
-
-/**
- * Returns the account's plan key. For a billing provider's customer, this is the plan that a billing event set. If no
- * event has set one yet, it is the plan from the last limit refresh.
- */
-export async function planOf(ctx: Pick<QueryCtx, "db">, account: Doc<"accounts">): Promise<string | null> {
-  if (!hasExternalProvider(account)) return account.localPlanKey ?? null;
-  if (account.planSetBy !== null) return account.planKey;
-  return (await findLimit(ctx, account._id, FEATURE_TOKENS))?.planKey ?? null;
-}
 
 /**
  * Creates or updates a customer. Concurrent calls conflict on the index of external ids, so exactly one creates the

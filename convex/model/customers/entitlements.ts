@@ -10,7 +10,7 @@ import { lastKnownUnits } from "../pricing/limits";
 import type { AccountReader } from "../pricing/reader";
 import { termsAt } from "../pricing/terms";
 import { quantitiesOf, quantityValidator } from "../usage/quantities";
-import { planOf } from "./customers";
+import { planOf } from "./view";
 import { viewNextPlan } from "./subscription";
 
 /** What a customer has access to now, apart from metered usage. */

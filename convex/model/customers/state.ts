@@ -11,7 +11,7 @@ import { debtsOf } from "../providers/stripe/debts";
 import { queueWebhook } from "../records/webhooks/queue";
 import { accountAt } from "../pricing/nextPlan";
 import { collectorOf, collectorValidator } from "../providers/collector";
-import { planOf } from "./customers";
+import { planOf } from "./view";
 import { viewNextPlan } from "./subscription";
 
 /**

@@ -5,7 +5,7 @@ import { MINUTE_MS } from "../../../lib/shared/durations";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { callTallyValidator, figureFields } from "../../tables/business";
-import { planOf } from "../customers/customers";
+import { planOf } from "../customers/view";
 import { hasUnpublishedState } from "../customers/state";
 import { listFeatures } from "../catalog/features";
 import { GateState } from "../gate/state";

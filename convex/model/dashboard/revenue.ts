@@ -10,7 +10,7 @@ import {
 import { monthlyFee } from "../../../lib/rules/pricing/fees";
 import { hasInexpressibleFee } from "../../../lib/rules/pricing/subscriber";
 import { planSettingSubscriptionOf } from "../../lib/subscribers";
-import { planOf } from "../customers/customers";
+import { planOf } from "../customers/view";
 import { closedStatusOf } from "../records/customerIndex";
 import type { Statement } from "../statements/statement";
 import { currentAddOnsAsPaid } from "../pricing/addOns";

@@ -4,7 +4,7 @@ import type { Doc, Id } from "../../_generated/dataModel";
 import { internalMutation, internalQuery, type QueryCtx } from "../../_generated/server";
 import { requireCustomer } from "../../lib/principal";
 import { defaultPlanKey, listPlans } from "../catalog/plans";
-import { customerValidator } from "../customers/customers";
+import { customerValidator } from "../customers/view";
 import { hasYearOnStatements } from "../customers/yearlyTerm";
 import { GateState } from "../gate/state";
 import { recentItems } from "../providers/stripe/invoiceItems";

@@ -33,7 +33,8 @@ import {
 } from "../catalog/plans";
 import { loadAddOns } from "../customers/addOns";
 import { addOnCorrectionWarnings } from "../customers/addOnWarnings";
-import { customerValidator, saveCustomer, viewCustomer } from "../customers/customers";
+import { saveCustomer } from "../customers/customers";
+import { customerValidator, viewCustomer } from "../customers/view";
 import { removedNextPlanWarnings } from "../customers/removedNextPlan";
 import { checkOpenGrantLimit } from "../gate/grants";
 import { GateState } from "../gate/state";
