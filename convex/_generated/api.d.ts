@@ -267,7 +267,6 @@ import type * as model_operations_auditPages from "../model/operations/auditPage
 import type * as model_operations_backlog from "../model/operations/backlog.js";
 import type * as model_operations_decisions from "../model/operations/decisions.js";
 import type * as model_operations_entryRefund from "../model/operations/entryRefund.js";
-import type * as model_operations_feeReduction from "../model/operations/feeReduction.js";
 import type * as model_operations_idleChecks from "../model/operations/idleChecks.js";
 import type * as model_operations_importedSchedule from "../model/operations/importedSchedule.js";
 import type * as model_operations_keptPrices from "../model/operations/keptPrices.js";
@@ -278,6 +277,7 @@ import type * as model_operations_planChange from "../model/operations/planChang
 import type * as model_operations_planCustomers from "../model/operations/planCustomers.js";
 import type * as model_operations_priceList from "../model/operations/priceList.js";
 import type * as model_operations_recovery from "../model/operations/recovery.js";
+import type * as model_operations_reductions from "../model/operations/reductions.js";
 import type * as model_operations_retention from "../model/operations/retention.js";
 import type * as model_operations_retryRules from "../model/operations/retryRules.js";
 import type * as model_operations_scheduleScan from "../model/operations/scheduleScan.js";
@@ -723,7 +723,6 @@ declare const fullApi: ApiFromModules<{
   "model/operations/backlog": typeof model_operations_backlog;
   "model/operations/decisions": typeof model_operations_decisions;
   "model/operations/entryRefund": typeof model_operations_entryRefund;
-  "model/operations/feeReduction": typeof model_operations_feeReduction;
   "model/operations/idleChecks": typeof model_operations_idleChecks;
   "model/operations/importedSchedule": typeof model_operations_importedSchedule;
   "model/operations/keptPrices": typeof model_operations_keptPrices;
@@ -734,6 +733,7 @@ declare const fullApi: ApiFromModules<{
   "model/operations/planCustomers": typeof model_operations_planCustomers;
   "model/operations/priceList": typeof model_operations_priceList;
   "model/operations/recovery": typeof model_operations_recovery;
+  "model/operations/reductions": typeof model_operations_reductions;
   "model/operations/retention": typeof model_operations_retention;
   "model/operations/retryRules": typeof model_operations_retryRules;
   "model/operations/scheduleScan": typeof model_operations_scheduleScan;

@@ -1,4 +1,5 @@
 import { type Infer, type ObjectType, v } from "convex/values";
+import { reductionValidator } from "../../../lib/rules/dashboard/misstated";
 import { changesIncludedUnits } from "../../../lib/rules/pricing/allowance";
 import { isSameValue } from "../../../lib/shared/same-value";
 import { internal } from "../../_generated/api";
@@ -8,7 +9,7 @@ import { rollBack, dryRunResultOf } from "../../lib/dryRun";
 import { findLocalPlan, planArgs, savedPlanValidator, savePlan, viewPlan } from "../catalog/plans";
 import { trackFeeStatements } from "../statements/feeStatements";
 import { correctionValidator, describeCorrection } from "../statements/misstated";
-import { type CorrectedFees, feeReductionValidator, readCorrectedFees, reductionsOf } from "./feeReduction";
+import { type CorrectedCharges, readCorrectedCharges, reductionsOf } from "./reductions";
 import { customersReachedSince } from "./planCustomers";
 
 export const experimental_reuseContext = true;
@@ -22,8 +23,8 @@ export const changedPlanValidator = savedPlanValidator.omit("replaced", "warning
     v.union(warningValidator, warningValidator.omit("code").extend({ code: v.literal("overage_kept") })),
   ),
   correction: v.optional(correctionValidator),
-  feeReduction: v.optional(feeReductionValidator),
-  usageReduction: v.optional(feeReductionValidator),
+  feeReduction: v.optional(reductionValidator),
+  usageReduction: v.optional(reductionValidator),
 });
 export type ChangedPlan = Infer<typeof changedPlanValidator>;
 
@@ -37,11 +38,11 @@ export async function changePlan(
   const { replaced, ...saved } = await savePlan(ctx, change, actor, nowMs);
   if (change.dryRun && (change.correct || change.correctFee)) {
     const { changeAndRollBack } = internal.model.operations.planChange;
-    const { correction, warnings, fees } = await dryRunResultOf<ChangedPlan & { fees: CorrectedFees }>(
-      ctx.runMutation(changeAndRollBack, { change, actor }),
-    );
+    const { correction, warnings, charges } = await dryRunResultOf<
+      ChangedPlan & { charges: CorrectedCharges }
+    >(ctx.runMutation(changeAndRollBack, { change, actor }));
     const kept = warnings.filter(({ code }) => code === "overage_kept");
-    const reductions = await reductionsOf(ctx, fees, nowMs);
+    const reductions = await reductionsOf(ctx, charges, nowMs);
     return { ...saved, warnings: [...saved.warnings, ...kept], correction, ...reductions };
   }
   if (replaced === undefined || mistaken === null) return saved;
@@ -86,7 +87,7 @@ export const changeAndRollBack = internalMutation({
     const before = (await findLocalPlan(ctx, change.key)) ?? undefined;
     const changed = await changePlan(ctx, { ...change, dryRun: false }, actor, nowMs);
     const corrected = { before, after: changed.plan, sinceMs: changed.correction?.replaces.atMs };
-    const [fees] = await readCorrectedFees(ctx, [corrected], nowMs);
-    return rollBack({ ...changed, fees });
+    const [charges] = await readCorrectedCharges(ctx, [corrected], nowMs);
+    return rollBack({ ...changed, charges });
   },
 });

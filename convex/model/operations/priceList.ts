@@ -20,7 +20,7 @@ import {
   configureFeature,
   featureArgs,
 } from "../stripe/features";
-import { type CorrectedFees, readCorrectedFees, reductionsOf } from "./feeReduction";
+import { type CorrectedCharges, readCorrectedCharges, reductionsOf } from "./reductions";
 import { changedPlanValidator, changePlan } from "./planChange";
 import { pricesKeptBySubscribers, retainedPricesValidator } from "./keptPrices";
 
@@ -177,11 +177,11 @@ export async function previewPriceList(
   actor: string,
   nowMs: number,
 ): Promise<PriceListPushResult> {
-  const { fees, ...pushed } = await dryRunResultOf<PriceListPushResult & { fees: CorrectedFees[] }>(
+  const { charges, ...pushed } = await dryRunResultOf<PriceListPushResult & { charges: CorrectedCharges[] }>(
     ctx.runMutation(internal.model.operations.priceList.pushAndRollBack, { ...list, actor }),
   );
   for (const plan of pushed.plans) {
-    const corrected = fees.find((each) => each.plan.key === plan.after.key);
+    const corrected = charges.find((each) => each.plan.key === plan.after.key);
     if (corrected !== undefined) Object.assign(plan, await reductionsOf(ctx, corrected, nowMs));
   }
   const edited = pushed.plans.filter(
@@ -213,6 +213,6 @@ export const pushAndRollBack = internalMutation({
         list.plans.some((each) => each.key === after.key && (each.correct || each.correctFee)),
       )
       .map(({ before, after, correction }) => ({ before, after, sinceMs: correction?.replaces.atMs }));
-    return rollBack({ ...pushed, fees: await readCorrectedFees(ctx, corrected, nowMs) });
+    return rollBack({ ...pushed, charges: await readCorrectedCharges(ctx, corrected, nowMs) });
   },
 });

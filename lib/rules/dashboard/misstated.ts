@@ -1,4 +1,6 @@
+import { type Infer, v } from "convex/values";
 import { formatMoney } from "../billing/money.ts";
+import { amountsValidator } from "./totals.ts";
 
 interface Misstated {
   readonly currency: string | null;
@@ -34,11 +36,12 @@ export function describeStatementRemedy({ currency, amount, hasWrongIncluded }: 
   return [adjustment, hasWrongIncluded && "check its included units"].filter(Boolean).join(", and ");
 }
 
-interface Reduction {
-  readonly customers: number;
-  readonly totals: Readonly<Record<string, string>>;
-  readonly isExact: boolean;
-}
+export const reductionValidator = v.object({
+  customers: v.number(),
+  totals: amountsValidator,
+  isExact: v.boolean(),
+});
+export type Reduction = Infer<typeof reductionValidator>;
 
 /** Says how many customers owe how much less after a plan's correction. */
 export function describeReduction(

@@ -1,6 +1,6 @@
-import { type Infer, v } from "convex/values";
 import { multiplyPrice, roundAmount, sum } from "../../../lib/rules/billing/money";
-import { type Amounts, amountsValidator, sumByCurrency } from "../../../lib/rules/dashboard/totals";
+import type { Reduction } from "../../../lib/rules/dashboard/misstated";
+import { type Amounts, sumByCurrency } from "../../../lib/rules/dashboard/totals";
 import { differences } from "../../../lib/rules/pricing/edit";
 import type { PlanTerms } from "../../../lib/rules/pricing/fields";
 import type { Doc, Id } from "../../_generated/dataModel";
@@ -28,13 +28,6 @@ const COMPARED_MAX = 100;
 /** How much of the transaction's read limits the comparison leaves for the rest of the request. */
 const RESERVE = { databaseQueries: 600, documentsRead: 8_000, bytesRead: 6 * 1024 * 1024 } as const;
 
-export const feeReductionValidator = v.object({
-  customers: v.number(),
-  totals: amountsValidator,
-  isExact: v.boolean(),
-});
-type Reduction = Infer<typeof feeReductionValidator>;
-
 type Compared = Pick<LocalPlan, "key" | "isAddOn"> & {
   /** The features whose price the correction changes. */
   readonly repriced: string[];
@@ -42,7 +35,7 @@ type Compared = Pick<LocalPlan, "key" | "isAddOn"> & {
 
 type Charges = Record<"fees" | "usage", Amounts>;
 
-export type CorrectedFees = {
+export type CorrectedCharges = {
   readonly plan: Compared;
   readonly customers: ({ readonly accountId: Id<"accounts"> } & Charges)[];
   readonly isExact: boolean;
@@ -56,13 +49,13 @@ interface CorrectedPlan {
 }
 
 /** Reads the charges of the open cycle for the customers of plans that this transaction has just corrected. */
-export async function readCorrectedFees(
+export async function readCorrectedCharges(
   ctx: MutationCtx,
   plans: readonly CorrectedPlan[],
   nowMs: number,
-): Promise<CorrectedFees[]> {
+): Promise<CorrectedCharges[]> {
   const mayRead = await halfOfRemainingReads(ctx);
-  const all: CorrectedFees[] = [];
+  const all: CorrectedCharges[] = [];
   for (const { before, after, sinceMs } of plans) {
     const changed = before && sinceMs !== undefined ? differences(before, after) : [];
     const repriced = changed.flatMap(({ field, key }) => (field === "prices" ? key : []));
@@ -71,7 +64,7 @@ export async function readCorrectedFees(
       ? await customersReachedSince(ctx, plan, Math.max(sinceMs ?? 0, nowMs - CYCLE_MS_MAX), nowMs)
       : { accounts: [], hasMore: true };
     const readers = mayOweLess(ctx, accounts, plan, nowMs);
-    const customers: CorrectedFees["customers"] = [];
+    const customers: CorrectedCharges["customers"] = [];
     const count = Math.ceil(COMPARED_MAX / plans.length / (1 + repriced.length));
     for (const reader of readers.slice(0, count)) {
       if (!(await mayRead())) break;
@@ -85,7 +78,7 @@ export async function readCorrectedFees(
 /** Compares the corrected charges with those that the same customers owe without the correction. */
 export async function reductionsOf(
   ctx: MutationCtx,
-  { plan, customers, isExact }: CorrectedFees,
+  { plan, customers, isExact }: CorrectedCharges,
   nowMs: number,
 ): Promise<{ feeReduction: Reduction; usageReduction?: Reduction }> {
   const pairs: { accountId: string; before: Charges; after: Charges }[] = [];
