@@ -13,6 +13,7 @@ import {
 import { accountArgs, requireCustomer, resolvePrincipal } from "./lib/principal";
 import { refuse } from "./lib/refuse";
 import { findAccountFollowingMerge, nextCursor } from "./lib/lookups";
+import { accountTables } from "./tables/accounts";
 import { notFoundValidator, scopeValidator } from "./tables/validators";
 import {
   toServiceKeyResult,
@@ -33,16 +34,9 @@ export const experimental_reuseContext = true;
 
 const EXPORT_PAGE = 500;
 
-const apiKeyValidator = v.object({
-  id: v.string(),
-  prefix: v.string(),
-  name: v.string(),
-  scopes: v.array(scopeValidator),
-  metadata: v.optional(metadataValidator),
-  createdAtMs: v.number(),
-  revokedAtMs: v.union(v.number(), v.null()),
-  lastUsedAtMs: v.union(v.number(), v.null()),
-});
+const apiKeyValidator = accountTables.apiKeys.validator
+  .pick("prefix", "name", "scopes", "metadata", "createdAtMs", "revokedAtMs", "lastUsedAtMs")
+  .extend({ id: v.string() });
 
 const secretArgs = { keyHashNew: v.string(), prefix: v.string() };
 const makeArgs = { ...secretArgs, name: v.string(), scopes: v.array(scopeValidator) };
