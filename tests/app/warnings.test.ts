@@ -65,6 +65,7 @@ test.each([
     "This changes includedPerSeat.images from none to 50",
     "This changes each seat's included images from none to 50.",
   ],
+  ["The customer keeps its own limits.images (100)", "The customer keeps its own limit of images (100)."],
   [
     'The key "prices.tokens" keeps its prices. It is "5"',
     'The key "prices.tokens" keeps its prices. It is "5".',

@@ -119,6 +119,11 @@ test("an operator sees what a change costs, and undoes each mistake", async ({ p
     await service("/usage/events", { events: [{ customer: "left", key: "a", units: 100 }] });
     await service("/customers/left", { plan: null }, "PUT");
     await page.goto(editor);
+    const pricedPer = page.getByLabel("Tokens priced per");
+    await pricedPer.selectOption("Started package");
+    await press("Save");
+    await expect(page.locator("[aria-invalid]").first()).toBeFocused();
+    await pricedPer.selectOption("Unit");
     await page.getByLabel("Tokens price", { exact: true }).fill("0.02");
     await press("Save");
     await expect(dialog).toContainText("Was the price of $2.00 each for tokens a mistake?");
