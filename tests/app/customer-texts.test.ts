@@ -5,6 +5,7 @@ import { StatementFigures } from "../../app/app/statement/statement-figures.tsx"
 import { noChargesText, StatementLines, totalText } from "../../app/app/statement/statement-lines.tsx";
 import { KindePlans } from "../../app/components/kinde-plans.tsx";
 import { capTermsText } from "../../app/ops/accounts/[accountId]/caps-detail.tsx";
+import { TermEndDetail } from "../../app/ops/accounts/[accountId]/plan-details.tsx";
 import { formatLimitUsage } from "../../app/ops/accounts/customer-cells.tsx";
 import { describeIncludedUnits, limitTexts } from "../../app/ops/product/plan-terms.tsx";
 import { paymentNoteOf } from "../../app/components/payments/payment-note.ts";
@@ -132,4 +133,15 @@ test.each([
   expect(renderToStaticMarkup(createElement(StatementFigures, { statement })).match(/\$[\d.]+/g)).toEqual(
     amounts,
   );
+});
+
+test.each([
+  ["a paid year", "active", Date.UTC(2027, 11, 15), "Year ends", "2027-12-15"],
+  ["a yearly plan's trial", "trialing", Date.UTC(2027, 0, 15), "Trial ends", "2027-01-15"],
+  ["a monthly plan's trial", "trialing", undefined, "Trial ends", "2027-01-15"],
+  ["a paid month", "active", undefined, undefined, undefined],
+])("the customer page names the end of %s", (_, status, termEndMs, name, day) => {
+  const subscription = { id: "sub_1", status, periodEndMs: Date.UTC(2027, 0, 15), cancelAtMs: null };
+  const html = renderToStaticMarkup(createElement(TermEndDetail, { termEndMs, subscription }));
+  expect([/<dt.*?>(.*?)</.exec(html)?.[1], /\d{4}-\d\d-\d\d/.exec(html)?.[0]]).toEqual([name, day]);
 });

@@ -126,7 +126,7 @@ export function PlanDetails({
       >
         {planName(plan)}
       </CustomerDetailItem>
-      <YearlyTermEndDetail {...customer} />
+      <TermEndDetail {...customer} />
       <NextPlan customer={customer} cancel={() => update({ accountId, nextPlan: null })}>
         {nextPlan === null && (
           <DialogButton label="Schedule change">
@@ -178,11 +178,17 @@ export function PlanDetails({
   );
 }
 
-export function YearlyTermEndDetail({ termEndMs }: Pick<Customer, "termEndMs">): ReactNode {
-  if (termEndMs === undefined) return null;
+/** When the trial or the paid year ends. */
+export function TermEndDetail({
+  termEndMs,
+  subscription,
+}: Pick<Customer, "termEndMs" | "subscription">): ReactNode {
+  const isTrial = subscription?.status === "trialing";
+  const endMs = isTrial ? subscription.periodEndMs : termEndMs;
+  if (endMs === undefined) return null;
   return (
-    <CustomerDetailItem name="Year ends">
-      <LocalTimestamp ms={termEndMs} />
+    <CustomerDetailItem name={isTrial ? "Trial ends" : "Year ends"}>
+      <LocalTimestamp ms={endMs} />
     </CustomerDetailItem>
   );
 }

@@ -15,7 +15,7 @@ import type { Customer, CustomerDetailsView } from "./detail-screen.tsx";
 import { CustomerDetailItem } from "./detail.tsx";
 import { EndSubscription } from "./end-subscription.tsx";
 import { MovePrices } from "./move-prices.tsx";
-import { NextPlan, YearlyTermEndDetail } from "./plan-details.tsx";
+import { NextPlan, TermEndDetail } from "./plan-details.tsx";
 
 function ownPriceTexts(
   subscriber: CustomerDetailsView["subscriber"],
@@ -71,7 +71,7 @@ export function SubscriptionDetails(props: {
         ))}
         <ExternalLink href={`${stripeUrl}subscriptions/${subscription.id}`}>View in Stripe</ExternalLink>
       </CustomerDetailItem>
-      <YearlyTermEndDetail {...customer} />
+      <TermEndDetail {...customer} />
       <NextPlan
         customer={customer}
         cancel={() => change({ externalId, plan: plan.key, seats: customer.seats, addOns: keptAddOns })}
