@@ -1,5 +1,6 @@
 import { cycleAt } from "../../../lib/rules/billing/cycle";
 import { countOf } from "../../../lib/rules/pricing/add-ons";
+import { PRICING_RULES_VERSION } from "../../../lib/rules/pricing/timeline";
 import { must } from "../../../lib/shared/assert";
 import { SECOND_MS } from "../../../lib/shared/durations";
 import { isSameValue } from "../../../lib/shared/same-value";
@@ -67,7 +68,11 @@ export async function recordSubscriberPrices(
   const fromMs = Math.max(sinceMs, startMs, account.planChangedAtMs ?? 0, newest?.fromMs ?? 0);
   const isRepriced = !isSamePlan || !isSameValue(newest.subscriber?.prices, subscriber.prices);
   const revision = (account.subscriberRevision ?? 0) + Number(isRepriced);
-  await ctx.db.insert("priceTerms", { subject, fromMs, revision, planKey: plan.key, subscriber });
+  const addsItem =
+    isSamePlan &&
+    Object.keys(subscriber.prices).some((key) => !Object.hasOwn(newest.subscriber?.prices ?? {}, key));
+  const ruleset = addsItem ? PRICING_RULES_VERSION : undefined;
+  await ctx.db.insert("priceTerms", { subject, fromMs, revision, planKey: plan.key, subscriber, ruleset });
   await ctx.db.patch(account._id, {
     subscribedSinceMs: account.subscribedSinceMs ?? fromMs,
     subscriberRevision: revision,

@@ -1,6 +1,6 @@
 import { type Infer, v } from "convex/values";
 import { fromScaled, toScaled } from "../billing/money.ts";
-import { type Price, priceRuleValidator } from "../billing/prices.ts";
+import { type Price, type PriceRule, priceRuleValidator } from "../billing/prices.ts";
 import type { LineKey } from "../ledger/lines.ts";
 import { getOwnProperty } from "../../shared/own-value.ts";
 import { isSameValue } from "../../shared/same-value.ts";
@@ -36,6 +36,8 @@ export interface SubscriberChange {
   /** Counts the changes of the plan or the metered prices, and not those of the fee. */
   readonly revision?: number;
   readonly subscriber?: SubscriberPrices;
+  /** Set on a change that adds a feature's item. Version 0.4.0 set none, and its statements keep their amounts. */
+  readonly ruleset?: number;
 }
 
 /** The changes that apply at some time between `startMs` and `endMs`. `changes` must be ordered oldest first. */
@@ -122,27 +124,36 @@ export function subscribedFee(subscriber: SubscriberPrices | undefined): Fee | u
 }
 
 /**
- * Returns the subscription's price at the time that the usage was recorded, or undefined if the subscription had no
- * item for the feature. Stripe is assumed to restart tiers and packages whenever a subscription item is replaced, so
+ * Returns the subscription's price at the time that the usage was recorded, or undefined if the subscription has no
+ * item that bills it. Stripe is assumed to restart tiers and packages whenever a subscription item is replaced, so
  * `item` identifies which item applied.
  */
 export function subscriberPrice(
   changes: readonly SubscriberChange[],
-  { planKey, subscriberRevision = 0 }: LineKey,
+  { planKey, subscriberRevision = 0, isPriceFixed }: LineKey,
   feature: string,
 ): { price: Price | null; item: number } | undefined {
   const ofPlan = changes.filter((change) => change.planKey === planKey);
   // If no change is old enough, use the plan's first change. Usage can be recorded after a renewal, but before Holdfast
   // has read the renewal from Stripe. Such usage is billed at the new billing period's prices.
-  const found = ofPlan.findLast(({ revision = 0 }) => revision <= subscriberRevision) ?? ofPlan[0];
-  const rule = getOwnProperty(found?.subscriber?.prices, feature);
-  if (found?.subscriber === undefined || rule === undefined) return undefined;
+  const recorded = ofPlan.findLast(({ revision = 0 }) => revision <= subscriberRevision) ?? ofPlan[0];
+  if (recorded === undefined) return undefined;
+  const ruleOf = (change?: SubscriberChange): PriceRule | null | undefined =>
+    getOwnProperty(change?.subscriber?.prices, feature);
+  // Usage without an item waits for one, and Stripe then bills it at that item's price, even if the plan is edited later.
+  const next = changes
+    .slice(changes.indexOf(recorded))
+    .find((each) => each.planKey !== planKey || ruleOf(each) !== undefined);
+  const hasWaited =
+    ruleOf(recorded) === undefined &&
+    !isPriceFixed &&
+    next?.planKey === planKey &&
+    next.ruleset !== undefined;
+  const found = hasWaited ? next : recorded;
+  const rule = ruleOf(found);
+  if (found.subscriber === undefined || rule === undefined) return undefined;
   const item = changes
     .slice(0, changes.indexOf(found))
-    .findLastIndex(
-      (earlier) =>
-        earlier.planKey !== planKey ||
-        !isSameValue(getOwnProperty(earlier.subscriber?.prices, feature), rule),
-    );
+    .findLastIndex((earlier) => earlier.planKey !== planKey || !isSameValue(ruleOf(earlier), rule));
   return { price: rule === null ? null : { rule, currency: found.subscriber.currency }, item };
 }

@@ -1,4 +1,5 @@
 import { describe, expect, test } from "vitest";
+import { subscriberPrice } from "../../../lib/rules/pricing/subscriber.ts";
 import { MINUTE_MS } from "../../../lib/shared/durations.ts";
 import { matchingInvoiceFields, openSubscriber, type Subscriber } from "../subscriptions/subscriber.ts";
 
@@ -31,6 +32,39 @@ describe("a feature that is priced after a customer has subscribed", () => {
     await s.days(2);
     expect(await s.renew()).toMatchObject(matchingInvoiceFields("40.00"));
     expect([s.stripe.invoices.at(-1)!.total, await s.backend.readAll("reviews")]).toEqual([total, []]);
+  });
+
+  test.each<[string, object]>([
+    ["raised", { prices: { images: "2" } }],
+    ["corrected", { prices: { images: "0.01" }, correct: true }],
+    ["removed by a correction", { prices: { images: null }, correct: true }],
+  ])("keeps its item's price on the statement if the plan's price is then %s", async (_, edit) => {
+    const s = await openWithImages();
+    await s.use(25, { feature: "images" });
+    await s.tick(10 * MINUTE_MS);
+    await s.move();
+    await s.deliver();
+    await s.report();
+    await s.ok(s.operator("PATCH /plans/pro", edit));
+    expect([await s.renew(), await s.kinds()]).toMatchObject([matchingInvoiceFields("25.00"), []]);
+  });
+
+  test.each<[string, object]>([
+    ["no price", {}],
+    ["a price of 0", { prices: { images: "0" } }],
+    ["included units", { included: { images: 4 } }],
+  ])("counts packages across the move, but not usage from when it had %s", async (_, first) => {
+    const s = await openSubscriber();
+    await s.edit("pro", { limits: { images: null }, ...first });
+    await s.use(300, { feature: "images" });
+    await s.tick(10 * MINUTE_MS);
+    await s.edit("pro", { prices: { images: { price: "5", perUnits: 100 } } });
+    await s.use(25, { feature: "images" });
+    await s.tick(10 * MINUTE_MS);
+    await s.ok(s.operator("POST /plans/pro/move-subscribers"));
+    await s.deliver();
+    await s.use(15, { feature: "images" });
+    expect([await s.renew(), await s.kinds()]).toMatchObject([matchingInvoiceFields("5.00"), []]);
   });
 
   test("gets a review only once it has usage worth collecting, and a move withdraws that", async () => {
@@ -144,4 +178,21 @@ test("the review of a missing item ends with its subscription", async () => {
   s.stripe.cancel(s.subscription);
   await s.deliver();
   expect(await s.kinds()).toEqual(["stripe_usage_discarded"]);
+});
+
+test.each<[string, object, object, string | undefined]>([
+  ["applies to the usage that waited for it", { ruleset: 3 }, {}, "2"],
+  ["does not change a statement of version 0.4.0", {}, {}, undefined],
+  ["does not apply to usage with a fixed price", { ruleset: 3 }, { isPriceFixed: true }, undefined],
+  ["does not apply to usage on an earlier plan", { ruleset: 3, planKey: "max" }, {}, undefined],
+])("the price of an added item %s", (_, added, line, rule) => {
+  const change = (revision: number, prices: Record<string, string>) => ({
+    fromMs: revision,
+    planKey: "pro",
+    revision,
+    subscriber: { currency: "USD", fee: null, feeMonths: 1, prices },
+  });
+  const changes = [change(1, {}), { ...change(2, { images: "2" }), ...added }];
+  const key = { planKey: "pro", priceRevision: 1, subscriberRevision: 1, ...line };
+  expect(subscriberPrice(changes, key, "images")?.price?.rule).toBe(rule);
 });
