@@ -389,6 +389,7 @@ import type * as model_subscriptions_refresh from "../model/subscriptions/refres
 import type * as model_subscriptions_requests from "../model/subscriptions/requests.js";
 import type * as model_subscriptions_returnedMoney from "../model/subscriptions/returnedMoney.js";
 import type * as model_subscriptions_reviews from "../model/subscriptions/reviews.js";
+import type * as model_subscriptions_scheduledPrices from "../model/subscriptions/scheduledPrices.js";
 import type * as model_subscriptions_search from "../model/subscriptions/search.js";
 import type * as model_subscriptions_selling from "../model/subscriptions/selling.js";
 import type * as model_subscriptions_sync from "../model/subscriptions/sync.js";
@@ -845,6 +846,7 @@ declare const fullApi: ApiFromModules<{
   "model/subscriptions/requests": typeof model_subscriptions_requests;
   "model/subscriptions/returnedMoney": typeof model_subscriptions_returnedMoney;
   "model/subscriptions/reviews": typeof model_subscriptions_reviews;
+  "model/subscriptions/scheduledPrices": typeof model_subscriptions_scheduledPrices;
   "model/subscriptions/search": typeof model_subscriptions_search;
   "model/subscriptions/selling": typeof model_subscriptions_selling;
   "model/subscriptions/sync": typeof model_subscriptions_sync;

@@ -36,6 +36,7 @@ import { buysOnlyPacks } from "../model/providers/packBuyers";
 import { writeAuditLog } from "../model/records/auditLog";
 import { endArgs, type EndResult, endResultValidator } from "../model/subscriptions/endQuote";
 import { subscriptionChangeResultValidator, changeOptionArgs } from "../model/subscriptions/requests";
+import { findScheduledPrices, scheduledPricesValidator } from "../model/subscriptions/scheduledPrices";
 import { findTopUpObstacle } from "../model/subscriptions/topUps/ruleObstacle";
 import { mayOweFees } from "../model/pricing/fees";
 import { currentSubscriberPrices, priceTimeline } from "../model/pricing/history";
@@ -62,6 +63,7 @@ export const details = operatorQuery({
     plan: v.union(planValidator, v.null()),
     addOns: v.array(heldAddOnValidator),
     subscriber: v.optional(subscriberPricesValidator),
+    scheduledPrices: v.optional(scheduledPricesValidator),
     collector: v.union(collectorValidator, v.null()),
     lacksSubscription: v.boolean(),
     buysOnlyPacks: v.boolean(),
@@ -88,6 +90,7 @@ export const details = operatorQuery({
       plan: plan && viewPlan(plan),
       addOns: reader === null ? [] : await listHeldAddOns(reader),
       subscriber: reader === null ? undefined : await currentSubscriberPrices(reader),
+      scheduledPrices: reader === null ? undefined : await findScheduledPrices(reader),
       collector: account && collectorOf(account),
       lacksSubscription: account !== null && lacksSubscription(account, plan),
       buysOnlyPacks: reader !== null && (await buysOnlyPacks(reader)),

@@ -5582,9 +5582,9 @@ export interface Operations {
         [k: string]: number;
       };
       /**
-       * Moves the subscriber to the prices that its plan has today, at the end of its period
+       * `current` moves the subscriber to the prices that its plan has today, at the end of its period. `keep` cancels a scheduled price move
        */
-      prices?: "current";
+      prices?: "current" | "keep";
       /**
        * Returns the quote and the unchanged customer. Nothing is saved or charged
        */

@@ -82,18 +82,21 @@ test("support sends a Checkout link, previews a seat change and reverses a mista
     const [, charge] = totals();
     expect(totals()).toEqual([24_000, charge, -charge!]);
 
-    // The second price move undoes the first.
-    for (const [amount, renewal] of [
-      ["300", "$2,400.00"],
-      ["30", "$240.00"],
-    ]) {
-      await operator("/plans/team", { fee: { amount, perSeat: true } }, "PATCH");
-      await operator("/plans/team/stripe-sync", {});
-      await press("Move to current prices");
-      await expect(dialog).toContainText(`$${amount}.00 per seat a month`);
-      await leave("Move");
-      await expect(page.getByRole("region", { name: "Payments" })).toContainText(`for ${renewal}`);
-    }
+    const payments = page.getByRole("region", { name: "Payments" });
+    await operator("/plans/team", { fee: { amount: "300", perSeat: true } }, "PATCH");
+    await operator("/plans/team/stripe-sync", {});
+    await press("Move to current prices");
+    await expect(dialog).toContainText("$300.00 per seat a month");
+    await leave("Move");
+    await expect(payments).toContainText("for $2,400.00");
+    await expect(details).toContainText(/Next prices\s*\$2,400\.00 a month/);
+    await preview("9");
+    await expect(dialog).toContainText("A price move stays scheduled");
+    await leave("Cancel");
+    await press("Cancel price move");
+    await leave("Keep prices");
+    await expect(payments).toContainText("for $240.00");
+    await expect(details).not.toContainText("Next prices");
     expect(totals()).toHaveLength(3);
 
     await press("End subscription");

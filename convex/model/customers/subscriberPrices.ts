@@ -4,7 +4,7 @@ import { PRICING_RULES_VERSION } from "../../../lib/rules/pricing/timeline";
 import { must } from "../../../lib/shared/assert";
 import { SECOND_MS } from "../../../lib/shared/durations";
 import { isSameValue } from "../../../lib/shared/same-value";
-import { type PricedItem, subscriberPricesOf } from "../../../lib/providers/stripe/price-facts";
+import { subscriberPricesOf } from "../../../lib/providers/stripe/price-facts";
 import { isSameMonthlyAnchor, itemsAt, type Subscription } from "../../../lib/providers/stripe/subscriptions";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
@@ -13,7 +13,7 @@ import { listAddOns, type LocalPlan } from "../catalog/plans";
 import { queueCustomerRollup } from "../records/customerIndex";
 import { trackFeeStatements } from "../statements/feeStatements";
 import { listFeaturesSentToStripe } from "../stripe/eventNames";
-import { findStripePrice } from "../stripe/prices";
+import { findPricedItems } from "../stripe/prices";
 
 /**
  * Records the prices that a customer's Stripe subscription charges. A new row is never dated before the open cycle, so
@@ -31,14 +31,10 @@ export async function recordSubscriberPrices(
   plan: LocalPlan,
   nowMs: number,
 ): Promise<void> {
-  const items: PricedItem[] = [];
-  for (const { priceId, quantity } of itemsAt(subscription, nowMs)) {
-    const price = await findStripePrice(ctx, priceId);
-    // Record nothing if this price has not been read from Stripe yet. The plan change still applies, and the inbox
-    // retries the event to record the prices.
-    if (price === null) return;
-    items.push({ ...price, quantity });
-  }
+  const items = await findPricedItems(ctx, itemsAt(subscription, nowMs));
+  // Record nothing if a price has not been read from Stripe yet. The plan change still applies, and the inbox retries
+  // the event to record the prices.
+  if (items === null) return;
   const account = must(await ctx.db.get(before._id), `account ${before._id} is missing`);
   const addOns =
     account.addOns && (await listAddOns(ctx)).filter(({ key }) => countOf(account.addOns, key) > 0);

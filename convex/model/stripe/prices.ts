@@ -1,5 +1,10 @@
 import { v } from "convex/values";
-import { type PriceFacts, priceFactsValidator } from "../../../lib/providers/stripe/price-facts";
+import {
+  type PricedItem,
+  type PriceFacts,
+  priceFactsValidator,
+} from "../../../lib/providers/stripe/price-facts";
+import type { Subscription } from "../../../lib/providers/stripe/subscriptions";
 import { hasAllPlanPrices, type PricedPlan } from "../../../lib/providers/stripe/plan-prices";
 import { internal } from "../../_generated/api";
 import { type ActionCtx, internalMutation, internalQuery, type QueryCtx } from "../../_generated/server";
@@ -62,3 +67,17 @@ export const store = internalMutation({
     return null;
   },
 });
+
+/** Adds its price to each item. Returns null if a price has not been read from Stripe yet. */
+export async function findPricedItems(
+  ctx: Pick<QueryCtx, "db">,
+  items: Subscription["items"],
+): Promise<PricedItem[] | null> {
+  const priced: PricedItem[] = [];
+  for (const { priceId, quantity } of items) {
+    const price = await findStripePrice(ctx, priceId);
+    if (price === null) return null;
+    priced.push({ ...price, quantity });
+  }
+  return priced;
+}

@@ -6,9 +6,11 @@ import type { ContractError } from "../../../lib/shared/errors";
 import { addOnSwaps } from "../../../lib/providers/stripe/add-on-items";
 import {
   type SubscriptionItemsChange,
+  buildItemChange,
   changeAtPeriodEnd,
   isCancellationScheduled,
   type Item,
+  itemOf,
   undoScheduledChanges,
   swapItems,
   itemUpdateParams,
@@ -54,15 +56,15 @@ type SubscriptionChange = SaleRequest & ObjectType<typeof changeOptionArgs> & { 
 export function changePlanOrPrices(ctx: Ctx, request: SubscriptionChange): Promise<SubscriptionChangeResult> {
   if (request.prices !== undefined && (request.dryRun || request.correctFee))
     refuse("invalid", "prices charges nothing now, and cannot be combined with dryRun or correctFee");
-  const change = request.prices === undefined ? changePlan : moveSubscriberToNewPrices;
+  const change = request.prices === undefined ? changePlan : changePrices;
   return changeExclusively(ctx, request, (stripe, buyer) => change(ctx, stripe, buyer, request));
 }
 
-async function moveSubscriberToNewPrices(
+async function changePrices(
   ctx: Ctx,
   stripe: Stripe,
   known: Buyer,
-  request: SaleRequest & { seats?: number },
+  request: SubscriptionChange,
 ): Promise<SubscriptionChangeResult> {
   const buyer = await refreshBuyer(ctx, stripe, known, request);
   const { plan, customer } = buyer;
@@ -75,18 +77,51 @@ async function moveSubscriberToNewPrices(
       "invalid",
       "prices needs the customer's current plan, seats and addOns. Change those in a separate request",
     );
-  const items = await subscriptionItemsOfPlan(stripe, buyer, plan, customer.seats);
-  if (customer.subscription?.status === "trialing") {
-    const current = await readCurrentSubscription(stripe, buyer);
-    checkSubscriptionChangeable(current);
-    await swapItems(stripe, buildPlanChange(current, plan, items));
-  } else
-    await move(ctx, stripe, (await addMissingItems(ctx, stripe, buyer, items, false)).current, items, false);
+  if (request.prices === "keep") await cancelMove(ctx, stripe, await readCurrentSubscription(stripe, buyer));
+  else await moveOne(ctx, stripe, buyer, await subscriptionItemsOfPlan(stripe, buyer, plan, customer.seats));
   return {
     customer: (await refreshBuyer(ctx, stripe, buyer, request)).customer,
     paymentUrl: null,
     warnings: [],
   };
+}
+
+async function moveOne(ctx: Ctx, stripe: Stripe, buyer: Buyer, items: Item[]): Promise<void> {
+  if (buyer.customer.subscription?.status === "trialing") {
+    const current = await readCurrentSubscription(stripe, buyer);
+    checkSubscriptionChangeable(current);
+    await swapItems(stripe, buildPlanChange(current, current.plan, items));
+  } else
+    await move(ctx, stripe, (await addMissingItems(ctx, stripe, buyer, items, false)).current, items, false);
+}
+
+/** Cancels a price move that has not taken effect. Any other scheduled change, such as fewer seats, stays. */
+async function cancelMove(ctx: Ctx, stripe: Stripe, current: CurrentSubscription): Promise<void> {
+  const { buyer, subscription, plan, later } = current;
+  const { seats, nextPlan } = buyer.customer;
+  if (subscription.status === "trialing")
+    refuse(
+      "customer_conflict",
+      "A price move replaces a trial's prices at once, so none is scheduled. To undo it, give the plan its earlier prices, sync it, and move this customer again",
+    );
+  checkSubscriptionChangeable(current);
+  if (current.move === undefined) return;
+  const change = buildItemChange(subscription, [], plan.stripePriceIds);
+  const own = change.own.map(itemOf);
+  // A stored move to the subscription's own prices is dropped at the next read.
+  if (buyer.displacedMove !== undefined) await storePriceMove(ctx, current, own, false);
+  const isDisplaced =
+    isCancellationScheduled(subscription) ||
+    subscription.pending_update !== null ||
+    (nextPlan !== null && nextPlan.plan !== plan.key);
+  if (isDisplaced) return;
+  const nextSeats = nextPlan?.seats ?? seats;
+  const addOns = addOnSwaps(subscription, buyer.addOns, later?.items);
+  await withScheduleReplaced(ctx, current, later?.items, async () => {
+    await undoScheduledChanges(stripe, subscription);
+    if (nextSeats !== seats || later)
+      await changeAtPeriodEnd(stripe, { ...change, items: withSeats(own, nextSeats), addOns });
+  });
 }
 
 export async function moveSubscribersToNewPrices(
@@ -172,9 +207,13 @@ async function move(
   if (current.move === undefined ? status === "current" : idsOf(current.move) === idsOf(items)) return status;
 
   checkSubscriptionChangeable(current);
+  if (subscription.status === "trialing")
+    refuse(
+      "customer_conflict",
+      `The subscription ${subscription.id} is on a trial, so it keeps its prices unless you move it alone, with "prices": "current" or on its page`,
+    );
   const [obstacle] =
     Object.entries({
-      "is on a trial": subscription.status === "trialing",
       "is set to end": isCancellationScheduled(subscription),
       "has a scheduled change": nextPlan !== null && !(current.later && schedulesOnlyAddOns(buyer)),
       "has a change that waits for its payment": subscription.pending_update !== null,

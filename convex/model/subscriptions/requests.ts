@@ -302,7 +302,7 @@ export const changeOptionArgs = {
   dryRun: v.optional(v.boolean()),
   correctFee: v.optional(v.boolean()),
   maxCharge: v.optional(v.string()),
-  prices: v.optional(v.literal("current")),
+  prices: v.optional(v.union(v.literal("current"), v.literal("keep"))),
 };
 
 /** Null if only Stripe knows the amount. */

@@ -53,7 +53,9 @@ interface Props {
 }
 
 /** Changes a subscriber's plan, seats or add-ons, after the operator has confirmed the quote. */
-export function ChangeSubscription(props: Props & { label: string; owesHigherFee: boolean }): ReactNode {
+export function ChangeSubscription(
+  props: Props & { label: string; owesHigherFee: boolean; moveAtMs: number | undefined },
+): ReactNode {
   const { customer, plan } = props;
   const change = useAction(api.dashboard.customer.changeSubscription);
   const planName = usePlanName();
@@ -130,6 +132,11 @@ export function ChangeSubscription(props: Props & { label: string; owesHigherFee
         >
           <AddOnChanges before={shown.before} after={shown.edited ?? shown.before} />
           <Effects {...shown} />
+          {props.moveAtMs !== undefined && shown.request.plan === plan.key && (
+            <p className="text-sm text-warn">
+              A price move stays scheduled for {formatInstant(props.moveAtMs)}. See “Next prices”.
+            </p>
+          )}
         </FormDialog>
       )}
     </>

@@ -11,19 +11,21 @@ import type { Customer } from "./detail-screen.tsx";
 import { DialogButton } from "./detail.tsx";
 
 /**
- * Moves a subscriber to the prices that its plan lists today. It is offered to one that has them too, because that undoes
- * a scheduled price move.
+ * Moves a subscriber to the prices that its plan lists today. With a scheduled change, Stripe's schedule can only be
+ * repriced, so the button then appears only if that change has a price move.
  */
-export function MovePrices({ customer, isTrial }: { customer: Customer; isTrial: boolean }): ReactNode {
+export function MovePrices(props: { customer: Customer; isTrial: boolean; hasMove: boolean }): ReactNode {
+  const { customer, isTrial } = props;
   const change = useAction(api.dashboard.customer.changeSubscription);
   const plan = usePlans()?.find(({ key }) => key === customer.plan);
   const unitName = useUnitName();
   const isLeaving = customer.nextPlan !== null && customer.nextPlan.plan !== customer.plan;
-  if (plan === undefined || isLeaving) return null;
+  const isBlocked = customer.nextPlan?.seats !== undefined && !props.hasMove;
+  if (plan === undefined || isLeaving || isBlocked) return null;
 
   const submit = async (): Promise<null> => {
     await change({ externalId: customer.externalId, plan: plan.key, prices: "current" });
-    toast.done("Subscriber moved to current prices");
+    toast.done(isTrial ? "Prices changed" : "Prices updated for the next period");
     return null;
   };
   return (
@@ -38,9 +40,35 @@ export function MovePrices({ customer, isTrial }: { customer: Customer; isTrial:
           <p className="text-sm font-medium">{priceTexts(plan, unitName).join(" · ")}</p>
           <p className="text-sm text-muted">
             {isTrial
-              ? "These prices apply when the trial ends."
+              ? "These prices replace the subscription's at once, and are charged when the trial ends."
               : "These prices apply when the paid period ends, in place of any earlier price move. A newly priced feature is billed from this cycle. Nothing is refunded, so return an overpayment with a credit note in Stripe."}{" "}
             If you have edited the plan, first sync it under Plans &gt; Stripe.
+          </p>
+        </FormDialog>
+      )}
+    </DialogButton>
+  );
+}
+
+export function CancelPriceMove({ externalId, plan }: { externalId: string; plan: string }): ReactNode {
+  const change = useAction(api.dashboard.customer.changeSubscription);
+  const submit = async (): Promise<null> => {
+    await change({ externalId, plan, prices: "keep" });
+    toast.done("Price move canceled");
+    return null;
+  };
+  return (
+    <DialogButton label="Cancel price move">
+      {(dialog) => (
+        <FormDialog
+          {...dialog}
+          title="Cancel the price move?"
+          submitLabel="Keep prices"
+          closeLabel="Close"
+          submit={submit}
+        >
+          <p className="text-sm text-muted">
+            The subscription renews at the prices that it has now. Other scheduled changes stay.
           </p>
         </FormDialog>
       )}

@@ -14,12 +14,12 @@ import { ChangeSubscription } from "./change-subscription.tsx";
 import type { Customer, CustomerDetailsView } from "./detail-screen.tsx";
 import { CustomerDetailItem } from "./detail.tsx";
 import { EndSubscription } from "./end-subscription.tsx";
-import { MovePrices } from "./move-prices.tsx";
+import { CancelPriceMove, MovePrices } from "./move-prices.tsx";
 import { NextPlan, TermEndDetail } from "./plan-details.tsx";
 
 function ownPriceTexts(
   subscriber: CustomerDetailsView["subscriber"],
-  { seats, addOns }: NonNullable<CustomerDetailsView["customer"]>,
+  { seats, addOns }: Pick<Customer, "seats" | "addOns">,
   unitName: (feature: string) => string,
 ): string[] {
   if (subscriber === undefined) return ["Prices not read from Stripe yet"];
@@ -34,6 +34,14 @@ function ownPriceTexts(
   ];
 }
 
+function PriceLines({ texts }: { texts: readonly string[] }): ReactNode {
+  return texts.map((text) => (
+    <span key={text} className="block">
+      {text}
+    </span>
+  ));
+}
+
 /** A subscriber's plan, seats and add-ons. Changes are made to the customer's Stripe subscription. */
 export function SubscriptionDetails(props: {
   customer: Customer;
@@ -41,8 +49,9 @@ export function SubscriptionDetails(props: {
   details: CustomerDetailsView;
 }): ReactNode {
   const { customer, subscription } = props;
-  const { plan, subscriber, stripeUrl, owesHigherFee, addOns: held } = props.details;
-  const ownPrices = ownPriceTexts(subscriber, customer, useUnitName());
+  const { plan, subscriber, scheduledPrices: move, stripeUrl, owesHigherFee, addOns: held } = props.details;
+  const unitName = useUnitName();
+  const ownPrices = ownPriceTexts(subscriber, customer, unitName);
   const { externalId } = customer;
   const change = useAction(api.dashboard.customer.changeSubscription);
   if (plan === null) return null;
@@ -55,7 +64,10 @@ export function SubscriptionDetails(props: {
   // Sending the counts undoes their decrease, which taking back a cancellation must restore instead.
   const keptAddOns = subscription.cancelAtMs === null ? customer.addOns : undefined;
   const changeButton = (label: string): ReactNode => (
-    <ChangeSubscription {...{ label, customer, held, plan, ownPrices, owesHigherFee }} />
+    <ChangeSubscription
+      {...{ label, customer, held, plan, ownPrices, owesHigherFee }}
+      moveAtMs={move?.atMs}
+    />
   );
   return (
     <>
@@ -63,14 +75,25 @@ export function SubscriptionDetails(props: {
         {plan.name}{" "}
         <span className="text-muted">(Stripe subscription, {subscription.status.replace("_", " ")})</span>
       </CustomerDetailItem>
-      <CustomerDetailItem name="Subscription" actions={<MovePrices customer={customer} isTrial={isTrial} />}>
-        {ownPrices.map((text) => (
-          <span key={text} className="block">
-            {text}
-          </span>
-        ))}
+      <CustomerDetailItem
+        name="Subscription"
+        actions={<MovePrices customer={customer} isTrial={isTrial} hasMove={move !== undefined} />}
+      >
+        <PriceLines texts={ownPrices} />
         <ExternalLink href={`${stripeUrl}subscriptions/${subscription.id}`}>View in Stripe</ExternalLink>
       </CustomerDetailItem>
+      {move && (
+        <CustomerDetailItem
+          name="Next prices"
+          actions={<CancelPriceMove externalId={externalId} plan={plan.key} />}
+        >
+          <PriceLines texts={ownPriceTexts(move.prices, move, unitName)} />
+          <span className="text-muted">
+            From {formatInstant(move.atMs)}
+            {customer.addOns && ", plus add-ons"}
+          </span>
+        </CustomerDetailItem>
+      )}
       <TermEndDetail {...customer} />
       <NextPlan
         customer={customer}

@@ -170,9 +170,11 @@ export const checkoutRoutes: readonly Route[] = [
         seats: seats.describe("Defaults to the current seats on a plan with a fee per seat"),
         addOns,
         prices: z
-          .literal("current")
+          .enum(["current", "keep"])
           .optional()
-          .describe("Moves the subscriber to the prices that its plan has today, at the end of its period"),
+          .describe(
+            "`current` moves the subscriber to the prices that its plan has today, at the end of its period. `keep` cancels a scheduled price move",
+          ),
         dryRun: z
           .boolean()
           .optional()
