@@ -3653,11 +3653,30 @@ export interface Operations {
        */
       feeReduction?: {
         /**
-         * The customers whose open cycle owes less. A Stripe subscriber keeps its fee and prices
+         * The customers whose open cycle owes less, or more. A Stripe subscriber keeps its fee and prices
          */
         customers: number;
         /**
-         * How much less they owe together, by currency. It excludes closed statements
+         * How much less, or more, they owe together, by currency. It excludes closed statements
+         */
+        totals: {
+          [k: string]: string;
+        };
+        /**
+         * If false, both are lower bounds. One request compares at most 100 customers
+         */
+        isExact: boolean;
+      };
+      /**
+       * Like feeReduction, for customers that owe more
+       */
+      feeIncrease?: {
+        /**
+         * The customers whose open cycle owes less, or more. A Stripe subscriber keeps its fee and prices
+         */
+        customers: number;
+        /**
+         * How much less, or more, they owe together, by currency. It excludes closed statements
          */
         totals: {
           [k: string]: string;
@@ -3672,11 +3691,30 @@ export interface Operations {
        */
       usageReduction?: {
         /**
-         * The customers whose open cycle owes less. A Stripe subscriber keeps its fee and prices
+         * The customers whose open cycle owes less, or more. A Stripe subscriber keeps its fee and prices
          */
         customers: number;
         /**
-         * How much less they owe together, by currency. It excludes closed statements
+         * How much less, or more, they owe together, by currency. It excludes closed statements
+         */
+        totals: {
+          [k: string]: string;
+        };
+        /**
+         * If false, both are lower bounds. One request compares at most 100 customers
+         */
+        isExact: boolean;
+      };
+      /**
+       * Like usageReduction, for customers that owe more
+       */
+      usageIncrease?: {
+        /**
+         * The customers whose open cycle owes less, or more. A Stripe subscriber keeps its fee and prices
+         */
+        customers: number;
+        /**
+         * How much less, or more, they owe together, by currency. It excludes closed statements
          */
         totals: {
           [k: string]: string;
@@ -4098,11 +4136,30 @@ export interface Operations {
        */
       feeReduction?: {
         /**
-         * The customers whose open cycle owes less. A Stripe subscriber keeps its fee and prices
+         * The customers whose open cycle owes less, or more. A Stripe subscriber keeps its fee and prices
          */
         customers: number;
         /**
-         * How much less they owe together, by currency. It excludes closed statements
+         * How much less, or more, they owe together, by currency. It excludes closed statements
+         */
+        totals: {
+          [k: string]: string;
+        };
+        /**
+         * If false, both are lower bounds. One request compares at most 100 customers
+         */
+        isExact: boolean;
+      };
+      /**
+       * Like feeReduction, for customers that owe more
+       */
+      feeIncrease?: {
+        /**
+         * The customers whose open cycle owes less, or more. A Stripe subscriber keeps its fee and prices
+         */
+        customers: number;
+        /**
+         * How much less, or more, they owe together, by currency. It excludes closed statements
          */
         totals: {
           [k: string]: string;
@@ -4117,11 +4174,30 @@ export interface Operations {
        */
       usageReduction?: {
         /**
-         * The customers whose open cycle owes less. A Stripe subscriber keeps its fee and prices
+         * The customers whose open cycle owes less, or more. A Stripe subscriber keeps its fee and prices
          */
         customers: number;
         /**
-         * How much less they owe together, by currency. It excludes closed statements
+         * How much less, or more, they owe together, by currency. It excludes closed statements
+         */
+        totals: {
+          [k: string]: string;
+        };
+        /**
+         * If false, both are lower bounds. One request compares at most 100 customers
+         */
+        isExact: boolean;
+      };
+      /**
+       * Like usageReduction, for customers that owe more
+       */
+      usageIncrease?: {
+        /**
+         * The customers whose open cycle owes less, or more. A Stripe subscriber keeps its fee and prices
+         */
+        customers: number;
+        /**
+         * How much less, or more, they owe together, by currency. It excludes closed statements
          */
         totals: {
           [k: string]: string;
@@ -5421,11 +5497,30 @@ export interface Operations {
          */
         feeReduction?: {
           /**
-           * The customers whose open cycle owes less. A Stripe subscriber keeps its fee and prices
+           * The customers whose open cycle owes less, or more. A Stripe subscriber keeps its fee and prices
            */
           customers: number;
           /**
-           * How much less they owe together, by currency. It excludes closed statements
+           * How much less, or more, they owe together, by currency. It excludes closed statements
+           */
+          totals: {
+            [k: string]: string;
+          };
+          /**
+           * If false, both are lower bounds. One request compares at most 100 customers
+           */
+          isExact: boolean;
+        };
+        /**
+         * Like feeReduction, for customers that owe more
+         */
+        feeIncrease?: {
+          /**
+           * The customers whose open cycle owes less, or more. A Stripe subscriber keeps its fee and prices
+           */
+          customers: number;
+          /**
+           * How much less, or more, they owe together, by currency. It excludes closed statements
            */
           totals: {
             [k: string]: string;
@@ -5440,11 +5535,30 @@ export interface Operations {
          */
         usageReduction?: {
           /**
-           * The customers whose open cycle owes less. A Stripe subscriber keeps its fee and prices
+           * The customers whose open cycle owes less, or more. A Stripe subscriber keeps its fee and prices
            */
           customers: number;
           /**
-           * How much less they owe together, by currency. It excludes closed statements
+           * How much less, or more, they owe together, by currency. It excludes closed statements
+           */
+          totals: {
+            [k: string]: string;
+          };
+          /**
+           * If false, both are lower bounds. One request compares at most 100 customers
+           */
+          isExact: boolean;
+        };
+        /**
+         * Like usageReduction, for customers that owe more
+         */
+        usageIncrease?: {
+          /**
+           * The customers whose open cycle owes less, or more. A Stripe subscriber keeps its fee and prices
+           */
+          customers: number;
+          /**
+           * How much less, or more, they owe together, by currency. It excludes closed statements
            */
           totals: {
             [k: string]: string;

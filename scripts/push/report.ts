@@ -1,5 +1,5 @@
 import { formatMoney } from "../../lib/rules/billing/money.ts";
-import { describeReduction, describeStatementRemedy } from "../../lib/rules/dashboard/misstated.ts";
+import { describeChargeChanges, describeStatementRemedy } from "../../lib/rules/dashboard/misstated.ts";
 import type { PushResult } from "../../lib/server/api/catalog/price-list-routes.ts";
 
 type Change = PushResult["changes"][number];
@@ -42,14 +42,14 @@ function correctionLines({ replaces, statementsToAdjust, isCountExact, statement
 }
 
 function linesOf(change: Change): string[] {
-  const { type, key, action, fields, correctsFee, correction, preview, feeReduction, usageReduction } =
-    change;
+  const { type, key, action, fields, correctsFee, correction, preview, feeIncrease } = change;
   if (action === "none" && !correctsFee && !correction) return [];
   const lines = fields.map(({ path, before, after, reprices }) => {
     const values = action === "create" ? shown(after) : `${shown(before)} -> ${shown(after)}`;
     return `    ${path.join(".")}: ${values}${reprices ? "  (reprices the open cycle)" : ""}`;
   });
-  if (preview?.currency && Number(preview.maxAdditionalFee) > 0) {
+  // The preview is an upper bound, which an exact comparison replaces.
+  if (!feeIncrease?.isExact && preview?.currency && Number(preview.maxAdditionalFee) > 0) {
     const { customers, hasMoreCustomers, maxAdditionalFee, currency } = preview;
     // An older server does not count the affected customers.
     const affectedCustomers = (preview as Partial<typeof preview>).affectedCustomers ?? customers;
@@ -62,12 +62,7 @@ function linesOf(change: Change): string[] {
         `    Only ${customers} were checked. If the fee is per seat, others with more seats can owe more.`,
       );
   }
-  if (
-    feeReduction &&
-    (correctsFee || feeReduction.customers > 0 || fields.some(({ path }) => path[0] === "fee"))
-  )
-    lines.push(`    ${describeReduction(feeReduction, "fees")}`);
-  if (usageReduction) lines.push(`    ${describeReduction(usageReduction, "usage charges")}`);
+  lines.push(...describeChargeChanges(change).map((sentence) => `    ${sentence}`));
   if (correction) lines.push(...correctionLines(correction));
   if (correctsFee) lines.push("    The fee is corrected in open cycles. Closed cycles need adjustments.");
   return [`${action === "create" ? "+" : "~"} ${type} ${key}`, ...lines];

@@ -1,5 +1,5 @@
 import { type Infer, type ObjectType, v } from "convex/values";
-import { reductionValidator } from "../../../lib/rules/dashboard/misstated";
+import { chargeChangesValidator } from "../../../lib/rules/dashboard/misstated";
 import { changesIncludedUnits } from "../../../lib/rules/pricing/allowance";
 import { isSameValue } from "../../../lib/shared/same-value";
 import { internal } from "../../_generated/api";
@@ -9,7 +9,7 @@ import { rollBack, dryRunResultOf } from "../../lib/dryRun";
 import { findLocalPlan, planArgs, savedPlanValidator, savePlan, viewPlan } from "../catalog/plans";
 import { trackFeeStatements } from "../statements/feeStatements";
 import { correctionValidator, describeCorrection } from "../statements/misstated";
-import { type CorrectedCharges, readCorrectedCharges, reductionsOf } from "./reductions";
+import { chargeChangesOf, type CorrectedCharges, readCorrectedCharges } from "./reductions";
 import { customersReachedSince } from "./planCustomers";
 
 export const experimental_reuseContext = true;
@@ -23,8 +23,7 @@ export const changedPlanValidator = savedPlanValidator.omit("replaced", "warning
     v.union(warningValidator, warningValidator.omit("code").extend({ code: v.literal("overage_kept") })),
   ),
   correction: v.optional(correctionValidator),
-  feeReduction: v.optional(reductionValidator),
-  usageReduction: v.optional(reductionValidator),
+  ...chargeChangesValidator.fields,
 });
 export type ChangedPlan = Infer<typeof changedPlanValidator>;
 
@@ -42,8 +41,8 @@ export async function changePlan(
       ChangedPlan & { charges: CorrectedCharges }
     >(ctx.runMutation(changeAndRollBack, { change, actor }));
     const kept = warnings.filter(({ code }) => code === "overage_kept");
-    const reductions = await reductionsOf(ctx, charges, nowMs);
-    return { ...saved, warnings: [...saved.warnings, ...kept], correction, ...reductions };
+    const changes = await chargeChangesOf(ctx, charges, nowMs);
+    return { ...saved, warnings: [...saved.warnings, ...kept], correction, ...changes };
   }
   if (replaced === undefined || mistaken === null) return saved;
   const reached = await customersReachedSince(ctx, mistaken, replaced.atMs, nowMs);
@@ -86,7 +85,12 @@ export const changeAndRollBack = internalMutation({
     const nowMs = Date.now();
     const before = (await findLocalPlan(ctx, change.key)) ?? undefined;
     const changed = await changePlan(ctx, { ...change, dryRun: false }, actor, nowMs);
-    const corrected = { before, after: changed.plan, sinceMs: changed.correction?.replaces.atMs };
+    const corrected = {
+      before,
+      after: changed.plan,
+      effective: change.effective,
+      replaced: changed.correction?.replaces,
+    };
     const [charges] = await readCorrectedCharges(ctx, [corrected], nowMs);
     return rollBack({ ...changed, charges });
   },

@@ -20,7 +20,7 @@ import {
   configureFeature,
   featureArgs,
 } from "../stripe/features";
-import { type CorrectedCharges, readCorrectedCharges, reductionsOf } from "./reductions";
+import { chargeChangesOf, type CorrectedCharges, readCorrectedCharges } from "./reductions";
 import { changedPlanValidator, changePlan } from "./planChange";
 import { pricesKeptBySubscribers, retainedPricesValidator } from "./keptPrices";
 
@@ -182,7 +182,7 @@ export async function previewPriceList(
   );
   for (const plan of pushed.plans) {
     const corrected = charges.find((each) => each.plan.key === plan.after.key);
-    if (corrected !== undefined) Object.assign(plan, await reductionsOf(ctx, corrected, nowMs));
+    if (corrected !== undefined) Object.assign(plan, await chargeChangesOf(ctx, corrected, nowMs));
   }
   const edited = pushed.plans.filter(
     ({ before, after, correction }) =>
@@ -208,11 +208,10 @@ export const pushAndRollBack = internalMutation({
   handler: async (ctx, { actor, ...list }): Promise<null> => {
     const nowMs = Date.now();
     const pushed = await pushPriceList(ctx, list, actor, nowMs);
-    const corrected = pushed.plans
-      .filter(({ after }) =>
-        list.plans.some((each) => each.key === after.key && (each.correct || each.correctFee)),
-      )
-      .map(({ before, after, correction }) => ({ before, after, sinceMs: correction?.replaces.atMs }));
+    const corrected = pushed.plans.flatMap(({ before, after, correction }) => {
+      const { correct, correctFee, effective } = list.plans.find(({ key }) => key === after.key) ?? {};
+      return correct || correctFee ? { before, after, effective, replaced: correction?.replaces } : [];
+    });
     return rollBack({ ...pushed, charges: await readCorrectedCharges(ctx, corrected, nowMs) });
   },
 });

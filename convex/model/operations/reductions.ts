@@ -1,11 +1,12 @@
 import { multiplyPrice, roundAmount, sum } from "../../../lib/rules/billing/money";
-import type { Reduction } from "../../../lib/rules/dashboard/misstated";
+import type { ChargeChange, ChargeChanges } from "../../../lib/rules/dashboard/misstated";
 import { type Amounts, sumByCurrency } from "../../../lib/rules/dashboard/totals";
 import { differences } from "../../../lib/rules/pricing/edit";
 import type { PlanTerms } from "../../../lib/rules/pricing/fields";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { isFeeCollectedByStripe } from "../../lib/subscribers";
+import type { ReplacedChange } from "../catalog/latestEdit";
 import { CYCLE_MS_MAX } from "../catalog/pendingEdits";
 import type { LocalPlan } from "../catalog/plans";
 import { chargeOfGroup, groupsOf, pricedLinesOf, unitsOfGroup } from "../ledger/lines";
@@ -16,8 +17,8 @@ import { AccountReader, readAccount } from "../pricing/reader";
 import { customersReachedSince } from "./planCustomers";
 
 /*
- * Measures how much less customers owe after a plan's correction. A dry run reads their charges after it has saved the
- * correction, and again after it has rolled back. The charges are those of the statement, so every billing rule applies.
+ * Measures how much less or more customers owe after a plan's correction. A dry run reads their charges after it has saved
+ * the correction, and again after it has rolled back. The charges are those of the statement, so every billing rule applies.
  */
 
 /**
@@ -44,8 +45,9 @@ export type CorrectedCharges = {
 interface CorrectedPlan {
   readonly before: PlanTerms | undefined;
   readonly after: LocalPlan;
-  /** The time of the edit that `correct` replaced. Undefined for `correctFee`. */
-  readonly sinceMs: number | undefined;
+  readonly effective: ReplacedChange["effective"];
+  /** The edit that `correct` replaced. Undefined for `correctFee`. */
+  readonly replaced: ReplacedChange | undefined;
 }
 
 /** Reads the charges of the open cycle for the customers of plans that this transaction has just corrected. */
@@ -56,14 +58,14 @@ export async function readCorrectedCharges(
 ): Promise<CorrectedCharges[]> {
   const mayRead = await halfOfRemainingReads(ctx);
   const all: CorrectedCharges[] = [];
-  for (const { before, after, sinceMs } of plans) {
-    const changed = before && sinceMs !== undefined ? differences(before, after) : [];
-    const repriced = changed.flatMap(({ field, key }) => (field === "prices" ? key : []));
+  for (const corrected of plans) {
+    const { after, replaced } = corrected;
+    const repriced = repricedFeatures(corrected);
     const plan = { key: after.key, isAddOn: after.isAddOn, repriced };
     const { accounts, hasMore } = (await mayRead())
-      ? await customersReachedSince(ctx, plan, Math.max(sinceMs ?? 0, nowMs - CYCLE_MS_MAX), nowMs)
+      ? await customersReachedSince(ctx, plan, Math.max(replaced?.atMs ?? 0, nowMs - CYCLE_MS_MAX), nowMs)
       : { accounts: [], hasMore: true };
-    const readers = mayOweLess(ctx, accounts, plan, nowMs);
+    const readers = mayBeAffected(ctx, accounts, plan, nowMs);
     const customers: CorrectedCharges["customers"] = [];
     const count = Math.ceil(COMPARED_MAX / plans.length / (1 + repriced.length));
     for (const reader of readers.slice(0, count)) {
@@ -75,12 +77,20 @@ export async function readCorrectedCharges(
   return all;
 }
 
+/** Another currency or start time changes the charge for a feature even if its price stays. */
+function repricedFeatures({ before, after, effective = "now", replaced }: CorrectedPlan): string[] {
+  if (before === undefined || replaced === undefined) return [];
+  if (before.currency !== after.currency || replaced.effective !== effective)
+    return Object.keys({ ...before.prices, ...after.prices });
+  return differences(before, after).flatMap(({ field, key }) => (field === "prices" ? key : []));
+}
+
 /** Compares the corrected charges with those that the same customers owe without the correction. */
-export async function reductionsOf(
+export async function chargeChangesOf(
   ctx: MutationCtx,
   { plan, customers, isExact }: CorrectedCharges,
   nowMs: number,
-): Promise<{ feeReduction: Reduction; usageReduction?: Reduction }> {
+): Promise<ChargeChanges> {
   const pairs: { accountId: string; before: Charges; after: Charges }[] = [];
   for (const { accountId, ...after } of customers)
     pairs.push({
@@ -88,23 +98,28 @@ export async function reductionsOf(
       after,
       before: await openChargesOf(await readAccount(ctx, accountId, nowMs), plan),
     });
-  const reductionOf = (kind: keyof Charges): Reduction => {
-    const reductions = pairs.flatMap(({ accountId, before, after }) =>
-      Object.entries(before[kind]).flatMap(([currency, owed]) => {
-        const amount = sum([owed, multiplyPrice(after[kind][currency] ?? "0", -1)]);
-        return Number(amount) > 0 ? { accountId, currency, amount } : [];
+  const changeOf = (kind: keyof Charges, higher: "before" | "after"): ChargeChange => {
+    const lower = higher === "before" ? "after" : "before";
+    const changes = pairs.flatMap((pair) =>
+      Object.entries(pair[higher][kind]).flatMap(([currency, owed]) => {
+        const amount = sum([owed, multiplyPrice(pair[lower][kind][currency] ?? "0", -1)]);
+        return Number(amount) > 0 ? { accountId: pair.accountId, currency, amount } : [];
       }),
     );
-    const totals = Object.entries(sumByCurrency(reductions));
+    const totals = Object.entries(sumByCurrency(changes));
     return {
-      customers: new Set(reductions.map(({ accountId }) => accountId)).size,
+      customers: new Set(changes.map(({ accountId }) => accountId)).size,
       totals: Object.fromEntries(totals.map(([currency, total]) => [currency, roundAmount(total, currency)])),
       isExact,
     };
   };
   return {
-    feeReduction: reductionOf("fees"),
-    usageReduction: plan.repriced.length > 0 ? reductionOf("usage") : undefined,
+    feeReduction: changeOf("fees", "before"),
+    feeIncrease: changeOf("fees", "after"),
+    ...(plan.repriced.length > 0 && {
+      usageReduction: changeOf("usage", "before"),
+      usageIncrease: changeOf("usage", "after"),
+    }),
   };
 }
 
@@ -112,7 +127,7 @@ export async function reductionsOf(
  * Puts Stripe subscribers last, because only their time before the subscription, or a feature that it has no item for,
  * can change. If no price changes, it leaves out those whose fee Stripe has collected for the whole cycle.
  */
-function mayOweLess(
+function mayBeAffected(
   ctx: MutationCtx,
   accounts: readonly Doc<"accounts">[],
   { repriced }: Compared,

@@ -36,28 +36,47 @@ export function describeStatementRemedy({ currency, amount, hasWrongIncluded }: 
   return [adjustment, hasWrongIncluded && "check its included units"].filter(Boolean).join(", and ");
 }
 
-export const reductionValidator = v.object({
+const chargeChangeValidator = v.object({
   customers: v.number(),
   totals: amountsValidator,
   isExact: v.boolean(),
 });
-export type Reduction = Infer<typeof reductionValidator>;
+export type ChargeChange = Infer<typeof chargeChangeValidator>;
 
-/** Says how many customers owe how much less after a plan's correction. */
-export function describeReduction(
-  { customers, totals, isExact }: Reduction,
-  kind: "fees" | "usage charges",
-): string {
-  if (customers === 0)
-    return isExact
-      ? `No customer owes lower ${kind} for its open cycle.`
-      : `Not all customers were checked. None of those that were owes lower ${kind} for its open cycle.`;
-  const total = Object.entries(totals)
-    .map(([currency, amount]) => formatMoney(amount, currency))
-    .join(" and ");
-  const sentence =
-    customers === 1
-      ? `1 customer owes ${total} less in ${kind} for its open cycle.`
-      : `${customers} customers together owe ${total} less in ${kind} for their open cycles.`;
-  return isExact ? sentence : `${sentence} Not all customers were checked, so there may be more.`;
+export const chargeChangesValidator = v.object({
+  feeReduction: v.optional(chargeChangeValidator),
+  feeIncrease: v.optional(chargeChangeValidator),
+  usageReduction: v.optional(chargeChangeValidator),
+  usageIncrease: v.optional(chargeChangeValidator),
+});
+export type ChargeChanges = Infer<typeof chargeChangesValidator>;
+
+const CHANGE_TEXTS = [
+  ["feeReduction", "less in fees"],
+  ["feeIncrease", "more in fees"],
+  ["usageReduction", "less in usage charges"],
+  ["usageIncrease", "more in usage charges"],
+] as const;
+
+/** Says how many customers owe how much less or more after a plan's correction. Empty if nothing was compared. */
+export function describeChargeChanges(result: ChargeChanges & { readonly correction?: object }): string[] {
+  if (result.feeReduction === undefined) return [];
+  const sentences = CHANGE_TEXTS.flatMap(([name, text]) => {
+    const { customers = 0, totals = {} } = result[name] ?? {};
+    if (customers === 0) return [];
+    const total = Object.entries(totals)
+      .map(([currency, amount]) => formatMoney(amount, currency))
+      .join(" and ");
+    return customers === 1
+      ? `1 customer owes ${total} ${text} for its open cycle.`
+      : `${customers} customers together owe ${total} ${text} for their open cycles.`;
+  });
+  const { isExact } = result.feeReduction;
+  if (sentences.length > 0)
+    return isExact ? sentences : [...sentences, "Not all customers were checked, so there may be more."];
+  // `correctFee` has no `correction`, and compares only fees.
+  const owes = `owes more or less${result.correction ? "" : " in fees"} for its open cycle.`;
+  return [
+    isExact ? `No customer ${owes}` : `Not all customers were checked. None of those that were ${owes}`,
+  ];
 }

@@ -3,7 +3,7 @@
 import { type ReactNode, useState } from "react";
 import type { ChangedPlan } from "../../../../convex/model/operations/planChange.ts";
 import { formatMoney } from "../../../../lib/rules/billing/money.ts";
-import { describeReduction } from "../../../../lib/rules/dashboard/misstated.ts";
+import { describeChargeChanges } from "../../../../lib/rules/dashboard/misstated.ts";
 import { isYearly } from "../../../../lib/rules/pricing/fees.ts";
 import { needsConfirmation } from "../../../../lib/rules/pricing/confirmation.ts";
 import { CheckboxField, ChoiceField } from "../../../components/field.tsx";
@@ -103,26 +103,18 @@ export function ConfirmEditDialog(props: {
   );
 }
 
-/** Says how much less customers owe after a correction. Fees are left out if only usage costs less. */
-function reductionText({ feeReduction: fees, usageReduction: usage }: ChangedPlan): string {
-  return [
-    fees && (!usage || fees.customers > 0) && describeReduction(fees, "fees"),
-    usage && describeReduction(usage, "usage charges"),
-  ]
-    .filter(Boolean)
-    .join(" ");
-}
-
 /** What depends on the answer, shown until the operator gives one. */
 function Stakes({ higher, corrected }: NonNullable<PendingEdit["question"]>): ReactNode {
   // The usage figure is left out, because an ordinary edit also lowers the price for the plan's current customers.
-  const fees = typeof corrected === "object" ? corrected.result.feeReduction : undefined;
+  const { feeReduction, feeIncrease } = typeof corrected === "object" ? corrected.result : {};
   return (
     <p className="text-muted">
       {higher.prices &&
         "Unless you correct it, customers that have left the plan keep the higher price. If you removed the price, all usage so far keeps it. "}
       {higher.fee && "Open cycles keep the higher fee unless you correct it."}
-      {higher.fee && fees && ` If you do: ${describeReduction(fees, "fees")}`}
+      {higher.fee &&
+        feeReduction &&
+        ` If you do: ${describeChargeChanges({ feeReduction, feeIncrease }).join(" ")}`}
     </p>
   );
 }
@@ -131,10 +123,10 @@ function Effects({ change, result }: PreviewedEdit): ReactNode {
   const { correction, preview, warnings } = result;
   return (
     <>
-      {isCorrection(change) && <p className="font-medium">{reductionText(result)}</p>}
+      {isCorrection(change) && <p className="font-medium">{describeChargeChanges(result).join(" ")}</p>}
       {correction !== undefined && <CorrectionNotes correction={correction} />}
       {change.correctFee && <LoweredFee {...change} />}
-      <FeeRise preview={preview} />
+      {!result.feeIncrease?.isExact && <FeeRise preview={preview} />}
       <WarningList warnings={warnings} />
       <p className="text-muted">
         {change.isAddOn

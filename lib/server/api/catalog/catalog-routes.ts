@@ -80,14 +80,16 @@ export const planBody = z.strictObject({
   ...planTermsBody,
   ...planChange,
 });
-const reductionSchema = z.object({
+const chargeChangeSchema = z.object({
   customers: z
     .number()
     .int()
-    .describe("The customers whose open cycle owes less. A Stripe subscriber keeps its fee and prices"),
+    .describe(
+      "The customers whose open cycle owes less, or more. A Stripe subscriber keeps its fee and prices",
+    ),
   totals: z
     .record(z.string(), z.string())
-    .describe("How much less they owe together, by currency. It excludes closed statements"),
+    .describe("How much less, or more, they owe together, by currency. It excludes closed statements"),
   isExact: z
     .boolean()
     .describe("If false, both are lower bounds. One request compares at most 100 customers"),
@@ -117,12 +119,14 @@ export const savedPlanResponse = {
       })
       .optional()
       .describe("Present in a dry run"),
-    feeReduction: reductionSchema
+    feeReduction: chargeChangeSchema
       .optional()
       .describe("Present in a dry run with correct or correctFee. It counts only fees"),
-    usageReduction: reductionSchema
+    feeIncrease: chargeChangeSchema.optional().describe("Like feeReduction, for customers that owe more"),
+    usageReduction: chargeChangeSchema
       .optional()
       .describe("Present in a dry run with correct that changes a usage price. It counts only usage"),
+    usageIncrease: chargeChangeSchema.optional().describe("Like usageReduction, for customers that owe more"),
     warnings: z
       .array(z.object({ code: z.string(), feature: z.string(), message: z.string() }))
       .describe(

@@ -83,7 +83,9 @@ const pushResult = z.object({
         feeReduction: savedPlanResponse.schema.shape.feeReduction.describe(
           "Present in a dry run, for a plan that correct or correctFee names",
         ),
+        feeIncrease: savedPlanResponse.schema.shape.feeIncrease,
         usageReduction: savedPlanResponse.schema.shape.usageReduction,
+        usageIncrease: savedPlanResponse.schema.shape.usageIncrease,
         correctsFee: z.literal(true).optional().describe("Present for a plan that correctFee names"),
         warning: z
           .string()
@@ -247,7 +249,8 @@ function changeOf(
 }
 
 function planChange(pushed: PushedPlan, isImmediate: boolean, correctsFee: boolean): Change {
-  const { before, after, correction, preview, feeReduction, usageReduction } = pushed;
+  const { before, after, correction, preview, feeReduction, feeIncrease, usageReduction, usageIncrease } =
+    pushed;
   const reprices = ({ path }: FieldChange): boolean =>
     (correction !== undefined && ["fee", "prices", "currency"].includes(path[0] ?? "")) ||
     (correctsFee && path[0] === "fee") ||
@@ -264,7 +267,9 @@ function planChange(pushed: PushedPlan, isImmediate: boolean, correctsFee: boole
     preview,
     correction,
     feeReduction,
+    feeIncrease,
     usageReduction,
+    usageIncrease,
     ...(correctsFee && { correctsFee }),
   };
 }

@@ -1,0 +1,89 @@
+import { expect, test } from "vitest";
+import { formatPushReport } from "../../../scripts/push/report.ts";
+import { openPricedProduct } from "../../helpers/pricing.ts";
+
+const priced = (tokens: unknown, more: object = {}) => ({
+  name: "Pro",
+  limits: { tokens: null },
+  currency: "USD",
+  prices: { tokens },
+  ...more,
+});
+const owe = (customers: number, USD?: string) => ({ customers, totals: USD ? { USD } : {}, isExact: true });
+const PREVIEW = { correct: true, dryRun: true };
+
+async function open(plan: object) {
+  const product = await openPricedProduct(plan);
+  const { operator, service } = product;
+  return {
+    ...product,
+    /** Adds a customer that uses the plan and leaves it. Returns a function that reads its total. */
+    useAndLeave: async (units: number) => {
+      const { customer } = await service("PUT /customers/left", { plan: "pro" });
+      await service("POST /usage/events", { events: [{ customer: "left", key: "a", units }] });
+      await service("PUT /customers/left", { plan: null });
+      return async () => (await operator(`GET /accounts/${customer.accountId}/statement`)).total;
+    },
+    pushReport: async (pro: object) =>
+      formatPushReport(
+        await operator("PUT /price-list", { plans: { pro }, correct: ["pro"], dryRun: true }),
+        "the server",
+      ),
+  };
+}
+
+test("a correction that raises a price and a fee says how much more customers owe", async () => {
+  const { operator, event, useAndLeave, pushReport } = await open(priced("0.000002"));
+  await operator("PUT /plans/pro", priced("0.000003"));
+  await event(1_000_000);
+  const total = await useAndLeave(1_000_000);
+  const plan = priced("0.0003", { fee: { amount: "20" } });
+  expect(await operator("PUT /plans/pro", { ...plan, ...PREVIEW })).toMatchObject({
+    feeReduction: owe(0),
+    usageReduction: owe(0),
+    feeIncrease: owe(2, "40.00"),
+    usageIncrease: owe(2, "594.00"),
+  });
+  const report = await pushReport(plan);
+  expect(report).toMatch(/\$40\.00 more in fees.*\n.*\$594\.00 more in usage/);
+  expect(report).not.toMatch(/No customer|owe up to/);
+  await operator("PUT /plans/pro", { ...plan, correct: true });
+  expect(await total()).toBe("320.00");
+});
+
+test("a correction to tiers reports those that owe less apart from those that owe more", async () => {
+  const { operator, event, useAndLeave, pushReport } = await open(priced("2"));
+  await event(10);
+  await useAndLeave(100);
+  const tiers = [
+    { upTo: 10, price: "1" },
+    { upTo: null, price: "3" },
+  ];
+  expect(await operator("PUT /plans/pro", priced({ tiers }, PREVIEW))).toMatchObject({
+    usageReduction: owe(1, "10.00"),
+    usageIncrease: owe(1, "80.00"),
+  });
+  expect(await pushReport(priced({ tiers }))).toMatch(/\$10\.00 less in usage.*\n.*\$80\.00 more in usage/);
+});
+
+test.each<[string, object, object, object]>([
+  ["brings its edit forward", { effective: "next_cycle" }, {}, { usageIncrease: owe(1, "10.00") }],
+  ["defers its edit", {}, { effective: "next_cycle" }, { usageReduction: owe(1, "10.00") }],
+  [
+    "changes the currency",
+    {},
+    { currency: "EUR" },
+    { usageReduction: owe(1, "30.00"), usageIncrease: { totals: { EUR: "30.00" } } },
+  ],
+])("a correction that keeps a price but %s compares usage too", async (_name, mistake, right, expected) => {
+  const { operator, event } = await open(priced("2"));
+  await operator("PUT /plans/pro", priced("3", mistake));
+  await event(10);
+  expect(await operator("PUT /plans/pro", priced("3", { ...right, ...PREVIEW }))).toMatchObject(expected);
+});
+
+test("a correction that changes no charge says so, without naming fees", async () => {
+  const { event, pushReport } = await open(priced("2"));
+  await event(10);
+  expect(await pushReport(priced("2"))).toContain("No customer owes more or less");
+});
