@@ -1,7 +1,7 @@
 import { v } from "convex/values";
 import { storedFieldValidators } from "../../lib/rules/pricing/fields";
 import { operatorQuery } from "../lib/functions";
-import { latestEditOf } from "../model/catalog/latestEdit";
+import { correctedPricesOf, latestEditOf } from "../model/catalog/latestEdit";
 import { findLocalPlan } from "../model/catalog/plans";
 import { feeTermsValidator, recentFeesOf } from "../model/catalog/recentFees";
 import { cacheBustingArgs } from "../tables/validators";
@@ -25,15 +25,18 @@ export const latestEdit = operatorQuery({
       /** Null if the plan still has its first terms. */
       before: v.nullable(v.object(storedFieldValidators(["currency", "fee", "prices"]))),
       isDeferred: v.boolean(),
+      correctedPrices: v.array(v.string()),
     }),
   ),
   handler: async (ctx, { key }) => {
     const plan = await findLocalPlan(ctx, key);
     if (plan === null) return null;
-    const { earlier, view } = await latestEditOf(ctx, plan);
+    const latest = await latestEditOf(ctx, plan);
+    const { earlier, view } = latest;
     return {
       before: earlier && { currency: earlier.currency, fee: earlier.fee, prices: earlier.prices },
       isDeferred: view.effective === "next_cycle",
+      correctedPrices: await correctedPricesOf(ctx, key, latest),
     };
   },
 });

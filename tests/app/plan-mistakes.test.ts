@@ -4,6 +4,7 @@ import {
   type PricingHistory,
   suspectedMistakeOf,
 } from "../../app/ops/product/plan/mistakes.ts";
+import type { PriceRule } from "../../lib/rules/billing/prices.ts";
 
 const terms = (amount: number) => ({
   currency: "USD",
@@ -13,7 +14,13 @@ const terms = (amount: number) => ({
 /** `fees` has the plan's fee after each edit, oldest first. */
 function historyOf(fees: number[], isLatestDeferred = false): PricingHistory {
   const recent = fees.map(terms).toReversed();
-  return { current: recent[0]!, beforeLatest: recent[1] ?? null, isLatestDeferred, recent };
+  return {
+    current: recent[0]!,
+    beforeLatest: recent[1] ?? null,
+    isLatestDeferred,
+    correctedPrices: [],
+    recent,
+  };
 }
 
 const LATER = { effective: "next_cycle" } as const;
@@ -74,7 +81,7 @@ const tiered = (price: string) => ({
     { upTo: null, price },
   ],
 });
-const priced = (tokens: unknown, amount = 20) => ({ ...terms(amount), prices: { images: "1", tokens } });
+const priced = (tokens: PriceRule, amount = 20) => ({ ...terms(amount), prices: { images: "1", tokens } });
 
 test.each<[string, object | null, object, object, object | null]>([
   ["the first price falls", null, priced("2"), priced("0.02"), { prices: { tokens: "2" } }],
@@ -88,6 +95,16 @@ test.each<[string, object | null, object, object, object | null]>([
   ],
   ["the fee falls too", null, priced("2", 2000), priced("0.02"), { ...terms(2000), prices: { tokens: "2" } }],
   ["a package becomes dearer per unit", null, priced({ price: "10", perUnits: 1000 }), priced("0.05"), null],
+  ["the latest edit lowered it", priced("2"), priced("0.3"), priced("3"), { prices: { tokens: "0.3" } }],
+  [
+    "the latest edit removed it",
+    priced("2"),
+    { ...terms(20), prices: { images: "1" } },
+    priced("3"),
+    { prices: { tokens: "0" } },
+  ],
+  ["it rises a second time", priced("1"), priced("2"), priced("3"), null],
+  ["it rises after another edit", priced("2"), priced("2"), priced("3"), null],
   ["the price rises", null, priced("2"), priced("3"), null],
   ["another edit followed the rise", priced("2"), priced("2"), priced("0.02"), null],
   ["the fee rises with it", null, priced("2"), priced("0.02", 25), null],
@@ -95,8 +112,21 @@ test.each<[string, object | null, object, object, object | null]>([
   ["the lower price is deferred", null, priced("2"), { ...priced("0.02"), ...LATER }, null],
   ["the edit is already a correction", null, priced("2"), { ...priced("0.02"), ...CORRECT }, null],
 ])("the question about a price if %s", (_name, beforeLatest, current, edit, expected) => {
-  const history = { current, beforeLatest, isLatestDeferred: false, recent: [] };
+  const history = { current, beforeLatest, isLatestDeferred: false, correctedPrices: [], recent: [] };
   expect(suspectedMistakeOf(history, edit)).toEqual(
     expected && { terms: { currency: "USD", ...expected }, option: "correct" },
+  );
+});
+
+test.each<[string, object | null, PriceRule, string, boolean]>([
+  ["rises from the first terms", null, "3", "tokens", true],
+  ["rises further", priced("0.1"), "3", "tokens", true],
+  ["falls further", priced("5"), "0.03", "tokens", true],
+  ["becomes tiers that are partly higher", null, tiered("2"), "tokens", true],
+  ["rises, but another price was corrected", null, "3", "images", false],
+])("after a correction, the question about a price that %s", (_name, beforeLatest, price, key, isAsked) => {
+  const history = { ...historyOf([20]), current: priced("0.3"), beforeLatest, correctedPrices: [key] };
+  expect(suspectedMistakeOf(history, priced(price))).toEqual(
+    isAsked ? { terms: { currency: "USD", prices: { tokens: "0.3" } }, option: "correct" } : null,
   );
 });

@@ -130,6 +130,14 @@ test("an operator sees what a change costs, and undoes each mistake", async ({ p
     await dialog.getByLabel("Yes").check();
     await confirm("Correct", "1 customer owes $198.00 less in usage charges", "20.00");
     expect((await operator(`/accounts/${left.accountId}/statement`)).json.total).toBe("22.00");
+    // That correction was too low, so the editor offers to correct it again.
+    await page.goto(editor);
+    await page.getByLabel("Tokens price", { exact: true }).fill("0.2");
+    await press("Save");
+    await expect(dialog).toContainText("Was the price of $0.02 each for tokens a mistake?");
+    await dialog.getByLabel("Yes").check();
+    await confirm("Correct", "1 customer owes $18.00 more in usage charges", "20.00");
+    expect((await operator(`/accounts/${left.accountId}/statement`)).json.total).toBe("40.00");
 
     await page.goto(editor);
     await page.getByLabel("Tokens included", { exact: true }).fill("50");

@@ -5,7 +5,13 @@ import { planTermsOf } from "../../../lib/rules/pricing/fields";
 import type { ReplacedRevision } from "../../../lib/rules/pricing/substitution";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
-import { lastRowBefore, planSubject, revisionOfUnrecordedChange, revisionToCorrect } from "./history";
+import {
+  lastRowBefore,
+  planSubject,
+  revisionOfUnrecordedChange,
+  revisionToCorrect,
+  rowBeforeRevision,
+} from "./history";
 
 /**
  * The latest edit of a plan's terms, which a request with the `correct` option replaces. The plan's name and listing
@@ -55,4 +61,16 @@ export async function latestEditOf(ctx: Pick<QueryCtx, "db">, plan: Doc<"plans">
     replaces: hasRow ? revisionToCorrect(newest) : revisionOfUnrecordedChange(newest, atMs),
     view: { atMs, effective: earlier?.isDeferred ? "next_cycle" : "now", description },
   };
+}
+
+/** Returns the features whose price the plan's latest edit corrected. Empty if that edit was not a correction. */
+export async function correctedPricesOf(
+  ctx: Pick<QueryCtx, "db">,
+  planKey: string,
+  { replaces }: LatestEdit,
+): Promise<string[]> {
+  const newest = await lastRowBefore(ctx, planSubject(planKey), Infinity);
+  if (newest?.revision === undefined || newest.replaces?.revision !== replaces.revision) return [];
+  const mistaken = await rowBeforeRevision(ctx, newest.subject, newest.revision);
+  return differences({ prices: mistaken?.prices }, { prices: newest.prices }).map(({ key }) => key);
 }

@@ -160,11 +160,11 @@ test("the editor learns the fee from before a plan's latest edit, and whether th
   const latest = () =>
     backend.query("dashboard/plan:latestEdit", { ...dashboardHelpers(backend).keys, key: "pro" });
   const before = (amount: string) => ({ currency: "USD", fee: { amount } });
-  expect(await latest()).toEqual({ before: null, isDeferred: false });
+  expect(await latest()).toEqual({ before: null, isDeferred: false, correctedPrices: [] });
   await operator("PUT /plans/pro", plan({ amount: "30" }));
-  expect(await latest()).toEqual({ before: before("20"), isDeferred: false });
+  expect(await latest()).toEqual({ before: before("20"), isDeferred: false, correctedPrices: [] });
   await operator("PUT /plans/pro", plan({ amount: "40" }, { effective: "next_cycle" }));
-  expect(await latest()).toEqual({ before: before("30"), isDeferred: true });
+  expect(await latest()).toEqual({ before: before("30"), isDeferred: true, correctedPrices: [] });
 });
 
 test.for(OPTIONS)("the dry run of a push with %s reports the reduction", async (option) => {

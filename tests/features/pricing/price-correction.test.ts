@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { formatPushReport } from "../../../scripts/push/report.ts";
+import { dashboardHelpers } from "../../helpers/dashboard.ts";
 import { openPricedProduct } from "../../helpers/pricing.ts";
 
 const priced = (tokens: unknown, more: object = {}) => ({
@@ -86,4 +87,19 @@ test("a correction that changes no charge says so, without naming fees", async (
   const { event, pushReport } = await open(priced("2"));
   await event(10);
   expect(await pushReport(priced("2"))).toContain("No customer owes more or less");
+});
+
+test("the editor learns which prices the latest edit corrected, until another edit follows", async () => {
+  const { operator, backend } = await open(priced("30"));
+  const latestAfter = async (edit: object) => {
+    await operator("PATCH /plans/pro", edit);
+    const args = { ...dashboardHelpers(backend).keys, key: "pro" };
+    return await backend.query("dashboard/plan:latestEdit", args);
+  };
+  expect(await latestAfter({ limits: { tokens: 5 }, correct: true })).toHaveProperty("correctedPrices", []);
+  expect(await latestAfter({ prices: { tokens: "0.3" }, correct: true })).toHaveProperty("correctedPrices", [
+    "tokens",
+  ]);
+  expect(await latestAfter({ limits: { tokens: 6 } })).toHaveProperty("correctedPrices", []);
+  expect(await latestAfter({ prices: { tokens: "3" } })).toHaveProperty("correctedPrices", []);
 });

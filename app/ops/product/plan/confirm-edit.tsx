@@ -26,9 +26,9 @@ export interface PreviewedEdit {
 
 export interface PendingEdit {
   readonly edit: PreviewedEdit;
-  /** Set if the operator must say whether a higher fee or price was a mistake. */
+  /** Set if the operator must say whether a higher fee or an earlier price was a mistake. */
   readonly question?: {
-    readonly higher: Pricing;
+    readonly terms: Pricing;
     /** The request to send if it was, or the reason why that request would be refused. */
     readonly corrected: PreviewedEdit | string;
   };
@@ -58,14 +58,14 @@ export function ConfirmEditDialog(props: {
   const unitName = useUnitName();
   if (pending === undefined) return null;
   const { edit, question } = pending;
-  const subject = question?.higher.prices ? "price" : "fee";
+  const subject = question?.terms.prices ? "earlier price" : "higher fee";
   const answer = answered?.to === pending ? answered.value : "";
   const chosen =
     question === undefined || answer === "change" ? edit : answer === "mistake" ? question.corrected : null;
   const corrects = chosen !== null && (typeof chosen === "string" || isCorrection(chosen.change));
 
   async function submit(form: FormData): Promise<string | null> {
-    if (chosen === null) return `Choose whether the higher ${subject} was a mistake.`;
+    if (chosen === null) return `Choose whether the ${subject} was a mistake.`;
     if (typeof chosen === "string") return "This correction cannot be saved.";
     const { change } = chosen;
     return await props.save(form.has("isDeferred") ? { ...change, effective: "next_cycle" } : change, form);
@@ -74,7 +74,7 @@ export function ConfirmEditDialog(props: {
   const title = corrects ? "Correct the open cycle?" : "Change the open cycle?";
   return (
     <FormDialog
-      title={question === undefined ? title : `Correct the higher ${subject}?`}
+      title={question === undefined ? title : `Correct the ${subject}?`}
       submitLabel={corrects ? "Correct" : "Confirm"}
       isOpen={props.pending !== undefined}
       onClose={props.onClose}
@@ -82,7 +82,7 @@ export function ConfirmEditDialog(props: {
     >
       {question !== undefined && (
         <ChoiceField
-          label={`Was the ${subject} of ${priceTexts(question.higher, unitName).join(" plus ")} a mistake?`}
+          label={`Was the ${question.terms.prices ? "price" : "fee"} of ${priceTexts(question.terms, unitName).join(" plus ")} a mistake?`}
           name="answer"
           options={ANSWERS}
           value={answer}
@@ -104,15 +104,15 @@ export function ConfirmEditDialog(props: {
 }
 
 /** What depends on the answer, shown until the operator gives one. */
-function Stakes({ higher, corrected }: NonNullable<PendingEdit["question"]>): ReactNode {
-  // The usage figure is left out, because an ordinary edit also lowers the price for the plan's current customers.
+function Stakes({ terms, corrected }: NonNullable<PendingEdit["question"]>): ReactNode {
+  // The usage figure is left out, because an ordinary edit also changes the price for the plan's current customers.
   const { feeReduction, feeIncrease } = typeof corrected === "object" ? corrected.result : {};
   return (
     <p className="text-muted">
-      {higher.prices &&
-        "Unless you correct it, customers that have left the plan keep the higher price. If you removed the price, all usage so far keeps it. "}
-      {higher.fee && "Open cycles keep the higher fee unless you correct it."}
-      {higher.fee &&
+      {terms.prices &&
+        "Unless you correct it, customers that have left the plan keep the earlier price. If you removed the price, all usage so far keeps it. "}
+      {terms.fee && "Open cycles keep the higher fee unless you correct it."}
+      {terms.fee &&
         feeReduction &&
         ` If you do: ${describeChargeChanges({ feeReduction, feeIncrease }).join(" ")}`}
     </p>

@@ -7,7 +7,7 @@ import { SEATS_MAX } from "../../../../lib/rules/pricing/seats.ts";
 import { getOwnProperty } from "../../../../lib/shared/own-value.ts";
 import type { PlanChange } from "./read-draft.ts";
 
-/* Decides when the plan editor asks whether a higher fee or price was a mistake, and which kind of correction undoes it. */
+/* Decides when the plan editor asks whether a higher fee or an earlier price was a mistake, and which kind of correction undoes it. */
 
 export interface Pricing {
   readonly currency?: string;
@@ -20,6 +20,8 @@ export interface PricingHistory {
   /** The terms from before the plan's latest edit. Null if the plan still has its first terms. */
   readonly beforeLatest: Pricing | null;
   readonly isLatestDeferred: boolean;
+  /** The features whose price the latest edit corrected, if it was a correction. */
+  readonly correctedPrices: readonly string[];
   /** The fees that open cycles may still owe, newest first. */
   readonly recent: readonly Pricing[];
 }
@@ -47,6 +49,22 @@ function hasHigherPrice(one: Pricing, other: Pricing, feature: string): boolean 
   return COMPARED_UNITS.some((units) => charge(one, units) > charge(other, units));
 }
 
+/**
+ * Whether an edit takes a price back in the direction from which the latest edit moved it, or changes a price that has
+ * just been corrected. Any other change, such as a rise of the first price, is taken to be intended.
+ */
+function revisesPrice(
+  { current, beforeLatest, correctedPrices }: PricingHistory,
+  edit: Pricing,
+  feature: string,
+): boolean {
+  if (correctedPrices.includes(feature)) return true;
+  const [falls, rises] = [hasHigherPrice(current, edit, feature), hasHigherPrice(edit, current, feature)];
+  if (falls === rises) return false;
+  const before = beforeLatest ?? {};
+  return falls ? hasHigherPrice(current, before, feature) : hasHigherPrice(before, current, feature);
+}
+
 function changesOf(current: Partial<PlanChange>, edit: Partial<PlanChange>): Difference[] {
   const termsOf = (plan: Partial<PlanChange>): FieldValues =>
     mapFields(FIELD_NAMES, (name) => plan[name] ?? undefined) as FieldValues;
@@ -59,7 +77,7 @@ const suspectedFee = ({ currency, fee }: Pricing, option: SuspectedMistake["opti
 });
 
 /**
- * Returns the higher fee or prices that customers would still owe after this edit, if a correction can undo them.
+ * Returns the higher fee or the prices that customers would still owe after this edit, if a correction can undo them.
  * `correct` is chosen if the latest edit set them, because it leaves the time before the mistake alone.
  *
  * The operator's answer is only about those values, so it must not decide whether the edit's other changes are
@@ -78,16 +96,14 @@ export function suspectedMistakeOf(
       ? suspectedFee(beforeLatest, "correctFee")
       : null;
   const isFromLatest = beforeLatest === null || isHigher(current, beforeLatest);
-  const undoesRise = ({ field, key }: Difference): boolean =>
+  const undoesLatest = ({ field, key }: Difference): boolean =>
     field === "prices"
-      ? hasHigherPrice(current, edit, key) &&
-        !hasHigherPrice(edit, current, key) &&
-        hasHigherPrice(current, beforeLatest ?? {}, key)
+      ? revisesPrice(history, edit, key)
       : field === "fee" && isFromLatest && isHigher(current, edit);
-  if (!isOnlyFee && isNow && !isLatestDeferred && changes.every(undoesRise)) {
-    const prices = Object.entries(current.prices ?? {}).filter(([key]) =>
-      changes.some((each) => each.key === key),
-    );
+  if (!isOnlyFee && isNow && !isLatestDeferred && changes.every(undoesLatest)) {
+    const prices = changes
+      .filter(({ field }) => field === "prices")
+      .map(({ key }): [string, PriceRule] => [key, getOwnProperty(current.prices, key) ?? "0"]);
     const fee = isHigher(current, edit) ? current.fee : undefined;
     return {
       terms: { currency: current.currency, fee, prices: Object.fromEntries(prices) },

@@ -70,6 +70,7 @@ export function PlanEditor({
         current: plan,
         beforeLatest: latest?.before ?? null,
         isLatestDeferred: latest?.isDeferred ?? false,
+        correctedPrices: latest?.correctedPrices ?? [],
         recent: recent ?? [],
       }}
       features={features.toSorted(

@@ -64,7 +64,7 @@ export function usePlanSave(isNew: boolean, nextPath: string): PlanSave {
         withoutRequestAdvice(refusalMessage(error)),
       ),
     ]);
-    setPending({ edit, question: { higher: suspected.terms, corrected } });
+    setPending({ edit, question: { terms: suspected.terms, corrected } });
     return "";
   }
 
