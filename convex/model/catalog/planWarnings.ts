@@ -1,8 +1,8 @@
 import { literals } from "convex-helpers/validators";
 import { type Infer, v } from "convex/values";
 import { FEATURE_CLICKS } from "../../../lib/rules/billing/features";
-import { priceKey } from "../../../lib/rules/billing/prices";
 import { isProrated, monthlyAllowance } from "../../../lib/rules/pricing/allowance";
+import { describeDifference, differences } from "../../../lib/rules/pricing/edit";
 import type { PlanTerms } from "../../../lib/rules/pricing/fields";
 import { getOwnProperty } from "../../../lib/shared/own-value";
 import { priceErrors } from "../../../lib/providers/stripe/limits";
@@ -36,8 +36,24 @@ export const warningValidator = v.object({
 export type Warning = Infer<typeof warningValidator>;
 type Plan = PlanTerms & { readonly isAddOn?: true };
 
+/** What the removal of a price does, by the time from which the edit applies. */
+const REMOVAL_EFFECTS = {
+  now: "Usage so far keeps the price, and new usage has none",
+  next_cycle: "Customers keep the price until this edit applies to them",
+  creation: "Usage so far loses the price too, except on closed statements and for Stripe subscribers",
+  // Usage is counted by price revision, so it keeps the price if the replaced edit started no revision.
+  replaced_edit:
+    "Usage from before the replaced edit keeps the price, usage since then can lose it, and new usage has none",
+} as const;
+type EditStart = keyof typeof REMOVAL_EFFECTS;
+
 /** Warns about effects of saving a plan that may be unintended. */
-export function planWarnings(before: Plan | null, plan: Plan, quantities: readonly string[]): Warning[] {
+export function planWarnings(
+  before: Plan | null,
+  plan: Plan,
+  quantities: readonly string[],
+  start: EditStart,
+): Warning[] {
   const features = new Set(
     Object.keys({
       ...plan.limits,
@@ -50,7 +66,7 @@ export function planWarnings(before: Plan | null, plan: Plan, quantities: readon
   );
   for (const feature of [FEATURE_CLICKS, ...quantities]) features.delete(feature);
   return [
-    ...removedPrices(before, plan),
+    ...removedPrices(before, plan, start),
     ...priceErrors(plan).map((error) => ({ code: "stripe_amount_invalid" as const, ...error })),
     // An add-on's units raise the limit of the customer's plan.
     ...[...(plan.isAddOn ? [] : features)].flatMap(
@@ -79,13 +95,14 @@ export function prorationWarnings(plan: Plan, quantities: readonly string[]): Wa
   return hasUnits ? [{ code: "proration_unset", feature: "", message }] : [];
 }
 
-function removedPrices(before: Plan | null, { prices = {} }: Plan): Warning[] {
-  const removed = Object.entries(before?.prices ?? {}).filter(([feature]) => !Object.hasOwn(prices, feature));
-  return removed.map(([feature, rule]) => ({
-    code: "price_removed",
-    feature,
-    message: `The price of ${feature} (${priceKey({ rule, currency: before?.currency ?? "" })}) was removed. Usage so far keeps it, and new usage has no price`,
-  }));
+function removedPrices(before: Plan | null, plan: Plan, start: EditStart): Warning[] {
+  return differences({ prices: before?.prices }, { prices: plan.prices })
+    .filter(({ after }) => after === undefined)
+    .map((removal) => ({
+      code: "price_removed",
+      feature: removal.key,
+      message: `This changes ${describeDifference(removal)}. ${REMOVAL_EFFECTS[start]}`,
+    }));
 }
 
 function limitWarning(

@@ -166,8 +166,14 @@ export async function savePlan(
     );
   await checkAddOnPlan(ctx, row, plan);
   await checkYearlyPlan(ctx, row, plan, !(correct || correctFee || isDeferred));
+  const correctedFrom = latest && (latest.earlier === null ? "creation" : "replaced_edit");
   const warnings = [
-    ...planWarnings(base, plan, await quantityFeatures(ctx)),
+    ...planWarnings(
+      base,
+      plan,
+      await quantityFeatures(ctx),
+      isDeferred ? "next_cycle" : (correctedFrom ?? "now"),
+    ),
     ...removedAddOnPrices(row, plan),
   ];
   if (row !== null && !isDeferred)

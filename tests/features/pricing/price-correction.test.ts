@@ -103,3 +103,34 @@ test("the editor learns which prices the latest edit corrected, until another ed
   expect(await latestAfter({ limits: { tokens: 6 } })).toHaveProperty("correctedPrices", []);
   expect(await latestAfter({ prices: { tokens: "3" } })).toHaveProperty("correctedPrices", []);
 });
+
+const LIMIT = { limits: { tokens: 1000 } };
+
+test.each<[string, object | null, object, RegExp, string]>([
+  ["an edit", LIMIT, {}, /Usage so far keeps/, "220.00"],
+  ["a deferred edit", LIMIT, { effective: "next_cycle" }, /until this edit applies/, "222.00"],
+  ["a correction of the first terms", null, { correct: true }, /Usage so far loses/, "0"],
+  [
+    "a correction of a price",
+    { prices: { tokens: "5" } },
+    { correct: true },
+    /since then can lose/,
+    "200.00",
+  ],
+  ["a correction of a limit", LIMIT, { correct: true }, /since then can lose/, "220.00"],
+])("if %s removes a price, the warning says what keeps it", async (_name, edit, options, text, total) => {
+  const { operator, acme, backend, event } = await open(priced("2"));
+  await event(100);
+  await backend.advanceMs(1000);
+  if (edit) await operator("PATCH /plans/pro", edit);
+  await event(10);
+  await backend.advanceMs(1000);
+  const { warnings } = await operator("PATCH /plans/pro", { prices: { tokens: null }, ...options });
+  await event(1);
+  expect((await acme("GET /usage/statement")).total).toBe(total);
+  expect(warnings).toContainEqual({
+    code: "price_removed",
+    feature: "tokens",
+    message: expect.stringMatching(text),
+  });
+});
