@@ -53,7 +53,7 @@ export const updatePlan = operatorMutation({
   args: planPatchArgs,
   returns: changedPlanValidator,
   handler: async (ctx, patch): Promise<ChangedPlan> =>
-    changePlan(ctx, await patchToPut(ctx, patch), ctx.actor, Date.now()),
+    changePlan(ctx, await patchToPut(ctx, patch), ctx.actor, Date.now(), patch),
 });
 
 export const removePlan = operatorMutation({

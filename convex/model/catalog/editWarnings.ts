@@ -2,7 +2,7 @@ import { formatMoney } from "../../../lib/rules/billing/money";
 import { monthlyAllowance } from "../../../lib/rules/pricing/allowance";
 import { describeDifference, type Difference, differences } from "../../../lib/rules/pricing/edit";
 import { hasHigherFee, isYearly } from "../../../lib/rules/pricing/fees";
-import type { FieldName, FieldValues, PlanTerms } from "../../../lib/rules/pricing/fields";
+import type { Fee, FieldName, FieldValues, PlanTerms } from "../../../lib/rules/pricing/fields";
 import { SEATS_MAX } from "../../../lib/rules/pricing/seats";
 import { PRICING_RULES_VERSION, type PlanEdit } from "../../../lib/rules/pricing/timeline";
 import { staysYearly } from "../../../lib/rules/pricing/versions";
@@ -47,7 +47,11 @@ const WAITS_FOR_RENEWAL: Warning = {
     'On a yearly plan, an edit of the fee and any edit with "effective": "next_cycle" wait until each customer renews. Customers that join from now on keep the new version for their term, so undo a mistake with "correct": true',
 };
 
+/** The fields of a request, before a `PATCH` is merged with the stored plan. */
+export type SentValues = Readonly<Partial<Record<FieldName, unknown>>>;
+
 interface Effect {
+  readonly sent: SentValues;
   readonly isDeferred: boolean;
   readonly correctFee: boolean;
   /** The edit that a request with the `correct` option replaces. */
@@ -58,7 +62,7 @@ export async function editWarnings(
   ctx: Pick<QueryCtx, "db">,
   row: Doc<"plans">,
   plan: PlanTerms,
-  { isDeferred, correctFee, latest }: Effect,
+  { isDeferred, correctFee, latest, sent }: Effect,
   nowMs: number,
 ): Promise<Warning[]> {
   if (latest !== undefined) {
@@ -66,7 +70,7 @@ export async function editWarnings(
     const message =
       'Customers still owe the higher fee from before the replaced edit. If that fee was a mistake too, send "correctFee": true next';
     const owed: Warning[] = isOwed ? [{ code: "fee_still_owed", feature: "", message }] : [];
-    return [...revertedParts(row, plan, latest, isDeferred), ...owed];
+    return [...revertedParts(row, plan, latest, { isDeferred, sent }), ...owed];
   }
   const isWaiting =
     staysYearly(row, plan) &&
@@ -121,6 +125,15 @@ function perSeatChange({ fee: before }: PlanTerms, { fee: after }: PlanTerms): W
   return [{ code: "per_seat_changed", feature: "", message }];
 }
 
+/** Whether the request names a value, or clears its whole field. */
+function isSent(sent: SentValues, { field, key, before, after }: Difference): boolean {
+  const value = sent[field];
+  if (typeof value !== "object" || value === null || Array.isArray(value)) return value !== undefined;
+  if (field !== "fee") return Object.hasOwn(value, key);
+  const [was, is] = [before, after] as (Fee | undefined)[];
+  return (["amount", "perSeat", "per"] as const).every((part) => part in value || was?.[part] === is?.[part]);
+}
+
 /**
  * Warns about values that a correction reverts. A correction starts from the terms before the replaced edit, so any
  * value that the edit changed is reverted unless the correction sends it again.
@@ -129,18 +142,17 @@ function revertedParts(
   row: PlanTerms,
   plan: PlanTerms,
   { base, view }: LatestEdit,
-  isDeferred: boolean,
+  { isDeferred, sent }: Pick<Effect, "isDeferred" | "sent">,
 ): Warning[] {
   const kept = new Set(differences(base, plan).map(({ path }) => path));
-  const reverted = differences(row, plan)
-    .filter(({ path }) => !kept.has(path))
-    .map(describeDifference);
+  const reverted = differences(row, plan).filter(({ path }) => !kept.has(path));
+  const omitted = reverted.filter((each) => !isSent(sent, each)).map(describeDifference);
   const isBroughtForward = view.effective === "next_cycle" && !isDeferred && kept.size > 0;
   const messages = [
     // Do not warn if the replaced edit changed a single value and the correction only reverts it.
-    ...(reverted.length + kept.size > 1 && reverted.length > 0
+    ...(reverted.length + kept.size > 1 && omitted.length > 0
       ? [
-          `This also takes back other parts of the replaced edit, and changes ${reverted.join(", ")}. To keep a value, send it again`,
+          `This also takes back other parts of the replaced edit, and changes ${omitted.join(", ")}. To keep a value, send it again`,
         ]
       : []),
     ...(isBroughtForward

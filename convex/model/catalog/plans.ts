@@ -22,7 +22,7 @@ import { writeAuditLog } from "../records/auditLog";
 import { checkAddOnPlan, removedAddOnPrices } from "./addOns";
 import { checkKeyAndName, quantityFeatures } from "./features";
 import { withdrawFromSale } from "./hostedPage";
-import { editWarnings } from "./editWarnings";
+import { editWarnings, type SentValues } from "./editWarnings";
 import { latestEditOf, replacedChangeValidator } from "./latestEdit";
 import { writePlan } from "./planWrites";
 import { resolveModelListChange } from "./models";
@@ -143,6 +143,7 @@ export async function savePlan(
   { effective, correct = false, correctFee = false, dryRun, ...change }: ObjectType<typeof planArgs>,
   actor: string,
   nowMs: number,
+  sent: SentValues = change,
 ): Promise<SavedPlan> {
   if (correctFee && effective === "next_cycle")
     refuse(
@@ -186,7 +187,7 @@ export async function savePlan(
       )),
     );
   if (row !== null)
-    warnings.push(...(await editWarnings(ctx, row, plan, { isDeferred, correctFee, latest }, nowMs)));
+    warnings.push(...(await editWarnings(ctx, row, plan, { isDeferred, correctFee, latest, sent }, nowMs)));
   const saved = { plan, warnings, replaced: latest?.view };
   if (dryRun) {
     const edit = { before: row, after: plan, isDeferred, correctedFromMs: latest?.view.atMs };

@@ -6,6 +6,7 @@ import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
 import { internalMutation, type MutationCtx } from "../../_generated/server";
 import { rollBack, dryRunResultOf } from "../../lib/dryRun";
+import type { SentValues } from "../catalog/editWarnings";
 import { findLocalPlan, planArgs, savedPlanValidator, savePlan, viewPlan } from "../catalog/plans";
 import { trackFeeStatements } from "../statements/feeStatements";
 import { correctionValidator, describeCorrection } from "../statements/misstated";
@@ -32,9 +33,10 @@ export async function changePlan(
   change: ObjectType<typeof planArgs>,
   actor: string,
   nowMs: number,
+  sent: SentValues = change,
 ): Promise<ChangedPlan> {
   const mistaken = change.correct ? await findLocalPlan(ctx, change.key) : null;
-  const { replaced, ...saved } = await savePlan(ctx, change, actor, nowMs);
+  const { replaced, ...saved } = await savePlan(ctx, change, actor, nowMs, sent);
   if (change.dryRun && (change.correct || change.correctFee)) {
     const { changeAndRollBack } = internal.model.operations.planChange;
     const { correction, warnings, charges } = await dryRunResultOf<
