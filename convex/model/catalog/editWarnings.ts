@@ -1,4 +1,5 @@
 import { formatMoney } from "../../../lib/rules/billing/money";
+import { isHigherPrice } from "../../../lib/rules/billing/prices";
 import { monthlyAllowance } from "../../../lib/rules/pricing/allowance";
 import { describeDifference, type Difference, differences } from "../../../lib/rules/pricing/edit";
 import { hasHigherFee, isYearly } from "../../../lib/rules/pricing/fees";
@@ -7,6 +8,7 @@ import { SEATS_MAX } from "../../../lib/rules/pricing/seats";
 import { PRICING_RULES_VERSION, type PlanEdit } from "../../../lib/rules/pricing/timeline";
 import { staysYearly } from "../../../lib/rules/pricing/versions";
 import { getOwnProperty } from "../../../lib/shared/own-value";
+import { isSameValue } from "../../../lib/shared/same-value";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import type { LatestEdit } from "./latestEdit";
@@ -70,7 +72,8 @@ export async function editWarnings(
     const message =
       'Customers still owe the higher fee from before the replaced edit. If that fee was a mistake too, send "correctFee": true next';
     const owed: Warning[] = isOwed ? [{ code: "fee_still_owed", feature: "", message }] : [];
-    return [...revertedParts(row, plan, latest, { isDeferred, sent }), ...owed];
+    const prices = isDeferred || latest.earlier === null ? [] : earlierPricesKept(latest.earlier, row, plan);
+    return [...revertedParts(row, plan, latest, { isDeferred, sent }), ...owed, ...prices];
   }
   const isWaiting =
     staysYearly(row, plan) &&
@@ -162,6 +165,21 @@ function revertedParts(
       : []),
   ];
   return messages.map((message) => ({ code: "change_reverted", feature: "", message }));
+}
+
+/**
+ * Warns that a correction does not reach customers that left before the replaced edit. A lower price that the replaced
+ * edit changed needs no warning, because those customers only missed a rise.
+ */
+function earlierPricesKept(earlier: FieldValues<"prices">, row: PlanTerms, plan: PlanTerms): Warning[] {
+  return Object.entries(earlier.prices ?? {}).flatMap(([feature, price]) => {
+    const [replaced, right] = [row, plan].map(({ prices }) => getOwnProperty(prices, feature));
+    if (right === undefined) return [];
+    const isKept =
+      isHigherPrice(price, right) || (isHigherPrice(right, price) && isSameValue(price, replaced));
+    const message = `Customers that left the plan before the replaced edit keep the earlier price of ${feature}. If that price was a mistake too, add an adjustment to their statements`;
+    return isKept ? { code: "price_still_owed", feature, message } : [];
+  });
 }
 
 function isLower(before: FieldValues<"currency" | "fee">, plan: PlanTerms): boolean {

@@ -15,6 +15,7 @@ export const warningValidator = v.object({
     "included_above_limit",
     "limit_ignores_seats",
     "fee_still_owed",
+    "price_still_owed",
     "rollover_without_included",
     "stripe_amount_invalid",
     "price_changed",

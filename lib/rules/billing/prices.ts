@@ -1,6 +1,6 @@
 import { type Infer, v } from "convex/values";
 import { UNITS_MAX } from "../../shared/units.ts";
-import { PRICE_PATTERN, PRICE_RULE, sum, multiplyPrice } from "./money.ts";
+import { PRICE_PATTERN, PRICE_RULE, sum, multiplyPrice, toScaled } from "./money.ts";
 
 /** What a plan charges for a feature's billable units: a price per unit, per started package, or in tiers. */
 
@@ -66,6 +66,16 @@ export function chargeFor(rule: PriceRule, position: UsagePosition): ChargeBreak
     };
   });
   return { amount: sum(tiers.map(({ amount }) => amount)), tiers };
+}
+
+/** The amounts of usage at which two prices are compared, because tiers and packages have no single unit price. */
+const COMPARED_UNITS = Array.from({ length: 13 }, (_, power) => 10 ** power);
+
+/** Whether `one` charges more than `other` for some amount of usage. */
+export function isHigherPrice(one: PriceRule, other: PriceRule): boolean {
+  const charge = (rule: PriceRule, units: number): bigint =>
+    toScaled(chargeFor(rule, { beforeUnits: 0, units, afterUnits: 0 }).amount);
+  return COMPARED_UNITS.some((units) => charge(one, units) > charge(other, units));
 }
 
 /** Returns the price per unit, or null unless every unit costs the same. */

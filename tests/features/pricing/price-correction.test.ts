@@ -159,3 +159,25 @@ test.each<[string, object, string, object, RegExp | null]>([
     text ? [{ message: expect.stringMatching(text) }] : [],
   );
 });
+
+test.each<[string, string, object, string, boolean]>([
+  ["was too high, and a limit was edited", "30", { limits: { tokens: 50 } }, "300.00", true],
+  ["was too low, and a limit was edited", "0.3", { limits: { tokens: 50 } }, "3.00", true],
+  ["was too high, and has been lowered", "30", { prices: { tokens: "3" } }, "300.00", true],
+  ["was right until a mistyped rise", "2", { prices: { tokens: "30" } }, "20.00", false],
+  ["stays", "3", { limits: { tokens: 50 } }, "30.00", false],
+])(
+  "the warning about a customer that left at a price that %s",
+  async (_name, price, edit, owed, isWarned) => {
+    const { operator, backend, useAndLeave } = await open(priced(price));
+    const total = await useAndLeave(10);
+    await backend.advanceMs(1000);
+    await operator("PATCH /plans/pro", edit);
+    const { warnings } = await operator(
+      "PUT /plans/pro",
+      priced("3", { ...edit, prices: { tokens: "3" }, correct: true }),
+    );
+    expect(await total()).toBe(owed);
+    expect(warnings).toMatchObject(isWarned ? [{ code: "price_still_owed", feature: "tokens" }] : []);
+  },
+);

@@ -1,5 +1,4 @@
-import { toScaled } from "../../../../lib/rules/billing/money.ts";
-import { chargeFor, type PriceRule } from "../../../../lib/rules/billing/prices.ts";
+import { isHigherPrice, type PriceRule } from "../../../../lib/rules/billing/prices.ts";
 import { type Difference, differences } from "../../../../lib/rules/pricing/edit.ts";
 import { hasHigherFee, isYearly } from "../../../../lib/rules/pricing/fees.ts";
 import { type Fee, FIELD_NAMES, type FieldValues, mapFields } from "../../../../lib/rules/pricing/fields.ts";
@@ -32,9 +31,6 @@ export interface SuspectedMistake {
   readonly option: "correct" | "correctFee";
 }
 
-/** The amounts of usage at which two prices are compared, because tiers and packages have no single unit price. */
-const COMPARED_UNITS = Array.from({ length: 13 }, (_, power) => 10 ** power);
-
 /** Whether `one` is a higher fee. A fee in another currency or interval replaces it, so that nobody still owes it. */
 function isHigher(one: Pricing, other: Pricing): boolean {
   if (other.fee && (one.currency !== other.currency || isYearly(one) !== isYearly(other))) return false;
@@ -42,11 +38,8 @@ function isHigher(one: Pricing, other: Pricing): boolean {
 }
 
 function hasHigherPrice(one: Pricing, other: Pricing, feature: string): boolean {
-  const charge = ({ prices }: Pricing, units: number): bigint => {
-    const rule = getOwnProperty(prices ?? {}, feature) ?? "0";
-    return toScaled(chargeFor(rule, { beforeUnits: 0, units, afterUnits: 0 }).amount);
-  };
-  return COMPARED_UNITS.some((units) => charge(one, units) > charge(other, units));
+  const ruleOf = ({ prices }: Pricing): PriceRule => getOwnProperty(prices ?? {}, feature) ?? "0";
+  return isHigherPrice(ruleOf(one), ruleOf(other));
 }
 
 /**
