@@ -1,3 +1,5 @@
+import type { PriceRule } from "../../lib/rules/billing/prices.ts";
+import { ruleText } from "../../lib/rules/dashboard/price-sentence.ts";
 import { withFormattedInstants } from "./format.ts";
 
 /*
@@ -63,10 +65,19 @@ const FIELD_TEXTS: Readonly<Record<string, string>> = {
 };
 const FIELD_PATH = new RegExp(String.raw`(?<=^| )(${Object.keys(FIELD_TEXTS).join("|")})\.(?=\w)`, "g");
 
-/** Rewrites the API's description of an edit, such as `prices.tokens from "5"`, as "the price of tokens from 5". */
+/** The JSON of either price in a description such as `prices.tokens from "5" to {"perUnits":100,"price":"5"}`. */
+const PRICE_VALUE = /(?<=(?:^| )prices\.\S+ from (?:\S+ to )?)(?:"[\d.]+"|\{\S+\})/g;
+
+function priceInWords(json: string): string {
+  const rule = JSON.parse(json) as PriceRule;
+  const text = ruleText(rule, String);
+  return typeof rule === "object" && "tiers" in rule ? `tiers (${text})` : text;
+}
+
+/** Rewrites the API's description of an edit, such as `prices.tokens from "5"`, as "the price of tokens from 5 each". */
 export function withFieldNames(text: string): string {
   return text
+    .replaceAll(PRICE_VALUE, priceInWords)
     .replaceAll(FIELD_PATH, (_match, field: string) => `${FIELD_TEXTS[field]} `)
-    .replaceAll(" own the ", " own ")
-    .replaceAll(/(?<= (?:from|to) )"(\d+(?:\.\d+)?)"/g, "$1");
+    .replaceAll(" own the ", " own ");
 }

@@ -4,6 +4,7 @@ import {
   type PricingHistory,
   suspectedMistakeOf,
 } from "../../app/ops/product/plan/mistakes.ts";
+import { mistakeQuestion } from "../../app/ops/product/plan-terms.tsx";
 import type { PriceRule } from "../../lib/rules/billing/prices.ts";
 
 const terms = (amount: number) => ({
@@ -129,4 +130,16 @@ test.each<[string, object | null, PriceRule, string, boolean]>([
   expect(suspectedMistakeOf(history, priced(price))).toEqual(
     isAsked ? { terms: { currency: "USD", prices: { tokens: "0.3" } }, option: "correct" } : null,
   );
+});
+
+test.each<[object, string]>([
+  [terms(20), "Was the fee of $20.00 a month a mistake?"],
+  [{ prices: { tokens: "0.00003" } }, "Was the price of $30.00 per million tokens a mistake?"],
+  [{ prices: { tokens: tiered("2") } }, "Was the tiered price of tokens a mistake?"],
+  [
+    { ...terms(20), prices: { tokens: "2" } },
+    "Were the fee of $20.00 a month and the price of $2.00 each for tokens mistakes?",
+  ],
+])("the question names the suspected terms %j", (suspected, question) => {
+  expect(mistakeQuestion({ currency: "USD", ...suspected }, String)).toBe(question);
 });

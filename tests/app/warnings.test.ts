@@ -60,7 +60,18 @@ test.each([
 });
 
 test.each([
-  ['This changes prices.tokens from "0.05" to "5"', "This changes the price of tokens from 0.05 to 5."],
+  [
+    'This changes prices.tokens from "0.05" to "5"',
+    "This changes the price of tokens from 0.05 each to 5 each.",
+  ],
+  [
+    'This changes prices.tokens from "0.000003" to "0.00003", prices.images from none to {"perUnits":100,"price":"5"}',
+    "This changes the price of tokens from 3 per million to 30 per million, the price of images from none to 5 per started 100.",
+  ],
+  [
+    'This changes prices.tokens from {"tiers":[{"price":"0","upTo":1000000},{"price":"0.000002","upTo":null}]} to none',
+    "This changes the price of tokens from tiers (0 each up to 1M and 2 per million beyond) to none.",
+  ],
   [
     "This changes includedPerSeat.images from none to 50",
     "This changes each seat's included images from none to 50.",

@@ -138,13 +138,27 @@ test("an operator sees what a change costs, and undoes each mistake", async ({ p
     await dialog.getByLabel("Yes").check();
     await confirm("Correct", "1 customer owes $18.00 more in usage charges", "20.00");
     expect((await operator(`/accounts/${left.accountId}/statement`)).json.total).toBe("40.00");
+    // A correction of a later edit does not reach that customer.
+    await operator("/plans/starter", { limits: { tokens: 200 } }, "PATCH");
+    await page.goto(editor);
+    await page.getByLabel("Tokens price", { exact: true }).fill("0.1");
+    await page.getByLabel("The latest edit was a mistake").check();
+    await press("Save");
+    await expect(dialog).toContainText("No customer owes more or less");
+    await confirm("Correct", "keep the earlier price of tokens", "20.00");
+    await page.goto(editor);
+    await pricedPer.selectOption("Million");
+    await page.getByLabel("Tokens price", { exact: true }).fill("3");
+    await page.getByLabel("Tokens included", { exact: true }).fill("10");
+    await press("Save");
+    await confirm("Confirm", "from 0.1 each to 3 per million", "20.00");
 
     await page.goto(editor);
     await page.getByLabel("Tokens included", { exact: true }).fill("50");
     await page.getByLabel("Monthly fee").fill("90");
     await press("Save");
     await dialog.getByLabel("from the next cycle").check();
-    await confirm("Confirm", "from none to 50", "20.00");
+    await confirm("Confirm", "from 10 to 50", "20.00");
 
     await page.goto(`${stack.siteUrl}/ops/accounts/${accountId}`);
     await press("Adjust statement");

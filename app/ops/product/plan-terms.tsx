@@ -83,6 +83,20 @@ export function priceText(rule: PriceRule, currency: string, units: string): str
   return per === "unit" ? `${money} each for ${units}` : `${money} per ${per} ${units}`;
 }
 
+/** Asks whether a fee and prices were mistakes. Tiers are not spelled out, because there can be many. */
+export function mistakeQuestion(terms: Pricing, unitName: UnitName): string {
+  const { fee, prices, currency = "" } = terms;
+  const parts = [
+    ...(fee ? [`the fee of ${planFeeText(terms)}`] : []),
+    ...Object.entries(prices ?? {}).map(([feature, rule]) =>
+      typeof rule === "object" && "tiers" in rule
+        ? `the tiered price of ${unitName(feature)}`
+        : `the price of ${priceText(rule, currency, unitName(feature))}`,
+    ),
+  ];
+  return parts.length === 1 ? `Was ${parts[0]} a mistake?` : `Were ${parts.join(" and ")} mistakes?`;
+}
+
 function lines(texts: readonly string[]): ReactNode {
   if (texts.length === 0) return <span className="text-muted">None</span>;
   return [...new Set(texts)].map((text) => (

@@ -112,7 +112,8 @@ export function describeAddOn(addOn: PlanTerms, unitName: UnitName): string {
   return added.length === 0 ? price : `${price} Each adds ${added.join(" and ")}.`;
 }
 
-function ruleText(rule: PriceRule, money: (amount: string) => string): string {
+/** Describes a price, as in "$3 per million". `money` formats each amount. */
+export function ruleText(rule: PriceRule, money: (amount: string) => string): string {
   if (typeof rule === "string") {
     const { price, per } = quotedPrice(rule);
     return `${money(price)} ${per === "unit" ? "each" : `per ${per}`}`;

@@ -14,7 +14,7 @@ import { WarningList } from "../../warning-list.tsx";
 import { useUnitName } from "../../accounts/customer-cells.tsx";
 import { CorrectionNotes } from "../../correction-notes.tsx";
 import { OverageCreditField } from "../../overage-credit.tsx";
-import { planFeeText, priceTexts } from "../plan-terms.tsx";
+import { mistakeQuestion, planFeeText } from "../plan-terms.tsx";
 import type { Pricing } from "./mistakes.ts";
 import type { PlanChange } from "./read-draft.ts";
 
@@ -82,7 +82,7 @@ export function ConfirmEditDialog(props: {
     >
       {question !== undefined && (
         <ChoiceField
-          label={`Was the ${question.terms.prices ? "price" : "fee"} of ${priceTexts(question.terms, unitName).join(" plus ")} a mistake?`}
+          label={mistakeQuestion(question.terms, unitName)}
           name="answer"
           options={ANSWERS}
           value={answer}
