@@ -138,26 +138,25 @@ test.each<[string, object | null, object, RegExp, string]>([
 const RIGHT = { fee: { amount: "20" }, prices: { tokens: "2" } };
 const WRONG = { fee: { amount: "200" }, prices: { tokens: "20" } };
 
-test.each<[string, object, string, object, RegExp | null]>([
-  ["sends both again", WRONG, "PATCH", RIGHT, null],
-  ["sends the whole plan", WRONG, "PUT", priced("2", RIGHT), null],
-  ["clears a value", { ...WRONG, included: { tokens: 5 } }, "PATCH", { ...RIGHT, included: null }, null],
-  ["omits the price", WRONG, "PATCH", { fee: RIGHT.fee }, /changes prices\.tokens from "20" to "2"\./],
-  ["omits the fee", WRONG, "PUT", priced("2"), /changes fee from 200 to 20\./],
+test.each<[string, object, string, object, RegExp[]]>([
+  ["sends both again", WRONG, "PATCH", RIGHT, []],
+  ["sends the whole plan", WRONG, "PUT", priced("2", RIGHT), []],
+  ["clears a value", { ...WRONG, included: { tokens: 5 } }, "PATCH", { ...RIGHT, included: null }, []],
+  ["omits the price", WRONG, "PATCH", { fee: RIGHT.fee }, [/changes prices\.tokens from "20" to "2"\./]],
+  ["omits the fee", WRONG, "PUT", priced("2"), [/changes fee from 200 to 20\./]],
   [
     "omits a part of the fee",
     { ...WRONG, fee: { perSeat: true } },
     "PATCH",
     RIGHT,
-    /changes fee from 20 per seat to 20\./,
+    [/changes fee from 20 per seat to 20\./],
   ],
-])("a correction that %s warns only of what it omits", async (_name, mistake, method, right, text) => {
+])("a correction that %s warns only of what it omits", async (_name, mistake, method, right, texts) => {
   const { operator } = await open(priced("2", RIGHT));
   await operator("PATCH /plans/pro", mistake);
   const { warnings } = await operator(`${method} /plans/pro`, { ...right, ...PREVIEW });
-  expect(warnings.filter(({ code }: { code: string }) => code === "change_reverted")).toMatchObject(
-    text ? [{ message: expect.stringMatching(text) }] : [],
-  );
+  const reverted = warnings.filter(({ code }: { code: string }) => code === "change_reverted");
+  expect(reverted).toMatchObject(texts.map((text) => ({ message: expect.stringMatching(text) })));
 });
 
 test.each<[string, string, object, string, boolean]>([
