@@ -64,6 +64,7 @@ export async function recordSubscriberPrices(
   const fromMs = Math.max(sinceMs, startMs, account.planChangedAtMs ?? 0, newest?.fromMs ?? 0);
   const isRepriced = !isSamePlan || !isSameValue(newest.subscriber?.prices, subscriber.prices);
   const revision = (account.subscriberRevision ?? 0) + Number(isRepriced);
+  // Mark only the rows that need it, because version 0.4.0 refuses a database with a newer ruleset.
   const addsItem =
     isSamePlan &&
     Object.keys(subscriber.prices).some((key) => !Object.hasOwn(newest.subscriber?.prices ?? {}, key));

@@ -1,5 +1,5 @@
 import type { Cycle } from "../../../lib/rules/billing/cycle";
-import type { Price } from "../../../lib/rules/billing/prices";
+import { isZeroPrice, type Price } from "../../../lib/rules/billing/prices";
 import { hasExternalProvider } from "../../../lib/rules/billing/provider";
 import type { LineKey } from "../../../lib/rules/ledger/lines";
 import {
@@ -51,11 +51,14 @@ export async function priceOfLine(
   if (planKey === null) return { plan: null, price: null, isFree: true };
 
   const cycle = { name: meter.cycle, startMs: meter.cycleStartMs, endMs: cycleEndMs };
-  if (agreement?.provider === "stripe" && !line.isWaived) {
-    const changes = subscriberChangesBetween(await subscriberChanges(reader, cycle), agreement.fromMs, endMs);
-    const found = subscriberPrice(changes, line, feature);
-    if (found !== undefined) return { plan: planKey, ...found, isFree: false };
-  }
+  const changes =
+    agreement?.provider === "stripe" && !line.isWaived
+      ? subscriberChangesBetween(await subscriberChanges(reader, cycle), agreement.fromMs, endMs)
+      : [];
+  const found = subscriberPrice(changes, line, feature);
+  const subscribed = found && { plan: planKey, price: found.price, item: found.item, isFree: false };
+  if (subscribed && !found.hasWaited) return subscribed;
+
   const stored = await priceEdits(reader, planKey, cycle, priceRevision);
   const isEdited = (stored.at(-1)?.revision ?? 0) > priceRevision && !line.isPriceFixed;
   const untilMs = Math.min(endMs, account.deletedAtMs ?? Infinity);
@@ -68,7 +71,10 @@ export async function priceOfLine(
   const base =
     edits.findLast(({ revision = 0 }) => revision === baseRevision)?.terms ??
     (await rowOfRevision(reader, planKey, baseRevision, cycleEndMs));
-  return { plan: planKey, ...linePrice(line, feature, { base, edits, periods }) };
+  const listed = linePrice(line, feature, { base, edits, periods });
+  // Waiting usage that the plan has made free stays free. If Stripe bills it anyway, the invoice gets a review.
+  const staysFree = listed.price !== null && isZeroPrice(listed.price.rule);
+  return subscribed && !staysFree ? subscribed : { plan: planKey, ...listed };
 }
 
 /**

@@ -132,7 +132,7 @@ export function subscriberPrice(
   changes: readonly SubscriberChange[],
   { planKey, subscriberRevision = 0, isPriceFixed }: LineKey,
   feature: string,
-): { price: Price | null; item: number } | undefined {
+): { price: Price | null; item: number; hasWaited: boolean } | undefined {
   const ofPlan = changes.filter((change) => change.planKey === planKey);
   // If no change is old enough, use the plan's first change. Usage can be recorded after a renewal, but before Holdfast
   // has read the renewal from Stripe. Such usage is billed at the new billing period's prices.
@@ -155,5 +155,5 @@ export function subscriberPrice(
   const item = changes
     .slice(0, changes.indexOf(found))
     .findLastIndex((earlier) => earlier.planKey !== planKey || !isSameValue(ruleOf(earlier), rule));
-  return { price: rule === null ? null : { rule, currency: found.subscriber.currency }, item };
+  return { price: rule === null ? null : { rule, currency: found.subscriber.currency }, item, hasWaited };
 }

@@ -67,6 +67,18 @@ describe("a feature that is priced after a customer has subscribed", () => {
     expect([await s.renew(), await s.kinds()]).toMatchObject([matchingInvoiceFields("5.00"), []]);
   });
 
+  test("gets a review if Stripe bills waiting usage that a correction made free", async () => {
+    const s = await openWithImages();
+    await s.use(25, { feature: "images" });
+    await s.edit("pro", { limits: { images: null }, prices: { images: null }, correct: true });
+    await s.tick(10 * MINUTE_MS);
+    await s.edit("pro", { prices: { images: "2" }, included: { images: 4 } });
+    await s.move();
+    await s.deliver();
+    expect((await s.renew()).invoicing).toMatchObject({ expectedAmount: "0.00", invoicedAmount: "50.00" });
+    expect(await s.reviews()).toMatchObject([{ correction: { amount: "-50.00" } }]);
+  });
+
   test("gets a review only once it has usage worth collecting, and a move withdraws that", async () => {
     const s = await openWithImages();
     await s.days(2);
