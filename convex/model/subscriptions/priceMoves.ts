@@ -2,6 +2,7 @@ import { literals } from "convex-helpers/validators";
 import { ConvexError, type Infer, type ObjectType, v } from "convex/values";
 import type { Stripe } from "stripe";
 import { hasSameAddOns } from "../../../lib/rules/pricing/add-ons";
+import { must } from "../../../lib/shared/assert";
 import type { ContractError } from "../../../lib/shared/errors";
 import { addOnSwaps } from "../../../lib/providers/stripe/add-on-items";
 import {
@@ -15,6 +16,7 @@ import {
   swapItems,
   itemUpdateParams,
 } from "../../../lib/providers/stripe/changes";
+import { expandedObject } from "../../../lib/providers/stripe/expandable";
 import { schedulesOnlyAddOns } from "../../../lib/providers/stripe/offers";
 import { withSeats } from "../../../lib/providers/stripe/schedules";
 import { internal } from "../../_generated/api";
@@ -106,22 +108,24 @@ async function cancelMove(ctx: Ctx, stripe: Stripe, current: CurrentSubscription
     );
   checkSubscriptionChangeable(current);
   if (current.move === undefined) return;
-  const change = buildItemChange(subscription, [], plan.stripePriceIds);
-  const own = change.own.map(itemOf);
-  // A stored move to the subscription's own prices is dropped at the next read.
-  if (buyer.displacedMove !== undefined) await storePriceMove(ctx, current, own, false);
-  const isDisplaced =
-    isCancellationScheduled(subscription) ||
-    subscription.pending_update !== null ||
-    (nextPlan !== null && nextPlan.plan !== plan.key);
-  if (isDisplaced) return;
+  if (buyer.displacedMove !== undefined)
+    await ctx.runMutation(internal.model.subscriptions.unfinished.forgetMove, {
+      subject: must(buyer.customer.stripeCustomerId, "the link is missing"),
+    });
+  // If another change has displaced the move, Stripe does not have it.
+  const schedule = expandedObject(subscription.schedule);
+  const isOtherChange =
+    isCancellationScheduled(subscription) || (nextPlan !== null && nextPlan.plan !== plan.key);
+  if (!schedule || isOtherChange) return;
   const nextSeats = nextPlan?.seats ?? seats;
+  if (nextSeats === seats && later === undefined) return await undoScheduledChanges(stripe, subscription);
+  // Edit the schedule in one request if possible, so that a failure cannot lose the decrease.
+  const isEditable = schedule.phases[0]?.start_date === schedule.current_phase?.start_date;
+  if (!isEditable) await undoScheduledChanges(stripe, subscription);
+  const change = buildItemChange(subscription, [], plan.stripePriceIds);
+  const items = withSeats(change.own.map(itemOf), nextSeats);
   const addOns = addOnSwaps(subscription, buyer.addOns, later?.items);
-  await withScheduleReplaced(ctx, current, later?.items, async () => {
-    await undoScheduledChanges(stripe, subscription);
-    if (nextSeats !== seats || later)
-      await changeAtPeriodEnd(stripe, { ...change, items: withSeats(own, nextSeats), addOns });
-  });
+  await changeAtPeriodEnd(stripe, { ...change, items, addOns }, isEditable ? schedule : undefined);
 }
 
 export async function moveSubscribersToNewPrices(

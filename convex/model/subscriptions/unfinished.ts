@@ -172,6 +172,15 @@ export const displaceMove = internalMutation({
   },
 });
 
+export const forgetMove = internalMutation({
+  args: { subject: v.string() },
+  returns: v.null(),
+  handler: async (ctx, { subject }): Promise<null> => {
+    await saveStripeReadState(ctx, subject, { displacedMove: undefined });
+    return null;
+  },
+});
+
 /** Stores the change that a cancellation removes, or forgets it if `change` is absent. */
 export const displaceChange = internalMutation({
   args: {

@@ -58,6 +58,28 @@ test.each<[string, Step[], number]>([
   expect([invoiced / 100, await shop.kinds()]).toEqual([renewal, []]);
 });
 
+test.for([1, 2, 3])(
+  "fewer seats stay scheduled if Stripe fails from write %i of the request on",
+  async (first) => {
+    const shop = await openAfterRise();
+    for (const step of [move, change({ seats: 2 })]) await step(shop);
+    let writes = 0;
+    shop.stripe.fault = (_, method) => (method === "POST" && ++writes >= first ? "503" : null);
+    await shop.acme.change({ plan: "team", prices: "keep" });
+    shop.stripe.fault = () => null;
+    await keep(shop);
+    await shop.renew();
+    expect(shop.stripe.invoices.at(-1)!.total).toBe(2000);
+  },
+);
+
+test("a quote does not show the prices of a move that was canceled during a downgrade", async () => {
+  const shop = await openAfterRise();
+  for (const step of [move, change({ plan: "pro" }), keep]) await step(shop);
+  const { quote } = await shop.acme.change({ plan: "team", seats: 4, dryRun: true });
+  expect(Number(quote.monthlyAmount)).toBe(40);
+});
+
 test("keeping the prices keeps a scheduled decrease of add-ons", async () => {
   const s = await openAddOnSubscriber({ addOns: { sso: 1, premium: 2 } });
   await s.ok(s.operator("PATCH /plans/base", { fee: { amount: "999" } }));
