@@ -67,7 +67,7 @@ export class OperationHistory {
     const entries = sortByPaymentOrder(
       changes.filter(({ table }) => table === "entries").map(({ after }) => after as EntryRow),
     );
-    const facts = changes.flatMap((proof) =>
+    const facts = withRunsInLeaseOrder(changes).flatMap((proof) =>
       this.read(mirror, proof, entries).map((operation) => ({
         accountId: (operation.kind === "report"
           ? mirror.rows("meters").get(operation.meterId)
@@ -157,6 +157,24 @@ export class OperationHistory {
 }
 
 const createdAtMsOf = (row: Row): number => row["_creationTime"] as number;
+
+/**
+ * Orders a commit's expired jobs by the end of their leases, if one is a run's parent. A commit lists rows by their first
+ * write, and a parent is written when its first child ends, which can be before it ends itself.
+ */
+function withRunsInLeaseOrder(changes: readonly MirroredRowChange[]): readonly MirroredRowChange[] {
+  const expiries = changes.filter(
+    ({ table, before, after }) =>
+      table === "jobs" && before?.["status"] === "running" && after?.["status"] === "expired",
+  );
+  if (!expiries.some(({ after }) => after!["children"])) return changes;
+  const leaseOf = ({ before }: MirroredRowChange): number => before!["leaseExpiresAtMs"] as number;
+  const sorted = expiries.toSorted(
+    (one, other) =>
+      leaseOf(one) - leaseOf(other) || createdAtMsOf(one.before!) - createdAtMsOf(other.before!),
+  );
+  return changes.map((change) => sorted[expiries.indexOf(change)] ?? change);
+}
 
 function readJob(
   mirror: DatabaseMirror,
