@@ -24,6 +24,7 @@ export const latestEdit = operatorQuery({
     v.object({
       /** Null if the plan still has its first terms. */
       before: v.nullable(v.object(storedFieldValidators(["currency", "fee", "prices"]))),
+      atMs: v.number(),
       isDeferred: v.boolean(),
       correctedPrices: v.array(v.string()),
     }),
@@ -35,6 +36,7 @@ export const latestEdit = operatorQuery({
     const { earlier, view } = latest;
     return {
       before: earlier && { currency: earlier.currency, fee: earlier.fee, prices: earlier.prices },
+      atMs: view.atMs,
       isDeferred: view.effective === "next_cycle",
       correctedPrices: await correctedPricesOf(ctx, key, latest),
     };

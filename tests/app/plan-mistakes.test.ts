@@ -6,6 +6,7 @@ import {
 } from "../../app/ops/product/plan/mistakes.ts";
 import { mistakeQuestion } from "../../app/ops/product/plan-terms.tsx";
 import type { PriceRule } from "../../lib/rules/billing/prices.ts";
+import { DAY_MS } from "../../lib/shared/durations.ts";
 
 const terms = (amount: number) => ({
   currency: "USD",
@@ -19,6 +20,7 @@ function historyOf(fees: number[], isLatestDeferred = false): PricingHistory {
     current: recent[0]!,
     beforeLatest: recent[1] ?? null,
     isLatestDeferred,
+    latestAgeMs: 0,
     correctedPrices: [],
     recent,
   };
@@ -113,7 +115,7 @@ test.each<[string, object | null, object, object, object | null]>([
   ["the lower price is deferred", null, priced("2"), { ...priced("0.02"), ...LATER }, null],
   ["the edit is already a correction", null, priced("2"), { ...priced("0.02"), ...CORRECT }, null],
 ])("the question about a price if %s", (_name, beforeLatest, current, edit, expected) => {
-  const history = { current, beforeLatest, isLatestDeferred: false, correctedPrices: [], recent: [] };
+  const history = { ...historyOf([]), current, beforeLatest };
   expect(suspectedMistakeOf(history, edit)).toEqual(
     expected && { terms: { currency: "USD", ...expected }, option: "correct" },
   );
@@ -130,6 +132,17 @@ test.each<[string, object | null, PriceRule, string, boolean]>([
   expect(suspectedMistakeOf(history, priced(price))).toEqual(
     isAsked ? { terms: { currency: "USD", prices: { tokens: "0.3" } }, option: "correct" } : null,
   );
+});
+
+test.each<[string, number, string, string[], boolean]>([
+  ["rises soon after a cut", 30, "4", [], true],
+  ["rises long after a cut", 32, "4", [], false],
+  ["rises long after a correction", 32, "4", ["tokens"], false],
+  ["falls long after a correction", 32, "2", ["tokens"], true],
+])("the question about a price that %s", (_name, days, price, correctedPrices, isAsked) => {
+  const prices = { current: priced("3"), beforeLatest: priced("4"), correctedPrices };
+  const history = { ...historyOf([20]), ...prices, latestAgeMs: days * DAY_MS };
+  expect(suspectedMistakeOf(history, priced(price)) !== null).toBe(isAsked);
 });
 
 test.each<[object, string]>([

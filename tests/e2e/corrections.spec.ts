@@ -132,9 +132,15 @@ test("an operator sees what a change costs, and undoes each mistake", async ({ p
     expect((await operator(`/accounts/${left.accountId}/statement`)).json.total).toBe("22.00");
     // That correction was too low, so the editor offers to correct it again.
     await page.goto(editor);
+    await page.getByLabel("Tokens price", { exact: true }).fill("");
+    await press("Save");
+    await expect(dialog).toContainText("this edit removes the price");
+    await page.goto(editor);
     await page.getByLabel("Tokens price", { exact: true }).fill("0.2");
     await press("Save");
     await expect(dialog).toContainText("Was the price of $0.02 each for tokens a mistake?");
+    await expect(dialog).toContainText("A correction charges more for past usage");
+    await expect(dialog).not.toContainText("removes the price");
     await dialog.getByLabel("Yes").check();
     await confirm("Correct", "1 customer owes $18.00 more in usage charges", "20.00");
     expect((await operator(`/accounts/${left.accountId}/statement`)).json.total).toBe("40.00");

@@ -177,7 +177,7 @@ function earlierPricesKept(earlier: FieldValues<"prices">, row: PlanTerms, plan:
     if (right === undefined) return [];
     const isKept =
       isHigherPrice(price, right) || (isHigherPrice(right, price) && isSameValue(price, replaced));
-    const message = `Customers that left the plan before the replaced edit keep the earlier price of ${feature}. If that price was a mistake too, add an adjustment to their statements`;
+    const message = `Any customers that left the plan before the replaced edit keep the earlier price of ${feature}. If that price was a mistake too, add an adjustment to their statements`;
     return isKept ? { code: "price_still_owed", feature, message } : [];
   });
 }

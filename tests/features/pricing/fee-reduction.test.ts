@@ -160,11 +160,12 @@ test("the editor learns the fee from before a plan's latest edit, and whether th
   const latest = () =>
     backend.query("dashboard/plan:latestEdit", { ...dashboardHelpers(backend).keys, key: "pro" });
   const before = (amount: string) => ({ currency: "USD", fee: { amount } });
-  expect(await latest()).toEqual({ before: null, isDeferred: false, correctedPrices: [] });
+  const edited = () => ({ atMs: backend.nowMs(), correctedPrices: [] });
+  expect(await latest()).toEqual({ before: null, isDeferred: false, ...edited() });
   await operator("PUT /plans/pro", plan({ amount: "30" }));
-  expect(await latest()).toEqual({ before: before("20"), isDeferred: false, correctedPrices: [] });
+  expect(await latest()).toEqual({ before: before("20"), isDeferred: false, ...edited() });
   await operator("PUT /plans/pro", plan({ amount: "40" }, { effective: "next_cycle" }));
-  expect(await latest()).toEqual({ before: before("30"), isDeferred: true, correctedPrices: [] });
+  expect(await latest()).toEqual({ before: before("30"), isDeferred: true, ...edited() });
 });
 
 test.for(OPTIONS)("the dry run of a push with %s reports the reduction", async (option) => {

@@ -91,7 +91,7 @@ export function ConfirmEditDialog(props: {
       )}
       <div role="status" className="flex flex-col gap-2 text-sm">
         {chosen === null ? (
-          question && <Stakes {...question} />
+          question && <Stakes {...question} change={edit.change} />
         ) : typeof chosen === "string" ? (
           <p className="wrap-anywhere text-warn">{chosen}</p>
         ) : (
@@ -104,13 +104,21 @@ export function ConfirmEditDialog(props: {
 }
 
 /** What depends on the answer, shown until the operator gives one. */
-function Stakes({ terms, corrected }: NonNullable<PendingEdit["question"]>): ReactNode {
+function Stakes({
+  terms,
+  corrected,
+  change,
+}: NonNullable<PendingEdit["question"]> & { change: PlanChange }): ReactNode {
   // The usage figure is left out, because an ordinary edit also changes the price for the plan's current customers.
-  const { feeReduction, feeIncrease } = typeof corrected === "object" ? corrected.result : {};
+  const { feeReduction, feeIncrease, usageIncrease } = typeof corrected === "object" ? corrected.result : {};
+  const removesPrice = Object.keys(terms.prices ?? {}).some(
+    (key) => !Object.hasOwn(change.prices ?? {}, key),
+  );
   return (
     <p className="text-muted">
-      {terms.prices &&
-        "Unless you correct it, customers that have left the plan keep the earlier price. If you removed the price, all usage so far keeps it. "}
+      {terms.prices && "Unless you correct it, customers that have left the plan keep the earlier price. "}
+      {removesPrice && "So does all usage so far, because this edit removes the price. "}
+      {Boolean(usageIncrease?.customers) && "A correction charges more for past usage. "}
       {terms.fee && "Open cycles keep the higher fee unless you correct it."}
       {terms.fee &&
         feeReduction &&

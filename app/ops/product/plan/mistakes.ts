@@ -3,6 +3,7 @@ import { type Difference, differences } from "../../../../lib/rules/pricing/edit
 import { hasHigherFee, isYearly } from "../../../../lib/rules/pricing/fees.ts";
 import { type Fee, FIELD_NAMES, type FieldValues, mapFields } from "../../../../lib/rules/pricing/fields.ts";
 import { SEATS_MAX } from "../../../../lib/rules/pricing/seats.ts";
+import { DAY_MS } from "../../../../lib/shared/durations.ts";
 import { getOwnProperty } from "../../../../lib/shared/own-value.ts";
 import type { PlanChange } from "./read-draft.ts";
 
@@ -19,6 +20,8 @@ export interface PricingHistory {
   /** The terms from before the plan's latest edit. Null if the plan still has its first terms. */
   readonly beforeLatest: Pricing | null;
   readonly isLatestDeferred: boolean;
+  /** How long ago the latest edit was made. For a correction, that is the edit that it replaced. */
+  readonly latestAgeMs: number;
   /** The features whose price the latest edit corrected, if it was a correction. */
   readonly correctedPrices: readonly string[];
   /** The fees that open cycles may still owe, newest first. */
@@ -30,6 +33,9 @@ export interface SuspectedMistake {
   readonly terms: Pricing;
   readonly option: "correct" | "correctFee";
 }
+
+/** A low price that has been listed for longer is taken to be intended, because correcting it would charge for past usage. */
+const LOW_PRICE_MS_MAX = 31 * DAY_MS;
 
 /** Whether `one` is a higher fee. A fee in another currency or interval replaces it, so that nobody still owes it. */
 function isHigher(one: Pricing, other: Pricing): boolean {
@@ -47,12 +53,13 @@ function hasHigherPrice(one: Pricing, other: Pricing, feature: string): boolean 
  * just been corrected. Any other change, such as a rise of the first price, is taken to be intended.
  */
 function revisesPrice(
-  { current, beforeLatest, correctedPrices }: PricingHistory,
+  { current, beforeLatest, correctedPrices, latestAgeMs }: PricingHistory,
   edit: Pricing,
   feature: string,
 ): boolean {
-  if (correctedPrices.includes(feature)) return true;
   const [falls, rises] = [hasHigherPrice(current, edit, feature), hasHigherPrice(edit, current, feature)];
+  if (rises && latestAgeMs > LOW_PRICE_MS_MAX) return false;
+  if (correctedPrices.includes(feature)) return true;
   if (falls === rises) return false;
   const before = beforeLatest ?? {};
   return falls ? hasHigherPrice(current, before, feature) : hasHigherPrice(before, current, feature);

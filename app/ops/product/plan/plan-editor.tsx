@@ -15,6 +15,7 @@ import { Notice } from "../../../components/notice.tsx";
 import { Panel, ScreenHeader } from "../../../components/panel.tsx";
 import { useIsFeatureOffered } from "../../../components/standalone.tsx";
 import { EmptyState, Loading } from "../../../components/states.tsx";
+import { currentServerTimeMs } from "../../../components/use-now.ts";
 import { useUnitName } from "../../accounts/customer-cells.tsx";
 import { planFeeText } from "../plan-terms.tsx";
 import { AccessSection, CapsSection } from "./access-sections.tsx";
@@ -70,6 +71,7 @@ export function PlanEditor({
         current: plan,
         beforeLatest: latest?.before ?? null,
         isLatestDeferred: latest?.isDeferred ?? false,
+        latestAgeMs: currentServerTimeMs() - (latest?.atMs ?? 0),
         correctedPrices: latest?.correctedPrices ?? [],
         recent: recent ?? [],
       }}
