@@ -247,12 +247,9 @@ function loadTimeline(
     const edits = await Promise.all([...planKeys].map(editsOf));
     const corrected = correctedChanges([...changes, ...edits.flat()], cycle, asCorrected);
     const sorted = reader.account.hadAddOns ? withOwnFeeCorrections(corrected, addOn) : corrected;
-    return timelineOf(
-      addOn === undefined ? sorted : addOnChanges(sorted, addOn, cycle),
-      cycle,
-      reader.account,
-      { startMs: span.startMs, schedule: reader.account },
-    );
+    const term = { startMs: span.startMs, schedule: reader.account };
+    const own = addOn === undefined ? sorted : addOnChanges(sorted, addOn, cycle, term);
+    return timelineOf(own, cycle, reader.account, term);
   });
 }
 

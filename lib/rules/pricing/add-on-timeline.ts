@@ -1,9 +1,16 @@
-import type { Cycle } from "../billing/cycle.ts";
+import { type Cycle, cycleAt } from "../billing/cycle.ts";
 import { getOwnProperty } from "../../shared/own-value.ts";
 import { asSeatTerms, countOf, findDecreasedAddOn } from "./add-ons.ts";
 import { allowanceOf, type AllowanceScope } from "./allowance.ts";
 import { isYearly } from "./fees.ts";
-import { type Change, type CustomerChange, type Period, type Purchase, splitAtCycle } from "./timeline.ts";
+import {
+  type Change,
+  type CustomerChange,
+  type Period,
+  type Purchase,
+  splitAtCycle,
+  type TermSoFar,
+} from "./timeline.ts";
 
 /* Gives each add-on a timeline of its own, in which it is the plan and its count is the seats. */
 
@@ -34,19 +41,39 @@ export function withOwnFeeCorrections(sorted: readonly Change[], key?: string): 
 /**
  * Maps a customer's changes and the add-on's edits to the input of `timelineOf`. `sorted` comes from `withOwnFeeCorrections`.
  * A customer that removes the add-on stays on it with no seats until the cycle ends, so adding it again brings neither a
- * second fee nor a newer version.
+ * second fee nor a newer version. That also holds in the earlier cycles of the term, which decide this cycle's version.
  */
-export function addOnChanges(sorted: readonly Change[], key: string, cycle: Cycle): Change[] {
-  const own = splitAtCycle(sorted, cycle).during.filter(({ kind }) => kind === "customer");
-  // A change at the cycle's first instant replaces what the customer had before.
-  const inCycle = new Set(own.slice(own[0]?.fromMs === cycle.startMs ? 1 : 0));
+export function addOnChanges(
+  sorted: readonly Change[],
+  key: string,
+  cycle: Cycle,
+  term: TermSoFar,
+): Change[] {
+  const keeping = new Set<Change>(changesAfterStart(sorted, cycle));
+  const { before } = splitAtCycle(sorted, cycle);
+  let endMs = term.startMs;
+  for (const { kind, fromMs } of before) {
+    if (kind === "edit" || fromMs < endMs) continue;
+    const earlier = cycleAt(term.schedule, fromMs);
+    const own = changesAfterStart(before, earlier);
+    // A removal that lasted until its cycle ended is final.
+    const lastHeld = own.findLastIndex(({ addOns }) => countOf(addOns, key) > 0);
+    for (const change of own.slice(0, lastHeld + 1)) keeping.add(change);
+    ({ endMs } = earlier);
+  }
   let isHeld = false;
   return sorted.map((change) => {
     if (change.kind === "edit") return { ...change, terms: asSeatTerms(change.terms) };
     const seats = countOf(change.addOns, key);
-    isHeld = seats > 0 || (isHeld && inCycle.has(change));
+    isHeld = seats > 0 || (isHeld && keeping.has(change));
     return { ...change, planKey: isHeld ? key : null, seats: isHeld ? seats : 1 };
   });
+}
+
+/** Returns a customer's changes in a cycle, except one at its first instant, which replaces what the customer had. */
+function changesAfterStart(sorted: readonly Change[], cycle: Cycle): CustomerChange[] {
+  const own = splitAtCycle(sorted, cycle).during.filter((change) => change.kind === "customer");
+  return own.slice(own[0]?.fromMs === cycle.startMs ? 1 : 0);
 }
 
 /** The add-on's count in a period of its timeline. */

@@ -113,6 +113,12 @@ export interface Period extends Purchase {
 
 export type Timeline = readonly [Period, ...Period[]];
 
+/** The start of a cycle's yearly term, and the schedule of the cycles since then. */
+export interface TermSoFar {
+  readonly startMs: number;
+  readonly schedule: CycleSchedule;
+}
+
 /**
  * Returns the changes in the order in which they take effect, with each mistake replaced by its correction. Corrections
  * that were made after the cycle's end are ignored, so that a closed statement keeps its amounts. Pass `asCorrected` to
@@ -133,7 +139,7 @@ export function timelineOf(
   sorted: readonly Change[],
   cycle: Cycle,
   { createdAtMs, deletedAtMs }: { readonly createdAtMs: number; readonly deletedAtMs: number | null },
-  term?: { readonly startMs: number; readonly schedule: CycleSchedule },
+  term?: TermSoFar,
 ): Timeline {
   const { before, during } = splitAtCycle(sorted, cycle);
   // Ignore plan edits from the customer's deletion onward. An edit in the same millisecond as the deletion still counts

@@ -1,13 +1,24 @@
 import { expect, test } from "vitest";
-import { ADD_ON_PLANS, addOn, type AddOnStory, expectLines, setAddOns, yearly } from "./add-on-story.ts";
+import {
+  ADD_ON_PLANS,
+  addOn,
+  type AddOnStory,
+  expectLines,
+  setAddOns,
+  tokens,
+  yearly,
+} from "./add-on-story.ts";
 import {
   CORRECT_FEE,
   CORRECT_MISTAKE,
   day,
   expectIncluded,
   expectTotal,
+  FROM_NEXT_CYCLE,
+  patchPlan,
   refusalMatching,
   runStory,
+  type Step,
   switchToPlan,
   updateCustomer,
 } from "./story.ts";
@@ -126,3 +137,36 @@ test.each<AddOnStory>([
     [day(15), setAddOns({}, {}, owed("domain.*\\$6", "sso.*\\$300"))],
   ],
 ])("%s", (...story) => runStory([...story, PLANS]));
+
+const sso = (count: number) => ({ "sso-yearly": count });
+const removeSso = setAddOns({}, CORRECT_FEE);
+const addSso = setAddOns(sso(1));
+const KEPT = { units: 600, secondFee: "600.00" };
+const NEWEST = { units: 900, secondFee: "1200.00" };
+
+test.each<[string, Step[], typeof KEPT]>([
+  ["in the first cycle", [day(2), removeSso, day(3), addSso], KEPT],
+  ["in a later cycle", [day(40), removeSso, day(41), addSso], KEPT],
+  ["after another change", [day(2), removeSso, switchToPlan("annual-max"), day(3), addSso], KEPT],
+  ["with its plan", [day(2), leave, day(3), updateCustomer({ plan: "annual", addOns: sso(1) })], KEPT],
+  ["a cycle after its removal", [day(2), removeSso, day(40), addSso], NEWEST],
+  ["and again a cycle later", [day(2), removeSso, addSso, day(3), removeSso, day(40), addSso], NEWEST],
+  ["after a removal at the cycle's first instant", [day(30), removeSso, day(40), addSso], NEWEST],
+])("an add-on that returns %s has one version until the term ends", (title, steps, { units, secondFee }) =>
+  runStory([
+    title,
+    { plan: "annual", addOns: sso(1) },
+    [
+      day(1),
+      patchPlan("sso-yearly", { ...yearly("6000"), ...tokens(900), ...FROM_NEXT_CYCLE }),
+      ...steps,
+      day(292),
+      expectIncluded(units),
+      setAddOns(sso(2)),
+      expectLines("sso-yearly", [[2, secondFee]], "2027-08"),
+      day(370),
+      expectIncluded(1800),
+    ],
+    PLANS,
+  ]),
+);
