@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { hasRepeatedScheme, withScheme } from "../../app/app/links/typed-target.ts";
+import { hasRepeatedScheme, withScheme } from "../../lib/rules/links/typed-target.ts";
 import { parseUnits, parseUnitsOrNaN } from "../../app/components/parse-units.ts";
 
 test.each<[number, string[]]>([

@@ -14,7 +14,7 @@ import { type DialogRequestControls, useDialogRequest } from "../../components/u
 import { pickChangedFields } from "./link-changes.ts";
 import { parseUnits } from "../../components/parse-units.ts";
 import { UnitsField } from "../../components/units-field.tsx";
-import { hasRepeatedScheme, withScheme } from "./typed-target.ts";
+import { hasRepeatedScheme, withScheme } from "../../../lib/rules/links/typed-target.ts";
 import { splitTags } from "../../../lib/rules/links/link-fields.ts";
 
 const LABELS = {
