@@ -40,5 +40,8 @@ export async function correctionsOf(ctx: Reader, entryId: Id<"entries">): Promis
 
 /** Returns the correction that last moved an entry to another meter, or null if the entry was never moved. */
 export async function findLastEntryMove(ctx: Reader, entryId: Id<"entries">): Promise<Doc<"entries"> | null> {
-  return (await correctionsOf(ctx, entryId)).findLast(({ key }) => key.endsWith(":in")) ?? null;
+  return (await correctionsOf(ctx, entryId)).findLast(isMoveIn) ?? null;
 }
+
+/** Whether this is the half of a move that adds the units to their new meter. */
+export const isMoveIn = ({ key }: Doc<"entries">): boolean => key.endsWith(":in");

@@ -46,7 +46,7 @@ export type UsageEntry = EntryInput & { readonly terms?: Terms };
  * An entry and the meter line (a plan and a revision of its prices) that counts it. `isCurrent` is set if the line
  * belongs to the account's current terms, which makes it the meter's open line.
  */
-interface Posting {
+export interface Posting {
   readonly entry: EntryInput;
   readonly line: LineKey & { readonly isCurrent?: boolean };
   /** Whether the entry writes usage off, carries usage over to another cycle, or reverses one of those corrections. */
@@ -94,12 +94,23 @@ export async function recordCorrectionEntry(
   meterId: Id<"meters">,
   posting: Posting,
   nowMs: number,
+  shard?: number,
 ): Promise<boolean> {
   if ((await findEntryByKey(ctx, posting.entry.key)) !== null) return false;
   const meter = must(await ctx.db.get(meterId), `meter ${meterId} is missing`);
-  const endMs = await meterClosesAtMs(ctx, meter);
-  await post(ctx, meter, [posting], { shard: chooseShard(Math.random()), endMs, sinceMs: 0, nowMs });
+  await recordCorrections(ctx, meter, [posting], nowMs, shard);
   return true;
+}
+
+/** Records corrections in one meter together. The caller must have checked in this transaction that the keys are new. */
+export async function recordCorrections(
+  ctx: MutationCtx,
+  meter: Doc<"meters">,
+  postings: readonly Posting[],
+  nowMs: number,
+  shard: number = chooseShard(Math.random()),
+): Promise<void> {
+  await post(ctx, meter, postings, { shard, endMs: await meterClosesAtMs(ctx, meter), sinceMs: 0, nowMs });
 }
 
 /**

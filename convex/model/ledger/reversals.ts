@@ -1,12 +1,14 @@
 import { isZeroPrice } from "../../../lib/rules/billing/prices";
 import { hasExternalProvider } from "../../../lib/rules/billing/provider";
 import { sumUnits } from "../../../lib/rules/gate/audit";
-import { correctionKeyPrefix } from "../../../lib/rules/ledger/corrections";
+import { correctionKeyPrefix, refundKey } from "../../../lib/rules/ledger/corrections";
 import { type DayUsage, dayUsageRefund } from "../../../lib/rules/ledger/days";
 import { carryOverEntryKey, closingEntryKey } from "../../../lib/rules/metering/late-usage";
 import { indexOfLine, type LineKey, refundedParts } from "../../../lib/rules/ledger/lines";
 import { negateParts, type UsageParts } from "../../../lib/rules/ledger/parts";
+import { chooseShard } from "../../../lib/rules/ledger/shard";
 import { must } from "../../../lib/shared/assert";
+import { groupBy } from "../../../lib/shared/group-by";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { saveRemovedUsage } from "../reviews/findings";
@@ -14,7 +16,7 @@ import { reviewsOfSubject } from "../reviews/reads";
 import type { AccountReader } from "../pricing/reader";
 import { eventNameOf } from "../pricing/terms";
 import { findEntryByKey, findLastEntryMove } from "./entries";
-import { type EntryInput, recordCorrectionEntry } from "./ledger";
+import { type EntryInput, type Posting, recordCorrectionEntry, recordCorrections } from "./ledger";
 import { groupsOf, lineOfEntry, linesOf, pricedLinesOf } from "./lines";
 import { reportedBeforeMs } from "./unreported";
 
@@ -47,8 +49,8 @@ export async function recordRefund(
   entry: Doc<"entries">,
   days: readonly DayUsage[] = [],
 ): Promise<Refund> {
-  const { ctx, nowMs } = reader;
-  const key = `${correctionKeyPrefix(entry._id)}refund`;
+  const { ctx } = reader;
+  const key = refundKey(entry._id);
   const meter = must(await ctx.db.get(entry.meterId), `meter ${entry.meterId} is missing`);
   const line = await lineOfEntry(ctx, meter, entry);
   const stored = await findEntryByKey(ctx, key);
@@ -60,8 +62,53 @@ export async function recordRefund(
     budgetCycle: entry.budgetCycle ?? undefined,
     day,
   };
-  await reverse(ctx, entry, { parts, otherLine }, refund, entry._id, nowMs);
+  await reverse(reader, entry, { parts, otherLine }, refund, entry._id);
   return { key, parts, line: otherLine ?? line, day, isReplayed: false };
+}
+
+/** An entry, and the row that holds its units now: its last move to another meter, or the entry itself. */
+export interface PlacedEntry {
+  readonly entry: Doc<"entries">;
+  readonly placed: Doc<"entries">;
+}
+
+/**
+ * Refunds billed clicks, which the caller has found to be unrefunded in this transaction. A click has no budget and no
+ * included units, so a meter's refunds are posted together, unless they may have to reverse a review's decision.
+ */
+export async function recordClickRefunds(
+  reader: AccountReader<MutationCtx>,
+  clicks: readonly PlacedEntry[],
+): Promise<void> {
+  const { ctx, nowMs } = reader;
+  for (const [meterId, group] of groupBy(clicks, ({ placed }) => placed.meterId)) {
+    const meter = must(await ctx.db.get(meterId), `meter ${meterId} is missing`);
+    if ((await removalsOf(ctx, meter)).length > 0) {
+      for (const { entry } of group) await recordRefund(reader, entry);
+      continue;
+    }
+    const postings: Posting[] = [];
+    for (const {
+      entry: { _id, units, atMs },
+      placed,
+    } of group)
+      postings.push({
+        entry: {
+          key: refundKey(_id),
+          origin: { kind: "take_back" },
+          units: -units,
+          atMs,
+          correctsEntryId: _id,
+        },
+        line: await lineOfEntry(ctx, meter, placed),
+      });
+    await recordCorrections(ctx, meter, postings, nowMs, await refundShard(reader));
+  }
+}
+
+/** A transaction's refunds share one counter. Spread over many, they would conflict with almost every new click. */
+function refundShard(reader: AccountReader): Promise<number> {
+  return reader.once("refund shard", () => Promise.resolve(chooseShard(Math.random())));
 }
 
 interface Reversal {
@@ -124,20 +171,21 @@ async function isSentToStripe(
 
 /** Subtracts `parts` of an entry from the meter that currently holds the entry. */
 async function reverse(
-  ctx: MutationCtx,
+  reader: AccountReader<MutationCtx>,
   entry: Doc<"entries">,
   { parts, otherLine }: Reversal,
   fields: Pick<EntryInput, "key" | "origin" | "budgetCycle" | "day">,
   refundedId: Id<"entries">,
-  nowMs: number,
 ): Promise<void> {
+  const { ctx, nowMs } = reader;
+  const shard = await refundShard(reader);
   const placed = (await findLastEntryMove(ctx, entry._id)) ?? entry;
   const meter = must(await ctx.db.get(placed.meterId), `meter ${placed.meterId} is missing`);
   const line = await lineOfEntry(ctx, meter, placed);
   const reversal = { ...fields, ...negateParts(parts), atMs: entry.atMs, correctsEntryId: entry._id };
   const isCorrection = entry.origin.kind === "carry_over";
   const posting = { entry: reversal, line: otherLine ?? line, isCorrection };
-  if (!(await recordCorrectionEntry(ctx, meter._id, posting, nowMs))) return;
+  if (!(await recordCorrectionEntry(ctx, meter._id, posting, nowMs, shard))) return;
 
   const index = indexOfLine(await linesOf(ctx, meter, nowMs), line);
   const removal = findRemoval(
@@ -152,14 +200,14 @@ async function reverse(
   await saveRemovedUsage(ctx, reviewId, removed);
   const { origin, atMs } = closing;
   const restored = { key: `${closing.key}:refund:${refundedId}`, units, atMs, origin };
-  await recordCorrectionEntry(ctx, meter._id, { entry: restored, line, isCorrection: true }, nowMs);
+  await recordCorrectionEntry(ctx, meter._id, { entry: restored, line, isCorrection: true }, nowMs, shard);
   if (origin.kind === "carry_over") {
     const carried = must(
       await findEntryByKey(ctx, carryOverEntryKey(origin.reviewId)),
       "the carried entry is missing",
     );
     const key = `${correctionKeyPrefix(carried._id)}refund:${refundedId}`;
-    await reverse(ctx, carried, { parts: { units } }, { key, origin }, refundedId, nowMs);
+    await reverse(reader, carried, { parts: { units } }, { key, origin }, refundedId);
   }
 }
 

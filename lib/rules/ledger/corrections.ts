@@ -70,6 +70,9 @@ export function correctionKeyPrefix(entryId: string): string {
   return `move:${entryId}:`;
 }
 
+/** The key of an entry's refund. It is unique, so an entry is refunded once. */
+export const refundKey = (entryId: string): string => `${correctionKeyPrefix(entryId)}refund`;
+
 interface Family {
   readonly entry: EntryRow;
   readonly rows: number;
