@@ -7,7 +7,7 @@ import { accountMutation, accountQuery, serverQuery } from "./lib/functions";
 import { refuse } from "./lib/refuse";
 import { readBoundedPage } from "./lib/pagination";
 import schema from "./schema";
-import { countBillableClicks, releaseReservations, shortLinks } from "./model/links/counters";
+import { clickTotalsOf, releaseReservations, shortLinks } from "./model/links/counters";
 import { notFoundValidator } from "./tables/validators";
 import {
   linkValidator,
@@ -257,7 +257,7 @@ export const resolve = serverQuery({
       expiresAtMs,
       expiredLocation,
     } = link;
-    const isOverCap = capUnits !== null && (await countBillableClicks(ctx, linkId)) >= capUnits;
+    const isOverCap = capUnits !== null && (await clickTotalsOf(ctx, linkId)).billedUnits >= capUnits;
     return {
       linkId,
       accountId,

@@ -8,8 +8,8 @@ import { formatChartValue } from "./chart-values.ts";
 export interface Series {
   readonly name: string;
   readonly values: readonly (number | null)[];
-  /** --chart-1 to --chart-7 of app/globals.css. */
-  readonly color: 1 | 2 | 3 | 4 | 5 | 6 | 7;
+  /** --chart-1 to --chart-8 of app/globals.css. */
+  readonly color: 1 | 2 | 3 | 4 | 5 | 6 | 7 | 8;
   readonly kind?: "bar" | "line";
 }
 

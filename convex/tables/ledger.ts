@@ -20,6 +20,9 @@ import {
 const shares = v.array(v.object({ name: v.string(), clicks: v.number() }));
 export const breakdownFields = { referrers: shares, devices: shares, browsers: shares };
 
+/** How far a search through an account's clicks has come. A null `cursor` means that `cycle` is finished. */
+export const clickPositionValidator = v.object({ cycle: v.string(), cursor: v.union(v.string(), v.null()) });
+
 /**
  * The ledger's tables: billing agreements (subscriptions), meters, entries, counters, reports, reconciliation evidence
  * and links.
@@ -313,7 +316,7 @@ export const ledgerTables = {
    */
   linkOriginScan: defineTable({ after: v.union(v.number(), v.null()), steppedAtMs: v.number() }),
 
-  /** A link's billable clicks, in `LINK_SHARDS` counters. Written in the transaction that records the click. */
+  /** A link's billable clicks, in `LINK_SHARDS` counters and a negative one for refunds. Written with the click or refund. */
   linkTotals: defineTable({
     linkId: v.id("links"),
     shard: v.number(),
@@ -321,6 +324,23 @@ export const ledgerTables = {
     /** The part of the link's cap that this shard may bill without reading the others. */
     reservedUnits: v.optional(v.number()),
   }).index("by_link_shard", ["linkId", "shard"]),
+
+  /** A refund of a link's clicks, and its progress. Written by model/links/refunds.ts. */
+  clickRefunds: defineTable({
+    accountId: v.id("accounts"),
+    linkId: v.id("links"),
+    fromMs: v.number(),
+    toMs: v.number(),
+    clickKey: v.optional(v.string()),
+    actor: v.string(),
+    /** Null once the refund has finished. */
+    position: v.union(clickPositionValidator, v.null()),
+    newUnits: v.number(),
+    /** The selected clicks that another refund had already returned. */
+    earlierUnits: v.number(),
+    /** The meters that hold the selected clicks, each with the time of the first. */
+    meters: v.array(v.object({ meterId: v.id("meters"), cycle: v.string(), atMs: v.number() })),
+  }),
 
   /** Billable clicks of a link by referrer, device and browser, in LINK_SHARDS rows. Written with the click. */
   linkBreakdowns: defineTable({ linkId: v.id("links"), shard: v.number(), ...breakdownFields }).index(
@@ -332,7 +352,7 @@ export const ledgerTables = {
   linkStats: defineTable({
     linkId: v.id("links"),
     hourMs: v.number(),
-    class: v.union(...clickClassValidator.members, v.literal("throttled")),
+    class: v.union(...clickClassValidator.members, v.literal("throttled"), v.literal("refunded")),
     shard: v.number(),
     count: v.number(),
     /**

@@ -671,19 +671,31 @@ export interface Operations {
        */
       jobId?: string;
       /**
-       * Send either jobId or eventKey
+       * The key of an event, or of a click's entry. Send either jobId, eventKey or linkId, with a service key
        */
       eventKey?: string;
       /**
        * Whose key recorded the event. By default the service's event is refunded, or else the customer's. If an event that the service recorded for this customer may be archived, the customer's event needs `customer`
        */
       recordedBy?: "service" | "customer";
+      /**
+       * Refunds this link's billed clicks
+       */
+      linkId?: string;
+      /**
+       * Refunds the link's clicks from this time. Defaults to its first click
+       */
+      fromMs?: number;
+      /**
+       * The end of the period, exclusive. Defaults to now, so a later retry also refunds newer clicks
+       */
+      toMs?: number;
     };
     output: {
       refund: {
         feature: string;
         /**
-         * The cycle whose budget had paid
+         * The cycle whose budget had paid. For clicks, the cycle of the last one
          */
         cycle: string;
         /**
@@ -710,6 +722,134 @@ export interface Operations {
         amount: string;
         currency: string;
       }[];
+      /**
+       * Present for clicks
+       */
+      progress?: {
+        /**
+         * For `GET /usage/refunds/{refundId}`
+         */
+        id: string;
+        isDone: boolean;
+        /**
+         * The part of `refundedUnits` that no other request had refunded
+         */
+        newUnits: number;
+      };
+    };
+  };
+  refundClicks: {
+    input: {
+      linkId: string;
+      /**
+       * Refunds only the click whose entry has this key
+       */
+      clickKey?: string;
+      /**
+       * Refunds the link's clicks from this time. Defaults to its first click
+       */
+      fromMs?: number;
+      /**
+       * The end of the period, exclusive. Defaults to now, so a later retry also refunds newer clicks
+       */
+      toMs?: number;
+    };
+    output: {
+      refund: {
+        feature: string;
+        /**
+         * The cycle whose budget had paid. For clicks, the cycle of the last one
+         */
+        cycle: string;
+        /**
+         * The sum of the three parts below
+         */
+        refundedUnits: number;
+        /**
+         * Billable units, which leave the meter
+         */
+        units: number;
+        includedUnits: number;
+        prepaidUnits: number;
+      };
+      /**
+       * It had already been refunded
+       */
+      replayed: boolean;
+      /**
+       * `billed_by_stripe`: Stripe has already received refunded usage of this cycle that is worth `amount`. `already_credited`: a later adjustment credits `amount`, possibly for the same usage
+       */
+      warnings?: {
+        code: string;
+        message: string;
+        amount: string;
+        currency: string;
+      }[];
+      /**
+       * Present for clicks
+       */
+      progress?: {
+        /**
+         * For `GET /usage/refunds/{refundId}`
+         */
+        id: string;
+        isDone: boolean;
+        /**
+         * The part of `refundedUnits` that no other request had refunded
+         */
+        newUnits: number;
+      };
+    };
+  };
+  getRefund: {
+    input: {
+      refundId: string;
+    };
+    output: {
+      refund: {
+        feature: string;
+        /**
+         * The cycle whose budget had paid. For clicks, the cycle of the last one
+         */
+        cycle: string;
+        /**
+         * The sum of the three parts below
+         */
+        refundedUnits: number;
+        /**
+         * Billable units, which leave the meter
+         */
+        units: number;
+        includedUnits: number;
+        prepaidUnits: number;
+      };
+      /**
+       * It had already been refunded
+       */
+      replayed: boolean;
+      /**
+       * `billed_by_stripe`: Stripe has already received refunded usage of this cycle that is worth `amount`. `already_credited`: a later adjustment credits `amount`, possibly for the same usage
+       */
+      warnings?: {
+        code: string;
+        message: string;
+        amount: string;
+        currency: string;
+      }[];
+      /**
+       * Present for clicks
+       */
+      progress?: {
+        /**
+         * For `GET /usage/refunds/{refundId}`
+         */
+        id: string;
+        isDone: boolean;
+        /**
+         * The part of `refundedUnits` that no other request had refunded
+         */
+        newUnits: number;
+      };
     };
   };
   getUsageSummary: {
@@ -7034,7 +7174,7 @@ export interface Operations {
          */
         hourMs: number;
         /**
-         * Clicks by class. Only billable clicks are billed
+         * Clicks by class. Only `billable` clicks are billed. A refund moves a click to `refunded`
          */
         clicks: {
           [k: string]: number;
@@ -7201,9 +7341,13 @@ export interface Operations {
           sinceMs: number;
         } | null;
         /**
-         * Billable clicks so far
+         * Billable clicks so far, without refunded ones
          */
         billedUnits: number;
+        /**
+         * Refunded clicks
+         */
+        refundedUnits: number;
         createdAtMs: number;
         accountId: string;
         accountName: string;
@@ -7263,9 +7407,13 @@ export interface Operations {
           sinceMs: number;
         } | null;
         /**
-         * Billable clicks so far
+         * Billable clicks so far, without refunded ones
          */
         billedUnits: number;
+        /**
+         * Refunded clicks
+         */
+        refundedUnits: number;
         createdAtMs: number;
         accountId: string;
         accountName: string;
@@ -7316,9 +7464,13 @@ export interface Operations {
           sinceMs: number;
         } | null;
         /**
-         * Billable clicks so far
+         * Billable clicks so far, without refunded ones
          */
         billedUnits: number;
+        /**
+         * Refunded clicks
+         */
+        refundedUnits: number;
         createdAtMs: number;
         accountId: string;
         accountName: string;
@@ -7374,9 +7526,13 @@ export interface Operations {
           sinceMs: number;
         } | null;
         /**
-         * Billable clicks so far
+         * Billable clicks so far, without refunded ones
          */
         billedUnits: number;
+        /**
+         * Refunded clicks
+         */
+        refundedUnits: number;
         createdAtMs: number;
         accountId: string;
         accountName: string;
@@ -9802,9 +9958,13 @@ export interface Link {
     sinceMs: number;
   } | null;
   /**
-   * Billable clicks so far
+   * Billable clicks so far, without refunded ones
    */
   billedUnits: number;
+  /**
+   * Refunded clicks
+   */
+  refundedUnits: number;
   createdAtMs: number;
 }
 /**
@@ -10350,6 +10510,8 @@ export const ROUTES = {
   getUsage: ["GET", "/usage"],
   recordUsageEvents: ["POST", "/usage/events"],
   refundUsage: ["POST", "/usage/refunds"],
+  refundClicks: ["POST", "/ops/links/{linkId}/refunds"],
+  getRefund: ["GET", "/usage/refunds/{refundId}"],
   getUsageSummary: ["GET", "/usage/summary"],
   getAccountSummary: ["GET", "/accounts/{accountId}/summary"],
   getStatement: ["GET", "/usage/statement"],

@@ -65,6 +65,7 @@ const IDEMPOTENT_POSTS: readonly (keyof Operations)[] = [
   "createJobKey",
   "recordUsageEvents",
   "refundUsage",
+  "refundClicks",
   "getOrCreateCustomer",
   "createBillingPortalSession",
   "attach",

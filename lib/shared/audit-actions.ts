@@ -49,6 +49,7 @@ export const AUDIT_ACTIONS = [
   "subscription_end_requested",
   "usage_link_created",
   "usage_refunded",
+  "clicks_refunded",
   "statement_adjusted",
   "link_blocked",
   "link_unblocked",

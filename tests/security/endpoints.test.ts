@@ -84,6 +84,7 @@ const VALUES: Record<string, unknown> = {
   successUrl: "https://example.com/",
   returnUrl: "https://example.com/",
   endpointId: "a".repeat(32),
+  refundId: "a".repeat(32),
   deliveryId: "a".repeat(32),
   fromMs: Date.UTC(2026, 9, 9),
   untilMs: Date.UTC(2026, 9, 11),

@@ -11,6 +11,7 @@ interface Look {
 /** The label and colours of each click class, in the chart's stacking order from the bottom. */
 export const CLICK_CLASSES: Readonly<Record<StatsClass, Look>> = {
   billable: { name: "Billable", tone: "good", color: 1 },
+  refunded: { name: "Refunded", tone: "accent", color: 8 },
   bot: { name: "Bot", tone: "neutral", color: 4 },
   prefetch: { name: "Prefetch", tone: "neutral", color: 3 },
   head: { name: "Headers only", tone: "neutral", color: 6 },

@@ -51,6 +51,7 @@ export const AUDIT_ACTION_LABELS: Readonly<Record<AuditAction, string>> = {
   usage_link_created: "Usage link created",
   statement_adjusted: "Statement adjusted",
   usage_refunded: "Usage refunded",
+  clicks_refunded: "Clicks refunded",
   link_blocked: "Link blocked",
   link_unblocked: "Link block lifted",
   account_links_blocked: "All links blocked",

@@ -4,7 +4,7 @@ import type { CheckedClick } from "../../../lib/rules/links/click";
 import { type MeteredAccount, meterFinder, meterKey } from "../../../lib/rules/ledger/meter";
 import { breakdownOf } from "../../../lib/rules/links/breakdown";
 import type { Doc } from "../../_generated/dataModel";
-import type { MutationCtx } from "../../_generated/server";
+import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import type { EntryInput } from "../ledger/ledger";
 import { billWithinCap, randomShard } from "./counters";
 import { addBreakdown, addStats } from "./stats";
@@ -13,7 +13,7 @@ export function refusedClickResult(reason: string) {
   return { kind: "refused" as const, reason };
 }
 
-export async function findLink(ctx: MutationCtx, linkId: string): Promise<Doc<"links"> | null> {
+export async function findLink(ctx: Pick<QueryCtx, "db">, linkId: string): Promise<Doc<"links"> | null> {
   const id = ctx.db.normalizeId("links", linkId);
   return id === null ? null : await ctx.db.get(id);
 }

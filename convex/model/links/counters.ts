@@ -12,6 +12,8 @@ type Reader = Pick<QueryCtx, "db">;
  * per link at a time, and listing links must read every shard.
  */
 export const LINK_SHARDS = 16;
+/** Refunds have a further shard of their own, so that they do not conflict with the link's new clicks. */
+export const REFUND_SHARD = LINK_SHARDS;
 
 export function shortLinks(): ShortLinkSettings {
   const { HOLDFAST_SHORT_URL: shortUrl, KINDE_SITE_URL: siteUrl } = process.env;
@@ -35,12 +37,38 @@ function countersOf(ctx: Reader, linkId: Id<"links">): Promise<Doc<"linkTotals">
   return ctx.db
     .query("linkTotals")
     .withIndex("by_link_shard", (q) => q.eq("linkId", linkId))
-    .take(LINK_SHARDS);
+    .take(LINK_SHARDS + 1);
 }
 
-/** Returns the link's total number of billable clicks. */
-export async function countBillableClicks(ctx: Reader, linkId: Id<"links">): Promise<number> {
-  return (await countersOf(ctx, linkId)).reduce((sum, { billedUnits }) => sum + billedUnits, 0);
+function findCounter(ctx: Reader, linkId: Id<"links">, shard: number): Promise<Doc<"linkTotals"> | null> {
+  return ctx.db
+    .query("linkTotals")
+    .withIndex("by_link_shard", (q) => q.eq("linkId", linkId).eq("shard", shard))
+    .unique();
+}
+
+/** Returns the link's billed clicks, without those that were refunded, and the refunded ones. */
+export async function clickTotalsOf(
+  ctx: Reader,
+  linkId: Id<"links">,
+): Promise<{ billedUnits: number; refundedUnits: number }> {
+  const counters = await countersOf(ctx, linkId);
+  return {
+    billedUnits: counters.reduce((sum, { billedUnits }) => sum + billedUnits, 0),
+    refundedUnits: Math.abs(counters.find(({ shard }) => shard === REFUND_SHARD)?.billedUnits ?? 0),
+  };
+}
+
+/** Lowers the link's billed clicks, which also returns them to its cap. */
+export async function subtractRefundedClicks(
+  ctx: MutationCtx,
+  linkId: Id<"links">,
+  units: number,
+): Promise<void> {
+  const counter = await findCounter(ctx, linkId, REFUND_SHARD);
+  if (counter === null)
+    await ctx.db.insert("linkTotals", { linkId, shard: REFUND_SHARD, billedUnits: -units });
+  else await ctx.db.patch(counter._id, { billedUnits: counter.billedUnits - units });
 }
 
 /**
@@ -58,10 +86,7 @@ export async function billWithinCap(
   units: number,
 ): Promise<number | null> {
   if (units === 0) return null;
-  const own = await ctx.db
-    .query("linkTotals")
-    .withIndex("by_link_shard", (q) => q.eq("linkId", linkId).eq("shard", shard))
-    .unique();
+  const own = await findCounter(ctx, linkId, shard);
   const add = async (addedUnits: number, reservedUnits?: number): Promise<null> => {
     const fields = { billedUnits: (own?.billedUnits ?? 0) + addedUnits, reservedUnits };
     if (own === null) await ctx.db.insert("linkTotals", { linkId, shard, ...fields });

@@ -4,7 +4,7 @@ import type { FieldError } from "../../../lib/shared/problem";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { blockOf, blockValidator } from "./blocks";
-import { countBillableClicks, shortLinks } from "./counters";
+import { clickTotalsOf, shortLinks } from "./counters";
 import { recordOrigins } from "./origins";
 import type { StoredLinkFields } from "../../../lib/rules/links/link-fields";
 
@@ -34,6 +34,7 @@ export const linkValidator = v.object({
   isActive: v.boolean(),
   block: blockValidator,
   billedUnits: v.number(),
+  refundedUnits: v.number(),
   createdAtMs: v.number(),
 });
 export type LinkView = Infer<typeof linkValidator>;
@@ -103,7 +104,7 @@ export async function toLinkView(
     tags: link.tags ?? [],
     isActive: isActive(link),
     block: blockOf(link, account),
-    billedUnits: await countBillableClicks(ctx, id),
+    ...(await clickTotalsOf(ctx, id)),
     createdAtMs,
   };
 }

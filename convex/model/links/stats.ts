@@ -3,7 +3,7 @@ import type { StatsClass } from "../../../lib/rules/links/classify";
 import { HOUR_MS } from "../../../lib/shared/durations";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
-import { countBillableClicks, LINK_SHARDS } from "./counters";
+import { clickTotalsOf, LINK_SHARDS } from "./counters";
 
 /** Click statistics for charts. Billing does not depend on them. */
 
@@ -89,5 +89,7 @@ export async function readBreakdown(
       .take(LINK_SHARDS),
   );
   const covered = breakdown.devices.reduce((sum, { clicks }) => sum + clicks, 0);
-  return { ...breakdown, earlierClicks: (await countBillableClicks(ctx, linkId)) - covered };
+  // The breakdown keeps refunded clicks, because it has merged its small sources and cannot subtract from them.
+  const { billedUnits, refundedUnits } = await clickTotalsOf(ctx, linkId);
+  return { ...breakdown, earlierClicks: billedUnits + refundedUnits - covered };
 }

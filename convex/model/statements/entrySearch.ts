@@ -1,3 +1,4 @@
+import { refundKey } from "../../../lib/rules/ledger/corrections";
 import { hasNoUnits } from "../../../lib/rules/ledger/parts";
 import { mergedStream, stream } from "convex-helpers/server/stream";
 import { type ObjectType, v } from "convex/values";
@@ -5,6 +6,7 @@ import { cycleAt } from "../../../lib/rules/billing/cycle";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { requireCycle } from "../ledger/cycles";
+import { findEntryByKey } from "../ledger/entries";
 import { meteredFeatures } from "../catalog/features";
 import { findPlanOf } from "../catalog/plans";
 import { createEntryViewBuilder, type EntryView } from "./entryViews";
@@ -72,7 +74,11 @@ export async function readPage(
   });
   const page = await readBoundedPage(rows, { cursor, numItems: PAGE, maximumRowsRead: ROWS_READ_MAX });
   const entries = [];
-  for (const row of page.rows) entries.push(await view(row));
+  for (const row of page.rows) {
+    const isRefunded =
+      row.origin.kind === "click" && (await findEntryByKey(ctx, refundKey(row._id))) !== null;
+    entries.push({ ...(await view(row)), isRefunded: isRefunded || undefined });
+  }
   const { name, startMs, endMs } = cycle;
   return {
     cycle: { name, startMs, endMs },

@@ -61,6 +61,8 @@ export const entryViewValidator = v.object({
   bookedAtMs: v.number(),
   origin: originViewValidator,
   model: v.optional(modelUseValidator),
+  /** Set on a refunded click in the screens' lists. */
+  isRefunded: v.optional(v.literal(true)),
 });
 export type EntryView = Infer<typeof entryViewValidator>;
 

@@ -1,13 +1,15 @@
 import { literals } from "convex-helpers/validators";
 import { type Infer, type ObjectType, v } from "convex/values";
+import { FEATURE_CLICKS } from "../../../lib/rules/billing/features";
 import { formatMoney, multiplyPrice, roundAmount } from "../../../lib/rules/billing/money";
 import { isReversal } from "../../../lib/rules/statements/adjustments";
-import { correctionKeyPrefix } from "../../../lib/rules/ledger/corrections";
+import { refundKey } from "../../../lib/rules/ledger/corrections";
 import { negateParts, type UsageParts, sumParts, usageOf } from "../../../lib/rules/ledger/parts";
 import { must } from "../../../lib/shared/assert";
 import { eventEntryKey, eventKeyOf, lateEventKey } from "../../../lib/rules/usage/event";
 import { mergeRefundWarnings } from "../../../lib/rules/usage/refund-warnings";
 import type { Doc } from "../../_generated/dataModel";
+import type { QueryCtx } from "../../_generated/server";
 import type { Principal } from "../../lib/principal";
 import { refuse } from "../../lib/refuse";
 import { findJobOfAccount } from "../../lib/lookups";
@@ -15,7 +17,16 @@ import type { UnitOfWork } from "../gate/unitOfWork";
 import { adjustmentsOf } from "../ledger/adjustments";
 import { recordRefund } from "../ledger/reversals";
 import { findEntryByKey } from "../ledger/entries";
-import { recordStripeRefund, type RefundWarning, refundWarningValidator } from "../providers/stripe/refunds";
+import { findClick, periodArgs } from "../links/billedClicks";
+import { findLink } from "../links/clicks";
+import { startClickRefund } from "../links/refunds";
+import { AccountReader } from "../pricing/reader";
+import {
+  nameStripeRefund,
+  type RefundWarning,
+  refundWarningValidator,
+  stripeRefundWarnings,
+} from "../providers/stripe/refunds";
 import { writeAuditLog } from "../records/auditLog";
 import { mayBeArchived, mayHaveArchivedEvent, withRefundWindow } from "../records/archiveCut";
 
@@ -25,6 +36,8 @@ const CHILDREN_PER_TRANSACTION = 50;
 export const refundArgs = {
   jobId: v.optional(v.string()),
   eventKey: v.optional(v.string()),
+  linkId: v.optional(v.string()),
+  ...periodArgs,
   recordedBy: v.optional(literals("service", "customer")),
   /** For a run, the `resumeAfter` of the previous result. */
   resumeAfter: v.optional(v.number()),
@@ -45,23 +58,36 @@ export const refundResultValidator = v.object({
   warnings: v.optional(v.array(refundWarningValidator)),
   /** Set if a run has more children to refund. The amounts then cover only the children of this transaction. */
   resumeAfter: v.optional(v.number()),
+  /** Set for clicks, which are refunded in the background. The amounts cover the clicks that it has reached. */
+  progress: v.optional(v.object({ id: v.string(), isDone: v.boolean(), newUnits: v.number() })),
 });
 export type RefundResult = Infer<typeof refundResultValidator>;
 
 /**
- * Refunds one job with its children, or one event, at most once. The units go back to the budget, grants and cap windows that they were taken
+ * Refunds one job with its children, one event, or clicks, at most once. The units go back to the budget, grants and cap windows that they were taken
  * from. Units that go back to an expired grant, an ended window or a past cycle cannot be used again.
  */
 export async function refundUsage(
   unit: UnitOfWork,
   { actor, isService }: Principal,
-  { jobId, eventKey, recordedBy, resumeAfter }: RefundRequest,
+  { jobId, eventKey, linkId, fromMs, toMs, recordedBy, resumeAfter }: RefundRequest,
 ): Promise<RefundResult> {
   if (!isService) refuse("forbidden", "A refund needs a service key");
-  if ((jobId === undefined) === (eventKey === undefined)) refuse("invalid", "Send either jobId or eventKey");
-  if (jobId === undefined)
-    return await reverseEntry(unit, await requireEvent(unit, eventKey ?? "", recordedBy), actor);
-  if (recordedBy !== undefined) refuse("invalid", "recordedBy applies only to an eventKey");
+  if ([jobId, eventKey, linkId].filter((name) => name !== undefined).length !== 1)
+    refuse("invalid", "Send either jobId, eventKey or linkId");
+  if (recordedBy !== undefined && eventKey === undefined)
+    refuse("invalid", "recordedBy applies only to an eventKey");
+  if ((fromMs ?? toMs) !== undefined && linkId === undefined)
+    refuse("invalid", "fromMs and toMs apply only to a linkId");
+  if (jobId === undefined) {
+    const { ctx, account, nowMs } = unit;
+    const entry = eventKey === undefined ? null : await requireEvent(unit, eventKey, recordedBy);
+    if (entry !== null && entry.origin.kind !== "click") return await reverseEntry(unit, entry, actor);
+    const link = await findLink(ctx, entry?.origin.kind === "click" ? entry.origin.linkId : (linkId ?? ""));
+    if (link?.accountId !== account._id) return refuse("not_found", "Link not found in this account");
+    const started = await startClickRefund(ctx, link, { fromMs, toMs, clickKey: eventKey }, actor, nowMs);
+    return await viewClickRefund(ctx, started, nowMs);
+  }
   const job =
     (await findJobOfAccount(unit.ctx, unit.account._id, jobId)) ??
     refuse("not_found", await withRefundWindow(unit.ctx, "Job not found in this account"));
@@ -90,6 +116,37 @@ export async function refundUsage(
     replayed: results.length > 0 && results.every(({ replayed }) => replayed),
     warnings: mergeRefundWarnings(results),
     resumeAfter: children[CHILDREN_PER_TRANSACTION - 1]?._creationTime,
+  };
+}
+
+/**
+ * The result so far of a refund of clicks. Stripe's warnings read all of a meter's counters, so they are computed here,
+ * in a query. In the refund's transactions, they would conflict with every new click.
+ */
+export async function viewClickRefund(
+  ctx: Pick<QueryCtx, "db">,
+  { _id: id, accountId, position, newUnits, earlierUnits, meters }: Doc<"clickRefunds">,
+  nowMs: number,
+): Promise<RefundResult> {
+  const reader = new AccountReader(
+    ctx,
+    must(await ctx.db.get(accountId), `account ${accountId} is missing`),
+    nowMs,
+  );
+  const isDone = position === null;
+  const warnings: RefundWarning[] = [];
+  for (const meter of isDone ? meters : [])
+    warnings.push(
+      ...(await stripeRefundWarnings(reader, meter.meterId)),
+      ...(await creditWarnings(reader, meter)),
+    );
+  return {
+    refund: viewRefund(FEATURE_CLICKS, meters.at(-1)?.cycle ?? reader.cycle.name, {
+      units: newUnits + earlierUnits,
+    }),
+    replayed: isDone && newUnits === 0 && earlierUnits > 0,
+    warnings: mergeRefundWarnings([{ warnings }]),
+    progress: { id, isDone, newUnits },
   };
 }
 
@@ -138,8 +195,13 @@ async function warningsOf(
 }
 
 /** Names the credits that the entry's statement got after the usage, because they may be for the same units. */
-async function creditWarnings(unit: UnitOfWork, { cycle, atMs }: Doc<"entries">): Promise<RefundWarning[]> {
-  const all = await unit.once(`adjustments ${cycle}`, () => adjustmentsOf(unit.ctx, unit.account, cycle));
+async function creditWarnings(
+  reader: AccountReader,
+  { cycle, atMs }: Pick<Doc<"entries">, "cycle" | "atMs">,
+): Promise<RefundWarning[]> {
+  const all = await reader.once(`adjustments ${cycle}`, () =>
+    adjustmentsOf(reader.ctx, reader.account, cycle),
+  );
   return all.flatMap(({ key, amount: signed, currency, createdAtMs }) => {
     const amount = roundAmount(multiplyPrice(signed, -1), currency);
     if (Number(amount) < 0 || createdAtMs < atMs || !isReversal(all, { amount, currency })) return [];
@@ -148,18 +210,21 @@ async function creditWarnings(unit: UnitOfWork, { cycle, atMs }: Doc<"entries">)
   });
 }
 
-async function stripeWarnings(unit: UnitOfWork, entry: Doc<"entries">): Promise<RefundWarning[]> {
-  const { ctx } = unit;
-  const { origin, meterId } = entry;
-  const meter = must(await ctx.db.get(meterId), `meter ${meterId} is missing`);
-  if (!meter.agreementId?.startsWith("stripe:")) return [];
-  const job = origin.kind === "job" ? await ctx.db.get(origin.jobId) : null;
-  return await recordStripeRefund(unit, meter, job?.key ?? eventKeyOf(entry.key));
+async function stripeWarnings(
+  unit: UnitOfWork,
+  { origin, meterId, key }: Doc<"entries">,
+): Promise<RefundWarning[]> {
+  const warnings = await stripeRefundWarnings(unit, meterId);
+  if (warnings.length > 0) {
+    const job = origin.kind === "job" ? await unit.ctx.db.get(origin.jobId) : null;
+    await nameStripeRefund(unit.ctx, meterId, job?.key ?? eventKeyOf(key));
+  }
+  return warnings;
 }
 
 /**
- * Finds the event to refund. Without `recordedBy`, it prefers the event that a service key recorded under this key, and
- * falls back to the one that the customer recorded.
+ * Finds the event or click to refund. Without `recordedBy`, it prefers the event that a service key recorded under this
+ * key. The customer's own event comes last, because the customer could give it the key of a click.
  */
 async function requireEvent(
   { ctx, account }: UnitOfWork,
@@ -170,12 +235,14 @@ async function requireEvent(
     findEntryByKey(ctx, eventEntryKey(account._id, isService, key));
   const named = await find(recordedBy !== "customer");
   if (named !== null) return named;
+  const click = recordedBy === undefined ? await findClick(ctx, key) : null;
+  if (click?.link.accountId === account._id) return click.entry;
   const missing = await withRefundWindow(ctx, `No such usage event: ${JSON.stringify(key)}`);
   const own = (recordedBy === undefined ? await find(false) : null) ?? refuse("not_found", missing);
   // Refuse the fallback if the request may mean a service key's event that was archived, and so cannot be found. Allow
   // it if the customer's event is already refunded, because repeating a refund changes nothing.
   const isAmbiguous = await mayHaveArchivedEvent(ctx, account);
-  if (isAmbiguous && (await findEntryByKey(ctx, `${correctionKeyPrefix(own._id)}refund`)) === null)
+  if (isAmbiguous && (await findEntryByKey(ctx, refundKey(own._id))) === null)
     refuse(
       "not_found",
       `${missing}. To refund the customer's own event with this key, send "recordedBy": "customer"`,

@@ -18,8 +18,8 @@ import { type LinkBlock, wasBlockedAt } from "./blocks.ts";
 
 export type ClickClass = "billable" | "inactive" | "head" | "prefetch" | "bot" | "over_cap";
 
-/** Statistics also count clicks beyond the per-client limit, which have no ledger entry. */
-export type StatsClass = ClickClass | "throttled";
+/** Statistics also count clicks beyond the per-client limit, which have no ledger entry, and refunded clicks. */
+export type StatsClass = ClickClass | "throttled" | "refunded";
 
 /** The user agent and referrer are truncated to this length before any processing, because a header can have 64 KB. */
 export const AGENT_CHARS_MAX = 512;

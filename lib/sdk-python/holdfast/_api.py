@@ -30,6 +30,7 @@ NEVER_CONNECTED = (httpx.ConnectError, httpx.ConnectTimeout, httpx.PoolTimeout)
 # POST routes that are safe to repeat without a `key` field.
 IDEMPOTENT_POSTS = re.compile(
     r"/jobs/preview|/jobs/[^/]+/(charge|heartbeat|settle|keys)|/usage/(events|refunds)"
+    r"|/ops/links/[^/]+/refunds"
     r"|/customers/[^/]+(/billing-portal-sessions|/subscription/end)?"
 )
 # The number of open connections has no limit, so that a heartbeat never waits behind slow requests.

@@ -13,8 +13,8 @@ export type Scope = z.output<typeof scopeSchema>;
 
 /** Calls Convex functions as the request's caller, and retries conflicts where that is safe. */
 export interface CallerBackend {
-  /** The same key, acting for one of the developer's customers. */
-  forCustomer(externalId: string): CallerBackend;
+  /** The same key, acting for one of the developer's customers, or for none. */
+  forCustomer(externalId: string | undefined): CallerBackend;
   query<F extends PublicFunction<"query">>(ref: F, args: CallArgs<F>): Promise<CallResult<F>>;
   mutation<F extends PublicFunction<"mutation">>(ref: F, args: CallArgs<F>): Promise<CallResult<F>>;
   action<F extends PublicFunction<"action">>(ref: F, args: CallArgs<F>): Promise<CallResult<F>>;

@@ -32,6 +32,8 @@ export type SimulatedApiSender = <Body>(
 ) => Promise<Body | null>;
 
 export interface SimulatedServers {
+  /** Calls a mutation as a web server does outside the API, such as to record clicks. */
+  readonly mutation: (path: string, args: JsonObject) => Promise<unknown>;
   readonly nowMs: () => number;
   readonly sleep: (ms: number) => Promise<void>;
   readonly random: () => number;
@@ -67,6 +69,7 @@ export async function withSimulatedServers<Result>(
     try {
       return await work({
         ...time,
+        mutation: (path, args) => engine.mutation(path, { ...args, serverSecret: engine.serverSecret }),
         addServer: (hasQueues) => server(engine, time, hasQueues),
         conflicts: () => engine.counts().conflicts,
       });
@@ -83,7 +86,7 @@ export async function withSimulatedServers<Result>(
 
 function server(
   engine: LocalEngine,
-  time: Omit<SimulatedServers, "addServer" | "conflicts">,
+  time: Pick<SimulatedServers, "nowMs" | "sleep" | "random">,
   hasQueues: boolean,
 ): SimulatedApiSender {
   const { serverSecret } = engine;

@@ -23,7 +23,7 @@ const RULE_LAYERS = `
   .split(/\s+/);
 
 const MODEL_LAYERS = `
-  records reviews catalog pricing ledger gate providers usage links stripe metering statements
+  records reviews catalog pricing ledger gate providers links usage stripe metering statements
   accounts inbox customers invoices subscriptions dashboard archive operations labs`
   .trim()
   .split(/\s+/);

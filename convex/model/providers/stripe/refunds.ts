@@ -3,7 +3,8 @@ import { type Infer, v } from "convex/values";
 import { formatMoney, roundAmount, multiplyPrice } from "../../../../lib/rules/billing/money";
 import { netLinesByPrice } from "../../../../lib/rules/ledger/unreported";
 import { newDeltaDeadlineMs } from "../../../../lib/providers/stripe/span";
-import type { Doc } from "../../../_generated/dataModel";
+import { must } from "../../../../lib/shared/assert";
+import type { Id } from "../../../_generated/dataModel";
 import type { MutationCtx } from "../../../_generated/server";
 import { unacceptedLineDifferences } from "../../ledger/unreported";
 import { valueOfUnits } from "../../ledger/unitValue";
@@ -23,16 +24,21 @@ export const refundWarningValidator = v.object({
 });
 export type RefundWarning = Infer<typeof refundWarningValidator>;
 
-/**
- * Records a refund from this meter, and returns warnings with the amount that Stripe would now overbill. `key` is the
- * key of the refunded job or event.
- */
-export async function recordStripeRefund(
-  reader: AccountReader<MutationCtx>,
-  meter: Doc<"meters">,
-  key: string,
+/** Names refunded usage in the review that the meter gets if Stripe overbills. `key` is its key, or a link's code. */
+export async function nameStripeRefund(ctx: MutationCtx, meterId: Id<"meters">, key: string): Promise<void> {
+  const row = await findOutbox(ctx, meterId);
+  if (row !== null && !row.refundKeys?.includes(key))
+    await ctx.db.patch(row._id, { refundKeys: [...(row.refundKeys ?? []), key].slice(-REFUND_KEYS_MAX) });
+}
+
+/** Returns warnings with the amount that Stripe would overbill after the refunds from this meter. */
+export async function stripeRefundWarnings(
+  reader: AccountReader,
+  meterId: Id<"meters">,
 ): Promise<RefundWarning[]> {
   const { ctx, nowMs } = reader;
+  const meter = must(await ctx.db.get(meterId), `meter ${meterId} is missing`);
+  if (!meter.agreementId?.startsWith("stripe:")) return [];
   const stripe = await findStripeMeter(ctx, meter);
   const row = stripe && (await findOutbox(ctx, meter._id));
   if (stripe === null || row === null) return [];
@@ -47,8 +53,6 @@ export async function recordStripeRefund(
     true,
   );
   const excess = Object.entries(worth ?? {}).filter(([, amount]) => Number(amount) < 0);
-  if (excess.length > 0 && !row.refundKeys?.includes(key))
-    await ctx.db.patch(row._id, { refundKeys: [...(row.refundKeys ?? []), key].slice(-REFUND_KEYS_MAX) });
   return excess.map(([currency, negative]) => {
     const amount = roundAmount(multiplyPrice(negative, -1), currency);
     const money = formatMoney(amount, currency);

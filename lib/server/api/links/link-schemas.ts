@@ -27,7 +27,8 @@ export const link = z
     tags: z.array(z.string()),
     isActive: z.boolean().describe("The owner's setting, which a block does not change"),
     block: block.describe("An operator's block. The link returns 410, and its owner can only disable it"),
-    billedUnits: z.number().int().describe("Billable clicks so far"),
+    billedUnits: z.number().int().describe("Billable clicks so far, without refunded ones"),
+    refundedUnits: z.number().int().describe("Refunded clicks"),
     createdAtMs: z.number(),
   })
   .describe("A short link");
@@ -42,7 +43,7 @@ export const linkStatsResponse = z.object({
       hourMs: z.number().describe("The start of the hour, in UTC"),
       clicks: z
         .record(z.string(), z.number().int())
-        .describe("Clicks by class. Only billable clicks are billed"),
+        .describe("Clicks by class. Only `billable` clicks are billed. A refund moves a click to `refunded`"),
     }),
   ),
   nextFromMs: z

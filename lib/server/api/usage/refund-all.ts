@@ -1,19 +1,26 @@
 import { sumParts } from "../../../rules/ledger/parts.ts";
 import { mergeRefundWarnings } from "../../../rules/usage/refund-warnings.ts";
 import { type CallArgs, type CallResult, convexApi } from "../../backend/convex-functions.ts";
-import type { CallerBackend } from "../route.ts";
+import { type JsonResponse, jsonResponse } from "../responses.ts";
+import type { RouteContext } from "../route.ts";
 
 type Refund = typeof convexApi.usage.refund;
+type Context = Pick<RouteContext<unknown, unknown>, "backend" | "deps">;
+
+/** The pauses between reads of a refund of clicks. They add up to less than half of the SDK's timeout. */
+const POLL_PAUSES_MS = [20, 50, 100, 200, 400, ...Array.from({ length: 16 }, () => 500)];
 
 /**
- * Refunds a job or an event. A run takes one transaction per page of children, and the result is their sum. If a
+ * Refunds a job, an event or clicks. A run takes one transaction per page of children, and the result is their sum. If a
  * transaction fails, a retry replays the finished pages and then continues.
  */
 export async function refundAll(
-  backend: CallerBackend,
+  { backend, deps }: Context,
   request: CallArgs<Refund>,
 ): Promise<CallResult<Refund>> {
   const first = await backend.mutation(convexApi.usage.refund, request);
+  if (first.progress !== undefined)
+    return await waitForClickRefund({ backend: backend.forCustomer(undefined), deps }, first.progress.id);
   const pages = [first];
   for (let { resumeAfter } = first; resumeAfter !== undefined;) {
     const page = await backend.mutation(convexApi.usage.refund, { ...request, resumeAfter });
@@ -30,4 +37,21 @@ export async function refundAll(
       pages.every(({ replayed, refund }) => replayed || refund.refundedUnits === 0),
     warnings: mergeRefundWarnings(pages),
   };
+}
+
+/** Returns the result of a refund of clicks, or its progress if it takes too long. */
+export async function waitForClickRefund(
+  { backend, deps }: Context,
+  refundId: string,
+): Promise<CallResult<Refund>> {
+  for (let reads = 0; ; reads += 1) {
+    const result = await backend.query(convexApi.clickRefunds.get, { refundId });
+    const pauseMs = POLL_PAUSES_MS[reads];
+    if (result.progress?.isDone || pauseMs === undefined) return result;
+    await deps.sleep(pauseMs);
+  }
+}
+
+export function refundResponse(result: CallResult<Refund>): JsonResponse<CallResult<Refund>> {
+  return jsonResponse(result, result.progress?.isDone === false ? 202 : 200);
 }

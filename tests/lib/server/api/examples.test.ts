@@ -46,6 +46,8 @@ function rank({ operationId, method, tag }: (typeof routes)[number]) {
   )
     return 0.6;
   if (operationId.endsWith("PortalSubscription")) return 0.7;
+  // A refund of clicks needs a link.
+  if (operationId === "refundClicks" || operationId === "getRefund") return 0.1;
   // Unblock before the deletions run, because a blocked link cannot be deleted.
   if (operationId.startsWith("unblock")) return 0;
   if (FIRST.includes(operationId)) return FIRST.indexOf(operationId) - FIRST.length;
@@ -155,6 +157,7 @@ test("every example of the API reference succeeds, and its sample has the fields
     },
     replayWebhookDelivery: () => ({ DELIVERY_ID: responses["listWebhookDeliveries"].deliveries[0].id }),
     getLink: () => ({ LINK_ID: responses["createLink"].link.id }),
+    getRefund: () => ({ REFUND_ID: responses["refundClicks"].progress.id }),
     listAccountLinks: () => ({ ACCOUNT_ID: signedInId }),
     getEntry: () => ({ ENTRY_ID: responses["listEntries"].entries[0].id }),
     cancelReminder: () => ({ REMINDER_ID: responses["createReminder"].reminder.id }),

@@ -1,0 +1,104 @@
+import { stream } from "convex-helpers/server/stream";
+import { type Infer, v } from "convex/values";
+import { FEATURE_CLICKS } from "../../../lib/rules/billing/features";
+import { must } from "../../../lib/shared/assert";
+import type { Doc, Id } from "../../_generated/dataModel";
+import type { QueryCtx } from "../../_generated/server";
+import { readBoundedPage } from "../../lib/pagination";
+import schema from "../../schema";
+import type { clickPositionValidator } from "../../tables/ledger";
+import { correctionsOf, findEntryByKey, isMoveIn } from "../ledger/entries";
+import type { PlacedEntry } from "../ledger/reversals";
+
+/*
+ * Finds a link's billed clicks among its account's entries. Entries have no index by link, because every click would
+ * pay for it.
+ */
+
+type Reader = Pick<QueryCtx, "db">;
+export type ClickPosition = Infer<typeof clickPositionValidator>;
+
+/** The entries that one page scans. Each takes at most two further reads. */
+const ROWS_READ_MAX = 500;
+
+export const FIRST_POSITION: ClickPosition = { cycle: "", cursor: null };
+
+export const periodArgs = { fromMs: v.optional(v.number()), toMs: v.optional(v.number()) };
+
+/** A link's clicks from `fromMs` up to but not including `toMs`, or only the one with `clickKey`. */
+export type ClickSelection = Pick<
+  Doc<"clickRefunds">,
+  "accountId" | "linkId" | "fromMs" | "toMs" | "clickKey"
+>;
+
+export interface BilledClick extends PlacedEntry {
+  readonly isRefunded: boolean;
+}
+
+export async function findClick(
+  ctx: Reader,
+  key: string,
+): Promise<{ entry: Doc<"entries">; link: Doc<"links"> } | null> {
+  const entry = await findEntryByKey(ctx, key);
+  if (entry?.origin.kind !== "click") return null;
+  return {
+    entry,
+    link: must(await ctx.db.get(entry.origin.linkId), `the link of entry ${entry._id} is missing`),
+  };
+}
+
+/** Returns up to `clicksMax` clicks and the next position, which is null at the end. Any page can be empty. */
+export async function readBilledClicks(
+  ctx: Reader,
+  selection: ClickSelection,
+  position: ClickPosition,
+  clicksMax: number = ROWS_READ_MAX,
+): Promise<{ clicks: BilledClick[]; next: ClickPosition | null }> {
+  const { accountId, fromMs, toMs } = selection;
+  const cycle = position.cursor === null ? await nextCycle(ctx, accountId, position.cycle) : position.cycle;
+  if (cycle === null || fromMs >= toMs) return { clicks: [], next: null };
+  const clicks = stream(ctx.db, schema)
+    .query("entries")
+    .withIndex("by_account_feature_cycle", (q) =>
+      q
+        .eq("accountId", accountId)
+        .eq("feature", FEATURE_CLICKS)
+        .eq("cycle", cycle)
+        .gte("atMs", fromMs)
+        .lt("atMs", toMs),
+    )
+    .map((row) => billedClickOf(ctx, row, selection));
+  const size = { numItems: clicksMax, maximumRowsRead: ROWS_READ_MAX };
+  const { rows, cursor } = await readBoundedPage(clicks, { ...size, cursor: position.cursor });
+  return { clicks: rows, next: { cycle, cursor } };
+}
+
+async function nextCycle(ctx: Reader, accountId: Id<"accounts">, after: string): Promise<string | null> {
+  const meter = await ctx.db
+    .query("meters")
+    .withIndex("by_account_feature_cycle", (q) =>
+      q.eq("accountId", accountId).eq("feature", FEATURE_CLICKS).gt("cycle", after),
+    )
+    .first();
+  return meter?.cycle ?? null;
+}
+
+/**
+ * Returns the selected click that a row stands for, which is usually the row itself. After a merge, a click stays in
+ * the merged account, and its first move into this account stands for it.
+ */
+async function billedClickOf(
+  ctx: Reader,
+  row: Doc<"entries">,
+  { linkId, clickKey }: ClickSelection,
+): Promise<BilledClick | null> {
+  if (row.units <= 0) return null;
+  const entry = row.correctsEntryId === null ? row : await ctx.db.get(row.correctsEntryId);
+  if (entry?.origin.kind !== "click" || entry.origin.linkId !== linkId) return null;
+  if (entry.key !== (clickKey ?? entry.key)) return null;
+  const corrections = await correctionsOf(ctx, entry._id);
+  const moves = corrections.filter(isMoveIn);
+  if ([entry, ...moves].find(({ accountId }) => accountId === row.accountId)?._id !== row._id) return null;
+  const isRefunded = corrections.some(({ origin }) => origin.kind === "take_back");
+  return { entry, placed: moves.at(-1) ?? entry, isRefunded };
+}

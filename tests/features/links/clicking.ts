@@ -1,0 +1,35 @@
+import { expect } from "vitest";
+import { CLICKS_PER_BATCH_MAX } from "../../../lib/rules/links/click.ts";
+import { SERVER_SECRET } from "../../helpers/backend.ts";
+
+let keysMade = 0;
+
+/** Records clicks as the web server does, and returns their keys. */
+export async function recordClicks(
+  backend: { nowMs(): number; mutation(path: string, args: never): Promise<unknown> },
+  linkId: string,
+  count: number,
+  fields: object = {},
+) {
+  const clicks = Array.from({ length: count }, () => ({
+    key: (++keysMade).toString(16).padStart(32, "0"),
+    linkId,
+    accountId: "",
+    atMs: Math.floor(backend.nowMs()),
+    served: "target",
+    class: "billable",
+    rule: "no rule against it",
+    referrer: null,
+    agent: "Mozilla/5.0",
+    ...fields,
+  }));
+  for (let start = 0; start < count; start += CLICKS_PER_BATCH_MAX) {
+    const batch = clicks.slice(start, start + CLICKS_PER_BATCH_MAX);
+    const args = { serverSecret: SERVER_SECRET, linkId, accountId: "", clicks: batch };
+    expect(await backend.mutation("clicks:record", args as never)).toEqual({
+      kind: "written",
+      count: batch.length,
+    });
+  }
+  return clicks.map(({ key }) => key);
+}
