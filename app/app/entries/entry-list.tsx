@@ -27,7 +27,11 @@ const ExplanationDialog = lazy(async () => ({
 
 export type EntryFilter = Omit<FunctionArgs<typeof api.screensEntries.recent>, "cursor">;
 
-const columnsOf = (hasJobIds: boolean, onWhy: (entry: EntryView) => void): readonly Column<EntryView>[] => [
+const columnsOf = (
+  hasJobIds: boolean,
+  onWhy: (entry: EntryView) => void,
+  actionOf?: (entry: EntryView) => ReactNode,
+): readonly Column<EntryView>[] => [
   { name: "Time", cell: (entry) => <EntryTime entry={entry} /> },
   { name: "Source", cell: (entry) => <EntrySource entry={entry} hasJobIds={hasJobIds} /> },
   { name: "Class", cell: (entry) => <ClassBadge entry={entry} /> },
@@ -40,9 +44,12 @@ const columnsOf = (hasJobIds: boolean, onWhy: (entry: EntryView) => void): reado
     name: "Reason",
     isActions: true,
     cell: (entry) => (
-      <Button size="sm" onClick={() => onWhy(entry)}>
-        Why?
-      </Button>
+      <span className="inline-flex gap-2">
+        {actionOf?.(entry)}
+        <Button size="sm" onClick={() => onWhy(entry)}>
+          Why?
+        </Button>
+      </span>
     ),
   },
 ];
@@ -71,14 +78,20 @@ export function EntryTable(props: {
   metersHref: string;
   /** Identifies jobs by id, as the model call log does, instead of by the job key that the customer chose. */
   hasJobIds?: boolean;
+  /** A further button for an entry. */
+  actionOf?: (entry: EntryView) => ReactNode;
 }) {
   const { list, explanationQuery, metersHref, hasJobIds = false } = props;
   const [selected, setSelected] = useState<EntryView | null>(null);
   const [isDialogOpen, setIsDialogOpen] = useState(false);
-  const columns = columnsOf(hasJobIds, (entry) => {
-    setSelected(entry);
-    setIsDialogOpen(true);
-  });
+  const columns = columnsOf(
+    hasJobIds,
+    (entry) => {
+      setSelected(entry);
+      setIsDialogOpen(true);
+    },
+    props.actionOf,
+  );
 
   return (
     <>
@@ -186,7 +199,7 @@ function ClassBadge({ entry }: { entry: EntryView }) {
   const { origin } = entry;
   if (origin.kind === "take_back") return <Badge tone="accent">Refund</Badge>;
   if (origin.kind === "click") {
-    const { name, tone } = CLICK_CLASSES[origin.class];
+    const { name, tone } = CLICK_CLASSES[entry.isRefunded ? "refunded" : origin.class];
     return <Badge tone={tone}>{name}</Badge>;
   }
   if (origin.kind !== "job" && origin.kind !== "event") return <Badge tone="accent">Correction</Badge>;

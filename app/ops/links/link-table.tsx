@@ -2,15 +2,17 @@
 
 import { useMutation } from "convex/react";
 import type { FunctionReturnType } from "convex/server";
-import type { ReactNode } from "react";
+import { type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api";
 import { LinkState } from "../../app/links/link-badges.tsx";
 import { Badge } from "../../components/badge.tsx";
+import { Button } from "../../components/button.tsx";
 import { formatUnits } from "../../components/format.ts";
 import { type Column, Table } from "../../components/table.tsx";
 import { OwnerLink } from "../owner-link.tsx";
 import { AdminOnly } from "../read-only.tsx";
 import { BlockButton } from "./block-button.tsx";
+import { RefundClicksDialog, type RefundTarget } from "./refund-clicks.tsx";
 
 export const LINK_TABLE_PAGE_SIZE = 20;
 
@@ -85,19 +87,43 @@ const COLUMNS: readonly Column<OwnedLink>[] = [
   },
   OWNER,
   { name: "Status", cell: (link) => <Status link={link} /> },
-  { name: "Billed clicks", isNumber: true, cell: ({ billedUnits }) => formatUnits(billedUnits) },
   {
-    name: "Actions",
-    isActions: true,
-    cell: (link) => (
-      <AdminOnly>
-        {(link.deletedAtMs === null || link.block?.scope === "link") && <BlockLink link={link} />}
-      </AdminOnly>
+    name: "Billed clicks",
+    isNumber: true,
+    cell: ({ billedUnits, refundedUnits }) => (
+      <>
+        {formatUnits(billedUnits)}
+        {refundedUnits > 0 && (
+          <span className="block text-xs text-muted">{formatUnits(refundedUnits)} refunded</span>
+        )}
+      </>
     ),
   },
 ];
 
 export function LinkTable(props: { links: readonly OwnedLink[]; hasOwners?: boolean }): ReactNode {
+  const [refunding, setRefunding] = useState<RefundTarget>();
   const columns = COLUMNS.filter((column) => props.hasOwners === true || column !== OWNER);
-  return <Table label="Links" columns={columns} rows={props.links} keyOf={({ id }) => id} />;
+  const actions: Column<OwnedLink> = {
+    name: "Actions",
+    isActions: true,
+    cell: (link) => (
+      <AdminOnly>
+        <span className="inline-flex flex-wrap justify-end gap-2">
+          {link.billedUnits > 0 && (
+            <Button size="sm" onClick={() => setRefunding({ linkId: link.id, code: link.code })}>
+              Refund clicks<span className="sr-only">{` on /${link.code}`}</span>
+            </Button>
+          )}
+          {(link.deletedAtMs === null || link.block?.scope === "link") && <BlockLink link={link} />}
+        </span>
+      </AdminOnly>
+    ),
+  };
+  return (
+    <>
+      <Table label="Links" columns={[...columns, actions]} rows={props.links} keyOf={({ id }) => id} />
+      <RefundClicksDialog target={refunding} onClose={() => setRefunding(undefined)} />
+    </>
+  );
 }

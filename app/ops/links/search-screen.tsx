@@ -19,7 +19,7 @@ export function LinkSearchScreen(): ReactNode {
   return (
     <>
       <ScreenHeader title="Short links" docs="links#take-down-a-link">
-        Find a reported link and block it. To block all of a customer’s links, open the customer.
+        Find a link to block it or refund its clicks. To block all of a customer’s links, open the customer.
       </ScreenHeader>
       <Panel id="links" title="Links of all customers">
         <ListControls>

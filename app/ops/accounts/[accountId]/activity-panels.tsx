@@ -1,20 +1,24 @@
 "use client";
 
 import { useQuery } from "convex/react";
+import { useState } from "react";
 import { api } from "../../../../convex/_generated/api";
 import type { JobView } from "../../../../lib/rules/gate/job-view.ts";
 import { EntryFilters, useEntryFilter } from "../../../app/entries/entry-filters.tsx";
 import { EntryTable } from "../../../app/entries/entry-list.tsx";
 import { HoldList } from "../../../app/hold-list.tsx";
 import { RefusedJobsPanel } from "../../../app/jobs/refused-jobs.tsx";
+import { Button } from "../../../components/button.tsx";
 import { cycleMonth } from "../../../components/cycle-text.ts";
 import { Panel } from "../../../components/panel.tsx";
 import { Loading } from "../../../components/states.tsx";
 import { useList } from "../../../components/use-list.ts";
+import { RefundClicksDialog, type RefundTarget } from "../../links/refund-clicks.tsx";
+import { AdminOnly } from "../../read-only.tsx";
 
 /**
  * Shows an operator the customer's holds, refusals and entries as the customer sees them, to help with support
- * questions. The panels are read-only.
+ * questions.
  */
 export function ActivityPanels({ accountId, cycle }: { accountId: string; cycle: string }) {
   const running = useQuery(api.screensAccounts.holds, { accountId });
@@ -52,6 +56,7 @@ function EntriesPanel({ accountId, cycle: current }: { accountId: string; cycle:
   // Pass the cycle explicitly, so that the list switches to the next cycle when the current one ends.
   const cycle = filter.cycle ?? current;
   const list = useList(api.screensEntries.ofAccount, { ...filter, accountId, cycle });
+  const [refunding, setRefunding] = useState<RefundTarget>();
   return (
     <Panel
       id="entries"
@@ -64,7 +69,19 @@ function EntriesPanel({ accountId, cycle: current }: { accountId: string; cycle:
         list={list}
         explanationQuery={api.entries.whyForOperator}
         metersHref={`/ops/reconciliation/${accountId}`}
+        actionOf={({ origin, units, key, isRefunded }) =>
+          origin.kind === "click" &&
+          units > 0 &&
+          !isRefunded && (
+            <AdminOnly>
+              <Button size="sm" onClick={() => setRefunding({ ...origin, clickKey: key })}>
+                Refund click
+              </Button>
+            </AdminOnly>
+          )
+        }
       />
+      <RefundClicksDialog target={refunding} onClose={() => setRefunding(undefined)} />
     </Panel>
   );
 }
