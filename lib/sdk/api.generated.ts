@@ -145,6 +145,14 @@ export interface Operations {
       kind?: string;
       leaseMs?: number;
       /**
+       * How long the job keeps running without heartbeats, so that another process can settle it. Ignored on replay
+       */
+      keepForMs?: number;
+      /**
+       * For a run: its model calls hold their typical cost instead of their highest. The bill stays within the budget, but your provider's cost can exceed it
+       */
+      holds?: "typical";
+      /**
        * Runs the job on the built-in step runner, with one scheduled mutation per step
        */
       runner?: {
@@ -172,6 +180,10 @@ export interface Operations {
          * For a call of uncertain cost, the hold that it cannot exceed. Only one call at a time runs on less, and none for the rest of the cycle once such a call has had overCapUnits
          */
         safeUnits?: number;
+        /**
+         * The hold in a run with typical holds, raised to at least an eighth of units. Ignored with safeUnits
+         */
+        typicalUnits?: number;
         /**
          * You will retry a refusal that running jobs cause, so it is not recorded
          */
@@ -248,6 +260,14 @@ export interface Operations {
       allowEmptyHold?: boolean;
       kind?: string;
       leaseMs?: number;
+      /**
+       * How long the job keeps running without heartbeats, so that another process can settle it. Ignored on replay
+       */
+      keepForMs?: number;
+      /**
+       * For a run: its model calls hold their typical cost instead of their highest. The bill stays within the budget, but your provider's cost can exceed it
+       */
+      holds?: "typical";
       /**
        * Runs the job on the built-in step runner, with one scheduled mutation per step
        */
@@ -9360,7 +9380,11 @@ export interface Job {
    */
   parentJobId?: string;
   /**
-   * Set by a job key. The lease does not expire before this time
+   * Set on a run with typical holds, and on its calls that got one
+   */
+  holds?: "typical";
+  /**
+   * Set by keepForMs or a job key. The lease does not expire before this time
    */
   keptUntilMs?: number;
   /**
@@ -9377,6 +9401,10 @@ export interface Job {
      * Billed for the ended children. Not part of the job's own usedUnits
      */
     usedUnits: number;
+    /**
+     * In a run with typical holds, what the ended children used but were not billed for. Absent if 0
+     */
+    overCapUnits?: number;
     /**
      * What their model calls cost, in USD. Only for service and operator keys
      */

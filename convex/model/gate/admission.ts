@@ -9,7 +9,7 @@ import {
 } from "../../../lib/rules/gate/admit";
 import { viewJob } from "../../../lib/rules/gate/job-view";
 import { usableLimit } from "../../../lib/rules/gate/limit-cache";
-import type { AdmissionRequest } from "../../../lib/rules/gate/request";
+import { type AdmissionRequest, fingerprintOf } from "../../../lib/rules/gate/request";
 import { isRunningJobRefusal, runningJobsRefusal } from "../../../lib/rules/gate/running-jobs";
 import { packSlices } from "../../../lib/rules/gate/slices";
 import type { Job, LimitView, Refusal } from "../../../lib/rules/gate/types";
@@ -26,9 +26,15 @@ import { sumUnits } from "../../../lib/rules/gate/audit";
 import { renewedLeaseEndMs } from "../../../lib/rules/gate/lease";
 import type { OtherJobs } from "../../../lib/rules/gate/quota";
 import { decideRate } from "../../../lib/rules/gate/rate";
-import { childMetadata, RUNNING_CHILDREN_MAX } from "../../../lib/rules/gate/runs";
+import {
+  childMetadata,
+  isRunning,
+  RUNNING_CHILDREN_MAX,
+  withTypicalHold,
+} from "../../../lib/rules/gate/runs";
 import { lastingJobsOf, partialHoldPolicyOf, slicesInCycle } from "../../../lib/rules/gate/waiting";
 import { metadataError } from "../../../lib/rules/usage/metadata";
+import { assert } from "../../../lib/shared/assert";
 import { refuseCall } from "./callError";
 import { lend, parentOf, planLoan } from "./runs";
 import { RUNNING_READ_MAX } from "./state";
@@ -120,16 +126,20 @@ async function holdFromQuota(
  */
 async function holdFromParent(
   unit: UnitOfWork,
-  request: AdmissionRequest,
+  sent: AdmissionRequest,
   isGateway: boolean,
 ): Promise<HoldResult> {
-  const { key, kind, feature, parentJobId } = request;
-  const parent = await parentOf(unit, request);
+  const { key, kind, feature, parentJobId } = sent;
+  if (sent.holds !== undefined)
+    refuseCall("invalid", "A child job cannot have the field holds. Set it on the run");
+  const parent = await parentOf(unit, sent);
+  const request = withTypicalHold(parent, sent);
   const metadata = childMetadata(parent, request.metadata);
   const error = metadataError(metadata);
   if (error !== null) refuseCall("invalid", `With the parent job's labels, ${error}`);
   const rate = decideRate(await unit.rate(), unit.nowMs);
-  if (rate.kind === "closed")
+  // A run that has ended is refused below instead, so that its calls stop waiting for the rate.
+  if (rate.kind === "closed" && isRunning(parent, unit.nowMs))
     return await declineHold(
       unit,
       { source: "job", key, kind, feature, requestedUnits: request.units },
@@ -150,10 +160,13 @@ async function holdFromParent(
     return { kind: "refused", refusal: await completeRefusal(unit, feature, decision.refusal, parentJobId) };
   if (crowded !== null) return { kind: "refused", refusal: await completeRefusal(unit, feature, crowded) };
 
+  assert(rate.kind === "open", "a run that has ended lends nothing");
   const slices = await lend(unit, loan, decision, true);
   const limit = await cachedLimitOf(unit, parent);
   const job = Object.assign(newJob(request, { portions: slices, limit }, unit), {
     metadata,
+    // A retry is compared with the request as it was sent.
+    fingerprint: fingerprintOf(sent),
     slices: packSlices(slices),
     cycle: parent.cycle,
     planKey: parent.planKey,
@@ -173,8 +186,7 @@ async function readOtherJobs(
   isGateway: boolean,
 ): Promise<OtherJobs | undefined> {
   const isChild = parentJobId !== undefined;
-  // The gateway waits for all siblings in a run, so it only needs them for `safeUnits`.
-  if (wait === undefined || (isChild && isGateway && wait.safeUnits === undefined)) return undefined;
+  if (wait === undefined) return undefined;
   const running = (await unit.jobs.running(() => unit.runningJobs(RUNNING_READ_MAX))).filter(
     (job) => job.feature === feature,
   );

@@ -95,7 +95,7 @@ export function jobsDue(ctx: Pick<QueryCtx, "db">, nowMs: number) {
 
 /**
  * Finds running jobs whose lease ends further in the future than any valid lease can. This happens when the system
- * clock is set back. A job key legitimately keeps a lease for longer. There can be any number of such jobs, so only the
+ * clock is set back. `keepForMs` legitimately keeps a lease for longer. There can be any number of such jobs, so only the
  * latest leases are read.
  */
 export async function findJobsLeasedTooLong(

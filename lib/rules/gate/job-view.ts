@@ -39,6 +39,7 @@ export function viewJob(id: string, job: Job, reader: CostVisibility = {}): JobV
     startedByService: job.startedByService ?? false,
     metadata: job.metadata ?? {},
     workerId: job.workerId ?? null,
+    holds: job.holds,
     model: job.model === undefined ? undefined : viewModelUse(job, reader),
     parentJobId: job.parentJobId,
     keptUntilMs: job.keptUntilMs,
@@ -47,6 +48,7 @@ export function viewJob(id: string, job: Job, reader: CostVisibility = {}): JobV
       runningCount: children.runningCount,
       heldUnits: children.heldUnits,
       usedUnits: children.usedUnits,
+      overCapUnits: children.overCapUnits,
       cost: reader.seesCosts && children.cost,
     },
   };

@@ -13,7 +13,7 @@ export const LEASE_MS_DEFAULT = 2 * MINUTE_MS;
  */
 export const JOB_MS_MAX = 28 * DAY_MS;
 
-/** How long a job key keeps its job running without heartbeats. */
+/** How long a job can be kept running without heartbeats. The default applies to job keys. */
 export const KEEP_MS_DEFAULT = HOUR_MS;
 export const KEEP_MS_MAX = DAY_MS;
 

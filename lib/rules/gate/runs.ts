@@ -1,3 +1,4 @@
+import { UNITS_MAX } from "../../shared/units.ts";
 import { sum } from "../billing/money.ts";
 import type { Metadata } from "../usage/metadata.ts";
 import { sumUnits } from "./audit.ts";
@@ -10,6 +11,7 @@ import {
   type QuotaRequest,
   remainingUnits,
 } from "./quota.ts";
+import type { AdmissionRequest } from "./request.ts";
 import { holdFieldsOf, mergeSlices, slicesOf, splitSlices, wholeHoldUnits } from "./slices.ts";
 import type { Job, QuotaNumbers, Slice } from "./types.ts";
 
@@ -22,6 +24,10 @@ import type { Job, QuotaNumbers, Slice } from "./types.ts";
 export const RUNNING_CHILDREN_MAX = 1_000;
 /** The maximum number of keys per job. The transaction that ends the job deletes them all. */
 export const JOB_KEYS_MAX = 100;
+/** A typical hold is at least this part of the full hold, which bounds a run's real cost at about eight budgets. */
+const TYPICAL_SHARE_MIN = 1 / 8;
+/** A run's last calls start on this part of a typical hold, because cached input costs far less than it holds. */
+const TYPICAL_SHARE_ACCEPTED = 1 / 4;
 
 type Children = NonNullable<Job["children"]>;
 type ParentPatch = Partial<Pick<Job, "heldUnits" | "slices">> & { readonly children: Children };
@@ -41,6 +47,18 @@ export function childMetadata(parent: Job, own: Metadata | undefined): Metadata 
   if (parent.metadata === undefined) return own;
   const { model: _model, ...inherited } = parent.metadata;
   return { ...own, ...inherited };
+}
+
+/**
+ * In a run with typical holds, shrinks a model call's request to its typical cost. The call keeps its whole output cap,
+ * so it can use more than the run has left. A call of uncertain cost, which has `safeUnits`, keeps its full hold.
+ */
+export function withTypicalHold({ holds }: Job, request: AdmissionRequest): AdmissionRequest {
+  const { wait, units: fullUnits } = request;
+  if (holds === undefined || wait?.typicalUnits === undefined || wait.safeUnits !== undefined) return request;
+  const units = Math.min(fullUnits, Math.max(wait.typicalUnits, Math.ceil(fullUnits * TYPICAL_SHARE_MIN)));
+  const acceptUnits = Math.min(request.acceptUnits ?? units, Math.ceil(units * TYPICAL_SHARE_ACCEPTED));
+  return { ...request, holds, units, acceptUnits, wait: { ...wait, belowUnits: units } };
 }
 
 /** Returns the run's figures for a refusal. */
@@ -133,6 +151,8 @@ export function afterChildEnd(parent: Job, child: Job, returned: readonly Slice[
     usedUnits: before.usedUnits + child.usedUnits,
     lentUnits: before.lentUnits - sumUnits(returned),
   };
+  if (parent.holds !== undefined && child.overCapUnits > 0)
+    children.overCapUnits = Math.min(UNITS_MAX, (before.overCapUnits ?? 0) + child.overCapUnits);
   if (returned.length === 0) return { children };
   return { ...holdFieldsOf(mergeSlices([...returned, ...slicesOf(parent)])), children };
 }

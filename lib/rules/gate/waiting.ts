@@ -8,16 +8,17 @@ const isModelCall = ({ metadata, children }: Job): boolean =>
   metadata?.model !== undefined && children === undefined;
 
 /**
- * Returns the jobs that a call does not wait for just to get a larger hold. A run can last for hours, and so can the
- * units that its children return to it. In an application, a job that is not a model call may enclose the waiting
- * call, and would then never end first. The gateway's callers are other programs, so it does wait for such jobs.
+ * Returns the jobs that a call does not wait for just to get a larger hold. A kept job or a run can last for hours, and
+ * so can the units that children return to their run. A job that is not a model call may enclose the waiting call, and
+ * would then never end first. Outside runs, the gateway's callers are other programs, so it does wait for such jobs.
  * @param jobs the running jobs that share the call's quota: its siblings in a run, or otherwise all of the feature's
  */
 export function lastingJobsOf(jobs: readonly Job[], caller: { isChild: boolean; isGateway: boolean }): Job[] {
   return jobs.filter(
     (job) =>
-      (!caller.isChild && (job.parentJobId ?? job.children ?? job.keptUntilMs) !== undefined) ||
-      (!caller.isGateway && !isModelCall(job)),
+      job.keptUntilMs !== undefined ||
+      (!caller.isChild && (job.parentJobId ?? job.children) !== undefined) ||
+      ((caller.isChild || !caller.isGateway) && !isModelCall(job)),
   );
 }
 

@@ -71,7 +71,13 @@ export const job = z
     workerId: z.string().nullable(),
     model: modelUse.optional(),
     parentJobId: z.string().optional().describe("The job whose hold this job took its own from"),
-    keptUntilMs: msField("Set by a job key. The lease does not expire before this time").optional(),
+    holds: z
+      .literal("typical")
+      .optional()
+      .describe("Set on a run with typical holds, and on its calls that got one"),
+    keptUntilMs: msField(
+      "Set by keepForMs or a job key. The lease does not expire before this time",
+    ).optional(),
     children: z
       .object({
         count: z.number().int(),
@@ -81,6 +87,13 @@ export const job = z
           .number()
           .int()
           .describe("Billed for the ended children. Not part of the job's own usedUnits"),
+        overCapUnits: z
+          .number()
+          .int()
+          .optional()
+          .describe(
+            "In a run with typical holds, what the ended children used but were not billed for. Absent if 0",
+          ),
         cost: z
           .string()
           .optional()

@@ -329,3 +329,18 @@ test("the refund of a run spans transactions, and includes a child that was alre
   expect(await refund()).toMatchObject({ refund: { refundedUnits: 1_017 }, replayed: true });
   expect((await usage()).usedUnits).toBe(0);
 });
+
+test("a run whose lease has ended lends nothing, even before the sweep", async () => {
+  const { run, child, read, backend } = await openRun({}, 12_000, { leaseMs: 10_000 });
+  backend.clock.setMs(run.job.leaseExpiresAtMs);
+  expect((await read()).status).toBe("running");
+  expect(await child(1)).toMatchObject({ code: "limit_reached", freeUnits: 0 });
+});
+
+test("the child of an ended run is not told to wait for the job rate", async () => {
+  const { run, child, settle, service } = await openRun();
+  await service("PUT /customers/acme", { jobsPerMinute: 1 });
+  expect(await child(1)).toMatchObject({ code: "rate_limited" });
+  await settle(run, 0);
+  expect(await child(1)).toMatchObject({ code: "limit_reached" });
+});
