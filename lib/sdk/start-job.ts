@@ -1,3 +1,4 @@
+import type { Job } from "./api.generated.ts";
 import type { Call, Input, RequestOptions } from "./api.ts";
 import { HoldfastError, HoldfastJobError, isOutage, requireInteger } from "./errors.ts";
 import { HeldJob } from "./held-job.ts";
@@ -54,19 +55,20 @@ export async function startJob(
     return unheldJob(client, { ...options }, (usage) => defer(reportUsage(call, options, key, usage, defer)));
   }
   const { job } = admitted;
-  if (job.status !== "running") {
-    throw new HoldfastJobError(
-      "job_ended",
-      `The job with key "${key}" has ended as ${job.status}. Use a new key.`,
-      job,
-    );
-  }
+  requireRunning(job);
   // The key already has a running job. If that job has our worker id, this was our own retry after a lost response.
   // Otherwise another worker is running it.
   if (admitted.replayed && job.workerId !== workerId) {
     throw new HoldfastJobError("job_running", `The job with key "${key}" is already running.`, job);
   }
   return new HeldJob(call, job, options, defer, client);
+}
+
+/** Throws if an admission has replayed a job that has ended. */
+export function requireRunning(job: Job): void {
+  if (job.status === "running") return;
+  const message = `The job with key "${job.key}" has ended as ${job.status}. Use a new key.`;
+  throw new HoldfastJobError("job_ended", message, job);
 }
 
 interface Usage extends Pick<UsageReportOptions, "model"> {
