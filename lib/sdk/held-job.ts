@@ -65,6 +65,10 @@ export class HeldJob implements StartedJob {
     return this.#job.heldUnits;
   }
 
+  get holds(): Job["holds"] {
+    return this.#job.holds;
+  }
+
   get usedUnits(): number {
     return this.#job.usedUnits;
   }
@@ -107,6 +111,7 @@ export class HeldJob implements StartedJob {
       .finally(() => {
         this.#lease.release();
         sdkHoldWaits.wake({ customer: this.#options.customer, parentJobId: this.#job.parentJobId });
+        sdkHoldWaits.wakeAll(this.#asParent());
       });
     return this.#settled;
   }
@@ -125,7 +130,7 @@ export class HeldJob implements StartedJob {
       );
     // A parent's charge is refused while its children hold the units.
     const { job, chargedUnits, capped } = await retryWhileHeld(this.#asParent(), send, {
-      signal: this.signal,
+      signals: [this.signal],
     });
     this.#job = job;
     if (capped)

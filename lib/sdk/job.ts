@@ -16,7 +16,7 @@ export interface Charge {
 }
 
 /** A child has its parent's customer, feature and labels. It never runs without a hold, unless its parent does. */
-export type ChildJobOptions = Omit<JobOptions, "parentJobId" | "failOpen">;
+export type ChildJobOptions = Omit<JobOptions, "parentJobId" | "failOpen" | "holds">;
 
 /** The job handle that `run` passes to your callback. */
 export interface RunningJob {
@@ -25,6 +25,8 @@ export interface RunningJob {
   /** The customer that the job was started for with a service key. */
   readonly customer: string | undefined;
   readonly heldUnits: number;
+  /** Set on a run with typical holds, and on its model calls that got one. */
+  readonly holds?: JobOptions["holds"];
   /** Units charged so far. */
   readonly usedUnits: number;
   /** Aborts when the job is capped, its lease is lost, or the caller's signal aborts. */

@@ -60,6 +60,7 @@ export function planOutput(settings: MiddlewareOptions, model: Model, params: Ca
       thinking.smallestTokens,
     choices: requestedChoices(own),
     hasTools,
+    hasProviderTools: params.tools?.some(({ type }) => type === "provider"),
     capWithin,
     paramsWithin(tokens) {
       const cap = capWithin(tokens);

@@ -2,12 +2,24 @@ import { isApiError } from "../errors.ts";
 
 /** How long a call waits for other jobs by default. Proxies often close a silent connection after 60 seconds. */
 export const WAIT_MS_DEFAULT = 30_000;
+/** In a run, calls of a minute or more take turns. The gateway waits less, because its clients time out and retry. */
+const RUN_WAIT_MS_DEFAULT = { middleware: 900_000, gateway: 180_000 };
 /**
  * The first and the longest interval between a waiting call's retries. Polling is needed because a job that expires, or
  * that ends in another process, does not wake the call.
  */
 const POLL_FIRST_MS = 500;
 const POLL_MAX_MS = 4_000;
+
+type Environment = Readonly<Record<string, string | undefined>>;
+
+/** Returns how long a call in a run waits by default. A host with a time limit would kill a call that waited long. */
+export function defaultRunWaitMs(
+  caller: keyof typeof RUN_WAIT_MS_DEFAULT,
+  env: Environment = (globalThis as { process?: { env?: Environment } }).process?.env ?? {},
+): number {
+  return env["VERCEL"] || env["AWS_LAMBDA_FUNCTION_NAME"] ? WAIT_MS_DEFAULT : RUN_WAIT_MS_DEFAULT[caller];
+}
 
 /** The quota that a call draws on: a customer's, or that of one of the customer's runs. */
 export interface QuotaOwner {
@@ -20,6 +32,8 @@ export interface HoldAttempts<Result> {
   readonly attempt: (willRetry: boolean) => Promise<Result>;
   /** Whether other jobs hold the quota. */
   readonly isHeld: (result: Result) => boolean;
+  /** How long to sleep, if no earlier attempt can succeed. */
+  readonly delayMs?: (result: Result) => number | undefined;
   readonly isAbandoned: () => boolean;
 }
 
@@ -32,7 +46,14 @@ export interface QueueLimits {
 
 interface Waiter {
   isWoken: boolean;
+  /** The call waits for a time and not for quota, so the end of another call does not wake it. */
+  isDelayed?: boolean;
   resume?: () => void;
+}
+
+function wakeWaiter(waiter: Waiter): void {
+  waiter.isWoken = true;
+  waiter.resume?.();
 }
 
 const queueName = ({ customer, parentJobId }: QuotaOwner): string => `${parentJobId ?? ""} ${customer ?? ""}`;
@@ -80,8 +101,11 @@ export class HoldWaitQueue {
         willRetry && isHeld(result);
         pollMs = Math.min(POLL_MAX_MS, 2 * pollMs)
       ) {
-        const jitteredMs = pollMs * (0.75 + Math.random() / 4);
-        await pause(waiter, Math.min(deadlineMs, performance.now() + jitteredMs), isAbandoned);
+        const delayMs = attempts.delayMs?.(result);
+        waiter.isDelayed = delayMs !== undefined;
+        const pauseMs = delayMs ?? pollMs * (0.75 + Math.random() / 4);
+        await pause(waiter, Math.min(deadlineMs, performance.now() + pauseMs), isAbandoned);
+        waiter.isDelayed = false;
         if (isAbandoned()) break;
         if (this.#abandonedByQueue.has(name))
           deadlineMs = performance.now() + Math.max(POLL_FIRST_MS, maxWaitMs);
@@ -110,10 +134,13 @@ export class HoldWaitQueue {
 
   /** Wakes the oldest waiting call, after a job has ended. If that call is in an attempt, it tries again at once. */
   wake(owner: QuotaOwner): void {
-    const [oldest] = this.#queues.get(queueName(owner)) ?? [];
-    if (oldest === undefined) return;
-    oldest.isWoken = true;
-    oldest.resume?.();
+    for (const waiter of this.#queues.get(queueName(owner)) ?? [])
+      if (!waiter.isDelayed) return wakeWaiter(waiter);
+  }
+
+  /** Wakes all calls of a run that has ended, so that they get their refusal at once. */
+  wakeAll(owner: QuotaOwner): void {
+    this.#queues.get(queueName(owner))?.forEach(wakeWaiter);
   }
 
   #count(owner: QuotaOwner, change: number): void {
@@ -137,7 +164,7 @@ async function pause(waiter: Waiter, untilMs: number, isAbandoned: () => boolean
     let timer: ReturnType<typeof setTimeout> | undefined;
     await new Promise<void>((resolve) => {
       waiter.resume = resolve;
-      timer = setTimeout(resolve, Math.min(POLL_FIRST_MS, untilMs - performance.now()));
+      timer = setTimeout(resolve, Math.min(POLL_FIRST_MS, Math.ceil(untilMs - performance.now())));
     });
     clearTimeout(timer);
   }
@@ -147,26 +174,33 @@ async function pause(waiter: Waiter, untilMs: number, isAbandoned: () => boolean
 /** The queue that all of the SDK's clients in this process share. */
 export const sdkHoldWaits: HoldWaitQueue = new HoldWaitQueue();
 
-/** Repeats a request of the SDK while running jobs cause its refusal. Throws the last refusal, or the signal's reason. */
+/**
+ * Repeats a request of the SDK while running jobs cause its refusal, or in a run, the job rate. Throws the last refusal,
+ * or the reason of a signal that has aborted.
+ */
 export async function retryWhileHeld<Result>(
   owner: QuotaOwner,
   send: (willRetry: boolean) => Promise<Result>,
-  { maxWaitMs = WAIT_MS_DEFAULT, signal }: { maxWaitMs?: number; signal?: AbortSignal },
+  { maxWaitMs = WAIT_MS_DEFAULT, signals }: { maxWaitMs?: number; signals: (AbortSignal | undefined)[] },
 ): Promise<Result> {
-  const result = await sdkHoldWaits.admit<{ value: Result } | { refusal: unknown }>(owner, {
+  const result = await sdkHoldWaits.admit<{ value: Result } | { refusal: unknown; delayMs?: number }>(owner, {
     maxWaitMs,
     async attempt(willRetry) {
       try {
         return { value: await send(willRetry) };
       } catch (refusal) {
-        if (!isApiError(refusal, "held_by_running_jobs", "too_many_running_jobs")) throw refusal;
-        return { refusal };
+        if (isApiError(refusal, "held_by_running_jobs", "too_many_running_jobs")) return { refusal };
+        // A rate of 0 means that the customer is paused.
+        if (owner.parentJobId && isApiError(refusal, "rate_limited") && refusal.problem.limitPerMinute > 0)
+          return { refusal, delayMs: refusal.problem.retryAfterMs };
+        throw refusal;
       }
     },
     isHeld: (outcome) => "refusal" in outcome,
-    isAbandoned: () => signal?.aborted === true,
+    delayMs: (outcome) => ("refusal" in outcome ? outcome.delayMs : undefined),
+    isAbandoned: () => signals.some((signal) => signal?.aborted),
   });
   if ("value" in result) return result.value;
-  signal?.throwIfAborted();
+  for (const signal of signals) signal?.throwIfAborted();
   throw result.refusal;
 }

@@ -4,7 +4,7 @@ import type { InputEstimate } from "./estimate.ts";
 import { meterCall, type MeteringOptions, type ModelCall } from "./model-call.ts";
 import { largestCap, possiblePrices, type PriceFunction, createPriceFunction } from "./pricing.ts";
 import type { JobOptions } from "../start-job.ts";
-import { retryWhileHeld } from "./hold-waits.ts";
+import { defaultRunWaitMs, retryWhileHeld } from "./hold-waits.ts";
 
 /**
  * The API's length limit for a metadata value. Model ids are truncated to it, because they can be long file paths or
@@ -15,6 +15,8 @@ const METADATA_VALUE_LENGTH_MAX = 128;
 export const MIN_OUTPUT_TOKENS = 16;
 /** The default minimum for a call with tools, which fails if it is cut. */
 const MIN_OUTPUT_TOKENS_WITH_TOOLS = 1_024;
+/** The output that a typical hold covers. Few of an agent's answers are longer. */
+const TYPICAL_OUTPUT_TOKENS = 4_096;
 
 export function defaultMinOutputTokens(hasTools: boolean): number {
   return hasTools ? MIN_OUTPUT_TOKENS_WITH_TOOLS : MIN_OUTPUT_TOKENS;
@@ -27,6 +29,8 @@ export interface OutputRange {
   readonly smallestTokens: number;
   readonly choices: number;
   readonly tools?: ToolRounds;
+  /** Set if the provider runs tools whose rounds are not estimated. */
+  readonly hasProviderTools?: boolean;
 }
 
 /**
@@ -65,6 +69,7 @@ function holdSizer(
 export interface HoldSizes {
   readonly belowUnits: number;
   readonly safeUnits?: number;
+  readonly typicalUnits?: number;
   readonly usefulUnits?: number[];
 }
 
@@ -81,11 +86,20 @@ export function holdSizes(options: MeteringOptions, request: ModelRequest): Hold
   const holdFor = holdSizer(options, request);
   const belowUnits = holdFor(output.wantedTokens, input.ceiling);
   if (input.hasDocuments) return { belowUnits, safeUnits: belowUnits || undefined };
-  if (output.tools === undefined) return { belowUnits };
+  if (output.tools === undefined) {
+    if (output.hasProviderTools || !mayHoldTypical(options)) return { belowUnits };
+    const typicalUnits = holdFor(Math.min(TYPICAL_OUTPUT_TOKENS, output.wantedTokens), input.ceiling);
+    return { belowUnits, typicalUnits: typicalUnits || undefined };
+  }
   const usefulUnits = Array.from({ length: output.tools.wantedSearches }, (_, index) =>
     holdFor(output.wantedTokens, input.ceiling, index + 1),
   );
   return { belowUnits, usefulUnits };
+}
+
+/** Older servers reject `typicalUnits`, so it is sent only where it can apply. A run's id does not reveal its `holds`. */
+function mayHoldTypical({ parent, parentJobId }: MeteringOptions): boolean {
+  return parent?.holds === "typical" || parentJobId !== undefined;
 }
 
 /** Sends a model call's admission. The gateway passes its own function, which waits inside its database client. */
@@ -93,21 +107,22 @@ export type StartModelJob = (job: JobOptions) => Promise<StartedJob>;
 
 /** Starts the job, waiting while other calls hold the quota. After the wait, it takes whatever is available. */
 function startWithWait(options: MeteringOptions, request: ModelRequest): StartModelJob {
-  const { client, parent, maxWaitMs } = options;
-  const { belowUnits, safeUnits } = holdSizes(options, request);
+  const { client, parent } = options;
+  const { belowUnits, safeUnits, typicalUnits } = holdSizes(options, request);
   const owner = {
     customer: options.customer ?? parent?.customer,
     parentJobId: parent?.id ?? options.parentJobId,
   };
+  const maxWaitMs = options.maxWaitMs ?? (owner.parentJobId ? defaultRunWaitMs("middleware") : undefined);
   return (job) =>
     retryWhileHeld(
       owner,
       (willRetry) =>
         (parent ?? client).start({
           ...job,
-          wait: { belowUnits: willRetry ? belowUnits : 0, safeUnits, willRetry },
+          wait: { belowUnits: willRetry ? belowUnits : 0, safeUnits, typicalUnits, willRetry },
         }),
-      { maxWaitMs, signal: request.signal },
+      { maxWaitMs, signals: [request.signal, parent?.signal] },
     );
 }
 
@@ -156,7 +171,7 @@ export async function holdModelCall(
     throw withSearchAdvice(error, holdFor(smallestTokens, input.high, 0));
   });
   const fits = (tokens: number, searches: number): boolean =>
-    holdFor(tokens, input.high, searches) <= job.heldUnits;
+    job.holds === "typical" || holdFor(tokens, input.high, searches) <= job.heldUnits;
   let allowedTokens: number;
   let allowedSearches = 0;
   try {

@@ -40,7 +40,7 @@ export interface MeteringOptions extends Pick<
   readonly client: Pick<Holdfast, "start" | "defer">;
   /** Makes every call a child of this job, so that all calls together cannot exceed its hold. */
   readonly parent?: RunningJob;
-  /** How long a call waits while other calls hold the quota. It then takes what is available. Default: 30,000. */
+  /** How long a call waits while other calls hold the quota. It then takes what is available. Default: 30,000, or 900,000 in a run. */
   readonly maxWaitMs?: number;
   /** Converts usage to units, rounded up. It must not decrease as tokens increase. Default: input plus output. */
   readonly cost?: (usage: ModelUsage) => number;
@@ -89,7 +89,9 @@ export function meterCall({ client, cost, providerCost }: MeteringOptions, held:
   const chargeProgress = async (): Promise<void> => {
     // Charge nothing before the first output. A call that fails before then is free, and a charge cannot be taken back.
     if (output.likely === 0) return;
-    const units = Math.min(...possiblePrices(price, input.low, output.low)) - job.usedUnits;
+    // A charge beyond a typical hold would cap the stream whenever other calls hold the rest of the run.
+    const mostUnits = job.holds === "typical" ? job.heldUnits : Infinity;
+    const units = Math.min(mostUnits, ...possiblePrices(price, input.low, output.low)) - job.usedUnits;
     if (units > 0) await job.charge(units);
   };
   const settle: ModelCall["settle"] = async (outcome, usage = {}) => {

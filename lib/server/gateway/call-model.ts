@@ -155,7 +155,7 @@ async function admitCall(
   const isAbandoned = (): boolean => signal?.aborted === true || isDraining();
   const held = placeModelCallHold(payer, { input, output: plan }, deps, {
     holdWaits,
-    maxWaitMs: settings.waitMs,
+    maxWaitMs: payer.parentJobId === undefined ? settings.waitMs : settings.runWaitMs,
     settlements,
     isAbandoned,
     waitUntil,

@@ -17,6 +17,8 @@ import { runWithTimeLimit } from "./time-limit.ts";
 
 /** How long a model server may stay silent. It equals the official clients' timeout. */
 const SILENCE_MS_MAX = 10 * MINUTE_MS;
+/** The highest value of HOLDFAST_GATEWAY_WAIT_MS. */
+const WAIT_MS_MAX = 5 * MINUTE_MS;
 /** How often a stream's usage is charged. Each charge is a transaction, so 500 open streams cost 100 a second. */
 const CHARGE_EVERY_MS = 5 * SECOND_MS;
 
@@ -42,9 +44,9 @@ export function callContext(
     outlive: (ended) => drain.startCall(new AbortController().signal, ended),
     isDraining: () => drain.isDraining,
     accept() {
-      // Keep the connection open a minute longer than the model server's timeout, so that the client gets an error
-      // instead of a closed connection.
-      const clientLeft = keepOpen?.(SILENCE_MS_MAX + MINUTE_MS) ?? new AbortController().signal;
+      // Keep the connection open a minute longer than a wait for quota and the model server's timeout, so that the
+      // client gets an error instead of a closed connection.
+      const clientLeft = keepOpen?.(WAIT_MS_MAX + SILENCE_MS_MAX + MINUTE_MS) ?? new AbortController().signal;
       return closed === undefined ? clientLeft : drain.startCall(clientLeft, closed());
     },
   };

@@ -1,6 +1,6 @@
 import { KEY_PATTERN, KEY_RULE } from "../../rules/billing/features.ts";
 import { isLoopback } from "../../shared/loopback.ts";
-import { WAIT_MS_DEFAULT } from "../../sdk/metering/hold-waits.ts";
+import { defaultRunWaitMs, WAIT_MS_DEFAULT } from "../../sdk/metering/hold-waits.ts";
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -13,6 +13,8 @@ export interface GatewaySettings {
   readonly defaultPlan: string | undefined;
   /** How long a call waits while other jobs hold the quota. */
   readonly waitMs: number;
+  /** The same, for a call in a run. */
+  readonly runWaitMs: number;
   /**
    * An error message for each invalid variable. Invalid variables are ignored, and the messages never include their
    * values.
@@ -45,6 +47,11 @@ export function gatewaySettingsOf(env: Environment): GatewaySettings {
       problems[urlVariable] = "has the same origin as another upstream; each origin can have one key";
     else upstreamKeys.set(url.origin, key);
   }
+  const waitMs = read(
+    "HOLDFAST_GATEWAY_WAIT_MS",
+    /^(?:[0-2]?\d{1,5}|300000)$/,
+    "must be a whole number of milliseconds from 0 to 300000",
+  );
   return {
     upstreamKeys,
     customerHeader: read(
@@ -53,13 +60,8 @@ export function gatewaySettingsOf(env: Environment): GatewaySettings {
       "must be the name of a header that holds no credential, such as X-OpenWebUI-User-Id",
     ),
     defaultPlan: read("HOLDFAST_GATEWAY_DEFAULT_PLAN", KEY_PATTERN, KEY_RULE),
-    waitMs: Number(
-      read(
-        "HOLDFAST_GATEWAY_WAIT_MS",
-        /^(?:[0-2]?\d{1,5}|300000)$/,
-        "must be a whole number of milliseconds from 0 to 300000",
-      ) ?? WAIT_MS_DEFAULT,
-    ),
+    waitMs: Number(waitMs ?? WAIT_MS_DEFAULT),
+    runWaitMs: Number(waitMs ?? defaultRunWaitMs("gateway", env)),
     problems,
   };
 }

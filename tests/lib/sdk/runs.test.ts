@@ -13,9 +13,11 @@ describe.each(AI_VERSIONS)("AI SDK %i", (version) => {
     const server = await startModel(...replies);
     onTestFinished(() => server.close());
     const statuses: number[] = [];
+    const waits: { typicalUnits?: number }[] = [];
     const account = await holdfast.createCustomer(limit, {
       async fetch(url, init) {
         const response = await fetch(url, init);
+        if (url.endsWith("/jobs") && init.body) waits.push(JSON.parse(init.body as string).wait);
         statuses.push(response.status);
         return response;
       },
@@ -26,7 +28,7 @@ describe.each(AI_VERSIONS)("AI SDK %i", (version) => {
         countInputTokens: () => INPUT_TOKENS,
         ...options,
       });
-    return { ...account, server, modelWith, statuses };
+    return { ...account, server, modelWith, statuses, waits };
   }
 
   test("model calls inside a run of 300 units bill 300 at most", async () => {
@@ -87,6 +89,60 @@ describe.each(AI_VERSIONS)("AI SDK %i", (version) => {
       await expect(parent.start({ units: 1 })).rejects.toMatchObject({ name: "AbortError" });
     });
     expect(await jobs()).toHaveLength(1);
+  });
+
+  test("only a plain call in a run with typical holds sends typicalUnits", async () => {
+    const { client, customer, modelWith, waits } = await setUp(1_000_000);
+    const sent = async (options: Partial<MiddlewareOptions>, more: object = {}) => {
+      const { ai, request } = modelWith(options);
+      await ai.generateText({ ...request, maxOutputTokens: 10_000, ...more });
+      return waits.at(-1)!.typicalUnits;
+    };
+    expect(await sent({ customer })).toBeUndefined();
+    expect(await client.run({ customer, units: 50_000 }, (parent) => sent({ parent }))).toBeUndefined();
+    await client.run({ customer, units: 500_000, holds: "typical" }, async (parent) => {
+      expect(await sent({ parent })).toBe(INPUT_TOKENS + 4_096);
+      expect(await sent({ customer, parentJobId: parent.id! })).toBe(INPUT_TOKENS + 4_096);
+      const tools = { search: { type: "provider", id: "test.search", args: {} } };
+      expect(await sent({ parent }, { tools })).toBeUndefined();
+      const pdf = { type: "file", mediaType: "application/pdf", data: new Uint8Array(9_000) };
+      const prompt = [{ role: "user", content: [pdf] }];
+      expect(await sent({ parent, countInputTokens: undefined }, { prompt })).toBeUndefined();
+    });
+  });
+
+  test("a stream that outgrows its typical hold while a sibling holds the rest is whole, and billed", async () => {
+    const { client, customer, modelWith, server, jobs, balance } = await setUp(10_000, {
+      tokens: 400,
+      pause: true,
+    });
+    await client.run({ customer, units: 1_000, holds: "typical" }, async (parent) => {
+      const sibling = await parent.start({ units: 950 });
+      const { ai, request } = modelWith({ parent });
+      const { text } = ai.streamText({ ...request, maxOutputTokens: 500 });
+      await expect.poll(async () => (await jobs())[2]?.usedUnits, { timeout: 10_000 }).toBe(50);
+      await sibling.settle("completed");
+      server.release();
+      expect(await text).toBe(WORD.repeat(400));
+    });
+    expect(await balance()).toEqual({ used: 420, held: 0 });
+  });
+
+  test.each([
+    ["is settled", { code: "limit_reached" }],
+    ["is aborted", { name: "AbortError" }],
+  ])("a call that waits for the job rate ends when its run %s", async (ending, error) => {
+    const { client, customer, modelWith, statuses } = await setUp(1_000);
+    await client.customers.upsert(customer, { jobsPerMinute: 1 });
+    const abort = new AbortController();
+    const parent = await client.start({ customer, units: 500, signal: abort.signal });
+    const { ai, request } = modelWith({ parent });
+    const answer = ai.generateText(request).catch((thrown) => thrown);
+    await expect.poll(() => statuses).toContain(429);
+    if (ending === "is aborted") abort.abort();
+    else await parent.settle("completed");
+    expect(await answer).toMatchObject(error);
+    await parent.settle("completed");
   });
 
   test("a waiting call ends when its signal aborts", async () => {
