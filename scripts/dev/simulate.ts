@@ -24,7 +24,7 @@ import { runCommand, usageError } from "../support/cli.mjs";
 import { RESULT_OPTIONS, saveRun, createRunStamp } from "../support/results.ts";
 
 const OPTIONS = {
-  seed: { type: "integer", minimum: 0, maximum: 999_999_999, help: "run one seed" },
+  seed: { type: "integer", minimum: 0, maximum: 1_999_999_999, help: "run one seed" },
   seeds: { type: "string", help: "run several seeds, such as 1..50 or 18,40..45" },
   every: {
     type: "integer",

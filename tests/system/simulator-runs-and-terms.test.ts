@@ -32,6 +32,13 @@ test("a yearly seed with runs is clean, and reaches their situations", async () 
   expect(expected.filter((counter) => !coverage[counter])).toEqual([]);
 });
 
+test("a seed with kept and typical holds is clean, and reaches their situations", async () => {
+  const { violation, coverage } = await run(1_000_000_001, STEPS, functions);
+  expect(violation).toBeNull();
+  const expected: Counter[] = ["settlements after a lease", "exceeded typical holds"];
+  expect(expected.filter((counter) => !coverage[counter])).toEqual([]);
+});
+
 const BUGS: readonly [name: string, text: string, replacement: string, rule: string][] = [
   [
     "a yearly fee that can fall",

@@ -7,7 +7,7 @@ export function parseNumberList(name: string, text: string, between: string): nu
 
 function numbersOfRange(name: string, text: string, between: string): number[] {
   const [first = Number.NaN, last = first, ...more] = text.split(between).map((part) => {
-    if (/^\d{1,9}$/.test(part)) return Number(part);
+    if (/^1?\d{1,9}$/.test(part)) return Number(part);
     throw usageError(`${name} takes whole numbers, not "${part}"`);
   });
   // Reject an empty range, which would run nothing and report success.

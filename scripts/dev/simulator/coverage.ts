@@ -13,6 +13,13 @@ const COUNTERS = {
     "lost responses",
     "plan changes during a run",
   ],
+  holds: [
+    "kept jobs",
+    "settlements after a lease",
+    "late settlements",
+    "typical holds",
+    "exceeded typical holds",
+  ],
   term_end: ["scheduled changes", "applied changes"],
   "add-ons": ["increases", "decreases", "changes that kept add-ons"],
   "refused customer changes": ["predicted refusals"],

@@ -19,7 +19,9 @@ export interface JobRow extends Row {
   readonly overCapUnits: number;
   readonly parentJobId?: string;
   readonly children?: Readonly<
-    Record<"count" | "runningCount" | "heldUnits" | "usedUnits" | "lentUnits", number>
+    Record<"count" | "runningCount" | "heldUnits" | "usedUnits" | "lentUnits", number> & {
+      overCapUnits?: number;
+    }
   >;
 }
 

@@ -1,4 +1,5 @@
 import { runAdmission } from "../../../lib/rules/gate/admission-loop.ts";
+import type { JobView } from "../../../lib/rules/gate/job-view.ts";
 import type { RandomChoices } from "./chance.ts";
 import type { JobReports } from "./judge/history.ts";
 import { checkInvariant } from "./violation.ts";
@@ -18,24 +19,17 @@ export interface JobRequest {
   readonly feature: string;
   readonly acceptUnits?: number;
   readonly leaseMs: number;
+  readonly keepForMs?: number;
+  readonly holds?: "typical";
+  readonly wait?: { belowUnits: number; typicalUnits: number; willRetry: boolean };
   readonly parentJobId?: string;
   readonly metadata: { readonly member?: string };
 }
 
-interface JobView {
-  readonly id: string;
-  readonly key: string;
-  readonly status: string;
-  readonly heldUnits: number;
-  readonly usedUnits: number;
-  readonly overCapUnits: number;
-  readonly step: number;
-  readonly fence: number;
-}
-
-type GateResult = {
+export type GateResult = {
   readonly kind: string;
   readonly job?: JobView;
+  readonly refusal?: { code: string; freeUnits?: number };
   readonly results?: readonly { status: string }[];
 };
 /** Requests an admission, refreshing the limit and retrying as the server does. Returns null if no response came. */

@@ -2,7 +2,7 @@ import { FEATURE_TOKENS } from "../../../lib/rules/billing/features.ts";
 import type { RandomChoices } from "./chance.ts";
 import { recordClicks, type SimulatedShortLink } from "./clicks.ts";
 import { FEATURES } from "./features.ts";
-import { admit, simulateJob, type JobRequest, type Tenant } from "./job-life.ts";
+import { admit, type JobRequest, type Tenant } from "./job-life.ts";
 import {
   changeLimit,
   crashEngine,
@@ -26,6 +26,7 @@ import type { Customer } from "./provider.ts";
 import { sendDatedEvents, sendUsageEvents } from "./usage-events.ts";
 import { checkInvariant } from "./violation.ts";
 import type { SimulatedWorld } from "./world.ts";
+import { pickWorker } from "./hold-steps.ts";
 import { simulateRun } from "./run-steps.ts";
 import { hasRuns } from "./seeds.ts";
 
@@ -138,7 +139,7 @@ async function job(
   if (hasRuns(world) && externalId !== null && chance.happens(0.3))
     return await simulateRun(world, { ...tenant, externalId }, request, chance);
   scene.requests.push({ tenant, request });
-  await simulateJob(world, tenant, request, chance);
+  await pickWorker(world, chance)(world, tenant, request, chance);
 }
 
 async function jobAcrossChange(scene: SimulationState, key: string, chance: RandomChoices): Promise<void> {

@@ -57,6 +57,11 @@ export class RunChecks {
       "a run's children never use more than its hold",
       describe,
     );
+    checkInvariant(
+      !parent["holds"] || (parent.children?.overCapUnits ?? 0) === sumOf(ended, (job) => job.overCapUnits),
+      "a run with typical holds shows all unbilled usage",
+      describe,
+    );
     // A child's units that were written off are spent too, although they are not billed.
     const spentUnits = sumOf(ended, (job) => Math.min(job.heldUnits, job.usedUnits + job.overCapUnits));
     checkInvariant(

@@ -9,6 +9,9 @@ const FIRST_SEED_WITH_RUNS = 900_000_000;
 /** Only seeds from this one on have add-ons, for the same reason. */
 const FIRST_SEED_WITH_ADD_ONS = 990_000_000;
 
+/** Only seeds from this one on have kept and typical holds, for the same reason. */
+const FIRST_SEED_WITH_KEPT_HOLDS = 1_000_000_000;
+
 /**
  * In two of every nine seeds, all plans but "free" have a yearly fee. The seed decides, because a plan with customers
  * cannot switch between monthly and yearly fees.
@@ -16,6 +19,8 @@ const FIRST_SEED_WITH_ADD_ONS = 990_000_000;
 export const hasYearlyPlans = ({ seed }: Seeded): boolean => [5, 7].includes(seed % 9);
 
 export const hasRuns = ({ seed }: Seeded): boolean => seed >= FIRST_SEED_WITH_RUNS;
+
+export const hasKeptAndTypicalHolds = ({ seed }: Seeded): boolean => seed >= FIRST_SEED_WITH_KEPT_HOLDS;
 
 /** Odd seeds have add-ons. The others keep plans that gain and lose their fees, which add-ons rule out. */
 export const hasAddOns = ({ seed }: Seeded): boolean => seed >= FIRST_SEED_WITH_ADD_ONS && seed % 2 === 1;
