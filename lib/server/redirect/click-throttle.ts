@@ -21,9 +21,9 @@ export interface ThrottleOptions extends ThrottleSettings {
 export interface ClickThrottle {
   /**
    * Counts a click, and returns false if the client is over its limit. The click then only adds to the link's count of
-   * throttled clicks.
+   * throttled clicks. Unbilled requests have a limit of their own, so that a link preview does not use up the visit's.
    */
-  readonly admit: (client: string, linkId: string) => boolean;
+  readonly admit: (client: string, linkId: string, isBillable: boolean) => boolean;
   /** Writes the counts of throttled clicks that have not been written yet. */
   close(): Promise<void>;
 }
@@ -45,9 +45,9 @@ export function createClickThrottle({
   let cancelTimer: (() => void) | null = null;
   let isClosed = false;
 
-  function admit(client: string, linkId: string): boolean {
+  function admit(client: string, linkId: string, isBillable: boolean): boolean {
     if (clicksPerHour === 0) return true;
-    const key = `${client} ${linkId}`;
+    const key = `${client} ${linkId} ${isBillable}`;
     const nowMs = elapsedMs();
     let window = windows.get(key);
     if (window === undefined || nowMs >= window.endMs) {

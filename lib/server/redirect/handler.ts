@@ -23,7 +23,7 @@ export interface RedirectDeps {
    * Counts a click against its client's limit, and returns false if the client is over that limit. The visitor still
    * gets the normal response, but the click is only counted as throttled and is not recorded in the ledger.
    */
-  readonly admit: (client: string, linkId: string) => boolean;
+  readonly admit: (client: string, linkId: string, isBillable: boolean) => boolean;
   /**
    * Validates a stored target again, so that a link stored before a rule was tightened is blocked too. A target is
    * validated once per loaded link. Only the target for an expired link is validated at each redirect.
@@ -93,8 +93,10 @@ async function follow(
   const { response: stored, served } = servedFor(link, atMs);
   const page = link.forwardQuery === true ? forwardQuery(stored, request.url) : stored;
   const { linkId, accountId } = link;
-  if (client !== undefined && !deps.admit(client, linkId)) return page;
-  const isKept = await deps.record({ key, linkId, accountId, atMs, served, ...deps.classify(request) });
+  const facts = deps.classify(request);
+  const isBillable = facts.class === "billable" && served === "target";
+  if (client !== undefined && !deps.admit(client, linkId, isBillable)) return page;
+  const isKept = await deps.record({ key, linkId, accountId, atMs, served, ...facts });
   return isKept ? page : PAGES.notRecorded;
 }
 

@@ -1,9 +1,12 @@
 import { expect, test, vi } from "vitest";
+import { classifyRequest } from "../../../../lib/rules/links/classify.ts";
+import type { Click } from "../../../../lib/server/redirect/click.ts";
+import { createRedirectHandler } from "../../../../lib/server/redirect/handler.ts";
 import { clientOf } from "../../../../lib/server/rate-limit/client-address.ts";
 import { createClickThrottle } from "../../../../lib/server/redirect/click-throttle.ts";
 import { readThrottleSettings } from "../../../../lib/server/redirect/throttle-settings.ts";
 import { HOUR_MS } from "../../../../lib/shared/durations.ts";
-import { ManualTime } from "./helpers.ts";
+import { makeLink, ManualTime, newKey } from "./helpers.ts";
 
 function open(limit = "3") {
   const time = new ManualTime();
@@ -19,8 +22,8 @@ function open(limit = "3") {
     log: () => undefined,
   });
   const admittedOfTen = (address: string, linkId = "a") =>
-    Array.from({ length: 10 }).filter(() => admit(clientOf(address, null, 0), linkId)).length;
-  return { time, writeTally, admittedOfTen };
+    Array.from({ length: 10 }).filter(() => admit(clientOf(address, null, 0), linkId, true)).length;
+  return { admit, time, writeTally, admittedOfTen };
 }
 
 test.each([
@@ -48,6 +51,36 @@ test("the limit is per client, link and hour, and a failed tally is retried", as
     ["a", 14],
   ]);
   expect(admittedOfTen("203.0.113.1")).toBe(3);
+});
+
+const BROWSER = { "user-agent": "Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0" };
+
+test.each([
+  ["a link preview", { headers: { "user-agent": "WhatsApp/2.23" } }, {}],
+  ["a prefetch", { headers: { ...BROWSER, "sec-purpose": "prefetch" } }, {}],
+  ["a HEAD request", { method: "HEAD" }, {}],
+  ["a visit while the link was disabled", {}, { isActive: false }],
+  ["a visit while the link was at its cap", {}, { isOverCap: true }],
+  ["a visit while the link was expired", {}, { expiresAtMs: 0 }],
+])("with a limit of 1, the visit after %s is billed", async (_name, first, state) => {
+  const recorded: Click[] = [];
+  const links = [makeLink(state), makeLink(state), makeLink(), makeLink()];
+  const handle = createRedirectHandler({
+    resolve: async () => links.shift()!,
+    admit: open("1").admit,
+    isAllowedTarget: () => true,
+    classify: classifyRequest,
+    record: async (click) => recorded.push(click) > 0,
+    newKey,
+    nowMs: () => 1,
+    log: () => undefined,
+  });
+  for (const init of [first, first, {}, {}])
+    await handle(new Request("http://localhost/abc", { headers: BROWSER, ...init }), "203.0.113.9");
+  expect(recorded.map((click) => click.class === "billable" && click.served === "target")).toEqual([
+    false,
+    true,
+  ]);
 });
 
 test("0 turns the limit off", () => expect(open("0").admittedOfTen("203.0.113.1")).toBe(10));
