@@ -7,9 +7,10 @@ import { accountMutation, accountQuery, serverQuery } from "./lib/functions";
 import { refuse } from "./lib/refuse";
 import { readBoundedPage } from "./lib/pagination";
 import schema from "./schema";
-import { clickTotalsOf, releaseReservations, shortLinks } from "./model/links/counters";
+import { clickTotalsOf, releaseReservations } from "./model/links/counters";
 import { notFoundValidator } from "./tables/validators";
 import {
+  linkRules,
   linkValidator,
   type LinkView,
   invalidFieldsResult,
@@ -26,6 +27,7 @@ import { accountBlockOf, blockOf, blockValidator, refuseIfBlocked } from "./mode
 import { findConflictingLink, findVisitedLink, generateUnusedCode } from "./model/links/codes";
 import { importedLinkValidator, importLink, importOutcomeValidator } from "./model/links/importLink";
 import { sumStatsByPeriod, readBreakdown } from "./model/links/stats";
+import { readSettings } from "./model/records/settings";
 import { breakdownFields } from "./tables/ledger";
 
 export const experimental_reuseContext = true;
@@ -58,7 +60,7 @@ export const create = accountMutation({
   handler: async (ctx, { code: wanted, ...given }) => {
     const { accountId, account } = ctx.principal;
     refuseIfBlocked(accountBlockOf(account));
-    const checked = checkLinkFields(given, shortLinks());
+    const checked = checkLinkFields(given, await linkRules(ctx));
     const errors = [...customCodeErrors(wanted), ...(checked.kind === "refused" ? checked.errors : [])];
     if (checked.kind === "refused" || errors.length > 0) return invalidFieldsResult(errors);
     const code = wanted ?? (await generateUnusedCode(ctx));
@@ -85,7 +87,12 @@ export const importBatch = accountMutation({
     refuseIfBlocked(accountBlockOf(ctx.principal.account));
     if (links.length > IMPORT_BATCH_MAX)
       refuse("invalid", `A batch can have at most ${IMPORT_BATCH_MAX} links`);
-    const options = { accountId: ctx.principal.accountId, site: shortLinks(), dryRun, nowMs: Date.now() };
+    const options = {
+      accountId: ctx.principal.accountId,
+      site: await linkRules(ctx),
+      dryRun,
+      nowMs: Date.now(),
+    };
     const outcomes: ImportOutcome[] = [];
     for (const link of links) outcomes.push(await importLink(ctx, link, options));
     return outcomes;
@@ -121,6 +128,14 @@ export const list = accountQuery({
   },
 });
 
+/** Whether the seller allows fallback URLs. While it does not, stored ones are kept but not used. */
+export const allowsFallbacks = accountQuery({
+  scope: "links:read",
+  args: {},
+  returns: v.boolean(),
+  handler: async (ctx): Promise<boolean> => (await readSettings(ctx)).allowLinkFallbacks,
+});
+
 export const get = accountQuery({
   scope: "links:read",
   args: { linkId: v.string() },
@@ -153,7 +168,7 @@ export const update = accountMutation({
     if (link === null) return NOT_FOUND;
     const { account } = ctx.principal;
     if (isActive !== false || Object.keys(given).length > 0) refuseIfBlocked(blockOf(link, account));
-    const checked = checkLinkFields(given, shortLinks());
+    const checked = checkLinkFields(given, await linkRules(ctx));
     if (checked.kind === "refused") return invalidFieldsResult(checked.errors);
     const switched = isActive === undefined ? {} : { inactiveSinceMs: inactiveSince(link, isActive) };
     await ctx.db.patch(link._id, { ...checked.fields, ...switched });
@@ -258,16 +273,18 @@ export const resolve = serverQuery({
       expiredLocation,
     } = link;
     const isOverCap = capUnits !== null && (await clickTotalsOf(ctx, linkId)).billedUnits >= capUnits;
+    const usesFallbacks =
+      Boolean(overCapLocation ?? expiredLocation) && (await readSettings(ctx)).allowLinkFallbacks;
     return {
       linkId,
       accountId,
       location,
       isActive: isActive(link) && blockOf(link, await ctx.db.get(accountId)) === null,
       isOverCap,
-      overCapLocation,
+      overCapLocation: usesFallbacks ? overCapLocation : null,
       forwardQuery,
       expiresAtMs,
-      expiredLocation,
+      expiredLocation: usesFallbacks ? expiredLocation : undefined,
     };
   },
 });

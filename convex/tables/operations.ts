@@ -117,6 +117,8 @@ export const operationTables = {
     /** New jobs are refused once an invoice is overdue for this many days. If null, only a banner is shown. */
     overdueBlockDays: v.union(v.number(), v.null()),
     checkout: v.optional(checkoutSettingsValidator),
+    /** Stored only while links' fallback URLs are turned off. */
+    allowLinkFallbacks: v.optional(v.literal(false)),
     /**
      * How many times any plan was corrected. Stored allowances and rollover units are valid only for the count at which
      * they were computed.

@@ -9235,6 +9235,7 @@ export interface Operations {
          */
         invoicePacks: boolean;
       };
+      allowLinkFallbacks: boolean;
     };
   };
   setSettings: {
@@ -9264,6 +9265,10 @@ export interface Operations {
          */
         invoicePacks?: boolean;
       };
+      /**
+       * Whether a short link may redirect to a fallback URL beyond its cap or expiry, which is never billed
+       */
+      allowLinkFallbacks?: boolean;
     };
     output: {
       overdueBlockDays: number | null;
@@ -9285,6 +9290,7 @@ export interface Operations {
          */
         invoicePacks: boolean;
       };
+      allowLinkFallbacks: boolean;
     };
   };
   settleOverdue: {

@@ -51,6 +51,7 @@ export const AUDIT_ACTIONS = [
   "usage_refunded",
   "clicks_refunded",
   "statement_adjusted",
+  "link_settings_saved",
   "link_blocked",
   "link_unblocked",
   "account_links_blocked",

@@ -52,6 +52,7 @@ export const AUDIT_ACTION_LABELS: Readonly<Record<AuditAction, string>> = {
   statement_adjusted: "Statement adjusted",
   usage_refunded: "Usage refunded",
   clicks_refunded: "Clicks refunded",
+  link_settings_saved: "Link settings updated",
   link_blocked: "Link blocked",
   link_unblocked: "Link block lifted",
   account_links_blocked: "All links blocked",

@@ -1,8 +1,7 @@
 import { v } from "convex/values";
 import { derivedCode } from "../../../lib/rules/links/code";
 import type { ImportedLink, ImportOutcome } from "../../../lib/rules/links/import/run";
-import { checkLinkFields } from "../../../lib/rules/links/link-fields";
-import type { ShortLinkSettings } from "../../../lib/rules/links/short-links";
+import { checkLinkFields, type LinkRules } from "../../../lib/rules/links/link-fields";
 import type { Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { findConflictingLink } from "./codes";
@@ -24,7 +23,7 @@ export const importOutcomeValidator = v.union(
 
 interface ImportOptions {
   readonly accountId: Id<"accounts">;
-  readonly site: ShortLinkSettings;
+  readonly site: LinkRules;
   readonly dryRun: boolean;
   readonly nowMs: number;
 }

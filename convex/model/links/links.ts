@@ -3,10 +3,11 @@ import { checkCustomCode, shortUrl } from "../../../lib/rules/links/code";
 import type { FieldError } from "../../../lib/shared/problem";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import { readSettings } from "../records/settings";
 import { blockOf, blockValidator } from "./blocks";
 import { clickTotalsOf, shortLinks } from "./counters";
 import { recordOrigins } from "./origins";
-import type { StoredLinkFields } from "../../../lib/rules/links/link-fields";
+import type { LinkRules, StoredLinkFields } from "../../../lib/rules/links/link-fields";
 
 export const optionalLinkFields = {
   title: v.optional(v.string()),
@@ -38,6 +39,10 @@ export const linkValidator = v.object({
   createdAtMs: v.number(),
 });
 export type LinkView = Infer<typeof linkValidator>;
+
+export async function linkRules(ctx: Pick<QueryCtx, "db">): Promise<LinkRules> {
+  return { ...shortLinks(), allowLinkFallbacks: (await readSettings(ctx)).allowLinkFallbacks };
+}
 
 export function invalidFieldsResult(errors: readonly FieldError[]) {
   return { kind: "invalid" as const, errors: [...errors] };

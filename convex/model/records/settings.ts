@@ -42,17 +42,24 @@ export const settingsValidator = v.object({
   /** New jobs are refused once an invoice is overdue for this many days. If null, overdue invoices never block jobs. */
   overdueBlockDays: v.union(v.number(), v.null()),
   checkout: checkoutSettingsValidator,
+  /** Whether a link may redirect to a fallback URL beyond its cap or expiry. Such a redirect is never billed. */
+  allowLinkFallbacks: v.boolean(),
 });
 type Settings = Infer<typeof settingsValidator>;
 
 export const settingsArgs = {
   overdueBlockDays: v.optional(settingsValidator.fields.overdueBlockDays),
   checkout: v.optional(checkoutSettingsValidator.partial()),
+  allowLinkFallbacks: v.optional(v.boolean()),
 };
 
 export async function readSettings(ctx: Reader): Promise<Settings> {
-  const { overdueBlockDays = null, checkout = CHECKOUT_DEFAULTS } = (await findSettings(ctx)) ?? {};
-  return { overdueBlockDays, checkout };
+  const {
+    overdueBlockDays = null,
+    checkout = CHECKOUT_DEFAULTS,
+    allowLinkFallbacks = true,
+  } = (await findSettings(ctx)) ?? {};
+  return { overdueBlockDays, checkout, allowLinkFallbacks };
 }
 
 /** Saves the installation's settings. Omitted settings keep their values. */
@@ -63,12 +70,18 @@ export async function saveSettings(
   nowMs: number,
 ): Promise<Settings> {
   const [row, before] = [await findSettings(ctx), await readSettings(ctx)];
-  const { overdueBlockDays = before.overdueBlockDays } = change;
+  const { overdueBlockDays = before.overdueBlockDays, allowLinkFallbacks = before.allowLinkFallbacks } =
+    change;
   const error = checkUnits("days", overdueBlockDays ?? 0, { maximum: OVERDUE_BLOCK_DAYS_MAX });
   if (error !== null) refuse("invalid", error.message);
-  const settings = { overdueBlockDays, checkout: { ...before.checkout, ...change.checkout } };
-  if (row === null) await ctx.db.insert("settings", settings);
-  else await ctx.db.patch(row._id, settings);
+  const settings = {
+    overdueBlockDays,
+    checkout: { ...before.checkout, ...change.checkout },
+    allowLinkFallbacks,
+  };
+  const stored = { ...settings, allowLinkFallbacks: allowLinkFallbacks ? undefined : (false as const) };
+  if (row === null) await ctx.db.insert("settings", stored);
+  else await ctx.db.patch(row._id, stored);
   const auditEntry = { actor, accountId: null, nowMs };
   if (change.overdueBlockDays !== undefined)
     await writeAuditLog(ctx, {
@@ -82,6 +95,12 @@ export async function saveSettings(
       action: "checkout_settings_saved",
       details: settings.checkout,
       before: before.checkout,
+    });
+  if (allowLinkFallbacks !== before.allowLinkFallbacks)
+    await writeAuditLog(ctx, {
+      ...auditEntry,
+      action: "link_settings_saved",
+      details: { allowLinkFallbacks },
     });
   return settings;
 }

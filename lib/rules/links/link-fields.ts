@@ -39,12 +39,23 @@ export type CheckedLinkFields =
   | { readonly kind: "ok"; readonly fields: StoredLinkFields }
   | { readonly kind: "refused"; readonly errors: readonly FieldError[] };
 
+export interface LinkRules extends ShortLinkSettings {
+  readonly allowLinkFallbacks: boolean;
+}
+
 /** Validates a link's fields for the form, the API and edits. Returns all errors at once. */
-export function checkLinkFields(given: LinkFields, shortLinks: ShortLinkSettings): CheckedLinkFields {
+export function checkLinkFields(given: LinkFields, rules: LinkRules): CheckedLinkFields {
   const { target, title, capUnits, overCapTarget, forwardQuery, expiresAtMs, expiredTarget, tags } = given;
   const errors: FieldError[] = [];
   const targetOf = (path: string, typed: string) => {
-    const accepted = checkTargetField(path, typed, shortLinks);
+    if (path !== "target" && !rules.allowLinkFallbacks) {
+      errors.push({
+        path,
+        message: `${path} must be empty, because this service has turned fallback URLs off`,
+      });
+      return null;
+    }
+    const accepted = checkTargetField(path, typed, rules);
     if (accepted.kind === "ok") return accepted.target;
     errors.push(accepted.error);
     return null;

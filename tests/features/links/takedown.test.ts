@@ -278,3 +278,30 @@ test("the operators' view of a customer's usage includes its clicks", async () =
   await drain();
   expect(await clicksOf(owner.accountId)).toBe(1);
 });
+
+test.each([
+  ["overCapTarget", { capUnits: 1 }],
+  ["expiredTarget", { expiresAtMs: Date.UTC(2020, 0) }],
+])("while fallbacks are off, %s is neither used nor accepted", async (field, end) => {
+  const { owner, operator, link, visit, wait, drain } = await setUp();
+  await visit();
+  await drain();
+  await owner(`PATCH /links/${link.id}`, { ...end, [field]: TARGET });
+  const visitAfter = async (settings: object) => {
+    await operator("PUT /ops/settings", settings);
+    await wait();
+    return await visit();
+  };
+  expect(await visitAfter({ overdueBlockDays: 1 })).toBe(302);
+  expect(await visitAfter({ allowLinkFallbacks: false })).toBe(410);
+  expect(await visitAfter({ overdueBlockDays: 2 })).toBe(410);
+  for (const line of ["POST /links", `PATCH /links/${link.id}`])
+    expect(await owner(line, { target: TARGET, [field]: TARGET })).toMatchObject({
+      status: 400,
+      errors: [{ path: field }],
+    });
+  const file = Buffer.from(`code,target,${field}\none,${TARGET},${TARGET}\ntwo,${TARGET},`);
+  expect(await owner("POST /links/import", file)).toMatchObject({ created: 1, errors: [{ row: 2 }] });
+  expect(await owner(`PATCH /links/${link.id}`, { title: "Sale" })).toMatchObject({ status: 200 });
+  expect(await visitAfter({ allowLinkFallbacks: true })).toBe(302);
+});

@@ -35,10 +35,16 @@ export const settingsBody = z
       .partial()
       .optional()
       .describe("Options of Stripe Checkout. Omitted ones keep their values"),
+    allowLinkFallbacks: z
+      .boolean()
+      .optional()
+      .describe(
+        "Whether a short link may redirect to a fallback URL beyond its cap or expiry, which is never billed",
+      ),
   })
   .refine((body) => Object.keys(body).length > 0, {
     path: ["overdueBlockDays"],
-    message: "Send overdueBlockDays or checkout",
+    message: "Send overdueBlockDays, checkout or allowLinkFallbacks",
   });
 
 export const settleOverdueBody = z.strictObject({
@@ -114,6 +120,7 @@ export const alertPage = z.object({
 export const settingsResponse = z.object({
   overdueBlockDays: z.number().nullable(),
   checkout: z.object(checkoutSettings),
+  allowLinkFallbacks: z.boolean(),
 });
 
 export const settleOverdueResponse = z.object({
