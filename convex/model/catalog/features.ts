@@ -55,13 +55,16 @@ export async function limitedFeatures(ctx: Pick<QueryCtx, "db">): Promise<string
   return (await allFeatures(ctx)).map(({ key }) => key).filter((key) => key !== FEATURE_CLICKS);
 }
 
+const CLICKS_ARE_NOT_GATED =
+  'The feature "clicks" is metered by short links only and has no limit, included units or grants. For free clicks, give its price a free first tier: {"tiers":[{"upTo":1000,"price":"0"},{"upTo":null,"price":"0.01"}]}';
+
 /**
  * Returns the reason that a job, event, grant or cap cannot use this feature, or null if it can. The default feature
  * needs no database read.
  */
 export async function featureError(ctx: Pick<QueryCtx, "db">, key: string): Promise<string | null> {
   if (key === FEATURE_TOKENS) return null;
-  if (key === FEATURE_CLICKS) return 'The feature "clicks" is metered by short links only and has no limit';
+  if (key === FEATURE_CLICKS) return CLICKS_ARE_NOT_GATED;
   const row = await findFeature(ctx, key);
   if (row === null) return unknownFeature(key, await gatedFeatures(ctx));
   return row.kind === "quantity" ? notMetered(key) : null;
