@@ -1,9 +1,11 @@
 /** A dotted host name, with an optional port, at the start of the text. */
 const BARE_HOST = /^(?:\/\/)?[\p{L}\p{N}-]+(?:\.[\p{L}\p{N}-]+)+(?::\d+)?(?:[/?#]|$)/u;
+/** A price or a date, which a URL parser would take for an IP address: 12.50 is 12.0.0.50. */
+const NUMBER = /^\d+(?:\.\d+){1,2}$/;
 
 /** Adds https:// to an address typed without a scheme. Other text is left for the server to validate. */
 export function withScheme(typed: string): string {
-  return BARE_HOST.test(typed) ? `https://${typed.replace(/^\/\//, "")}` : typed;
+  return BARE_HOST.test(typed) && !NUMBER.test(typed) ? `https://${typed.replace(/^\/\//, "")}` : typed;
 }
 
 /**

@@ -1,4 +1,5 @@
 import { unescapeFormulas } from "../../../shared/csv.ts";
+import { hasRepeatedScheme, withScheme } from "../typed-target.ts";
 import { checkCustomCode } from "../code.ts";
 import { isValidExpiry, splitTags, TAG_CHARS_MAX, TAGS_MAX, TITLE_CHARS_MAX } from "../link-fields.ts";
 import { checkTarget } from "../target.ts";
@@ -178,7 +179,9 @@ const quote = (text: string): string => `"${cut(text, QUOTED_CHARS_MAX)}"`;
  * Validates a target without the check for the site's own hosts. The backend adds that check when it validates the
  * target again.
  */
-function parseTarget(text: string): ParsedValue<string> {
+function parseTarget(typed: string): ParsedValue<string> {
+  if (hasRepeatedScheme(typed)) return { problem: "starts with http:// or https:// twice" };
+  const text = withScheme(typed);
   const checked = checkTarget(text, []);
   return checked.kind === "ok" ? { value: text } : { problem: checked.message };
 }

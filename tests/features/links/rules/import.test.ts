@@ -97,7 +97,7 @@ test.each([
   ["a percent-encoded code", "caf%C3%A9,https://s.test/café,https://x.test/,", /must contain only letters/],
   ["an expiry in the last century", "a,,https://x.test/,1970-01-01", /"expires at" is before 2000/],
   ["a missing target", "a,,,", /"target" is empty/],
-  ["a target without a scheme", "a,,x.test,", /"x.test" in the column "target" must start with http/],
+  ["a target that is only a path", "a,,/menu,", /"\/menu" in the column "target" must start with http/],
   ["a short link with a path", ",https://s.test/a/b,https://x.test/,", /code "a\/b" must contain only/],
   ["a short link without a code", ",https://s.test/,https://x.test/,", /has no code/],
 ])("%s fails only its own row", (_name, line, cause) => {
@@ -142,4 +142,16 @@ test("a title survives the formula escaping of our export", () => {
     }),
     { seed: 1, numRuns: 1000 },
   );
+});
+
+test.each([
+  ["www.example.com/menu", "https://www.example.com/menu"],
+  ["example.com:8443", "https://example.com:8443"],
+  ["http://example.com/", "http://example.com/"],
+  ["https://https://example.com/", undefined],
+  ["menu", undefined],
+  ["12.50", undefined],
+])("the URL %s is read as %s, as in the form", (typed, url) => {
+  const [row] = read(`code,target,expiredTarget\nmenu,${typed},${typed}`);
+  expect(row).toMatchObject(url ? { target: url, expiredTarget: url } : { cause: expect.any(String) });
 });
