@@ -139,7 +139,7 @@ test.each([
   ["CHF 1'020.50", "chf", "1020.5"],
   ["12,50", "eur", "12.5"],
   ["0,003", "eur", "0.003"],
-  ["1.020", "usd", "1.02"],
+  ["1,020", "usd", "1020"],
   [".5", "usd", "0.5"],
 ])("the fee %s in %s is %s", (fee, currency, amount) => {
   const { plan, errors } = read({ fee, currency });
@@ -147,8 +147,8 @@ test.each([
 });
 
 test.each([
-  ["1,020", "1020 or 1.020"],
-  ["$1,020", "1020 or 1.020"],
+  ["1.020", "1020 or 1.02"],
+  ["$1.125", "1125 or 1.1250"],
   ["€12", "currency, USD"],
   ["CA$12", "currency, USD"],
   ["12 EUR", "currency, USD"],
@@ -169,7 +169,7 @@ test.each<[string, Partial<PlanDraft>, Partial<FeatureDraft>]>([
   ["fee", { fee: "kr.12", currency: "DKK" }, {}],
   ["currency", { currency: "", fee: "5" }, {}],
   ["currency", { currency: "USB" }, {}],
-  ["fee", { fee: "1,500" }, {}],
+  ["fee", { fee: "1.500" }, {}],
   ["tokens limit", {}, { included: "5" }],
   ["tokens limit", {}, { price: "1" }],
   ["tokens perUnits", {}, { limit: "1", pricing: "package", price: "1", perUnits: "0" }],
@@ -233,4 +233,34 @@ test("tiers of tokens are shown per million and saved unchanged", () => {
 test("an empty description or order is cleared, and an order is a whole number", () => {
   expect(read({ description: " " }).plan).toMatchObject({ description: null, order: null });
   expect(Object.keys(read({ order: "-1" }).errors)).toEqual(["order"]);
+});
+
+test.each([
+  ["1.200 €", "EUR", undefined],
+  ["１.２００", "JPY", undefined],
+  ["$1,000", "USD", "1000"],
+  ["1.200,50 €", "EUR", "1200.5"],
+  ["1,20", "EUR", "1.2"],
+  ["0.125", "USD", "0.125"],
+  ["1.1250", "USD", "1.125"],
+  ["1.200", "KWD", "1.2"],
+  ["1,200", "KWD", undefined],
+])("a fee or a package's price of %s in %s is %s", (typed, currency, amount) => {
+  const { plan, errors } = read(
+    { fee: typed, currency },
+    { pricing: "package", price: typed, perUnits: "10", limit: "1" },
+  );
+  expect([plan.fee?.amount, plan.prices]).toEqual([
+    amount,
+    { tokens: { price: amount ?? "0", perUnits: 10 } },
+  ]);
+  expect(Object.keys(errors).toSorted()).toEqual(amount ? [] : ["fee", "tokens price"]);
+});
+
+test("a unit price and unedited amounts can have three decimals", () => {
+  expect(read({}, { price: "1.125" }).plan.prices).toEqual({ tokens: "1.125" });
+  expect(read({}, { price: "1,125" }).errors).toHaveProperty(["tokens price"]);
+  const terms = { fee: { amount: "1.200" }, prices: { tokens: { price: "1.125", perUnits: 10 } } };
+  const stored = { ...NEW_PLAN, ...terms, currency: "USD" };
+  expect(parsePlanDraft(toPlanDraft(stored, FEATURES), stored, []).plan).toMatchObject(terms);
 });

@@ -8,6 +8,7 @@ import { FEATURE_CLICKS, FEATURE_TOKENS } from "../../../lib/rules/billing/featu
 import { formatMoney } from "../../../lib/rules/billing/money.ts";
 import type { Pack } from "../../../lib/providers/stripe/purchases.ts";
 import { formatAmount } from "../../../lib/shared/unit-text.ts";
+import { parseAmountInput } from "../../../lib/rules/dashboard/typed-price.ts";
 import { Button } from "../../components/button.tsx";
 import { ConfirmDialog } from "../../components/dialog.tsx";
 import { SelectField, TextField } from "../../components/field.tsx";
@@ -40,19 +41,22 @@ export function PacksPanel(): ReactNode {
 
   async function submit(form: FormData): Promise<FieldErrors | null> {
     const text = (name: string): string => readFormText(form, name);
+    const currency = text("currency").toUpperCase();
+    const amount = parseAmountInput(text("amount"), currency, shown.amount);
     const pack = {
       key: text("key"),
       name: text("name"),
       feature: text("feature"),
       units: parseUnitsOrNaN(text("units")),
-      amount: text("amount"),
-      currency: text("currency").toUpperCase(),
+      amount: "price" in amount ? amount.price : "",
+      currency,
       expiresAfterDays: text("days") === "" ? undefined : parseUnitsOrNaN(text("days")),
     };
     const errors = keyAndNameErrors(
       pack,
       (packs ?? []).map(({ key }) => key).filter((key) => key !== shown.key),
     );
+    if ("error" in amount) errors["amount"] = amount.error;
     if (!(pack.units > 0)) errors["units"] = "Enter at least 1.";
     if (!((pack.expiresAfterDays ?? 1) > 0)) errors["days"] = "Enter at least 1, or nothing.";
     if (Object.keys(errors).length > 0) return errors;
@@ -145,6 +149,7 @@ function PackFields({ pack, errors }: { pack: Pack; errors: FieldErrors }): Reac
           inputMode="decimal"
           autoComplete="off"
           defaultValue={pack.amount}
+          error={errors["amount"]}
         />
         <TextField
           label="Currency"

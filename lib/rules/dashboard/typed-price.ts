@@ -1,3 +1,4 @@
+import { isCurrency, roundAmount } from "../billing/money.ts";
 import { type QuotedPriceUnit, unitPriceOf } from "./price-per.ts";
 
 /** Reads a price as people type or paste it: 12, $12, 1,020.50, 1.020,50 € or USD 12. */
@@ -45,7 +46,7 @@ export function parsePriceInput(typed: string, per: QuotedPriceUnit, currency: s
   for (const symbol of [before, after]) {
     if (symbol === undefined || own?.includes(symbol.toUpperCase())) continue;
     if (!/\p{Sc}|^[A-Z]{3}$/u.test(symbol)) return { error: NOT_A_NUMBER };
-    if (own !== null) return { error: `"${symbol}" does not match the plan's currency, ${currency}.` };
+    if (own !== null) return { error: `"${symbol}" does not match the currency, ${currency}.` };
   }
   const decimal = decimalOf(digits);
   if ("error" in decimal) return decimal;
@@ -53,4 +54,23 @@ export function parsePriceInput(typed: string, per: QuotedPriceUnit, currency: s
   return price === null
     ? { error: "A unit price can have at most 12 digits before the decimal point and 14 after it." }
     : { price };
+}
+
+/**
+ * Reads an amount that is paid as it is, such as a fee. Unlike a unit price, it rarely has three decimals, so "1,000" is
+ * a thousand and "1.200" is ambiguous. `stored` is the field's value before the edit, which is always accepted.
+ */
+export function parseAmountInput(typed: string, currency: string, stored?: string): Read {
+  const text = typed.normalize("NFKC").trim();
+  if (stored && text === stored) return { price: stored };
+  const [digits, whole, mark, rest = ""] =
+    /^([1-9]\d{0,2})([.,])(\d{3})$/.exec(PRICE.exec(text)?.[2] ?? "") ?? [];
+  if (digits === undefined || hasThreeDecimals(currency)) return parsePriceInput(text, "unit", currency);
+  if (mark === ",") return parsePriceInput(text.replace(",", ""), "unit", currency);
+  const fraction = rest.endsWith("0") ? rest.slice(0, 2) : `${rest}0`;
+  return { error: `"${digits}" could mean ${whole}${rest} or ${whole}.${fraction}. Enter one of these.` };
+}
+
+function hasThreeDecimals(currency: string): boolean {
+  return isCurrency(currency) && roundAmount("1", currency) === "1.000";
 }

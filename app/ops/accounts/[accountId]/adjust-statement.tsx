@@ -9,7 +9,7 @@ import {
   REASON_LENGTH_MAX,
 } from "../../../../lib/rules/statements/adjustments.ts";
 import { formatMoney, multiplyPrice } from "../../../../lib/rules/billing/money.ts";
-import { parsePriceInput } from "../../../../lib/rules/dashboard/typed-price.ts";
+import { parseAmountInput } from "../../../../lib/rules/dashboard/typed-price.ts";
 import { listEarlierCycles } from "../../../app/entries/cycles-before.ts";
 import { totalText } from "../../../app/statement/statement-lines.tsx";
 import { Button } from "../../../components/button.tsx";
@@ -39,7 +39,7 @@ export function AdjustStatement(props: Props): ReactNode {
 
   async function submit(form: FormData): Promise<string | null> {
     const currency = readFormText(form, "currency").toUpperCase();
-    const read = parsePriceInput(readFormText(form, "amount"), "unit", currency);
+    const read = parseAmountInput(readFormText(form, "amount"), currency);
     if ("error" in read) return read.error;
     const isCredit = readFormText(form, "type") === "credit";
     const amount = multiplyPrice(read.price, isCredit ? -1 : 1);

@@ -191,7 +191,9 @@ function PlanForm(props: {
           </Panel>
         )}
         <SaveBar error={error} isBusy={isBusy}>
-          {(isAddOn ? describeAddOn : describePlanPricing)(plan, unitName)}
+          {draft.fee.trim() !== "" && errors["fee"] !== undefined
+            ? "The fee is not a valid amount yet."
+            : (isAddOn ? describeAddOn : describePlanPricing)(plan, unitName)}
         </SaveBar>
       </form>
       {confirmation}

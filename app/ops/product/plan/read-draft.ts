@@ -5,7 +5,7 @@ import { FEATURE_CLICKS, KEY_PATTERN, KEY_RULE } from "../../../../lib/rules/bil
 import { isCurrency } from "../../../../lib/rules/billing/money.ts";
 import { priceKey, type PriceRule } from "../../../../lib/rules/billing/prices.ts";
 import type { QuotedPriceUnit } from "../../../../lib/rules/dashboard/price-per.ts";
-import { parsePriceInput } from "../../../../lib/rules/dashboard/typed-price.ts";
+import { parseAmountInput, parsePriceInput } from "../../../../lib/rules/dashboard/typed-price.ts";
 import type { Cap } from "../../../../lib/rules/gate/types.ts";
 import { type FieldName, ROLLOVER_CYCLES_MAX } from "../../../../lib/rules/pricing/fields.ts";
 import { getOwnProperty } from "../../../../lib/shared/own-value.ts";
@@ -35,9 +35,17 @@ class Fields {
     return parsed.kind === "units" ? parsed.units : undefined;
   }
 
-  price(field: string, typed: string, per: QuotedPriceUnit = "unit"): string | undefined {
-    if (typed.trim() === "") return undefined;
-    const read = parsePriceInput(typed, per, this.currency);
+  price(field: string, typed: string, per: QuotedPriceUnit): string | undefined {
+    return typed.trim() === "" ? undefined : this.checked(field, parsePriceInput(typed, per, this.currency));
+  }
+
+  amount(field: string, typed: string, stored: string | undefined): string | undefined {
+    return typed.trim() === ""
+      ? undefined
+      : this.checked(field, parseAmountInput(typed, this.currency, stored));
+  }
+
+  private checked(field: string, read: ReturnType<typeof parsePriceInput>): string | undefined {
     if ("price" in read) return read.price;
     this.errors[field] = read.error;
     return undefined;
@@ -82,7 +90,7 @@ export function parsePlanDraft(
   const [included, includedPerSeat] = [unitsIn("included"), unitsIn("includedPerSeat")];
   const includedPerDay = unitsIn("includedPerDay");
   const prices = byFeature((each, key) =>
-    asStored(readPrice(each, fields), getOwnProperty(stored.prices, key)),
+    asStored(readPrice(each, fields, getOwnProperty(stored.prices, key)), getOwnProperty(stored.prices, key)),
   );
   const limits = byFeature((each, key) => {
     const limit = each.isUnlimited ? null : fields.units(`${key} limit`, each.limit);
@@ -94,7 +102,7 @@ export function parsePlanDraft(
     if (limit === undefined && isSold && key !== FEATURE_CLICKS) errors[`${key} limit`] ??= NO_LIMIT;
     return limit;
   });
-  const amount = asStored(fields.price("fee", draft.fee), stored.fee?.amount);
+  const amount = asStored(fields.amount("fee", draft.fee, stored.fee?.amount), stored.fee?.amount);
   if (stored.isAddOn && amount === undefined) errors["fee"] ??= "Enter a fee, or 0 for a free add-on.";
   if (
     currency === undefined
@@ -186,8 +194,9 @@ function readKey(errors: Errors, field: string, typed: string): string {
 function readPrice(
   { feature: { key }, pricing, price, perUnits, tiers, tiersPer }: FeatureDraft,
   fields: Fields,
+  stored: PriceRule | undefined,
 ): PriceRule | undefined {
-  const priceIn = (field: string, typed: string, per?: QuotedPriceUnit): string =>
+  const priceIn = (field: string, typed: string, per: QuotedPriceUnit): string =>
     fields.required(field, fields.price(field, typed, per), "0");
   const unitsIn = (field: string, typed: string, aboveUnits: number): number => {
     const units = fields.required(field, fields.units(field, typed), aboveUnits + 1);
@@ -195,8 +204,17 @@ function readPrice(
       fields.errors[field] = `Enter a number above ${aboveUnits.toLocaleString("en-US")}.`;
     return units;
   };
-  if (pricing === "package")
-    return { price: priceIn(`${key} price`, price), perUnits: unitsIn(`${key} perUnits`, perUnits, 0) };
+  if (pricing === "package") {
+    const amount = fields.amount(
+      `${key} price`,
+      price,
+      typeof stored === "object" && "price" in stored ? stored.price : undefined,
+    );
+    return {
+      price: fields.required(`${key} price`, amount, "0"),
+      perUnits: unitsIn(`${key} perUnits`, perUnits, 0),
+    };
+  }
   if (pricing !== "graduated" && pricing !== "volume") return fields.price(`${key} price`, price, pricing);
   let lastUnits = 0;
   return {
