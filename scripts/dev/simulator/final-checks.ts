@@ -11,6 +11,7 @@ import type { SimulatedAccount, SimulationState } from "./perform.ts";
 import type { Customer } from "./provider.ts";
 import { SumsByKey } from "./sums.ts";
 import { hasOnlyUnbillableUsage } from "./unknown-agreements.ts";
+import { checkClickRefunds } from "./click-refunds.ts";
 import { checkInvariant } from "./violation.ts";
 import type { SimulatedWorld } from "./world.ts";
 import { outboxOf, stripeUnitsOf } from "./stripe.ts";
@@ -35,6 +36,7 @@ export function checkFinalState(scene: SimulationState): void {
   const none = (found: readonly Row[], rule: string): void =>
     checkInvariant(found.length === 0, rule, () => JSON.stringify(found[0]));
   world.checks.checkDurability();
+  checkClickRefunds(world);
   none(
     ["budgets", "grants", "capWindows"].flatMap(rows).filter(({ heldUnits }) => heldUnits !== 0),
     "all holds are eventually released",

@@ -89,7 +89,10 @@ export class LedgerChecks {
     for (const part of UNIT_FIELDS) this.counted.add(`${name} ${part}`, entry[part] ?? 0);
     shards.add(name);
     if (entry.correctsEntryId !== null) this.correction(entry, entry.correctsEntryId);
-    const { kind, linkId } = entry.origin;
+    const isRefund = entry.origin.kind === "take_back";
+    const { kind, linkId } = (
+      isRefund ? (this.mirror.rows("entries").get(entry.correctsEntryId!) as EntryRow) : entry
+    ).origin;
     if (kind !== "click" || linkId === undefined) return;
     this.clicks.add(linkId, entry.units);
     links.add(linkId);
@@ -102,8 +105,7 @@ export class LedgerChecks {
     const rows = known ? [row] : [this.mirror.rows("entries").get(entryId) as EntryRow, row];
     for (const each of rows)
       for (const part of UNIT_FIELDS) sums.add(`${each.meterId} ${part}`, each[part] ?? 0);
-    // A correction with a `budgetCycle` is a refund, because no other correction changes a budget.
-    if (row.budgetCycle !== null) this.refunded.add(entryId);
+    if (row.origin.kind === "take_back") this.refunded.add(entryId);
   }
 
   private family({ correctsEntryId }: EntryRow): void {

@@ -1,5 +1,6 @@
 import { FEATURE_TOKENS } from "../../../lib/rules/billing/features.ts";
 import type { RandomChoices } from "./chance.ts";
+import { refundClicks } from "./click-refunds.ts";
 import { recordClicks, type SimulatedShortLink } from "./clicks.ts";
 import { FEATURES } from "./features.ts";
 import { admit, type JobRequest, type Tenant } from "./job-life.ts";
@@ -86,6 +87,8 @@ export async function performStep(scene: SimulationState, step: Step): Promise<v
         step.number,
         chance,
       );
+    case "click_refund":
+      return refundClicks(world, chance);
     case "link_change":
       return changeShortLink(scene, chance);
     case "reminder":

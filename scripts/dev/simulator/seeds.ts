@@ -30,3 +30,5 @@ export const sendsTermEnd = (seeded: Seeded): boolean => hasRuns(seeded) && hasY
 interface Seeded {
   readonly seed: number;
 }
+
+export const hasClickRefunds = ({ seed }: Seeded): boolean => seed >= 1_000_000_000;

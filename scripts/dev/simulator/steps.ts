@@ -1,6 +1,6 @@
 import { RandomChoices } from "./chance.ts";
 import { isHighWebhookLossSeed } from "./faults.ts";
-import { hasAddOns, sendsTermEnd } from "./seeds.ts";
+import { hasAddOns, hasClickRefunds, sendsTermEnd } from "./seeds.ts";
 
 /**
  * One external action in a simulation. A step's random choices are seeded by its own number, so removing other steps
@@ -47,6 +47,8 @@ const WEIGHTS = {
   replay: 2,
   clock_step: 3,
   engine_crash: 2,
+  /** Only in the seeds that have it. */
+  click_refund: 0,
 } as const;
 
 export type StepKind = keyof typeof WEIGHTS;
@@ -69,6 +71,7 @@ export function makeSteps(seed: number, count: number): Step[] {
     // A yearly term refuses about half of the changes.
     ...(sendsTermEnd({ seed }) && { local_plan_change: 16 }),
     ...(hasAddOns({ seed }) && { local_plan_change: 24, plan_edit: 8 }),
+    ...(hasClickRefunds({ seed }) && { click_refund: 5 }),
   };
   let atMs = 0;
   return Array.from({ length: count }, (_, index) => {
