@@ -9,10 +9,12 @@ import { apiServer } from "../../lib/rules/archive/api-server.ts";
 import { ArchiveFolder } from "../../lib/rules/archive/folder.ts";
 import { runArchive } from "../../lib/rules/archive/run.ts";
 import { systemHost } from "../../lib/local-convex/host.ts";
+import { hashApiKey } from "../../lib/server/auth/api-keys.ts";
 import { SettlementRetryQueue } from "../../lib/server/gateway/settlements.ts";
 import { UsageFiles } from "../../lib/server/gateway/usage-files.ts";
 import { DAY_MS, MINUTE_MS } from "../../lib/shared/durations.ts";
 import { thisRelease } from "../../scripts/stack/release.ts";
+import { SERVER_SECRET } from "../helpers/backend.ts";
 import { localBackend } from "../helpers/local-backend.ts";
 import { openProduct, resultStatuses } from "../helpers/product.ts";
 import { StripeEmulator } from "../../lib/emulators/stripe/emulator.ts";
@@ -510,3 +512,90 @@ test("ff699ed6: its `release` row stops an older version that would lose its sch
     localBackend({ functionsDir, dataFile: join(folder, "data/convex.sqlite"), release }),
   ).rejects.toThrow(/written by Holdfast 0\.4\.0.*pending call/);
 });
+
+test("ab7ad5e3: its statements, customers and billed clicks are unchanged", async () => {
+  const { recorded, backend, operator, service, statement, as } = await upgrade("ab7ad5e3");
+  const { statements, operatorResponses, serviceResponses, link } = recorded.billing;
+  expect(await operator("GET /plans")).toMatchObject(operatorResponses["/plans"]);
+  const totals = {
+    agent: ["20.00", "20.00"],
+    // $20, two add-ons of $39 from the middle of November, and 100 units of overage.
+    "add-ons": ["60.00", "98.00"],
+    // 4 and 6 clicks at $0.25.
+    clicked: ["1.00", "1.50"],
+    "displaced-change": ["419.00", "419.00"],
+    "displaced-move": ["40.00", "40.00"],
+  };
+  for (const [id, amounts] of Object.entries(totals)) {
+    const { customer } = serviceResponses[`/customers/${id}`];
+    expect(await service(`GET /customers/${id}`)).toMatchObject({ customer });
+    for (const [index, cycle] of ["2026-11", "2026-12"].entries()) {
+      const released = statements[`${id} ${cycle}`];
+      expect
+        .soft(await statement(customer.accountId, cycle), `${id} ${cycle}`)
+        .toMatchObject({ ...billOf(released), fees: released.fees, total: amounts[index] });
+    }
+  }
+  expect(await as("clicked")(`GET /links/${link.id}`)).toMatchObject({
+    link: { code: link.code, billedUnits: 10 },
+  });
+
+  // One of the two add-ons ends with December.
+  backend.clock.advanceMs(23 * DAY_MS);
+  expect(await as("add-ons")("GET /usage/statement")).toMatchObject({ total: "59.00" });
+  expect(await as("add-ons")("GET /usage")).toMatchObject({ included: { units: 4900 } });
+});
+
+test("ab7ad5e3: its run keeps its budget, children and job key until it is settled", async () => {
+  const { recorded, backend, operator, as } = await upgrade("ab7ad5e3");
+  const { run, childJobId, jobKey } = recorded.billing;
+  const agent = as("agent");
+  const settle = (jobId: string, usedUnits: number) =>
+    agent(`POST /jobs/${jobId}/settle`, { outcome: "completed", usedUnits, fence: 1 });
+  await operator("PUT /models/tiny", {
+    protocol: "openai",
+    baseUrl: "http://127.0.0.1:9/v1",
+    maxOutputTokens: 100,
+  });
+  const useKey = () =>
+    backend.mutation("gateway:resolve", {
+      name: "tiny",
+      serverSecret: SERVER_SECRET,
+      keyHash: hashApiKey(jobKey),
+    });
+  expect(await agent(`GET /jobs/${run.id}`)).toMatchObject({ job: run });
+
+  // Of the budget of 5,000, one child has used 700 and another holds 2,000.
+  expect(await agent("POST /jobs", { key: "third", units: 2301, parentJobId: run.id })).toMatchObject({
+    code: "held_by_running_jobs",
+    freeUnits: 2300,
+  });
+  await settle(childJobId, 1500);
+  // The key keeps the run alive without heartbeats.
+  await backend.advanceMs(5 * MINUTE_MS);
+  expect(JSON.stringify(await useKey())).toContain(run.id);
+  await settle(run.id, 100);
+  await expect(useKey()).rejects.toMatchObject({ data: { code: "unauthorized" } });
+  expect(await agent("GET /usage")).toMatchObject({ usedUnits: 2300, heldUnits: 0 });
+  expect(await agent("GET /usage/statement")).toMatchObject({ total: "33.00" });
+  await agent("POST /usage/refunds", { jobId: run.id });
+  expect(await agent("GET /usage/statement")).toMatchObject({ total: "20.00" });
+  expect(await operator("POST /ops/audit")).toMatchObject({ repaired: 0 });
+});
+
+test.each([
+  // From Max with two add-ons, to Starter at $20 with one add-on at $39.
+  ["downgrade", "displaced-change", "max", 5900],
+  // From $40 to $50.
+  ["price move", "displaced-move", "pro", 5000],
+])(
+  "ab7ad5e3: a %s that a cancellation displaced returns with the subscription",
+  async (_name, id, plan, total) => {
+    const { backend, service, stripe } = await upgrade("ab7ad5e3");
+    const { customer } = await service(`PUT /customers/${id}/subscription`, { plan });
+    await backend.advanceMs(5 * MINUTE_MS);
+    backend.clock.advanceMs(23 * DAY_MS);
+    stripe.catchUp();
+    expect(stripe.invoicesOf(customer.stripeCustomerId).at(-1)).toMatchObject({ total });
+  },
+);

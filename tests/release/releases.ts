@@ -8,6 +8,7 @@ import fourth from "./5cf0195e.json" with { type: "json" };
 import fifth from "./6b028155.json" with { type: "json" };
 import first from "./89bf7d2.json" with { type: "json" };
 import third from "./99a81782.json" with { type: "json" };
+import seventh from "./ab7ad5e3.json" with { type: "json" };
 import second from "./dd609f6e.json" with { type: "json" };
 import sixth from "./ff699ed6.json" with { type: "json" };
 
@@ -43,6 +44,7 @@ export const RELEASES: readonly Release[] = [
   { commit: "5cf0195e", ...fourth },
   { commit: "6b028155", ...fifth },
   { commit: "ff699ed6", ...sixth },
+  { commit: "ab7ad5e3", ...seventh },
 ];
 
 export const findRemovedNames = (released: readonly string[], current: readonly string[]): string[] =>

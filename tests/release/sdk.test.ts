@@ -11,7 +11,7 @@ import { startProxiedHoldfast } from "../lib/sdk/holdfast-server.ts";
 import { startModel, WORD } from "../lib/sdk/model-server.ts";
 import { unpack } from "./releases.ts";
 
-test.each(["dd609f6e", "99a81782", "5cf0195e", "6b028155", "ff699ed6"])(
+test.each(["dd609f6e", "99a81782", "5cf0195e", "6b028155", "ff699ed6", "ab7ad5e3"])(
   "the packed SDK of %s works against the current server",
   async (commit) => {
     const folder = unpack(`${commit}-sdk.tgz`);
@@ -88,3 +88,22 @@ test.each(["dd609f6e", "99a81782", "5cf0195e", "6b028155", "ff699ed6"])(
     expect(errors).toEqual([]);
   },
 );
+
+test("the packed SDK of ab7ad5e3 shares a run's budget, and refunds the run", async () => {
+  const sdk = (await import(join(unpack("ab7ad5e3-sdk.tgz"), "package/dist/index.js"))) as typeof Sdk;
+  const server = await startProxiedHoldfast();
+  onTestFinished(() => server.close());
+  const client = new sdk.Holdfast({ baseUrl: server.baseUrl, apiKey: server.apiKey });
+  const customer = "team_42";
+  await client.customers.upsert(customer, { limits: { tokens: 1000 } });
+  const jobId = await client.run({ customer, units: 500 }, async (job) => {
+    await job.run({ units: 400 }, (child) => child.charge(300));
+    const refusal = await job.start({ units: 201 }).catch(sdk.refusalOf);
+    expect(refusal).toMatchObject({ code: "limit_reached", parentJobId: job.id, freeUnits: 200 });
+    expect((await job.createKey()).secret).toMatch(/^hf_/);
+    return job.id!;
+  });
+  expect(await client.usage.get({ customer })).toMatchObject({ usedUnits: 300, heldUnits: 0 });
+  await client.usage.refund({ customer, jobId });
+  expect(await client.usage.get({ customer })).toMatchObject({ usedUnits: 0 });
+});

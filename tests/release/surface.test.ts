@@ -197,6 +197,9 @@ expectTypeOf<
     sdk.PlanKey<sdk.PriceList>,
     sdk.Offers,
     sdk.LinkBlockedProblem,
+    sdk.ChildJobOptions,
+    sdk.RefusalProblem,
+    ai.RefusalProblem,
     ai.MiddlewareOptions,
     ai.ModelUsage,
   ]

@@ -74,7 +74,14 @@ test("webhooks and alerts keep their released fields", async () => {
     included: { tokens: 10 },
     lowBalance: { tokens: 10 },
   });
-  const team = await customer("team", { plan: "team" });
+  await operator("PUT /plans/sso", {
+    name: "SSO",
+    isAddOn: true,
+    limits: {},
+    currency: "USD",
+    fee: { amount: "3" },
+  });
+  const team = await customer("team", { plan: "team", addOns: { sso: 1 } });
   await service("PUT /customers/team/grants/top-up", { units: 50 });
   await team("POST /usage/events", { events: [{ key: "used", units: 100 }] });
   await operator(`PUT /accounts/${team.accountId}/adjustments/setup`, {

@@ -36,10 +36,10 @@ interface Recorded {
   readonly responses: Responses;
   /** Only in release dd609f6e. `tests/release/billing.test.ts` checks the local customers of later releases. */
   readonly product?: Product;
-  /** Since release ff699ed6: a blocked short link, and a short link of a blocked account. */
+  /** Only in release ff699ed6: a blocked short link, and a short link of a blocked account. */
   readonly blockedCodes?: readonly string[];
   /**
-   * Since release ff699ed6: a model call that ended while the database was unavailable, and a key of the call's
+   * Only in release ff699ed6: a model call that ended while the database was unavailable, and a key of the call's
    * customer.
    */
   readonly spooledUsage?: { readonly apiKey: string; readonly usedUnits: number };
@@ -56,6 +56,7 @@ const EXPECTED: Readonly<Record<string, { limitUnits: number; bareClicks: null[]
   "6b028155": { limitUnits: 100_000, bareClicks: [null] },
   "99a81782": { limitUnits: 100_000, bareClicks: [null] },
   ff699ed6: { limitUnits: 100_000, bareClicks: [null, null] },
+  ab7ad5e3: { limitUnits: 100_000, bareClicks: [null] },
 };
 const SOURCES = ["backup", "data directory"];
 const REFERRERS = ["recorded", "spooled-1", "spooled-2"].map((name) => `https://${name}.example.com/`);
