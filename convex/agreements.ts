@@ -5,6 +5,7 @@ import { must } from "../lib/shared/assert";
 import { internal } from "./_generated/api";
 import { internalMutation, internalQuery } from "./_generated/server";
 import { pagedMutation } from "./lib/background";
+import { followProviderPeriod } from "./model/customers/providerPeriod";
 import { freezeAnchor, needsAnchorFromProvider, setAnchorFromSubscription } from "./model/ledger/cycleAnchor";
 import { agreementsOf } from "./lib/lookups";
 import { queueReopenedMeters } from "./model/ledger/meters";
@@ -43,9 +44,10 @@ export const learn = internalMutation({
     listed: v.array(listedAgreementValidator),
     /** The start of the provider's cycles, or null if the provider did not report it. */
     anchorMs: v.union(v.number(), v.null()),
+    period: v.optional(v.object({ agreementId: v.string(), startMs: v.number(), endMs: v.number() })),
   },
   returns: v.null(),
-  handler: async (ctx, { accountId, sentAtMs, listed, anchorMs }) => {
+  handler: async (ctx, { accountId, sentAtMs, listed, anchorMs, period }) => {
     const stored = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
     // Ignore the list if the account was merged into another while the request was in flight. The surviving account
     // makes its own request.
@@ -56,8 +58,8 @@ export const learn = internalMutation({
     const all = account.source === "lab" ? [] : await agreementsOf(ctx, accountId);
     // Compare only the billing agreements with the account's own provider, because the list does not include Stripe's.
     const known = all.filter(({ provider }) => provider === undefined);
-    // If the cycle anchor (the time from which cycles are counted) is still unconfirmed, freeze the one that a billing
-    // event set. No better one will arrive if the provider lists billing agreements without a cycle start, or if all
+    // If the cycle anchor is still unconfirmed, freeze the one that a billing event set.
+    // No better one will arrive if the provider lists billing agreements without a cycle start, or if all
     // agreements have ended and are no longer listed.
     const haveEnded =
       known.length > 0 && known.every(({ untilMs }) => untilMs !== null && untilMs <= sentAtMs);
@@ -86,8 +88,13 @@ export const learn = internalMutation({
     if (changes.isNoneInForce && sentAtMs > (noneAtMs ?? 0)) {
       await ctx.db.patch(accountId, { noAgreementAtMs: sentAtMs });
     }
-    if (changes.changedFromMs !== null) {
-      const fromMs = earliestAffectedMs(changes.changedFromMs);
+    let { changedFromMs } = changes;
+    if (period !== undefined && (await followProviderPeriod(ctx, account, period, Date.now()))) {
+      account = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
+      changedFromMs = Math.min(changedFromMs ?? Infinity, period.startMs);
+    }
+    if (changedFromMs !== null) {
+      const fromMs = earliestAffectedMs(changedFromMs);
       const next = await reassignEntryBatch(ctx, account, { fromMs, at: null, cursor: null });
       if (next !== null)
         await ctx.scheduler.runAfter(0, internal.agreements.move, { accountId: account._id, ...next });

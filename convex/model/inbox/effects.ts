@@ -9,6 +9,7 @@ import { insertAccount } from "../accounts/accounts";
 import { queueWebhook } from "../records/webhooks/queue";
 import { invalidateLimits } from "../pricing/limits";
 import { reassignEntriesFrom } from "../ledger/agreements";
+import { needsAnchorFromProvider } from "../ledger/cycleAnchor";
 import { insertCredit } from "../accounts/credits";
 import { queueReopenedMeters } from "../ledger/meters";
 import { findAgreement } from "../ledger/meterState";
@@ -139,9 +140,12 @@ async function change(
  * sign-in, because the customer may never sign in.
  */
 async function readSubscription(ctx: MutationCtx, account: Doc<"accounts">): Promise<void> {
-  const { _id: accountId, provider, isThrowAway } = account;
-  if (!hasExternalProvider({ provider }) || isThrowAway === true) return;
-  await ctx.scheduler.runAfter(0, internal.limits.readInBackground, { accountId });
+  if (isAtProvider(account))
+    await ctx.scheduler.runAfter(0, internal.limits.readInBackground, { accountId: account._id });
+}
+
+function isAtProvider(account: Doc<"accounts">): boolean {
+  return hasExternalProvider(account) && account.isThrowAway !== true;
 }
 
 /**
@@ -158,6 +162,9 @@ async function writeAgreement(
   if (row === null) {
     await ctx.db.insert("agreements", { accountId: account._id, agreementId, planKey, fromMs, untilMs });
     await reassignEntriesFrom(ctx, account, fromMs);
+    // While the anchor is unknown, `readSubscription` makes this read.
+    if (isAtProvider(account) && !needsAnchorFromProvider(account))
+      await ctx.scheduler.runAfter(0, internal.model.providers.syncAgreements.run, { accountId: account._id });
     return;
   }
   if (row.accountId !== account._id) throw new Error(`agreement ${agreementId} belongs to another account`);

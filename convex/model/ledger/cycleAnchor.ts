@@ -1,10 +1,12 @@
 import { cycleAt } from "../../../lib/rules/billing/cycle";
+import { CYCLE_MISMATCH_MS_MAX } from "../../../lib/rules/metering/report-state";
 import { DAY_MS } from "../../../lib/shared/durations";
 import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { hasExternalProvider } from "../../../lib/rules/billing/provider";
 import { setReviewFinding } from "../reviews/findings";
+import { metersOfAccount, reportStateOf } from "./meterState";
 
 /**
  * The cycle anchor is the instant from which an account's cycles are counted. It must match the provider's, because the
@@ -74,6 +76,26 @@ export async function setAnchor(
 }
 
 /**
+ * Whether the account's cycles may still move to an agreement's period. They may not once the provider could have a
+ * total of that agreement, or if the agreement has usage from before `startMs` that is waiting for this period.
+ */
+export async function canFollowPeriod(
+  ctx: MutationCtx,
+  account: Doc<"accounts">,
+  agreementId: string,
+  startMs: number = 0,
+): Promise<boolean> {
+  if (account.cycleAnchorSource === "operator") return false;
+  for (const meter of await metersOfAccount(ctx, account._id)) {
+    if (meter.agreementId !== agreementId) continue;
+    if (meter._creationTime < startMs - CYCLE_MISMATCH_MS_MAX) return false;
+    const { confirmed, pending, unsure } = await reportStateOf(ctx, meter._id);
+    if ((confirmed ?? pending ?? unsure) !== null) return false;
+  }
+  return true;
+}
+
+/**
  * Opens a review if the provider's cycle differs from Holdfast's by more than a day, because a month could then be
  * billed twice or not at all. A smaller difference is rounding or a late renewal. A cycle start that an operator set is
  * trusted.
@@ -86,8 +108,10 @@ export async function reviewCycleMismatch(
 ): Promise<void> {
   const { _id: accountId, cycleAnchorMs, cycleAnchorSource, cycleAnchorFrozenAtMs } = account;
   if (cycleAnchorFrozenAtMs === null || cycleAnchorSource === "operator") return;
-  const besideMs = cycleAt(cycleAnchorMs, periodStartMs + DAY_MS).startMs;
-  const newestMs = cycleAt(cycleAnchorMs, nowMs - DAY_MS).startMs;
+  // A shortened cycle started after the period that it now ends with, so only the anchor can be compared.
+  const schedule = account.cycleRestarts?.at(-1)?.isAtBorder ? cycleAnchorMs : account;
+  const besideMs = cycleAt(schedule, periodStartMs + DAY_MS).startMs;
+  const newestMs = cycleAt(schedule, nowMs - DAY_MS).startMs;
   const isOnOtherDay = Math.abs(besideMs - periodStartMs) > DAY_MS;
   const hasGoneOn = newestMs - periodStartMs > DAY_MS;
   if (!isOnOtherDay && !hasGoneOn) return;

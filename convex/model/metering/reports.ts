@@ -7,7 +7,7 @@ import { MINUTE_MS } from "../../../lib/shared/durations";
 import type { Doc } from "../../_generated/dataModel";
 import { internalMutation, type MutationCtx } from "../../_generated/server";
 import { agreementsOf } from "../../lib/lookups";
-import { needsAnchorFromProvider, reviewLongDeferral } from "../ledger/cycleAnchor";
+import { canFollowPeriod, needsAnchorFromProvider, reviewLongDeferral } from "../ledger/cycleAnchor";
 import { setReportDueTime } from "../ledger/marks";
 import { meterClosesAtMs, ledgerUnitsOf, meterAndAccount, reportStateOf } from "../ledger/meterState";
 import { deltaClaimValidator, findDeltaMeter } from "../providers/meters";
@@ -44,8 +44,8 @@ const claimValidator = v.union(
   deltaClaimValidator,
   v.object({ kind: v.literal("read_back"), target: meterReportingContextValidator, version: v.number() }),
   /**
-   * The usage may belong to a billing agreement that only the provider knows yet. Read the agreements, then claim
-   * again.
+   * The usage may belong to a billing agreement or period that only the provider knows yet. Read the agreements,
+   * then claim again.
    */
   v.object({ kind: v.literal("read_agreements"), accountId: v.id("accounts") }),
   /** The account has no provider, so the meter's total was stored in Holdfast instead. */
@@ -85,7 +85,13 @@ export const claim = internalMutation({
         step.kind === "unmetered" && (ledgerUnits !== 0 || !needsAnchorFromProvider(account));
       const mayHaveSuccessor =
         step.kind === "review" && destination.closesAtMs < meter.cycleEndMs && hasExternalProvider(account);
-      if ((lacksAgreement || mayHaveSuccessor) && areAgreementsRead === undefined)
+      const isFirstWrite = step.kind === "send" && stored.confirmed === null;
+      if (
+        areAgreementsRead === undefined &&
+        (lacksAgreement ||
+          mayHaveSuccessor ||
+          (isFirstWrite && (await mayHaveOwnPeriod(ctx, account, meter))))
+      )
         return { kind: "read_agreements", accountId: account._id };
       if (lacksAgreement && (!areAgreementsRead || (await awaitsListing(ctx, account)))) {
         await setReportDueTime(ctx, meterId, nowMs + AGREEMENTS_RETRY_MS);
@@ -103,6 +109,18 @@ export const claim = internalMutation({
     return { kind, target, version, totalUnits: step.totalUnits, startBeforeMs, token };
   },
 });
+
+/** Whether the meter's agreement may have started a period that the cycles must follow before its first total is sent. */
+async function mayHaveOwnPeriod(
+  ctx: MutationCtx,
+  account: Doc<"accounts">,
+  { agreementId }: Doc<"meters">,
+): Promise<boolean> {
+  if (agreementId === null || !hasExternalProvider(account)) return false;
+  const hasSetAnchor =
+    account.cycleAnchorSource === "subscription" && (await agreementsOf(ctx, account._id)).length === 1;
+  return !hasSetAnchor && (await canFollowPeriod(ctx, account, agreementId));
+}
 
 /** Whether a billing event named a billing agreement that the provider's list does not show yet. */
 async function awaitsListing(ctx: MutationCtx, account: Doc<"accounts">): Promise<boolean> {

@@ -1,6 +1,8 @@
+import { v } from "convex/values";
 import { internal } from "../../_generated/api";
 import type { Id } from "../../_generated/dataModel";
 import type { ActionCtx } from "../../_generated/server";
+import { internalAction } from "../../lib/conflictRetry";
 import type { AccountProvider } from "../ledger/agreements";
 import { ADAPTERS } from "./providers";
 
@@ -28,3 +30,13 @@ export async function syncAgreements(
     return "failed";
   }
 }
+
+/** Reads the agreements after a billing event has added one, because the event does not say when its period began. */
+export const run = internalAction({
+  args: { accountId: v.id("accounts") },
+  returns: v.null(),
+  handler: async (ctx, { accountId }): Promise<null> => {
+    await syncAgreements(ctx, accountId);
+    return null;
+  },
+});

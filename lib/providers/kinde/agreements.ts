@@ -1,3 +1,4 @@
+import type { ProviderPeriod } from "../../rules/billing/provider.ts";
 import type { ManagementApi } from "./api.ts";
 import type { Failure } from "./failure.ts";
 import { readPages, listTooLongFailure } from "./paging.ts";
@@ -49,4 +50,13 @@ export async function readAgreements(
 export function newestPeriodStartMs(agreements: readonly Agreement[]): number | null {
   const startsMs = agreements.flatMap(({ periodStartMs }) => periodStartMs ?? []);
   return startsMs.length === 0 ? null : Math.max(...startsMs);
+}
+
+/** The newest period of the active agreements, if Kinde gives its exact start and end. */
+export function newestPeriod({ agreements, sentAtMs }: FetchedAgreements): ProviderPeriod | undefined {
+  const active = agreements.filter(({ expiresAtMs }) => (expiresAtMs ?? Infinity) > sentAtMs);
+  const startMs = newestPeriodStartMs(active);
+  const newest = active.find(({ periodStartMs }) => periodStartMs === startMs);
+  if (startMs === null || newest === undefined || newest.periodEndMs === null) return undefined;
+  return { agreementId: newest.id, startMs, endMs: newest.periodEndMs };
 }

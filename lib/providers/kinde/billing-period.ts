@@ -4,12 +4,11 @@ import type { FetchedAgreements } from "./agreements.ts";
 
 /*
  * Kinde applies a total to the billing agreement's current period, and resets the meter when that period ends. If a plan
- * change starts a new period, Kinde's periods end on another day than Holdfast's cycles. A cycle then spans two periods,
+ * change starts a new period that Holdfast's cycles cannot follow (see `followProviderPeriod`), a cycle spans two periods,
  * and writing its total in both would bill the usage twice.
  *
  * A cycle's total is therefore written in only one period: the one that contains the cycle's decisive instant, which is
- * just before its end. Each invoice then has the usage of one whole cycle. Holdfast's cycles do not move, so a plan change
- * grants no new allowance.
+ * just before its end. Each invoice then has the usage of one whole cycle.
  */
 
 /** A period that ends after this instant counts as ending with the cycle, because the two can differ slightly. */

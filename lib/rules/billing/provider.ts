@@ -167,6 +167,14 @@ export interface AgreementsReadResult {
   readonly listed: { agreementId: string; planKey: string | null; untilMs: number | null }[];
   /** The instant that cycles are counted from, if the provider reports it. */
   readonly anchorMs: number | null;
+  /** The newest billing period, if the provider reports its exact start and end. */
+  readonly period?: ProviderPeriod;
+}
+
+export interface ProviderPeriod {
+  readonly agreementId: string;
+  readonly startMs: number;
+  readonly endMs: number;
 }
 
 /**

@@ -1,6 +1,6 @@
 import { anchorOfPeriod } from "../../../../lib/rules/billing/cycle";
 import type { AgreementsReadResult, LimitProvider } from "../../../../lib/rules/billing/provider";
-import { newestPeriodStartMs } from "../../../../lib/providers/kinde/agreements";
+import { newestPeriod, newestPeriodStartMs } from "../../../../lib/providers/kinde/agreements";
 import { firstSubscribedMs } from "../../../../lib/providers/kinde/entitlements";
 import { kindeProvider } from "../../../../lib/providers/kinde/provider";
 import type { Id } from "../../../_generated/dataModel";
@@ -33,7 +33,7 @@ export async function readKindeAgreements(
   });
   const periodStartMs = newestPeriodStartMs(read.agreements);
   const anchorMs = periodStartMs === null ? null : anchorOfPeriod(periodStartMs);
-  const result = { sentAtMs: read.sentAtMs, listed };
+  const result = { sentAtMs: read.sentAtMs, listed, period: newestPeriod(read) };
   if (anchorMs !== null || listed.length === 0 || !needsAnchor) return { ...result, anchorMs };
   // Take the cycle anchor (the time from which cycles are counted) from the subscription's start, because the current
   // period did not determine it. A period that starts on the last day of a short month is ambiguous: February 28 fits

@@ -1,5 +1,5 @@
 import { describe, expect, onTestFinished, test } from "vitest";
-import { cycleAt } from "../../../../lib/rules/billing/cycle.ts";
+import { type Cycle, cycleAt } from "../../../../lib/rules/billing/cycle.ts";
 import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from "../../../../lib/shared/durations.ts";
 import type { StoredRow } from "../../../helpers/backend.ts";
 import { customerEvent, deliverToInbox, FREE, PRO } from "../../../helpers/inbox.ts";
@@ -8,26 +8,23 @@ import { sizeForRun } from "../../../helpers/size.ts";
 import { machineCaller } from "../../../lib/emulators/kinde/calls.ts";
 
 /*
- * A plan change at Kinde either continues the billing cycle or starts a new one. Under both readings, what Kinde would
- * invoice plus what the reviews show as unbilled must equal the recorded usage.
+ * A plan change at Kinde either continues the billing cycle or starts a new one. Under both readings, Kinde must invoice
+ * the recorded usage. If the cycles cannot follow a new period, reviews must show what it does not invoice.
  */
 
-const READINGS = ["same_cycle", "new_cycle"] as const;
 const WEBHOOKS = ["at once", "a step late", "never"] as const;
-type Reading = (typeof READINGS)[number];
+type Reading = "same_cycle" | "new_cycle";
 type Webhooks = (typeof WEBHOOKS)[number];
 
 /** The customer signs up on 5 October at 09:00, so Holdfast's cycles end on the 5th at 09:00. */
 const at = (date: string, offsetMs = 0): number => Date.parse(`${date}T09:00:00Z`) + offsetMs;
-/** Reviews that these stories cause, and that account for no usage. */
-const EXPECTED_NOTICES = new Set(["cycle_differs", "missed_webhooks"]);
 
 /** At the given time, the customer changes plan or clicks. Each click step has its own power of two as its units. */
 type Step = readonly [atMs: number, action: "change" | "use"];
 const use = (date: string, offsetMs?: number): Step => [at(date, offsetMs), "use"];
 const change = (date: string, offsetMs?: number): Step => [at(date, offsetMs), "change"];
 
-/** `unbilled` is the number of units that are left to a review if a plan change starts a new cycle. */
+/** `unbilled` is the number of units that are left to a review if the cycles cannot follow a new period. */
 const STORIES: Record<string, { steps: Step[]; unbilled: number }> = {
   "usage on each side of the change and of both boundaries": {
     steps: [
@@ -86,6 +83,10 @@ const STORIES: Record<string, { steps: Step[]; unbilled: number }> = {
     ],
     unbilled: 0,
   },
+  "a change on the last day of a short month": {
+    steps: [change("2026-11-30"), use("2026-12-10"), use("2026-12-30", HOUR_MS), use("2027-01-02")],
+    unbilled: 0,
+  },
   "a change on the 31st": {
     steps: [change("2026-10-31"), use("2026-11-10"), use("2026-12-01"), use("2027-02-10"), use("2027-03-01")],
     unbilled: 0,
@@ -105,12 +106,14 @@ interface Review extends StoredRow {
   readonly late: { readonly lateUnits: number } | null;
 }
 
-async function openStory(reading: Reading, webhooks: Webhooks) {
+async function openStory(reading: Reading, webhooks: Webhooks, { isAnchorFixed = false } = {}) {
   const kinde = await openKindeLedger({ emulatorEnv: { KINDE_EMULATOR_PLAN_CHANGE: reading } });
   onTestFinished(() => kinde.close());
   await kinde.signIn();
   const { accountId, backend, customer, emulator, ledger } = kinde;
+  if (isAnchorFixed) await backend.patchRow(accountId, { cycleAnchorSource: "operator" });
   const agreements = [{ id: customer.agreementId, planKey: FREE, fromMs: backend.nowMs() }];
+  const user = backend.as({ subject: customer.userId });
   const undelivered: ReturnType<typeof customerEvent>[] = [];
 
   async function jumpTo(atMs: number): Promise<void> {
@@ -149,11 +152,11 @@ async function openStory(reading: Reading, webhooks: Webhooks) {
       await backend.advanceMs(0);
     },
     /** Returns the units of each invoice: the last total of each agreement in each of Kinde's billing periods. */
-    async invoices(): Promise<number[]> {
+    async invoices(feature = "clicks"): Promise<number[]> {
       const call = await machineCaller(emulator.url);
       const totals = new Map<string, number>();
       for (const { id, fromMs } of agreements) {
-        const query = `customer_agreement_id=${id}&feature_code=clicks&all_cycles=true&page_size=500`;
+        const query = `customer_agreement_id=${id}&feature_code=${feature}&all_cycles=true&page_size=500`;
         const { json } = await call(`/api/v1/billing/meter_usage?${query}`);
         const anchorMs = reading === "new_cycle" ? fromMs : agreements[0]!.fromMs;
         for (const record of json.meter_usages.toReversed()) {
@@ -163,6 +166,17 @@ async function openStory(reading: Reading, webhooks: Webhooks) {
       }
       return [...totals.values()];
     },
+    readAgreements: () => backend.action("model/providers/syncAgreements:run", { accountId }),
+    usage: () => user.query<{ cycle: Cycle; freeUnits: number }>("gate:usage", {}),
+    /** Starts a job under the current plan's limit, and returns a function that completes it. */
+    async startJob(units: number) {
+      await backend.action("limits:readInBackground", { accountId });
+      const { job } = await user.mutation<{ job: { id: string } }>("gate:admit", {
+        key: `${backend.nowMs()}`,
+        units,
+      });
+      return () => user.mutation("gate:settle", { jobId: job.id, usedUnits: units, outcome: "completed" });
+    },
     openReviews: async () =>
       (await backend.readAll<Review>("reviews")).filter(({ status }) => status === "open"),
   };
@@ -170,11 +184,15 @@ async function openStory(reading: Reading, webhooks: Webhooks) {
 
 const sum = (units: readonly number[]): number => units.reduce((total, each) => total + each, 0);
 
-describe.each(READINGS)("if a plan change at Kinde means %s", (reading) => {
+describe.each([
+  ["continues the period", "same_cycle", false],
+  ["starts a new period", "new_cycle", false],
+  ["starts a new period, and an operator has set the anchor", "new_cycle", true],
+] as const)("if a plan change at Kinde %s", (_title, reading, isAnchorFixed) => {
   test.each(CASES)(
     "%s, with webhooks %s, is billed once or reviewed",
     async (_name, webhooks, { steps, unbilled }) => {
-      const story = await openStory(reading, webhooks);
+      const story = await openStory(reading, webhooks, { isAnchorFixed });
       const { ledger, accountId } = story.kinde;
       let usedUnits = 0;
       for (const [atMs, action] of steps) {
@@ -196,9 +214,10 @@ describe.each(READINGS)("if a plan change at Kinde means %s", (reading) => {
       const reviews = await story.openReviews();
       const reviewedUnits = sum(reviews.map(({ late }) => late?.lateUnits ?? 0));
       expect(sum(invoices) + reviewedUnits).toBe(usedUnits);
-      expect(reviewedUnits).toBe(reading === "new_cycle" ? unbilled : 0);
+      expect(reviewedUnits).toBe(isAnchorFixed ? unbilled : 0);
       const otherKinds = reviews.filter(({ late }) => late === null).map(({ kind }) => kind);
-      expect(otherKinds.filter((kind) => !EXPECTED_NOTICES.has(kind))).toEqual([]);
+      const notices = new Set(["missed_webhooks", isAnchorFixed && "cycle_differs"]);
+      expect(otherKinds.filter((kind) => !notices.has(kind))).toEqual([]);
     },
   );
 
@@ -216,8 +235,8 @@ describe.each(READINGS)("if a plan change at Kinde means %s", (reading) => {
   });
 });
 
-test("a total that waits for Kinde's next period is no failure, and is sent when that period starts", async () => {
-  const story = await openStory("new_cycle", "at once");
+test("if a total was sent before the cycles could follow, later totals wait for Kinde's next period", async () => {
+  const story = await openStory("new_cycle", "at once", { isAnchorFixed: true });
   const { kinde } = story;
   const { ledger, accountId } = kinde;
   await story.passTo(at("2026-10-20"));
@@ -225,6 +244,8 @@ test("a total that waits for Kinde's next period is no failure, and is sent when
   await story.deliver();
   await ledger.clicks(accountId, 3);
   await ledger.report();
+  await kinde.backend.patchRow(accountId, { cycleAnchorSource: "subscription" });
+  await story.readAgreements();
   await story.passTo(at("2026-11-20", -HOUR_MS / 2));
   await ledger.clicks(accountId, 5);
   expect(await ledger.report()).toMatchObject({ waiting: 1, sent: 0, failed: 0 });
@@ -263,3 +284,102 @@ test.each([
     expect(await story.invoices()).toEqual([3, 4]);
   },
 );
+
+describe("when a plan change starts a new period", () => {
+  test.each(["at once", "never"] as const)(
+    "a month of Pro that spans the old boundary is invoiced in full, with webhooks %s",
+    async (webhooks) => {
+      const story = await openStory("new_cycle", webhooks);
+      const { ledger, accountId } = story.kinde;
+      await story.passTo(at("2026-11-03"));
+      await story.changePlan();
+      await story.deliver();
+      await story.passTo(at("2026-11-10"));
+      await (
+        await story.startJob(5000)
+      )();
+      await ledger.report();
+      await story.passTo(at("2026-12-02"));
+      await story.changePlan();
+      await story.deliver();
+      await story.passTo(at("2026-12-10"));
+      await ledger.reconcile(accountId);
+      expect(await story.invoices("tokens")).toEqual([5000]);
+      expect((await story.openReviews()).filter(({ kind }) => kind !== "missed_webhooks")).toEqual([]);
+    },
+  );
+
+  test("its event restarts the cycle, and a job that spans the change is invoiced once", async () => {
+    const story = await openStory("new_cycle", "at once");
+    await story.passTo(at("2026-10-20", -SECOND_MS));
+    const complete = await story.startJob(900);
+    await story.passTo(at("2026-10-20"));
+    await story.changePlan();
+    await story.deliver();
+    expect((await story.usage()).cycle).toEqual({
+      name: "2026-10.2",
+      startMs: at("2026-10-20"),
+      endMs: at("2026-11-20"),
+    });
+    await complete();
+    await story.kinde.ledger.report();
+    expect(await story.invoices("tokens")).toEqual([900]);
+    expect(await story.kinde.ledger.reviews()).toEqual([]);
+  });
+
+  test("the first write restarts the cycle if the event's read failed", async () => {
+    const story = await openStory("new_cycle", "at once");
+    const { kinde } = story;
+    await story.passTo(at("2026-10-20"));
+    await story.changePlan();
+    await kinde.fault("status_503", { endpoint: "GET /api/v1/billing/agreements", count: 1000 });
+    await story.deliver();
+    await kinde.ledger.clicks(kinde.accountId, 3);
+    await kinde.ledger.report();
+    expect((await story.usage()).cycle.name).toBe("2026-10");
+    await kinde.endFaults();
+    await kinde.advance(3 * MINUTE_MS);
+    expect((await story.usage()).cycle.name).toBe("2026-10.2");
+    expect(await story.invoices()).toEqual([3]);
+    expect(await kinde.ledger.reviews()).toEqual([]);
+  });
+
+  test("usage that has waited for the next period is not cut off by a restart", async () => {
+    const story = await openStory("new_cycle", "at once", { isAnchorFixed: true });
+    const { backend, emulator, ledger, accountId } = story.kinde;
+    await story.passTo(at("2026-10-20"));
+    await story.changePlan();
+    await story.deliver();
+    await story.passTo(at("2026-11-10"));
+    await ledger.clicks(accountId, 5);
+    await backend.patchRow(accountId, { cycleAnchorSource: "subscription" });
+    emulator.advance(11 * DAY_MS);
+    backend.setClockMs(emulator.nowMs());
+    await story.readAgreements();
+    await story.passTo(at("2026-11-22"));
+    expect(await story.invoices()).toEqual([5]);
+  });
+
+  test.each([
+    ["hour", HOUR_MS, 1],
+    ["26 hours", 26 * HOUR_MS, 9],
+  ])("leaving Free and returning every %s gives a bounded allowance", async (_name, gapMs, allowances) => {
+    const story = await openStory("new_cycle", "at once");
+    const { backend, ledger, accountId } = story.kinde;
+    let usedUnits = 0;
+    for (let round = 1; round <= 11; round++) {
+      await backend.action("limits:readInBackground", { accountId });
+      const { freeUnits } = await story.usage();
+      if (freeUnits > 0) await (await story.startJob(freeUnits))();
+      usedUnits += freeUnits;
+      await ledger.report();
+      for (const offsetMs of [0, MINUTE_MS]) {
+        await story.passTo(at("2026-10-05", round * gapMs + offsetMs));
+        await story.changePlan();
+        await story.deliver();
+      }
+    }
+    expect(usedUnits).toBe(allowances * 10_000);
+    expect(sum(await story.invoices("tokens"))).toBe(usedUnits);
+  });
+});

@@ -407,6 +407,7 @@ const SAFE_TO_REPEAT = [
   "billing/stripeEvents:copyEmail",
   "drift:checkOne",
   "limits:readInBackground",
+  "model/providers/syncAgreements:run",
 ];
 
 /**

@@ -1,0 +1,34 @@
+import { expect, test } from "vitest";
+import { alignmentFor } from "../../../../lib/rules/metering/provider-period.ts";
+
+const at = (time: string): number => Date.parse(`2027-${time}${time.includes("T") ? "Z" : ""}`);
+const cycleAnchorMs = at("03-05");
+
+test.each<[string, start: string, end: string, now: string, expected: [kind: string, anchor: string] | null]>(
+  [
+    ["matches the cycle", "04-05", "05-05", "04-10", null],
+    ["starts a day after the cycle", "04-06", "05-06", "04-10", null],
+    ["is not renewed yet", "03-20", "04-20", "04-21", null],
+    ["starts within the cycle", "04-03", "05-03", "04-04", ["restart", "04-03"]],
+    ["starts by a clock that is seconds ahead", "04-03", "05-03", "04-02T23:59:50", ["restart", "04-03"]],
+    ["starts tomorrow", "04-03", "05-03", "04-02", null],
+    ["is found in the next cycle", "04-03", "05-03", "04-10", ["shorten", "04-03"]],
+    ["is anchored on the 30th", "04-30", "05-30", "05-01", ["restart", "04-30"]],
+    ["is anchored on the 31st", "04-30", "05-31", "05-01", ["restart", "05-31"]],
+    ["ends in February", "01-31", "02-28", "02-01", ["restart", "01-31"]],
+    ["starts at a change but keeps its end", "04-20", "05-05", "04-21", null],
+    ["lasts a week", "04-10", "04-17", "04-11", null],
+  ],
+)("with cycles from the 5th, a period that %s", (_name, start, end, now, expected) => {
+  expect(alignmentFor({ cycleAnchorMs }, { startMs: at(start), endMs: at(end) }, at(now))).toEqual(
+    expected && { kind: expected[0], anchorMs: at(expected[1]) },
+  );
+});
+
+test("a stale period from before the last restart changes nothing", () => {
+  const schedule = {
+    cycleAnchorMs: at("04-20"),
+    cycleRestarts: [{ atMs: at("04-20"), anchorMs: cycleAnchorMs }],
+  };
+  expect(alignmentFor(schedule, { startMs: at("04-10"), endMs: at("05-10") }, at("04-21"))).toBeNull();
+});
