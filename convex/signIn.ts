@@ -12,6 +12,7 @@ import { checkOrganization } from "./model/accounts/organizations";
 import { ownerDirectory } from "./model/providers/providers";
 import { refreshLimit } from "./model/providers/limitRefresh";
 import { providerValidator } from "../lib/rules/gate/validators";
+import { lacksProviderPlan } from "./model/pricing/missingPlan";
 
 export const experimental_reuseContext = true;
 
@@ -24,6 +25,8 @@ const accountViewValidator = v.object({
   provider: providerValidator,
   /** The plan derived from the billing events. */
   planKey: v.string(),
+  /** Set if the customer has no plan at the provider. `planKey` is then the free plan. */
+  hasNoPlan: v.optional(v.literal(true)),
   overdueSinceMs: v.union(v.number(), v.null()),
   isOperator: v.boolean(),
   isTeam: v.boolean(),
@@ -60,6 +63,7 @@ export const me = signedInQuery({
       email,
       provider,
       planKey,
+      ...((await lacksProviderPlan(ctx, account)) && { hasNoPlan: true as const }),
       overdueSinceMs,
       isOperator,
       isTeam,

@@ -1,5 +1,7 @@
 "use client";
 
+import { useQuery } from "convex/react";
+import { api } from "../../convex/_generated/api";
 import { ButtonLink } from "../components/button.tsx";
 import { formatInstant } from "../components/format.ts";
 import { Notice } from "../components/notice.tsx";
@@ -18,7 +20,10 @@ export function LimitNotice({ usage }: { usage: Usage }) {
     formatInstant,
     hasLargerPlan(useKindePlans(), usage.feature, usage.limit),
   );
-  if (warning === null) return null;
+  // The banner of a customer without a plan already explains a limit of 0.
+  const isExplained =
+    useQuery(api.signIn.me, {})?.hasNoPlan && usage.limit?.limitUnits === 0 && usage.grants.length === 0;
+  if (warning === null || isExplained) return null;
   return (
     <Notice
       isAnnounced

@@ -27,11 +27,11 @@ import { PlanChangeNotice } from "./plan-change-notice.tsx";
 import { UsageBar } from "./usage-bar.tsx";
 import { UsageChart, useUsageByDay } from "./usage-chart.tsx";
 import { useUsage } from "./use-usage.ts";
-import { useKindePlanName } from "../components/kinde-plans.tsx";
+import { CurrentPlan } from "./plan/current-plan.tsx";
+import { currentPlanKey } from "./plan/plans.ts";
 
 /** Shows a feature's used, held and free units in the current cycle, live. */
 export function UsageScreen() {
-  const planName = useKindePlanName();
   const features = useFeatures().filter(({ key }) => key !== FEATURE_CLICKS);
   const [chosen, choose] = useTextFilter("feature");
   const feature = features.some(({ key }) => key === chosen) ? chosen : FEATURE_TOKENS;
@@ -66,19 +66,11 @@ export function UsageScreen() {
         <Loading what="your usage" rows={8} />
       ) : (
         <>
-          {feature === FEATURE_TOKENS && <PlanChangeNotice planKey={me?.planKey ?? null} usage={usage} />}
+          {feature === FEATURE_TOKENS && (
+            <PlanChangeNotice planKey={me ? currentPlanKey(me) : null} usage={usage} />
+          )}
           <LimitNotice usage={usage} />
-          <Panel
-            id="usage"
-            title="This cycle"
-            aside={
-              me?.planKey == null ? undefined : (
-                <p className="text-sm text-muted">
-                  Plan <span className="font-medium text-ink">{planName(me.planKey)}</span>
-                </p>
-              )
-            }
-          >
+          <Panel id="usage" title="This cycle" aside={<CurrentPlan />}>
             <UsageBar usage={{ ...totals, feature }} />
             <UsageFigures
               usage={usage}

@@ -10,6 +10,7 @@ import { nextChangeMs } from "../components/usage-totals.ts";
 import { ClockSkewEstimator } from "./clock-skew.ts";
 import { LimitRefreshTracker } from "./limit-refresh-tracker.ts";
 import type { Usage } from "./limit-warning.ts";
+import { currentPlanKey } from "./plan/plans.ts";
 
 /** Shared by the whole page, so that reopening a screen does not refresh the limit again. */
 const refreshes = new LimitRefreshTracker();
@@ -23,7 +24,8 @@ const clockSkew = new ClockSkewEstimator();
 export function useUsage(feature?: string): Usage | undefined {
   const usage = usePeriodQuery(api.gate.usage, feature === undefined ? {} : { feature }, nextChangeMs);
   // `AccountGate` subscribes to the same query, so this adds no request.
-  const planKey = useQuery(api.signIn.me, {})?.planKey;
+  const me = useQuery(api.signIn.me, {});
+  const planKey = me ? currentPlanKey(me) : undefined;
   const refresh = useAction(api.limits.refreshNow);
   const accountId = usage?.accountId;
   // Undefined if there is no usable limit.

@@ -5,13 +5,14 @@ import { usePathname } from "next/navigation";
 import { type ReactNode, useEffect, useRef, useState } from "react";
 import { api } from "../../convex/_generated/api";
 import { PAY_HREF } from "../app/plan/portal-page.ts";
-import { Button, buttonClass } from "./button.tsx";
+import { Button, buttonClass, ButtonLink } from "./button.tsx";
 import { Notice } from "./notice.tsx";
 import { signInHref } from "./sign-in-href.ts";
 import { SIGN_OUT_HREF } from "./sign-out.tsx";
 import { signOut } from "./session-token.ts";
 import { Loading } from "./states.tsx";
 import { LocalTimestamp } from "./time.tsx";
+import { PLAN_PATH } from "../app/plan/plan-before.ts";
 
 /**
  * Renders its children once the user's account exists. On the first sign-in, whichever tab is first creates the
@@ -41,6 +42,7 @@ export function AccountGate({ home, children }: { home: "/app" | "/ops"; childre
     return (
       <>
         {home === "/app" && me.overdueSinceMs !== null && <InvoiceOverdue sinceMs={me.overdueSinceMs} />}
+        {home === "/app" && me.hasNoPlan && <NoPlan />}
         {children}
       </>
     );
@@ -70,6 +72,25 @@ export function OperatorGate({ children }: { children: ReactNode }): ReactNode {
   const { session }: { session?: unknown } = useQueries(isAuthenticated ? VERIFY_SESSION : NO_QUERIES);
   if ((!isLoading && !isAuthenticated) || session instanceof Error) return <SessionOver />;
   return session === undefined ? <Loading what="the dashboard" rows={6} /> : children;
+}
+
+function NoPlan(): ReactNode {
+  const isOnPlans = usePathname() === PLAN_PATH;
+  return (
+    <Notice
+      tone="warn"
+      title="You have no plan"
+      next={
+        isOnPlans ? undefined : (
+          <ButtonLink href={PLAN_PATH} size="sm">
+            Choose a plan
+          </ButtonLink>
+        )
+      }
+    >
+      Choose a plan to get a monthly limit for your jobs.
+    </Notice>
+  );
 }
 
 /** A banner on every customer screen, so that the customer learns of an overdue invoice before a job is refused. */

@@ -3,7 +3,7 @@
 import { createContext, type ReactNode, useContext } from "react";
 import type { KindePlan } from "../../lib/providers/kinde/plans.ts";
 import { must } from "../../lib/shared/assert.ts";
-import { type PlanNameLookup, planNameLookup } from "../app/plan/plans.ts";
+import { planNameLookup } from "../app/plan/plans.ts";
 
 const Plans = createContext<readonly KindePlan[] | null>(null);
 
@@ -16,6 +16,6 @@ export function useKindePlans(): readonly KindePlan[] {
   return must(useContext(Plans), "the root layout provides Kinde's plans");
 }
 
-export function useKindePlanName(): PlanNameLookup {
+export function useKindePlanName(): ReturnType<typeof planNameLookup> {
   return planNameLookup(useKindePlans());
 }

@@ -138,6 +138,7 @@ import type * as model_customers_overrideReviews from "../model/customers/overri
 import type * as model_customers_overrides from "../model/customers/overrides.js";
 import type * as model_customers_pause from "../model/customers/pause.js";
 import type * as model_customers_planChanges from "../model/customers/planChanges.js";
+import type * as model_customers_providerPeriod from "../model/customers/providerPeriod.js";
 import type * as model_customers_removedNextPlan from "../model/customers/removedNextPlan.js";
 import type * as model_customers_state from "../model/customers/state.js";
 import type * as model_customers_stripeRules from "../model/customers/stripeRules.js";
@@ -291,6 +292,7 @@ import type * as model_pricing_fees from "../model/pricing/fees.js";
 import type * as model_pricing_history from "../model/pricing/history.js";
 import type * as model_pricing_jobTerms from "../model/pricing/jobTerms.js";
 import type * as model_pricing_limits from "../model/pricing/limits.js";
+import type * as model_pricing_missingPlan from "../model/pricing/missingPlan.js";
 import type * as model_pricing_models from "../model/pricing/models.js";
 import type * as model_pricing_nextPlan from "../model/pricing/nextPlan.js";
 import type * as model_pricing_planHistory from "../model/pricing/planHistory.js";
@@ -598,6 +600,7 @@ declare const fullApi: ApiFromModules<{
   "model/customers/overrides": typeof model_customers_overrides;
   "model/customers/pause": typeof model_customers_pause;
   "model/customers/planChanges": typeof model_customers_planChanges;
+  "model/customers/providerPeriod": typeof model_customers_providerPeriod;
   "model/customers/removedNextPlan": typeof model_customers_removedNextPlan;
   "model/customers/state": typeof model_customers_state;
   "model/customers/stripeRules": typeof model_customers_stripeRules;
@@ -751,6 +754,7 @@ declare const fullApi: ApiFromModules<{
   "model/pricing/history": typeof model_pricing_history;
   "model/pricing/jobTerms": typeof model_pricing_jobTerms;
   "model/pricing/limits": typeof model_pricing_limits;
+  "model/pricing/missingPlan": typeof model_pricing_missingPlan;
   "model/pricing/models": typeof model_pricing_models;
   "model/pricing/nextPlan": typeof model_pricing_nextPlan;
   "model/pricing/planHistory": typeof model_pricing_planHistory;

@@ -2418,6 +2418,10 @@ export interface Operations {
        */
       plan: string | null;
       /**
+       * Set if the customer is billed through Kinde and has no plan there
+       */
+      hasNoPlan?: true;
+      /**
        * Set if the customer has add-ons
        */
       addOns?: {

@@ -12,6 +12,7 @@ import { BillingPermissionNotice, useCanManageBilling } from "../billing-permiss
 import { DeleteAccount } from "./delete-account.tsx";
 import { ExportData } from "./export-data.tsx";
 import { useKindePlanName } from "../../components/kinde-plans.tsx";
+import { currentPlanKey } from "../plan/plans.ts";
 
 export type AccountDeletionInfo = FunctionReturnType<typeof api.accountDeletion.standing>;
 
@@ -19,6 +20,7 @@ export type AccountDeletionInfo = FunctionReturnType<typeof api.accountDeletion.
 export function AccountScreen({ signInName }: { signInName: string }) {
   const planName = useKindePlanName();
   const standing = useQuery(api.accountDeletion.standing, {});
+  const me = useQuery(api.signIn.me, {});
   const canManage = useCanManageBilling();
   return (
     <>
@@ -38,7 +40,7 @@ export function AccountScreen({ signInName }: { signInName: string }) {
         <dl className="grid gap-x-8 gap-y-4 text-sm sm:grid-cols-2 lg:grid-cols-3">
           <Fact name="Name">{standing && nameOf(standing, signInName)}</Fact>
           <Fact name="Email">{standing && (standing.email ?? "Not provided")}</Fact>
-          <Fact name="Plan">{standing && planName(standing.planKey)}</Fact>
+          <Fact name="Plan">{me ? planName(currentPlanKey(me)) : undefined}</Fact>
           <Fact name="Customer since">{standing && <LocalTimestamp ms={standing.createdAtMs} />}</Fact>
           <Fact name="Browser time zone">
             <TimeZoneName />

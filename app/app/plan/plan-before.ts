@@ -4,6 +4,8 @@
  */
 export const PREVIOUS_PLAN_COOKIE = "holdfast-plan-before";
 export const PREVIOUS_PLAN_PARAM = "plan-before";
+/** The stored value for a customer without a plan. */
+export const NO_PREVIOUS_PLAN = "-";
 export const PLAN_PATH = "/app/plan";
 
 /**

@@ -13,7 +13,7 @@ import { LocalTimestamp } from "../../components/time.tsx";
 import { BillingPermissionNotice } from "../billing-permission.tsx";
 import { UsageBar } from "../usage-bar.tsx";
 import { CHANGE_PLAN_HREF } from "./portal-page.ts";
-import { planNameLookup } from "./plans.ts";
+import { currentPlanKey, planNameLookup } from "./plans.ts";
 import { useUsage } from "../use-usage.ts";
 import { hasExternalProvider } from "../../../lib/rules/billing/provider.ts";
 import { useKindePlans } from "../../components/kinde-plans.tsx";
@@ -28,7 +28,8 @@ export function PlanScreen({ currency }: { currency: string }) {
   const usage = useUsage();
   const credits = useQuery(api.screensPlans.reminderCredits, {});
   if (me == null || usage === undefined) return <Loading what="your plan" rows={6} />;
-  const { planKey, provider } = me;
+  const { provider } = me;
+  const planKey = currentPlanKey(me);
   const isOffered = plans.some(({ key }) => key === planKey);
   return (
     <>
@@ -37,7 +38,7 @@ export function PlanScreen({ currency }: { currency: string }) {
         action={
           me.canManageBilling && (
             <a href={CHANGE_PLAN_HREF} className={buttonClass("primary")}>
-              Change plan
+              {planKey === null ? "Choose a plan" : "Change plan"}
             </a>
           )
         }
@@ -47,7 +48,7 @@ export function PlanScreen({ currency }: { currency: string }) {
       <BillingPermissionNotice action="change the plan" />
       <Panel id="current" title="Your plan">
         <Figures>
-          <Figure name="Plan">{planKey === null ? "Unknown" : planNameLookup(plans)(planKey)}</Figure>
+          <Figure name="Plan">{planNameLookup(plans)(planKey)}</Figure>
           <Figure name="Used this cycle">
             {formatUnits(usage.usedUnits)}
             <span className="text-base font-normal text-muted"> {formatLimitSuffix(usage.limit)}</span>

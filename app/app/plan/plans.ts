@@ -5,8 +5,13 @@ import type { KindePlan } from "../../../lib/providers/kinde/plans.ts";
 export type PlanNameLookup = (planKey: string) => string;
 
 /** Returns a function that looks up a plan's name. It returns the key for a plan that is not listed. */
-export function planNameLookup(plans: readonly KindePlan[]): PlanNameLookup {
-  return (planKey) => plans.find(({ key }) => key === planKey)?.name ?? planKey;
+export function planNameLookup(plans: readonly KindePlan[]): (planKey: string | null) => string {
+  return (planKey) => plans.find(({ key }) => key === planKey)?.name ?? planKey ?? "No plan";
+}
+
+/** The signed-in customer's plan, or null if it has none. */
+export function currentPlanKey(me: { readonly planKey: string; readonly hasNoPlan?: true }): string | null {
+  return me.hasNoPlan ? null : me.planKey;
 }
 
 /**

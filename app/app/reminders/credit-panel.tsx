@@ -1,6 +1,6 @@
 "use client";
 
-import { useMutation, useQuery } from "convex/react";
+import { useMutation } from "convex/react";
 import { useEffect } from "react";
 import { formatAmount } from "../../../lib/shared/unit-text.ts";
 import { api } from "../../../convex/_generated/api";
@@ -11,16 +11,14 @@ import { Loading } from "../../components/states.tsx";
 import { LocalTimestamp } from "../../components/time.tsx";
 import { useNow } from "../../components/use-now.ts";
 import { type CreditBalance, useCredits } from "./use-credits.ts";
-import { useKindePlanName } from "../../components/kinde-plans.tsx";
+import { CurrentPlan } from "../plan/current-plan.tsx";
 
 /**
  * Shows this month's reminder credits, live. It also grants the month's credits if no billing event has granted them
  * yet.
  */
 export function CreditPanel() {
-  const planName = useKindePlanName();
   const balance = useCredits();
-  const me = useQuery(api.signIn.me, {});
   const ensure = useMutation(api.credits.ensure);
   const nowMs = useNow();
   const isOver = balance === undefined || nowMs === null ? null : nowMs >= balance.nextPeriodStartMs;
@@ -35,13 +33,7 @@ export function CreditPanel() {
       id="credits"
       title="Credits this month"
       about="Each reminder costs one credit. Unused credits expire at the end of the month."
-      aside={
-        me == null ? undefined : (
-          <p className="text-sm text-muted">
-            Plan <span className="font-medium text-ink">{planName(me.planKey)}</span>
-          </p>
-        )
-      }
+      aside={<CurrentPlan />}
     >
       {balance === undefined ? <Loading what="your credits" /> : <Balance balance={balance} />}
     </Panel>

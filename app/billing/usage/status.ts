@@ -1,3 +1,4 @@
+import { FEATURE_CLICKS } from "../../../lib/rules/billing/features.ts";
 import { featureBlockOf, type FeatureBlock, isMemberBlock } from "../../../lib/rules/dashboard/blocks.ts";
 import { describeCap } from "../../../lib/rules/gate/refusal-text.ts";
 import type { PortalUsage } from "../../../lib/server/api/subscriptions/portal-routes.ts";
@@ -20,7 +21,10 @@ type FormatTime = (instantMs: number) => string;
 
 /** The customer's access status, as the hosted page shows it. */
 export function portalStatusOf(
-  usage: Pick<PortalUsage, "plan" | "isPaused" | "overdue" | "features" | "seller" | "debt" | "allowBilling">,
+  usage: Pick<
+    PortalUsage,
+    "plan" | "hasNoPlan" | "isPaused" | "overdue" | "features" | "seller" | "debt" | "allowBilling"
+  >,
   formatTime: FormatTime,
   overdueInvoices: number = 1,
 ): PortalStatus {
@@ -57,14 +61,23 @@ export function portalStatusOf(
       text,
     });
   }
-  if (plan === null && features.length === 0)
+  // A customer that has cancelled at the provider still lists the features that it has used.
+  const hasNothing = usage.hasNoPlan
+    ? features.every(
+        ({ feature, limit, grants }) =>
+          feature === FEATURE_CLICKS || (limit?.limitUnits === 0 && grants.length === 0),
+      )
+    : plan === null && features.length === 0;
+  if (hasNothing)
     found.push({
       name: "No plan",
       tone: "bad",
       title: "You have no plan or prepaid balance",
-      text: "New requests are refused until you have one.",
+      text: usage.hasNoPlan
+        ? `New requests are refused until you choose a plan in your account with ${sellerName}.`
+        : "New requests are refused until you have one.",
     });
-  for (const feature of features) {
+  for (const feature of hasNothing ? [] : features) {
     const block = featureBlockOf(feature);
     if (block === null) continue;
     const until = block.untilMs === null ? "your plan or balance changes" : formatTime(block.untilMs);

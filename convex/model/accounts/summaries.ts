@@ -1,10 +1,12 @@
 import { FEATURE_TOKENS } from "../../../lib/rules/billing/features";
+import { hasExternalProvider } from "../../../lib/rules/billing/provider";
 import type { LimitRow } from "../../../lib/rules/gate/limit-cache";
 import { cycleAt } from "../../../lib/rules/billing/cycle";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { findBudget } from "../../lib/lookups";
 import { accountName } from "../records/displayNames";
+import { lacksProviderPlan } from "../pricing/missingPlan";
 
 type Reader = Pick<QueryCtx, "db">;
 
@@ -43,6 +45,7 @@ export async function summaryOf(
   const cycle = cycleAt(account, nowMs);
   const budget = await findBudget(ctx, id, FEATURE_TOKENS, cycle.name);
   const who = { id, email, source, provider, planKey, createdAtMs, overdueSinceMs, deletedAtMs };
+  const hasEnded = limit !== null && hasExternalProvider(limit) && (await lacksProviderPlan(ctx, account));
   return {
     ...who,
     externalId: account.externalId ?? null,
@@ -54,6 +57,6 @@ export async function summaryOf(
     limit:
       limit === null || limit.readAtMs === null
         ? null
-        : { limitUnits: limit.limitUnits, readAtMs: limit.readAtMs },
+        : { limitUnits: hasEnded ? 0 : limit.limitUnits, readAtMs: limit.readAtMs },
   };
 }

@@ -25,6 +25,7 @@ import { collectorOf, collectorValidator } from "../providers/collector";
 import { viewAutoTopUp } from "../providers/stripe/topUpRules";
 import { viewNextPlan } from "./subscription";
 import { termEndOf } from "./yearlyTerm";
+import { lacksProviderPlan } from "../pricing/missingPlan";
 
 /** The customer object that the API and the dashboard return. */
 
@@ -107,6 +108,7 @@ function viewSubscription(account: Doc<"accounts">): Customer["subscription"] {
  */
 export async function planOf(ctx: Pick<QueryCtx, "db">, account: Doc<"accounts">): Promise<string | null> {
   if (!hasExternalProvider(account)) return account.localPlanKey ?? null;
+  if (await lacksProviderPlan(ctx, account)) return null;
   if (account.planSetBy !== null) return account.planKey;
   return (await findLimit(ctx, account._id, FEATURE_TOKENS))?.planKey ?? null;
 }

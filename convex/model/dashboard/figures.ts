@@ -1,5 +1,5 @@
 import type { ObjectType } from "convex/values";
-import { NO_PLAN_REASON } from "../../../lib/rules/billing/provider";
+import { hasExternalProvider, NO_PLAN_REASON } from "../../../lib/rules/billing/provider";
 import { isEmptyStatement } from "../../../lib/rules/statements/statement";
 import {
   type CustomerStatus,
@@ -29,6 +29,7 @@ import { withExhaustion } from "../usage/exhaustion";
 import { featureUsage } from "../usage/featureUsage";
 import { closedStatusOf } from "../records/customerIndex";
 import { planRevenueOf, revenuePartsOf } from "./revenue";
+import { lacksProviderPlan } from "../pricing/missingPlan";
 
 /** Computes one customer's dashboard figures, with the same code that its statement and the gate use. */
 
@@ -48,10 +49,12 @@ export async function readCustomerStatus(state: GateState): Promise<CustomerStat
   if (closed !== null) return { status: closed, gauge: null, balances: [], endsMs: [] };
   const balances: FeatureBalance[] = [];
   const endsMs: (number | null)[] = [];
+  const hasNoPlan = await lacksProviderPlan(ctx, account);
   for (const feature of await gatedFeatures(ctx)) {
     const usage = await withExhaustion(state, await featureUsage(state, feature));
     const { usedUnits, prepaidUsedUnits, grants, caps, isExhausted, limitResetsAtMs } = usage;
-    const limitUnits = lastKnownLimit(await state.limitRow(feature));
+    const row = await state.limitRow(feature);
+    const limitUnits = hasNoPlan && (row === null || hasExternalProvider(row)) ? 0 : lastKnownLimit(row);
     const today = typeof limitUnits === "number" ? dailyUsageAndLimit(limitUnits, usage) : null;
     balances.push({
       feature,

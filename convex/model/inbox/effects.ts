@@ -18,6 +18,7 @@ import { markDeleted } from "../accounts/softDelete";
 import { hasExternalProvider } from "../../../lib/rules/billing/provider";
 import { indexCustomer } from "../records/customerIndex";
 import { setReviewFinding } from "../reviews/findings";
+import { lacksProviderPlan } from "../pricing/missingPlan";
 
 /**
  * Writes the effects that lib/rules/inbox decided. This is the only module that writes the plan changes and payments
@@ -100,6 +101,8 @@ async function writeEffect(
       return account;
     case "limit_read":
       await invalidateLimits(ctx, accountId, nowMs);
+      // A customer that has left may start no job that would replace the old plan's limits.
+      if (await lacksProviderPlan(ctx, account)) await readSubscription(ctx, account);
       return account;
     case "anchor":
       await readSubscription(ctx, account);
@@ -164,7 +167,9 @@ async function writeAgreement(
     await reassignEntriesFrom(ctx, account, fromMs);
     // While the anchor is unknown, `readSubscription` makes this read.
     if (isAtProvider(account) && !needsAnchorFromProvider(account))
-      await ctx.scheduler.runAfter(0, internal.model.providers.syncAgreements.run, { accountId: account._id });
+      await ctx.scheduler.runAfter(0, internal.model.providers.syncAgreements.run, {
+        accountId: account._id,
+      });
     return;
   }
   if (row.accountId !== account._id) throw new Error(`agreement ${agreementId} belongs to another account`);

@@ -5,8 +5,14 @@ import { api } from "../../../../convex/_generated/api";
 import { isSameOriginRequest } from "../../../../lib/server/auth/session-token.ts";
 import { readSession } from "../../../session.ts";
 import { callBeforeRedirect } from "../account-action.ts";
-import { PREVIOUS_PLAN_COOKIE, PLAN_PATH, previousPlanCookieOptions } from "../plan-before.ts";
+import {
+  NO_PREVIOUS_PLAN,
+  PREVIOUS_PLAN_COOKIE,
+  PLAN_PATH,
+  previousPlanCookieOptions,
+} from "../plan-before.ts";
 import { portalRouteUrl, readPortalPurpose } from "../portal-page.ts";
+import { currentPlanKey } from "../plans.ts";
 
 export const dynamic = "force-dynamic";
 
@@ -53,6 +59,11 @@ export async function GET(request: Request): Promise<Response> {
   }
   // Remember the current plan, so that the customer can see what changed after returning. The plan goes in a cookie
   // instead of the return URL, because a provider may require an exact match of that URL.
-  if (me !== null) response.cookies.set(PREVIOUS_PLAN_COOKIE, me.planKey, previousPlanCookieOptions(site));
+  if (me !== null)
+    response.cookies.set(
+      PREVIOUS_PLAN_COOKIE,
+      currentPlanKey(me) ?? NO_PREVIOUS_PLAN,
+      previousPlanCookieOptions(site),
+    );
   return response;
 }
