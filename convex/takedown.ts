@@ -14,6 +14,7 @@ import { shortLinks } from "./model/links/counters";
 import { linkValidator, toLinkView } from "./model/links/links";
 import { isOriginScanPending } from "./model/links/origins";
 import { searchLinks } from "./model/links/search";
+import { unbilledClicksOf } from "./model/metering/unbilledUsage";
 import schema from "./schema";
 
 export const experimental_reuseContext = true;
@@ -78,6 +79,14 @@ export const linksOfAccount = operatorQuery({
     const links = await Promise.all(page.rows.map((link) => viewOwned(ctx, link)));
     return { links, cursor: page.cursor, accountBlock: accountBlockOf(account) };
   },
+});
+
+/** The clicks that cannot be billed because the customer has no plan at the provider. */
+export const unbilledClicks = operatorQuery({
+  allowReadOnly: true,
+  args: { accountId: v.string() },
+  returns: v.number(),
+  handler: async (ctx, { accountId }) => await unbilledClicksOf(ctx, await requireOwner(ctx, accountId)),
 });
 
 /** Blocks one link, or lifts the link's own block if `reason` is null. */

@@ -18,6 +18,7 @@ export const REVIEW_WITHDRAWAL_REASONS = {
   alreadyAccepted: { actor: "reporter", note: "the ledger is back at the previously accepted total" },
   reported: { actor: "reporter", note: "the meter's total has since been reported" },
   nothingToReport: { actor: "reporter", note: "the meter has no usage left to report" },
+  noPlan: { actor: "reconciler", note: "the customer has no plan that could bill these clicks" },
   replaced: { actor: "reporter", note: "another review of this meter replaces it" },
   readingMatches: { actor: "reconciler", note: "a new reading of the closed meter matches the ledger" },
 } as const satisfies Record<string, ReviewWithdrawal>;

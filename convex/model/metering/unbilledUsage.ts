@@ -1,15 +1,17 @@
 import { v } from "convex/values";
 
+import { FEATURE_CLICKS } from "../../../lib/rules/billing/features";
 import { agreementAt } from "../../../lib/rules/ledger/meter";
 import { must } from "../../../lib/shared/assert";
 import type { Doc } from "../../_generated/dataModel";
-import { internalMutation, type MutationCtx } from "../../_generated/server";
+import { internalMutation, type MutationCtx, type QueryCtx } from "../../_generated/server";
 import { agreementsOf } from "../../lib/lookups";
 import { reviewLateUsage, REVIEW_WITHDRAWAL_REASONS } from "../ledger/meterReviews";
-import { ledgerUnitsOf, meterAndAccount } from "../ledger/meterState";
+import { ledgerUnitsOf, meterAndAccount, metersOfAccount } from "../ledger/meterState";
 import { withdrawReview } from "../reviews/findings";
 import { newestReview } from "../reviews/reads";
 import { AccountReader } from "../pricing/reader";
+import { lacksProviderPlan } from "../pricing/missingPlan";
 
 export const experimental_reuseContext = true;
 
@@ -25,8 +27,8 @@ export const review = internalMutation({
   handler: async (ctx, { meterId }) => {
     const nowMs = Date.now();
     const meter = must(await ctx.db.get(meterId), `meter ${meterId} is gone`);
-    // Short links keep recording clicks after a cancellation. Once an operator has decided about that usage, open no
-    // new review until the cycle ends or a plan starts.
+    // Usage can continue after a cancellation. Once an operator has decided about it, open no new
+    // review until the cycle ends or a plan starts.
     const isCovered =
       nowMs < meter.cycleEndMs &&
       (await newestReview(ctx, "late_usage", meter._id, "decided")) !== null &&
@@ -56,6 +58,20 @@ async function reviewUnbilled(ctx: MutationCtx, meter: Doc<"meters">, nowMs: num
       REVIEW_WITHDRAWAL_REASONS.nothingToReport,
       nowMs,
     );
-  const reader = new AccountReader(ctx, (await meterAndAccount(ctx, meter._id)).account, nowMs);
+  const { account } = await meterAndAccount(ctx, meter._id);
+  // Short links keep redirecting without a plan, and no decision could bill those clicks.
+  if (meter.feature === FEATURE_CLICKS && ledgerUnits > 0 && (await lacksProviderPlan(ctx, account)))
+    return await withdrawReview(ctx, "late_usage", meter._id, REVIEW_WITHDRAWAL_REASONS.noPlan, nowMs);
+  const reader = new AccountReader(ctx, account, nowMs);
   await reviewLateUsage(reader, meter, { sentUnits: 0, maybeSentUnits: null });
+}
+
+/** The clicks of all cycles that no agreement bills. It is 0 while the customer has a plan, because reviews then cover them. */
+export async function unbilledClicksOf(ctx: Pick<QueryCtx, "db">, account: Doc<"accounts">): Promise<number> {
+  if (!(await lacksProviderPlan(ctx, account))) return 0;
+  let clicks = 0;
+  for (const { _id, feature, agreementId } of await metersOfAccount(ctx, account._id))
+    if (feature === FEATURE_CLICKS && agreementId === null)
+      clicks += Math.max(0, await ledgerUnitsOf(ctx, _id));
+  return clicks;
 }

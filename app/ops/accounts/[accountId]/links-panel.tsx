@@ -1,9 +1,11 @@
 "use client";
 
-import { useMutation } from "convex/react";
+import { useMutation, useQuery } from "convex/react";
 import type { ReactNode } from "react";
 import { api } from "../../../../convex/_generated/api";
 import { BlockedLinkNotice } from "../../../app/links/block-notice.tsx";
+import { Badge } from "../../../components/badge.tsx";
+import { formatCount } from "../../../components/format.ts";
 import { ListBody } from "../../../components/list-body.tsx";
 import { Panel } from "../../../components/panel.tsx";
 import { useList } from "../../../components/use-list.ts";
@@ -14,24 +16,32 @@ import { AdminOnly } from "../../read-only.tsx";
 export function LinksPanel({ accountId }: { accountId: string }): ReactNode {
   const list = useList(api.takedown.linksOfAccount, { accountId, limit: LINK_TABLE_PAGE_SIZE });
   const blockAll = useMutation(api.takedown.blockAccountLinks);
+  const unbilledClicks = useQuery(api.takedown.unbilledClicks, { accountId }) ?? 0;
   const block = list.page?.accountBlock ?? null;
   return (
     <Panel
       id="links"
       title="Short links"
-      about="Newest first."
+      about={
+        unbilledClicks > 0
+          ? "This customer has no plan, so its clicks are not billed. Its links redirect unless you block them."
+          : "Newest first."
+      }
       docs="links#take-down-a-link"
       aside={
         list.page !== undefined && (
-          <AdminOnly>
-            <BlockButton
-              what="all links"
-              label={block === null ? "Block all links" : "Lift block of all links"}
-              isBlocked={block !== null}
-              effect="The customer cannot create, import, edit, enable or delete links."
-              save={(reason) => blockAll({ accountId, reason })}
-            />
-          </AdminOnly>
+          <div className="flex flex-wrap items-center gap-3">
+            {unbilledClicks > 0 && <Badge tone="warn">{formatCount(unbilledClicks, "unbilled click")}</Badge>}
+            <AdminOnly>
+              <BlockButton
+                what="all links"
+                label={block === null ? "Block all links" : "Lift block of all links"}
+                isBlocked={block !== null}
+                effect="The customer cannot create, import, edit, enable or delete links."
+                save={(reason) => blockAll({ accountId, reason })}
+              />
+            </AdminOnly>
+          </div>
         )
       }
     >

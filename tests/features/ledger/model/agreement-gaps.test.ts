@@ -160,6 +160,8 @@ test("a job that ends under an agreement known only to the provider is counted t
   const { userId, customerId, agreementId } = customer;
   const data = { user_id: userId, customer_id: customerId, agreement_id: agreementId };
   const at = new Date(backend.nowMs()).toISOString();
+  // The limit read that follows a cancellation would find the new agreement.
+  await kinde.fault("status_503", { endpoint: "GET /api/v1/billing/entitlements", count: 1_000 });
   await deliverToInbox(backend, customerEvent("agreement_cancelled", "event_end", at, data));
   await kinde.advance(1_000);
   await user.mutation("gate:settle", { jobId: job.id, usedUnits: 900, outcome: "completed" });
@@ -182,8 +184,8 @@ async function announce(type: string, agreementId: string, atMs: number): Promis
   await kinde.backend.advanceMs(0);
 }
 
-/** Records 894 units under no billing agreement, and returns the id of the resulting review. */
-async function reviewGap(): Promise<string> {
+/** Cancels the plan, and records 894 clicks under no billing agreement. */
+async function clickInGap(): Promise<void> {
   await kinde.signIn();
   await cancel();
   await kinde.advance(60_000);
@@ -191,17 +193,40 @@ async function reviewGap(): Promise<string> {
   await kinde.advance(1_000);
   await kinde.ledger.report();
   await kinde.ledger.reconcile();
+}
+
+/** Also starts a new plan, and returns the id of the review of those clicks. */
+async function reviewGap(): Promise<string> {
+  await clickInGap();
+  await kinde.changePlan(PRO);
+  await kinde.advance(1_000);
+  await kinde.signIn();
+  await kinde.ledger.reconcile();
   const open = await openReviews();
   expect(open).toMatchObject([{ kind: "late_usage", late: { lateUnits: 894 } }]);
   return open[0]!._id;
 }
 const openReviews = async () => (await kinde.ledger.reviews()).filter(({ status }) => status === "open");
+const unbilledClicks = () =>
+  kinde.ledger.operator.query("takedown:unbilledClicks", { accountId: kinde.accountId });
 
-test("usage under no known agreement is reviewed, and can be billed under the next one", async () => {
-  const reviewId = await reviewGap();
-  await kinde.changePlan(PRO);
+test("clicks without a plan open no review in any month, and are shown as unbilled", async () => {
+  await click(7);
+  await kinde.ledger.report();
   await kinde.advance(1_000);
-  await kinde.signIn();
+  await clickInGap();
+  kinde.emulator.advance(32 * 86_400_000);
+  kinde.backend.setClockMs(kinde.emulator.nowMs());
+  await click(6);
+  await kinde.ledger.report();
+  await kinde.ledger.reconcile();
+  expect(await kinde.ledger.reviews()).toEqual([]);
+  expect(await unbilledClicks()).toBe(900);
+});
+
+test("those clicks are reviewed once the customer has a plan again, and can be billed under it", async () => {
+  const reviewId = await reviewGap();
+  expect(await unbilledClicks()).toBe(0);
   await kinde.ledger.operator.mutation("reviews:decide", { reviewId, decision: "carry_over" });
   await kinde.ledger.report();
   await kinde.ledger.reconcile();
@@ -210,18 +235,37 @@ test("usage under no known agreement is reviewed, and can be billed under the ne
 });
 
 test("that review is withdrawn when the missing agreement arrives", async () => {
-  await reviewGap();
-  await announce("agreement_created", "missing", kinde.backend.nowMs() - 30_000);
+  const gapMs = kinde.backend.nowMs() + 30_000;
+  const reviewId = await reviewGap();
+  await announce("agreement_created", "missing", gapMs);
   await kinde.ledger.report();
-  expect(await openReviews()).toEqual([]);
+  expect((await kinde.ledger.reviews()).find(({ _id }) => _id === reviewId)?.status).toBe("withdrawn");
 });
 
-test("a customer who still has no plan is not reviewed again every night", async () => {
-  await kinde.ledger.operator.mutation("reviews:decide", {
-    reviewId: await reviewGap(),
-    decision: "write_off",
-  });
-  await click(3);
+test("that review is withdrawn when the customer cancels again", async () => {
+  await reviewGap();
+  await list();
   await kinde.ledger.reconcile();
+  expect(await openReviews()).toEqual([]);
+  expect(await unbilledClicks()).toBe(894);
+});
+
+test("other usage without a plan is reviewed, but not again every night", async () => {
+  const { backend, customer, ledger } = kinde;
+  await kinde.signIn();
+  await cancel();
+  await list();
+  // The cached limit admits these jobs.
+  const user = backend.as({ subject: customer.userId });
+  const runJob = async (key: string) => {
+    const { job } = await user.mutation<{ job: { id: string } }>("gate:admit", { key, units: 9 });
+    await user.mutation("gate:settle", { jobId: job.id, usedUnits: 9, outcome: "completed" });
+    await ledger.reconcile();
+  };
+  await runJob("first");
+  const open = await openReviews();
+  expect(open).toMatchObject([{ late: { lateUnits: 9 } }]);
+  await ledger.operator.mutation("reviews:decide", { reviewId: open[0]!._id, decision: "write_off" });
+  await runJob("second");
   expect(await openReviews()).toEqual([]);
 });
