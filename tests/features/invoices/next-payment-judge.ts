@@ -28,7 +28,7 @@ async function isUsageDisputed({ stripe, operator }: StripeShop, { subscription,
   const isCorrected = stripe.invoiceItems.some(
     ({ customer, metadata }) => customer === subscription.customer && metadata["holdfast_cycle"] === cycle,
   );
-  return isCorrected || invoicing?.status !== "matches";
+  return isCorrected || ["differs", "accepted"].includes(invoicing?.status);
 }
 
 /**
