@@ -1,9 +1,11 @@
 import { cycleAt } from "../../../lib/rules/billing/cycle";
+import { FACT_FRESH_MS } from "../../../lib/rules/inbox/facts";
 import { CYCLE_MISMATCH_MS_MAX } from "../../../lib/rules/metering/report-state";
 import { DAY_MS } from "../../../lib/shared/durations";
 import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
-import type { MutationCtx } from "../../_generated/server";
+import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import { agreementsOf } from "../../lib/lookups";
 import { hasExternalProvider } from "../../../lib/rules/billing/provider";
 import { setReviewFinding } from "../reviews/findings";
 import { metersOfAccount, reportStateOf } from "./meterState";
@@ -80,7 +82,7 @@ export async function setAnchor(
  * total of that agreement, or if the agreement has usage from before `startMs` that is waiting for this period.
  */
 export async function canFollowPeriod(
-  ctx: MutationCtx,
+  ctx: Pick<QueryCtx, "db">,
   account: Doc<"accounts">,
   agreementId: string,
   startMs: number = 0,
@@ -93,6 +95,31 @@ export async function canFollowPeriod(
     if ((confirmed ?? pending ?? unsure) !== null) return false;
   }
   return true;
+}
+
+/**
+ * Whether the agreements must be read before a meter's first total is sent, because the cycles cannot follow
+ * the agreement's period afterwards.
+ */
+export async function needsPeriodRead(
+  ctx: Pick<QueryCtx, "db">,
+  account: Doc<"accounts">,
+  { _id, agreementId }: Doc<"meters">,
+): Promise<boolean> {
+  if (agreementId === null || !hasExternalProvider(account)) return false;
+  if ((await reportStateOf(ctx, _id)).confirmed !== null) return false;
+  const hasSetAnchor =
+    account.cycleAnchorSource === "subscription" && (await agreementsOf(ctx, account._id)).length === 1;
+  return !hasSetAnchor && (await canFollowPeriod(ctx, account, agreementId));
+}
+
+/** Whether that read must be repeated. A meter waits only as long as the provider's list may lag behind an event. */
+export function awaitsPeriod(
+  agreementId: string | null,
+  listedIds: readonly string[] | undefined,
+  meterAgeMs: number,
+): boolean {
+  return !listedIds?.includes(agreementId ?? "") && meterAgeMs < FACT_FRESH_MS;
 }
 
 /**

@@ -49,6 +49,7 @@ import {
   outcomeValidator,
   meterReadingValidator,
 } from "./reportSteps";
+import { needsPeriodRead } from "../ledger/cycleAnchor";
 
 export const experimental_reuseContext = true;
 
@@ -77,6 +78,8 @@ export const inspect = internalQuery({
     isCustomerDeleted: v.boolean(),
     /** The closed meter matched the ledger, which has not changed since. */
     isVerified: v.boolean(),
+    /** Set to the meter's age if the agreements must be read before a repair. */
+    unreadPeriodMs: v.optional(v.number()),
   }),
   handler: async (ctx, { nowMs, meterId }) => {
     const { meter, account } = await meterAndAccount(ctx, meterId);
@@ -98,6 +101,8 @@ export const inspect = internalQuery({
       isClosed,
       isCustomerDeleted,
       isVerified,
+      ...(!isClosed &&
+        (await needsPeriodRead(ctx, account, meter)) && { unreadPeriodMs: nowMs - meter._creationTime }),
     };
   },
 });

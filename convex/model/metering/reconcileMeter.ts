@@ -11,6 +11,8 @@ import type { MeterReportingContext } from "../providers/meterTarget";
 import type { Result } from "./evidence";
 import type { ComparisonResult } from "./reconcile";
 import { attemptWrite } from "./reportRun";
+import { awaitsPeriod } from "../ledger/cycleAnchor";
+import { syncAgreements } from "../providers/syncAgreements";
 
 /** A meter with a report in flight is polled at this interval until the report's lease would have expired. */
 const POLL_MS = 250;
@@ -62,6 +64,12 @@ export async function reconcileMeter(
     if (snapshot.isVerified && run.scope === "all" && rebuiltUnits === 0) {
       run.count("meters");
       return run.count("match");
+    }
+    if (snapshot.unreadPeriodMs !== undefined && waitedMs === 0) {
+      const listedIds = await syncAgreements(ctx, target.accountId);
+      if (awaitsPeriod(target.agreementId, listedIds, snapshot.unreadPeriodMs)) return run.count("deferred");
+      // Inspect the meter again, because a restart of the cycle closes it.
+      continue;
     }
     if (!snapshot.isBusy) {
       const { reading, fault } = await readTotal(ctx, target, isClosed);

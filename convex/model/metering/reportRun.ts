@@ -212,8 +212,12 @@ class Reporter {
     counts.meters += 1;
     let claimed: Claim = await ctx.runMutation(claim, { meterId });
     if (claimed.kind === "read_agreements") {
-      const areAgreementsRead = await this.readAgreements(claimed.accountId);
-      claimed = await ctx.runMutation(claim, { meterId, areAgreementsRead });
+      const listedIds = await this.readAgreements(claimed.accountId);
+      claimed = await ctx.runMutation(claim, {
+        meterId,
+        areAgreementsRead: listedIds !== undefined,
+        listedIds,
+      });
     }
     if (
       claimed.kind === "send" ||
@@ -262,9 +266,9 @@ class Reporter {
     if (attempt.isRefused) this.counts.refused += 1;
   }
 
-  private async readAgreements(accountId: Id<"accounts">): Promise<boolean> {
+  private readAgreements(accountId: Id<"accounts">): Promise<AgreementSyncResult> {
     const read = this.agreementReads.get(accountId) ?? syncAgreements(this.ctx, accountId);
     this.agreementReads.set(accountId, read);
-    return (await read) === "learnt";
+    return read;
   }
 }

@@ -3,11 +3,17 @@ import { hasExternalProvider } from "../../../lib/rules/billing/provider";
 import { reportableUnits } from "../../../lib/rules/ledger/lines";
 import { nextReportStep } from "../../../lib/rules/metering/report";
 import { applyReadBack, applySendOutcome } from "../../../lib/rules/metering/report-outcome";
+import { FLUSH_EVERY_MS } from "../../../lib/rules/metering/report-state";
 import { MINUTE_MS } from "../../../lib/shared/durations";
 import type { Doc } from "../../_generated/dataModel";
 import { internalMutation, type MutationCtx } from "../../_generated/server";
 import { agreementsOf } from "../../lib/lookups";
-import { canFollowPeriod, needsAnchorFromProvider, reviewLongDeferral } from "../ledger/cycleAnchor";
+import {
+  awaitsPeriod,
+  needsAnchorFromProvider,
+  needsPeriodRead,
+  reviewLongDeferral,
+} from "../ledger/cycleAnchor";
 import { setReportDueTime } from "../ledger/marks";
 import { meterClosesAtMs, ledgerUnitsOf, meterAndAccount, reportStateOf } from "../ledger/meterState";
 import { deltaClaimValidator, findDeltaMeter } from "../providers/meters";
@@ -62,9 +68,11 @@ export const claim = internalMutation({
     meterId: v.id("meters"),
     /** Whether reading the account's billing agreements succeeded. Absent until this run has tried. */
     areAgreementsRead: v.optional(v.boolean()),
+    /** The agreements that the read listed. */
+    listedIds: v.optional(v.array(v.string())),
   },
   returns: claimValidator,
-  handler: async (ctx, { meterId, areAgreementsRead }): Promise<Claim> => {
+  handler: async (ctx, { meterId, areAgreementsRead, listedIds }): Promise<Claim> => {
     const nowMs = Date.now();
     const { meter, account } = await meterAndAccount(ctx, meterId);
     const deltaMeter = await findDeltaMeter(ctx, meter);
@@ -85,14 +93,13 @@ export const claim = internalMutation({
         step.kind === "unmetered" && (ledgerUnits !== 0 || !needsAnchorFromProvider(account));
       const mayHaveSuccessor =
         step.kind === "review" && destination.closesAtMs < meter.cycleEndMs && hasExternalProvider(account);
-      const isFirstWrite = step.kind === "send" && stored.confirmed === null;
-      if (
-        areAgreementsRead === undefined &&
-        (lacksAgreement ||
-          mayHaveSuccessor ||
-          (isFirstWrite && (await mayHaveOwnPeriod(ctx, account, meter))))
-      )
+      const needsPeriod = step.kind === "send" && (await needsPeriodRead(ctx, account, meter));
+      if ((lacksAgreement || mayHaveSuccessor || needsPeriod) && areAgreementsRead === undefined)
         return { kind: "read_agreements", accountId: account._id };
+      if (needsPeriod && awaitsPeriod(meter.agreementId, listedIds, nowMs - meter._creationTime)) {
+        await setReportDueTime(ctx, meterId, nowMs + FLUSH_EVERY_MS);
+        return { kind: "wait" };
+      }
       if (lacksAgreement && (!areAgreementsRead || (await awaitsListing(ctx, account)))) {
         await setReportDueTime(ctx, meterId, nowMs + AGREEMENTS_RETRY_MS);
         return { kind: "wait" };
@@ -109,18 +116,6 @@ export const claim = internalMutation({
     return { kind, target, version, totalUnits: step.totalUnits, startBeforeMs, token };
   },
 });
-
-/** Whether the meter's agreement may have started a period that the cycles must follow before its first total is sent. */
-async function mayHaveOwnPeriod(
-  ctx: MutationCtx,
-  account: Doc<"accounts">,
-  { agreementId }: Doc<"meters">,
-): Promise<boolean> {
-  if (agreementId === null || !hasExternalProvider(account)) return false;
-  const hasSetAnchor =
-    account.cycleAnchorSource === "subscription" && (await agreementsOf(ctx, account._id)).length === 1;
-  return !hasSetAnchor && (await canFollowPeriod(ctx, account, agreementId));
-}
 
 /** Whether a billing event named a billing agreement that the provider's list does not show yet. */
 async function awaitsListing(ctx: MutationCtx, account: Doc<"accounts">): Promise<boolean> {

@@ -6,7 +6,8 @@ import { internalAction } from "../../lib/conflictRetry";
 import type { AccountProvider } from "../ledger/agreements";
 import { ADAPTERS } from "./providers";
 
-export type AgreementSyncResult = "learnt" | "failed";
+/** The ids of the listed agreements, or undefined if the read failed. */
+export type AgreementSyncResult = string[] | undefined;
 
 /**
  * Reads an account's billing agreements (subscriptions) from its provider and stores any changes. Callers continue even
@@ -21,13 +22,13 @@ export async function syncAgreements(
     const read = account.isLab
       ? { sentAtMs: Date.now(), listed: [], anchorMs: null }
       : await ADAPTERS[account.provider].readAgreements(ctx, accountId, account.isAnchorOpen);
-    if (read === null) return "failed";
+    if (read === null) return undefined;
     await ctx.runMutation(internal.agreements.learn, { accountId, ...read });
-    return "learnt";
+    return read.listed.map(({ agreementId }) => agreementId);
   } catch (error) {
     // oxlint-disable-next-line no-console -- The console is the function log on Convex.
     console.error(`Could not update the agreements of account ${accountId}: ${String(error)}`);
-    return "failed";
+    return undefined;
   }
 }
 

@@ -327,22 +327,28 @@ describe("when a plan change starts a new period", () => {
     expect(await story.kinde.ledger.reviews()).toEqual([]);
   });
 
-  test("the first write restarts the cycle if the event's read failed", async () => {
-    const story = await openStory("new_cycle", "at once");
-    const { kinde } = story;
-    await story.passTo(at("2026-10-20"));
-    await story.changePlan();
-    await kinde.fault("status_503", { endpoint: "GET /api/v1/billing/agreements", count: 1000 });
-    await story.deliver();
-    await kinde.ledger.clicks(kinde.accountId, 3);
-    await kinde.ledger.report();
-    expect((await story.usage()).cycle.name).toBe("2026-10");
-    await kinde.endFaults();
-    await kinde.advance(3 * MINUTE_MS);
-    expect((await story.usage()).cycle.name).toBe("2026-10.2");
-    expect(await story.invoices()).toEqual([3]);
-    expect(await kinde.ledger.reviews()).toEqual([]);
-  });
+  test.each(["reporter", "reconciler"])(
+    "the %s sends no total until Kinde lists the agreement",
+    async (worker) => {
+      const story = await openStory("new_cycle", "at once");
+      const { kinde } = story;
+      await story.passTo(at("2026-10-20"));
+      await story.changePlan();
+      await kinde.fault("status_503", { endpoint: "GET /api/v1/billing/agreements", count: 1000 });
+      await story.deliver();
+      await kinde.ledger.clicks(kinde.accountId, 3);
+      const run = async () =>
+        worker === "reporter" ? kinde.ledger.report() : (await kinde.ledger.reconcile()).counts;
+      expect(await run()).toMatchObject(worker === "reporter" ? { waiting: 1 } : { deferred: 1 });
+      await kinde.endFaults();
+      await kinde.advance(10 * SECOND_MS);
+      await run();
+      expect((await story.usage()).cycle.name).toBe("2026-10.2");
+      await kinde.ledger.report();
+      expect(await story.invoices()).toEqual([3]);
+      expect(await kinde.ledger.reviews()).toEqual([]);
+    },
+  );
 
   test("usage that has waited for the next period is not cut off by a restart", async () => {
     const story = await openStory("new_cycle", "at once", { isAnchorFixed: true });
