@@ -14,7 +14,7 @@ const OPTIONS = {
   kills: { type: "integer", minimum: 0, maximum: 10_000, default: 20, help: "number of kills" },
   seed: {
     type: "integer",
-    maximum: 999_999_999,
+    maximum: 1_999_999_999,
     default: 1,
     help: "random seed for the target and timing of kills",
   },

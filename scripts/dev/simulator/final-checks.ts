@@ -202,7 +202,13 @@ function refundedUnits({ checks }: SimulatedWorld, meterId: string): number {
  */
 function providerUnits({ provider, checks }: SimulatedWorld, meter: MeterRow): number {
   const agreement = provider.find(meter.agreementId ?? "");
-  if (agreement !== null) return provider.totalAt(agreement, meter.feature, meter.cycleStartMs) ?? 0;
+  if (agreement !== null) {
+    // An agreement's first period can start within the cycle. If the cycle wrote nothing, that period is the next cycle's.
+    const atMs = Math.max(agreement.anchorMs, meter.cycleStartMs);
+    const [first] = provider.recordsAt(agreement, meter.feature, atMs);
+    if (atMs > meter.cycleStartMs && (first?.usedAtMs ?? Infinity) >= meter.cycleEndMs) return 0;
+    return provider.totalAt(agreement, meter.feature, atMs) ?? 0;
+  }
   const fixed = [...checks.mirror.rows("fixedTotals").values()].find(({ meterId }) => meterId === meter._id);
   return (fixed?.["totalUnits"] ?? 0) as number;
 }

@@ -2,7 +2,7 @@
 import { serializeEntitlement } from "../../../lib/emulators/kinde/entitlement-responses.ts";
 import { parseMeterValue } from "../../../lib/emulators/kinde/meter-rules.ts";
 import { timestampText } from "../../../lib/emulators/kinde/timestamps.ts";
-import { cycleAt } from "../../../lib/rules/billing/cycle.ts";
+import { type Cycle, cycleAt } from "../../../lib/rules/billing/cycle.ts";
 import type { Provider, ProviderAgreement } from "./provider.ts";
 
 export interface ApiRequest {
@@ -66,7 +66,7 @@ function entitlements(provider: Provider, { query }: ApiRequest): ApiResponse {
   if (customer === null) return refused(404, "CUSTOMER_NOT_FOUND", "There is no such customer.");
   const agreement = provider.current(customer);
   const plan = provider.catalogue.plans.find(({ key }) => key === agreement?.planKey);
-  const subscribed_on = timestampText(customer.signedUpAtMs, PLAIN);
+  const subscribed_on = timestampText(agreement?.anchorMs ?? customer.signedUpAtMs, PLAIN);
   return ok({
     ...OK,
     has_more: false,
@@ -79,8 +79,7 @@ function entitlements(provider: Provider, { query }: ApiRequest): ApiResponse {
 
 function agreements(provider: Provider, { query }: ApiRequest, listAgeMs: number): ApiResponse {
   const customerId = query.get("customer_id");
-  const anchorMs = provider.customerOf(customerId ?? "")?.signedUpAtMs ?? null;
-  const period = cycleAt(anchorMs, provider.nowMs());
+  const periodOf = (anchorMs: number): Cycle => cycleAt(anchorMs, provider.nowMs());
   const mine = provider.listedAt(customerId ?? "", provider.nowMs() - listAgeMs);
   // Count a billing agreement as listed only if the list shows its current state. A stale list can show an ended
   // agreement as active. The server ignores such a list once it has seen newer events.
@@ -90,12 +89,12 @@ function agreements(provider: Provider, { query }: ApiRequest, listAgeMs: number
   return ok({
     ...OK,
     has_more: false,
-    agreements: mine.toReversed().map(({ id, planKey, endedAtMs }) => ({
+    agreements: mine.toReversed().map(({ id, planKey, anchorMs, endedAtMs }) => ({
       id,
       plan_code: planKey,
       expires_on: endedAtMs === null ? null : timestampText(endedAtMs, PLAIN),
-      current_period_start: endedAtMs === null ? timestampText(period.startMs, PLAIN) : null,
-      current_period_end: endedAtMs === null ? timestampText(period.endMs, PLAIN) : null,
+      current_period_start: endedAtMs === null ? timestampText(periodOf(anchorMs).startMs, PLAIN) : null,
+      current_period_end: endedAtMs === null ? timestampText(periodOf(anchorMs).endMs, PLAIN) : null,
     })),
   });
 }

@@ -34,6 +34,8 @@ export interface ProviderAgreement {
   readonly customerId: string;
   readonly planKey: string;
   readonly startedAtMs: number;
+  /** The instant from which the agreement's billing periods are counted. */
+  readonly anchorMs: number;
   endedAtMs: number | null;
 }
 
@@ -63,6 +65,8 @@ export class Provider {
     private readonly chance: RandomChoices,
     /** Called for every event, in order. */
     private readonly onEvent: (event: EventClaims, subject: EventSubject) => void,
+    /** Whether a plan change starts a new billing period. */
+    private readonly startsNewPeriods: boolean,
   ) {
     this.listsEnded = chance.fork("lists").happens(1 / 2);
   }
@@ -117,7 +121,8 @@ export class Provider {
     if (before !== null) before.endedAtMs = Math.floor(this.nowMs());
     const agreementId = this.id("agreement");
     const startedAtMs = Math.floor(this.nowMs());
-    this.agreements.push({ id: agreementId, customerId, planKey, startedAtMs, endedAtMs: null });
+    const anchorMs = this.startsNewPeriods && before !== null ? startedAtMs : customer.signedUpAtMs;
+    this.agreements.push({ id: agreementId, customerId, planKey, startedAtMs, anchorMs, endedAtMs: null });
     const what = { customerId, agreementId, planKey };
     this.emit({ kind: "agreement_created", ...what }, customer);
     if (before === null) this.emit({ kind: "plan_assigned", ...what }, customer);
@@ -151,7 +156,7 @@ export class Provider {
     if (agreement.endedAtMs !== null && nowMs >= agreement.endedAtMs) {
       return { code: "AGREEMENT_ENDED", message: "the agreement has ended before this usage" };
     }
-    const anchorMs = this.customerOf(agreement.customerId)!.signedUpAtMs;
+    const { anchorMs } = agreement;
     const liveTotalUnits = this.total(agreement, featureKey);
     const { units: valueUnits, type } = write;
     const placed = assignWriteToCycle(
@@ -200,7 +205,7 @@ export class Provider {
 
   /** Returns the writes in the cycle that contains `atMs`, oldest first. */
   recordsAt(agreement: ProviderAgreement, featureKey: string, atMs: number): MeterRecord[] {
-    const { startMs } = cycleAt(this.customerOf(agreement.customerId)!.signedUpAtMs, atMs);
+    const { startMs } = cycleAt(agreement.anchorMs, atMs);
     return this.recordsOf(agreement.id, featureKey).filter(({ cycleStartMs }) => cycleStartMs === startMs);
   }
 

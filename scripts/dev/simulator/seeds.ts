@@ -27,6 +27,12 @@ export const hasAddOns = ({ seed }: Seeded): boolean => seed >= FIRST_SEED_WITH_
 
 export const sendsTermEnd = (seeded: Seeded): boolean => hasRuns(seeded) && hasYearlyPlans(seeded);
 
+const FIRST_SEED_WITH_NEW_PERIODS = 1_000_000_000;
+
+/** In two of every four seeds, one with add-ons and one without, a plan change at Kinde starts a new billing period. */
+export const startsNewPeriods = ({ seed }: Seeded): boolean =>
+  seed >= FIRST_SEED_WITH_NEW_PERIODS && seed % 4 < 2;
+
 interface Seeded {
   readonly seed: number;
 }

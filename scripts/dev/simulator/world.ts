@@ -17,6 +17,7 @@ import {
 } from "./faults.ts";
 import type { MirroredRowChange } from "./mirror.ts";
 import { Provider } from "./provider.ts";
+import { startsNewPeriods } from "./seeds.ts";
 import { createScratchFolder } from "./scratch-folder.ts";
 import { OPERATOR_KEY_HASH, Server, SERVER_SECRET } from "./server.ts";
 import { SimClock } from "./sim-clock.ts";
@@ -80,6 +81,7 @@ export class SimulatedWorld {
       () => (providerMs = Math.max(providerMs, this.clock.nowMs())),
       this.chance.fork("provider"),
       (event) => this.webhookSender.send(event),
+      startsNewPeriods(this),
     );
     this.deployment = new Deployment({
       ...functions,
