@@ -1,7 +1,10 @@
 """Runs requests on threads, where a cancellation or an interrupt of their caller cannot stop them."""
 
+import _thread
 import asyncio
 import logging
+import os
+import sys
 import threading
 import weakref
 from collections import deque
@@ -10,6 +13,45 @@ from concurrent.futures import Future
 from typing import Any, TypeVar
 
 T = TypeVar("T")
+
+# Each lock is held until its work has ended. The values are the process id and the work's owners.
+detached: dict[_thread.LockType, tuple[int, tuple[object, ...]]] = {}
+
+
+def detach(work: Callable[[], object], *owners: object) -> None:
+    """Starts work from code that the garbage collector may be running.
+
+    The collector can interrupt a thread that holds any lock, so waiting and `Thread.start` can deadlock.
+    """
+    if sys.is_finalizing():
+        return
+    running = _thread.allocate_lock()
+
+    def end() -> None:
+        del detached[running]
+        running.release()
+
+    def run() -> None:
+        try:
+            work()
+        finally:
+            end()
+
+    running.acquire()
+    detached[running] = (os.getpid(), owners)
+    try:
+        _thread.start_new_thread(run, ())
+    except RuntimeError:
+        end()
+        raise
+
+
+def join_detached(owner: object = None) -> None:
+    """Waits for an owner's detached work, or for all of it."""
+    for running, (pid, owners) in detached.copy().items():
+        if pid == os.getpid() and (owner is None or owner in owners):
+            with running:
+                pass
 
 
 class Background:
@@ -31,6 +73,7 @@ class Background:
         threading.Thread(target=work, name=self._thread_name, daemon=False).start()
 
     def join(self) -> None:
+        join_detached(self)
         # Unlike a list of our own, Python's list of threads is still right after a fork.
         while threads := [each for each in threading.enumerate() if each.name == self._thread_name]:
             for thread in filter(threading.Thread.is_alive, threads):

@@ -9,11 +9,11 @@ from typing import TYPE_CHECKING, Any, Generic, TypeVar
 import httpx
 
 from ._api import Api
-from ._background import Background, Queue
+from ._background import Background, Queue, detach
 from ._errors import Json
 from ._held_job import Admission
 from ._job import Admits, AsyncStarter, JobOptions, Starter
-from ._resources import Billing, Customers, Entitlements, Events, Result, Usage
+from ._resources import Billing, Customers, Entitlements, Events, Jobs, Result, Usage
 
 if TYPE_CHECKING:
     from typing_extensions import Self
@@ -46,6 +46,7 @@ class BaseClient(Admits, Generic[Result, AnyResult]):
         self.customers: Customers[Result] = Customers(self._api, self._execute)
         self.entitlements: Entitlements[Result] = Entitlements(self._api, self._execute)
         self.events: Events[Result] = Events(self._api, self._execute)
+        self.jobs: Jobs[Result] = Jobs(self._api, self._execute)
         self.usage: Usage[Result] = Usage(self._api, self._execute)
 
     def request(
@@ -88,8 +89,11 @@ class Holdfast(BaseClient[Json, Any], Starter):
     def __enter__(self) -> Self:
         return self
 
-    def __exit__(self, *_: object) -> None:
-        self.close()
+    def __exit__(self, error_type: object = None, *_: object) -> None:
+        if error_type is GeneratorExit:
+            detach(self.close)
+        else:
+            self.close()
 
 
 class AsyncHoldfast(BaseClient[Coroutine[Any, Any, Json], Coroutine[Any, Any, Any]], AsyncStarter):

@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from typing import Any, Literal, get_args
 
 from ._api import Api, api_fields
-from ._background import Background, Queue
+from ._background import Background, Queue, detach, join_detached
 from ._errors import HoldfastApiError, HoldfastError, HoldfastJobError, Json, require_integer
 from ._lease import ATTEMPTS_PER_LEASE, Lease
 
@@ -38,8 +38,18 @@ unsettled_jobs: set[HeldJob] = set()
 @atexit.register
 def settle_at_exit() -> None:
     """Settles a forgotten job, and that of a block in a suspended generator or a daemon thread."""
+    join_detached()
     for settled in [job.settle_quietly("cancelled") for job in unsettled_jobs.copy()]:
         settled.result()
+
+
+def require_running(admitted: Json) -> Json:
+    """Raises if an admission has replayed a job that has ended."""
+    job = admitted["job"]
+    if job["status"] == "running":
+        return admitted
+    message = f'The job with key "{job["key"]}" has ended as {job["status"]}. Use a new key.'
+    raise HoldfastJobError("job_ended", message, job)
 
 
 @dataclass(frozen=True)
@@ -62,12 +72,8 @@ class Admission:
         send = api.prepare("POST", "/jobs", body, customer=customer, **timing)
 
         def admit() -> HeldJob:
-            admitted = send()
+            admitted = require_running(send())
             job, name = admitted["job"], f'The job with key "{body["key"]}"'
-            if job["status"] != "running":
-                raise HoldfastJobError(
-                    "job_ended", f"{name} has ended as {job['status']}. Use a new key.", job
-                )
             # A replay with our worker id is our own retry after a lost response.
             if admitted["replayed"] and job["workerId"] != body["workerId"]:
                 raise HoldfastJobError("job_running", f"{name} is already running.", job)
@@ -181,6 +187,10 @@ class HeldJob:
         settled = self.settle(outcome)
         return self._queue.submit(lambda: self.background.report(settled))
 
+    def cancel_detached(self) -> None:
+        """Settles the job of a generator or coroutine that is being closed, without waiting."""
+        detach(lambda: self.settle_quietly("cancelled").result(), self.background, self._parent)
+
     def _require_own_process(self) -> None:
         # Two processes would send the same step number, and the server would take one charge for a retry.
         if self._pid != os.getpid():
@@ -242,6 +252,8 @@ class HeldJob:
 
     def _settle(self, outcome: Outcome) -> None:
         try:
+            # A child whose generator was closed may still have to extend its hold from this job.
+            join_detached(self)
             if self.state["status"] != "capped":
                 self._settle_usage(outcome, max(self._submitted_units, self._reported_units))
             elif self._model is not None:

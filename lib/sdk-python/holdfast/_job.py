@@ -26,6 +26,8 @@ class JobOptions(TypedDict, total=False):
     kind: str | None
     metadata: Mapping[str, str | float | bool | None] | None
     lease_ms: int | None
+    keep_for_ms: int | None
+    holds: Literal["typical"] | None
     accept_units: int | None
     fallback_units: int | None
     allow_empty_hold: bool | None
@@ -36,7 +38,7 @@ class JobOptions(TypedDict, total=False):
 
 
 def outcome_of(error: BaseException) -> Outcome:
-    # `CancelledError`, `KeyboardInterrupt`, `SystemExit` and `GeneratorExit` are not an `Exception`.
+    # `CancelledError`, `KeyboardInterrupt` and `SystemExit` are not an `Exception`.
     return "failed" if isinstance(error, Exception) else "cancelled"
 
 
@@ -63,6 +65,9 @@ class Starter(Admits):
         job = self.start(**options)
         try:
             yield job
+        except GeneratorExit:
+            job._held.cancel_detached()
+            raise
         except BaseException as error:
             job._held.background.wait(job._held.settle_quietly(outcome_of(error)))
             raise
@@ -85,14 +90,15 @@ class AsyncStarter(Admits):
         job = await self.start(**options)
         try:
             yield job
+        except GeneratorExit:
+            job._held.cancel_detached()
+            raise
         except BaseException as error:
             settled = job._held.settle_quietly(outcome_of(error))
-            # A coroutine that is being closed cannot wait, so its settlement finishes in the background.
-            if not isinstance(error, GeneratorExit):
-                is_cancelled = isinstance(error, asyncio.CancelledError)
-                await asyncio.wait(
-                    [asyncio.wrap_future(settled)], timeout=CANCELLED_WAIT_S if is_cancelled else None
-                )
+            is_cancelled = isinstance(error, asyncio.CancelledError)
+            await asyncio.wait(
+                [asyncio.wrap_future(settled)], timeout=CANCELLED_WAIT_S if is_cancelled else None
+            )
             raise
         await job.settle("completed")
 

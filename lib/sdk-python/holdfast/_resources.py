@@ -1,13 +1,15 @@
 """The API's routes that have a method. `Result` is a response body, or a coroutine that returns one."""
 
 from collections.abc import Callable, Iterable, Mapping
-from typing import Any, Generic, TypeVar
+from typing import Any, Generic, Literal, TypeVar
 
 from ._api import Api, api_fields, encode_id
-from ._errors import HoldfastError, HoldfastRefusalError, Json
+from ._errors import HoldfastError, HoldfastJobError, HoldfastRefusalError, Json, require_integer
+from ._held_job import Outcome, require_running
 
 Result = TypeVar("Result")
 
+KEEP_MS_DEFAULT = 3_600_000
 RATE_REFUSALS = ("rate_limited", "too_many_running_jobs")
 
 
@@ -62,6 +64,31 @@ class Events(Resource[Result]):
         event = {**api_fields(fields), "key": key, "units": units, "enforce": True}
         send = self._prepare("POST", "/usage/events", {**options, "customer": customer, "events": [event]})
         return self._execute(lambda: require_recorded(send()["results"][0]))
+
+
+class Jobs(Resource[Result]):
+    def hold(self, *, key: str, units: int | Literal["auto"], **fields: Any) -> Result:
+        """Holds units without heartbeats for `keep_for_ms`, by default an hour. Any process can settle."""
+        given = {name: value for name, value in fields.items() if value is not None}
+        keywords = {"keep_for_ms": KEEP_MS_DEFAULT, **given, "key": key, "units": units}
+        send = self._prepare("POST", "/jobs", keywords)
+        return self._execute(lambda: require_running(send()))
+
+    def settle(self, job_id: str, *, outcome: Outcome, used_units: int, **fields: Any) -> Result:
+        """Ends a job, and is safe to repeat. Raises `lease_lost` if the usage came too late to be billed."""
+        require_integer("used_units", used_units)
+        given = {name: value for name, value in fields.items() if value is not None}
+        keywords = {**given, "outcome": outcome, "used_units": used_units}
+        send = self._prepare("POST", f"/jobs/{encode_id('job_id', job_id)}/settle", keywords)
+        return self._execute(lambda: require_billed(send()))
+
+
+def require_billed(settled: Json) -> Json:
+    job = settled["job"]
+    if job["lateUnits"] == 0:
+        return settled
+    ended = f"Job {job['id']} had already ended as {job['status']}"
+    raise HoldfastJobError("lease_lost", f"{ended}, so {job['lateUnits']} units were not billed.", job)
 
 
 def require_recorded(result: Json) -> Json:

@@ -3,6 +3,8 @@
 import subprocess
 import sys
 
+import pytest
+
 from support import TIMEOUT_S
 
 PRELUDE = """
@@ -106,3 +108,31 @@ atexit.register(job.settle, "cancelled")
 def test_a_started_job_that_is_never_settled_is_settled_at_exit(server, customer):
     run("client.start(customer=customer, units=100).report(40)", server, customer)
     assert customer.endings() == [("cancelled", 40)]
+
+
+@pytest.mark.parametrize("lock", ["threading._active_limbo_lock", "job._held._queue._lock"])
+@pytest.mark.parametrize(
+    ("outer", "ending"),
+    [("", "client.close(); os._exit(0)"), ("", ""), ("client,", "")],
+    ids=["close", "exit", "own client"],
+)
+def test_a_generator_that_is_collected_under_a_lock_settles(server, customer, lock, outer, ending):
+    source = f"""
+import gc
+
+def stream():
+    with {outer} client.run(customer=customer, units=100) as job, job.run(units=5) as child:
+        child.report(30)
+        yield job
+
+gc.disable()
+cycle = [stream()]
+cycle.append(cycle)
+job = next(cycle[0])
+del cycle
+with {lock}:
+    gc.collect()
+{ending}
+"""
+    run(source, server, customer)
+    assert customer.used_and_held() == (30, 0)
