@@ -26,7 +26,9 @@ export async function settleJobOrRecordLateUsage(
     await findJobOfAccount(unit.ctx, principal.accountId, args.jobId),
     "the settled job is missing",
   );
-  const { feature, metadata, lateUnits: units = 0 } = job;
+  const { feature, metadata, lateUnits = 0 } = job;
+  // An event is not checked against the run's budget, which calls on typical holds can exceed many times over.
+  const units = job.holds === "typical" ? Math.min(lateUnits, job.heldUnits - job.usedUnits) : lateUnits;
   if (units === 0) return null;
   const events = [{ key: lateEventKey(job._id), feature, units, metadata }];
   const recorded = await recordEvents(

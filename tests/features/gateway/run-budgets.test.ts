@@ -110,3 +110,16 @@ test.each([
     });
   },
 );
+
+test("a typical call whose job was ended early is billed no more than its hold", async () => {
+  const { ask, upstream, acme, end, billed } = await openRun(100_000, "typical");
+  upstream.script = () => undefined;
+  const asked = ask();
+  await expect.poll(() => upstream.requests.length).toBe(1);
+  const [{ id, heldUnits }] = (await acme("GET /jobs")).jobs;
+  await acme(`POST /jobs/${id}/settle`, { outcome: "cancelled" });
+  used(64_000)(upstream.requests[0]!.response);
+  await Promise.all([asked, end()]);
+  expect((await billed()).lateUnits).toBe(640_020 - heldUnits);
+  expect((await acme("GET /usage")).usedUnits).toBe(heldUnits);
+});
