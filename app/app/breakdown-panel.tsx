@@ -3,17 +3,13 @@
 import { useConvex } from "convex/react";
 import { type ReactNode, useEffect, useRef, useState } from "react";
 import { api } from "../../convex/_generated/api.js";
-import { sumUnits } from "../../lib/rules/gate/audit.ts";
-import { type UsageGroup, readSummary, type UsageSummary } from "../../lib/rules/usage/summary.ts";
+import { readSummary, type UsageSummary } from "../../lib/rules/usage/summary.ts";
 import { CycleDifference } from "../components/cycle-difference.tsx";
 import { FormError } from "../components/field.tsx";
-import { formatUnits } from "../components/format.ts";
 import { FilterField } from "../components/list-controls.tsx";
-import { MeterBar } from "../components/meter-bar.tsx";
 import { Panel } from "../components/panel.tsx";
 import { Loading } from "../components/states.tsx";
-
-const BARS_MAX = 12;
+import { UsageBars } from "../components/usage-bars.tsx";
 
 /** Usage of the cycle by job kind or by a metadata key. */
 export function BreakdownPanel({
@@ -50,46 +46,11 @@ export function BreakdownPanel({
         !hasFailed && <Loading what="the breakdown" rows={1} />
       ) : (
         <>
-          <Bars summary={summary} />
+          <UsageBars summary={summary} />
           <CycleDifference {...summary} />
         </>
       )}
     </Panel>
-  );
-}
-
-function Bars({
-  summary: { groups, otherUnits, ungroupedUnits, totalUnits },
-}: {
-  summary: UsageSummary;
-}): ReactNode {
-  const bars: Omit<UsageGroup, "count">[] = [
-    ...groups.slice(0, BARS_MAX),
-    { key: "(other)", units: otherUnits + sumUnits(groups.slice(BARS_MAX)) },
-    { key: "(not set)", units: ungroupedUnits },
-  ];
-  return (
-    <ul className="flex flex-col gap-3 text-sm">
-      {bars
-        .filter(({ units }) => units > 0)
-        .map(({ key, units, missingUnitsMax = 0 }) => (
-          <li key={key} className="flex flex-col gap-1">
-            <span className="flex justify-between gap-4">
-              <span className="truncate">{key}</span>
-              <span className="shrink-0 tabular-nums">
-                {missingUnitsMax > 0 && "At least "}
-                {formatUnits(units)}
-              </span>
-            </span>
-            <MeterBar
-              isSmall
-              label={`${Math.round((100 * units) / totalUnits)}% of usage`}
-              whole={totalUnits}
-              parts={[{ name: key, units, look: "used" }]}
-            />
-          </li>
-        ))}
-    </ul>
   );
 }
 

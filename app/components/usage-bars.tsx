@@ -1,0 +1,43 @@
+import type { ReactNode } from "react";
+import { sumUnits } from "../../lib/rules/gate/audit.ts";
+import type { UsageGroup, UsageSummary } from "../../lib/rules/usage/summary.ts";
+import { formatUnits } from "./format.ts";
+import { MeterBar } from "./meter-bar.tsx";
+
+const BARS_MAX = 12;
+
+/** One bar for each of the largest groups of a usage summary. */
+export function UsageBars({
+  summary: { groups, otherUnits, ungroupedUnits, totalUnits },
+}: {
+  summary: Pick<UsageSummary, "groups" | "otherUnits" | "ungroupedUnits" | "totalUnits">;
+}): ReactNode {
+  const bars: Omit<UsageGroup, "count">[] = [
+    ...groups.slice(0, BARS_MAX),
+    { key: "(other)", units: otherUnits + sumUnits(groups.slice(BARS_MAX)) },
+    { key: "(not set)", units: ungroupedUnits },
+  ];
+  return (
+    <ul className="flex flex-col gap-3 text-sm">
+      {bars
+        .filter(({ units }) => units > 0)
+        .map(({ key, units, missingUnitsMax = 0 }) => (
+          <li key={key} className="flex flex-col gap-1">
+            <span className="flex justify-between gap-4">
+              <span className="truncate">{key}</span>
+              <span className="shrink-0 tabular-nums">
+                {missingUnitsMax > 0 && "At least "}
+                {formatUnits(units)}
+              </span>
+            </span>
+            <MeterBar
+              isSmall
+              label={`${Math.round((100 * units) / totalUnits)}% of usage`}
+              whole={totalUnits}
+              parts={[{ name: key, units, look: "used" }]}
+            />
+          </li>
+        ))}
+    </ul>
+  );
+}
