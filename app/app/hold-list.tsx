@@ -45,7 +45,7 @@ const COLUMNS: readonly Column<JobView>[] = [
 ];
 
 /** Lists the running jobs that hold units. */
-export function HoldList({ running }: { running: readonly JobView[] }) {
+export function HoldList({ running, actions }: { running: readonly JobView[]; actions?: Column<JobView> }) {
   const isCut = running.length >= RUNNING_JOBS_LISTED_MAX;
   return (
     <Panel
@@ -53,7 +53,12 @@ export function HoldList({ running }: { running: readonly JobView[] }) {
       title={running.length === 1 ? "1 hold" : `${formatRunningCount(running.length)} holds`}
       about={`Holds are released when a job ends or its lease expires.${isCut ? ` Showing the ${RUNNING_JOBS_LISTED_MAX} that expire first.` : ""}`}
     >
-      <Table label="Holds" columns={COLUMNS} rows={running} keyOf={(job) => job.id} />
+      <Table
+        label="Holds"
+        columns={actions ? [...COLUMNS, actions] : COLUMNS}
+        rows={running}
+        keyOf={(job) => job.id}
+      />
     </Panel>
   );
 }

@@ -48,6 +48,7 @@ export const AUDIT_ACTIONS = [
   "resumption_requested",
   "subscription_end_requested",
   "usage_link_created",
+  "job_ended",
   "usage_refunded",
   "clicks_refunded",
   "statement_adjusted",

@@ -49,6 +49,7 @@ export const AUDIT_ACTION_LABELS: Readonly<Record<AuditAction, string>> = {
   resumption_requested: "Resumption requested",
   subscription_end_requested: "End of subscription requested",
   usage_link_created: "Usage link created",
+  job_ended: "Job ended",
   statement_adjusted: "Statement adjusted",
   usage_refunded: "Usage refunded",
   clicks_refunded: "Clicks refunded",

@@ -12,7 +12,7 @@ import { useUnitName } from "../accounts/customer-cells.tsx";
 /** The totals of the run whose calls the log shows. */
 export function RunPanel({ run }: { run: JobView }): ReactNode {
   const unit = useUnitName()(run.feature);
-  const { count = 0, runningCount = 0, cost } = run.children ?? {};
+  const { count = 0, runningCount = 0, overCapUnits = 0, cost } = run.children ?? {};
   return (
     <Panel id="run" title="Run" about="Refunds do not change these totals." docs="agents">
       <HoldBar job={run} />
@@ -30,6 +30,14 @@ export function RunPanel({ run }: { run: JobView }): ReactNode {
         <DescriptionRow name="Cost">
           {cost === undefined ? "Not known" : formatMoney(cost, "USD")}
         </DescriptionRow>
+        {run.holds === "typical" && (
+          <>
+            <DescriptionRow name="Holds">Typical</DescriptionRow>
+            <DescriptionRow name="Used but not billed">
+              {formatAmount(run.overCapUnits + overCapUnits, unit)}
+            </DescriptionRow>
+          </>
+        )}
       </dl>
     </Panel>
   );

@@ -3,16 +3,14 @@
 import { useQuery } from "convex/react";
 import { useState } from "react";
 import { api } from "../../../../convex/_generated/api";
-import type { JobView } from "../../../../lib/rules/gate/job-view.ts";
 import { EntryFilters, useEntryFilter } from "../../../app/entries/entry-filters.tsx";
 import { EntryTable } from "../../../app/entries/entry-list.tsx";
-import { HoldList } from "../../../app/hold-list.tsx";
 import { RefusedJobsPanel } from "../../../app/jobs/refused-jobs.tsx";
 import { Button } from "../../../components/button.tsx";
 import { cycleMonth } from "../../../components/cycle-text.ts";
 import { Panel } from "../../../components/panel.tsx";
-import { Loading } from "../../../components/states.tsx";
 import { useList } from "../../../components/use-list.ts";
+import { HoldsPanel } from "./holds-panel.tsx";
 import { RefundClicksDialog, type RefundTarget } from "../../links/refund-clicks.tsx";
 import { AdminOnly } from "../../read-only.tsx";
 
@@ -21,30 +19,16 @@ import { AdminOnly } from "../../read-only.tsx";
  * questions.
  */
 export function ActivityPanels({ accountId, cycle }: { accountId: string; cycle: string }) {
-  const running = useQuery(api.screensAccounts.holds, { accountId });
   const refused = useList(api.screensRefusals.ofAccount, { accountId });
   return (
     <>
-      <HoldsPanel running={running} />
+      <HoldsPanel accountId={accountId} />
       <RefusedJobsPanel
         list={refused}
         about="Jobs and events refused in the last 30 days, as shown to the customer."
       />
       <EntriesPanel accountId={accountId} cycle={cycle} />
     </>
-  );
-}
-
-function HoldsPanel({ running }: { running: readonly JobView[] | undefined }) {
-  if (running !== undefined && running.length > 0) return <HoldList running={running} />;
-  return (
-    <Panel id="holds" title="Holds" about="Quota reserved by running jobs.">
-      {running === undefined ? (
-        <Loading what="the holds" rows={1} />
-      ) : (
-        <p className="text-sm text-muted">No running jobs.</p>
-      )}
-    </Panel>
   );
 }
 

@@ -108,7 +108,7 @@ function quoteTexts({
     amount === null ? "an amount that only Stripe knows" : `about ${formatMoney(amount, currency)}`;
   return [
     runningJobIds.length > 0 &&
-      `It cannot end while jobs are running (${runningJobIds.slice(0, 3).join(", ")}${runningJobIds.length > 3 ? " and more" : ""}), because no invoice would bill their usage. Pause the customer, and wait for them to end.`,
+      `It cannot end while jobs are running (${runningJobIds.slice(0, 3).join(", ")}${runningJobIds.length > 3 ? " and more" : ""}), because no invoice would bill their usage. Pause the customer, and wait for them or end them under Activity.`,
     isZero(unbilledUsage)
       ? "There is no usage to charge so far."
       : `The final invoice charges ${about(unbilledUsage)} for usage so far, before taxes and discounts.`,

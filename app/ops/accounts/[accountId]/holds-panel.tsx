@@ -1,0 +1,91 @@
+"use client";
+
+import { useMutation, useQuery } from "convex/react";
+import { type ReactNode, useState } from "react";
+import { api } from "../../../../convex/_generated/api";
+import { type JobView, totalUsedUnits } from "../../../../lib/rules/gate/job-view.ts";
+import { formatAmount } from "../../../../lib/shared/unit-text.ts";
+import { HoldList } from "../../../app/hold-list.tsx";
+import { Button } from "../../../components/button.tsx";
+import { ConfirmDialog } from "../../../components/dialog.tsx";
+import { Panel } from "../../../components/panel.tsx";
+import { Loading } from "../../../components/states.tsx";
+import type { Column } from "../../../components/table.tsx";
+import { toast } from "../../../components/toast.tsx";
+import { useLastDefined } from "../../../components/use-last-defined.ts";
+import { useIsReadOnly } from "../../read-only.tsx";
+import { useUnitName } from "../customer-cells.tsx";
+
+function actionsColumn(onEnd: (jobId: string) => void): Column<JobView> {
+  return {
+    name: "Actions",
+    isActions: true,
+    cell: ({ id, key }) => (
+      <Button size="sm" aria-label={`End job ${key}`} onClick={() => onEnd(id)}>
+        End job
+      </Button>
+    ),
+  };
+}
+
+/** A customer's running jobs, which an operator can end. */
+export function HoldsPanel({ accountId }: { accountId: string }): ReactNode {
+  const running = useQuery(api.screensAccounts.holds, { accountId });
+  const isReadOnly = useIsReadOnly();
+  const [endingId, setEndingId] = useState<string>();
+  return (
+    <>
+      {running !== undefined && running.length > 0 ? (
+        <HoldList running={running} actions={isReadOnly ? undefined : actionsColumn(setEndingId)} />
+      ) : (
+        <Panel id="holds" title="Holds" about="Quota reserved by running jobs.">
+          {running === undefined ? (
+            <Loading what="the holds" rows={1} />
+          ) : (
+            <p className="text-sm text-muted">No running jobs.</p>
+          )}
+        </Panel>
+      )}
+      <EndJobDialog
+        accountId={accountId}
+        job={running?.find(({ id }) => id === endingId)}
+        onClose={() => setEndingId(undefined)}
+      />
+    </>
+  );
+}
+
+/** Its amounts follow the job's charges, and it closes if the job ends by itself. */
+function EndJobDialog(props: { accountId: string; job?: JobView; onClose: () => void }): ReactNode {
+  const end = useMutation(api.dashboard.jobs.end);
+  const unitOf = useUnitName();
+  const job = useLastDefined(props.job);
+  if (job === undefined) return null;
+  const amount = (units: number): string => formatAmount(units, unitOf(job.feature));
+  const { heldUnits: lentUnits = 0, runningCount = 0 } = job.children ?? {};
+  return (
+    <ConfirmDialog
+      isOpen={props.job !== undefined}
+      onClose={props.onClose}
+      title="End this job?"
+      confirm="End job"
+      action={async () => {
+        const { usedUnits } = await end({ accountId: props.accountId, jobId: job.id });
+        toast.done(`Job ended with ${amount(usedUnits)} billed`);
+      }}
+    >
+      <p className="font-mono text-xs wrap-anywhere">{job.key}</p>
+      <p>
+        This bills the {amount(job.usedUnits)} charged so far, and releases{" "}
+        {amount(job.heldUnits - totalUsedUnits(job) - lentUnits)}. Usage that the job reports later is not
+        billed.
+      </p>
+      {job.metadata.model !== undefined && (
+        <p>A call through the gateway is the exception: its remaining usage is still billed.</p>
+      )}
+      {runningCount > 0 && (
+        <p>Its running children keep {amount(lentUnits)}, and are billed when they end.</p>
+      )}
+    </ConfirmDialog>
+  );
+}
