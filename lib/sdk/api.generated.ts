@@ -2903,6 +2903,139 @@ export interface Operations {
       }[];
     };
   };
+  getHostedPage: {
+    input: {};
+    output: {
+      /**
+       * Your business name
+       */
+      name: string | null;
+      /**
+       * A PNG as a data URL
+       */
+      logo: string | null;
+      /**
+       * The link back to your app
+       */
+      returnUrl: string | null;
+      /**
+       * The keys of all plans for sale
+       *
+       * @maxItems 1000
+       */
+      plans: string[];
+      /**
+       * The keys of all packs for sale
+       *
+       * @maxItems 1000
+       */
+      packs: string[];
+      /**
+       * The buyer of a pack can turn on automatic top-up
+       */
+      offersAutoTopUp: boolean;
+      /**
+       * The label by which customers see their usage, such as kind. null shows no breakdown
+       */
+      breakdownBy: string | null;
+    };
+  };
+  updateHostedPage: {
+    input: {
+      /**
+       * Your business name
+       */
+      name?: string | null;
+      /**
+       * A PNG as a data URL
+       */
+      logo?: string | null;
+      /**
+       * The link back to your app
+       */
+      returnUrl?: string | null;
+      /**
+       * The keys of all plans for sale
+       *
+       * @maxItems 1000
+       */
+      plans?: string[];
+      /**
+       * The keys of all packs for sale
+       *
+       * @maxItems 1000
+       */
+      packs?: string[];
+      /**
+       * The buyer of a pack can turn on automatic top-up
+       */
+      offersAutoTopUp?: boolean;
+      /**
+       * The label by which customers see their usage, such as kind. null shows no breakdown
+       */
+      breakdownBy?: string | null;
+    };
+    output: {
+      /**
+       * Your business name
+       */
+      name: string | null;
+      /**
+       * A PNG as a data URL
+       */
+      logo: string | null;
+      /**
+       * The link back to your app
+       */
+      returnUrl: string | null;
+      /**
+       * The keys of all plans for sale
+       *
+       * @maxItems 1000
+       */
+      plans: string[];
+      /**
+       * The keys of all packs for sale
+       *
+       * @maxItems 1000
+       */
+      packs: string[];
+      /**
+       * The buyer of a pack can turn on automatic top-up
+       */
+      offersAutoTopUp: boolean;
+      /**
+       * The label by which customers see their usage, such as kind. null shows no breakdown
+       */
+      breakdownBy: string | null;
+    };
+  };
+  getPortalBreakdown: {
+    input: {
+      /**
+       * The key of a feature. Defaults to tokens
+       */
+      feature?: string;
+      /**
+       * The UTC month in which the cycle starts. After a restart, its second cycle is 2026-10.2. Defaults to the current cycle
+       */
+      cycle?: string;
+    };
+    output: {
+      /**
+       * Largest first
+       */
+      groups: {
+        key: string;
+        units: number;
+        count: number;
+      }[];
+      /**
+       * Usage in no listed group, including usage without the label
+       */
+      otherUnits: number;
+    };
+  };
   listPortalOffers: {
     input: {};
     output: {
@@ -10579,6 +10712,9 @@ export const ROUTES = {
   getPortalUsage: ["GET", "/portal/usage"],
   getPortalHistory: ["GET", "/portal/history"],
   getPortalStatement: ["GET", "/portal/statement"],
+  getHostedPage: ["GET", "/ops/hosted-page"],
+  updateHostedPage: ["PATCH", "/ops/hosted-page"],
+  getPortalBreakdown: ["GET", "/portal/breakdown"],
   listPortalOffers: ["GET", "/portal/offers"],
   createPortalPurchase: ["POST", "/portal/purchases"],
   listPortalInvoices: ["GET", "/portal/invoices"],

@@ -25,8 +25,6 @@ export interface Instance {
   readonly engine: Engine;
   readonly baseUrl: string;
   readonly operatorKey: string;
-  /** The arguments that authenticate a Convex function call as the operator. */
-  readonly operatorArgs: { readonly serverSecret: string; readonly keyHash: string };
 }
 
 /** Runs the engine, the API and the gateway in this process. The caller runs `cleanups` in reverse, also after a failure. */
@@ -78,6 +76,5 @@ export async function startInstance(
     engine,
     baseUrl,
     operatorKey: operator.secret,
-    operatorArgs: { serverSecret, keyHash: operator.keyHash },
   };
 }

@@ -33,12 +33,7 @@ export async function seedDemoData(
     const clock = new ManualClock(endMs - HISTORY_DAYS * DAY_MS);
     const payments = await serveStripe(() => clock.nowMs(), { port: ports.stripe });
     cleanups.push(payments.close);
-    const { engine, baseUrl, operatorKey, operatorArgs } = await startInstance(
-      draft,
-      clock,
-      payments.env,
-      cleanups,
-    );
+    const { engine, baseUrl, operatorKey } = await startInstance(draft, clock, payments.env, cleanups);
     const operator = createCall({ baseUrl, apiKey: operatorKey });
     const { secret: serviceKey } = await operator("createServiceKey", { name: "Demo" });
     const service = createCall({ baseUrl, apiKey: serviceKey });
@@ -53,9 +48,7 @@ export async function seedDemoData(
       { baseUrl, serviceKey, operator, service, payments, jumpTo, nowMs: () => clock.nowMs() },
       endMs,
     );
-    // The API has no route for these settings.
-    await engine.mutation("hosted/settings:put", {
-      ...operatorArgs,
+    await operator("updateHostedPage", {
       name: "Demo AI",
       logo: null,
       returnUrl: null,

@@ -4,13 +4,17 @@ import { ReceiptText } from "lucide-react";
 import { type ReactNode, useMemo } from "react";
 import type { Statement } from "../../../convex/model/statements/statement.ts";
 import type { Payments } from "../../../convex/model/subscriptions/payments/view.ts";
+import { FEATURE_CLICKS } from "../../../lib/rules/billing/features.ts";
+import { sumUnits } from "../../../lib/rules/gate/audit.ts";
 import { isEmptyStatement } from "../../../lib/rules/statements/statement.ts";
+import type { PortalBreakdown } from "../../../lib/server/api/subscriptions/hosted-page-routes.ts";
 import { DAY_MS } from "../../../lib/shared/durations.ts";
 import { noChargesText, StatementLines } from "../../app/statement/statement-lines.tsx";
 import { Chart, type ChartData } from "../../components/chart.tsx";
 import { cycleDates } from "../../components/cycle-text.ts";
 import { Panel } from "../../components/panel.tsx";
 import { EmptyState } from "../../components/states.tsx";
+import { UsageBars } from "../../components/usage-bars.tsx";
 import { LoadingOrError } from "./loading-or-error.tsx";
 import { usePortal } from "./use-portal.ts";
 
@@ -40,6 +44,8 @@ export function CycleHistory({
   const hasFees = statement.fees.length > 0;
   const noCharges = noChargesText(statement, nameOfPlan);
   const features = new Map(statement.lines.map(({ feature, name }) => [feature, name]));
+  // Clicks have no summary, so a chart would have to read every click of the cycle.
+  features.delete(FEATURE_CLICKS);
   return (
     <>
       <Panel id="statement" title="Statement" about={`${cycleDates(statement.cycle)} (UTC)`}>
@@ -69,11 +75,32 @@ export function CycleHistory({
         )}
       </Panel>
       {[...features].map(([feature, name]) => (
-        <Panel key={feature} id={`history-${feature}`} title={`${name} per day`} about="Days are in UTC.">
-          <DailyUsage token={token} path={`history?cycle=${cycle}&feature=${feature}`} name={name} />
-        </Panel>
+        <div key={feature} className="grid gap-6 lg:auto-cols-fr lg:grid-flow-col">
+          <Panel id={`history-${feature}`} title={`${name} per day`} about="Days are in UTC.">
+            <DailyUsage token={token} path={`history?cycle=${cycle}&feature=${feature}`} name={name} />
+          </Panel>
+          <Breakdown token={token} cycle={cycle} feature={feature} name={name} />
+        </div>
       ))}
     </>
+  );
+}
+
+/** Shows what a feature's usage was for, if the seller has turned that on. */
+function Breakdown({
+  token,
+  cycle,
+  feature,
+  name,
+}: Record<"token" | "cycle" | "feature" | "name", string>): ReactNode {
+  const read = usePortal<PortalBreakdown>(token, `breakdown?cycle=${cycle}&feature=${feature}`);
+  if (read.kind === "failed") return <LoadingOrError kind="failed" what="the breakdown" />;
+  if (read.kind !== "read" || read.value.groups.length === 0) return null;
+  const totalUnits = sumUnits(read.value.groups) + read.value.otherUnits;
+  return (
+    <Panel id={`breakdown-${feature}`} title={`${name} by use`}>
+      <UsageBars summary={{ ...read.value, ungroupedUnits: 0, totalUnits }} />
+    </Panel>
   );
 }
 

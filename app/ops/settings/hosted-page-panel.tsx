@@ -95,8 +95,9 @@ function Form({ page, plans, packs }: { page: HostedPage; plans: Item[]; packs: 
     const [name, returnUrl] = [readFormText(form, "name") || null, readFormText(form, "returnUrl") || null];
     const forSale = { plans: form.getAll("plans") as string[], packs: form.getAll("packs") as string[] };
     const offersAutoTopUp = form.has("offersAutoTopUp") || undefined;
+    const breakdownBy = readFormText(form, "breakdownBy") || undefined;
     void sending.send(
-      () => save({ name, logo, returnUrl, ...forSale, offersAutoTopUp }).catch(refusalMessage),
+      () => save({ name, logo, returnUrl, ...forSale, offersAutoTopUp, breakdownBy }).catch(refusalMessage),
       saveHandlers(() => toast.done("Hosted page saved")),
     );
   }
@@ -139,6 +140,14 @@ function Form({ page, plans, packs }: { page: HostedPage; plans: Item[]; packs: 
             </>
           )}
         </div>
+        <TextField
+          label="Break down usage by"
+          name="breakdownBy"
+          className="sm:col-span-2"
+          autoCapitalize="none"
+          hint="Enter kind, model or metadata.<key>. Customers see its values. Leave it empty to show no breakdown."
+          defaultValue={page.breakdownBy ?? ""}
+        />
         <ForSale
           legend="Plans for sale"
           name="plans"

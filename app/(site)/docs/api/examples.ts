@@ -52,6 +52,7 @@ const examplesAt = (nowMs: number): Readonly<Record<string, Example>> => ({
     body: { amount: "99.00", currency: "USD", reason: "Setup fee" },
   },
   createPortalSession: { body: { expiresInSeconds: 900, allowPurchases: true } },
+  updateHostedPage: { body: { name: "Example AI", breakdownBy: "kind" } },
   createPortalPurchase: { body: { offerId: "$OFFER_ID", key: "order-1" } },
   updatePlan: { body: { limits: { images: 1000 } } },
   putFeature: { name: "images", body: { name: "Images" } },

@@ -1,0 +1,67 @@
+import type { Page } from "@playwright/test";
+import { Holdfast } from "../../lib/sdk/index.ts";
+import type { TempStack } from "../../scripts/support/temp/stack.ts";
+import { expectAccessible } from "./screen-checks.ts";
+import { expect, signUp, test } from "./stack.ts";
+
+const panel = (page: Page, name: string) => page.getByRole("region", { name, exact: true });
+
+async function openCustomer({ url: baseUrl, operatorKey }: TempStack, externalId: string) {
+  const operator = new Holdfast({ baseUrl, apiKey: operatorKey });
+  const client = new Holdfast({ baseUrl, apiKey: (await operator.call("createServiceKey", {})).secret });
+  const { customer } = await client.customers.upsert(externalId, { limits: { tokens: 5_000 } });
+  return { operator, client, customer: externalId, accountId: customer.accountId };
+}
+
+test("an operator sees a run's unbilled usage, and what ending a job bills", async ({ page, stack }) => {
+  const { client, customer, accountId } = await openCustomer(stack, "held");
+  const runId = await client.run({ customer, units: 100, holds: "typical" }, async (run) => {
+    await run.run({ units: 10, metadata: { model: "gpt" } }, (call) => call.report(130));
+    return run.id;
+  });
+  const { job } = await client.jobs.hold({ customer, key: "video-1", kind: "Videos", units: 20 });
+  await client.call("chargeStep", { customer, jobId: job.id, fence: 1, step: 1, units: 3 });
+
+  await signUp(page, stack, { isOperator: true, target: "/ops" });
+  await page.goto(`${stack.siteUrl}/ops/calls?text=${runId}`);
+  await expect(panel(page, "Run")).toContainText(/not billed\s*30 tokens/);
+  await expectAccessible(page, "typical run");
+  await page.goto(`${stack.siteUrl}/ops/accounts/${accountId}`);
+  await page.getByRole("tab", { name: "Activity" }).click();
+  await page.getByRole("button", { name: "End job video-1" }).click();
+  const dialog = page.getByRole("alertdialog");
+  await expect(dialog).toContainText(/bills the 3 tokens.*releases 17 tokens/);
+  await expectAccessible(page, "end job");
+  await dialog.getByRole("button", { name: "End job" }).click();
+  await expect(panel(page, "Holds")).toContainText("No running jobs");
+  expect(await client.usage.get({ customer })).toMatchObject({ usedUnits: 103, heldUnits: 0 });
+});
+
+test("the hosted page shows a breakdown that the settings keep, and no error for clicks", async ({
+  page,
+  stack,
+}) => {
+  const { operator, client, customer } = await openCustomer(stack, "itemized");
+  for (const [kind, units] of Object.entries({ Images: 1_000, Videos: 1_500 }))
+    await client.run({ customer, kind, units }, (job) => job.report(units));
+  const { link } = await client.links.create({ customer, target: "https://example.com/" });
+  const headers = { "user-agent": "Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0" };
+  await page.request.get(`${stack.siteUrl}/${link.code}`, { headers, maxRedirects: 0 });
+  await expect.poll(async () => (await client.usage.statement({ customer })).lines).toHaveLength(2);
+
+  await operator.call("updateHostedPage", { breakdownBy: "kind" });
+  await signUp(page, stack, { isOperator: true, target: "/ops/settings" });
+  await page.getByRole("button", { name: "Save hosted page" }).click();
+  await expect(page.getByText("Hosted page saved")).toBeVisible();
+  await expectAccessible(page, "hosted settings");
+
+  await page.goto((await client.customers.createPortalSession(customer)).url, { waitUntil: "networkidle" });
+  await expect(panel(page, "Tokens by use").getByRole("listitem")).toHaveText([
+    /Videos\s*1,500/,
+    /Images\s*1,000/,
+  ]);
+  await expect(panel(page, "Statement")).toContainText(/clicks/i);
+  await expect(page.getByText("Could not load")).toHaveCount(0);
+  await expectAccessible(page, "breakdown");
+  await operator.call("updateHostedPage", { breakdownBy: null });
+});
