@@ -1,11 +1,11 @@
 import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
+import { Holdfast } from "@holdfast/sdk";
 import { startHoldfast } from "holdfast/testing";
 import { afterAll, expect, test, vi } from "vitest";
 import { pushPlans } from "./push-plans";
 
-const PAGE = "http://localhost:3100/pricing";
 const CHUNK = {
   choices: [{ index: 0, delta: { content: "Hello" }, finish_reason: "stop" }],
   usage: { prompt_tokens: 50, completion_tokens: 150, total_tokens: 200 },
@@ -28,19 +28,25 @@ vi.setConfig({ testTimeout: 60_000 });
 vi.stubEnv("CHAT_MODEL_URL", `http://127.0.0.1:${(model.address() as AddressInfo).port}/v1`);
 vi.stubEnv("HOLDFAST_URL", holdfast.baseUrl);
 vi.stubEnv("HOLDFAST_API_KEY", holdfast.apiKey);
-const { choosePlan, offersFor, signUp, usageOf } = await import("./lib/billing");
+const { billingPageOf, signUp, usageOf } = await import("./lib/billing");
 const { answer } = await import("./lib/chat");
 
 const ask = (user: string): Promise<Response> => answer(user, [{ role: "user", content: "Hi" }]);
-const planOf = async (user: string): Promise<string | undefined> =>
-  (await offersFor(user)).plans.find(({ relation }) => relation === "current")?.key;
 
-test("a visitor sees the prices", async () => {
-  expect((await offersFor()).plans.map(({ price }) => price)).toEqual([
-    "Free",
-    "$10.00 a month",
-    "$40.00 a month",
-  ]);
+/** A client that makes the requests of the user's hosted page. */
+const pageOf = async (user: string): Promise<Holdfast> =>
+  new Holdfast({ baseUrl: holdfast.baseUrl, apiKey: new URL(await billingPageOf(user)).hash.slice(1) });
+
+async function checkoutFor(user: string, key: string): Promise<string> {
+  const page = await pageOf(user);
+  const offer = (await page.call("listPortalOffers", {})).plans.find(({ plan }) => plan.key === key)!;
+  return (await page.call("createPortalPurchase", { offerId: offer.id, key })).url!;
+}
+
+test("a new user sees the prices", async () => {
+  await signUp("user_0");
+  const { plans } = await (await pageOf("user_0")).call("listPortalOffers", {});
+  expect(plans.map(({ monthlyAmount }) => Number(monthlyAmount))).toEqual([10, 40]);
 });
 
 test("the paywall stays until the upgrade is paid", async () => {
@@ -48,7 +54,7 @@ test("the paywall stays until the upgrade is paid", async () => {
     expect(await (await ask("user_1")).text()).toBe("Hello");
     expect(await usageOf("user_1")).toMatchObject({ usedUnits, remainingUnits: 1000 - usedUnits });
   }
-  const checkout = await choosePlan("user_1", "chat_plus", PAGE);
+  const checkout = await checkoutFor("user_1", "chat_plus");
   const refused = await ask("user_1");
   expect(refused.status).toBe(402);
   expect(await refused.text()).toMatch(/needs at least \d+ tokens, and you have 0 left/);
@@ -56,11 +62,11 @@ test("the paywall stays until the upgrade is paid", async () => {
   expect(await (await ask("user_1")).text()).toBe("Hello");
 });
 
-test("a subscriber who chooses Free keeps the month that is paid for", async () => {
+test("a subscriber who cancels keeps the month that is paid for", async () => {
   await signUp("user_2");
-  await holdfast.stripe.completeCheckout(await choosePlan("user_2", "chat_max", PAGE));
-  expect(await choosePlan("user_2", "chat_free", PAGE)).toBe(PAGE);
-  expect(await planOf("user_2")).toBe("chat_max");
+  await holdfast.stripe.completeCheckout(await checkoutFor("user_2", "chat_max"));
+  await (await pageOf("user_2")).call("cancelPortalSubscription", {});
+  expect((await usageOf("user_2")).remainingUnits).toBeGreaterThan(4_900_000);
   await holdfast.advanceMs(32 * 24 * 60 * 60 * 1000);
-  expect(await planOf("user_2")).toBe("chat_free");
+  expect((await usageOf("user_2")).remainingUnits).toBe(1_000);
 });

@@ -365,30 +365,26 @@ test("the chat example sells an upgrade at its paywall", async ({ page }) => {
     join(folder, "chat"),
     { HOLDFAST_URL: stack.url, DEMO_DIR: dataDir() },
     async (url) => {
-      const card = (name: string) => page.getByRole("region", { name });
       const paywall = page.getByRole("link", { name: "Upgrade to continue" });
       const send = async () => {
         await page.getByLabel("Message").fill("Hello");
         await run(page, "Send");
       };
-      await page.goto(`${url}/pricing`);
-      await expect(card("Plus")).toContainText("$10 a month");
       await page.goto(url, { waitUntil: "networkidle" });
       for (let sent = 0; sent < 8 && !(await paywall.isVisible()); sent += 1) await send();
       await expect(page.getByText(/^\d{3} of 1,000 tokens/)).toBeVisible();
       await expectAccessible(page, "paywall");
 
       await paywall.click();
-      await page.getByRole("button", { name: "Choose Plus" }).dblclick();
-      await press(page, "Pay $10.00");
-      await expect(card("Plus")).toContainText("Your plan");
-      await expect(card("Max")).toContainText("30.00 USD");
-      await press(page, "Choose Free");
-      await press(page, "Keep Plus");
-      await press(page, "Choose Max");
-      await expect(card("Max")).toContainText("Your plan");
+      await press(page, "Upgrade to Max");
+      await press(page, "Continue to payment");
+      await press(page, "Pay $40.00");
+      await expect(page.getByRole("button", { name: "Cancel subscription" })).toBeVisible({
+        timeout: 30_000,
+      });
 
-      await page.goto(url, { waitUntil: "networkidle" });
+      await page.locator(`a[href="${url}"]`).click();
+      await page.waitForURL(url, { waitUntil: "networkidle" });
       await send();
       await expect(page.getByRole("log").getByRole("paragraph")).toHaveCount(2);
       await expect(page.getByText("of 5,000,000 tokens")).toBeVisible();

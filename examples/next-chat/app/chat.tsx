@@ -41,7 +41,7 @@ export function Chat(): ReactNode {
       </div>
       {status === "refused" && (
         <p role="alert">
-          {refusal} <a href="/pricing">Upgrade to continue</a>
+          {refusal} <a href="/billing">Upgrade to continue</a>
         </p>
       )}
       {status === "failed" && <p role="alert">The answer failed. Try again.</p>}

@@ -10,7 +10,7 @@ export default function Layout({ children }: { children: ReactNode }): ReactNode
       <body>
         <nav>
           <a href="/">Chat</a>
-          <a href="/pricing">Pricing</a>
+          <a href="/billing">Billing</a>
         </nav>
         <main>{children}</main>
       </body>

@@ -1,4 +1,4 @@
-import { Holdfast, type Offers, type Output } from "@holdfast/sdk";
+import { Holdfast, type Output } from "@holdfast/sdk";
 import { holdfastMiddleware } from "@holdfast/sdk/ai";
 import type { LanguageModelMiddleware } from "ai";
 import pricing from "../pricing";
@@ -10,19 +10,15 @@ const {
   HOLDFAST_SERVICE_KEY: apiKey = HOLDFAST_API_KEY,
 } = process.env;
 const holdfast = new Holdfast<typeof pricing>({ baseUrl, apiKey });
-const plans = ["chat_free", "chat_plus", "chat_max"] as const;
 const NEW_CUSTOMER = { plan: "chat_free" } as const;
 
 export const signUp = (id: string): Promise<unknown> => holdfast.customers.getOrCreate(id, NEW_CUSTOMER);
 export const usageOf = (customer: string): Promise<Output<"getUsage">> => holdfast.usage.get({ customer });
-export const offersFor = (customer?: string): Promise<Offers> => holdfast.billing.offers({ customer, plans });
 
-/** Subscribes, upgrades, downgrades or cancels. Returns the page to go to next. */
-export async function choosePlan(customer: string, key: unknown, page: string): Promise<string> {
-  const plan = plans.find((each) => each === key);
-  if (plan === undefined) throw new Error("Unknown plan");
-  const { url } = await holdfast.billing.attach(customer, { plan, successUrl: page, cancelUrl: page });
-  return url ?? page;
+/** Returns a link to Holdfast's hosted page, where the customer can upgrade, see invoices and cancel. */
+export async function billingPageOf(customer: string): Promise<string> {
+  const rights = { allowPurchases: true, allowBilling: true };
+  return (await holdfast.customers.createPortalSession(customer, rights)).url;
 }
 
 /** Checks the customer's limit before each model call, and bills the tokens that the call used. */
