@@ -11,7 +11,7 @@ import { runArchive } from "../../../lib/rules/archive/run.ts";
 import { SHARD_COUNT } from "../../../lib/rules/ledger/shard.ts";
 import { ManualClock } from "../../../lib/local-convex/clock.ts";
 import type { Engine } from "../../../lib/local-convex/engine.ts";
-import { createCall } from "../../../lib/sdk/api.ts";
+import { type Call, createCall } from "../../../lib/sdk/api.ts";
 import { forEachConcurrently } from "../../../lib/shared/concurrently.ts";
 import { MINUTE_MS } from "../../../lib/shared/durations.ts";
 import { serveStripe } from "../../../lib/emulators/stripe/server.ts";
@@ -25,6 +25,8 @@ import { createApiSender } from "./gate-load.ts";
 export interface BenchBusiness {
   readonly engine: Engine;
   readonly clock: ManualClock;
+  readonly baseUrl: string;
+  readonly service: Call;
   /** Makes one gateway call as the customer with this index. */
   readonly call: (customer: number) => Promise<void>;
   /** Lets another job hold all of the first customer's quota. Returns a function that makes a call, which waits in vain. */
@@ -121,6 +123,8 @@ async function open(
   return {
     engine,
     clock,
+    baseUrl,
+    service,
     call,
     async holdQuota() {
       await service("putCustomer", { externalId: "c0", limits: { tokens: 10_000 } });

@@ -21,6 +21,7 @@ import {
   withTempFolder,
 } from "../../support/temp/engine.ts";
 import { gatewayCost } from "./cost-gateway.ts";
+import { holdsCost } from "./cost-holds.ts";
 import { countWorkerCalls } from "./cost-workers.ts";
 import { engineAccountClient, type EngineAuth, makeEngineAccount } from "./gate-calls.ts";
 import { seededRandomInts } from "./measure.ts";
@@ -29,6 +30,7 @@ import { flattenFigures } from "./results.ts";
 const OPTIONS = {
   "only-gateway": { type: "boolean", help: "count only a million gateway calls a day" },
   "only-workers": { type: "boolean", help: "count only the workers' calls per active customer" },
+  "only-holds": { type: "boolean", help: "count only kept jobs and a long wait in a run" },
   json: { type: "boolean", help: "print the result as JSON on the last line" },
 } as const;
 
@@ -47,22 +49,23 @@ const CLICKS = 20_000;
 const USAGE = "npm run bench:cost -- [options]: counts calls, reads and storage";
 
 await runCommand("bench:cost", USAGE, OPTIONS, async (options) => {
-  const { "only-gateway": onlyGateway, "only-workers": onlyWorkers } = options;
-  const small =
-    onlyGateway || onlyWorkers
-      ? {}
-      : await withTempFolder(async (folder) => ({
-          ...(await countCalls(folder)),
-          "bytes on disk per click": {
-            "one link, batches of 100": await bytesPerClick(join(folder, "hundreds.sqlite"), 1, 100),
-            "one link, full batches": await bytesPerClick(join(folder, "flood.sqlite"), 1, CLICK_BATCH_MAX),
-            "50 accounts, one click at a time": await bytesPerClick(join(folder, "mixed.sqlite"), 50, 1),
-          },
-        }));
+  const { "only-gateway": onlyGateway, "only-workers": onlyWorkers, "only-holds": onlyHolds } = options;
+  const isAll = !onlyGateway && !onlyWorkers && !onlyHolds;
+  const small = !isAll
+    ? {}
+    : await withTempFolder(async (folder) => ({
+        ...(await countCalls(folder)),
+        "bytes on disk per click": {
+          "one link, batches of 100": await bytesPerClick(join(folder, "hundreds.sqlite"), 1, 100),
+          "one link, full batches": await bytesPerClick(join(folder, "flood.sqlite"), 1, CLICK_BATCH_MAX),
+          "50 accounts, one click at a time": await bytesPerClick(join(folder, "mixed.sqlite"), 50, 1),
+        },
+      }));
   const figures = {
     ...small,
-    ...((onlyWorkers || !onlyGateway) && (await countWorkerCalls())),
-    ...((onlyGateway || !onlyWorkers) && (await gatewayCost())),
+    ...((onlyWorkers || isAll) && (await countWorkerCalls())),
+    ...((onlyGateway || isAll) && (await gatewayCost())),
+    ...((onlyHolds || isAll) && (await holdsCost())),
   };
   console.log(options.json ? JSON.stringify(figures) : formatTable(flattenFigures(figures)));
   return 0;
