@@ -22,7 +22,7 @@ const SECTIONS = {
     "testing-your-app",
   ],
   Price: ["price-lists", "pricing", "entitlements", "plans-as-code"],
-  Sell: ["stripe", "subscriptions", "hosted-page", "auto-top-up", "support"],
+  Sell: ["stripe", "subscriptions", "hosted-page", "credits", "auto-top-up", "support"],
   Bill: ["statements", "invoices", "stripe-meters", "kinde", "webhooks", "migrating"],
   Operate: ["deployment", "convex", "dashboard", "operations", "backups", "archive", "security"],
   Reference: ["billing-rules", "stripe-reference", "configuration", "api", "errors", "benchmarks"],
