@@ -203,10 +203,16 @@ function refundedUnits({ checks }: SimulatedWorld, meterId: string): number {
 function providerUnits({ provider, checks }: SimulatedWorld, meter: MeterRow): number {
   const agreement = provider.find(meter.agreementId ?? "");
   if (agreement !== null) {
-    // An agreement's first period can start within the cycle. If the cycle wrote nothing, that period is the next cycle's.
+    // A period that does not start with the cycle overlaps another cycle, and counts for those that wrote to it.
     const atMs = Math.max(agreement.anchorMs, meter.cycleStartMs);
-    const [first] = provider.recordsAt(agreement, meter.feature, atMs);
-    if (atMs > meter.cycleStartMs && (first?.usedAtMs ?? Infinity) >= meter.cycleEndMs) return 0;
+    const isOwn = provider
+      .recordsAt(agreement, meter.feature, atMs)
+      .some(
+        ({ cycleStartMs, usedAtMs }) =>
+          cycleStartMs === meter.cycleStartMs ||
+          (usedAtMs >= meter.cycleStartMs && usedAtMs < meter.cycleEndMs),
+      );
+    if (!isOwn) return 0;
     return provider.totalAt(agreement, meter.feature, atMs) ?? 0;
   }
   const fixed = [...checks.mirror.rows("fixedTotals").values()].find(({ meterId }) => meterId === meter._id);
