@@ -32,7 +32,7 @@ test("a customer that cancels has no plan and unbilled clicks, until it chooses 
   expect((await fetch(`${stack.url}/${link.code}`, { redirect: "manual", headers })).status).toBe(302);
   await page.goto(`${stack.siteUrl}/ops/accounts/${account.id}`);
   await expect(page.getByText("No plan (change it in Kinde)")).toBeVisible();
-  await openTab(page, "Usage");
+  await openTab(page, "Links");
   await expect(page.getByText("1 unbilled click")).toBeVisible();
 
   await page.goto(`${stack.siteUrl}/app/plan`);
