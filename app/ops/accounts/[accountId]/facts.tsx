@@ -11,7 +11,7 @@ import { useKindePlanName } from "../../../components/kinde-plans.tsx";
 const ANCHORS: Record<AccountView["cycleAnchorSource"], string> = {
   // Despite its name, `operator` is also stored if the API or a Stripe subscription set the date.
   operator: "a date set for this customer",
-  subscription: "the provider's sign-up date",
+  subscription: "the provider's billing period",
   agreement: "the start of the first agreement",
   creation: "the account's creation date",
 };
