@@ -17,7 +17,7 @@ import {
   draftPartOfField,
 } from "./bind.ts";
 import type { CapDraft, PlanDraft } from "./draft.ts";
-import { Fold } from "./fold.tsx";
+import { Fold } from "../../../components/fold.tsx";
 import { foldStateOf } from "./summaries.ts";
 
 const WINDOWS = ["day", "week", "cycle", "1h", "5h", "24h"];

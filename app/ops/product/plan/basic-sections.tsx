@@ -8,7 +8,7 @@ import { Panel } from "../../../components/panel.tsx";
 import { withNameAndKey } from "../key-errors.ts";
 import { bindCheckbox, bindTextField, type DraftPart, FIELD_GRID_CLASS } from "./bind.ts";
 import type { PlanDraft } from "./draft.ts";
-import { Fold } from "./fold.tsx";
+import { Fold } from "../../../components/fold.tsx";
 import type { PlanChange } from "./read-draft.ts";
 import { foldStateOf } from "./summaries.ts";
 

@@ -16,7 +16,7 @@ import {
   draftPartOfField,
 } from "./bind.ts";
 import { EMPTY_TIER, type FeatureDraft } from "./draft.ts";
-import { Fold } from "./fold.tsx";
+import { Fold } from "../../../components/fold.tsx";
 import { featureOptionsState, featureState, FOLDED_FIELDS, type FoldedFieldName } from "./summaries.ts";
 
 const FEATURE_GRID_CLASS = "grid grid-cols-2 items-start gap-4 lg:grid-cols-4";
