@@ -25,15 +25,15 @@ interface ButtonProps extends Omit<ComponentProps<"button">, "type"> {
   readonly type?: "button" | "submit";
   /** Shows a spinner and ignores further clicks while a request is in progress. The button keeps the focus. */
   readonly isBusy?: boolean;
+  /** Counts both clicks of a double click. Use it only for a button that stores nothing, such as "Next page". */
+  readonly isRepeatable?: boolean;
 }
-
-/** Cancels a click. This also blocks Enter in a form field, which clicks the form's submit button. */
-const preventClick = (event: MouseEvent): void => event.preventDefault();
 
 export function Button({
   look,
   size,
   isBusy = false,
+  isRepeatable = false,
   type,
   children,
   className,
@@ -42,11 +42,17 @@ export function Button({
   "aria-disabled": isInert,
   ...rest
 }: ButtonProps) {
+  function handleClick(event: MouseEvent<HTMLButtonElement>): void {
+    // A fast request ends between the two clicks of a double click, so `isBusy` alone would send it twice. Cancelling
+    // a click also blocks Enter in a form field, which clicks the form's submit button.
+    if (isBusy || (event.detail > 1 && !isRepeatable)) event.preventDefault();
+    else onClick?.(event);
+  }
   return (
     <button
       {...rest}
       aria-disabled={isBusy || isInert}
-      onClick={isBusy ? preventClick : onClick}
+      onClick={handleClick}
       // oxlint-disable-next-line react/button-has-type -- the type is "button" or "submit", and defaults to "button"
       type={type ?? "button"}
       // A busy button is not disabled, because a disabled element loses the focus.

@@ -49,12 +49,12 @@ export function Pager({
 
   return (
     <nav ref={nav} aria-label={`Pages of ${what}`} className="flex items-center justify-between gap-3">
-      <Button size="sm" aria-disabled={isFirst} onClick={onBack}>
+      <Button isRepeatable size="sm" aria-disabled={isFirst} onClick={onBack}>
         <ChevronLeft aria-hidden className="size-4" />
         {back}
       </Button>
       <p className="text-sm text-muted tabular-nums">Page {pages.number}</p>
-      <Button size="sm" aria-disabled={nextCursor === null || isLoading} onClick={onNext}>
+      <Button isRepeatable size="sm" aria-disabled={nextCursor === null || isLoading} onClick={onNext}>
         {forth}
         <ChevronRight aria-hidden className="size-4" />
       </Button>

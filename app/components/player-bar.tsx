@@ -88,7 +88,7 @@ function PlayButton(props: Pick<Player, "at" | "count" | "isPlaying" | "play" | 
       ? ([RotateCcw, "Replay"] as const)
       : ([Play, "Play"] as const);
   return (
-    <Button size="sm" look="primary" onClick={isPlaying ? pause : play} className="mx-1 w-24">
+    <Button isRepeatable size="sm" look="primary" onClick={isPlaying ? pause : play} className="mx-1 w-24">
       <Icon aria-hidden className="size-4" />
       {text}
     </Button>
