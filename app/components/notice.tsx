@@ -19,15 +19,17 @@ export function Notice(props: {
   children?: ReactNode;
   next?: ReactNode;
   isAnnounced?: boolean;
+  /** Omits the box, and puts short parts on one line. */
+  isInline?: boolean;
 }) {
   const { icon: Icon, box, mark } = LOOKS[props.tone];
   return (
     <div
       role={props.isAnnounced === true ? "status" : undefined}
-      className={`flex gap-3 rounded-lg border p-4 text-sm ${box}`}
+      className={`flex text-sm ${props.isInline ? "gap-2" : `gap-3 rounded-lg border p-4 ${box}`}`}
     >
       <Icon aria-hidden className={`mt-0.5 size-4 shrink-0 ${mark}`} />
-      <div className="flex min-w-0 flex-col gap-1">
+      <div className={`flex min-w-0 ${props.isInline ? "flex-wrap gap-x-2" : "flex-col gap-1"}`}>
         <p className="font-semibold">{props.title}</p>
         {props.children !== undefined && <div>{props.children}</div>}
         {props.next !== undefined && <div className="text-ink/80">{props.next}</div>}

@@ -19,6 +19,7 @@ test("of five concurrent jobs, those that fit start, and the others are refused 
   const errors = collectErrors(context);
   await signUp(page, stack);
   await openMenuPage(page, "Jobs");
+  await page.setViewportSize({ width: 1280, height: 800 });
   await fillJobForm(page, { units: 4_000, stepUnits: 100, steps: 20 });
   await page.getByRole("button", { name: "Start five at once" }).click();
 
@@ -34,6 +35,8 @@ test("of five concurrent jobs, those that fit start, and the others are refused 
   // An upgrade is not needed here, so none is offered.
   await expect(outcome.getByRole("link", { name: "View plans" })).toHaveCount(0);
   await expect(locateLiveJobCards(page).getByText("running")).toHaveCount(2);
+  await expect(locateLiveJobCards(page).getByRole("img").last()).toBeInViewport();
+  await expect(page.getByText("This job would be refused")).toBeHidden();
 
   // A reload clears the result message, but the refusals and their reasons are stored.
   const refused = locateTableRows(page, "Refusals");
@@ -166,6 +169,28 @@ test("heartbeats, extensions and caps are shown live", async ({ page, stack }) =
   await expect.poll(barMatchesTheme).toBe(true);
   await estimates.getByText("View data").click();
   await expect(estimates.getByRole("columnheader", { name: "Over the hold" })).toBeVisible();
+});
+
+test("a double click sends one request, even if the response arrives between its clicks", async ({
+  page,
+  stack,
+}) => {
+  await signUp(page, stack, { target: "/app/jobs" });
+  await fillJobForm(page, { units: 1_000, stepUnits: 1, steps: 50 });
+  for (const [name, result] of [
+    ["Start job", "1,000 tokens held."],
+    ["Extend by 500", "Extended by 500 to 1,500."],
+  ] as const) {
+    const button = page.getByRole("button", { name });
+    await button.click();
+    await expect(page.getByText(result)).toBeVisible();
+    await button.hover();
+    await page.mouse.down({ clickCount: 2 });
+    await page.mouse.up({ clickCount: 2 });
+  }
+  // A page's mutations run in order, so a repeated request would be in the total by the time this job is.
+  await startJob(page, { units: 7, stepUnits: 1, steps: 7, pace: "every 5 s" });
+  await expect(page.getByRole("region", { name: "Quota" })).toContainText("1,507 held");
 });
 
 test("jobs are found by key and by status", async ({ page, stack }) => {

@@ -46,9 +46,9 @@ export function LiveJobs() {
     <Panel
       id="live"
       title="Running and just finished"
-      about="Each step renews a job's lease. If the lease expires, the hold is released within 15 seconds."
+      about="Each step or heartbeat renews a job's lease. If the lease expires, the hold is released within 15 seconds."
     >
-      <ul className="grid gap-3 lg:grid-cols-2">
+      <ul className="grid gap-3 md:grid-cols-2 xl:grid-cols-3">
         {shown.map((job) => (
           <LiveJob
             key={job.id}

@@ -81,14 +81,13 @@ export function RefusedJobsPanel({ list, about }: { list: List<RefusedPage>; abo
   );
 }
 
-/** Explains a refusal: what happened, the numbers, and what to do next. */
+/** Explains a past refusal. It gives no advice, because the quota has changed since. */
 function RefusalReason({ refusal, times }: Pick<RefusedJobView, "refusal" | "times">) {
-  const { title, detail, next } = customerRefusalText(refusal, useKindePlans());
+  const { title, detail } = customerRefusalText(refusal, useKindePlans());
   return (
     <>
       <span className="block font-medium">{title}</span>
       <span className="block text-xs text-pretty text-muted">{detail}</span>
-      <span className="block text-xs text-pretty">{next}</span>
       {times > 1 && (
         <span className="block text-xs text-pretty text-muted">
           Latest of {formatUnits(times)} additional refusals in this minute.

@@ -64,6 +64,7 @@ export function StartJobs({ showsModelHint }: { showsModelHint: boolean }) {
   const [isChecked, setIsChecked] = useState(false);
   const [starting, setStarting] = useState(0);
   const [outcomes, setOutcomes] = useState<readonly JobStartOutcome[]>([]);
+  const [sentForm, setSentForm] = useState(form);
   const [keys] = useState(() => new JobIdempotencyKeys(() => `screen-${crypto.randomUUID().slice(0, 8)}`));
 
   const set = (name: keyof typeof DEFAULTS) => (event: { target: { value: string } }) =>
@@ -85,6 +86,8 @@ export function StartJobs({ showsModelHint }: { showsModelHint: boolean }) {
   const errors =
     isChecked && !isValid ? toFormErrors([{ path: parsed.field, message: parsed.message }], LABELS) : {};
   const estimate = estimates?.kinds.find((one) => one.kind === kind);
+  // Until the form changes, the preview would only repeat the refusal.
+  const isRefusalShown = sentForm === form && outcomes.some((outcome) => outcome.kind === "refused");
 
   async function start(count: number) {
     setIsChecked(true);
@@ -100,6 +103,7 @@ export function StartJobs({ showsModelHint }: { showsModelHint: boolean }) {
     const results = await Promise.all(pending);
     if (results.every((result) => result.kind !== "broken")) keys.reset();
     setOutcomes(results);
+    setSentForm(form);
     setStarting(0);
   }
 
@@ -157,7 +161,6 @@ export function StartJobs({ showsModelHint }: { showsModelHint: boolean }) {
           <SelectField
             label={LABELS.leaseMs}
             error={errors["leaseMs"]}
-            hint="Maximum time between heartbeats."
             value={form.leaseMs}
             onChange={set("leaseMs")}
           >
@@ -179,17 +182,23 @@ export function StartJobs({ showsModelHint }: { showsModelHint: boolean }) {
             estimates !== undefined && "A suggested hold appears after a job of this kind finishes."
           )}
         </p>
-        <AdmissionPreview request={request} validUntilMs={usage && nextChangeMs(usage)} />
-        <div className="flex flex-wrap gap-2">
-          <Button type="submit" look="primary" isBusy={starting === 1} disabled={starting > 0}>
-            {starting !== 1 && <Play aria-hidden className="size-4" />}Start job
-          </Button>
-          <Button isBusy={starting === AT_ONCE} disabled={starting > 0} onClick={() => void start(AT_ONCE)}>
-            Start five at once
-          </Button>
+        <div className="flex flex-col gap-x-6 gap-y-3 md:flex-row md:items-start">
+          <div className="flex shrink-0 flex-wrap gap-2">
+            <Button type="submit" look="primary" isBusy={starting === 1} disabled={starting > 0}>
+              {starting !== 1 && <Play aria-hidden className="size-4" />}Start job
+            </Button>
+            <Button isBusy={starting === AT_ONCE} disabled={starting > 0} onClick={() => void start(AT_ONCE)}>
+              Start five at once
+            </Button>
+          </div>
+          <div className="flex min-w-0 flex-col gap-1.5 md:pt-2">
+            <StartOutcome outcomes={outcomes} />
+            {!isRefusalShown && (
+              <AdmissionPreview request={request} validUntilMs={usage && nextChangeMs(usage)} />
+            )}
+          </div>
         </div>
       </form>
-      <StartOutcome outcomes={outcomes} />
     </Panel>
   );
 }

@@ -28,7 +28,7 @@ export function StartOutcome({ outcomes }: { outcomes: readonly JobStartOutcome[
   // whose numbers include the holds of all earlier jobs.
   const byCode = new Map(refused.map(({ refusal }) => [refusal.code, refusal]));
   return (
-    <div role="status" className="flex flex-col gap-2 empty:hidden">
+    <div role="status" className="flex flex-col gap-1.5 empty:hidden">
       {started.length > 0 && (
         <StartedJobs jobs={started.map(({ job }) => job)} requestedCount={outcomes.length} />
       )}
@@ -37,6 +37,7 @@ export function StartOutcome({ outcomes }: { outcomes: readonly JobStartOutcome[
         const count = refused.filter((outcome) => outcome.refusal.code === refusal.code).length;
         return (
           <Notice
+            isInline
             key={refusal.code}
             tone={refusal.code === "held_by_running_jobs" ? "warn" : "bad"}
             title={
@@ -63,6 +64,7 @@ export function StartOutcome({ outcomes }: { outcomes: readonly JobStartOutcome[
       })}
       {broken.length > 0 && (
         <Notice
+          isInline
           tone="bad"
           title={broken.length === 1 ? "The request failed" : `${broken.length} requests failed`}
           next="Try again. Retrying cannot start a job twice."
@@ -88,7 +90,7 @@ function StartedJobs({ jobs, requestedCount: count }: { jobs: readonly JobView[]
     return now == null || now instanceof Error ? job : now;
   });
   return (
-    <Notice tone={startedJobsTone(current)} title={startedJobsTitle(current, count)}>
+    <Notice isInline tone={startedJobsTone(current)} title={startedJobsTitle(current, count)}>
       {earlyEndReasons(current).map((text) => (
         <p key={text}>{text}</p>
       ))}
