@@ -17,14 +17,14 @@ import { progressBar } from "./support/progress.mjs";
 
 // These modules use the SDK, which is TypeScript, so they load after tsx has registered.
 const { createApiClient, callOrThrow, readOperatorKey } = await import("./support/api-client.mjs");
-const { localServerUrl } = await import("./support/server-options.ts");
+const { localServerUrl, runningDataDir } = await import("./support/server-options.ts");
 const { runClickLoadTest } = await import("./load/clicks.mjs");
 const { emptyTally, runInParallel, runJob } = await import("./load/jobs.mjs");
 
 /** @import { ApiClient } from "./support/api-client.mjs" */
 /** @import { Expected, Usage } from "./load/jobs-result.mjs" */
 /** @import { Tally } from "./load/jobs.mjs" */
-/** @typedef {ReturnType<typeof parseOptions<typeof OPTIONS>>} Options */
+/** @typedef {ReturnType<typeof parseOptions<typeof OPTIONS>> & {"data-dir": string}} Options */
 
 const OPTIONS = /** @type {const} */ ({
   jobs: { type: "integer", minimum: 1, maximum: 1_000_000, default: 120, help: "number of jobs to attempt" },
@@ -33,7 +33,10 @@ const OPTIONS = /** @type {const} */ ({
   concurrency: { type: "integer", minimum: 1, maximum: 1000, default: 50, help: "concurrent jobs" },
   charges: { type: "integer", minimum: 1, maximum: 1000, default: 3, help: "charges per job" },
   url: { type: "url", help: "server URL (default: the server on --data-dir, or http://localhost:3000)" },
-  "data-dir": { type: "string", default: ".holdfast", help: "directory containing the operator key" },
+  "data-dir": {
+    type: "string",
+    help: "directory containing the operator key (default: .holdfast, or .holdfast-demo if the demo is running)",
+  },
   "operator-key": { type: "string", help: "operator key; overrides --data-dir" },
   "api-key": { type: "string", help: "use this key's account and limit instead of a new account" },
   timeout: { type: "duration", default: 30_000, help: "timeout for each request" },
@@ -53,7 +56,8 @@ const JOBS_PER_MINUTE_DEFAULT = 120;
 async function main(argv) {
   const [code, ...rest] = argv;
   if (code !== undefined && !code.startsWith("-")) return runClickLoadTest(code, rest);
-  const options = parseOptions(OPTIONS, argv);
+  const given = parseOptions(OPTIONS, argv);
+  const options = { ...given, "data-dir": given["data-dir"] ?? runningDataDir(given.url) };
   if (options.help) {
     console.log(helpText("node scripts/load.mjs [options]: verifies a usage limit under load", OPTIONS));
     console.log(

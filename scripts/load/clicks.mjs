@@ -17,12 +17,12 @@ import {
   summarizeClickRun,
 } from "./clicks-result.mjs";
 import { progressBar } from "../support/progress.mjs";
-import { localServerUrl } from "../support/server-options.ts";
+import { localServerUrl, runningDataDir } from "../support/server-options.ts";
 
 /** @import { ApiClient } from "../support/api-client.mjs" */
 /** @import { ClickTally, Recorded } from "./follow-clicks.mjs" */
 /** @import { MeterResult } from "./clicks-result.mjs" */
-/** @typedef {ReturnType<typeof parseOptions<typeof OPTIONS>>} Options */
+/** @typedef {ReturnType<typeof parseOptions<typeof OPTIONS>> & {"data-dir": string}} Options */
 /** @typedef {ReturnType<typeof createClickClient>} Follower */
 /** @typedef {{accountId: string, code: string, token: string, close(): Promise<void>}} Target */
 /**
@@ -41,7 +41,10 @@ const OPTIONS = /** @type {const} */ ({
   },
   concurrency: { type: "integer", minimum: 1, maximum: 1000, default: 100, help: "concurrent clicks" },
   url: { type: "url", help: "server URL (default: the server on --data-dir, or http://localhost:3000)" },
-  "data-dir": { type: "string", default: ".holdfast", help: "directory containing the operator key" },
+  "data-dir": {
+    type: "string",
+    help: "directory containing the operator key (default: .holdfast, or .holdfast-demo if the demo is running)",
+  },
   "operator-key": { type: "string", help: "operator key; overrides --data-dir" },
   "api-key": {
     type: "string",
@@ -67,7 +70,8 @@ const READ_AGAIN_MAX_MS = 2000;
  * @param {string[]} argv what follows the code
  */
 export async function runClickLoadTest(code, argv) {
-  const options = parseOptions(OPTIONS, argv);
+  const given = parseOptions(OPTIONS, argv);
+  const options = { ...given, "data-dir": given["data-dir"] ?? runningDataDir(given.url) };
   if (options.help) {
     console.log(
       helpText("node scripts/load.mjs <code>|new [options]: verifies click counts under load", OPTIONS),
@@ -132,6 +136,8 @@ async function run(client, follower, code, options) {
     const missing = [...tally.redirected].filter((number) => !recorded.numbers.has(number));
     const result = { ...summarizeClickRun(tally, recorded, missing, seconds), ...meter.result };
     console.log(formatClickReport(result));
+    console.log(`refund the clicks: ${client.url}/ops/accounts/${target.accountId}?tab=links`);
+    console.log(`check the meter:   ${client.url}/ops/reconciliation/${target.accountId}`);
     for (const error of tally.faults) console.error(`  failed: ${error}`);
     for (const name of describeMissingClicks(missing, runId)) console.error(`  missing: ${name}`);
     const problems = findClickRunProblems(result, recorded, meter.causes);

@@ -36,6 +36,18 @@ export function localServerUrl(dataDir: string): string {
   return typeof url === "string" ? url : DEFAULT_URL;
 }
 
+/**
+ * Returns the default data directory that has a running server, of `npm start` or of the demo. If both have one, the
+ * port of `url` decides. Commands such as `push` and `restore` do not use this, because they overwrite data.
+ */
+export function runningDataDir(url: string | undefined): string {
+  const isTarget = (dataDir: string): boolean => {
+    const webUrl = lockOwner(lockPathOf(dataDir))?.note["webUrl"];
+    return typeof webUrl === "string" && (url === undefined || new URL(url).port === new URL(webUrl).port);
+  };
+  return [".holdfast", ".holdfast-demo"].find(isTarget) ?? ".holdfast";
+}
+
 export function operatorKey(dataDir: string | undefined): string {
   const given = dataDir === undefined ? process.env["HOLDFAST_OPERATOR_KEY"]?.trim() : undefined;
   if (given && !/^[!-~]+$/.test(given))
