@@ -54,8 +54,8 @@ export function UsageFigures(props: {
         </Figure>
       )}
       {prepaidUnits > 0 && (
-        <Figure name="Prepaid" note="in addition to the limit">
-          {withUnit(formatUnits(prepaidUnits))}
+        <Figure name="Prepaid left" note={`of ${formatUnits(prepaidUnits)}, in addition to the limit`}>
+          {withUnit(formatUnits(usage.prepaidUnits))}
         </Figure>
       )}
     </Figures>

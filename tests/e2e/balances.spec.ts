@@ -35,14 +35,14 @@ test("balances and caps follow usage, expiry and refunds", async ({ page, stack,
   ];
   await expect(balances).toHaveText(expected);
   await expect(locateUsageFigure(page, "Used")).toHaveText("150");
-  await expect(locateUsageFigure(page, "Prepaid")).toHaveText("500");
+  await expect(locateUsageFigure(page, "Prepaid left")).toHaveText("450");
   await expect(page.getByText("You are using prepaid units")).toBeVisible();
   await expectAccessible(page, "balances");
 
   // The page must update when a grant expires, although the expiry changes no database row.
   await grant("trial", { feature: "tokens", units: 900, expiresAtMs: Date.now() + 6_000 });
-  await expect(locateUsageFigure(page, "Prepaid")).toHaveText("1,400");
-  await expect(locateUsageFigure(page, "Prepaid")).toHaveText("500");
+  await expect(locateUsageFigure(page, "Prepaid left")).toHaveText("1,350");
+  await expect(locateUsageFigure(page, "Prepaid left")).toHaveText("450");
   await expect(balances).toHaveText(expected);
 
   await use("second", 40);
@@ -76,7 +76,7 @@ test("balances and caps follow usage, expiry and refunds", async ({ page, stack,
     .poll(async () => (await operator("/plans")).json.plans)
     .toMatchObject([{ name: "Renamed", ...pricing }]);
   await ops.goto(`${stack.siteUrl}/ops/accounts/${customer.accountId}`);
-  await expect(locateUsageFigure(ops, "Prepaid")).toHaveText("500");
+  await expect(locateUsageFigure(ops, "Prepaid left")).toHaveText("450");
   await expect(ops.getByRole("region", { name: "Balances and caps" }).getByRole("listitem")).toHaveText(
     expected,
   );

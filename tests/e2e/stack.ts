@@ -84,7 +84,7 @@ export function openTab(page: Page, name: string): Promise<void> {
 }
 
 /** Locates one of the figures beside the usage bar, without its unit. */
-export function locateUsageFigure(page: Page, name: "Used" | "Held" | "Prepaid" | "Limit") {
+export function locateUsageFigure(page: Page, name: "Used" | "Held" | "Prepaid left" | "Limit") {
   return page
     .locator("dt", { hasText: new RegExp(`^${name}$`) })
     .locator("xpath=following-sibling::dd[1]/descendant-or-self::*[not(*)][1]");
@@ -99,6 +99,11 @@ export function locateTableRows(page: Page, table: string) {
     .getByRole("table", { name: table })
     .getByRole("row")
     .filter({ has: page.getByRole("cell") });
+}
+
+/** Locates the cards on the customer's Links screen. */
+export function locateLinkCards(page: Page) {
+  return page.getByRole("list", { name: "Links" }).getByRole("listitem");
 }
 
 export interface JobForm {
