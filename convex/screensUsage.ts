@@ -16,6 +16,7 @@ import {
   customerMeterViewValidator,
   readCustomerMeterView,
 } from "./model/metering/meterStatus";
+import { clickUsage } from "./model/usage/clickUsage";
 import { archivedBeforeMs, archiveCutoffFields } from "./model/records/archiveCut";
 
 export const experimental_reuseContext = true;
@@ -142,5 +143,19 @@ export const meters = accountQuery({
       }
     }
     return { cycle: { name, endMs }, meters: shown };
+  },
+});
+
+/** Returns the current cycle's billed clicks, after refunds. `afterMs` works as in `meters`. */
+export const clicks = accountQuery({
+  scope: "usage:read",
+  args: { afterMs: v.optional(v.number()) },
+  returns: v.object({
+    cycle: v.object({ name: v.string(), startMs: v.number(), endMs: v.number() }),
+    usedUnits: v.number(),
+  }),
+  handler: async (ctx) => {
+    const { cycle, usedUnits } = await clickUsage(ctx, ctx.principal.account, Date.now());
+    return { cycle, usedUnits };
   },
 });

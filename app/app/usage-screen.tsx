@@ -18,6 +18,7 @@ import { hasBalances, usageTotalsWithGrants } from "../components/usage-totals.t
 import { useFeatures } from "../components/use-features.ts";
 import { useTextFilter } from "../components/use-filter.ts";
 import { BreakdownPanel } from "./breakdown-panel.tsx";
+import { ClickUsage } from "./click-usage.tsx";
 import { GettingStartedChecklist } from "./first-steps.tsx";
 import { HoldList } from "./hold-list.tsx";
 import { LimitNotice } from "./limit-notice.tsx";
@@ -32,9 +33,10 @@ import { currentPlanKey } from "./plan/plans.ts";
 
 /** Shows a feature's used, held and free units in the current cycle, live. */
 export function UsageScreen() {
-  const features = useFeatures().filter(({ key }) => key !== FEATURE_CLICKS);
+  const features = useFeatures();
   const [chosen, choose] = useTextFilter("feature");
-  const feature = features.some(({ key }) => key === chosen) ? chosen : FEATURE_TOKENS;
+  const isClicks = chosen === FEATURE_CLICKS;
+  const feature = !isClicks && features.some(({ key }) => key === chosen) ? chosen : FEATURE_TOKENS;
   const usage = useUsage(feature);
   const byDay = useUsageByDay(usage?.cycle ?? null, feature);
   const me = useQuery(api.signIn.me, {});
@@ -46,23 +48,25 @@ export function UsageScreen() {
         title="Usage"
         docs="concepts#cycles"
         action={
-          <ButtonLink href="/app/jobs" look="primary">
-            Start a job
-          </ButtonLink>
+          <div className="flex items-center gap-2">
+            <FilterField
+              label="Feature"
+              className="w-40"
+              options={features.map(({ key, name }) => [key, name] as const)}
+              value={isClicks ? chosen : feature}
+              onChange={choose}
+            />
+            <ButtonLink href={isClicks ? "/app/links" : "/app/jobs"} look="primary">
+              {isClicks ? "View links" : "Start a job"}
+            </ButtonLink>
+          </div>
         }
       >
         Your usage in the current billing cycle.
       </ScreenHeader>
-      {features.length > 1 && (
-        <FilterField
-          label="Feature"
-          className="sm:w-56"
-          options={features.map(({ key, name }) => [key, name] as const)}
-          value={feature}
-          onChange={choose}
-        />
-      )}
-      {usage === undefined || totals === undefined || byDay === undefined ? (
+      {isClicks ? (
+        <ClickUsage />
+      ) : usage === undefined || totals === undefined || byDay === undefined ? (
         <Loading what="your usage" rows={8} />
       ) : (
         <>
