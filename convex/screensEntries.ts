@@ -1,4 +1,6 @@
 import { v } from "convex/values";
+import { FEATURE_CLICKS } from "../lib/rules/billing/features";
+import { breakdownOf } from "../lib/rules/links/breakdown";
 import { entryViewValidator } from "./model/statements/entryViews";
 import { accountQuery, operatorQuery } from "./lib/functions";
 import { findAccount } from "./lib/lookups";
@@ -39,6 +41,28 @@ export const recent = accountQuery({
   args: filterArgs,
   returns: pageReturns,
   handler: (ctx, filter) => readPage(ctx, ctx.principal.account, filter),
+});
+
+const CLICKS_PER_PAGE = 10;
+
+/** Lists a link's clicks, each with the names that its referrer and browser have in the link's sources. */
+export const ofLink = accountQuery({
+  scope: "usage:read",
+  args: { linkId: v.string(), cycle: filterArgs.cycle, cursor: filterArgs.cursor },
+  returns: pageReturns.omit("entries").extend({
+    entries: v.array(
+      entryViewValidator.extend({ referrer: v.optional(v.string()), browser: v.optional(v.string()) }),
+    ),
+  }),
+  handler: async (ctx, args) => {
+    const filter = { ...args, all: true, feature: FEATURE_CLICKS };
+    const page = await readPage(ctx, ctx.principal.account, filter, CLICKS_PER_PAGE);
+    const entries = page.entries.map((entry) => {
+      const { referrers, browsers } = breakdownOf(entry.origin.kind === "click" ? [entry.origin] : []);
+      return { ...entry, referrer: referrers[0]?.name, browser: browsers[0]?.name };
+    });
+    return { ...page, entries };
+  },
 });
 
 /** Like `recent`, for an operator viewing any account. */

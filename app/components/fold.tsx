@@ -4,7 +4,7 @@ import { ChevronRight } from "lucide-react";
 import { type ReactNode, useState } from "react";
 
 /**
- * Fields that are hidden until the operator opens them. While it is closed, it shows `summary`, which must name every
+ * Fields that are hidden until the user opens them. While it is closed, it shows `summary`, which must name every
  * value inside. It opens by itself for an error, and stays open until the error is fixed.
  */
 export function Fold(props: {
@@ -14,6 +14,8 @@ export function Fold(props: {
   emptyText: string;
   hasError: boolean;
   isOpenAtFirst?: boolean;
+  /** Keeps closed fields in the form, for inputs that hold their own values. */
+  keepsFields?: boolean;
   className?: string;
   children: ReactNode;
 }): ReactNode {
@@ -49,7 +51,11 @@ export function Fold(props: {
           )}
         </span>
       </button>
-      {isOpen && props.children}
+      {props.keepsFields ? (
+        <div className={isOpen ? "contents" : "hidden"}>{props.children}</div>
+      ) : (
+        isOpen && props.children
+      )}
     </div>
   );
 }

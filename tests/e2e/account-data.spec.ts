@@ -3,6 +3,7 @@ import type { Page } from "@playwright/test";
 import {
   collectErrors,
   expect,
+  locateLinkCards,
   locateLiveJobCards,
   openMenuPage,
   signIn,
@@ -31,10 +32,11 @@ async function makeLink(page: Page): Promise<string> {
   await openMenuPage(page, "Links");
   await page.getByRole("button", { name: "New link" }).first().click();
   await page.getByLabel("Target", { exact: true }).fill("https://example.com/export");
+  await page.getByRole("button", { name: "More options" }).click();
   await page.getByLabel("Title").fill("A link to export");
   await page.getByRole("button", { name: "Create link" }).click();
-  const code = await page.getByRole("table", { name: "Links" }).getByRole("link").first().innerText();
-  return code.slice(1);
+  const code = await locateLinkCards(page).getByRole("link").first().innerText();
+  return code.split("/").at(-1)!;
 }
 
 test("the export has the account's rows and no secret, deletion disables keys and links, and a later sign-in shows the deletion", async ({

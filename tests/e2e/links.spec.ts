@@ -1,5 +1,13 @@
 import { endFade, slowFadeOut } from "./fade-out.ts";
-import { collectErrors, expect, openMenuPage, locateTableRows, signUp, test } from "./stack.ts";
+import {
+  collectErrors,
+  expect,
+  locateLinkCards,
+  openMenuPage,
+  locateTableRows,
+  signUp,
+  test,
+} from "./stack.ts";
 
 test("a link is created and clicked, and the click appears with the reason it was counted", async ({
   page,
@@ -15,6 +23,8 @@ test("a link is created and clicked, and the click appears with the reason it wa
   await dialog.getByRole("button", { name: "Create link" }).click();
   await expect(dialog.getByRole("alert")).toBeVisible();
   await dialog.getByLabel("Target", { exact: true }).fill("example.com/autumn");
+  await expect(dialog.getByRole("textbox")).toHaveCount(2);
+  await page.getByRole("button", { name: "More options" }).click();
   await dialog.getByLabel("Title").fill("Autumn sale");
   await dialog.getByLabel("Code").fill("autumn-sale");
   const cap = dialog.getByLabel("Cap on billed clicks");
@@ -24,8 +34,11 @@ test("a link is created and clicked, and the click appears with the reason it wa
   await dialog.getByRole("button", { name: "Create link" }).click();
   await expect(dialog.getByText("40 or 40000")).toBeVisible();
   await cap.fill("1");
+  // Folded fields keep their values.
+  await page.getByRole("button", { name: "More options" }).click();
+  await expect(cap).toBeHidden();
   await dialog.getByRole("button", { name: "Create link" }).click();
-  await expect(page.getByRole("table", { name: "Links" })).toContainText("Autumn sale");
+  await expect(locateLinkCards(page)).toContainText("Autumn sale");
 
   await page.getByRole("link", { name: "Details of /autumn-sale" }).click();
   await expect(page.getByRole("heading", { level: 1, name: "Autumn sale" })).toBeVisible();
@@ -37,14 +50,13 @@ test("a link is created and clicked, and the click appears with the reason it wa
   const click = (userAgent: string) =>
     fetch(`${stack.url}/autumn-sale`, { redirect: "manual", headers: { "user-agent": userAgent } });
   expect((await click(agent)).status).toBe(302);
-  const clicks = page.getByRole("table", { name: "Entries" });
-  await expect(locateTableRows(page, "Entries")).toHaveCount(1);
-  await expect(clicks).toContainText("1 click");
+  const recent = page.getByRole("list", { name: "Clicks" }).getByRole("listitem");
+  await expect(recent).toHaveText([/\(direct\)ChromeBillable/]);
   await expect(page.getByText("cap reached")).toBeVisible();
 
   await click("Googlebot/2.1");
-  await expect(locateTableRows(page, "Entries")).toHaveCount(2);
-  await clicks.getByRole("row", { name: /Bot/ }).getByRole("button", { name: "Why?" }).click();
+  await expect(recent).toHaveCount(2);
+  await recent.filter({ hasText: "Bot" }).getByRole("button", { name: "Why?" }).click();
   const whyNot = page.getByRole("dialog", { name: "Why was this not counted?" });
   await expect(whyNot.getByText("Not counted", { exact: true })).toBeVisible();
   await expect(whyNot.getByText(/bot.*does not count/)).toBeVisible();
@@ -52,7 +64,15 @@ test("a link is created and clicked, and the click appears with the reason it wa
   await page.keyboard.press("Escape");
   await expect(whyNot).toBeHidden();
 
+  await openMenuPage(page, "Usage");
+  await page.getByLabel("Feature").selectOption("Clicks");
+  await expect(page.getByRole("region", { name: "This cycle" }).getByRole("definition").first()).toHaveText(
+    "1",
+  );
+  await expect(page.getByRole("region", { name: "Usage over time" })).toBeVisible();
+
   await openMenuPage(page, "Entries");
+  const clicks = page.getByRole("table", { name: "Entries" });
   await expect(locateTableRows(page, "Entries")).toHaveCount(1);
   await clicks.getByRole("button", { name: "Why?" }).click();
   const why = page.getByRole("dialog", { name: "Why was this counted?" });
@@ -136,5 +156,5 @@ test("a second Enter while the form fades out does not create a second link", as
   await page.getByLabel("Code").fill("made-after-it");
   await page.getByRole("button", { name: "Create link" }).click();
   await expect(page.getByRole("link", { name: "Details of /made-after-it" })).toBeVisible();
-  await expect(locateTableRows(page, "Links")).toHaveCount(2);
+  await expect(locateLinkCards(page)).toHaveCount(2);
 });

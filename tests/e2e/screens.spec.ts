@@ -1,6 +1,15 @@
 import type { Page } from "@playwright/test";
 import { expectAccessible, SCRIPT_BYTES_MAX, scriptBytes, scrollWidth } from "./screen-checks.ts";
-import { collectErrors, expect, locateLiveJobCards, openMenuPage, signUp, startJob, test } from "./stack.ts";
+import {
+  collectErrors,
+  expect,
+  locateLinkCards,
+  locateLiveJobCards,
+  openMenuPage,
+  signUp,
+  startJob,
+  test,
+} from "./stack.ts";
 
 /** The menu label of every customer screen. */
 const SECTIONS = [
@@ -27,9 +36,10 @@ async function prepare(page: Page): Promise<void> {
   await page
     .getByLabel("Target", { exact: true })
     .fill("https://example.com/a/rather/long/address?with=a&query=too");
+  await page.getByRole("button", { name: "More options" }).click();
   await page.getByLabel("Title").fill("A link with a title that is long enough to need more than one line");
   await page.getByRole("button", { name: "Create link" }).click();
-  await expect(page.getByRole("table", { name: "Links" })).toBeVisible();
+  await expect(locateLinkCards(page)).toBeVisible();
   await openMenuPage(page, "Reminders");
   await page
     .getByLabel("Message", { exact: true })

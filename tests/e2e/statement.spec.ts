@@ -1,5 +1,13 @@
 import { expectAccessible, scrollWidth } from "./screen-checks.ts";
-import { collectErrors, expect, openMenuPage, locateTableRows, signUp, test } from "./stack.ts";
+import {
+  collectErrors,
+  expect,
+  locateLinkCards,
+  openMenuPage,
+  locateTableRows,
+  signUp,
+  test,
+} from "./stack.ts";
 
 const FILE = [
   "Short link;Ziel;Clicks;Tags",
@@ -38,9 +46,9 @@ test("a click on an imported link is priced on the statement and matches the pro
   await expectAccessible(page, "Import");
 
   await openMenuPage(page, "Links");
-  await expect(locateTableRows(page, "Links")).toContainText(["xn--pple-43d.test", "shop.test"]);
+  await expect(locateLinkCards(page)).toContainText(["xn--pple-43d.test", "shop.test"]);
   await page.getByRole("link", { name: "autumn" }).click();
-  await expect(locateTableRows(page, "Links")).toHaveCount(1);
+  await expect(locateLinkCards(page)).toHaveCount(1);
   await page.getByRole("link", { name: "Details of /Menu" }).click();
   const response = await fetch(`${stack.url}/menu).`, { redirect: "manual", headers });
   expect(response.headers.get("location")).toBe("https://shop.test/menu");

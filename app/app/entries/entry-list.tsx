@@ -21,7 +21,7 @@ import type { ExplanationQuery } from "./explanation-dialog.tsx";
 import { ArchiveNote } from "../../components/archive-note.tsx";
 
 /** The dialog is loaded when it first opens, which keeps its texts out of the screen's initial bundle. */
-const ExplanationDialog = lazy(async () => ({
+export const ExplanationDialog = lazy(async () => ({
   default: (await import("./explanation-dialog.tsx")).ExplanationDialog,
 }));
 
@@ -195,7 +195,7 @@ function Units({ entry }: { entry: EntryView }): ReactNode {
   );
 }
 
-function ClassBadge({ entry }: { entry: EntryView }) {
+export function ClassBadge({ entry }: { entry: EntryView }) {
   const { origin } = entry;
   if (origin.kind === "take_back") return <Badge tone="accent">Refund</Badge>;
   if (origin.kind === "click") {

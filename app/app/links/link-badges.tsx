@@ -25,7 +25,7 @@ export function LinkState({
 /** A link's tags. Each tag opens the list of links that have it. */
 export function LinkTags({ tags }: { tags: readonly string[] }): ReactNode {
   return (
-    <span className="mt-1 flex flex-wrap gap-1 empty:hidden">
+    <span className="relative flex flex-wrap gap-1 empty:hidden">
       {tags.map((tag) => (
         <Link
           key={tag}

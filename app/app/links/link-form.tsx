@@ -7,6 +7,7 @@ import type { LinkView } from "../../../convex/model/links/links.ts";
 import { Button } from "../../components/button.tsx";
 import { Dialog, DialogActions } from "../../components/dialog.tsx";
 import { CheckboxField, FormError, TextField } from "../../components/field.tsx";
+import { Fold } from "../../components/fold.tsx";
 import { type FormErrors, toFormErrors, FORM_ERROR_KEY } from "../../components/form-errors.ts";
 import { refusalMessage } from "../../components/form-dialog.tsx";
 import { toast } from "../../components/toast.tsx";
@@ -73,6 +74,9 @@ function Form(props: {
   const create = useMutation(api.links.create);
   const update = useMutation(api.links.update);
   const errors = sending.error ?? {};
+  const hasFoldedError =
+    parseUnits(capText).kind === "invalid" ||
+    Object.keys(errors).some((name) => !["target", "code", FORM_ERROR_KEY].includes(name));
 
   async function save(form: HTMLFormElement): Promise<FormErrors | null> {
     const cap = parseUnits(capText);
@@ -149,70 +153,79 @@ function Form(props: {
         defaultValue={link?.target}
         error={errors["target"]}
       />
-      <div className="grid gap-4 sm:grid-cols-2">
-        {link === null && (
+      {link === null && (
+        <TextField
+          label={LABELS.code}
+          name="code"
+          placeholder="autumn-sale"
+          hint="The end of the short URL. Leave empty to generate one."
+          autoComplete="off"
+          error={errors["code"]}
+        />
+      )}
+      <Fold
+        keepsFields
+        title="More options"
+        summary={[]}
+        emptyText="Title, tags, cap and expiry"
+        isOpenAtFirst={link !== null}
+        hasError={hasFoldedError}
+      >
+        <div className="grid gap-4 sm:grid-cols-2">
           <TextField
-            label={LABELS.code}
-            name="code"
-            hint="Leave empty to generate one."
-            autoComplete="off"
-            error={errors["code"]}
+            label={LABELS.title}
+            name="title"
+            maxLength={200}
+            hint="Visible only to you."
+            defaultValue={link?.title}
+            error={errors["title"]}
           />
-        )}
-        <TextField
-          label={LABELS.title}
-          className={link === null ? "" : "sm:col-span-2"}
-          name="title"
-          maxLength={200}
-          hint="Visible only to you."
-          defaultValue={link?.title}
-          error={errors["title"]}
+          <TextField
+            label={LABELS.tags}
+            name="tags"
+            placeholder="newsletter, autumn"
+            defaultValue={link?.tags.join(", ")}
+            error={errors["tags"]}
+          />
+          <UnitsField
+            label={LABELS.capUnits}
+            name="capUnits"
+            hint="Optional. The link stops working at its cap."
+            value={capText}
+            onChange={(event) => setCapText(event.target.value)}
+            error={errors["capUnits"]}
+          />
+          <TextField
+            label={LABELS.overCapTarget}
+            name="overCapTarget"
+            type="url"
+            hint="Optional. The default is a 410 Gone page."
+            defaultValue={link?.overCapTarget ?? ""}
+            error={errors["overCapTarget"]}
+          />
+          <TextField
+            label={LABELS.expiresAtMs}
+            name="expiresAtMs"
+            type="datetime-local"
+            hint="Optional. In your time zone."
+            defaultValue={localTime(link?.expiresAtMs)}
+            error={errors["expiresAtMs"]}
+          />
+          <TextField
+            label={LABELS.expiredTarget}
+            name="expiredTarget"
+            type="url"
+            hint="Optional. The default is a 410 Gone page."
+            defaultValue={link?.expiredTarget ?? ""}
+            error={errors["expiredTarget"]}
+          />
+        </div>
+        <CheckboxField
+          label="Forward query parameters, such as utm_source"
+          name="forwardQuery"
+          defaultChecked={link?.forwardQuery ?? true}
         />
-        <UnitsField
-          label={LABELS.capUnits}
-          name="capUnits"
-          hint="Optional. Further clicks are not billed."
-          value={capText}
-          onChange={(event) => setCapText(event.target.value)}
-          error={errors["capUnits"]}
-        />
-        <TextField
-          label={LABELS.overCapTarget}
-          name="overCapTarget"
-          type="url"
-          hint="Optional. The default is a 410 Gone page."
-          defaultValue={link?.overCapTarget ?? ""}
-          error={errors["overCapTarget"]}
-        />
-        <TextField
-          label={LABELS.expiresAtMs}
-          name="expiresAtMs"
-          type="datetime-local"
-          hint="Optional. In your time zone."
-          defaultValue={localTime(link?.expiresAtMs)}
-          error={errors["expiresAtMs"]}
-        />
-        <TextField
-          label={LABELS.expiredTarget}
-          name="expiredTarget"
-          type="url"
-          hint="Optional. The default is a 410 Gone page."
-          defaultValue={link?.expiredTarget ?? ""}
-          error={errors["expiredTarget"]}
-        />
-      </div>
-      <TextField
-        label={LABELS.tags}
-        name="tags"
-        placeholder="newsletter, autumn"
-        defaultValue={link?.tags.join(", ")}
-        error={errors["tags"]}
-      />
-      <CheckboxField
-        label="Forward query parameters, such as utm_source"
-        name="forwardQuery"
-        defaultChecked={link?.forwardQuery ?? true}
-      />
+      </Fold>
       <FormError error={errors[FORM_ERROR_KEY]} />
       <DialogActions>
         <Button onClick={sending.close} disabled={sending.mustStayOpen}>

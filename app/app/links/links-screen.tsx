@@ -5,72 +5,17 @@ import Link from "next/link";
 import { useSearchParams } from "next/navigation";
 import { useState } from "react";
 import { api } from "../../../convex/_generated/api";
-import type { LinkView } from "../../../convex/model/links/links.ts";
 import { Button, ButtonLink, buttonClass, linkClass } from "../../components/button.tsx";
-import { CopyButton } from "../../components/copy-button.tsx";
-import { formatUnits } from "../../components/format.ts";
 import { FilteredList } from "../../components/filtered-list.tsx";
 import { Panel, ScreenHeader } from "../../components/panel.tsx";
 import { EmptyState } from "../../components/states.tsx";
-import { type Column, Table } from "../../components/table.tsx";
-import { LocalTimestamp } from "../../components/time.tsx";
 import { useTextFilter } from "../../components/use-filter.ts";
 import { useList, useSearch } from "../../components/use-list.ts";
 import { BlockedLinkNotice } from "./block-notice.tsx";
 import { LinkForm } from "./link-form.tsx";
-import { LinkState, LinkTags } from "./link-badges.tsx";
+import { LinkCard } from "./link-card.tsx";
 
 const PAGE = 20;
-
-const COLUMNS: readonly Column<LinkView>[] = [
-  {
-    name: "Link",
-    cell: (link) => (
-      <span className="flex min-w-0 items-center gap-1">
-        <Link
-          href={`/app/links/${link.id}`}
-          prefetch={false}
-          className={`${linkClass} block max-w-40 truncate font-mono`}
-        >
-          /{link.code}
-        </Link>
-        <CopyButton isIcon text={link.url} label={`Copy ${link.url}`} />
-      </span>
-    ),
-  },
-  {
-    name: "Destination",
-    cell: ({ title, target, tags }) => (
-      <>
-        <span className="block max-w-52 truncate xl:max-w-80">{title}</span>
-        {/* The stored target is ASCII, so a look-alike host shows in its xn-- form. */}
-        <span className="block max-w-52 truncate text-muted xl:max-w-80" title={target}>
-          {target.replace(/^https?:\/\//, "")}
-        </span>
-        <LinkTags tags={tags} />
-      </>
-    ),
-  },
-  { name: "Status", cell: (link) => <LinkState link={link} /> },
-  {
-    name: "Billed clicks",
-    isNumber: true,
-    cell: ({ billedUnits, capUnits }) =>
-      capUnits === null
-        ? formatUnits(billedUnits)
-        : `${formatUnits(billedUnits)} of ${formatUnits(capUnits)}`,
-  },
-  { name: "Created", cell: (link) => <LocalTimestamp ms={link.createdAtMs} /> },
-  {
-    name: "Details",
-    isActions: true,
-    cell: (link) => (
-      <ButtonLink size="sm" href={`/app/links/${link.id}`}>
-        Details<span className="sr-only"> of /{link.code}</span>
-      </ButtonLink>
-    ),
-  },
-];
 
 /** A live list of the account's short links, newest first. */
 export function LinksScreen() {
@@ -147,7 +92,13 @@ export function LinksScreen() {
             </EmptyState>
           }
         >
-          {(links) => <Table label="Links" columns={COLUMNS} rows={links} keyOf={({ id }) => id} />}
+          {(links) => (
+            <ul aria-label="Links" className="flex flex-col gap-2">
+              {links.map((link) => (
+                <LinkCard key={link.id} link={link} />
+              ))}
+            </ul>
+          )}
         </FilteredList>
         {isCut && searched.page.links.length > 0 && (
           <p className="text-sm text-muted">There may be more matches. Refine your search.</p>

@@ -54,6 +54,7 @@ export async function readPage(
   ctx: QueryCtx,
   account: Doc<"accounts">,
   { cycle: named, feature, all, linkId, text, cursor }: ObjectType<typeof filterArgs>,
+  numItems: number = PAGE,
 ) {
   const cycle = requireCycle(account, named, Date.now());
   const view = createEntryViewBuilder(ctx);
@@ -72,7 +73,7 @@ export async function readPage(
     if (!(all || !hasNoUnits(row)) || !isOfLink(row, linkId)) return false;
     return text === undefined || startsJobId(row, text) || anyContainsText([nameOf(await view(row))], text);
   });
-  const page = await readBoundedPage(rows, { cursor, numItems: PAGE, maximumRowsRead: ROWS_READ_MAX });
+  const page = await readBoundedPage(rows, { cursor, numItems, maximumRowsRead: ROWS_READ_MAX });
   const entries = [];
   for (const row of page.rows) {
     const isRefunded =

@@ -1,4 +1,4 @@
-import { HOUR_MS } from "../../../../lib/shared/durations.ts";
+import { DAY_MS, HOUR_MS } from "../../../../lib/shared/durations.ts";
 
 /** The time range of a click chart: a number of hours or local calendar days, including the current one. */
 export interface ChartTimeRange {
@@ -12,6 +12,12 @@ export const CHART_TIME_RANGES = [
   { name: "7 days", bars: 7, of: "day" },
   { name: "30 days", bars: 30, of: "day" },
 ] as const satisfies readonly ChartTimeRange[];
+
+/** Returns the shortest range that covers a link's life, or else the longest. */
+export function defaultTimeRange(ageMs: number): ChartTimeRange {
+  const [day, week, month] = CHART_TIME_RANGES;
+  return ageMs < DAY_MS ? day : ageMs < week.bars * DAY_MS ? week : month;
+}
 
 /** Rounds down to the UTC hour, which is the unit in which clicks are counted. */
 const hourOf = (ms: number) => Math.floor(ms / HOUR_MS) * HOUR_MS;

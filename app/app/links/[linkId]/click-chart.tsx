@@ -16,6 +16,7 @@ import {
   type QueryRange,
   queryRanges,
   barIndexOf,
+  defaultTimeRange,
   barStartTimes,
   latestBarBoundaryMs,
   type ChartTimeRange,
@@ -28,11 +29,12 @@ interface Hour {
 }
 
 /** Charts a link's clicks by class, per hour or per day in the browser's time zone. */
-export function ClickChart({ linkId }: { linkId: string }) {
-  const [span, setSpan] = useState<ChartTimeRange>(CHART_TIME_RANGES[0]);
+export function ClickChart({ linkId, createdAtMs }: { linkId: string; createdAtMs: number }) {
+  const [chosenSpan, setSpan] = useState<ChartTimeRange>();
   // This time changes only when a new bar may start. Using the current time instead would create a new query every
   // second.
   const advancedAtMs = useDerivedFromNow(latestBarBoundaryMs);
+  const span = chosenSpan ?? defaultTimeRange((advancedAtMs ?? 0) - createdAtMs);
   const startsMs = useMemo(
     () => (advancedAtMs === null ? [] : barStartTimes(span, advancedAtMs)),
     [span, advancedAtMs],

@@ -53,7 +53,10 @@ function Shares({
             <span className="relative truncate" title={name}>
               {name}
             </span>
-            <span className="relative tabular-nums">{formatUnits(clicks)}</span>
+            <span className="relative flex shrink-0 tabular-nums">
+              {formatUnits(clicks)}
+              <span className="w-12 text-right text-muted">{Math.round((100 * clicks) / sumOf(all))}%</span>
+            </span>
           </li>
         ))}
         {shown.length === 0 && (

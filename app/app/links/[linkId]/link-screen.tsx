@@ -1,27 +1,22 @@
 "use client";
 
 import { useMutation, useQuery } from "convex/react";
-import { ExternalLink, Link2Off, Pencil, Power, Trash2 } from "lucide-react";
+import { Link2Off, Pencil, Power, Trash2 } from "lucide-react";
 import { useRouter } from "next/navigation";
 import { lazy, Suspense, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
 import type { LinkView } from "../../../../convex/model/links/links.ts";
 import { BackLink } from "../../../components/back-link.tsx";
-import { Button, ButtonLink, buttonClass, linkClass } from "../../../components/button.tsx";
-import { CopyButton } from "../../../components/copy-button.tsx";
+import { Button, ButtonLink } from "../../../components/button.tsx";
 import { formatUnits } from "../../../components/format.ts";
-import { MeterBar, usedSegmentStyle } from "../../../components/meter-bar.tsx";
-import { DescriptionRow } from "../../../components/fact.tsx";
-import { Panel, ScreenHeader } from "../../../components/panel.tsx";
+import { ScreenHeader } from "../../../components/panel.tsx";
 import { EmptyState, Loading } from "../../../components/states.tsx";
-import { LocalTimestamp } from "../../../components/time.tsx";
 import { toast } from "../../../components/toast.tsx";
-import { EntryList } from "../../entries/entry-list.tsx";
 import { BlockedLinkNotice } from "../block-notice.tsx";
-import { LinkState, LinkTags } from "../link-badges.tsx";
 import { ClickSources } from "./click-sources.tsx";
 import { ClickChart } from "./click-chart.tsx";
-import { QrCode } from "./qr-code.tsx";
+import { LinkSummary } from "./link-summary.tsx";
+import { RecentClicks } from "./recent-clicks.tsx";
 
 /** The dialogs are loaded when the first one opens, which keeps them out of the screen's initial bundle. */
 const LinkForm = lazy(async () => ({ default: (await import("../link-form.tsx")).LinkForm }));
@@ -51,70 +46,14 @@ export function LinkScreen({ linkId }: { linkId: string }) {
         <ScreenHeader
           title={link.title === "" ? `/${link.code}` : link.title}
           action={<LinkActions link={link} />}
-        >
-          <span className="break-all">{link.target}</span>
-        </ScreenHeader>
+        />
       </div>
       <BlockedLinkNotice block={link.block} />
-      <div className="grid items-start gap-6 xl:grid-cols-[minmax(0,1fr)_20rem]">
-        <div className="flex min-w-0 flex-col gap-6">
-          <ClickChart linkId={linkId} />
-          <ClickSources linkId={linkId} />
-        </div>
-        <About link={link} />
-      </div>
-      <Panel id="clicks" title="Recent clicks" about="Billed and unbilled clicks in this billing cycle.">
-        <EntryList filter={{ all: true, linkId, feature: "clicks" }} />
-      </Panel>
+      <LinkSummary link={link} />
+      <ClickChart linkId={linkId} createdAtMs={link.createdAtMs} />
+      <ClickSources linkId={linkId} />
+      <RecentClicks linkId={linkId} />
     </>
-  );
-}
-
-function About({ link }: { link: LinkView }) {
-  const { url, billedUnits, capUnits, overCapTarget } = link;
-  return (
-    <Panel id="about" title="Link" aside={<LinkState link={link} />}>
-      <p className="flex items-center gap-1 text-sm">
-        <a href={url} target="_blank" rel="noreferrer" className={`${linkClass} min-w-0 truncate font-mono`}>
-          {url.replace(/^https?:\/\//, "")}
-        </a>
-        <CopyButton isIcon text={url} label="Copy link" />
-      </p>
-      <dl className="flex flex-col gap-2 text-sm">
-        <DescriptionRow name="Billed clicks">{formatUnits(billedUnits)}</DescriptionRow>
-        <DescriptionRow name="Cap">{capUnits === null ? "None" : formatUnits(capUnits)}</DescriptionRow>
-        {capUnits !== null && (
-          <>
-            <MeterBar
-              isSmall
-              label={`${formatUnits(billedUnits)} of ${formatUnits(capUnits)} billed clicks`}
-              whole={capUnits}
-              parts={[
-                { name: "counted", units: billedUnits, look: usedSegmentStyle(billedUnits >= capUnits) },
-              ]}
-            />
-            <DescriptionRow name="Over the cap">{overCapTarget ?? "410 Gone page"}</DescriptionRow>
-          </>
-        )}
-        <DescriptionRow name="Expires">
-          {link.expiresAtMs === null ? "Never" : <LocalTimestamp ms={link.expiresAtMs} />}
-        </DescriptionRow>
-        {link.expiresAtMs !== null && (
-          <DescriptionRow name="After expiry">{link.expiredTarget ?? "410 Gone page"}</DescriptionRow>
-        )}
-        <DescriptionRow name="Query parameters">{link.forwardQuery ? "Forwarded" : "Dropped"}</DescriptionRow>
-        <DescriptionRow name="Created">
-          <LocalTimestamp ms={link.createdAtMs} />
-        </DescriptionRow>
-      </dl>
-      <LinkTags tags={link.tags} />
-      {capUnits !== null && (
-        <p className="text-xs text-pretty text-muted">
-          Visitors may still reach the target for 5 seconds after the cap is hit. Those clicks are not billed.
-        </p>
-      )}
-      <QrCode link={link} />
-    </Panel>
   );
 }
 
@@ -160,10 +99,6 @@ function LinkActions({ link }: { link: LinkView }) {
 
   return (
     <div className="flex flex-wrap gap-2">
-      <a href={link.url} target="_blank" rel="noreferrer" className={buttonClass("secondary")}>
-        <ExternalLink aria-hidden className="size-4" />
-        Open
-      </a>
       <Button disabled={isBlocked} onClick={() => show("edit")}>
         <Pencil aria-hidden className="size-4" />
         Edit

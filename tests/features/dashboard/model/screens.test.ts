@@ -84,6 +84,24 @@ describe("the newest entries", () => {
     expect(times).toEqual(times.toSorted((a, b) => b - a));
   });
 
+  test("a link's page lists its own clicks, ten at a time, and the usage screen counts all links", async () => {
+    const [one, other] = [await createLink(), await createLink()];
+    const visit = { referrer: "https://www.news.test/a", agent: "Mozilla/5.0 Gecko/20100101 Firefox/140.0" };
+    await click(one.id, AT_MS - 1, { class: "bot", agent: null });
+    for (let count = 0; count < 10; count += 1) await click(one.id, AT_MS, visit);
+    await click(other.id, AT_MS);
+    const read = (cursor: string | null) =>
+      tenant.query<Page>("screensEntries:ofLink", { linkId: one.id, cursor });
+    const first = await read(null);
+    expect(first.entries).toMatchObject(
+      Array.from({ length: 10 }, () => ({ referrer: "news.test", browser: "Firefox" })),
+    );
+    expect((await read(first.cursor)).entries).toMatchObject([
+      { referrer: "(direct)", browser: "(unknown)" },
+    ]);
+    expect(await tenant.query("screensUsage:clicks", {})).toMatchObject({ usedUnits: 11 });
+  });
+
   test("the first cycle is the earliest one with usage of either feature", async () => {
     const first = (of = tenant) => of.query<string | null>("screensEntries:firstCycle", {});
     expect(await first()).toBeNull();

@@ -1,0 +1,68 @@
+"use client";
+
+import { MousePointerClick } from "lucide-react";
+import { type ReactNode, Suspense, useState } from "react";
+import { api } from "../../../../convex/_generated/api";
+import type { EntryView } from "../../../../convex/model/statements/entryViews.ts";
+import { Button } from "../../../components/button.tsx";
+import { ListBody } from "../../../components/list-body.tsx";
+import { Panel } from "../../../components/panel.tsx";
+import { EmptyState } from "../../../components/states.tsx";
+import { LocalTimestamp } from "../../../components/time.tsx";
+import { useList } from "../../../components/use-list.ts";
+import { ClassBadge, ExplanationDialog } from "../../entries/entry-list.tsx";
+import { useUsage } from "../../use-usage.ts";
+
+/** A live list of a link's clicks in the current cycle, newest first. */
+export function RecentClicks({ linkId }: { linkId: string }): ReactNode {
+  const cycle = useUsage()?.cycle.name;
+  const list = useList(api.screensEntries.ofLink, cycle === undefined ? "skip" : { linkId, cycle });
+  const [dialog, setDialog] = useState<{ entry: EntryView; isOpen: boolean } | null>(null);
+  return (
+    <Panel id="clicks" title="Recent clicks" about="Billed and unbilled clicks in this billing cycle.">
+      <ListBody
+        list={list}
+        rows={list.page?.entries}
+        what="clicks"
+        loading="the recent clicks"
+        noMatches={
+          <EmptyState icon={MousePointerClick} title="No recent clicks">
+            {list.hasMore
+              ? "The next page may have some."
+              : "Open the link, and the click appears within a second."}
+          </EmptyState>
+        }
+      >
+        {(entries) => (
+          <ul aria-label="Clicks" className="divide-y divide-line text-sm">
+            {entries.map((entry) => (
+              <li key={entry.id} className="flex items-center gap-2 py-2">
+                <div className="flex min-w-0 flex-1 flex-col gap-x-4 sm:flex-row">
+                  <span className="shrink-0 text-muted tabular-nums max-sm:text-xs sm:w-48">
+                    <LocalTimestamp ms={entry.atMs} />
+                  </span>
+                  <span className="truncate font-medium sm:w-32 xl:w-72">{entry.referrer}</span>
+                  <span className="truncate max-sm:text-xs">{entry.browser}</span>
+                </div>
+                <ClassBadge entry={entry} />
+                <Button size="sm" look="ghost" onClick={() => setDialog({ entry, isOpen: true })}>
+                  Why?
+                </Button>
+              </li>
+            ))}
+          </ul>
+        )}
+      </ListBody>
+      <Suspense>
+        {dialog !== null && (
+          <ExplanationDialog
+            {...dialog}
+            query={api.entries.why}
+            metersHref="/app#meters"
+            onClose={() => setDialog({ ...dialog, isOpen: false })}
+          />
+        )}
+      </Suspense>
+    </Panel>
+  );
+}
