@@ -47,11 +47,13 @@ const DIFFERING = [
 
 /**
  * Filters the accounts by the state of their meters:
+ * - `at_provider`: is reported to a provider, or needs an operator.
  * - `trouble`: needs an operator.
  * - `unproven`: not read from the provider since the ledger changed.
  * - `differs`: still differed from the ledger after the last check.
  */
 const onlyValidator = v.union(
+  v.literal("at_provider"),
   v.literal("trouble"),
   v.literal("unproven"),
   v.literal("repaired"),
@@ -165,6 +167,7 @@ function isWanted(
   only: Infer<typeof onlyValidator> | undefined,
 ): boolean {
   if (only === undefined) return true;
+  if (only === "at_provider") return isAtProvider || needsAttention(standing);
   if (only === "differs")
     return (
       isAtProvider &&

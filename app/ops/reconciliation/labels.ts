@@ -127,7 +127,7 @@ export function describeRunCounts(counts: Readonly<Record<string, number>>): {
   warning?: string;
 } {
   const of = (name: string) => counts[name] ?? 0;
-  const checked = `${formatCount(of("accounts"), "account")}, ${formatCount(of("meters"), "meter")}, ${formatCount(of("rows"), "ledger row")}`;
+  const checked = `${formatCount(of("accounts"), "account")}, ${formatCount(of("meters"), "meter")}`;
   const found = [
     [of("still_under_billed"), "under-billed"],
     [of("still_over_billed"), "over-billed"],

@@ -4,7 +4,7 @@ import { useQuery } from "convex/react";
 import { Scale } from "lucide-react";
 import type { ReactNode } from "react";
 import { api } from "../../../convex/_generated/api";
-import { ButtonLink } from "../../components/button.tsx";
+import { Button, ButtonLink } from "../../components/button.tsx";
 import { filterBy, FilteredList } from "../../components/filtered-list.tsx";
 import { optionsOf } from "../../components/list-controls.tsx";
 import { Panel, ScreenHeader } from "../../components/panel.tsx";
@@ -15,6 +15,7 @@ import { MeterTable } from "./meter-table.tsx";
 import { RunPanel } from "./run-panel.tsx";
 
 const FILTERS = {
+  at_provider: "With a provider",
   all: "All meters",
   trouble: "Needs attention",
   differs: "With a difference",
@@ -23,16 +24,22 @@ const FILTERS = {
 } as const;
 
 /** Shows, for every account, whether the provider's meters match the ledger. */
-export function ReconciliationScreen() {
-  const [filter, setFilter] = useFilter("only", FILTERS, "all");
+export function ReconciliationScreen({ hasEmulator }: { hasEmulator: boolean }) {
+  const [filter, setFilter] = useFilter("only", FILTERS, "at_provider");
   const [text, setText] = useTextFilter();
+  // A search finds its account even if that has no provider.
+  const only = filter === "at_provider" && text !== "" ? "all" : filter;
   const list = useList(api.screensReconciliation.accounts, {
-    ...(filter === "all" ? {} : { only: filter }),
+    ...(only === "all" ? {} : { only }),
     ...(text === "" ? {} : { text }),
   });
   return (
     <>
-      <ScreenHeader title="Reconciliation" docs="concepts#the-ledger">
+      <ScreenHeader
+        title="Reconciliation"
+        docs="walkthrough#cause-and-repair-a-difference"
+        action={hasEmulator && <ButtonLink href="/ops/faults">Cause a difference in Faults</ButtonLink>}
+      >
         Compares the provider&apos;s meters with the ledger and repairs differences.
       </ScreenHeader>
       <Differences />
@@ -51,8 +58,12 @@ export function ReconciliationScreen() {
           what="meters"
           loadingRows={6}
           emptyState={
-            <EmptyState icon={Scale} title="No meters yet">
-              Meters are created when an account first records usage.
+            <EmptyState
+              icon={Scale}
+              title="No meters at a provider"
+              action={<Button onClick={() => setFilter("all")}>Show all meters</Button>}
+            >
+              They appear when a customer of Kinde or Stripe records usage.
             </EmptyState>
           }
         >

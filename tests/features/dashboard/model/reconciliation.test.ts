@@ -95,8 +95,10 @@ describe("a meter on the screen", () => {
     await kinde.write(9);
     await kinde.ledger.reconcile();
     expect(await meterThere()).toMatchObject({ standing: "repaired", reading: { meterUnits: 5 } });
-    const repaired = await there.query("screensReconciliation:accounts", { cursor: null, only: "repaired" });
-    expect(repaired).toMatchObject({ accounts: [{ id: kinde.accountId }] });
+    for (const only of ["repaired", "at_provider"])
+      expect(await there.query("screensReconciliation:accounts", { cursor: null, only })).toMatchObject({
+        accounts: [{ id: kinde.accountId }],
+      });
     await kinde.advance(10_000);
     await kinde.ledger.reconcile();
     expect(await meterThere()).toMatchObject({ standing: "proven" });
@@ -124,7 +126,7 @@ test("an account without a provider customer has only a local meter, which is ne
   const args = { accountId: tenant.accountId, cursor: null, limit: 10 };
   const found = { verdict: "match", status: "kept_here", isAtProvider: false };
   expect(await operator.query("evidence:list", args)).toMatchObject({ evidence: [found] });
-  expect((await list({ only: "unproven" })).accounts).toEqual([]);
+  for (const only of ["unproven", "at_provider"]) expect((await list({ only })).accounts).toEqual([]);
 });
 
 describe("the account list", () => {
