@@ -10,7 +10,7 @@ import { requireSqlite } from "../stack/preflight.ts";
 import { clockFile, prepareClock } from "../stack/test-clock.ts";
 import { ROOT } from "../support/root.ts";
 import { claimDataDir, maskedModelVariables, refuseRealSettings } from "./guards.ts";
-import { addOperator, connectToDemo, keepDeliveringStripeEvents } from "./live.ts";
+import { connectToDemo, keepDeliveringStripeEvents } from "./live.ts";
 import { respondToChat } from "./model.ts";
 import { KINDE_PLANS, MODEL, demoModelSettings } from "./sample-business.ts";
 import { seedDemoData } from "./seed.ts";
@@ -18,6 +18,7 @@ import { gatewayErrorResponse, type Routes, serveRoutes } from "./server.ts";
 import { choosePort, startSavedStripeEmulator } from "./state.ts";
 import { applyEvents } from "./time.ts";
 import { createTour } from "./tour.ts";
+import { addDemoUser } from "./user.ts";
 
 /** Throws CliError if the settings or the data directory belong to a real installation. */
 export function createDemo(options: SupervisorOptions): DemoHooks {
@@ -55,7 +56,7 @@ export function createDemo(options: SupervisorOptions): DemoHooks {
       const { payments, modelPort, signal } = prepared;
       const world = await connectToDemo(dataDir, running, payments);
       await world.operator("putModel", demoModelSettings(modelPort));
-      if (!options.apiOnly) await addOperator(running);
+      if (!options.apiOnly) await addDemoUser(dataDir, running, world);
       payments.afterPageAction(() => applyEvents(world));
       routes.set(tourPath, createTour(world, running.kinde.siteUrl));
       void keepDeliveringStripeEvents(world, signal);

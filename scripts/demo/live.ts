@@ -8,7 +8,6 @@ import { MINUTE_MS, SECOND_MS } from "../../lib/shared/durations.ts";
 import type { StripeServer } from "../../lib/emulators/stripe/server.ts";
 import type { RunningStack } from "../stack/options.ts";
 import { clockFile, replaceClock } from "../stack/test-clock.ts";
-import { CliError } from "../support/cli.mjs";
 import { replaceFile, serviceKeyFile } from "./state.ts";
 import { deliverEvents, type DemoEnvironment } from "./time.ts";
 
@@ -57,23 +56,6 @@ async function openServiceKey(path: string, baseUrl: string, operator: Call): Pr
   const { secret } = await operator("createServiceKey", { name: "Demo" });
   replaceFile(path, `${secret}\n`);
   return secret;
-}
-
-/** Creates the demo's operator in the Kinde emulator, whose sign-in page then offers this user with one button. */
-export async function addOperator({ kinde, secrets }: RunningStack): Promise<void> {
-  const response = await fetch(`${kinde.issuerUrl}/control/users`, {
-    method: "POST",
-    headers: { authorization: `Bearer ${secrets.kindeControlKey}`, "content-type": "application/json" },
-    body: JSON.stringify({
-      givenName: "Demo",
-      familyName: "User",
-      email: "demo@example.com",
-      operator: true,
-    }),
-  });
-  const text = await response.text();
-  // A 409 means that an earlier start created the user.
-  if (!response.ok && response.status !== 409) throw new CliError(`cannot create the demo's user: ${text}`);
 }
 
 /** Delivers the Stripe emulator's pending webhook events every second, until `signal` aborts. */

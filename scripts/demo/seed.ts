@@ -10,7 +10,7 @@ import { ENGINE_FILE } from "../backup/files.ts";
 import { demoFolder } from "./guards.ts";
 import { HISTORY_DAYS, createSampleHistory } from "./history.ts";
 import { demoModelSettings, PACKS, PAID_PLANS } from "./sample-business.ts";
-import { replaceFile, serviceKeyFile, stripeFile } from "./state.ts";
+import { linksPendingFile, replaceFile, serviceKeyFile, stripeFile } from "./state.ts";
 
 /**
  * Creates the demo's data. The database is moved into the data directory last, so if seeding is interrupted, the next
@@ -63,6 +63,7 @@ export async function seedDemoData(
     await engine.backUp(join(draft, ENGINE_FILE));
     replaceFile(stripeFile(dataDir), payments.snapshot());
     replaceFile(serviceKeyFile(dataDir), `${serviceKey}\n`);
+    replaceFile(linksPendingFile(dataDir), "");
     renameSync(join(draft, ENGINE_FILE), join(dataDir, ENGINE_FILE));
   } finally {
     for (const cleanup of cleanups.toReversed()) await cleanup();

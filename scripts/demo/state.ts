@@ -9,6 +9,8 @@ import { CliError } from "../support/cli.mjs";
 import { demoFolder } from "./guards.ts";
 
 export const stripeFile = (dataDir: string): string => join(demoFolder(dataDir), "stripe");
+/** Exists from the creation of the database until Demo User has its links. */
+export const linksPendingFile = (dataDir: string): string => join(demoFolder(dataDir), "links-pending");
 export const serviceKeyFile = (dataDir: string): string => join(dataDir, "service-key");
 
 /** Replaces a file atomically, so that a crash leaves either the old or the new contents. */

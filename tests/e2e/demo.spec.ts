@@ -8,7 +8,7 @@ import { startTempStack, type TempStack } from "../../scripts/support/temp/stack
 import { sizeForRun } from "../helpers/size.ts";
 import { withChatExample } from "./chat-example.ts";
 import { expectAccessible, scrollWidth } from "./screen-checks.ts";
-import { locateTableRows, startJob } from "./stack.ts";
+import { locateLinkCards, locateTableRows, startJob } from "./stack.ts";
 
 const OWN = {
   name: "Own",
@@ -60,6 +60,33 @@ test.beforeAll(async () => {
 test.afterAll(async () => {
   await stack.stop();
   rmSync(folder, { recursive: true, force: true });
+});
+
+test("the tour leads to links with a refunded click, a repaired meter and both labs", async ({ page }) => {
+  await enter(page, "/ops/demo");
+  const visit = async (name: string) => {
+    await page.goto(`${stack.siteUrl}/ops/demo`);
+    await page.getByRole("list", { name: "Tour stops" }).getByRole("link", { name }).click();
+  };
+  await visit("Short links");
+  await expect(locateLinkCards(page)).toHaveCount(5);
+  await expectAccessible(page, "links");
+  await page.getByRole("link", { name: "Details of /launch" }).click();
+  await expect(page.getByRole("region", { name: "Link", exact: true })).toContainText(/Refunded1\D/);
+  await expect(page.getByLabel("Time range")).toHaveValue("7 days");
+  await expect(page.getByRole("list", { name: "Clicks" }).getByRole("listitem")).toHaveCount(10);
+  await expectAccessible(page, "a link");
+  await page.setViewportSize({ width: 390, height: 844 });
+  await expect(page.getByRole("img", { name: /^QR code/ })).toBeInViewport();
+
+  await visit("Reconciliation");
+  await expect(locateTableRows(page, "Meters").first()).toContainText(/Demo User.*Repaired/);
+  await page.getByRole("link", { name: "Cause a difference" }).click();
+  await expect(page.getByRole("heading", { level: 1 })).toHaveText("Faults");
+  for (const name of ["Concurrency Lab", "Engine Room"]) {
+    await visit(name);
+    await expect(page.getByRole("heading", { level: 1 })).toHaveText(name);
+  }
 });
 
 test("the dashboard marks Kinde's plans, and lists meters on a phone", async ({ page }) => {

@@ -21,7 +21,7 @@ export function AgentPanel(): ReactNode {
     <Panel
       id="agent"
       title="Give an agent a budget"
-      about="Three subagents work in parallel on one job key, and never stop by themselves."
+      about="Three subagents work in parallel on one job key, and never stop by themselves. They run as another customer, “Agent user”, so the usage above does not change."
       docs="agents"
       aside={<StepButton run={start}>Run the agent</StepButton>}
     >

@@ -11,6 +11,7 @@ import { InvoicePanel, UpgradePanel } from "./billing-panels.tsx";
 import { ChatPanel } from "./chat-panel.tsx";
 import { ClockPanel } from "./clock-panel.tsx";
 import { sendTourStep } from "./steps.ts";
+import { TourStops } from "./tour-stops.tsx";
 import { UsagePanel } from "./usage-panel.tsx";
 import { AgentPanel } from "./agent-panel.tsx";
 
@@ -19,9 +20,7 @@ const REFRESH_EVERY_MS = 2_000;
 const LINKS = [
   { href: "/ops", name: "Overview", about: "Revenue and usage of 30 sample customers." },
   { href: "/ops/reviews", name: "Reviews", about: "A disputed payment that needs a decision." },
-  { href: "/app", name: "Customer app", about: "Run jobs and create short links under a limit." },
-  { href: "/ops/lab", name: "Concurrency Lab", about: "See a plain limit check overspend." },
-  { href: "/ops/engine-room", name: "Engine Room", about: "Replay late and duplicate billing events." },
+  { href: "/docs/walkthrough", name: "Walkthrough", about: "Run jobs, break a meter and repair it." },
   {
     href: "/docs/first-invoice",
     name: "Your own prices",
@@ -53,8 +52,10 @@ export function TourScreen({ customer }: { customer: string }): ReactNode {
         docs="demo"
         action={<Button onClick={startOver}>Start as a new customer</Button>}
       >
-        Follow the customer “{customer}” from a free plan to a paid invoice.
+        See the gate, the ledger and the inbox at work. Then follow the customer “{customer}” from a free plan
+        to a paid invoice.
       </ScreenHeader>
+      <TourStops />
       {error && (
         <Notice isAnnounced tone="bad" title="The tour could not be updated">
           {error.message}
@@ -78,7 +79,7 @@ export function TourScreen({ customer }: { customer: string }): ReactNode {
       )}
       <AgentPanel />
       <Panel id="more" title="Explore">
-        <ul className="grid gap-4 text-sm sm:grid-cols-3">
+        <ul className="grid gap-4 text-sm sm:grid-cols-2 xl:grid-cols-4">
           {LINKS.map(({ href, name, about }) => (
             <li key={href}>
               <a href={href} className={linkClass}>

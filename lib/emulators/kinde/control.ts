@@ -94,10 +94,14 @@ function backUp(emulator: Emulator, call: EmulatorRequest): EmulatorResponse {
   return json(200, { bytes: statSync(file).size });
 }
 
-const userBody = newUserSchema.extend({ planKey: z.string().optional() }).strict();
+const userBody = newUserSchema
+  .extend({ planKey: z.string().optional(), signedUpAtMs: z.int().min(0).optional() })
+  .strict();
 
-function addUser(emulator: Emulator, call: EmulatorRequest): EmulatorResponse {
-  const { planKey, ...fields } = parseBody(userBody, call);
+/** Creates a user with a plan. `signedUpAtMs` backdates the user, the agreement and their events. */
+function addUser(current: Emulator, call: EmulatorRequest): EmulatorResponse {
+  const { planKey, signedUpAtMs = Infinity, ...fields } = parseBody(userBody, call);
+  const emulator = { ...current, nowMs: (): number => Math.min(signedUpAtMs, current.nowMs()) };
   const created = createUser(emulator, fields);
   if (created.kind === "email_taken")
     throw apiRefusal(409, "EMAIL_TAKEN", "A user with this email already exists.");
