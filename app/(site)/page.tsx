@@ -10,6 +10,7 @@ import { siteOrigin } from "./origin.ts";
 import { ComponentHealth } from "./component-health.tsx";
 import { FeatureCards } from "./feature-cards.tsx";
 import { SellingSteps } from "./selling-steps.tsx";
+import { ShortLinks } from "./short-links.tsx";
 
 // The page shows the current health, so it is rendered for every request.
 export const dynamic = "force-dynamic";
@@ -43,11 +44,11 @@ export default async function StartPage() {
       )}
       <header className="flex flex-col items-start gap-6">
         <h1 className="max-w-3xl text-4xl font-semibold tracking-tight text-balance sm:text-5xl">
-          Usage-based pricing for AI products and APIs
+          Usage limits and billing for AI jobs, APIs and short links
         </h1>
         <p className="max-w-2xl text-lg text-pretty text-muted">
-          Write your price list once. Holdfast enforces each customer&apos;s limits before the work starts,
-          sells your plans through Stripe Checkout, and checks the usage on every invoice.
+          Holdfast enforces each customer&apos;s limits before the work starts, records every token and click
+          once, and checks that Stripe or Kinde bills the same amount.
         </p>
         <div className="flex flex-wrap gap-3">
           {isForOperators ? (
@@ -68,6 +69,9 @@ export default async function StartPage() {
         </div>
       </header>
 
+      <FeatureCards />
+      <ShortLinks />
+      <SellingSteps />
       {/* oxlint-disable-next-line nextjs/no-img-element -- the server does not run Next's image optimizer */}
       <img
         src="/assets/overview.png"
@@ -76,9 +80,7 @@ export default async function StartPage() {
         alt="The dashboard with sample data: accrued charges, and charts of revenue by month and usage by day"
         className="h-auto w-full rounded-xl border border-line shadow-lg"
       />
-      <SellingSteps />
       <GatewayExample origin={origin} />
-      <FeatureCards />
 
       <section aria-labelledby="state" className="flex flex-col gap-4">
         <h2 id="state" className="text-xl font-semibold tracking-tight">

@@ -54,7 +54,7 @@ async function takeAll(page: Page, stack: TempStack): Promise<void> {
   await tour(page, stack);
   await page.setViewportSize(DESKTOP);
   await page.goto(`${stack.siteUrl}/app`);
-  await customer(page, stack);
+  await customer(page);
   await operator(page, stack);
   await page.setViewportSize(PHONE);
   await page.emulateMedia({ colorScheme: "dark" });
@@ -94,7 +94,7 @@ async function tour(page: Page, stack: TempStack): Promise<void> {
   await take(page, "hosted-page", SERVED_FOLDER);
 }
 
-async function customer(page: Page, stack: TempStack): Promise<void> {
+async function customer(page: Page): Promise<void> {
   await openMenuPage(page, "Jobs");
   await startJob(page, { units: 900, stepUnits: 150, steps: 4 });
   await page.getByText("Completed. 600 used").waitFor();
@@ -104,7 +104,7 @@ async function customer(page: Page, stack: TempStack): Promise<void> {
   await take(page, "jobs");
   await openMenuPage(page, "Usage");
   await take(page, "usage");
-  await link(page, stack);
+  await link(page);
   await openMenuPage(page, "Entries");
   await page.getByRole("button", { name: "Why?" }).first().click();
   await page.getByRole("dialog", { name: /^Why/ }).waitFor();
@@ -112,26 +112,14 @@ async function customer(page: Page, stack: TempStack): Promise<void> {
   await page.keyboard.press("Escape");
 }
 
-async function link(page: Page, stack: TempStack): Promise<void> {
+async function link(page: Page): Promise<void> {
   await openMenuPage(page, "Links");
-  await page.getByRole("button", { name: "New link" }).first().click();
-  await page.getByLabel("Target", { exact: true }).fill("https://example.com/spring");
-  await page.getByLabel("Title").fill("Spring sale");
-  await page.getByRole("button", { name: "Create link" }).click();
-  const made = await page.getByText(/^\/\S+ created$/).textContent();
-  const code = made?.split(" ")[0]?.slice(1) ?? "";
-  const browser = { "user-agent": "Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0" };
-  for (let click = 0; click < 12; click += 1) {
-    // Click sequentially, as real visitors would.
-    // oxlint-disable-next-line no-await-in-loop
-    await fetch(`${stack.siteUrl}/${code}`, { redirect: "manual", headers: browser });
-  }
-  await fetch(`${stack.siteUrl}/${code}`, { redirect: "manual", headers: { "user-agent": "curl/8.5.0" } });
-  const details = await page.getByRole("link", { name: /^Details of/ }).getAttribute("href");
-  // Load a fresh page, so that the confirmation message does not cover the screenshot.
-  await page.goto(`${stack.siteUrl}${details}`);
+  await take(page, "links");
+  await page.getByRole("link", { name: "Details of /launch" }).click();
   await page.getByRole("img", { name: /^QR code/ }).waitFor();
-  await take(page, "link");
+  await page.setViewportSize({ ...DESKTOP, height: 960 });
+  await take(page, "link", SERVED_FOLDER);
+  await page.setViewportSize(DESKTOP);
 }
 
 async function operator(page: Page, stack: TempStack): Promise<void> {
@@ -147,8 +135,7 @@ async function operator(page: Page, stack: TempStack): Promise<void> {
   await page.getByRole("region", { name: "Result" }).waitFor();
   await take(page, "engine-room");
   await page.goto(`${stack.siteUrl}/ops/reconciliation`);
-  await page.getByRole("button", { name: "Run now" }).click();
-  await page.getByText("Reconciliation complete").waitFor();
+  await page.getByRole("table", { name: "Meters" }).waitFor();
   await take(page, "reconciliation");
 }
 
