@@ -10,8 +10,9 @@ export interface Guide {
 
 /** The guides of each section, in reading order. */
 const SECTIONS = {
-  Start: ["demo", "quickstart", "concepts", "first-invoice"],
+  Start: ["demo", "walkthrough", "quickstart", "concepts", "first-invoice"],
   Meter: [
+    "links",
     "agents",
     "usage-and-customers",
     "gateway",
@@ -23,10 +24,9 @@ const SECTIONS = {
   ],
   Price: ["price-lists", "pricing", "entitlements", "plans-as-code"],
   Sell: ["stripe", "subscriptions", "hosted-page", "credits", "auto-top-up", "support"],
-  Bill: ["statements", "invoices", "stripe-meters", "kinde", "webhooks", "migrating"],
+  Bill: ["statements", "invoices", "stripe-meters", "kinde", "reminders", "webhooks", "migrating"],
   Operate: ["deployment", "convex", "dashboard", "operations", "backups", "archive", "security"],
   Reference: ["billing-rules", "stripe-reference", "configuration", "api", "errors", "benchmarks"],
-  Extras: ["links", "reminders"],
 };
 const ORDER = Object.values(SECTIONS).flat();
 const REFERENCES = [
