@@ -1,7 +1,8 @@
-import { execFileSync } from "node:child_process";
+import { execFile, execFileSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { promisify } from "node:util";
 import { expect, type Page, test } from "@playwright/test";
 import { createCall } from "../../lib/sdk/api.ts";
 import { startTempStack, type TempStack } from "../../scripts/support/temp/stack.ts";
@@ -75,6 +76,7 @@ test("the tour leads to links with a refunded click, a repaired meter and both l
   await expect(page.getByRole("region", { name: "Link", exact: true })).toContainText(/Refunded1\D/);
   await expect(page.getByLabel("Time range")).toHaveValue("7 days");
   await expect(page.getByRole("list", { name: "Clicks" }).getByRole("listitem")).toHaveCount(10);
+  await expect(page.getByRole("list", { name: "Clicks" }).getByText("Refunded")).toHaveCount(1);
   await expectAccessible(page, "a link");
   await page.setViewportSize({ width: 390, height: 844 });
   await expect(page.getByRole("img", { name: /^QR code/ })).toBeInViewport();
@@ -366,6 +368,25 @@ test("jobs, links and the labs work after the clock has moved", async ({ page })
     await press(page, button);
     await expect(page.getByRole("region", { name: "Result" })).toBeVisible({ timeout: 60_000 });
   }
+});
+
+test("the load script's URLs lead to a refund of its clicks, and to a meter that matches again", async ({
+  page,
+}) => {
+  const load = ["scripts/load.mjs", "new", "--clicks", "5000", "--data-dir", dataDir()];
+  const { stdout } = await promisify(execFile)(process.execPath, load);
+  const [refundUrl, meterUrl] = stdout.match(/http:\S+/g)!;
+  await page.goto(refundUrl);
+  await press(page, "Demo User");
+  await press(page, "Refund clicks");
+  await press(page, "Refund 5,000 clicks");
+  await expect(page.getByText("Refunded 5,000 clicks")).toBeVisible({ timeout: 90_000 });
+  await page.goto(meterUrl!);
+  await press(page, "Reconcile now");
+  await expect(page.getByText("Reconciliation complete")).toBeVisible();
+  await page.goto(`${stack.siteUrl}/ops/reconciliation`);
+  const cells = locateTableRows(page, "Meters").first().getByRole("cell");
+  await expect(cells).toHaveText([/load|Test/, /clicks/, "0", "0", "0", "0", /Verified|Repaired/]);
 });
 
 test("a demo step requires a session, a same-origin request and a valid body", async ({ page }) => {

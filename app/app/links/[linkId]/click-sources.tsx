@@ -12,7 +12,11 @@ const SHOWN_MAX = 8;
 export function ClickSources({ linkId }: { linkId: string }): ReactNode {
   const found = useQuery(api.links.breakdown, { linkId });
   return (
-    <Panel id="sources" title="Click sources" about="Billed clicks since the link was created.">
+    <Panel
+      id="sources"
+      title="Click sources"
+      about="Billed clicks since the link was created, including refunded ones."
+    >
       <div className="grid gap-6 sm:grid-cols-3">
         <Shares title="Referrers" shares={found?.referrers} />
         <Shares title="Devices" shares={found?.devices} />

@@ -42,6 +42,7 @@ export function LinkSummary({ link }: { link: LinkView }): ReactNode {
       <div className="flex flex-col justify-end gap-3">
         <Figures>
           <Figure name="Billed clicks">{formatUnits(billedUnits)}</Figure>
+          <Figure name="Refunded">{formatUnits(link.refundedUnits)}</Figure>
           <Figure name="Cap">{capUnits === null ? "None" : formatUnits(capUnits)}</Figure>
         </Figures>
         {capUnits !== null && (
