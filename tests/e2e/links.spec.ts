@@ -136,6 +136,39 @@ test("disabling and deleting a link need confirmation, and a deleted link leaves
   await expect(page.getByText(/The code to-be-deleted is taken/)).toBeVisible();
 });
 
+test("while fallbacks are off, the form hides them, and an edit keeps the stored one", async ({
+  page,
+  stack,
+}) => {
+  const press = (name: string) => page.getByRole("button", { name }).first().click();
+  const turnFallbacks = async (state: string) => {
+    await page.goto(`${stack.siteUrl}/ops/links`);
+    await press(`Turn ${state}`);
+    await press("Apply to all links");
+    await expect(page.getByText(`Fallback URLs are ${state}`)).toBeVisible();
+    await page.goto(`${stack.siteUrl}/app/links`);
+    await locateLinkCards(page).click();
+  };
+  await signUp(page, stack, { isOperator: true, target: "/app/links" });
+  await press("New link");
+  await page.getByLabel("Target", { exact: true }).fill("example.com");
+  await press("More options");
+  await page.getByLabel("Cap on billed clicks").fill("1");
+  await page.getByLabel("Target over the cap").fill("example.com/sold-out");
+  await press("Create link");
+  await expect(locateLinkCards(page)).toHaveCount(1);
+
+  await turnFallbacks("off");
+  await expect(page.getByText("410 Gone page")).toBeVisible();
+  await press("Edit");
+  await page.getByLabel("Title").fill("Edited");
+  await expect(page.getByLabel(/^Target (over|after)/)).toHaveCount(0);
+  await press("Save");
+  await expect(page.getByRole("heading", { name: "Edited" })).toBeVisible();
+  await turnFallbacks("on");
+  await expect(page.getByText("https://example.com/sold-out")).toBeVisible();
+});
+
 test("a second Enter while the form fades out does not create a second link", async ({ page, stack }) => {
   await signUp(page, stack);
   await openMenuPage(page, "Links");

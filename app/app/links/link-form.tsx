@@ -1,6 +1,6 @@
 "use client";
 
-import { useMutation } from "convex/react";
+import { useMutation, useQuery } from "convex/react";
 import { type FormEvent, useState } from "react";
 import { api } from "../../../convex/_generated/api";
 import type { LinkView } from "../../../convex/model/links/links.ts";
@@ -73,6 +73,7 @@ function Form(props: {
   const [capText, setCapText] = useState(String(link?.capUnits ?? ""));
   const create = useMutation(api.links.create);
   const update = useMutation(api.links.update);
+  const hasFallbacks = useQuery(api.links.allowsFallbacks, {}) ?? false;
   const errors = sending.error ?? {};
   const hasFoldedError =
     parseUnits(capText).kind === "invalid" ||
@@ -89,7 +90,6 @@ function Form(props: {
     );
     if (repeated !== undefined)
       return { [repeated]: `${LABELS[repeated]} starts with http:// or https:// twice. Remove one.` };
-    const over = withScheme(text("overCapTarget"));
     const expiry = form.elements.namedItem("expiresAtMs") as HTMLInputElement;
     if (expiry.validity.badInput) return { expiresAtMs: "Enter both a date and a time." };
     const typedExpiryMs = expiry.value === "" ? null : new Date(expiry.value).getTime();
@@ -97,10 +97,13 @@ function Form(props: {
       target: withScheme(text("target")),
       title: text("title"),
       capUnits: cap.kind === "empty" ? null : cap.units,
-      overCapTarget: over === "" ? null : over,
       // The input has no seconds, so keep the stored expiry unless the user edited it.
       expiresAtMs: expiry.value === expiry.defaultValue ? (link?.expiresAtMs ?? null) : typedExpiryMs,
-      expiredTarget: withScheme(text("expiredTarget")) || null,
+      // While fallbacks are off, the link keeps its stored ones.
+      ...(hasFallbacks && {
+        overCapTarget: withScheme(text("overCapTarget")) || null,
+        expiredTarget: withScheme(text("expiredTarget")) || null,
+      }),
       tags: splitTags(text("tags")),
       forwardQuery: given.has("forwardQuery"),
     };
@@ -195,14 +198,16 @@ function Form(props: {
             onChange={(event) => setCapText(event.target.value)}
             error={errors["capUnits"]}
           />
-          <TextField
-            label={LABELS.overCapTarget}
-            name="overCapTarget"
-            type="url"
-            hint="Optional. The default is a 410 Gone page."
-            defaultValue={link?.overCapTarget ?? ""}
-            error={errors["overCapTarget"]}
-          />
+          {hasFallbacks && (
+            <TextField
+              label={LABELS.overCapTarget}
+              name="overCapTarget"
+              type="url"
+              hint="Optional. The default is a 410 Gone page."
+              defaultValue={link?.overCapTarget ?? ""}
+              error={errors["overCapTarget"]}
+            />
+          )}
           <TextField
             label={LABELS.expiresAtMs}
             name="expiresAtMs"
@@ -211,14 +216,16 @@ function Form(props: {
             defaultValue={localTime(link?.expiresAtMs)}
             error={errors["expiresAtMs"]}
           />
-          <TextField
-            label={LABELS.expiredTarget}
-            name="expiredTarget"
-            type="url"
-            hint="Optional. The default is a 410 Gone page."
-            defaultValue={link?.expiredTarget ?? ""}
-            error={errors["expiredTarget"]}
-          />
+          {hasFallbacks && (
+            <TextField
+              label={LABELS.expiredTarget}
+              name="expiredTarget"
+              type="url"
+              hint="Optional. The default is a 410 Gone page."
+              defaultValue={link?.expiredTarget ?? ""}
+              error={errors["expiredTarget"]}
+            />
+          )}
         </div>
         <CheckboxField
           label="Forward query parameters, such as utm_source"

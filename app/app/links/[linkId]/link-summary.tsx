@@ -1,6 +1,8 @@
 "use client";
 
+import { useQuery } from "convex/react";
 import type { ReactNode } from "react";
+import { api } from "../../../../convex/_generated/api";
 import type { LinkView } from "../../../../convex/model/links/links.ts";
 import { CopyButton } from "../../../components/copy-button.tsx";
 import { formatUnits } from "../../../components/format.ts";
@@ -11,11 +13,11 @@ import { LinkState, LinkTags } from "../link-badges.tsx";
 import { LinkTarget, withoutScheme } from "../link-card.tsx";
 import { QrCode } from "./qr-code.tsx";
 
-const GONE = "410 Gone page";
-
 /** The top of a link's page: what to share, then the link's totals and settings. */
 export function LinkSummary({ link }: { link: LinkView }): ReactNode {
   const { url, billedUnits, capUnits, expiresAtMs } = link;
+  const hasFallbacks = useQuery(api.links.allowsFallbacks, {}) ?? true;
+  const fallback = (target: string | null): string => (hasFallbacks && target) || "410 Gone page";
   return (
     <section
       aria-label="Link"
@@ -43,7 +45,7 @@ export function LinkSummary({ link }: { link: LinkView }): ReactNode {
         <Figures>
           <Figure name="Billed clicks">{formatUnits(billedUnits)}</Figure>
           <Figure name="Refunded">{formatUnits(link.refundedUnits)}</Figure>
-          <Figure name="Cap">{capUnits === null ? "None" : formatUnits(capUnits)}</Figure>
+          {capUnits !== null && <Figure name="Cap">{formatUnits(capUnits)}</Figure>}
         </Figures>
         {capUnits !== null && (
           <>
@@ -69,8 +71,8 @@ export function LinkSummary({ link }: { link: LinkView }): ReactNode {
         <Setting name="Expires">
           {expiresAtMs === null ? "Never" : <LocalTimestamp ms={expiresAtMs} />}
         </Setting>
-        {expiresAtMs !== null && <Setting name="After expiry">{link.expiredTarget ?? GONE}</Setting>}
-        {capUnits !== null && <Setting name="Over the cap">{link.overCapTarget ?? GONE}</Setting>}
+        {expiresAtMs !== null && <Setting name="After expiry">{fallback(link.expiredTarget)}</Setting>}
+        {capUnits !== null && <Setting name="Over the cap">{fallback(link.overCapTarget)}</Setting>}
         <Setting name="Query parameters">{link.forwardQuery ? "Forwarded" : "Dropped"}</Setting>
         {link.tags.length > 0 && (
           <Setting name="Tags">
