@@ -29,6 +29,9 @@ export function ExplanationDialog(props: {
 }) {
   return (
     <Dialog isForReading isOpen={props.isOpen} onClose={props.onClose} title={titleOf(props.entry)}>
+      {props.entry?.isRefunded && (
+        <p className="text-sm font-medium text-accent">This click was later refunded, so it is not billed.</p>
+      )}
       {props.entry !== null && (
         <ExplanationNavigator
           key={props.entry.id}
