@@ -5,7 +5,8 @@ import { requireOpenAccount } from "./model/customers/openAccount";
 import { FIRST_POSITION, periodArgs, readBilledClicks } from "./model/links/billedClicks";
 import { findLink } from "./model/links/clicks";
 import { archivedClicksBeforeMs, requireClickRefund, startClickRefund } from "./model/links/refunds";
-import { refundResultValidator, viewClickRefund } from "./model/usage/refunds";
+import { refundResultValidator } from "./model/usage/refundResult";
+import { viewClickRefund } from "./model/usage/refunds";
 import { clickPositionValidator } from "./tables/ledger";
 import { cacheBustingArgs } from "./tables/validators";
 

@@ -33,7 +33,7 @@ import {
   viewGrant,
 } from "./model/gate/grants";
 import { GateState } from "./model/gate/state";
-import { type RefundResult, refundResultValidator } from "./model/usage/refunds";
+import { type RefundResult, refundResultValidator } from "./model/usage/refundResult";
 import schema from "./schema";
 import { cacheBustingArgs } from "./tables/validators";
 

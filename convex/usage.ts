@@ -4,7 +4,8 @@ import { accountMutation, accountQuery, operatorOrServiceQuery, operatorQuery } 
 import { refuse } from "./lib/refuse";
 import { findAccount } from "./lib/lookups";
 import { toMutationHandler } from "./model/gate/calls";
-import { refundArgs, refundResultValidator, refundUsage } from "./model/usage/refunds";
+import { refundResultValidator } from "./model/usage/refundResult";
+import { refundArgs, refundUsage } from "./model/usage/refunds";
 import { recordEventsWithinRate } from "./model/usage/overLimit";
 import { recordArgs, recordReturns } from "./model/usage/events";
 import { clickUsage } from "./model/usage/clickUsage";

@@ -417,6 +417,7 @@ import type * as model_usage_featureUsage from "../model/usage/featureUsage.js";
 import type * as model_usage_lateUsage from "../model/usage/lateUsage.js";
 import type * as model_usage_overLimit from "../model/usage/overLimit.js";
 import type * as model_usage_quantities from "../model/usage/quantities.js";
+import type * as model_usage_refundResult from "../model/usage/refundResult.js";
 import type * as model_usage_refunds from "../model/usage/refunds.js";
 import type * as onboarding from "../onboarding.js";
 import type * as operatorSessions from "../operatorSessions.js";
@@ -881,6 +882,7 @@ declare const fullApi: ApiFromModules<{
   "model/usage/lateUsage": typeof model_usage_lateUsage;
   "model/usage/overLimit": typeof model_usage_overLimit;
   "model/usage/quantities": typeof model_usage_quantities;
+  "model/usage/refundResult": typeof model_usage_refundResult;
   "model/usage/refunds": typeof model_usage_refunds;
   onboarding: typeof onboarding;
   operatorSessions: typeof operatorSessions;

@@ -5,7 +5,8 @@ import { requireOpenAccount } from "../customers/openAccount";
 import { inUnitOfWork } from "../gate/unitOfWork";
 import { withRefundWindow } from "../records/archiveCut";
 import { isRefundable } from "../statements/refundable";
-import { refundResultValidator, reverseEntry } from "../usage/refunds";
+import { refundResultValidator } from "../usage/refundResult";
+import { reverseEntry } from "../usage/refunds";
 
 export const experimental_reuseContext = true;
 

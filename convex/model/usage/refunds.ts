@@ -1,5 +1,5 @@
 import { literals } from "convex-helpers/validators";
-import { type Infer, type ObjectType, v } from "convex/values";
+import { type ObjectType, v } from "convex/values";
 import { FEATURE_CLICKS } from "../../../lib/rules/billing/features";
 import { formatMoney, multiplyPrice, roundAmount } from "../../../lib/rules/billing/money";
 import { isReversal } from "../../../lib/rules/statements/adjustments";
@@ -21,14 +21,10 @@ import { findClick, periodArgs } from "../links/billedClicks";
 import { findLink } from "../links/clicks";
 import { startClickRefund } from "../links/refunds";
 import { AccountReader } from "../pricing/reader";
-import {
-  nameStripeRefund,
-  type RefundWarning,
-  refundWarningValidator,
-  stripeRefundWarnings,
-} from "../providers/stripe/refunds";
+import { nameStripeRefund, type RefundWarning, stripeRefundWarnings } from "../providers/stripe/refunds";
 import { writeAuditLog } from "../records/auditLog";
 import { mayBeArchived, mayHaveArchivedEvent, withRefundWindow } from "../records/archiveCut";
+import type { RefundResult } from "./refundResult";
 
 /** The number of a run's children that one transaction refunds. Each takes about 15 reads and writes. */
 const CHILDREN_PER_TRANSACTION = 50;
@@ -43,25 +39,6 @@ export const refundArgs = {
   resumeAfter: v.optional(v.number()),
 };
 type RefundRequest = ObjectType<typeof refundArgs>;
-
-export const refundResultValidator = v.object({
-  refund: v.object({
-    feature: v.string(),
-    /** The cycle whose budget the usage counted against. */
-    cycle: v.string(),
-    refundedUnits: v.number(),
-    units: v.number(),
-    includedUnits: v.number(),
-    prepaidUnits: v.number(),
-  }),
-  replayed: v.boolean(),
-  warnings: v.optional(v.array(refundWarningValidator)),
-  /** Set if a run has more children to refund. The amounts then cover only the children of this transaction. */
-  resumeAfter: v.optional(v.number()),
-  /** Set for clicks, which are refunded in the background. The amounts cover the clicks that it has reached. */
-  progress: v.optional(v.object({ id: v.string(), isDone: v.boolean(), newUnits: v.number() })),
-});
-export type RefundResult = Infer<typeof refundResultValidator>;
 
 /**
  * Refunds one job with its children, one event, or clicks, at most once. The units go back to the budget, grants and cap windows that they were taken
