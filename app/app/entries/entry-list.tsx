@@ -30,7 +30,7 @@ export type EntryFilter = Omit<FunctionArgs<typeof api.screensEntries.recent>, "
 const columnsOf = (
   hasJobIds: boolean,
   onWhy: (entry: EntryView) => void,
-  actionOf?: (entry: EntryView) => ReactNode,
+  renderAction?: (entry: EntryView) => ReactNode,
 ): readonly Column<EntryView>[] => [
   { name: "Time", cell: (entry) => <EntryTime entry={entry} /> },
   { name: "Source", cell: (entry) => <EntrySource entry={entry} hasJobIds={hasJobIds} /> },
@@ -45,7 +45,7 @@ const columnsOf = (
     isActions: true,
     cell: (entry) => (
       <span className="inline-flex gap-2">
-        {actionOf?.(entry)}
+        {renderAction?.(entry)}
         <Button size="sm" onClick={() => onWhy(entry)}>
           Why?
         </Button>
@@ -79,7 +79,7 @@ export function EntryTable(props: {
   /** Identifies jobs by id, as the model call log does, instead of by the job key that the customer chose. */
   hasJobIds?: boolean;
   /** A further button for an entry. */
-  actionOf?: (entry: EntryView) => ReactNode;
+  renderAction?: (entry: EntryView) => ReactNode;
 }) {
   const { list, explanationQuery, metersHref, hasJobIds = false } = props;
   const [selected, setSelected] = useState<EntryView | null>(null);
@@ -90,7 +90,7 @@ export function EntryTable(props: {
       setSelected(entry);
       setIsDialogOpen(true);
     },
-    props.actionOf,
+    props.renderAction,
   );
 
   return (

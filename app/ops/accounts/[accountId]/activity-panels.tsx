@@ -53,7 +53,7 @@ function EntriesPanel({ accountId, cycle: current }: { accountId: string; cycle:
         list={list}
         explanationQuery={api.entries.whyForOperator}
         metersHref={`/ops/reconciliation/${accountId}`}
-        actionOf={({ origin, units, key, isRefunded }) =>
+        renderAction={({ origin, units, key, isRefunded }) =>
           origin.kind === "click" &&
           units > 0 &&
           !isRefunded && (
