@@ -1,6 +1,7 @@
 // `npm run bench:redirect -- --json`: measures the throughput and latency of redirects through Holdfast's HTTP server,
 // with every click recorded, at 20 and 100 concurrent requests. Runs alternate with a bare Next.js route that returns a
 // constant 302. It then floods one link, to measure the effect on another account's clicks and admissions.
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createApiClient, callOrThrow, type ApiClient } from "../../support/api-client.mjs";
 import { CliError, runCommand } from "../../support/cli.mjs";
@@ -9,6 +10,7 @@ import { type TrackServer, withServers } from "../../stack/servers.ts";
 import { median, quantile, rounded } from "../../support/statistics.mjs";
 import { withTempFolder } from "../../support/temp/engine.ts";
 import { startTempStack } from "../../support/temp/stack.ts";
+import { BASELINE_CHECKOUT_OPTION, resolveBaselineCheckout } from "./against.ts";
 import { startBareNext } from "./bare-next.ts";
 import { sendClicks } from "./raw-http.ts";
 import { reportBench, ROUNDS_OPTION } from "./results.ts";
@@ -24,6 +26,7 @@ const OPTIONS = {
     help: "clicks in the flood test; 0 skips it",
   },
   fsync: { type: "boolean", help: "flush each click to disk before responding" },
+  against: BASELINE_CHECKOUT_OPTION,
   ...RESULT_OPTIONS,
 } as const;
 
@@ -52,6 +55,12 @@ interface Server {
   clicks: number;
 }
 
+interface HoldfastServer extends Server {
+  readonly client: ApiClient;
+  readonly link: Link;
+  readonly operatorKey: string;
+}
+
 const USAGE = "npm run bench:redirect -- [options]: measures redirect throughput and latency";
 
 await runCommand("bench:redirect", USAGE, OPTIONS, async (options) => {
@@ -64,23 +73,35 @@ await runCommand("bench:redirect", USAGE, OPTIONS, async (options) => {
 
 async function measure(
   folder: string,
-  options: { rounds: number; clicks: number; flood: number; fsync: boolean },
+  options: { rounds: number; clicks: number; flood: number; fsync: boolean; against?: string },
   started: TrackServer,
 ) {
   const bareNext = await started(startBareNext());
-  const stack = await started(startTempStack(folder, { more: options.fsync ? ["--spool-fsync"] : [] }));
-  const client = createApiClient({ url: stack.url, connections: 2, timeoutMs: 60_000 });
+  const stacks: HoldfastServer[] = [];
+  const addStack = async (name: string, checkout?: string): Promise<HoldfastServer> => {
+    const more = options.fsync ? ["--spool-fsync"] : [];
+    const { url, operatorKey, ports } = await started(
+      startTempStack(join(folder, `stack-${stacks.length}`), { more, checkout }),
+    );
+    const client = createApiClient({ url, connections: 2, timeoutMs: 60_000 });
+    const link = await createLink(client, operatorKey);
+    const server = { name, port: ports.port, path: `/${link.code}`, clicks: 0, client, link, operatorKey };
+    stacks.push(server);
+    return server;
+  };
   try {
-    const link = await createLink(client, stack.operatorKey);
+    const holdfast = await addStack("front door");
+    const { client, link, operatorKey } = holdfast;
+    const other = resolveBaselineCheckout(options.against);
+    if (other !== null) await addStack("against", other);
     const bare: Server = { name: "bare Next.js route", port: bareNext.port, path: "/code", clicks: 0 };
-    const holdfast: Server = { name: "front door", port: stack.ports.port, path: `/${link.code}`, clicks: 0 };
     const runs = new Map<string, RunFigures[]>();
-    for (const server of [bare, holdfast]) await run(server, WARM_UP_CLICKS, AT_A_TIME[1]);
+    for (const server of [bare, ...stacks]) await run(server, WARM_UP_CLICKS, AT_A_TIME[1]);
     for (let round = 0; round < options.rounds; round += 1) {
       for (const atATime of AT_A_TIME) {
-        for (const server of [bare, holdfast]) {
+        for (const server of [bare, ...(round % 2 === 0 ? stacks : stacks.toReversed())]) {
           // Wait for the previous run's clicks to be recorded, so that those writes do not slow this run.
-          await waitForClicks(client, link, holdfast.clicks);
+          for (const each of stacks) await waitForClicks(each.client, each.link, each.clicks);
           const name = runName(server, atATime);
           runs.set(name, [...(runs.get(name) ?? []), await run(server, options.clicks, atATime)]);
         }
@@ -95,17 +116,11 @@ async function measure(
       ),
       clicks: { redirected: holdfast.clicks, recorded },
       ...(options.flood > 0 && {
-        flood: await flood(
-          client,
-          holdfast,
-          link,
-          await createLink(client, stack.operatorKey),
-          options.flood,
-        ),
+        flood: await flood(client, holdfast, link, await createLink(client, operatorKey), options.flood),
       }),
     };
   } finally {
-    client.close();
+    for (const { client } of stacks) client.close();
   }
 }
 
