@@ -26,6 +26,8 @@ const FAILED_SEEDS: readonly number[] = [
 const SEEDS_WITH_RUNS = "900000001..900000003";
 /** The second has daily units, and the third has yearly plans. */
 const SEEDS_WITH_ADD_ONS = "990000001,990000003,990000005";
+/** These also have kept and typical holds and refunds of clicks, and a plan change at Kinde starts a new period. */
+const SEEDS_WITH_NEW_PERIODS = "1000000005,1000000009";
 
 const BUILD: Step = { name: "build", command: npmRun("build", "--if-needed") };
 
@@ -64,7 +66,7 @@ const GROUPS: StepGroups = {
       name: "simulator",
       command: npmRun(
         "simulate",
-        `--seeds=${FAILED_SEEDS.join(",")},${SEEDS_WITH_RUNS},${SEEDS_WITH_ADD_ONS}`,
+        `--seeds=${FAILED_SEEDS.join(",")},${SEEDS_WITH_RUNS},${SEEDS_WITH_ADD_ONS},${SEEDS_WITH_NEW_PERIODS}`,
         "--workers=2",
         `--report=${reportOf("simulator")}`,
       ),
