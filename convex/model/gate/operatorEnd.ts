@@ -1,3 +1,4 @@
+import { must } from "../../../lib/shared/assert";
 import { refuse } from "../../lib/refuse";
 import { writeAuditLog } from "../records/auditLog";
 import { settleJob } from "./jobEvents";
@@ -12,7 +13,7 @@ export async function endJobAsOperator(
   const job = (await unit.jobs.byId(jobId)) ?? refuse("not_found", "This customer has no such job");
   if (job.status !== "running") return { usedUnits: job.usedUnits };
   await settleJob(unit, job, { outcome: "cancelled", usedUnits: 0, fence: null });
-  const { accountId, feature, usedUnits } = await unit.jobs.latest(job);
+  const { accountId, feature, usedUnits } = must(await unit.jobs.byId(jobId), "the ended job is missing");
   const details = { jobId, feature, usedUnits };
   await writeAuditLog(unit.ctx, { actor, action: "job_ended", accountId, details, nowMs: unit.nowMs });
   return { usedUnits };

@@ -24,3 +24,18 @@ test("an operator ends a kept job once, which bills its charges and lets its cus
   expect(log.filter(({ action }) => action === "job_ended")).toHaveLength(1);
   expect(await service("DELETE /customers/acme")).toMatchObject({ status: 200 });
 });
+
+test("ending a job reports the units that were billed, if an expired grant waives its charges", async () => {
+  const { hold, settle, grant, acme, usage, backend } = await openPricedProduct({ limits: { tokens: 10 } });
+  const { job } = await hold(10, { keepForMs: 600_000 });
+  await acme(`POST /jobs/${job.id}/charge`, { fence: 1, step: 1, units: 10 });
+  await grant("pack", 4, { expiresAtMs: backend.nowMs() + 1_000 });
+  await settle(await hold(4), 4);
+  await backend.advanceMs(2_000);
+  const args = { ...dashboardHelpers(backend).keys, accountId: (await usage()).accountId, jobId: job.id };
+  const ended = await backend.mutation("dashboard/jobs:end", args);
+  expect([ended, (await acme(`GET /jobs/${job.id}`)).job]).toMatchObject([
+    { usedUnits: 6 },
+    { usedUnits: 6 },
+  ]);
+});
