@@ -101,6 +101,7 @@ export function jobsDue(ctx: Pick<QueryCtx, "db">, nowMs: number) {
 export async function findJobsLeasedTooLong(
   ctx: Pick<QueryCtx, "db">,
   nowMs: number,
+  readMax: number = LONG_LEASES_READ_MAX,
 ): Promise<Doc<"jobs">[]> {
   const latest = await ctx.db
     .query("jobs")
@@ -108,7 +109,7 @@ export async function findJobsLeasedTooLong(
       q.eq("status", "running").gt("leaseExpiresAtMs", lastLeaseEndMs(nowMs)),
     )
     .order("desc")
-    .take(LONG_LEASES_READ_MAX);
+    .take(readMax);
   const keptEndMs = lastLeaseEndMs(nowMs) + KEEP_MS_MAX;
   return latest
     .filter((job) => job.leaseExpiresAtMs > Math.min(job.keptUntilMs ?? 0, keptEndMs))

@@ -21,7 +21,8 @@ import { hasCallsToRecover } from "./recovery";
 /* Decides which of the frequent workers to start. */
 
 interface WakeUp {
-  hasWork(ctx: MutationCtx, nowMs: number): Promise<boolean>;
+  /** `wasIdle`: the previous check found no work, and the clock has not been set back since. */
+  hasWork(ctx: MutationCtx, nowMs: number, wasIdle: boolean): Promise<boolean>;
   /**
    * Does the run's first step in the transaction that wakes the worker, which saves a function call. Returns the run's
    * arguments.
@@ -31,8 +32,10 @@ interface WakeUp {
 
 const WAKE_UPS: Readonly<Record<OnDemandWorkerName, WakeUp>> = {
   sweeper: {
-    hasWork: async (ctx, nowMs) =>
-      (await hasRow(jobsDue(ctx, nowMs))) || (await findJobsLeasedTooLong(ctx, nowMs)).length > 0,
+    // Kept jobs have long leases too, so a routine check reads only the longest.
+    hasWork: async (ctx, nowMs, wasIdle) =>
+      (await hasRow(jobsDue(ctx, nowMs))) ||
+      (await findJobsLeasedTooLong(ctx, nowMs, wasIdle ? 1 : undefined)).length > 0,
   },
   inbox: { hasWork: async (ctx, nowMs) => (await eventsDue(ctx, nowMs, 1)).length > 0 },
   reporter: {
@@ -95,7 +98,7 @@ async function wakeWorker(
   nowMs: number,
 ): Promise<"idle" | "running"> {
   const wakeUp = WAKE_UPS[name];
-  const hasWork = await wakeUp.hasWork(ctx, nowMs);
+  const hasWork = await wakeUp.hasWork(ctx, nowMs, idleAtMs !== null);
   if (idleAtMs !== null && !hasWork && !(await hasUnfinishedRun(ctx, name))) return "idle";
   const last = await findRun(ctx, name);
   if (idleAtMs !== null && last !== null) await ctx.db.patch(last._id, timesAfterIdleCheck(last, idleAtMs));

@@ -6,7 +6,7 @@ import { rounded } from "../../support/statistics.mjs";
 import { type BenchBusiness, withBenchBusiness } from "./cost-business.ts";
 import { countCosts } from "./cost-counter.ts";
 
-/** The most that the sweeper's check reads. */
+/** The most that a sweep reads. */
 const KEPT_JOBS = 500;
 const SAMPLE_MS = 10 * MINUTE_MS;
 const customer = "c0";

@@ -82,3 +82,17 @@ test.each([DAY_MS + 1, -1, 1.5, "1h"])("keepForMs: %j is a 400 that holds nothin
   expect(await keep(20, { keepForMs })).toMatchObject({ status: 400, errors: [{ path: "keepForMs" }] });
   expect(await free()).toBe(30);
 });
+
+test("the idle sweeper's reads do not grow with the number of kept jobs", async () => {
+  const { keep, backend } = await openCredits(100);
+  const { runtime } = backend.engine;
+  const bytesReadAfterKeeping = async (count: number) => {
+    for (let index = 0; index < count; index++) await keep(1);
+    await backend.advanceMs(180_000);
+    const before = runtime.bytesRead;
+    await backend.advanceMs(120_000);
+    return runtime.bytesRead - before;
+  };
+  const withOne = await bytesReadAfterKeeping(1);
+  expect(await bytesReadAfterKeeping(50)).toBeLessThan(1.5 * withOne);
+});

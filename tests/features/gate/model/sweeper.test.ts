@@ -118,6 +118,16 @@ describe("after the clock was set back by hours", () => {
     expect(await tenant.job(live)).toMatchObject({ status: "running", usedUnits: 3 });
     expect(await tenant.admit({ key: "next", units: 50_000 })).toMatchObject({ kind: "admitted" });
   });
+
+  test("a dead worker's hold is also released behind a kept job", async () => {
+    await tenant.start({ key: "kept", units: 1, keepForMs: 2 * AHEAD_MS });
+    await backend.advanceMs(60_000);
+    const dead = await startAhead("dies");
+    for (const { _id } of await backend.readAll("idleChecks"))
+      await backend.patchRow(_id, { atMs: backend.nowMs() + AHEAD_MS });
+    await backend.advanceMs(180_000);
+    expect(await tenant.job(dead)).toMatchObject({ status: "expired" });
+  });
 });
 
 describe("damaged rows", () => {
