@@ -9545,9 +9545,13 @@ export interface Job {
      */
     usedUnits: number;
     /**
-     * In a run with typical holds, what the ended children used but were not billed for. Absent if 0
+     * Unbilled: what the ended children used beyond their holds. Absent if 0
      */
     overCapUnits?: number;
+    /**
+     * Unbilled: what children reported after they had ended. Absent if 0
+     */
+    lateUnits?: number;
     /**
      * What their model calls cost, in USD. Only for service and operator keys
      */

@@ -12,7 +12,8 @@ import { useUnitName } from "../accounts/customer-cells.tsx";
 /** The totals of the run whose calls the log shows. */
 export function RunPanel({ run }: { run: JobView }): ReactNode {
   const unit = useUnitName()(run.feature);
-  const { count = 0, runningCount = 0, overCapUnits = 0, cost } = run.children ?? {};
+  const { count = 0, runningCount = 0, overCapUnits = 0, lateUnits = 0, cost } = run.children ?? {};
+  const unbilledUnits = run.overCapUnits + run.lateUnits + overCapUnits + lateUnits;
   return (
     <Panel id="run" title="Run" about="Refunds do not change these totals." docs="agents">
       <HoldBar job={run} />
@@ -30,13 +31,9 @@ export function RunPanel({ run }: { run: JobView }): ReactNode {
         <DescriptionRow name="Cost">
           {cost === undefined ? "Not known" : formatMoney(cost, "USD")}
         </DescriptionRow>
-        {run.holds === "typical" && (
-          <>
-            <DescriptionRow name="Holds">Typical</DescriptionRow>
-            <DescriptionRow name="Used but not billed">
-              {formatAmount(run.overCapUnits + overCapUnits, unit)}
-            </DescriptionRow>
-          </>
+        {run.holds === "typical" && <DescriptionRow name="Holds">Typical</DescriptionRow>}
+        {(run.holds === "typical" || unbilledUnits > 0) && (
+          <DescriptionRow name="Used but not billed">{formatAmount(unbilledUnits, unit)}</DescriptionRow>
         )}
       </dl>
     </Panel>

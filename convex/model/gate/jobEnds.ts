@@ -1,6 +1,7 @@
 import type { EndedStatus } from "../../../lib/rules/billing/job-status";
 import { sumUnits } from "../../../lib/rules/gate/audit";
 import { viewJob } from "../../../lib/rules/gate/job-view";
+import { withChildLateUnits } from "../../../lib/rules/gate/runs";
 import { decideJobEnd } from "../../../lib/rules/gate/settle";
 import { UNITS_MAX } from "../../../lib/shared/units";
 import type { Doc } from "../../_generated/dataModel";
@@ -124,5 +125,9 @@ export async function endExpiredJobs(unit: UnitOfWork): Promise<number> {
 export async function addLateUnits(unit: UnitOfWork, job: Doc<"jobs">, units: number): Promise<Doc<"jobs">> {
   const lateUnits = Math.min(UNITS_MAX, (job.lateUnits ?? 0) + units);
   unit.tally(await unit.budget(job.feature, job.cycle), "lateUnits", units);
+  // The parent may have been archived.
+  const parent = job.parentJobId && (await unit.jobs.byId(job.parentJobId));
+  if (parent?.children)
+    await unit.jobs.update(parent, { children: withChildLateUnits(parent.children, units) });
   return await unit.jobs.update(job, { lateUnits });
 }

@@ -49,6 +49,7 @@ export function viewJob(id: string, job: Job, reader: CostVisibility = {}): JobV
       heldUnits: children.heldUnits,
       usedUnits: children.usedUnits,
       overCapUnits: children.overCapUnits,
+      lateUnits: children.lateUnits,
       cost: reader.seesCosts && children.cost,
     },
   };

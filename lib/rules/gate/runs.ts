@@ -151,10 +151,16 @@ export function afterChildEnd(parent: Job, child: Job, returned: readonly Slice[
     usedUnits: before.usedUnits + child.usedUnits,
     lentUnits: before.lentUnits - sumUnits(returned),
   };
-  if (parent.holds !== undefined && child.overCapUnits > 0)
+  if (child.overCapUnits > 0)
     children.overCapUnits = Math.min(UNITS_MAX, (before.overCapUnits ?? 0) + child.overCapUnits);
   if (returned.length === 0) return { children };
   return { ...holdFieldsOf(mergeSlices([...returned, ...slicesOf(parent)])), children };
+}
+
+/** `units` is negative if late usage was billed as an event after all. */
+export function withChildLateUnits({ lateUnits = 0, ...children }: Children, units: number): Children {
+  const total = Math.min(UNITS_MAX, lateUnits + units);
+  return total > 0 ? { ...children, lateUnits: total } : children;
 }
 
 export function withChildCost(children: Children, cost: string | undefined): Children {

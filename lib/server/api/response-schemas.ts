@@ -91,9 +91,12 @@ export const job = z
           .number()
           .int()
           .optional()
-          .describe(
-            "In a run with typical holds, what the ended children used but were not billed for. Absent if 0",
-          ),
+          .describe("Unbilled: what the ended children used beyond their holds. Absent if 0"),
+        lateUnits: z
+          .number()
+          .int()
+          .optional()
+          .describe("Unbilled: what children reported after they had ended. Absent if 0"),
         cost: z
           .string()
           .optional()

@@ -58,8 +58,8 @@ export class RunChecks {
       describe,
     );
     checkInvariant(
-      !parent["holds"] || (parent.children?.overCapUnits ?? 0) === sumOf(ended, (job) => job.overCapUnits),
-      "a run with typical holds shows all unbilled usage",
+      (parent.children?.overCapUnits ?? 0) === sumOf(ended, (job) => job.overCapUnits),
+      "a run shows its children's usage beyond their holds",
       describe,
     );
     // A child's units that were written off are spent too, although they are not billed.

@@ -344,3 +344,20 @@ test("the child of an ended run is not told to wait for the job rate", async () 
   await settle(run, 0);
   expect(await child(1)).toMatchObject({ code: "limit_reached" });
 });
+
+test("a run totals its children's unbilled usage once, also after it has ended", async () => {
+  const { run, child, settle, read, backend } = await openRun();
+  const [over, late, later] = [await child(10), await child(10, { leaseMs: 10_000 }), await child(10)];
+  await settle(over, 13);
+  backend.clock.setMs(late.job.leaseExpiresAtMs);
+  for (let count = 0; count < 2; count++) await settle(late, 7);
+  await settle(run, 0);
+  await backend.advanceMs(3 * MINUTE_MS);
+  await settle(later, 4);
+  expect((await read()).children).toMatchObject({
+    heldUnits: 0,
+    usedUnits: 10,
+    overCapUnits: 3,
+    lateUnits: 11,
+  });
+});

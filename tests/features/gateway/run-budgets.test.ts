@@ -121,5 +121,6 @@ test("a typical call whose job was ended early is billed no more than its hold",
   used(64_000)(upstream.requests[0]!.response);
   await Promise.all([asked, end()]);
   expect((await billed()).lateUnits).toBe(640_020 - heldUnits);
+  expect((await end()).job.children.lateUnits).toBe(640_020 - heldUnits);
   expect((await acme("GET /usage")).usedUnits).toBe(heldUnits);
 });
