@@ -309,6 +309,23 @@ describe("when a plan change starts a new period", () => {
     },
   );
 
+  test("a change on the morning after a cycle began on the 30th loses no month", async () => {
+    const story = await openStory("new_cycle", "at once");
+    const { ledger, accountId } = story.kinde;
+    for (const atMs of [at("2026-10-30", 11 * HOUR_MS), at("2026-10-31")]) {
+      await story.passTo(atMs);
+      await story.changePlan();
+      await story.deliver();
+    }
+    for (const [index, date] of ["2026-11-10", "2026-12-10"].entries()) {
+      await story.passTo(at(date));
+      await ledger.clicks(accountId, 3 + index);
+      await ledger.report();
+    }
+    await story.passTo(at("2027-01-10"));
+    expect([await story.invoices(), await story.openReviews()]).toEqual([[3, 4], []]);
+  });
+
   test("its event restarts the cycle, and a job that spans the change is invoiced once", async () => {
     const story = await openStory("new_cycle", "at once");
     await story.passTo(at("2026-10-20", -SECOND_MS));

@@ -25,6 +25,21 @@ test.each<[string, start: string, end: string, now: string, expected: [kind: str
   );
 });
 
+test.each([
+  ["03-27T20:00", "03-28T09:00", "04-28T09:00", undefined],
+  ["03-28T20:00", "03-29T09:00", "04-29T09:00", "restart"],
+  ["03-30T20:00", "03-30T21:00", "04-30T21:00", undefined],
+  ["03-31T20:00", "04-01T09:00", "05-01T09:00", undefined],
+  ["03-31T20:00", "04-30T21:00", "05-31T21:00", undefined],
+  ["03-31T20:00", "04-30T21:00", "05-30T21:00", "restart"],
+])(
+  "cycles from %s restart for a period from %s to %s only if they would drift apart",
+  (anchor, start, end, kind) => {
+    const period = { startMs: at(start), endMs: at(end) };
+    expect(alignmentFor({ cycleAnchorMs: at(anchor) }, period, at(start))?.kind).toBe(kind);
+  },
+);
+
 test("a stale period from before the last restart changes nothing", () => {
   const schedule = {
     cycleAnchorMs: at("04-20"),
