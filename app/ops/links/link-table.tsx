@@ -88,7 +88,7 @@ const COLUMNS: readonly Column<OwnedLink>[] = [
   OWNER,
   { name: "Status", cell: (link) => <Status link={link} /> },
   {
-    name: "Billed clicks",
+    name: "Billable clicks",
     isNumber: true,
     cell: ({ billedUnits, refundedUnits }) => (
       <>
