@@ -65,7 +65,7 @@ export function portalStatusOf(
   const hasNothing = usage.hasNoPlan
     ? features.every(
         ({ feature, limit, grants }) =>
-          feature === FEATURE_CLICKS || (limit?.limitUnits === 0 && grants.length === 0),
+          feature === FEATURE_CLICKS || ((limit === null || limit.limitUnits === 0) && grants.length === 0),
       )
     : plan === null && features.length === 0;
   if (hasNothing)

@@ -71,7 +71,12 @@ export async function readCustomerStatus(state: GateState): Promise<CustomerStat
       ...caps.filter((cap) => cap.usedUnits > 0 || cap.isExhausted).map((cap) => cap.resetsAtMs),
     );
   }
-  const gauge = mostUsedLimit(balances);
+  // Usage from before a cancellation is not over any limit.
+  const gauge = mostUsedLimit(
+    balances.filter(
+      ({ limitUnits, prepaidLeftUnits }) => !hasNoPlan || limitUnits !== 0 || prepaidLeftUnits > 0,
+    ),
+  );
   const isPaused = (await state.rate()).limitPerMinute === 0;
   const status = account.overdueSinceMs === null ? (isPaused ? "paused" : limitStatusOf(gauge)) : "overdue";
   return { status, gauge, balances, endsMs: endsMs.filter((endMs) => endMs !== null) };

@@ -60,11 +60,17 @@ test.each([
       own: null,
       hosted: "No plan",
       usage: { limit: { limitUnits: 0 } },
-      operator: { planKey: null, gauge: { limitUnits: 0 } },
+    });
+
+    // By now, the limit that was read is too old for the gate.
+    await kinde.advance(11 * MINUTE_MS);
+    expect(await screens()).toMatchObject({
+      own: null,
+      hosted: "No plan",
+      operator: { planKey: null, status: "no_plan", gauge: null },
     });
 
     // The events of the new plan are lost.
-    await kinde.advance(2 * MINUTE_MS);
     await kinde.changePlan(FREE);
     await kinde.signIn();
     expect(await screens()).toMatchObject({
