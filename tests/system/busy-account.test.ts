@@ -14,8 +14,8 @@ type World = Awaited<ReturnType<typeof openWorld>>;
 
 async function openWorld(model: SimulatedServers) {
   const server = model.addServer(true);
-  // oxlint-disable-next-line typescript/no-explicit-any -- tests assert the shapes
   const client = (key: string, customer?: string) => (line: string, body?: object) =>
+    // oxlint-disable-next-line typescript/no-explicit-any -- tests assert the shapes
     server<any>(key, line, body, customer);
   const operator = client(OPERATOR_KEY);
   const { secret } = await operator("POST /service-keys");
@@ -44,16 +44,13 @@ async function openWorld(model: SimulatedServers) {
   };
 }
 
-function onConvex(name: string, run: (world: World) => Promise<void>) {
-  test(name, { timeout: 180_000 }, () => {
-    const file = join(mkdtempSync(join(inject("runFolder"), "busy-")), "model.sqlite");
-    return withSimulatedServers(file, 1, async (model) => run(await openWorld(model)));
-  });
+function onConvex(run: (world: World) => Promise<void>) {
+  const file = join(mkdtempSync(join(inject("runFolder"), "busy-")), "model.sqlite");
+  return withSimulatedServers(file, 1, async (model) => run(await openWorld(model)));
 }
 
-onConvex(
-  "1,000 clicks are refunded while ten links get 20 clicks a second",
-  async ({ model, busy, beside }) => {
+test("1,000 clicks are refunded while ten links get 20 clicks a second", { timeout: 180_000 }, async () => {
+  await onConvex(async ({ model, busy, beside }) => {
     const ids: string[] = [];
     while (ids.length < 10) ids.push((await busy("POST /links", { target: "https://example.com/" })).link.id);
     await recordClicks(model, ids[0]!, 1000);
@@ -66,5 +63,5 @@ onConvex(
     expect(result).toMatchObject({ refund: { refundedUnits: 1000 }, progress: { isDone: true } });
     expect(count).toBeGreaterThan(20);
     expect((await busy("GET /usage/statement")).lines).toMatchObject([{ feature: "clicks", units: count }]);
-  },
-);
+  });
+});

@@ -101,28 +101,34 @@ const COLUMNS: readonly Column<OwnedLink>[] = [
   },
 ];
 
+const actionsColumn = (onRefund: (target: RefundTarget) => void): Column<OwnedLink> => ({
+  name: "Actions",
+  isActions: true,
+  cell: (link) => (
+    <AdminOnly>
+      <span className="inline-flex flex-wrap justify-end gap-2">
+        {link.billedUnits > 0 && (
+          <Button size="sm" onClick={() => onRefund({ linkId: link.id, code: link.code })}>
+            Refund clicks<span className="sr-only">{` on /${link.code}`}</span>
+          </Button>
+        )}
+        {(link.deletedAtMs === null || link.block?.scope === "link") && <BlockLink link={link} />}
+      </span>
+    </AdminOnly>
+  ),
+});
+
 export function LinkTable(props: { links: readonly OwnedLink[]; hasOwners?: boolean }): ReactNode {
   const [refunding, setRefunding] = useState<RefundTarget>();
   const columns = COLUMNS.filter((column) => props.hasOwners === true || column !== OWNER);
-  const actions: Column<OwnedLink> = {
-    name: "Actions",
-    isActions: true,
-    cell: (link) => (
-      <AdminOnly>
-        <span className="inline-flex flex-wrap justify-end gap-2">
-          {link.billedUnits > 0 && (
-            <Button size="sm" onClick={() => setRefunding({ linkId: link.id, code: link.code })}>
-              Refund clicks<span className="sr-only">{` on /${link.code}`}</span>
-            </Button>
-          )}
-          {(link.deletedAtMs === null || link.block?.scope === "link") && <BlockLink link={link} />}
-        </span>
-      </AdminOnly>
-    ),
-  };
   return (
     <>
-      <Table label="Links" columns={[...columns, actions]} rows={props.links} keyOf={({ id }) => id} />
+      <Table
+        label="Links"
+        columns={[...columns, actionsColumn(setRefunding)]}
+        rows={props.links}
+        keyOf={({ id }) => id}
+      />
       <RefundClicksDialog target={refunding} onClose={() => setRefunding(undefined)} />
     </>
   );

@@ -37,12 +37,12 @@ async function setUp(options = {}) {
     refund: (fields = {}) => acme("POST /usage/refunds", { linkId, ...fields }),
     link: async () => (await acme(`GET /links/${linkId}`)).link,
     total: async (cycle = "2026-10") => (await acme(`GET /usage/statement?cycle=${cycle}`)).total,
-    async reviews() {
+    async reviews(this: void) {
       await backend.advanceMs(3 * MINUTE_MS);
       return (await operator("GET /ops/reviews?status=open")).reviews;
     },
     /** Counts as the dashboard's dialog does. */
-    async count(period = {}) {
+    async count(this: void, period = {}) {
       let [units, position] = [0, undefined];
       do {
         const page = await dashboardHelpers(backend).query("clickRefunds:count", {

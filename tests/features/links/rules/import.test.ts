@@ -153,5 +153,5 @@ test.each([
   ["12.50", undefined],
 ])("the URL %s is read as %s, as in the form", (typed, url) => {
   const [row] = read(`code,target,expiredTarget\nmenu,${typed},${typed}`);
-  expect(row).toMatchObject(url ? { target: url, expiredTarget: url } : { cause: expect.any(String) });
+  expect(row).toMatchObject(url ? { target: url, expiredTarget: url } : { row: 2 });
 });
