@@ -383,6 +383,10 @@ export interface Operations {
        */
       heldUnits?: number;
       /**
+       * Leaves the hold unchanged if the job has had a child
+       */
+      unlessParent?: boolean;
+      /**
        * The job's fencing token from the latest response
        */
       fence: number;

@@ -93,13 +93,14 @@ export const extendArgs = {
   jobId: v.string(),
   units: v.number(),
   heldUnits: v.optional(v.number()),
+  unlessParent: v.optional(v.boolean()),
   fence: v.number(),
 };
 
 export async function extend(
   unit: UnitOfWork,
   principal: Principal,
-  { jobId, units, heldUnits, fence }: ObjectType<typeof extendArgs>,
+  { jobId, units, heldUnits, unlessParent, fence }: ObjectType<typeof extendArgs>,
 ): Promise<ExtendResult> {
   const refusal = checkUnits("units", units, { minimum: 1 });
   if (refusal !== null) return { kind: "refused", refusal };
@@ -109,7 +110,7 @@ export async function extend(
     : await withCost(
         unit,
         principal,
-        await extendJob(unit, job, { units, heldUnits: heldUnits ?? null, fence }),
+        await extendJob(unit, job, { units, heldUnits: heldUnits ?? null, unlessParent, fence }),
       );
 }
 

@@ -22,7 +22,7 @@ export type ExtendResult = Infer<typeof extendReturns>;
 export async function extendJob(
   unit: UnitOfWork,
   job: Doc<"jobs">,
-  request: ExtendRequest & { fence: number },
+  request: ExtendRequest & { fence: number; unlessParent?: boolean },
 ): Promise<ExtendResult> {
   const { nowMs } = unit;
   const { _id: jobId, key, kind, feature, metadata } = job;
@@ -30,6 +30,8 @@ export async function extendJob(
   if (permission === "expire")
     return { kind: "lease_lost", job: viewJob(jobId, await expireJobNow(unit, job)) };
   if (permission !== "apply") return { kind: permission, job: viewJob(jobId, job) };
+  if (request.unlessParent && job.children !== undefined)
+    return { kind: "extended", job: viewJob(jobId, job) };
   if (job.parentJobId !== undefined) return await extendChild(unit, job, request);
 
   const block = await unit.block();
