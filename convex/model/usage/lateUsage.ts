@@ -11,7 +11,7 @@ import { termsOfJob } from "../pricing/jobTerms";
 import { recordEvents } from "./events";
 
 /**
- * Settles a job. If the job has already ended, the usage that was not billed is recorded as an event, instead of
+ * Settles a job. If its lease has expired, the usage that was not billed is recorded as an event, instead of
  * staying on the job as unbilled. The event's key makes a retry harmless.
  */
 export async function settleJobOrRecordLateUsage(
@@ -26,6 +26,8 @@ export async function settleJobOrRecordLateUsage(
     await findJobOfAccount(unit.ctx, principal.accountId, args.jobId),
     "the settled job is missing",
   );
+  // Whoever ended the job released its hold, and the customer may have spent those units again.
+  if (job.status !== "expired") return null;
   const { feature, metadata, lateUnits = 0 } = job;
   // An event is not checked against the run's budget, which calls on typical holds can exceed many times over.
   const units = job.holds === "typical" ? Math.min(lateUnits, job.heldUnits - job.usedUnits) : lateUnits;

@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { gatewaySettingsOf } from "../../../lib/server/gateway/settings.ts";
+import { dashboardHelpers } from "../../helpers/dashboard.ts";
 import { GREETING_MESSAGES, jsonScript, openGateway } from "./harness.ts";
 
 /* Runs at real sizes, on default settings. A unit is a millionth of a dollar, so a call's full hold is about $0.64. */
@@ -111,16 +112,45 @@ test.each([
   },
 );
 
-test("a typical call whose job was ended early is billed no more than its hold", async () => {
-  const { ask, upstream, acme, end, billed } = await openRun(100_000, "typical");
+test("a typical call whose lease expired is billed no more than its hold", async () => {
+  const { ask, upstream, acme, end, billed, backend } = await openRun(100_000, "typical");
   upstream.script = () => undefined;
   const asked = ask();
   await expect.poll(() => upstream.requests.length).toBe(1);
-  const [{ id, heldUnits }] = (await acme("GET /jobs")).jobs;
-  await acme(`POST /jobs/${id}/settle`, { outcome: "cancelled" });
+  const [{ leaseMs, heldUnits }] = (await acme("GET /jobs")).jobs;
+  await backend.advanceMs(leaseMs + 1);
   used(64_000)(upstream.requests[0]!.response);
   await Promise.all([asked, end()]);
   expect((await billed()).lateUnits).toBe(640_020 - heldUnits);
   expect((await end()).job.children.lateUnits).toBe(640_020 - heldUnits);
   expect((await acme("GET /usage")).usedUnits).toBe(heldUnits);
+});
+
+test.each([
+  ["an operator", "call", "run"],
+  ["an operator", "call", "limit"],
+  ["an operator", "run", "run"],
+  ["the API", "call", "run"],
+  ["the API", "call", "limit"],
+])("after %s ends a running %s, the bill stays within the %s", async (actor, target, bound) => {
+  const { ask, post, upstream, acme, service, end, backend } = await openRun(1_000_000);
+  if (bound === "limit") {
+    await end();
+    await service("PUT /customers/acme", { limits: { tokens: 1_000_000 } });
+  }
+  const call = () =>
+    bound === "run" ? ask() : post("/chat/completions", { model: "gpt", messages: GREETING_MESSAGES });
+  upstream.script = () => undefined;
+  const first = call();
+  await expect.poll(() => upstream.requests.length).toBe(1);
+  const jobId = (await acme("GET /jobs")).jobs[target === "call" ? 0 : 1].id;
+  const { accountId } = await acme("GET /usage");
+  if (actor === "the API") await acme(`POST /jobs/${jobId}/settle`, { outcome: "cancelled" });
+  else await backend.mutation("dashboard/jobs:end", { ...dashboardHelpers(backend).keys, accountId, jobId });
+  upstream.script = used(60_000);
+  await call();
+  upstream.script(upstream.requests[0]!.response);
+  await first;
+  const lateUnits = target === "call" ? 600_020 : 0;
+  expect(await acme("GET /usage")).toMatchObject({ usedUnits: 600_020, lateUnits });
 });

@@ -80,9 +80,7 @@ function EndJobDialog(props: { accountId: string; job?: JobView; onClose: () => 
         {amount(job.heldUnits - totalUsedUnits(job) - lentUnits)}. Usage that the job reports later is not
         billed.
       </p>
-      {job.metadata.model !== undefined && (
-        <p>A call through the gateway is the exception: its remaining usage is still billed.</p>
-      )}
+      {job.metadata.model !== undefined && <p>Your model provider may still charge you for that usage.</p>}
       {runningCount > 0 && (
         <p>Its running children keep {amount(lentUnits)}, and are billed when they end.</p>
       )}
