@@ -45,7 +45,7 @@ export const update = operatorMutation({
 
 async function save(ctx: MutationCtx & { actor: string }, page: HostedPage): Promise<void> {
   const [plans, packs] = [[...new Set(page.plans)], [...new Set(page.packs)]];
-  for (const key of plans) await requirePlan(ctx, key);
-  for (const key of packs) await requirePack(ctx, key);
+  for (const key of plans) await requirePlan(ctx, key, "plans");
+  for (const key of packs) await requirePack(ctx, key, "packs");
   await saveHostedPage(ctx, { ...page, plans, packs }, ctx.actor, Date.now());
 }

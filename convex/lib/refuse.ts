@@ -2,6 +2,7 @@ import { ConvexError } from "convex/values";
 
 import { type ContractCode, contractError } from "../../lib/shared/errors";
 
-export function refuse(code: ContractCode, message: string): never {
-  throw new ConvexError(contractError(code, message));
+export function refuse(code: ContractCode, message: string, field?: string): never {
+  const error = contractError(code, message);
+  throw new ConvexError(field === undefined ? error : { code, message, field });
 }

@@ -73,11 +73,11 @@ export async function topUpWarning(ctx: Reader, pack: Pack): Promise<string | un
 }
 
 /** Returns the pack, or throws `invalid` with a list of the known pack keys. */
-export async function requirePack(ctx: Reader, key: string): Promise<Pack> {
+export async function requirePack(ctx: Reader, key: string, field?: string): Promise<Pack> {
   const row = await findPack(ctx, key);
   if (row !== null) return viewPack(row);
   const known = (await listPacks(ctx)).map((pack) => pack.key).join(", ");
-  return refuse("invalid", `Unknown pack ${JSON.stringify(key)}. Known packs: ${known || "none"}`);
+  return refuse("invalid", `Unknown pack ${JSON.stringify(key)}. Known packs: ${known || "none"}`, field);
 }
 
 /** Returns the name that Checkout and invoices show for a pack that has none, such as "500 bot credits". */

@@ -119,13 +119,17 @@ export function viewPlan(row: Doc<"plans">): LocalPlan {
 }
 
 /** Throws `invalid`, with a list of the known plan keys, if the plan does not exist or is an add-on. */
-export async function requirePlan(ctx: Pick<QueryCtx, "db">, key: string): Promise<void> {
+export async function requirePlan(ctx: Pick<QueryCtx, "db">, key: string, field?: string): Promise<void> {
   const found = await findLocalPlan(ctx, key);
   if (found?.isAddOn)
-    refuse("invalid", `${JSON.stringify(key)} is an add-on, not a plan. Send it in a customer's addOns`);
+    refuse(
+      "invalid",
+      `${JSON.stringify(key)} is an add-on, not a plan. Send it in a customer's addOns`,
+      field,
+    );
   if (found !== null) return;
   const known = (await listPlans(ctx)).map((plan) => plan.key).join(", ");
-  refuse("invalid", `Unknown plan ${JSON.stringify(key)}. Known plans: ${known || "none"}`);
+  refuse("invalid", `Unknown plan ${JSON.stringify(key)}. Known plans: ${known || "none"}`, field);
 }
 
 /** Throws `invalid`, with a list of the known add-ons, unless the key names one. */

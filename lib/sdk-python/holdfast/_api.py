@@ -112,7 +112,7 @@ class Api:
             method,
             self._url + path,
             params={name: value for name, value in (params or {}).items() if value is not None},
-            content=dumps(body, allow_nan=False) if has_body and file is None else file,
+            content=encode_body(body) if has_body and file is None else file,
             headers=headers,
             timeout=timeout_ms / 1000,
         )
@@ -191,6 +191,20 @@ def encode_id(name: str, value: object) -> str:
     if not isinstance(value, str) or value in UNSAFE_IDS:
         raise ValueError(f'{name} must be a non-empty string other than "." and "..", got {value!r}')
     return quote(value, safe="")
+
+
+def encode_body(body: Json) -> str:
+    """Names the field whose value JSON cannot represent, such as a UUID."""
+    try:
+        return dumps(body, allow_nan=False)
+    except (TypeError, ValueError):
+        for name, value in body.items():
+            try:
+                dumps(value, allow_nan=False)
+            except (TypeError, ValueError) as error:
+                error.args = (f"{name}: {error}",)
+                raise error from None
+        raise
 
 
 def api_fields(keywords: Mapping[str, Any]) -> Json:

@@ -175,6 +175,8 @@ function findRoute(request: PlainRequest): Found | PlainResponse {
 
 function noRouteDetail(path: string): string {
   const [, collection, id] = path.split("/");
+  if (collection === "jobs" && id && !DOCUMENT_ID.test(id))
+    return "This path needs a jobId after /jobs/. Use the job's id, not its key.";
   return collection === "accounts" && id && !DOCUMENT_ID.test(id)
     ? "This path needs an accountId after /accounts/. To find a customer's accountId, use GET /customers/{externalId}."
     : "No route matches this path.";

@@ -80,6 +80,10 @@ test.each([
   [{ packs: ["gone"] }, "gone"],
 ])("the update %j is a 400 that changes nothing", async (changes, cause) => {
   const { update, backend } = await openPage();
-  expect(await update(changes)).toMatchObject({ status: 400, detail: expect.stringContaining(cause) });
+  expect(await update(changes)).toMatchObject({
+    status: 400,
+    detail: expect.stringContaining(cause),
+    errors: [{ path: Object.keys(changes)[0] }],
+  });
   expect(await backend.readAll("hostedPage")).toEqual([]);
 });

@@ -1,4 +1,7 @@
 import asyncio
+import json
+from datetime import timedelta
+from uuid import uuid4
 
 import pytest
 
@@ -36,3 +39,30 @@ def test_a_settlement_needs_its_units_and_raises_if_it_is_late(client, customer,
 def test_a_run_takes_typical_holds(client, customer):
     with client.run(customer=customer.id, units=20, holds="typical") as job:
         assert customer.job(job.id)["holds"] == "typical"
+
+
+@pytest.mark.parametrize("method", ["report", "charge"])
+def test_a_run_with_a_held_child_is_not_extended(client, customer, method):
+    with client.run(customer=customer.id, units=16) as run:
+        child = client.jobs.hold(customer=customer.id, key="child", units=12, parent_job_id=run.id)["job"]
+        client.jobs.settle(child["id"], customer=customer.id, outcome="completed", used_units=12)
+        getattr(run, method)(100)
+    assert customer.used_and_held() == (16, 0)
+
+
+def test_a_job_is_extended_on_an_older_server(client, customer, monkeypatch):
+    def with_unknown_field(value, **options):
+        return json.dumps(value, **options).replace("unlessParent", "unknown")
+
+    monkeypatch.setattr("holdfast._api.dumps", with_unknown_field)
+    with client.run(customer=customer.id, units=16) as job:
+        job.report(100)
+    assert customer.used_and_held() == (100, 0)
+
+
+@pytest.mark.parametrize(
+    ("fields", "name"), [({"key": uuid4()}, "key"), ({"keep_for_ms": timedelta(hours=1)}, "keepForMs")]
+)
+def test_a_value_that_is_not_json_is_named(client, customer, fields, name):
+    with pytest.raises(TypeError, match=f"^{name}: "):
+        client.jobs.hold(**{"customer": customer.id, "key": "video", "units": 20, **fields})
