@@ -27,6 +27,9 @@ export class HeldJob implements StartedJob {
   readonly #client: JobClient;
   readonly #lease: Lease;
   readonly #stopped = new AbortController();
+  /** The running children with typical holds. They take their excess from this job, so it must outlast them. */
+  readonly #typicalCalls = new Set<Promise<void>>();
+  #onSettled: (() => void) | undefined;
   #job: Job;
   #queue: Promise<unknown> = Promise.resolve();
   /** The total of all charges, including any that never reached the server, so that the settlement still bills them. */
@@ -92,9 +95,17 @@ export class HeldJob implements StartedJob {
     this.#reported = { totalUnits, estimated, model: model ?? this.#reported.model };
   };
 
-  readonly start: StartedJob["start"] = (options) => {
+  readonly start: StartedJob["start"] = async (options) => {
     parentJobs.add(this);
-    return startChild(this.#client, this.#options, this.id, options);
+    // A run that is waiting for its last calls must not admit more. Once it has ended, the server refuses them.
+    if (this.#settled && this.holds === "typical") await Promise.allSettled([this.#settled]);
+    const child = await startChild(this.#client, this.#options, this.id, options);
+    if (child instanceof HeldJob && child.holds === "typical") {
+      const ended = new Promise<void>((resolve) => (child.#onSettled = resolve));
+      this.#typicalCalls.add(ended);
+      void ended.then(() => this.#typicalCalls.delete(ended));
+    }
+    return child;
   };
 
   readonly run: StartedJob["run"] = (options, work) =>
@@ -110,6 +121,7 @@ export class HeldJob implements StartedJob {
       .then(() => this.#settle(outcome))
       .finally(() => {
         this.#lease.release();
+        this.#onSettled?.();
         sdkHoldWaits.wake({ customer: this.#options.customer, parentJobId: this.#job.parentJobId });
         sdkHoldWaits.wakeAll(this.#asParent());
       });
@@ -178,6 +190,7 @@ export class HeldJob implements StartedJob {
       if (model) await send();
       return;
     }
+    for (const ended of this.#typicalCalls) await ended;
     const usedUnits = Math.max(this.#submittedUnits, this.#reported.totalUnits);
     await this.#extendTo(usedUnits);
     if (parentJobs.has(this) && usedUnits > this.usedUnits) await this.#waitForChildren(usedUnits);

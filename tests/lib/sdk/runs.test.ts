@@ -128,6 +128,45 @@ describe.each(AI_VERSIONS)("AI SDK %i", (version) => {
     expect(await balance()).toEqual({ used: 420, held: 0 });
   });
 
+  test("a typical run bills the whole of a stream that its reader aborted, and starts no more children", async () => {
+    const { client, customer, modelWith, server, balance } = await setUp(100_000, {
+      tokens: 400,
+      pause: true,
+    });
+    const parent = await client.start({ customer, units: 1_000, holds: "typical" });
+    const sibling = await parent.start({ units: 950 });
+    const { ai, request } = modelWith({ parent });
+    const abort = new AbortController();
+    const consumed = ai
+      .streamText({ ...request, maxOutputTokens: 500, abortSignal: abort.signal })
+      .consumeStream();
+    await expect.poll(() => server.requests.length, { timeout: 10_000 }).toBe(1);
+    await sibling.settle("completed");
+    abort.abort();
+    await consumed;
+    const settled = parent.settle("completed");
+    await balance();
+    const late = parent.start({ units: 1 }).catch((thrown) => thrown);
+    server.release();
+    await Promise.all([settled, client.flush()]);
+    expect(await balance()).toEqual({ used: 420, held: 0 });
+    expect(await late).toMatchObject({ code: "limit_reached" });
+  });
+
+  test("a call whose job was ended bills nothing more", async () => {
+    const { client, customer, modelWith, server, jobs, balance } = await setUp(10_000, { pause: true });
+    await client.run({ customer, units: 300 }, async (parent) => {
+      const { ai, request } = modelWith({ parent, chargeEveryMs: 600_000 });
+      const consumed = ai.streamText(request).consumeStream();
+      await expect.poll(() => server.requests.length, { timeout: 10_000 }).toBe(1);
+      await client.jobs.settle((await jobs())[1]!.id, { customer, outcome: "cancelled", usedUnits: 0 });
+      await parent.charge(300);
+      server.release();
+      await consumed;
+    });
+    expect(await balance()).toEqual({ used: 300, held: 0 });
+  });
+
   test.each([
     ["is settled", { code: "limit_reached" }],
     ["is aborted", { name: "AbortError" }],
@@ -226,4 +265,41 @@ test("a job is settled for its customer, even if the caller changes the options 
   job.report(10);
   await job.settle("completed");
   expect(await balance()).toEqual({ used: 10, held: 0 });
+});
+
+test.each(["report", "charge"] as const)(
+  "%s does not extend a run whose child was started by its id",
+  async (method) => {
+    const { client, customer, balance } = await holdfast.createCustomer(1_000);
+    await client.run({ customer, units: 16 }, async (run) => {
+      const { job } = await client.jobs.hold({ customer, key: "child", units: 12, parentJobId: run.id! });
+      await client.jobs.settle(job.id, { customer, outcome: "completed", usedUnits: 12 });
+      if (method === "report") run.report(100);
+      else await run.charge(100);
+    });
+    expect(await balance()).toEqual({ used: 16, held: 0 });
+  },
+);
+
+test("a job is extended on an older server, which rejects unlessParent", async () => {
+  const { client, customer, balance } = await holdfast.createCustomer(100, {
+    fetch: (url, init) =>
+      fetch(
+        url,
+        url.endsWith("/extend")
+          ? { ...init, body: (init.body as string).replace("unlessParent", "unknown") }
+          : init,
+      ),
+  });
+  await client.run({ customer, units: 10 }, (job) => job.report(150));
+  expect(await balance()).toEqual({ used: 100, held: 0 });
+});
+
+test("settling by a job's key instead of its id names jobId", async () => {
+  const { client, customer } = await holdfast.createCustomer(100);
+  const settled = client.jobs.settle("vid_1", { customer, outcome: "completed", usedUnits: 1 });
+  await expect(settled).rejects.toMatchObject({
+    code: "not_found",
+    message: expect.stringContaining("jobId"),
+  });
 });
