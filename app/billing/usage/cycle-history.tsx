@@ -11,6 +11,7 @@ import type { PortalBreakdown } from "../../../lib/server/api/subscriptions/host
 import { DAY_MS } from "../../../lib/shared/durations.ts";
 import { noChargesText, StatementLines } from "../../app/statement/statement-lines.tsx";
 import { Chart, type ChartData } from "../../components/chart.tsx";
+import { CycleDifference } from "../../components/cycle-difference.tsx";
 import { cycleDates } from "../../components/cycle-text.ts";
 import { Panel } from "../../components/panel.tsx";
 import { EmptyState } from "../../components/states.tsx";
@@ -22,6 +23,8 @@ interface History {
   readonly cycle: { readonly startMs: number; readonly endMs: number };
   /** One group per UTC day with usage, keyed by its date. */
   readonly groups: readonly { readonly key: string; readonly units: number }[];
+  readonly fromPreviousCycleUnits: number;
+  readonly toNextCycleUnits: number;
 }
 
 /** The statement of one cycle, and the daily usage of each feature on it. */
@@ -108,7 +111,12 @@ function DailyUsage({ token, path, name }: { token: string; path: string; name: 
   const read = usePortal<History>(token, path);
   const data = useMemo(() => (read.kind === "read" ? chartOf(read.value, name) : null), [read, name]);
   if (read.kind !== "read") return <LoadingOrError kind={read.kind} what="the history" />;
-  return data !== null && <Chart label={`${name} per day`} data={data} />;
+  return (
+    <>
+      {data !== null && <Chart label={`${name} per day`} data={data} />}
+      <CycleDifference {...read.value} feature={name} />
+    </>
+  );
 }
 
 /**
