@@ -168,7 +168,7 @@ export const update = accountMutation({
     if (link === null) return NOT_FOUND;
     const { account } = ctx.principal;
     if (isActive !== false || Object.keys(given).length > 0) refuseIfBlocked(blockOf(link, account));
-    const checked = checkLinkFields(given, await linkRules(ctx));
+    const checked = checkLinkFields(given, await linkRules(ctx), link);
     if (checked.kind === "refused") return invalidFieldsResult(checked.errors);
     const switched = isActive === undefined ? {} : { inactiveSinceMs: inactiveSince(link, isActive) };
     await ctx.db.patch(link._id, { ...checked.fields, ...switched });

@@ -34,12 +34,13 @@ export async function importLink(
   link: ImportedLink,
   { accountId, site, dryRun, nowMs }: ImportOptions,
 ): Promise<ImportOutcome> {
-  const checked = checkLinkFields(link, site);
-  const fieldErrors = [...customCodeErrors(link.code), ...(checked.kind === "refused" ? checked.errors : [])];
+  const codeErrors = customCodeErrors(link.code);
+  const code = link.code ?? derivedCode(`${accountId} ${link.target}`);
+  const existing = codeErrors.length > 0 ? null : await findConflictingLink(ctx, accountId, code);
+  const checked = checkLinkFields(link, site, existing?.accountId === accountId ? existing : undefined);
+  const fieldErrors = [...codeErrors, ...(checked.kind === "refused" ? checked.errors : [])];
   if (checked.kind === "refused" || fieldErrors.length > 0)
     return { cause: fieldErrors.map(({ message }) => message).join("; ") };
-  const code = link.code ?? derivedCode(`${accountId} ${link.target}`);
-  const existing = await findConflictingLink(ctx, accountId, code);
   if (existing !== null) {
     if (existing.accountId !== accountId)
       return { cause: `code ${code} is taken by another account, in this or another letter case` };

@@ -43,12 +43,19 @@ export interface LinkRules extends ShortLinkSettings {
   readonly allowLinkFallbacks: boolean;
 }
 
-/** Validates a link's fields for the form, the API and edits. Returns all errors at once. */
-export function checkLinkFields(given: LinkFields, rules: LinkRules): CheckedLinkFields {
+/**
+ * Validates a link's fields for the form, the API and edits. Returns all errors at once. While fallbacks are off,
+ * only those of the `stored` link are accepted.
+ */
+export function checkLinkFields(
+  given: LinkFields,
+  rules: LinkRules,
+  stored?: StoredLinkFields,
+): CheckedLinkFields {
   const { target, title, capUnits, overCapTarget, forwardQuery, expiresAtMs, expiredTarget, tags } = given;
   const errors: FieldError[] = [];
-  const targetOf = (path: string, typed: string) => {
-    if (path !== "target" && !rules.allowLinkFallbacks) {
+  const targetOf = (path: string, typed: string, saved?: string | null) => {
+    if (path !== "target" && !rules.allowLinkFallbacks && typed !== saved) {
       errors.push({
         path,
         message: `${path} must be empty, because this service has turned fallback URLs off`,
@@ -79,7 +86,8 @@ export function checkLinkFields(given: LinkFields, rules: LinkRules): CheckedLin
     else errors.push({ path: "capUnits", message: refusal.message });
   }
   if (overCapTarget !== undefined) {
-    const accepted = overCapTarget === null ? null : targetOf("overCapTarget", overCapTarget);
+    const accepted =
+      overCapTarget === null ? null : targetOf("overCapTarget", overCapTarget, stored?.overCapLocation);
     fields.overCapLocation = accepted?.location ?? null;
   }
   if (forwardQuery !== undefined) fields.forwardQuery = forwardQuery;
@@ -92,7 +100,8 @@ export function checkLinkFields(given: LinkFields, rules: LinkRules): CheckedLin
       });
   }
   if (expiredTarget !== undefined) {
-    const accepted = expiredTarget === null ? null : targetOf("expiredTarget", expiredTarget);
+    const accepted =
+      expiredTarget === null ? null : targetOf("expiredTarget", expiredTarget, stored?.expiredLocation);
     fields.expiredLocation = accepted?.location ?? null;
   }
   if (tags !== undefined) {

@@ -296,12 +296,20 @@ test.each([
   expect(await visitAfter({ allowLinkFallbacks: false })).toBe(410);
   expect(await visitAfter({ overdueBlockDays: 2 })).toBe(410);
   for (const line of ["POST /links", `PATCH /links/${link.id}`])
-    expect(await owner(line, { target: TARGET, [field]: TARGET })).toMatchObject({
+    expect(await owner(line, { target: TARGET, [field]: `${TARGET}/new` })).toMatchObject({
       status: 400,
       errors: [{ path: field }],
     });
-  const file = Buffer.from(`code,target,${field}\none,${TARGET},${TARGET}\ntwo,${TARGET},`);
-  expect(await owner("POST /links/import", file)).toMatchObject({ created: 1, errors: [{ row: 2 }] });
-  expect(await owner(`PATCH /links/${link.id}`, { title: "Sale" })).toMatchObject({ status: 200 });
+  const file = Buffer.from(
+    `code,target,${field}\none,${TARGET},${TARGET}\ntwo,${TARGET},\nsale,${TARGET},${TARGET}`,
+  );
+  expect(await owner("POST /links/import", file)).toMatchObject({
+    created: 1,
+    skipped: 1,
+    errors: [{ row: 2 }],
+  });
+  expect(await owner(`PATCH /links/${link.id}`, { title: "Sale", [field]: TARGET })).toMatchObject({
+    status: 200,
+  });
   expect(await visitAfter({ allowLinkFallbacks: true })).toBe(302);
 });
