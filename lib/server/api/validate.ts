@@ -97,7 +97,10 @@ function toFieldErrors(issue: z.core.$ZodIssue, schema: z.ZodType, input: unknow
     return [
       {
         path: path.join("."),
-        message: `Must be a whole number from ${range.minimum} to ${range.maximum}.`,
+        message:
+          issue.code === "custom"
+            ? `${issue.message}.`
+            : `Must be a whole number from ${range.minimum} to ${range.maximum}.`,
         range,
       },
     ];

@@ -124,13 +124,16 @@ test("a refused request refunds nothing", async () => {
     [acme, byService, { linkId, eventKey }, 400],
     [acme, byService, { eventKey, fromMs: START_MS }, 400],
     [acme, byService, { linkId, recordedBy: "service" }, 400],
-    [acme, byService, { linkId, fromMs: START_MS / 1000 }, 400],
     [acme, byService, { linkId, fromMs: START_MS, toMs: START_MS }, 400],
     [acme, byService, { linkId, fromMs: START_MS + 1 }, 400],
     [operator, byOperator, { clickKey: eventKey, toMs: START_MS }, 400],
     [operator, `POST /ops/links/${other}/refunds`, { clickKey: eventKey }, 404],
   ] as const)
     expect(await send(line, body), `${line} ${JSON.stringify(body)}`).toMatchObject({ status });
+  expect(await acme(byService, { linkId, fromMs: START_MS / 1000 })).toMatchObject({
+    status: 400,
+    errors: [{ path: "fromMs", message: expect.stringContaining("milliseconds") }],
+  });
   expect(await total()).toBe("1.00");
   await service("DELETE /customers/acme");
   expect(await operator(byOperator)).toMatchObject({ code: "customer_conflict" });
@@ -179,6 +182,19 @@ describe("in a closed cycle", () => {
     expect(await refund()).toMatchObject(refunded(62));
     expect([await total(), await total("2026-11")]).toEqual(["0.00", "0.00"]);
     expect(await reviews()).toMatchObject([{ kind: "late_usage", late: { lateUnits: -60 } }]);
+  });
+
+  test("a carried credit that no later click offsets stays on the statement", async () => {
+    const { click, refund, total, jumpTo, reviews, operator } = await setUp();
+    await click(40);
+    await jumpTo("2026-11-12T00:00Z");
+    await reviews();
+    await refund();
+    await click(60);
+    await operator(`POST /ops/reviews/${(await reviews())[0].id}/decide`, { decision: "carry_over" });
+    await refund();
+    await jumpTo("2026-12-12T00:00Z");
+    expect([await total(), await total("2026-11")]).toEqual(["40.00", "-40.00"]);
   });
 
   test.each([
