@@ -10,7 +10,7 @@ import { formatInstant, formatUnits } from "../../components/format.ts";
 
 type Value = string | number | boolean | null;
 
-const INSTANT = /(?:At|Since|Until)Ms(?:Before)?$/;
+const INSTANT = /(?:At|Since|Until|^from|^to)Ms(?:Before)?$/;
 /** Matches a snake_case code, which is shown with spaces instead of underscores. */
 const CODE = /^[a-z]+(?:_[a-z]+)+$/;
 /** Details whose values an operator typed. They are shown unchanged, including any underscores. */

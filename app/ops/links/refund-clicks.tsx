@@ -90,7 +90,7 @@ function Steps({
     <>
       <p className="text-sm text-muted">
         A refunded click leaves the statement, and no longer counts toward the link’s cap. If its cycle has
-        closed, a review opens. This cannot be undone.
+        closed, or its plan at Kinde has ended, a review opens. This cannot be undone.
       </p>
       {clickKey === undefined ? <Period linkId={linkId} actions={actions} /> : actions({ units: 1 })}
     </>

@@ -56,7 +56,7 @@ function Choices({ accountId, cycle, isSubscriber }: Props): ReactNode {
     <>
       <p className="text-sm text-muted">
         Returns the units of one job or event and removes their charge from the statement. This cannot be
-        undone.
+        undone. To refund clicks, use the Links tab.
         {isSubscriber &&
           " Stripe still bills usage that it has received, unless later usage in the cycle offsets it. What remains gets a review, where you can credit it."}
       </p>
@@ -71,7 +71,7 @@ function Choices({ accountId, cycle, isSubscriber }: Props): ReactNode {
       {rows === undefined && <Loading what="usage" />}
       {rows?.length === 0 && (
         <p className="text-sm text-muted">
-          {key === "" ? "No usage in this cycle." : "No finished job or event has this key."}
+          {key === "" ? "No job or event in this cycle." : "No finished job or event has this key."}
         </p>
       )}
       <div
