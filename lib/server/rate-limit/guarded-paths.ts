@@ -26,7 +26,7 @@ export const guardedPaths: readonly GuardedPaths[] = [
   { matches: /^\/(?:app|ops)(?:\/|$)/, guard: null },
   {
     matches:
-      /^\/(?:_next\/static\/.*|favicon\.ico|icon\.svg|assets\/(?:overview|customer|hosted-page)\.png)$/,
+      /^\/(?:_next\/static\/.*|favicon\.ico|icon\.svg|assets\/(?:overview|customer|hosted-page|link)\.png)$/,
     guard: null,
   },
   // Any other path renders a page, even if it is only the "not found" page.
