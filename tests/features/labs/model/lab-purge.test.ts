@@ -148,6 +148,7 @@ test("the removal code covers every table that references an account or its rows
     "linkTotals",
     "linkStats",
     "linkBreakdowns",
+    "clickRefunds",
     "labRuns",
     "engineRoomRuns",
     // The removal code deletes reviews through the reviews module, so its source does not name this table.
