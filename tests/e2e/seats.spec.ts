@@ -100,7 +100,10 @@ test("support sends a Checkout link, previews a seat change and reverses a mista
     expect(totals()).toHaveLength(3);
 
     await press("End subscription");
-    await expect(dialog).toContainText("The customer then has no plan.");
+    // The last toast can still be open, and it also has the role of a dialog.
+    await expect(page.getByRole("dialog", { name: "End the subscription?" })).toContainText(
+      "The customer then has no plan.",
+    );
     await leave("Cancel");
     await press("Unlink from Stripe");
     await expect(dialog).toContainText("The customer then has no plan.");
