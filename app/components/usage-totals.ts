@@ -1,4 +1,4 @@
-import { type DailyUsage, dailyUsageAndLimit } from "../../lib/rules/dashboard/limit-status.ts";
+import { type DailyUsage, dailyUsageAndLimit } from "../../lib/rules/dashboard/daily-usage.ts";
 import type { BalancesData } from "./balances.tsx";
 
 /** A feature's usage as the gate returns it. `usedUnits`, `heldUnits` and `limit` leave out grants. */

@@ -8,8 +8,8 @@ import {
   limitStatusOf,
   mostUsedLimit,
   usedShareOf,
-  dailyUsageAndLimit,
 } from "../../../lib/rules/dashboard/limit-status";
+import { dailyUsageAndLimit } from "../../../lib/rules/dashboard/daily-usage";
 import {
   sortLargestFirst,
   sumByCurrency,
