@@ -1,4 +1,4 @@
-import { Agent, OpenAIChatCompletionsModel, Runner, tool } from "@openai/agents";
+import { Agent, OpenAIChatCompletionsModel, Runner, setTraceProcessors, tool } from "@openai/agents";
 import OpenAI from "openai";
 import { expect, test } from "vitest";
 import { z } from "zod";
@@ -8,6 +8,10 @@ import { toResponse } from "../../../lib/server/http/messages.ts";
 import { AGENT_CUSTOMER, runAgent } from "../../../scripts/demo/agent.ts";
 import { AGENT_PLAN, MODEL } from "../../../scripts/demo/sample-business.ts";
 import { jsonScript, openGateway } from "./harness.ts";
+
+// Importing the SDK starts an exporter whose timer repeats forever. A later file in this worker that runs all its fake
+// timers would never finish.
+setTraceProcessors([]);
 
 const usage = { prompt_tokens: 100, completion_tokens: 400, total_tokens: 500 };
 
