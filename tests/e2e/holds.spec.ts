@@ -65,3 +65,15 @@ test("the hosted page shows a breakdown that the settings keep, and no error for
   await expectAccessible(page, "breakdown");
   await operator.call("updateHostedPage", { breakdownBy: null });
 });
+
+test("the hosted page explains a hold that is settled after its cycle", async ({ page, stack }) => {
+  const { operator, client, customer } = await openCustomer(stack, "late");
+  await operator.call("putPlan", { key: "late", name: "Late", limits: { tokens: 5_000 } });
+  const { job } = await client.jobs.hold({ customer, key: "video-2", units: 20 });
+  await client.customers.upsert(customer, { plan: "late", restartCycle: true });
+  await client.jobs.settle(job.id, { customer, outcome: "completed", usedUnits: 14 });
+
+  await page.goto((await client.customers.createPortalSession(customer)).url);
+  await expect(page.getByText(/includes 14 units .* previous cycle/)).toBeVisible();
+  await expectAccessible(page, "late hold");
+});

@@ -35,6 +35,12 @@ test("a customer that cancels has no plan and unbilled clicks, until it chooses 
   await openTab(page, "Links");
   await expect(page.getByText("1 unbilled click")).toBeVisible();
 
+  const service = bearerCaller(`${stack.url}/api/v1`, (await operator("/service-keys", {})).json.secret);
+  await service("/customers/cancelled", { kindeUserId: user.id }, "PUT");
+  await page.goto((await service("/customers/cancelled/portal-sessions", {})).json.url);
+  await expect(page.getByText("You have no plan or prepaid balance")).toBeVisible();
+  await expectAccessible(page, "hosted page without a plan");
+
   await page.goto(`${stack.siteUrl}/app/plan`);
   await page.getByRole("link", { name: "Choose a plan" }).click();
   await page.getByRole("button", { name: "Choose Free" }).click();
