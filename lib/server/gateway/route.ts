@@ -11,14 +11,12 @@ import { GATEWAY_PREFIX, handleGateway } from "./handler.ts";
 import { HoldWaitQueue } from "../../sdk/metering/hold-waits.ts";
 import { GATEWAY_QUEUE_LIMITS } from "./hold.ts";
 import { PayerResolver } from "./payers.ts";
-import { type GatewaySettings, gatewaySettingsOf } from "./settings.ts";
+import { type GatewaySettings, gatewaySettingsOf, WAIT_MS_MAX } from "./settings.ts";
 import { sharedSettlementRetryQueue } from "./settlements.ts";
 import { runWithTimeLimit } from "./time-limit.ts";
 
 /** How long a model server may stay silent. It equals the official clients' timeout. */
 const SILENCE_MS_MAX = 10 * MINUTE_MS;
-/** The highest value of HOLDFAST_GATEWAY_WAIT_MS. */
-const WAIT_MS_MAX = 5 * MINUTE_MS;
 /** How often a stream's usage is charged. Each charge is a transaction, so 500 open streams cost 100 a second. */
 const CHARGE_EVERY_MS = 5 * SECOND_MS;
 

@@ -2,6 +2,8 @@ import { KEY_PATTERN, KEY_RULE } from "../../rules/billing/features.ts";
 import { isLoopback } from "../../shared/loopback.ts";
 import { defaultRunWaitMs, WAIT_MS_DEFAULT } from "../../sdk/metering/hold-waits.ts";
 
+export const WAIT_MS_MAX = 300_000;
+
 type Environment = Readonly<Record<string, string | undefined>>;
 
 export interface GatewaySettings {
@@ -24,7 +26,7 @@ export interface GatewaySettings {
 
 export function gatewaySettingsOf(env: Environment): GatewaySettings {
   const problems: Record<string, string> = {};
-  const read = (variable: string, pattern: RegExp, rule: string): string | undefined => {
+  const read = (variable: string, pattern: Pick<RegExp, "test">, rule: string): string | undefined => {
     const value = env[variable]?.trim() || undefined;
     if (value === undefined || pattern.test(value)) return value;
     problems[variable] = rule;
@@ -49,8 +51,8 @@ export function gatewaySettingsOf(env: Environment): GatewaySettings {
   }
   const waitMs = read(
     "HOLDFAST_GATEWAY_WAIT_MS",
-    /^(?:[0-2]?\d{1,5}|300000)$/,
-    "must be a whole number of milliseconds from 0 to 300000",
+    { test: (value) => /^\d{1,6}$/.test(value) && Number(value) <= WAIT_MS_MAX },
+    `must be a whole number of milliseconds from 0 to ${WAIT_MS_MAX}`,
   );
   return {
     upstreamKeys,
