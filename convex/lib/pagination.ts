@@ -1,14 +1,11 @@
-import { ConvexError } from "convex/values";
 import type { QueryStream } from "convex-helpers/server/stream";
-import { contractError } from "../../lib/shared/errors";
 import { parseJson } from "../../lib/shared/json";
 import { checkUnits } from "../../lib/shared/units";
 import { refuse } from "./refuse";
 import { nextCursor } from "./lookups";
 
 export function refuseCursor(): never {
-  const error = contractError("invalid", "Invalid cursor. Use a cursor returned by the same query");
-  throw new ConvexError({ ...error, field: "cursor" });
+  return refuse("invalid", "Invalid cursor. Use a cursor returned by the same query", "cursor");
 }
 
 interface PageOptions {

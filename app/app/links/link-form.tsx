@@ -1,7 +1,7 @@
 "use client";
 
 import { useMutation, useQuery } from "convex/react";
-import { type FormEvent, useState } from "react";
+import { type FormEvent, type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api";
 import type { LinkView } from "../../../convex/model/links/links.ts";
 import { Button } from "../../components/button.tsx";
@@ -144,6 +144,18 @@ function Form(props: {
     );
   }
 
+  const fallbackField = (name: "overCapTarget" | "expiredTarget"): ReactNode =>
+    hasFallbacks && (
+      <TextField
+        label={LABELS[name]}
+        name={name}
+        type="url"
+        hint="Optional. The default is a 410 Gone page."
+        defaultValue={link?.[name] ?? ""}
+        error={errors[name]}
+      />
+    );
+
   return (
     <form className="flex flex-col gap-4" onSubmit={onSubmit} noValidate>
       <TextField
@@ -198,16 +210,7 @@ function Form(props: {
             onChange={(event) => setCapText(event.target.value)}
             error={errors["capUnits"]}
           />
-          {hasFallbacks && (
-            <TextField
-              label={LABELS.overCapTarget}
-              name="overCapTarget"
-              type="url"
-              hint="Optional. The default is a 410 Gone page."
-              defaultValue={link?.overCapTarget ?? ""}
-              error={errors["overCapTarget"]}
-            />
-          )}
+          {fallbackField("overCapTarget")}
           <TextField
             label={LABELS.expiresAtMs}
             name="expiresAtMs"
@@ -216,16 +219,7 @@ function Form(props: {
             defaultValue={localTime(link?.expiresAtMs)}
             error={errors["expiresAtMs"]}
           />
-          {hasFallbacks && (
-            <TextField
-              label={LABELS.expiredTarget}
-              name="expiredTarget"
-              type="url"
-              hint="Optional. The default is a 410 Gone page."
-              defaultValue={link?.expiredTarget ?? ""}
-              error={errors["expiredTarget"]}
-            />
-          )}
+          {fallbackField("expiredTarget")}
         </div>
         <CheckboxField
           label="Forward query parameters, such as utm_source"

@@ -77,7 +77,9 @@ export async function readPage(
   const entries = [];
   for (const row of page.rows) {
     const isRefunded =
-      row.origin.kind === "click" && (await findEntryByKey(ctx, refundKey(row._id))) !== null;
+      row.origin.kind === "click" &&
+      row.units > 0 &&
+      (await findEntryByKey(ctx, refundKey(row._id))) !== null;
     entries.push({ ...(await view(row)), isRefunded: isRefunded || undefined });
   }
   const { name, startMs, endMs } = cycle;

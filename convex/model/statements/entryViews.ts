@@ -11,6 +11,7 @@ import { findLocalPlan } from "../catalog/plans";
 import { findLastEntryMove } from "../ledger/entries";
 import { lineOfEntry } from "../ledger/lines";
 import { findAgreement, ledgerSumOf, reportStateOf } from "../ledger/meterState";
+import { clickTotalsOf } from "../links/counters";
 import { customerMeterViewValidator, readCustomerMeterView } from "../metering/meterStatus";
 import { endedStatusValidator, metadataValidator } from "../../../lib/rules/gate/validators";
 import { unbilledFields, clickClassValidator } from "../../tables/validators";
@@ -18,9 +19,6 @@ import { unbilledFields, clickClassValidator } from "../../tables/validators";
 /** Builds the view of an entry that its account sees, including the names of the link, job or event behind it. */
 
 type Reader = Pick<QueryCtx, "db">;
-
-/** An upper bound on the counter shards read for one link. */
-const LINK_SHARDS_MAX = 64;
 
 /** An entry's origin, in the shape that lib/rules/statements/explanation.ts expects, plus further details of a click. */
 const originViewValidator = v.union(
@@ -211,14 +209,7 @@ async function capOf(
 ): Promise<{ capUnits: number; billedUnits: number } | null> {
   const link = await ctx.db.get(linkId);
   if (link === null || link.capUnits === null) return null;
-  const counters = await ctx.db
-    .query("linkTotals")
-    .withIndex("by_link_shard", (q) => q.eq("linkId", linkId))
-    .take(LINK_SHARDS_MAX);
-  return {
-    capUnits: link.capUnits,
-    billedUnits: counters.reduce((sum, { billedUnits }) => sum + billedUnits, 0),
-  };
+  return { capUnits: link.capUnits, billedUnits: (await clickTotalsOf(ctx, linkId)).billedUnits };
 }
 
 function memoize<K, V>(read: (key: K) => Promise<V>): (key: K) => Promise<V> {

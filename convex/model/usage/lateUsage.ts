@@ -26,7 +26,7 @@ export async function settleJobOrRecordLateUsage(
     await findJobOfAccount(unit.ctx, principal.accountId, args.jobId),
     "the settled job is missing",
   );
-  // Whoever ended the job released its hold, and the customer may have spent those units again.
+  // A cancellation released the hold, and the customer may have spent those units again.
   if (job.status !== "expired") return null;
   const { feature, metadata, lateUnits = 0 } = job;
   // An event is not checked against the run's budget, which calls on typical holds can exceed many times over.

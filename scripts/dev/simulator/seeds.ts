@@ -9,7 +9,7 @@ const FIRST_SEED_WITH_RUNS = 900_000_000;
 /** Only seeds from this one on have add-ons, for the same reason. */
 const FIRST_SEED_WITH_ADD_ONS = 990_000_000;
 
-/** Only seeds from this one on have kept and typical holds, for the same reason. */
+/** Only seeds from this one on have kept and typical holds, new periods and click refunds, for the same reason. */
 const FIRST_SEED_WITH_KEPT_HOLDS = 1_000_000_000;
 
 /**
@@ -22,19 +22,17 @@ export const hasRuns = ({ seed }: Seeded): boolean => seed >= FIRST_SEED_WITH_RU
 
 export const hasKeptAndTypicalHolds = ({ seed }: Seeded): boolean => seed >= FIRST_SEED_WITH_KEPT_HOLDS;
 
+export const hasClickRefunds = ({ seed }: Seeded): boolean => seed >= FIRST_SEED_WITH_KEPT_HOLDS;
+
 /** Odd seeds have add-ons. The others keep plans that gain and lose their fees, which add-ons rule out. */
 export const hasAddOns = ({ seed }: Seeded): boolean => seed >= FIRST_SEED_WITH_ADD_ONS && seed % 2 === 1;
 
 export const sendsTermEnd = (seeded: Seeded): boolean => hasRuns(seeded) && hasYearlyPlans(seeded);
 
-const FIRST_SEED_WITH_NEW_PERIODS = 1_000_000_000;
-
 /** In two of every four seeds, one with add-ons and one without, a plan change at Kinde starts a new billing period. */
 export const startsNewPeriods = ({ seed }: Seeded): boolean =>
-  seed >= FIRST_SEED_WITH_NEW_PERIODS && seed % 4 < 2;
+  seed >= FIRST_SEED_WITH_KEPT_HOLDS && seed % 4 < 2;
 
 interface Seeded {
   readonly seed: number;
 }
-
-export const hasClickRefunds = ({ seed }: Seeded): boolean => seed >= 1_000_000_000;
