@@ -117,8 +117,13 @@ export class AddOns {
     return this.keys.reduce((sum, key) => {
       const { all } = this.holdings(key, cycle);
       const corrected = all[0]?.version.fee?.per ? correctedYear(all) : [];
+      // Corrected time takes the count and the version that the customer had at the correction.
       const held = all
-        .map((each, index) => ({ ...each, count: corrected[index]?.seats ?? each.count }))
+        .map((each, index) => ({
+          ...each,
+          count: corrected[index]?.seats ?? each.count,
+          version: corrected[index]?.plan ?? each.version,
+        }))
         .filter(({ fromMs }) => fromMs <= atMs);
       // An edit that lowers the fee takes back no units, because the higher fee is still owed.
       const kept = held.flatMap(({ isEdit, version }, index) =>
