@@ -692,6 +692,25 @@ const CUSTOMER_STORIES: Story[] = [
 test.each(toTestRows(PLAN_STORIES))("plan: %s", (_, story) => runStory(story));
 test.each(toTestRows(CUSTOMER_STORIES))("customer: %s", (_, story) => runStory(story));
 
+// Known bug: usage from before leaving and after returning shares one meter line, so both keep the earlier price.
+test.fails.each(
+  toTestRows([
+    [
+      "a customer that returned before a deferred correction has the corrected price",
+      { plan: "metered" },
+      [
+        day(1),
+        patchPlan("metered", price("9")),
+        switchToPlan("free"),
+        switchToPlan("metered"),
+        spendTokens(100),
+        fix("metered", { ...price("1"), ...FROM_NEXT_CYCLE }),
+        expectTotal("100.00"),
+      ],
+    ],
+  ]),
+)("plan: %s", (_, story) => runStory(story));
+
 test("a subscriber's own settings can be corrected, but not its plan", async () => {
   const shop = await openStripeShop();
   const acme = await shop.signUp();
