@@ -95,7 +95,7 @@ export async function localBackend(options: LocalBackendOptions): Promise<LocalB
       engineOptions.onLoaded?.(loaded);
     },
   });
-  const { storage, catalog, executor } = engine.runtime;
+  const { storage, catalog } = engine.runtime;
 
   const as = (caller: Caller): LocalCalls => ({
     query: (path, args) => decoded(engine.query(path, encoded(args), caller)),
@@ -119,22 +119,7 @@ export async function localBackend(options: LocalBackendOptions): Promise<LocalB
       }
       return rows;
     },
-    async patchRow(id, fields) {
-      const place = decodeId(id);
-      const table = place === null ? null : catalog.findByNumber(place.tableNumber);
-      if (place === null || table === null) throw new Error(`${id} is not an id in this database`);
-      const { checkDocument } = table;
-      table.checkDocument = null;
-      try {
-        await executor.mutation(async (tx) => {
-          const before = tx.get(table, place.internal)!;
-          const kept = Object.entries(before.value).filter(([name]) => !Object.hasOwn(fields, name));
-          tx.update(table, place.internal, before, { ...Object.fromEntries(kept), ...encoded(fields) });
-        });
-      } finally {
-        table.checkDocument = checkDocument;
-      }
-    },
+    patchRow: (id, fields) => patchRow(engine, id, fields),
     functionCalls: () => engine.runtime.functionCalls,
     async close() {
       await engine.close();
@@ -163,5 +148,24 @@ async function decoded<Answer>(call: Promise<CallResult>): Promise<Answer> {
     const failure = new ConvexError<Value>(jsonToConvex(error.data as JsonValue));
     failure.message = error.message;
     throw failure;
+  }
+}
+
+/** Changes a stored row without validating it. */
+export async function patchRow(engine: Engine, id: string, fields: Record<string, unknown>): Promise<void> {
+  const { catalog, executor } = engine.runtime;
+  const place = decodeId(id);
+  const table = place === null ? null : catalog.findByNumber(place.tableNumber);
+  if (place === null || table === null) throw new Error(`${id} is not an id in this database`);
+  const { checkDocument } = table;
+  table.checkDocument = null;
+  try {
+    await executor.mutation(async (tx) => {
+      const before = tx.get(table, place.internal)!;
+      const kept = Object.entries(before.value).filter(([name]) => !Object.hasOwn(fields, name));
+      tx.update(table, place.internal, before, { ...Object.fromEntries(kept), ...encoded(fields) });
+    });
+  } finally {
+    table.checkDocument = checkDocument;
   }
 }

@@ -34,7 +34,11 @@ export type SimulatedApiSender = <Body>(
 export interface SimulatedServers {
   /** Calls a mutation as a web server does outside the API, such as to record clicks. */
   readonly mutation: (path: string, args: JsonObject) => Promise<unknown>;
+  /** The deployment, for calls that no web server makes. */
+  readonly engine: LocalEngine;
   readonly nowMs: () => number;
+  /** Moves the clock forward without running the crons on the way. */
+  readonly skipMs: (ms: number) => void;
   readonly sleep: (ms: number) => Promise<void>;
   readonly random: () => number;
   /** The number of write conflicts so far, including those that the backend retried itself. */
@@ -70,11 +74,15 @@ export async function withSimulatedServers<Result>(
       return await work({
         ...time,
         mutation: (path, args) => engine.mutation(path, { ...args, serverSecret: engine.serverSecret }),
+        engine,
+        skipMs: (ms) => clock.step(ms),
         addServer: (hasQueues) => server(engine, time, hasQueues),
         conflicts: () => engine.counts().conflicts,
       });
     } finally {
-      await engine.close();
+      // Closing would wait forever for a scheduled function that is in the middle of a delayed read.
+      machine.turnOff();
+      engine.engine.abandon();
     }
   };
   let isDone = false;
