@@ -26,8 +26,11 @@ import { writeAuditLog } from "../records/auditLog";
 import { mayBeArchived, mayHaveArchivedEvent, withRefundWindow } from "../records/archiveCut";
 import type { RefundResult } from "./refundResult";
 
-/** The number of a run's children that one transaction refunds. Each takes about 15 reads and writes. */
-const CHILDREN_PER_TRANSACTION = 50;
+/**
+ * The number of a run's children that one transaction refunds. Each takes about 15 reads and writes, and on Convex the
+ * account's jobs wait for the whole transaction.
+ */
+const CHILDREN_PER_TRANSACTION = 25;
 
 export const refundArgs = {
   jobId: v.optional(v.string()),

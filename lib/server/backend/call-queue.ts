@@ -8,7 +8,9 @@ import type { Caller } from "./convex.ts";
  */
 export const QUEUED_CALLS_MAX = 1_000;
 
-export type GateCall = CallArgs<typeof convexApi.gateBatch.runForAccount>["calls"][number]["args"];
+export type BatchedCall = CallArgs<typeof convexApi.gateBatch.runForAccount>["calls"][number]["args"];
+/** A page of a job's refund takes a turn in the queue, but never joins a batch. */
+export type GateCall = BatchedCall | { readonly call: "refund" };
 
 export interface QueuedCall {
   readonly caller: Extract<Caller, { kind: "key" | "account" }>;
@@ -29,6 +31,7 @@ export interface QueuedCall {
  * release.
  */
 const ORDER: Readonly<Record<GateCall["call"], number>> = {
+  refund: 0,
   charge: 0,
   heartbeat: 0,
   extend: 0,
@@ -38,12 +41,12 @@ const ORDER: Readonly<Record<GateCall["call"], number>> = {
 };
 
 /**
- * Chooses a call's lane, its sub-queue within the account's queue. Each caller has separate lanes for events, new jobs
- * and running jobs. The gateway is a single caller, so its admissions get a lane per customer key.
+ * Chooses a call's lane, its sub-queue within the account's queue. Each caller has separate lanes for events, refunds,
+ * new jobs and running jobs. The gateway is a single caller, so its admissions get a lane per customer key.
  */
 function laneOf({ call, callerName }: QueuedCall): string {
   if (call.call === "admit") return `admit ${call.assumed?.key.keyHash ?? callerName}`;
-  return call.call === "record" ? `record ${callerName}` : callerName;
+  return call.call === "record" || call.call === "refund" ? `${call.call} ${callerName}` : callerName;
 }
 
 /**
@@ -81,7 +84,9 @@ export class CallQueue {
     let events = 0;
     for (const [name, waiting] of this.#lanes) {
       const { call } = waiting[0]!;
-      if (batch.length === callsMax) break;
+      if (batch.length === callsMax || batch[0]?.call.call === "refund") break;
+      // A skipped lane becomes the first, so its refund is sent next.
+      if (call.call === "refund" && batch.length > 0) continue;
       const added = call.call === "record" ? call.events.length : 0;
       if (events + added > EVENTS_MAX && batch.length > 0) continue;
       events += added;

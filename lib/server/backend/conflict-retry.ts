@@ -10,7 +10,7 @@ const RETRY_WINDOW_MS = 3_000;
 
 /**
  * The maximum time that a caller waits for one query or mutation. It includes retries, and applies even if the backend
- * hangs. Queued usage events can wait longer.
+ * hangs. Queued usage events and refunds can wait longer.
  */
 export const CALLER_WAIT_MS_MAX = RETRY_WINDOW_MS + QUEUE_WAIT_MS_MAX + CALL_TIMEOUT_MS;
 

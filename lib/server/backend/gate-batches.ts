@@ -2,7 +2,13 @@ import { getFunctionName } from "convex/server";
 import { LRUCache } from "lru-cache";
 import { GATE_BATCH_MAX } from "../../rules/gate/batch.ts";
 import { processSingleton } from "../process-value.ts";
-import { CallQueue, type GateCall, type QueuedCall, QUEUED_CALLS_MAX } from "./call-queue.ts";
+import {
+  type BatchedCall,
+  CallQueue,
+  type GateCall,
+  type QueuedCall,
+  QUEUED_CALLS_MAX,
+} from "./call-queue.ts";
 import { type CallResult, convexApi } from "./convex-functions.ts";
 import { BackendError, type ConvexGateway, QUEUE_WAIT_MS_MAX, redactApiKeys } from "./convex.ts";
 
@@ -18,10 +24,10 @@ export const EMBEDDED_BATCH_MAX = 32;
  */
 const PAUSE_MS = 120;
 /**
- * How long usage events may stay queued, as long as the backend keeps responding. It is longer than for other calls,
- * because one large request fills a whole transaction and parallel imports must wait their turn.
+ * How long usage events and refunds may stay queued, as long as the backend keeps responding. It is longer than for
+ * other calls, because one such request can fill a whole transaction, and parallel ones must wait their turn.
  */
-const EVENTS_WAIT_MS_MAX = 10_000;
+const BULK_WAIT_MS_MAX = 10_000;
 const KNOWN_CALLERS_MAX = 20_000;
 
 const GATE_CALLS: Readonly<Record<string, GateCall["call"]>> = {
@@ -31,6 +37,7 @@ const GATE_CALLS: Readonly<Record<string, GateCall["call"]>> = {
   "gate:extend": "extend",
   "gate:settle": "settle",
   "usage:record": "record",
+  "usage:refund": "refund",
 };
 
 /** This process's counts since it started. */
@@ -84,7 +91,9 @@ export function batchGateCalls(
         caller.kind === "key" ? `${caller.keyHash} ${caller.customer ?? ""}` : caller.accountId;
       const call = { call: name, ...args } as unknown as GateCall;
       return new Promise((resolve, reject) => {
-        queues.add({ caller, callerName, call, sinceMs: nowMs(), sendAlone, resolve, reject });
+        const queued = { caller, callerName, call, sinceMs: nowMs(), sendAlone, resolve, reject };
+        if (name === "refund") void queues.addRefund(queued);
+        else queues.add(queued);
       });
     },
   };
@@ -115,6 +124,17 @@ class AccountQueues {
     if (accountId === undefined && queue.isEmpty && this.#shared) void this.#moveToAccount(queued, queue);
     if (!queue.add(queued))
       rejectUnsent(queued, "conflict", `too many calls for one key: ${QUEUED_CALLS_MAX} are queued`);
+  }
+
+  /**
+   * On Convex, a page of a run's refund is slower than a job, and would lose every conflict with the account's jobs. It
+   * therefore takes a turn among them, even if they come from another key. Other refunds are short.
+   */
+  async addRefund(queued: QueuedCall): Promise<void> {
+    if (!this.#shared || !("jobId" in queued.call)) return void (await sendAlone(queued));
+    // If the lookup fails, the refund is sent from the caller's own queue.
+    if (this.#accountOf(queued) === undefined) await Promise.allSettled([this.#run([], [queued])]);
+    this.add(queued);
   }
 
   get #shared(): BatchOptions["shared"] {
@@ -161,7 +181,8 @@ class AccountQueues {
 
   /** Rejects a call that has waited too long. */
   #isInTime(queued: QueuedCall, isResponding: boolean): boolean {
-    const waitMsMax = isResponding && queued.call.call === "record" ? EVENTS_WAIT_MS_MAX : QUEUE_WAIT_MS_MAX;
+    const isBulk = queued.call.call === "record" || queued.call.call === "refund";
+    const waitMsMax = isResponding && isBulk ? BULK_WAIT_MS_MAX : QUEUE_WAIT_MS_MAX;
     const isLate = this.nowMs() - queued.sinceMs > waitMsMax;
     if (isLate) rejectUnsent(queued, "unreachable", `not sent: timed out after ${waitMsMax} ms in the queue`);
     return !isLate;
@@ -174,8 +195,8 @@ class AccountQueues {
   #send(batch: readonly QueuedCall[]): Promise<"refused" | void> {
     const [first] = batch;
     if (first === undefined) return Promise.resolve();
-    if (first.isAlone || (batch.length === 1 && this.#accountOf(first) !== undefined))
-      return sendAlone(first);
+    const isAlone = first.isAlone ?? first.call.call === "refund";
+    if (isAlone || (batch.length === 1 && this.#accountOf(first) !== undefined)) return sendAlone(first);
     return this.#sendTogether(batch).catch((error: unknown) => this.#recover(batch, error));
   }
 
@@ -189,7 +210,10 @@ class AccountQueues {
           ? { keyHash: caller.keyHash, onBehalfOf: caller.customer }
           : { asAccount: caller.accountId },
       ),
-      calls: batch.map(({ callerName, call }) => ({ caller: names.indexOf(callerName), args: call })),
+      calls: batch.map(({ callerName, call }) => ({
+        caller: names.indexOf(callerName),
+        args: call as BatchedCall,
+      })),
     });
     // A refused caller has no account id, and setting undefined removes it from the cache.
     for (const [index, name] of names.entries())

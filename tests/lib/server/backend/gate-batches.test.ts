@@ -77,6 +77,7 @@ function open({
       Promise.all(keys.map((key) => admit(key, caller).catch((error) => error.fault))),
     settle: (jobId: string) =>
       gateway.mutation(convexApi.gate.settle, { jobId, outcome: "completed" }, SERVICE),
+    refund: (args: Args, caller: Caller = SERVICE) => gateway.mutation(convexApi.usage.refund, args, caller),
     record(this: void, key: string, count = 1) {
       const events = names(count).map(() => ({ key, feature: "tokens", units: 1 }));
       return gateway.mutation(convexApi.usage.record, { events }, SERVICE);
@@ -99,6 +100,24 @@ test.each([
   expect(await admitAll(keys.split(" "))).toEqual(keys.split(" "));
   await turn();
   expect(sent).toEqual(transactions);
+});
+
+test.each([
+  ["a job's refund on Convex", false, { jobId: "r" }, ["a", "b c", "pause", "r", "pause", "d"]],
+  ["an event's refund on Convex", false, { key: "r" }, ["a", "r", "b c", "pause", "d"]],
+  ["a job's refund on the embedded engine", true, { jobId: "r" }, ["a", "r", "b c", "d"]],
+])("%s is sent alone", async (_, isEmbedded, args, transactions) => {
+  const { admit, refund, sent } = open({ isEmbedded });
+  const calls = [admit("a"), admit("b"), refund(args), admit("c")];
+  await calls[1];
+  await Promise.all([...calls, admit("d")]);
+  expect(sent).toEqual(transactions);
+});
+
+test("a queued refund outlasts the wait of a job's call", async () => {
+  const { refund, clock } = open({ isEmbedded: false });
+  clock.callMs = QUEUE_WAIT_MS_MAX;
+  expect(await Promise.all(names(4).map((jobId) => refund({ jobId })))).toEqual(names(4));
 });
 
 test("the keys and events of an account share a queue, with settlements first, and other accounts do not wait", async () => {
