@@ -18,9 +18,9 @@ import { setReviewFinding } from "../reviews/findings";
 
 /**
  * The number of ledger entries that one batch reassigns to other meters. Each may need its corrections read and two
- * rows written.
+ * rows written, and a longer batch would often lose its conflicts with new usage.
  */
-const MOVE_BATCH = 200;
+const MOVE_BATCH = 50;
 
 export const listedAgreementValidator = v.object({
   agreementId: v.string(),

@@ -2,6 +2,7 @@ import { type EntryRow, correctionPairsFor } from "../../../lib/rules/ledger/cor
 import { adjustsClosedMeter } from "../../../lib/rules/metering/late-usage";
 import { NO_LOCAL_PLAN_LINE_KEY } from "../../../lib/rules/ledger/lines";
 import { meterFinder } from "../../../lib/rules/ledger/meter";
+import { chooseShard } from "../../../lib/rules/ledger/shard";
 import { must } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
@@ -35,6 +36,8 @@ export async function moveMisplacedEntries(
     }
   }
   const nowMs = Date.now();
+  // Spread over many counters, the moves would conflict with almost every new click.
+  const shard = chooseShard(Math.random());
   for (const pair of correctionPairsFor(rows, meterOf)) {
     for (const { meter, correctsEntryId: corrected, ...moved } of [pair.out, pair.in]) {
       const correctsEntryId = corrected as Id<"entries">;
@@ -49,6 +52,7 @@ export async function moveMisplacedEntries(
         destination._id,
         { entry, line: NO_LOCAL_PLAN_LINE_KEY, isCorrection: carried.has(corrected) },
         nowMs,
+        shard,
       );
     }
   }
