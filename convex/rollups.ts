@@ -12,7 +12,7 @@ import {
 import { REFRESH_RUN_LIMITS, rollUp, SCHEDULED_RUN_LIMITS } from "./model/dashboard/rollupRun";
 import { finishRollup, getOrCreateRollupState, wakeRollup } from "./model/dashboard/rollupState";
 import { resumeOriginScan } from "./model/links/origins";
-import { findRollupState } from "./model/records/customerIndex";
+import { findRollupState, markPlanChanged } from "./model/records/customerIndex";
 
 export const experimental_reuseContext = true;
 
@@ -40,6 +40,12 @@ export const refresh = operatorAction({
   handler: async (ctx): Promise<{ isComplete: boolean }> => ({
     isComplete: await rollUp(ctx, REFRESH_RUN_LIMITS),
   }),
+});
+
+/** Follows a plan's edit. In the edit's own transaction, it would conflict with every write of a running rollup. */
+export const sweepPlan = scheduledMutation({
+  args: { planKey: v.nullable(v.string()) },
+  handler: (ctx, { planKey }) => markPlanChanged(ctx, planKey),
 });
 
 export const sweep = internalMutation({

@@ -46,10 +46,17 @@ export async function removeBatch(ctx: ActionCtx, batch: DeletionBatch): Promise
 export const plan = internalQuery({
   args: deletionBatchValidator.fields,
   returns: v.object({ day: archivedDayValidator, needs: v.array(requiredCheckpointValidator) }),
-  handler: async (ctx, batch) => ({
-    day: viewDay(await requireDay(ctx, batch)),
-    needs: requiredCheckpointsOf(await deletableLines(ctx, batch)),
-  }),
+  handler: async (ctx, batch) => {
+    const day = await requireDay(ctx, batch);
+    const lines = await deletableLines(ctx, batch);
+    // Do not delete entries that the rollup has yet to read. If the rollup has never run, nothing needs to wait,
+    // because its first run reads only recent entries. The cursor only advances, so `commit` need not check it. Reading
+    // it there would conflict with every write of the rollup.
+    const rolledUpTime = (await findRollupState(ctx))?.cursors.entries ?? Infinity;
+    if (lines.some(({ entry }) => entry !== undefined && entry._creationTime > rolledUpTime))
+      refuse("invalid", "The rollup worker has not read these entries yet. Try again when it has caught up");
+    return { day: viewDay(day), needs: requiredCheckpointsOf(lines) };
+  },
 });
 
 export const commit = internalMutation({
@@ -61,11 +68,6 @@ export const commit = internalMutation({
     const lines = await deletableLines(ctx, batch);
     for (const need of requiredCheckpointsOf(lines))
       if (!(await hasRequiredCheckpoint(ctx, need))) return viewDay(day);
-    // Do not delete entries that the rollup has yet to read. If the rollup has never run, nothing needs to wait,
-    // because its first run reads only recent entries.
-    const rolledUpTime = (await findRollupState(ctx))?.cursors.entries ?? Infinity;
-    if (lines.some(({ entry }) => entry !== undefined && entry._creationTime > rolledUpTime))
-      refuse("invalid", "The rollup worker has not read these entries yet. Try again when it has caught up");
 
     for (const { entry, job, draws = [], capWindow } of lines) {
       const sum = capWindow && (await findCheckpoint(ctx, { kind: "balance", balanceId: capWindow._id }));

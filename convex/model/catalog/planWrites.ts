@@ -3,9 +3,9 @@ import { planTermsOf } from "../../../lib/rules/pricing/fields";
 import { PRICING_RULES_VERSION } from "../../../lib/rules/pricing/timeline";
 import { waitsForRenewal } from "../../../lib/rules/pricing/versions";
 import { isSameValue } from "../../../lib/shared/same-value";
+import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
-import { markPlanChanged } from "../records/customerIndex";
 import { countPlanCorrection } from "../records/settings";
 import { planSubject, type PriceRow, recordPlanEdit, recordRevision } from "./history";
 import type { LatestEdit } from "./latestEdit";
@@ -66,5 +66,6 @@ export async function writePlan(
   const isCorrection = latest !== undefined || correctsFee === true;
   if (isCorrection) await countPlanCorrection(ctx);
   // The sweep finds customers by their plan, so it must visit all of them for an add-on.
-  await markPlanChanged(ctx, isCorrection || plan.isAddOn ? null : planKey);
+  const swept = isCorrection || plan.isAddOn ? null : planKey;
+  if (row !== null) await ctx.scheduler.runAfter(0, internal.rollups.sweepPlan, { planKey: swept });
 }
