@@ -11,6 +11,7 @@ import {
   priceListPushResultValidator,
   pushPriceList,
 } from "./model/operations/priceList";
+import { reportArgs } from "./model/statements/misstated";
 import {
   configuredFeatures,
   configuredFeatureValidator,
@@ -44,16 +45,16 @@ export const featureNames = signedInQuery({
 });
 
 export const putPlan = operatorMutation({
-  args: planArgs,
+  args: { ...planArgs, ...reportArgs },
   returns: changedPlanValidator,
   handler: (ctx, change): Promise<ChangedPlan> => changePlan(ctx, change, ctx.actor, Date.now()),
 });
 
 export const updatePlan = operatorMutation({
-  args: planPatchArgs,
+  args: { ...planPatchArgs, ...reportArgs },
   returns: changedPlanValidator,
-  handler: async (ctx, patch): Promise<ChangedPlan> =>
-    changePlan(ctx, await patchToPut(ctx, patch), ctx.actor, Date.now(), patch),
+  handler: async (ctx, { reportLater, ...patch }): Promise<ChangedPlan> =>
+    changePlan(ctx, { ...(await patchToPut(ctx, patch)), reportLater }, ctx.actor, Date.now(), patch),
 });
 
 export const removePlan = operatorMutation({
@@ -81,10 +82,10 @@ export const plans = operatorOrServiceQuery({
 });
 
 export const push = operatorMutation({
-  args: { ...priceListArgs, dryRun: v.boolean() },
+  args: { ...priceListArgs, dryRun: v.boolean(), ...reportArgs },
   returns: priceListPushResultValidator,
-  handler: (ctx, { dryRun, ...list }): Promise<PriceListPushResult> =>
+  handler: (ctx, { dryRun, reportLater, ...list }): Promise<PriceListPushResult> =>
     dryRun
       ? previewPriceList(ctx, list, ctx.actor, Date.now())
-      : pushPriceList(ctx, list, ctx.actor, Date.now()),
+      : pushPriceList(ctx, list, ctx.actor, Date.now(), reportLater),
 });

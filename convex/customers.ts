@@ -16,6 +16,7 @@ import {
   savedCustomerValidator,
 } from "./model/customers/customers";
 import { customerValidator, viewCustomer } from "./model/customers/view";
+import { reportArgs } from "./model/statements/misstated";
 import { clickUsage } from "./model/usage/clickUsage";
 import { featureUsageValidator, usageOfAllFeatures } from "./model/usage/featureUsage";
 import { cacheBustingArgs } from "./tables/validators";
@@ -27,7 +28,7 @@ export const experimental_reuseContext = true;
 /** Manages customers by their external ids. Only our server calls these functions, after it has validated the fields. */
 
 export const put = serviceMutation({
-  args: { ...customerArgs, dryRun: v.optional(v.boolean()) },
+  args: { ...customerArgs, dryRun: v.optional(v.boolean()), ...reportArgs },
   returns: changedCustomerValidator,
   handler: (ctx, change): Promise<ChangedCustomer> => changeCustomer(ctx, change, ctx.actor, Date.now()),
 });

@@ -11,12 +11,13 @@ const SUBJECTS: Readonly<Record<string, (args: Args) => string>> = {
   "billing/packs:put": () => "this pack",
   "billing/stripeSync:run": ({ key }) => `the plan ${String(key)}`,
   "catalog:putPlan": ({ name }) => String(name),
+  "corrections:report": () => "this correction",
   "screensCustomers:add": () => "this customer",
   "screensCustomers:refund": () => "this refund",
   "statements:adjust": () => "this adjustment",
 };
 
-function withToasts<Result>(
+export function withToasts<Result>(
   reference: Parameters<typeof getFunctionName>[0],
   args: Args,
   send: () => Promise<Result>,

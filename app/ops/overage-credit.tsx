@@ -1,14 +1,15 @@
 "use client";
 
-import { useMutation } from "convex/react";
+import { useConvex, useMutation } from "convex/react";
 import type { ReactNode } from "react";
 import { api } from "../../convex/_generated/api";
-import type { Correction } from "../../convex/model/statements/misstated.ts";
+import type { Correction, PendingReport } from "../../convex/model/statements/misstated.ts";
 import { formatMoney, multiplyPrice } from "../../lib/rules/billing/money.ts";
 import { overageAdjustmentsOf } from "../../lib/rules/dashboard/misstated.ts";
 import { CheckboxField } from "../components/field.tsx";
 import { formatCount } from "../components/format.ts";
 import { toast } from "../components/toast.tsx";
+import { withToasts } from "../components/warning-client.ts";
 
 const FIELD = "creditsOverage";
 
@@ -24,12 +25,22 @@ export function OverageCreditField({ correction }: { correction: Correction | un
 }
 
 /**
- * Returns a function that adds the credits if the form's `OverageCreditField` is checked. Call it after the correction.
- * If a credit fails, it adds the others and then throws. Sending the correction again lists only the missing credits.
+ * Returns a function to call after a change that was saved with `reportLater`. It reads a correction's report, and adds
+ * the credits if the form's `OverageCreditField` is checked. If a credit fails, it adds the others and then throws.
+ * Sending the correction again lists only the missing credits.
  */
-export function useOverageCredit(): (form: FormData, correction: Correction | undefined) => Promise<void> {
+export function useOverageCredit(): (form: FormData, pending: PendingReport | undefined) => Promise<void> {
+  const convex = useConvex();
   const adjust = useMutation(api.statements.adjust);
-  return async (form, correction) => {
+  return async (form, pending) => {
+    if (pending === undefined) return;
+    const { report } = api.corrections;
+    const { correction } = await withToasts(report, pending, () => convex.query(report, pending)).catch(
+      (error: unknown) => {
+        toast.failed("Statements not checked", "The correction is saved. Confirm it again to check them.");
+        throw error;
+      },
+    );
     if (!form.has(FIELD)) return;
     const results = await Promise.allSettled(
       overageAdjustmentsOf(correction).map((adjustment) => adjust(adjustment)),

@@ -42,6 +42,7 @@ import type * as calls_log from "../calls/log.js";
 import type * as catalog from "../catalog.js";
 import type * as clickRefunds from "../clickRefunds.js";
 import type * as clicks from "../clicks.js";
+import type * as corrections from "../corrections.js";
 import type * as credits from "../credits.js";
 import type * as crons from "../crons.js";
 import type * as customers from "../customers.js";
@@ -271,6 +272,7 @@ import type * as model_metering_shardCheck from "../model/metering/shardCheck.js
 import type * as model_metering_unbilledUsage from "../model/metering/unbilledUsage.js";
 import type * as model_operations_auditPages from "../model/operations/auditPages.js";
 import type * as model_operations_backlog from "../model/operations/backlog.js";
+import type * as model_operations_correctionReport from "../model/operations/correctionReport.js";
 import type * as model_operations_decisions from "../model/operations/decisions.js";
 import type * as model_operations_entryRefund from "../model/operations/entryRefund.js";
 import type * as model_operations_idleChecks from "../model/operations/idleChecks.js";
@@ -507,6 +509,7 @@ declare const fullApi: ApiFromModules<{
   catalog: typeof catalog;
   clickRefunds: typeof clickRefunds;
   clicks: typeof clicks;
+  corrections: typeof corrections;
   credits: typeof credits;
   crons: typeof crons;
   customers: typeof customers;
@@ -736,6 +739,7 @@ declare const fullApi: ApiFromModules<{
   "model/metering/unbilledUsage": typeof model_metering_unbilledUsage;
   "model/operations/auditPages": typeof model_operations_auditPages;
   "model/operations/backlog": typeof model_operations_backlog;
+  "model/operations/correctionReport": typeof model_operations_correctionReport;
   "model/operations/decisions": typeof model_operations_decisions;
   "model/operations/entryRefund": typeof model_operations_entryRefund;
   "model/operations/idleChecks": typeof model_operations_idleChecks;

@@ -34,6 +34,7 @@ import { isCycleAlignedWithStripe } from "../model/customers/stripeRules";
 import { listInvoices } from "../model/invoices/store";
 import { buysOnlyPacks } from "../model/providers/packBuyers";
 import { writeAuditLog } from "../model/records/auditLog";
+import { reportArgs } from "../model/statements/misstated";
 import { endArgs, type EndResult, endResultValidator } from "../model/subscriptions/endQuote";
 import { subscriptionChangeResultValidator, changeOptionArgs } from "../model/subscriptions/requests";
 import { findScheduledPrices, scheduledPricesValidator } from "../model/subscriptions/scheduledPrices";
@@ -159,6 +160,7 @@ export const changeLocalPlan = operatorMutation({
     correct: customerArgs.correct,
     correctFee: customerArgs.correctFee,
     dryRun: v.optional(v.boolean()),
+    ...reportArgs,
   },
   returns: changedCustomerValidator,
   handler: async (ctx, { accountId: id, ...change }): Promise<ChangedCustomer> => {

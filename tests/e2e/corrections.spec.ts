@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "@playwright/test";
+import { Holdfast } from "../../lib/sdk/index.ts";
 import { startTempStack } from "../../scripts/support/temp/stack.ts";
 import { bearerCaller } from "../lib/emulators/kinde/calls.ts";
 import { expectAccessible } from "./screen-checks.ts";
@@ -172,6 +173,40 @@ test("an operator sees what a change costs, and undoes each mistake", async ({ p
     await dialog.getByLabel("Reason").fill("Outage");
     await press("Add adjustment");
     await expect(page.getByText(/total is .*1,720\.00/).first()).toBeVisible();
+  } finally {
+    await stack.stop();
+    rmSync(folder, { recursive: true, force: true });
+  }
+});
+
+test("a correction credits the customers that it checked, and counts the others", async ({ page }) => {
+  const folder = mkdtempSync(join(tmpdir(), "corrections-"));
+  const stack = await startTempStack(join(folder, "data"), { more: ["--standalone"] });
+  try {
+    const operator = new Holdfast({ baseUrl: stack.url, apiKey: stack.operatorKey });
+    const { secret } = await operator.call("createServiceKey", {});
+    const client = new Holdfast({ baseUrl: stack.url, apiKey: secret });
+    const terms = { name: "Pro", limits: { tokens: null }, currency: "USD", prices: { tokens: "1" } };
+    for (const tokens of [50, 1])
+      await operator.call("putPlan", { key: "pro", ...terms, included: { tokens } });
+    for (let index = 0; index < 60; index += 1) {
+      await client.customers.upsert(`c${index}`, { plan: "pro" });
+      await client.run({ customer: `c${index}`, units: 5 }, (job) => job.report(5));
+    }
+    await page.goto(`${stack.siteUrl}/ops/product/plan?key=pro`);
+    await page.getByLabel("Operator key").fill(stack.operatorKey);
+    await page.getByRole("button", { name: "Sign in" }).click();
+    await page.getByLabel("Tokens included", { exact: true }).fill("100");
+    await page.getByLabel("The latest edit was a mistake").check();
+    await page.getByRole("button", { name: "Save", exact: true }).click();
+    const dialog = page.getByRole("dialog", { name: "Correct the open cycle?" });
+    await expect(dialog).toContainText(/35 customers were not checked.*To find what/);
+    await expectAccessible(page, "unchecked customers");
+    await dialog.getByLabel("Credit 25 customers").check();
+    await dialog.getByRole("button", { name: "Correct", exact: true }).click();
+    await expect(page.getByText("Pro corrected")).toBeVisible();
+    const totalOf = async (customer: string) => (await client.usage.statement({ customer })).total;
+    expect([await totalOf("c24"), await totalOf("c25")]).toEqual(["0.00", "4.00"]);
   } finally {
     await stack.stop();
     rmSync(folder, { recursive: true, force: true });

@@ -59,8 +59,8 @@ export function usePlanChange(): {
   const shown = useLastDefined(pending);
 
   async function apply({ change, done }: ChangeRequest, form: FormData): Promise<null> {
-    const { correction } = await send({ correct: form.has("correct"), ...change });
-    await creditOverage(form, correction);
+    const { pendingReport } = await send({ correct: form.has("correct"), ...change, reportLater: true });
+    await creditOverage(form, pendingReport);
     toast.done(done);
     return null;
   }

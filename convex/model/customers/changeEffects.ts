@@ -5,7 +5,7 @@ import type { Id } from "../../_generated/dataModel";
 import { internalMutation, type MutationCtx } from "../../_generated/server";
 import { rollBack, dryRunResultOf } from "../../lib/dryRun";
 import { findAccountByExternalId } from "../../lib/lookups";
-import { correctionValidator, describeCorrection } from "../statements/misstated";
+import { correctionValidator, describeCorrection, pendingReportValidator } from "../statements/misstated";
 import { readStatement } from "../statements/statement";
 import { priceTimeline } from "../pricing/history";
 import { readAccount } from "../pricing/reader";
@@ -28,6 +28,7 @@ export const experimental_reuseContext = true;
 export const changedCustomerValidator = savedCustomerValidator.extend({
   warnings: v.array(warningValidator),
   correction: v.optional(correctionValidator),
+  pendingReport: v.optional(pendingReportValidator),
   preview: v.optional(
     v.object({
       cycle: v.string(),
@@ -42,7 +43,11 @@ export type ChangedCustomer = Infer<typeof changedCustomerValidator>;
 
 export async function changeCustomer(
   ctx: MutationCtx,
-  { dryRun, ...change }: CustomerChange & { readonly dryRun?: boolean },
+  {
+    dryRun,
+    reportLater,
+    ...change
+  }: CustomerChange & { readonly dryRun?: boolean; readonly reportLater?: boolean },
   actor: string,
   nowMs: number,
 ): Promise<ChangedCustomer> {
@@ -73,6 +78,9 @@ export async function changeCustomer(
     (["plan", "seats", "addOns", "included"] as const).some(
       (name) => !isSameValue(before.settings[name] ?? null, saved.customer[name] ?? null),
     );
+  const subject = { accountId: reader.stored._id };
+  if (reportLater)
+    return { ...saved, warnings, pendingReport: { subject, replaces, changesIncluded, savedAtMs: nowMs } };
   const reach = { accounts: [reader.stored], hasMore: false, changesIncluded };
   const { correction, warnings: kept } = await describeCorrection(ctx, replaces, reach, nowMs);
   return { ...saved, warnings: [...warnings, ...kept], correction };

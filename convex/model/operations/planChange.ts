@@ -3,13 +3,13 @@ import { chargeChangesValidator } from "../../../lib/rules/dashboard/misstated";
 import { changesIncludedUnits } from "../../../lib/rules/pricing/allowance";
 import { isSameValue } from "../../../lib/shared/same-value";
 import { internal } from "../../_generated/api";
-import type { Doc } from "../../_generated/dataModel";
 import { internalMutation, type MutationCtx } from "../../_generated/server";
 import { rollBack, dryRunResultOf } from "../../lib/dryRun";
 import type { SentValues } from "../catalog/editWarnings";
 import { findLocalPlan, planArgs, savedPlanValidator, savePlan, viewPlan } from "../catalog/plans";
 import { trackFeeStatements } from "../statements/feeStatements";
-import { correctionValidator, describeCorrection } from "../statements/misstated";
+import { correctionValidator, pendingReportValidator, type reportArgs } from "../statements/misstated";
+import { readPendingReport } from "./correctionReport";
 import { chargeChangesOf, type CorrectedCharges, readCorrectedCharges } from "./reductions";
 import { customersReachedSince } from "./planCustomers";
 
@@ -24,13 +24,14 @@ export const changedPlanValidator = savedPlanValidator.omit("replaced", "warning
     v.union(warningValidator, warningValidator.omit("code").extend({ code: v.literal("overage_kept") })),
   ),
   correction: v.optional(correctionValidator),
+  pendingReport: v.optional(pendingReportValidator),
   ...chargeChangesValidator.fields,
 });
 export type ChangedPlan = Infer<typeof changedPlanValidator>;
 
 export async function changePlan(
   ctx: MutationCtx,
-  change: ObjectType<typeof planArgs>,
+  { reportLater, ...change }: ObjectType<typeof planArgs & typeof reportArgs>,
   actor: string,
   nowMs: number,
   sent: SentValues = change,
@@ -47,18 +48,17 @@ export async function changePlan(
     return { ...saved, warnings: [...saved.warnings, ...kept], correction, ...changes };
   }
   if (replaced === undefined || mistaken === null) return saved;
-  const reached = await customersReachedSince(ctx, mistaken, replaced.atMs, nowMs);
-  if (saved.plan.fee !== undefined) await watchFormerCustomers(ctx, reached.accounts, change.key, nowMs);
+  // Customers that leave a plan that has had a fee are watched already.
+  if (saved.plan.fee !== undefined && !mistaken.hadFee)
+    await watchFormerCustomers(ctx, change.key, replaced.atMs, nowMs);
   const isRedated = replaced.effective !== (change.effective ?? "now");
   // A retry changes nothing, and the mistaken terms are gone, so assume that they had other included units.
   const isRetry = isSameValue(viewPlan(mistaken), saved.plan);
   const changesIncluded = isRedated || isRetry || changesIncludedUnits(mistaken, saved.plan);
-  const { correction, warnings } = await describeCorrection(
-    ctx,
-    replaced,
-    { ...reached, changesIncluded },
-    nowMs,
-  );
+  const subject = { key: change.key, isAddOn: mistaken.isAddOn };
+  const pendingReport = { subject, replaces: replaced, changesIncluded, savedAtMs: nowMs };
+  if (reportLater) return { ...saved, pendingReport };
+  const { correction, warnings } = await readPendingReport(ctx, pendingReport);
   const kept = warnings.map((warning) => ({ ...warning, feature: "" }));
   return { ...saved, warnings: [...saved.warnings, ...kept], correction };
 }
@@ -69,10 +69,11 @@ export async function changePlan(
  */
 async function watchFormerCustomers(
   ctx: MutationCtx,
-  accounts: readonly Doc<"accounts">[],
   planKey: string,
+  sinceMs: number,
   nowMs: number,
 ): Promise<void> {
+  const { accounts } = await customersReachedSince(ctx, { key: planKey }, sinceMs, nowMs);
   for (const { _id, hadFee, localPlanKey, deletedAtMs } of accounts) {
     if (hadFee || (localPlanKey === planKey && deletedAtMs === null)) continue;
     await ctx.db.patch(_id, { hadFee: true });

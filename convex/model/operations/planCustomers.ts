@@ -1,6 +1,6 @@
 import { cycleAt } from "../../../lib/rules/billing/cycle";
 import { countOf } from "../../../lib/rules/pricing/add-ons";
-import type { MutationCtx } from "../../_generated/server";
+import type { QueryCtx } from "../../_generated/server";
 import { accountSubject, rowBeforeRevision } from "../catalog/history";
 import { CUSTOMERS_READ_MAX, customersOfPlan, customersWithAddOns } from "../catalog/pendingEdits";
 import type { LocalPlan } from "../catalog/plans";
@@ -19,7 +19,7 @@ const CHANGES_READ_MAX = 200;
 type Reach = Omit<CorrectionScope, "changesIncluded">;
 
 export function customersReachedSince(
-  ctx: MutationCtx,
+  ctx: QueryCtx,
   { key, isAddOn }: Pick<LocalPlan, "key" | "isAddOn">,
   sinceMs: number,
   nowMs: number,
@@ -28,7 +28,7 @@ export function customersReachedSince(
 }
 
 /** The customers that have been on a plan since an instant, including those that have left it or were deleted. */
-async function customersSince(ctx: MutationCtx, planKey: string, sinceMs: number): Promise<Reach> {
+async function customersSince(ctx: QueryCtx, planKey: string, sinceMs: number): Promise<Reach> {
   const current = await customersOfPlan(ctx, planKey, CUSTOMERS_READ_MAX);
   const deleted = await ctx.db
     .query("accounts")
@@ -54,7 +54,7 @@ async function customersSince(ctx: MutationCtx, planKey: string, sinceMs: number
 
 /** The customers that have had an add-on since the cycle of an instant, including those that removed it or were deleted. */
 async function addOnCustomersSince(
-  ctx: MutationCtx,
+  ctx: QueryCtx,
   key: string,
   sinceMs: number,
   nowMs: number,

@@ -69,6 +69,7 @@ export async function pushPriceList(
   list: PriceList,
   actor: string,
   nowMs: number,
+  reportLater?: boolean,
 ): Promise<PriceListPushResult> {
   const features = new Map((await configuredFeatures(ctx)).map((each) => [each.key, each]));
   const models = new Map((await allModels(ctx)).map((row) => [row.name, viewModel(row)]));
@@ -93,7 +94,7 @@ export async function pushPriceList(
   }
   for (const change of list.plans) {
     const { plan, ...effects } = await saveItem(ctx, `plans.${change.key}`, () =>
-      changePlan(ctx, change, actor, nowMs),
+      changePlan(ctx, { ...change, reportLater }, actor, nowMs),
     );
     const { freeBefore = [] } =
       (await lastRowBefore(ctx, planSubject(plan.key), Number.MAX_SAFE_INTEGER)) ?? {};

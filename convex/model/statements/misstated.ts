@@ -6,7 +6,7 @@ import { cycleUnitsSpent, dailyUnitsSpent } from "../../../lib/rules/ledger/days
 import { DAY_MS } from "../../../lib/shared/durations";
 import { getOwnProperty } from "../../../lib/shared/own-value";
 import type { Doc } from "../../_generated/dataModel";
-import type { MutationCtx } from "../../_generated/server";
+import type { QueryCtx } from "../../_generated/server";
 import { listFeatures } from "../catalog/features";
 import { replacedChangeValidator } from "../catalog/latestEdit";
 import { readDailyUnits } from "../gate/dailyUnits";
@@ -25,7 +25,7 @@ import { readBilledStatement, type Statement } from "./statement";
  */
 
 /**
- * The maximum number of cycles compared. Each comparison reads a statement twice, and a mutation is limited to one
+ * The maximum number of cycles compared. Each comparison reads a statement twice, and a function is limited to one
  * second.
  */
 const COMPARED_MAX = 25;
@@ -60,10 +60,28 @@ export const correctionValidator = v.object({
 });
 export type Correction = Infer<typeof correctionValidator>;
 
-interface OverageWarning {
-  readonly code: "overage_kept";
-  readonly message: string;
-}
+export const correctionReportValidator = v.object({
+  correction: correctionValidator,
+  warnings: v.array(v.object({ code: v.literal("overage_kept"), message: v.string() })),
+});
+export type CorrectionReport = Infer<typeof correctionReportValidator>;
+
+/**
+ * What a correction with `reportLater` returns instead of its report: the arguments of `corrections:report`. The report
+ * reads so many rows that on Convex, a mutation that includes it loses every conflict with ordinary traffic.
+ */
+export const pendingReportValidator = v.object({
+  subject: v.union(
+    v.object({ key: v.string(), isAddOn: v.optional(v.literal(true)) }),
+    v.object({ accountId: v.string() }),
+  ),
+  replaces: replacedChangeValidator,
+  changesIncluded: v.boolean(),
+  savedAtMs: v.number(),
+});
+export type PendingReport = Infer<typeof pendingReportValidator>;
+
+export const reportArgs = { reportLater: v.optional(v.boolean()) };
 
 /** The units of one feature that a customer's grants paid for because of the mistake. Null if they were not counted. */
 interface KeptPrepaid {
@@ -83,6 +101,8 @@ interface OpenOverage {
   readonly statements: Misstated[];
   readonly prepaid: KeptPrepaid[];
   readonly excess: ExcessCredit[];
+  /** The customers whose overage was not searched, or not to its end. */
+  unchecked: number;
 }
 
 export interface CorrectionScope {
@@ -101,11 +121,11 @@ export interface CorrectionScope {
  * beyond `COMPARED_MAX` are only counted. Then lists the open cycles in which the mistake caused overage.
  */
 export async function describeCorrection(
-  ctx: MutationCtx,
+  ctx: QueryCtx,
   replaces: Correction["replaces"],
   reach: CorrectionScope,
   nowMs: number,
-): Promise<{ correction: Correction; warnings: OverageWarning[] }> {
+): Promise<CorrectionReport> {
   const closed = reach.accounts.flatMap((account) =>
     cyclesClosedSince(account, replaces.atMs, nowMs).map((cycle) => ({ account, cycle })),
   );
@@ -121,17 +141,17 @@ export async function describeCorrection(
   const isCountExact = uncompared === 0 && !reach.hasMore && open.isComplete;
   return {
     correction: { replaces, statementsToAdjust: statements.length + uncompared, isCountExact, statements },
-    warnings: overageWarnings(open),
+    warnings: overageWarnings(open, reach.hasMore),
   };
 }
 
 async function findOpenOverage(
-  ctx: MutationCtx,
+  ctx: QueryCtx,
   sinceMs: number,
   { accounts, planKey, changesIncluded }: CorrectionScope,
   nowMs: number,
 ): Promise<OpenOverage & { isComplete: boolean }> {
-  const found: OpenOverage = { statements: [], prepaid: [], excess: [] };
+  const found: OpenOverage = { statements: [], prepaid: [], excess: [], unchecked: 0 };
   // Always check a single customer, because that is cheap.
   if (planKey !== undefined && !changesIncluded) return { ...found, isComplete: true };
   const features = await listFeatures(ctx);
@@ -139,16 +159,19 @@ async function findOpenOverage(
   for (const [index, account] of accounts.entries()) {
     const { databaseQueries } = await ctx.meta.getTransactionMetrics();
     if (index >= COMPARED_MAX || databaseQueries.remaining < QUERIES_RESERVE)
-      return { ...found, isComplete: false };
+      return { ...found, unchecked: found.unchecked + accounts.length - index, isComplete: false };
     const { _id: accountId, name } = account;
     const state = new GateState(ctx, account, nowMs);
     const kept: KeptOverage[] = [];
+    const entriesLeft = allowance.remaining;
     for (const { key } of features) {
       const { overage, prepaidUnits: units } = await findKeptUsage(state, key, sinceMs, allowance);
       if (units !== 0) found.prepaid.push({ name, feature: key, units });
       if (overage !== null) kept.push(overage);
     }
     const credit = await remainingCredit(state, kept, sinceMs);
+    // A credit without an amount already tells the operator to check the customer.
+    if (allowance.remaining < Math.min(0, entriesLeft) && credit?.amount !== null) found.unchecked += 1;
     if (credit === null) continue;
     const { currency, amount } = credit;
     if (amount === null || Number(amount) < 0) {
@@ -166,8 +189,11 @@ async function findOpenOverage(
   return { ...found, isComplete: allowance.remaining >= 0 };
 }
 
-/** Warns that a correction leaves overage on open statements, prepaid units spent, or too large a credit. */
-function overageWarnings({ statements, prepaid, excess }: OpenOverage): OverageWarning[] {
+/** Warns that a correction leaves overage on open statements, prepaid units spent, too large a credit, or customers unchecked. */
+function overageWarnings(
+  { statements, prepaid, excess, unchecked }: OpenOverage,
+  hasMore: boolean,
+): CorrectionReport["warnings"] {
   const kept = [...describeOverage(statements), ...describePrepaid(prepaid)];
   const parts = [
     ...kept,
@@ -176,8 +202,19 @@ function overageWarnings({ statements, prepaid, excess }: OpenOverage): OverageW
       ({ name, currency, amount }) =>
         `${JSON.stringify(name)} was credited ${formatMoney(amount, currency)} more for this mistake than this correction finds. Check its adjustments`,
     ),
+    ...describeUnchecked(unchecked, hasMore),
   ];
   return parts.length === 0 ? [] : [{ code: "overage_kept", message: parts.join(". ") }];
+}
+
+function describeUnchecked(count: number, hasMore: boolean): string[] {
+  if (count === 0) return [];
+  const customers = count === 1 ? "1 customer was" : `${count.toLocaleString("en-US")} customers were`;
+  return [
+    `${hasMore ? "At least " : ""}${customers} not checked for usage that the right included units would have covered`,
+    "To find what an unlisted customer is owed, compare the units that its open statement has billed since the mistake with the included units that it has left",
+    "Credit the price of the smaller number with an adjustment",
+  ];
 }
 
 function describePrepaid(prepaid: readonly KeptPrepaid[]): string[] {
@@ -216,7 +253,7 @@ function cyclesClosedSince(account: Doc<"accounts">, sinceMs: number, nowMs: num
 }
 
 async function compare(
-  ctx: MutationCtx,
+  ctx: QueryCtx,
   account: Doc<"accounts">,
   cycle: Cycle,
   { planKey, isAddOn, changesIncluded }: CorrectionScope,

@@ -40,8 +40,8 @@ export function usePlanSave(isNew: boolean, nextPath: string): PlanSave {
   });
 
   async function send(change: PlanChange, form: FormData = new FormData()): Promise<null> {
-    const { correction } = await put(change);
-    await creditOverage(form, correction);
+    const { pendingReport } = await put({ ...change, reportLater: true });
+    await creditOverage(form, pendingReport);
     toast.done(`${change.name} ${change.correct || change.correctFee ? "corrected" : "saved"}`);
     return null;
   }

@@ -3,6 +3,7 @@ import { createServiceKey } from "../../auth/api-keys.ts";
 import { convexApi } from "../../backend/convex-functions.ts";
 import { apiKey } from "../response-schemas.ts";
 import { invalidResponse, jsonResponse, problemResponse } from "../responses.ts";
+import { withCorrectionReport } from "./correction-report.ts";
 import { featureRoutes } from "./feature-routes.ts";
 import { NAME_LENGTH_MAX, text } from "../request-schemas.ts";
 import { type Route, route } from "../route.ts";
@@ -130,7 +131,7 @@ export const savedPlanResponse = {
     warnings: z
       .array(z.object({ code: z.string(), feature: z.string(), message: z.string() }))
       .describe(
-        "Effects that may be unintended. `price_removed`: a feature lost its price. `limit_missing`: it has included units or a price but no limit, so calls are refused. `included_above_limit`: some of its included units cannot be used. `limit_ignores_seats`: its included units grow with seats, and its limit does not. `price_missing`: it is unlimited and has no price. `rollover_without_included`: it has no included units to roll over. `stripe_amount_invalid`: Stripe would refuse its price. `price_changed`, `included_changed` and `rollover_changed`: the plan has customers, and the edit applies to their open cycle. `price_still_owed`: customers that left before the edit that correct replaces keep the earlier price. The others have an empty feature. `per_seat_changed`: the fee starts or stops being per seat. `fee_still_owed`: the fee was lowered without a correction. `earlier_fee_lowered`: correctFee reaches further back than the latest edit. `higher_fee_kept`: running yearly terms may have a higher fee that correctFee does not lower. `overage_kept`: usage that was billed because of the corrected mistake needs an adjustment, prepaid units that it spent need a new grant, or an earlier credit for it was too large. `change_reverted`: correct undoes a part of the edit that it replaces, because the request omits it. `waits_for_renewal`: the plan is yearly, and its customers get the edit when they renew. `deferred_edit_replaced`: customers still have a value from before a deferred edit, and this edit changes it at once. `proration_unset`: the plan now has a fee and units, but neither rollover nor prorateIncluded. `add_on_price_removed`: subscribers with a price that stripePriceIds no longer lists lose the add-on, and Stripe still charges them",
+        "Effects that may be unintended. `price_removed`: a feature lost its price. `limit_missing`: it has included units or a price but no limit, so calls are refused. `included_above_limit`: some of its included units cannot be used. `limit_ignores_seats`: its included units grow with seats, and its limit does not. `price_missing`: it is unlimited and has no price. `rollover_without_included`: it has no included units to roll over. `stripe_amount_invalid`: Stripe would refuse its price. `price_changed`, `included_changed` and `rollover_changed`: the plan has customers, and the edit applies to their open cycle. `price_still_owed`: customers that left before the edit that correct replaces keep the earlier price. The others have an empty feature. `per_seat_changed`: the fee starts or stops being per seat. `fee_still_owed`: the fee was lowered without a correction. `earlier_fee_lowered`: correctFee reaches further back than the latest edit. `higher_fee_kept`: running yearly terms may have a higher fee that correctFee does not lower. `overage_kept`: usage that was billed because of the corrected mistake needs an adjustment, prepaid units that it spent need a new grant, an earlier credit for it was too large, or some customers were not checked. `statements_unchecked`: the correction was saved, but its statements could not be listed, so send it again. `change_reverted`: correct undoes a part of the edit that it replaces, because the request omits it. `waits_for_renewal`: the plan is yearly, and its customers get the edit when they renew. `deferred_edit_replaced`: customers still have a value from before a deferred edit, and this edit changes it at once. `proration_unset`: the plan now has a fee and units, but neither rollover nor prorateIncluded. `add_on_price_removed`: subscribers with a price that stripePriceIds no longer lists lose the add-on, and Stripe still charges them",
       ),
   }),
 };
@@ -151,11 +152,12 @@ export const catalogRoutes: readonly Route[] = [
     auth: "operator",
     body: planBody,
     responses: { 200: savedPlanResponse },
-    async handle({ params: { key = "" }, body, backend }) {
+    async handle({ params: { key = "" }, body, backend, deps }) {
       if ((body.key ?? key) !== key)
         return invalidResponse([{ path: "key", message: "key must match the key in the path" }]);
-      const saved = await backend.mutation(catalog.putPlan, { ...body, key });
-      return jsonResponse({ ...saved, plan: withCapsInApiFormat(saved.plan) });
+      const saved = await backend.mutation(catalog.putPlan, { ...body, key, reportLater: body.correct });
+      const reported = await withCorrectionReport({ backend, deps }, saved);
+      return jsonResponse({ ...reported, plan: withCapsInApiFormat(saved.plan) });
     },
   }),
   route({
@@ -168,9 +170,10 @@ export const catalogRoutes: readonly Route[] = [
     body: z.strictObject({ name: name.optional(), ...planTermsBody, ...planPatchBody, ...planChange }),
     responses: { 200: savedPlanResponse },
     problems: ["not_found"],
-    async handle({ params: { key = "" }, body, backend }) {
-      const saved = await backend.mutation(catalog.updatePlan, { ...body, key });
-      return jsonResponse({ ...saved, plan: withCapsInApiFormat(saved.plan) });
+    async handle({ params: { key = "" }, body, backend, deps }) {
+      const saved = await backend.mutation(catalog.updatePlan, { ...body, key, reportLater: body.correct });
+      const reported = await withCorrectionReport({ backend, deps }, saved);
+      return jsonResponse({ ...reported, plan: withCapsInApiFormat(saved.plan) });
     },
   }),
   route({

@@ -7,6 +7,7 @@ import { packError } from "../../../providers/stripe/limits.ts";
 import { type CallResult, convexApi } from "../../backend/convex-functions.ts";
 import { ApiProblem, jsonResponse } from "../responses.ts";
 import { planBody, savedPlanResponse } from "./catalog-routes.ts";
+import { withCorrectionReport } from "./correction-report.ts";
 import { featureBody } from "./feature-routes.ts";
 import { type FieldChange, fieldChanges } from "./field-changes.ts";
 import { modelBody, readModel } from "./model-routes.ts";
@@ -185,7 +186,10 @@ export const priceListRoutes: readonly Route[] = [
             .map(([name, model]) => listedModel(name, model, deps.nowMs())),
         ),
         dryRun,
+        reportLater: correct.length > 0 || undefined,
       });
+      for (const [index, plan] of pushed.plans.entries())
+        pushed.plans[index] = await withCorrectionReport({ backend, deps }, plan);
       const changes = [
         ...pushed.features.map(({ before, after }) => changeOf("feature", after.key, before, after)),
         ...pushed.models.map(({ before, after }) => changeOf("model", after.name, before, after)),

@@ -31,6 +31,7 @@ import {
   pricingFields,
   withCapsInApiFormat,
 } from "../catalog/pricing-schemas.ts";
+import { withCorrectionReport } from "../catalog/correction-report.ts";
 import { type Route, route } from "../route.ts";
 import { invalidField, validate } from "../validate.ts";
 import { emulatorControl } from "../../backend/emulator-control.ts";
@@ -162,7 +163,7 @@ const changedCustomer = savedCustomerResponse.extend({
   warnings: z
     .array(z.object({ code: z.string(), message: z.string() }))
     .describe(
-      "Effects that may be unintended. `fee_still_owed`: the open cycle still owes a higher fee. `next_plan_removed`: a scheduled change was removed. `next_seats_removed`: the new seats replace a scheduled count. `next_plan_not_restored`: correctFee does not restore a scheduled change that was removed earlier. `total_unknown`: the open cycle has adjustments in a currency other than the new plan's. `own_settings_kept`: the customer changed plans and keeps its own settings. `add_on_overridden`: its own limits or flags take the place of an add-on's. `max_overage_ignored`: the feature has no price. `rolled_units_dropped`: the new plan has no rollover. `earlier_fee_lowered`: correctFee reaches further back than the latest change. `no_fee_lowered`: correctFee found no higher fee, and acted as an ordinary change. `overage_kept`: usage that was billed because of the corrected mistake needs an adjustment, prepaid units that it spent need a new grant, or an earlier credit for it was too large. `change_reverted`: correct undoes what the request omits. `year_billed_again`: the customer left a yearly plan early, and an earlier statement has charged the same time. `no_subscription`: you sell through Stripe, but it will not invoice this paid plan",
+      "Effects that may be unintended. `fee_still_owed`: the open cycle still owes a higher fee. `next_plan_removed`: a scheduled change was removed. `next_seats_removed`: the new seats replace a scheduled count. `next_plan_not_restored`: correctFee does not restore a scheduled change that was removed earlier. `total_unknown`: the open cycle has adjustments in a currency other than the new plan's. `own_settings_kept`: the customer changed plans and keeps its own settings. `add_on_overridden`: its own limits or flags take the place of an add-on's. `max_overage_ignored`: the feature has no price. `rolled_units_dropped`: the new plan has no rollover. `earlier_fee_lowered`: correctFee reaches further back than the latest change. `no_fee_lowered`: correctFee found no higher fee, and acted as an ordinary change. `overage_kept`: usage that was billed because of the corrected mistake needs an adjustment, prepaid units that it spent need a new grant, an earlier credit for it was too large, or the usage was not checked. `statements_unchecked`: the correction was saved, but its statements could not be listed, so send it again. `change_reverted`: correct undoes what the request omits. `year_billed_again`: the customer left a yearly plan early, and an earlier statement has charged the same time. `no_subscription`: you sell through Stripe, but it will not invoice this paid plan",
     ),
 });
 export const customerParams = z.object({ externalId: externalIdSchema });
@@ -185,7 +186,7 @@ export const customerRoutes: readonly Route[] = [
     },
     problems: ["customer_conflict", "limit_of_plan"],
     repeatAdvice: "It is safe to retry.",
-    async handle({ params, body: { kindeUserId, kindeOrgCode, dryRun, ...fields }, backend }) {
+    async handle({ params, body: { kindeUserId, kindeOrgCode, dryRun, ...fields }, backend, deps }) {
       const change = { ...fields, ...validate(customerParams, params) };
       const ownerId = kindeUserId ?? kindeOrgCode;
       if (dryRun && ownerId !== undefined)
@@ -193,9 +194,13 @@ export const customerRoutes: readonly Route[] = [
           "dryRun",
           "dryRun cannot preview a link to Kinde. Omit kindeUserId and kindeOrgCode.",
         );
-      const result = await (ownerId === undefined
-        ? backend.mutation(customers.put, { ...change, dryRun })
-        : backend.action(customers.putLinked, { ...change, ownerId }));
+      const result =
+        ownerId === undefined
+          ? await withCorrectionReport(
+              { backend, deps },
+              await backend.mutation(customers.put, { ...change, dryRun, reportLater: change.correct }),
+            )
+          : await backend.action(customers.putLinked, { ...change, ownerId });
       return jsonResponse(
         { warnings: [], ...result, customer: withCapsInApiFormat(result.customer) },
         result.created && !dryRun ? 201 : 200,

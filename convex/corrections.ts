@@ -1,0 +1,14 @@
+import { operatorOrServiceQuery } from "./lib/functions";
+import { readPendingReport } from "./model/operations/correctionReport";
+import { correctionReportValidator, pendingReportValidator } from "./model/statements/misstated";
+
+export const experimental_reuseContext = true;
+
+/** Lists the statements to adjust after a correction that was saved with `reportLater`. */
+export const report = operatorOrServiceQuery({
+  allowReadOnly: true,
+  args: pendingReportValidator.fields,
+  returns: correctionReportValidator,
+  handler: (ctx, pending) =>
+    readPendingReport(ctx, { ...pending, savedAtMs: Math.min(pending.savedAtMs, Date.now()) }),
+});

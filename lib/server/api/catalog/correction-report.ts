@@ -1,0 +1,50 @@
+import { type CallArgs, type CallResult, convexApi } from "../../backend/convex-functions.ts";
+import { BackendError } from "../../backend/convex.ts";
+import type { RouteContext } from "../route.ts";
+
+type Context = Pick<RouteContext<unknown, unknown>, "backend" | "deps">;
+type PendingReport = CallArgs<typeof convexApi.corrections.report>;
+type Correction = CallResult<typeof convexApi.corrections.report>["correction"];
+
+interface Saved {
+  readonly warnings: readonly { readonly code: string; readonly message: string }[];
+  readonly correction?: Correction;
+  readonly pendingReport?: PendingReport;
+}
+
+const UNCHECKED = {
+  code: "statements_unchecked",
+  message:
+    "The correction was saved, but the statements that need an adjustment could not be listed. Send the same request again to list them",
+};
+
+/** Completes the result of a change that was saved with `reportLater`. It does not fail the request, which has committed. */
+export async function withCorrectionReport<Result extends Saved>(
+  context: Context,
+  saved: Result,
+): Promise<Result> {
+  const { pendingReport } = saved;
+  if (pendingReport === undefined) return saved;
+  const { correction, warnings } = await readReport(context, pendingReport);
+  // A plan's warnings always have a feature.
+  const feature = "accountId" in pendingReport.subject ? undefined : "";
+  const added = warnings.map((warning) => ({ ...warning, feature }));
+  return { ...saved, pendingReport: undefined, correction, warnings: [...saved.warnings, ...added] };
+}
+
+async function readReport(
+  { backend, deps }: Context,
+  pending: PendingReport,
+): Promise<Pick<Required<Saved>, "correction" | "warnings">> {
+  try {
+    return await backend.query(convexApi.corrections.report, pending);
+  } catch (error) {
+    if (!(error instanceof BackendError)) throw error;
+    deps.log({ event: "backend_failed", errorId: deps.newId(), fault: error.fault, message: error.message });
+    const { replaces } = pending;
+    return {
+      correction: { replaces, statementsToAdjust: 0, isCountExact: false, statements: [] },
+      warnings: [UNCHECKED],
+    };
+  }
+}
