@@ -1,11 +1,17 @@
 import { mkdtempSync } from "node:fs";
 import { join } from "node:path";
+import { Readable } from "node:stream";
 import { expect, inject, test } from "vitest";
 import {
   OPERATOR_KEY,
   type SimulatedServers,
   withSimulatedServers,
 } from "../../scripts/dev/bench/server-model.ts";
+import { apiServer } from "../../lib/rules/archive/api-server.ts";
+import { type ArchiveStore, runArchive } from "../../lib/rules/archive/run.ts";
+import { hashApiKey } from "../../lib/server/auth/api-keys.ts";
+import { DAY_MS } from "../../lib/shared/durations.ts";
+import { patchRow } from "../helpers/local-backend.ts";
 import { recordClicks } from "../features/links/clicking.ts";
 
 /* Long writes beside ordinary traffic, on the model of Convex, where transactions run together and conflict. */
@@ -20,10 +26,23 @@ async function openWorld(model: SimulatedServers) {
   const operator = client(OPERATOR_KEY);
   const { secret } = await operator("POST /service-keys");
   await client(secret)("PUT /customers/busy", { limits: { tokens: 1e12 }, jobsPerMinute: 1e6 });
+  let jobCount = 0;
   return {
     model,
+    operator,
+    secret,
+    client,
+    service: client(secret),
+    rollUp: () =>
+      model.engine.action("rollups:refresh", { ...model.engine.operator, keyHash: hashApiKey(OPERATOR_KEY) }),
     busy: client(secret, "busy"),
-    /** Runs `work` while `each` starts at this rate. Returns the work's result, and how often `each` ran. */
+    /** Runs a job of 10 units. Returns false if a request got 503. */
+    async job(this: void, send: ReturnType<typeof client>, fields = {}) {
+      const started = await send("POST /jobs", { key: `job ${jobCount++}`, units: 10, ...fields });
+      const settlement = { outcome: "completed", usedUnits: 10 };
+      return started !== null && (await send(`POST /jobs/${started.job.id}/settle`, settlement)) !== null;
+    },
+    /** Runs `work` while `each` starts at this rate. Every `each` must succeed. */
     async beside<Result>(
       this: void,
       perSecond: number,
@@ -38,8 +57,11 @@ async function openWorld(model: SimulatedServers) {
           await model.sleep(1000 / perSecond);
         }
       };
-      const [result] = await Promise.all([work().finally(() => (state.isDone = true)), traffic()]);
-      return { result, count: (await Promise.all(started)).length };
+      const working = model.sleep(1000).then(work);
+      const [result] = await Promise.all([working.finally(() => (state.isDone = true)), traffic()]);
+      const outcomes = await Promise.all(started);
+      expect(outcomes.filter((outcome) => !outcome)).toEqual([]);
+      return { result, count: outcomes.length };
     },
   };
 }
@@ -65,3 +87,189 @@ test("1,000 clicks are refunded while ten links get 20 clicks a second", { timeo
     expect((await busy("GET /usage/statement")).lines).toMatchObject([{ feature: "clicks", units: count }]);
   });
 });
+
+test.each(["a service key", "its own key"])(
+  "a run of 200 children is refunded while its customer starts two jobs a second with %s",
+  { timeout: 180_000 },
+  async (keyKind) => {
+    await onConvex(async ({ operator, busy, service, client, job, beside }) => {
+      const parentJobId = (await busy("POST /jobs", { key: "run", units: 2000, keepForMs: 600_000 })).job.id;
+      for (let count = 0; count < 200; count += 1) await job(busy, { parentJobId });
+      await busy(`POST /jobs/${parentJobId}/settle`, { outcome: "failed", usedUnits: 0 });
+      const isOwn = keyKind === "its own key";
+      const own = await service("POST /customers/busy/keys", { scopes: ["jobs:write"] });
+      const sender = isOwn ? client(own.secret) : busy;
+      // The server has not seen a new key, so it must look up the key's account.
+      const refunder = isOwn ? client((await operator("POST /service-keys")).secret, "busy") : busy;
+      const { result, count } = await beside(
+        2,
+        () => job(sender),
+        () => refunder("POST /usage/refunds", { jobId: parentJobId }),
+      );
+      expect(result).toMatchObject({ refund: { refundedUnits: 2000 }, replayed: false });
+      expect(await busy("POST /usage/refunds", { jobId: parentJobId })).toMatchObject({ replayed: true });
+      expect(await busy("GET /usage")).toMatchObject({ usedUnits: 10 * count, heldUnits: 0 });
+    });
+  },
+);
+
+const planAt = (price: string, fields = {}) => ({
+  name: "Pro",
+  limits: { tokens: null },
+  currency: "USD",
+  prices: { tokens: price },
+  included: { tokens: 5 },
+  fee: { amount: "20" },
+  ...fields,
+});
+const RIGHT = planAt("0.05", { included: { tokens: 50 } });
+const otherPlans = (plan: object) =>
+  Object.fromEntries(Array.from({ length: 30 }, (_, index) => [`other${index}`, plan]));
+
+/** Returns the ordinary traffic of a plan with 60 customers, each with its rate per second. */
+async function openPlan({ model, operator, service, client, secret, job, rollUp }: World) {
+  await operator("PUT /price-list", { plans: { pro: planAt("0.05"), ...otherPlans(planAt("1")) } });
+  const signUp = (id: string) => service(`PUT /customers/${id}`, { plan: "pro" });
+  for (let index = 0; index < 60; index += 1) {
+    await signUp(`c${index}`);
+    await job(client(secret, `c${index}`));
+  }
+  await rollUp();
+  const storeRollup = () => model.engine.mutation("rollups:finish", { asOfMs: model.nowMs() });
+  return {
+    // With thousands of customers, the rollup stores a batch several times a second.
+    "the rollup": [3, () => storeRollup().then(() => true)],
+    jobs: [10, (index: number) => job(client(secret, `c${index % 60}`))],
+    "sign-ups": [1, (index: number) => signUp(`new${model.nowMs()}-${index}`)],
+  } as const;
+}
+
+test.each(["the rollup", "jobs", "sign-ups"] as const)(
+  "a plan with 60 customers is corrected beside %s",
+  { timeout: 180_000 },
+  async (traffic) => {
+    await onConvex(async (world) => {
+      const { operator, beside } = world;
+      const [perSecond, each] = (await openPlan(world))[traffic];
+      const requests = [
+        ["PUT /plans/pro", { ...RIGHT, correct: true, dryRun: true }],
+        ["PUT /plans/pro", { ...RIGHT, correct: true }],
+        ["PATCH /plans/pro", { prices: RIGHT.prices, included: RIGHT.included, correct: true }],
+        ["PUT /price-list", { plans: { pro: RIGHT, ...otherPlans(RIGHT) }, correct: ["pro"] }],
+      ] as const;
+      for (const [line, body] of requests) {
+        await operator("PUT /plans/pro", planAt("5"));
+        const { result } = await beside(perSecond, each, () => operator(line, body));
+        expect
+          .soft(result?.changes?.[0] ?? result, line)
+          .toMatchObject({ correction: { isCountExact: false } });
+        const { plan } = await operator("GET /plans/pro");
+        expect.soft(plan.prices.tokens, line).toBe("dryRun" in body ? "5" : "0.05");
+      }
+    });
+  },
+);
+
+test("a correction gives a plan its first fee beside sign-ups", { timeout: 180_000 }, async () => {
+  await onConvex(async (world) => {
+    const { operator, service, beside } = world;
+    await operator("PUT /plans/pro", planAt("0.05", { fee: null }));
+    const signUp = (id: string) => service(`PUT /customers/${id}`, { plan: "pro" });
+    for (let index = 0; index < 150; index += 1) await signUp(`c${index}`);
+    const { result } = await beside(
+      1,
+      (index) => signUp(`new${index}`),
+      () => operator("PATCH /plans/pro", { fee: { amount: "20" }, correct: true }),
+    );
+    expect(result).toMatchObject({ plan: { fee: { amount: "20" } } });
+  });
+});
+
+test("a customer's year-old mistake is corrected beside its jobs", { timeout: 180_000 }, async () => {
+  await onConvex(async ({ model, operator, service, busy, job, beside }) => {
+    await operator("PUT /plans/pro", planAt("0.05", { fee: { amount: "20", perSeat: true } }));
+    await service("PUT /customers/busy", { plan: "pro", seats: 500 });
+    model.skipMs(370 * DAY_MS);
+    await job(busy);
+    const { result } = await beside(
+      5,
+      () => job(busy),
+      () => service("PUT /customers/busy", { plan: "pro", seats: 5, correct: true }),
+    );
+    expect(result).toMatchObject({ customer: { seats: 5 }, correction: { statementsToAdjust: 12 } });
+  });
+});
+
+test("100 links are imported while their account gets 20 clicks a second", { timeout: 180_000 }, async () => {
+  await onConvex(async ({ model, secret, busy, beside }) => {
+    const { link } = await busy("POST /links", { target: "https://example.com/" });
+    const links = Array.from({ length: 100 }, (_, index) => ({
+      code: `code${index}`,
+      target: `https://example.com/${index}`,
+    }));
+    const args = { keyHash: hashApiKey(secret), onBehalfOf: "busy", links, dryRun: false };
+    const { result } = await beside(
+      20,
+      () => recordClicks(model, link.id, 1),
+      () => model.mutation("links:importBatch", args),
+    );
+    expect(result).toEqual(links.map(() => "created"));
+  });
+});
+
+test.each(["the rollup", "jobs"] as const)(
+  "a day is archived beside %s",
+  { timeout: 180_000 },
+  async (traffic) => {
+    await onConvex(async (world) => {
+      const { model, operator, client, secret, beside, rollUp } = world;
+      const [perSecond, each] = (await openPlan(world))[traffic];
+      for (const customer of ["c0", "c1", "c2"]) {
+        const events = Array.from({ length: 100 }, (_, index) => ({ key: `event ${index}`, units: 1 }));
+        await client(secret, customer)("POST /usage/events", { events });
+      }
+      model.skipMs(45 * DAY_MS);
+      await rollUp();
+      const server = apiServer((method, path, body) => operator(`${method} ${path}`, body));
+      // Virtual time would run on while a real file is written.
+      const filed: string[] = [];
+      const folder: ArchiveStore = {
+        async write(dayMs, pages) {
+          for await (const page of pages) filed.push(...page);
+          return { dayMs, sha256: "0".repeat(64), lines: filed.length };
+        },
+        read: () => Readable.from(filed),
+      };
+      const { result } = await beside(perSecond, each, () =>
+        runArchive(server, folder, { keepDays: 40, nowMs: model.nowMs }),
+      );
+      expect(result).toMatchObject([{ lines: 360, doneLines: 360, keptLines: 0 }]);
+    });
+  },
+);
+
+test(
+  "300 clicks move to a new agreement while their link gets 20 a second",
+  { timeout: 180_000 },
+  async () => {
+    await onConvex(async ({ model, service, busy, beside }) => {
+      const { engine } = model.engine;
+      const { accountId } = (await service("GET /customers/busy")).customer;
+      const { link } = await busy("POST /links", { target: "https://example.com/" });
+      const { accountId: survivorId } = (await service("PUT /customers/survivor", {})).customer;
+      await recordClicks(model, link.id, 300);
+      await patchRow(engine, accountId, { mergedIntoAccountId: survivorId });
+      await patchRow(engine, link.id, { accountId: survivorId });
+      const { count } = await beside(
+        20,
+        () => recordClicks(model, link.id, 1),
+        async () => {
+          await engine.mutation("agreements:move", { accountId, fromMs: 0, at: null, cursor: null });
+          await model.sleep(20_000);
+        },
+      );
+      const { usage } = await service("GET /customers/survivor");
+      expect(usage.at(-1)).toMatchObject({ feature: "clicks", usedUnits: 300 + count });
+    });
+  },
+);
