@@ -20,9 +20,11 @@ type World = Awaited<ReturnType<typeof openWorld>>;
 
 async function openWorld(model: SimulatedServers) {
   const server = model.addServer(true);
-  const client = (key: string, customer?: string) => (line: string, body?: object) =>
-    // oxlint-disable-next-line typescript/no-explicit-any -- tests assert the shapes
-    server<any>(key, line, body, customer);
+  const client =
+    (key: string, customer?: string, send = server) =>
+    (line: string, body?: object) =>
+      // oxlint-disable-next-line typescript/no-explicit-any -- tests assert the shapes
+      send<any>(key, line, body, customer);
   const operator = client(OPERATOR_KEY);
   const { secret } = await operator("POST /service-keys");
   await client(secret)("PUT /customers/busy", { limits: { tokens: 1e12 }, jobsPerMinute: 1e6 });
@@ -88,17 +90,18 @@ test("1,000 clicks are refunded while ten links get 20 clicks a second", { timeo
   });
 });
 
-test.each(["a service key", "its own key"])(
+test.each(["a service key", "its own key", "its own key on another server"])(
   "a run of 200 children is refunded while its customer starts two jobs a second with %s",
   { timeout: 180_000 },
   async (keyKind) => {
-    await onConvex(async ({ operator, busy, service, client, job, beside }) => {
+    await onConvex(async ({ model, operator, busy, service, client, job, beside }) => {
       const parentJobId = (await busy("POST /jobs", { key: "run", units: 2000, keepForMs: 600_000 })).job.id;
       for (let count = 0; count < 200; count += 1) await job(busy, { parentJobId });
       await busy(`POST /jobs/${parentJobId}/settle`, { outcome: "failed", usedUnits: 0 });
-      const isOwn = keyKind === "its own key";
+      const isOwn = keyKind !== "a service key";
       const own = await service("POST /customers/busy/keys", { scopes: ["jobs:write"] });
-      const sender = isOwn ? client(own.secret) : busy;
+      const ownServer = keyKind.endsWith("another server") ? model.addServer(true) : undefined;
+      const sender = isOwn ? client(own.secret, undefined, ownServer) : busy;
       // The server has not seen a new key, so it must look up the key's account.
       const refunder = isOwn ? client((await operator("POST /service-keys")).secret, "busy") : busy;
       const { result, count } = await beside(
@@ -273,3 +276,30 @@ test(
     });
   },
 );
+
+test("100 jobs of one customer are refunded at once", { timeout: 180_000 }, async () => {
+  await onConvex(async ({ busy, job }) => {
+    for (let count = 0; count < 100; count += 1) await job(busy);
+    const { jobs } = await busy("GET /jobs?limit=100");
+    await Promise.all(jobs.map(({ id }: { id: string }) => busy("POST /usage/refunds", { jobId: id })));
+    expect(await busy("GET /usage")).toMatchObject({ usedUnits: 0 });
+  });
+});
+
+test("the audit repairs a budget beside ten jobs a second", { timeout: 180_000 }, async () => {
+  await onConvex(async ({ model, operator, busy, job, beside }) => {
+    const { engine } = model.engine;
+    const events = Array.from({ length: 100 }, (_, index) => ({ key: `event ${index}`, units: 1 }));
+    await busy("POST /usage/events", { events });
+    const { storage, catalog } = engine.runtime;
+    const [budget] = storage.scanDocuments(catalog.find("budgets")!.number, "", null, "asc", 1);
+    await patchRow(engine, budget![1].value["_id"] as string, { usedUnits: 5 });
+    const { result, count } = await beside(
+      10,
+      () => job(busy),
+      () => operator("POST /ops/audit"),
+    );
+    expect(result).toMatchObject({ repaired: 1 });
+    expect(await busy("GET /usage")).toMatchObject({ usedUnits: 100 + 10 * count });
+  });
+});

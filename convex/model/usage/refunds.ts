@@ -31,6 +31,7 @@ import type { RefundResult } from "./refundResult";
  * account's jobs wait for the whole transaction.
  */
 const CHILDREN_PER_TRANSACTION = 25;
+const CHILDREN_PER_SHORT_TRANSACTION = 4;
 
 export const refundArgs = {
   jobId: v.optional(v.string()),
@@ -40,6 +41,8 @@ export const refundArgs = {
   recordedBy: v.optional(literals("service", "customer")),
   /** For a run, the `resumeAfter` of the previous result. */
   resumeAfter: v.optional(v.number()),
+  /** For a run, asks for a transaction that is short enough to commit beside another server's jobs. */
+  isShort: v.optional(v.boolean()),
 };
 type RefundRequest = ObjectType<typeof refundArgs>;
 
@@ -50,7 +53,7 @@ type RefundRequest = ObjectType<typeof refundArgs>;
 export async function refundUsage(
   unit: UnitOfWork,
   { actor, isService }: Principal,
-  { jobId, eventKey, linkId, fromMs, toMs, recordedBy, resumeAfter }: RefundRequest,
+  { jobId, eventKey, linkId, fromMs, toMs, recordedBy, resumeAfter, isShort }: RefundRequest,
 ): Promise<RefundResult> {
   if (!isService) refuse("forbidden", "A refund needs a service key");
   if ([jobId, eventKey, linkId].filter((name) => name !== undefined).length !== 1)
@@ -81,7 +84,8 @@ export async function refundUsage(
       "not_found",
       await withRefundWindow(unit.ctx, "Some of this run's children may have been archived"),
     );
-  const children = job.children === undefined ? [] : await nextChildren(unit, job, resumeAfter);
+  const count = isShort ? CHILDREN_PER_SHORT_TRANSACTION : CHILDREN_PER_TRANSACTION;
+  const children = job.children === undefined ? [] : await nextChildren(unit, job, count, resumeAfter);
   // Refund up to two entries per job. A job that used nothing has none, and a job that outlived its lease can have a
   // second entry for its late usage.
   const results: RefundResult[] = [];
@@ -95,7 +99,7 @@ export async function refundUsage(
     refund: viewRefund(job.feature, job.cycle, sumParts(results.map(({ refund }) => refund))),
     replayed: results.length > 0 && results.every(({ replayed }) => replayed),
     warnings: mergeRefundWarnings(results),
-    resumeAfter: children[CHILDREN_PER_TRANSACTION - 1]?._creationTime,
+    resumeAfter: children[count - 1]?._creationTime,
   };
 }
 
@@ -130,11 +134,16 @@ export async function viewClickRefund(
   };
 }
 
-function nextChildren({ ctx }: UnitOfWork, parent: Doc<"jobs">, afterMs = 0): Promise<Doc<"jobs">[]> {
+function nextChildren(
+  { ctx }: UnitOfWork,
+  parent: Doc<"jobs">,
+  count: number,
+  afterMs = 0,
+): Promise<Doc<"jobs">[]> {
   return ctx.db
     .query("jobs")
     .withIndex("by_parent", (q) => q.eq("parentJobId", parent._id).gt("_creationTime", afterMs))
-    .take(CHILDREN_PER_TRANSACTION);
+    .take(count);
 }
 
 export async function reverseEntry(

@@ -173,8 +173,9 @@ class AccountQueues {
       const batch = queue.take(first.isAlone ? 1 : shared ? GATE_BATCH_MAX : EMBEDDED_BATCH_MAX);
       const isRefused = (await this.#send(batch)) === "refused";
       // Pause between batches. Otherwise other servers and background workers would lose every write conflict on this
-      // account.
-      if (shared && !isRefused && (batch.length > 1 || !queue.isEmpty)) await shared.sleep(PAUSE_MS);
+      // account. Refunds are not batched, so with a pause after each, a burst of them would time out.
+      const isBusy = batch[0]?.call.call !== "refund" && (batch.length > 1 || !queue.isEmpty);
+      if (shared && !isRefused && isBusy) await shared.sleep(PAUSE_MS);
     }
     this.#queues.delete(name);
   }

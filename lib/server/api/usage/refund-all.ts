@@ -1,5 +1,6 @@
 import { sumParts } from "../../../rules/ledger/parts.ts";
 import { mergeRefundWarnings } from "../../../rules/usage/refund-warnings.ts";
+import { isBackendBusy } from "../../backend/conflict-retry.ts";
 import { type CallArgs, type CallResult, convexApi } from "../../backend/convex-functions.ts";
 import { type JsonResponse, jsonResponse } from "../responses.ts";
 import type { RouteContext } from "../route.ts";
@@ -18,12 +19,23 @@ export async function refundAll(
   { backend, deps }: Context,
   request: CallArgs<Refund>,
 ): Promise<CallResult<Refund>> {
-  const first = await backend.mutation(convexApi.usage.refund, request);
+  let isShort: true | undefined;
+  const refundPage = async (resumeAfter?: number): Promise<CallResult<Refund>> => {
+    try {
+      return await backend.mutation(convexApi.usage.refund, { ...request, resumeAfter, isShort });
+    } catch (error) {
+      if (isShort || request.jobId === undefined || !isBackendBusy(error)) throw error;
+      // The queue keeps only this server's jobs out of the way.
+      isShort = true;
+      return await refundPage(resumeAfter);
+    }
+  };
+  const first = await refundPage();
   if (first.progress !== undefined)
     return await waitForClickRefund({ backend: backend.forCustomer(undefined), deps }, first.progress.id);
   const pages = [first];
   for (let { resumeAfter } = first; resumeAfter !== undefined;) {
-    const page = await backend.mutation(convexApi.usage.refund, { ...request, resumeAfter });
+    const page = await refundPage(resumeAfter);
     pages.push(page);
     ({ resumeAfter } = page);
   }

@@ -103,7 +103,7 @@ test.each([
 });
 
 test.each([
-  ["a job's refund on Convex", false, { jobId: "r" }, ["a", "b c", "pause", "r", "pause", "d"]],
+  ["a job's refund on Convex", false, { jobId: "r" }, ["a", "b c", "pause", "r", "d"]],
   ["an event's refund on Convex", false, { key: "r" }, ["a", "r", "b c", "pause", "d"]],
   ["a job's refund on the embedded engine", true, { jobId: "r" }, ["a", "r", "b c", "d"]],
 ])("%s is sent alone", async (_, isEmbedded, args, transactions) => {
