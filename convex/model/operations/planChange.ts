@@ -11,7 +11,7 @@ import { trackFeeStatements } from "../statements/feeStatements";
 import { correctionValidator, pendingReportValidator, type reportArgs } from "../statements/misstated";
 import { readPendingReport } from "./correctionReport";
 import { chargeChangesOf, type CorrectedCharges, readCorrectedCharges } from "./reductions";
-import { customersReachedSince } from "./planCustomers";
+import { withFormerCustomers } from "./planCustomers";
 
 export const experimental_reuseContext = true;
 
@@ -73,7 +73,7 @@ async function watchFormerCustomers(
   sinceMs: number,
   nowMs: number,
 ): Promise<void> {
-  const { accounts } = await customersReachedSince(ctx, { key: planKey }, sinceMs, nowMs);
+  const { accounts } = await withFormerCustomers(ctx, planKey, sinceMs, []);
   for (const { _id, hadFee, localPlanKey, deletedAtMs } of accounts) {
     if (hadFee || (localPlanKey === planKey && deletedAtMs === null)) continue;
     await ctx.db.patch(_id, { hadFee: true });

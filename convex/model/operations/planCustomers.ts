@@ -1,5 +1,6 @@
 import { cycleAt } from "../../../lib/rules/billing/cycle";
 import { countOf } from "../../../lib/rules/pricing/add-ons";
+import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { accountSubject, rowBeforeRevision } from "../catalog/history";
 import { CUSTOMERS_READ_MAX, customersOfPlan, customersWithAddOns } from "../catalog/pendingEdits";
@@ -30,6 +31,17 @@ export function customersReachedSince(
 /** The customers that have been on a plan since an instant, including those that have left it or were deleted. */
 async function customersSince(ctx: QueryCtx, planKey: string, sinceMs: number): Promise<Reach> {
   const current = await customersOfPlan(ctx, planKey, CUSTOMERS_READ_MAX);
+  const { accounts, hasMore } = await withFormerCustomers(ctx, planKey, sinceMs, current);
+  return { accounts, hasMore: hasMore || current.length === CUSTOMERS_READ_MAX, planKey };
+}
+
+/** Adds to `current` the customers that have left a plan since an instant, or were deleted. They may have returned. */
+export async function withFormerCustomers(
+  ctx: QueryCtx,
+  planKey: string,
+  sinceMs: number,
+  current: readonly Doc<"accounts">[],
+): Promise<Reach> {
   const deleted = await ctx.db
     .query("accounts")
     .withIndex("by_local_plan", (q) => q.eq("localPlanKey", planKey).gte("deletedAtMs", sinceMs))
@@ -47,9 +59,8 @@ async function customersSince(ctx: QueryCtx, planKey: string, sinceMs: number): 
     const account = hasLeft ? await ctx.db.get(id) : null;
     if (account !== null) accounts.set(subject, account);
   }
-  const hasMore =
-    current.length === CUSTOMERS_READ_MAX || Math.max(deleted.length, changes.length) === CHANGES_READ_MAX;
-  return { accounts: [...accounts.values()], hasMore, planKey };
+  const hasMore = Math.max(deleted.length, changes.length) === CHANGES_READ_MAX;
+  return { accounts: [...accounts.values()], hasMore };
 }
 
 /** The customers that have had an add-on since the cycle of an instant, including those that removed it or were deleted. */

@@ -123,9 +123,11 @@ export async function pushPriceList(
     pushed.packs.push({ before, after, warning });
     packs.delete(change.key);
   }
+  // A correction is reported as repricing in any case, so it can skip this long read.
   for (const plan of pushed.plans)
     if (
       plan.before &&
+      !plan.pendingReport &&
       !isSameValue(pricingOf(plan.before), pricingOf(plan.after)) &&
       (await hasReadsLeft(ctx))
     )
