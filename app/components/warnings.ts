@@ -37,7 +37,7 @@ export async function showingWarnings<Result>(
   const { warnings = [] } = (result ?? {}) as { readonly warnings?: readonly ApiWarning[] };
   // Messages are not compared, because a prorated amount in one changes by the second.
   for (const { code, feature, message } of warnings)
-    if (!seen.some((each) => each.code === code && each.feature === feature))
+    if (!seen.some((each) => each.code === code && (each.feature ?? "") === (feature ?? "")))
       show(withoutRequestAdvice(message));
   return result;
 }

@@ -205,6 +205,7 @@ test("a correction credits the customers that it checked, and counts the others"
     await dialog.getByLabel("Credit 25 customers").check();
     await dialog.getByRole("button", { name: "Correct", exact: true }).click();
     await expect(page.getByText("Pro corrected")).toBeVisible();
+    await expect(page.getByText("Check this correction")).toHaveCount(0);
     const totalOf = async (customer: string) => (await client.usage.statement({ customer })).total;
     expect([await totalOf("c24"), await totalOf("c25")]).toEqual(["0.00", "4.00"]);
   } finally {
