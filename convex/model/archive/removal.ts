@@ -1,4 +1,4 @@
-import { v } from "convex/values";
+import { type Infer, v } from "convex/values";
 import {
   type ArchivedDay,
   archivedDayValidator,
@@ -21,7 +21,6 @@ import { findRollupState } from "../records/customerIndex";
 import {
   advanceCheckpoints,
   hasRequiredCheckpoint,
-  type RequiredCheckpoint,
   requiredCheckpointsOf,
   requiredCheckpointValidator,
 } from "./checkpoints";
@@ -39,13 +38,22 @@ export const experimental_reuseContext = true;
 /** Deletes the rows of one batch. Returns the day unchanged if the checkpoints need another call to catch up. */
 export async function removeBatch(ctx: ActionCtx, batch: DeletionBatch): Promise<ArchivedDay> {
   const { plan, commit } = internal.model.archive.removal;
-  const { day, needs }: { day: ArchivedDay; needs: RequiredCheckpoint[] } = await ctx.runQuery(plan, batch);
-  return (await advanceCheckpoints(ctx, needs)) ? await ctx.runMutation(commit, batch) : day;
+  const { day, needs, isRolledUp }: Infer<typeof planValidator> = await ctx.runQuery(plan, batch);
+  if (!(await advanceCheckpoints(ctx, needs))) return day;
+  if (!isRolledUp)
+    refuse("invalid", "The rollup worker has not read these entries yet. Try again when it has caught up");
+  return await ctx.runMutation(commit, batch);
 }
+
+const planValidator = v.object({
+  day: archivedDayValidator,
+  needs: v.array(requiredCheckpointValidator),
+  isRolledUp: v.boolean(),
+});
 
 export const plan = internalQuery({
   args: deletionBatchValidator.fields,
-  returns: v.object({ day: archivedDayValidator, needs: v.array(requiredCheckpointValidator) }),
+  returns: planValidator,
   handler: async (ctx, batch) => {
     const day = await requireDay(ctx, batch);
     const lines = await deletableLines(ctx, batch);
@@ -53,9 +61,8 @@ export const plan = internalQuery({
     // because its first run reads only recent entries. The cursor only advances, so `commit` need not check it. Reading
     // it there would conflict with every write of the rollup.
     const rolledUpTime = (await findRollupState(ctx))?.cursors.entries ?? Infinity;
-    if (lines.some(({ entry }) => entry !== undefined && entry._creationTime > rolledUpTime))
-      refuse("invalid", "The rollup worker has not read these entries yet. Try again when it has caught up");
-    return { day: viewDay(day), needs: requiredCheckpointsOf(lines) };
+    const isRolledUp = lines.every(({ entry }) => (entry?._creationTime ?? 0) <= rolledUpTime);
+    return { day: viewDay(day), needs: requiredCheckpointsOf(lines), isRolledUp };
   },
 });
 
