@@ -18,9 +18,9 @@ import { setReviewFinding } from "../reviews/findings";
 
 /**
  * The number of ledger entries that one batch reassigns to other meters. Each may need its corrections read and two
- * rows written, and a longer batch would often lose its conflicts with new usage.
+ * rows written.
  */
-const MOVE_BATCH = 50;
+const MOVE_BATCH = 200;
 
 export const listedAgreementValidator = v.object({
   agreementId: v.string(),
@@ -106,7 +106,8 @@ export async function reassignEntryBatch(
         .gte("atMs", fromMs),
     )
     .paginate({ numItems: MOVE_BATCH, cursor });
-  await moveMisplacedEntries(ctx, account, current.feature, page.page);
+  if (!(await moveMisplacedEntries(ctx, account, current.feature, page.page)))
+    return { fromMs, at: current, cursor };
   const at = page.isDone ? ranges.find((range) => comesAfter(range, current)) : current;
   if (at !== undefined) return { fromMs, at, cursor: nextCursor(page) };
   await reviewArchived(ctx, account._id, fromMs);

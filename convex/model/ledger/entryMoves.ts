@@ -10,16 +10,19 @@ import { correctionsOf } from "./entries";
 import { recordCorrectionEntry } from "./ledger";
 import { meteredAccount, getOrCreateMeter } from "./meters";
 
+/** The moves of one transaction. On Convex, a longer one would often lose its conflicts with new usage. */
+const MOVES_MAX = 50;
+
 /**
  * Moves each of these entries, with its corrections, to the meter that it now belongs to. The usage of a merged account
- * belongs to the account that it was merged into.
+ * belongs to the account that it was merged into. Returns false if some entries are left for another transaction.
  */
 export async function moveMisplacedEntries(
   ctx: MutationCtx,
   account: Doc<"accounts">,
   feature: string,
   entries: readonly Doc<"entries">[],
-): Promise<void> {
+): Promise<boolean> {
   const owner = await accountOf(ctx, account.mergedIntoAccountId ?? account._id);
   const meterOf = meterFinder(await meteredAccount(ctx, owner), feature);
   const meters = new Map<Id<"meters">, Doc<"meters">>();
@@ -38,7 +41,8 @@ export async function moveMisplacedEntries(
   const nowMs = Date.now();
   // Spread over many counters, the moves would conflict with almost every new click.
   const shard = chooseShard(Math.random());
-  for (const pair of correctionPairsFor(rows, meterOf)) {
+  const pairs = correctionPairsFor(rows, meterOf);
+  for (const pair of pairs.slice(0, MOVES_MAX)) {
     for (const { meter, correctsEntryId: corrected, ...moved } of [pair.out, pair.in]) {
       const correctsEntryId = corrected as Id<"entries">;
       const isOwn = meter.accountId === owner._id;
@@ -56,6 +60,7 @@ export async function moveMisplacedEntries(
       );
     }
   }
+  return pairs.length <= MOVES_MAX;
 }
 
 /**
