@@ -1,6 +1,12 @@
 import { operatorOrServiceQuery } from "./lib/functions";
-import { readPendingReport } from "./model/operations/correctionReport";
+import {
+  overagePageArgs,
+  overagePageValidator,
+  readOveragePage,
+  readPendingReport,
+} from "./model/operations/correctionReport";
 import { correctionReportValidator, pendingReportValidator } from "./model/statements/misstated";
+import { cacheBustingArgs } from "./tables/validators";
 
 export const experimental_reuseContext = true;
 
@@ -11,4 +17,11 @@ export const report = operatorOrServiceQuery({
   returns: correctionReportValidator,
   handler: (ctx, pending) =>
     readPendingReport(ctx, { ...pending, savedAtMs: Math.min(pending.savedAtMs, Date.now()) }),
+});
+
+export const overage = operatorOrServiceQuery({
+  allowReadOnly: true,
+  args: { ...overagePageArgs, ...cacheBustingArgs },
+  returns: overagePageValidator,
+  handler: (ctx, page) => readOveragePage(ctx, page, Date.now()),
 });

@@ -359,6 +359,7 @@ import type * as model_statements_feeStatements from "../model/statements/feeSta
 import type * as model_statements_invoicing from "../model/statements/invoicing.js";
 import type * as model_statements_keptOverage from "../model/statements/keptOverage.js";
 import type * as model_statements_misstated from "../model/statements/misstated.js";
+import type * as model_statements_openOverage from "../model/statements/openOverage.js";
 import type * as model_statements_refundable from "../model/statements/refundable.js";
 import type * as model_statements_statement from "../model/statements/statement.js";
 import type * as model_stripe_eventNames from "../model/stripe/eventNames.js";
@@ -826,6 +827,7 @@ declare const fullApi: ApiFromModules<{
   "model/statements/invoicing": typeof model_statements_invoicing;
   "model/statements/keptOverage": typeof model_statements_keptOverage;
   "model/statements/misstated": typeof model_statements_misstated;
+  "model/statements/openOverage": typeof model_statements_openOverage;
   "model/statements/refundable": typeof model_statements_refundable;
   "model/statements/statement": typeof model_statements_statement;
   "model/stripe/eventNames": typeof model_stripe_eventNames;

@@ -1623,7 +1623,7 @@ export interface Operations {
         correctedFromMs?: number;
       };
       /**
-       * Effects that may be unintended. `fee_still_owed`: the open cycle still owes a higher fee. `next_plan_removed`: a scheduled change was removed. `next_seats_removed`: the new seats replace a scheduled count. `next_plan_not_restored`: correctFee does not restore a scheduled change that was removed earlier. `total_unknown`: the open cycle has adjustments in a currency other than the new plan's. `own_settings_kept`: the customer changed plans and keeps its own settings. `add_on_overridden`: its own limits or flags take the place of an add-on's. `max_overage_ignored`: the feature has no price. `rolled_units_dropped`: the new plan has no rollover. `earlier_fee_lowered`: correctFee reaches further back than the latest change. `no_fee_lowered`: correctFee found no higher fee, and acted as an ordinary change. `overage_kept`: usage that was billed because of the corrected mistake needs an adjustment, prepaid units that it spent need a new grant, an earlier credit for it was too large, or the usage was not checked. `statements_unchecked`: the correction was saved, but its statements could not be listed, so send it again. `change_reverted`: correct undoes what the request omits. `year_billed_again`: the customer left a yearly plan early, and an earlier statement has charged the same time. `no_subscription`: you sell through Stripe, but it will not invoice this paid plan
+       * Effects that may be unintended. `fee_still_owed`: the open cycle still owes a higher fee. `next_plan_removed`: a scheduled change was removed. `next_seats_removed`: the new seats replace a scheduled count. `next_plan_not_restored`: correctFee does not restore a scheduled change that was removed earlier. `total_unknown`: the open cycle has adjustments in a currency other than the new plan's. `own_settings_kept`: the customer changed plans and keeps its own settings. `add_on_overridden`: its own limits or flags take the place of an add-on's. `max_overage_ignored`: the feature has no price. `rolled_units_dropped`: the new plan has no rollover. `earlier_fee_lowered`: correctFee reaches further back than the latest change. `no_fee_lowered`: correctFee found no higher fee, and acted as an ordinary change. `overage_kept`: usage that was billed because of the corrected mistake needs an adjustment, prepaid units that it spent need a new grant, or an earlier credit for it was too large. `statements_unchecked`: the correction was saved, but its statements could not be listed, so send it again. `change_reverted`: correct undoes what the request omits. `year_billed_again`: the customer left a yearly plan early, and an earlier statement has charged the same time. `no_subscription`: you sell through Stripe, but it will not invoice this paid plan
        */
       warnings: {
         code: string;
@@ -4659,6 +4659,58 @@ export interface Operations {
     output: {
       key: string;
       removed: true;
+    };
+  };
+  listPlanOverage: {
+    input: {
+      key: string;
+      /**
+       * The correction's `replaces.atMs`
+       */
+      sinceMs: number;
+      /**
+       * From the previous page
+       */
+      cursor?: string;
+    };
+    output: {
+      /**
+       * The open statements to credit
+       */
+      statements: {
+        accountId: string;
+        /**
+         * The customer's name
+         */
+        name: string;
+        cycle: string;
+        currency: string | null;
+        /**
+         * What the right fees and prices would add to the total, whatever adjustments a closed statement has. null if a total is unknown or the currency was wrong
+         */
+        amount: string | null;
+        /**
+         * The cycle gave too many or too few included units. The amount does not cover that
+         */
+        hasWrongIncluded: boolean;
+        /**
+         * Present for the open cycle. Its amount credits the usage that the right included units would have covered, less the adjustments that were added under an earlier adjustmentKey
+         */
+        isOpen?: true;
+        /**
+         * Present for the open cycle. Add the adjustment under this key, so that a retry or another correction of the same mistake lists only the remainder
+         */
+        adjustmentKey?: string;
+      }[];
+      /**
+       * Also names prepaid units to return, and credits that were too large
+       */
+      warning?: string;
+      cursor: string | null;
+      /**
+       * The pages cover the plan's first 2,000 customers, and the former ones among the first 200 changes since the mistake. If false, there may be others
+       */
+      reachesAllCustomers: boolean;
     };
   };
   listPlans: {
@@ -10737,6 +10789,7 @@ export const ROUTES = {
   updatePlan: ["PATCH", "/plans/{key}"],
   getPlan: ["GET", "/plans/{key}"],
   deletePlan: ["DELETE", "/plans/{key}"],
+  listPlanOverage: ["GET", "/plans/{key}/overage", {"items":"statements"}],
   listPlans: ["GET", "/plans"],
   createServiceKey: ["POST", "/service-keys"],
   listServiceKeys: ["GET", "/service-keys"],

@@ -200,7 +200,7 @@ test("a correction credits the customers that it checked, and counts the others"
     await page.getByLabel("The latest edit was a mistake").check();
     await page.getByRole("button", { name: "Save", exact: true }).click();
     const dialog = page.getByRole("dialog", { name: "Correct the open cycle?" });
-    await expect(dialog).toContainText(/35 customers were not checked.*To find what/);
+    await expect(dialog).toContainText(/35 customers were not checked.*plans\/pro\/overage\?sinceMs=\d{13} /);
     await expectAccessible(page, "unchecked customers");
     await dialog.getByLabel("Credit 25 customers").check();
     await dialog.getByRole("button", { name: "Correct", exact: true }).click();

@@ -1,6 +1,16 @@
+import { type Infer, type ObjectType, v } from "convex/values";
+import { must } from "../../../lib/shared/assert";
+import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
+import { findAccount } from "../../lib/lookups";
+import { refuseCursor } from "../../lib/pagination";
+import { refuse } from "../../lib/refuse";
+import { planSubject, replacedTerms } from "../catalog/history";
+import { latestEditOf } from "../catalog/latestEdit";
+import { findLocalPlan } from "../catalog/plans";
 import { requireAccount } from "../customers/openAccount";
 import { type CorrectionReport, describeCorrection, type PendingReport } from "../statements/misstated";
+import { findOpenOverage, misstatedValidator, overageWarnings } from "../statements/openOverage";
 import { customersReachedSince } from "./planCustomers";
 
 /** Describes a saved correction as of the time of its write. */
@@ -15,4 +25,43 @@ export async function readPendingReport(
   // Customers that signed up after the write never had the mistake.
   const accounts = reached.accounts.filter(({ createdAtMs }) => createdAtMs <= savedAtMs);
   return await describeCorrection(ctx, replaces, { ...reached, accounts, changesIncluded }, savedAtMs);
+}
+
+export const overagePageArgs = { key: v.string(), sinceMs: v.number(), cursor: v.optional(v.string()) };
+
+export const overagePageValidator = v.object({
+  statements: v.array(misstatedValidator),
+  warning: v.optional(v.string()),
+  cursor: v.nullable(v.string()),
+  reachesAllCustomers: v.boolean(),
+});
+
+/** Oldest first, so that a customer that leaves the plan between two pages keeps its place. */
+const byAge = (a: Doc<"accounts">, b: Doc<"accounts">): number =>
+  a._creationTime - b._creationTime || Number(a._id > b._id) - Number(a._id < b._id);
+
+/** Checks one page of a corrected plan's customers. The cursor is the last account that was checked. */
+export async function readOveragePage(
+  ctx: QueryCtx,
+  { key, sinceMs, cursor }: ObjectType<typeof overagePageArgs>,
+  nowMs: number,
+): Promise<Infer<typeof overagePageValidator>> {
+  const plan = (await findLocalPlan(ctx, key)) ?? refuse("not_found", `No such plan: ${JSON.stringify(key)}`);
+  // Another time would change the adjustments' keys, so that a customer could be credited twice.
+  const earlier = await replacedTerms(ctx, planSubject(key), { startMs: sinceMs, endMs: sinceMs });
+  if (![(await latestEditOf(ctx, plan)).view.atMs, ...earlier.map(({ fromMs }) => fromMs)].includes(sinceMs))
+    refuse("invalid", "The plan was not edited at this time. Send the correction's replaces.atMs", "sinceMs");
+  const last = cursor === undefined ? null : ((await findAccount(ctx, cursor)) ?? refuseCursor());
+  const reached = await customersReachedSince(ctx, plan, sinceMs, nowMs);
+  const accounts = reached.accounts.filter((each) => last === null || byAge(each, last) > 0).toSorted(byAge);
+  const open = await findOpenOverage(ctx, sinceMs, accounts, nowMs);
+  return {
+    statements: open.statements,
+    warning: overageWarnings(open)[0]?.message,
+    cursor:
+      open.checkedCount < accounts.length
+        ? must(accounts[open.checkedCount - 1], "no account was checked")._id
+        : null,
+    reachesAllCustomers: !reached.hasMore,
+  };
 }

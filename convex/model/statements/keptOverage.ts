@@ -142,7 +142,7 @@ async function findCoveredUnits(
   let last: { entry: Entry; unspentUnits: number } | undefined;
   let paidUnits = 0;
   for await (const entry of newestFirst) {
-    if (allowance.remaining-- <= 0) return last === undefined ? null : "unknown";
+    if (allowance.remaining-- <= 0) return "unknown";
     if (entry.budgetCycle !== cycle.name) continue;
     paidUnits += unitsOf(entry);
     if (last === undefined && unitsOf(entry) > 0 && entry.correctsEntryId === null) {

@@ -1,13 +1,12 @@
 import { type Infer, v } from "convex/values";
 import { type Cycle, cycleAt, cycleByName } from "../../../lib/rules/billing/cycle";
-import { formatMoney, roundAmount, sum, multiplyPrice } from "../../../lib/rules/billing/money";
+import { roundAmount, sum, multiplyPrice } from "../../../lib/rules/billing/money";
 import { cyclesBetween } from "../../../lib/rules/dashboard/months";
 import { cycleUnitsSpent, dailyUnitsSpent } from "../../../lib/rules/ledger/days";
 import { DAY_MS } from "../../../lib/shared/durations";
 import { getOwnProperty } from "../../../lib/shared/own-value";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
-import { listFeatures } from "../catalog/features";
 import { replacedChangeValidator } from "../catalog/latestEdit";
 import { readDailyUnits } from "../gate/dailyUnits";
 import { rolledOverUnitsOf } from "../gate/rollover";
@@ -16,41 +15,21 @@ import { unitsOfAddOns } from "../pricing/addOns";
 import { allowanceOfCycle } from "../pricing/allowance";
 import { termsTimeline } from "../pricing/history";
 import { termsAt } from "../pricing/terms";
-import { type EntryAllowance, findKeptUsage, type KeptOverage, remainingCredit } from "./keptOverage";
+import {
+  COMPARED_MAX,
+  findOpenOverage,
+  type Misstated,
+  misstatedValidator,
+  overageWarnings,
+  overageWarningValidator,
+  QUERIES_RESERVE,
+} from "./openOverage";
 import { readBilledStatement, type Statement } from "./statement";
 
 /**
  * A correction never changes closed statements, or who paid for usage. This file finds the statements that need an
  * adjustment for either reason.
  */
-
-/**
- * The maximum number of cycles compared. Each comparison reads a statement twice, and a function is limited to one
- * second.
- */
-const COMPARED_MAX = 25;
-/**
- * How many of the transaction's database queries must remain before a cycle is compared. This is more than its two
- * statements need, even with every feature.
- */
-const QUERIES_RESERVE = 1_200;
-/** The maximum number of ledger entries that one correction reads to count overage, for the same one-second limit. */
-const ENTRIES_READ_MAX = 2_000;
-
-const misstatedValidator = v.object({
-  accountId: v.string(),
-  name: v.string(),
-  cycle: v.string(),
-  currency: v.nullable(v.string()),
-  /** What the right fees and prices would add to the total. Null if a total is unknown or the currency was wrong. */
-  amount: v.nullable(v.string()),
-  hasWrongIncluded: v.boolean(),
-  /** Set on an open cycle, whose `amount` credits the overage that the mistake caused. */
-  isOpen: v.optional(v.literal(true)),
-  /** The key for an open cycle's adjustment. A later correction of the same mistake subtracts that adjustment. */
-  adjustmentKey: v.optional(v.string()),
-});
-type Misstated = Infer<typeof misstatedValidator>;
 
 export const correctionValidator = v.object({
   replaces: replacedChangeValidator,
@@ -62,7 +41,7 @@ export type Correction = Infer<typeof correctionValidator>;
 
 export const correctionReportValidator = v.object({
   correction: correctionValidator,
-  warnings: v.array(v.object({ code: v.literal("overage_kept"), message: v.string() })),
+  warnings: v.array(overageWarningValidator),
 });
 export type CorrectionReport = Infer<typeof correctionReportValidator>;
 
@@ -82,28 +61,6 @@ export const pendingReportValidator = v.object({
 export type PendingReport = Infer<typeof pendingReportValidator>;
 
 export const reportArgs = { reportLater: v.optional(v.boolean()) };
-
-/** The units of one feature that a customer's grants paid for because of the mistake. Null if they were not counted. */
-interface KeptPrepaid {
-  readonly name: string;
-  readonly feature: string;
-  readonly units: number | null;
-}
-
-/** An amount by which a customer's adjustments for a mistake exceed the overage that it caused. */
-interface ExcessCredit {
-  readonly name: string;
-  readonly currency: string;
-  readonly amount: string;
-}
-
-interface OpenOverage {
-  readonly statements: Misstated[];
-  readonly prepaid: KeptPrepaid[];
-  readonly excess: ExcessCredit[];
-  /** The customers whose overage was not searched, or not to its end. */
-  unchecked: number;
-}
 
 export interface CorrectionScope {
   readonly accounts: readonly Doc<"accounts">[];
@@ -136,109 +93,30 @@ export async function describeCorrection(
     statements.push(...(await compare(ctx, account, cycle, reach, nowMs)));
     uncompared -= 1;
   }
-  const open = await findOpenOverage(ctx, replaces.atMs, reach, nowMs);
+  // Always check a single customer, because that is cheap.
+  const isSearched = reach.planKey === undefined || reach.changesIncluded;
+  const accounts = isSearched ? reach.accounts : [];
+  const open = await findOpenOverage(ctx, replaces.atMs, accounts, nowMs);
   statements.push(...open.statements);
-  const isCountExact = uncompared === 0 && !reach.hasMore && open.isComplete;
+  const uncheckedCount = accounts.length - open.checkedCount;
+  const isCountExact = uncompared + uncheckedCount === 0 && !reach.hasMore && open.isExact;
   return {
     correction: { replaces, statementsToAdjust: statements.length + uncompared, isCountExact, statements },
-    warnings: overageWarnings(open, reach.hasMore),
+    warnings: overageWarnings(
+      open,
+      ...(isSearched ? describeUnchecked(uncheckedCount, reach, replaces.atMs) : []),
+    ),
   };
 }
 
-async function findOpenOverage(
-  ctx: QueryCtx,
-  sinceMs: number,
-  { accounts, planKey, changesIncluded }: CorrectionScope,
-  nowMs: number,
-): Promise<OpenOverage & { isComplete: boolean }> {
-  const found: OpenOverage = { statements: [], prepaid: [], excess: [], unchecked: 0 };
-  // Always check a single customer, because that is cheap.
-  if (planKey !== undefined && !changesIncluded) return { ...found, isComplete: true };
-  const features = await listFeatures(ctx);
-  const allowance: EntryAllowance = { remaining: ENTRIES_READ_MAX };
-  for (const [index, account] of accounts.entries()) {
-    const { databaseQueries } = await ctx.meta.getTransactionMetrics();
-    if (index >= COMPARED_MAX || databaseQueries.remaining < QUERIES_RESERVE)
-      return { ...found, unchecked: found.unchecked + accounts.length - index, isComplete: false };
-    const { _id: accountId, name } = account;
-    const state = new GateState(ctx, account, nowMs);
-    const kept: KeptOverage[] = [];
-    const entriesLeft = allowance.remaining;
-    for (const { key } of features) {
-      const { overage, prepaidUnits: units } = await findKeptUsage(state, key, sinceMs, allowance);
-      if (units !== 0) found.prepaid.push({ name, feature: key, units });
-      if (overage !== null) kept.push(overage);
-    }
-    const credit = await remainingCredit(state, kept, sinceMs);
-    // A credit without an amount already tells the operator to check the customer.
-    if (allowance.remaining < Math.min(0, entriesLeft) && credit?.amount !== null) found.unchecked += 1;
-    if (credit === null) continue;
-    const { currency, amount } = credit;
-    if (amount === null || Number(amount) < 0) {
-      const cycle = state.cycle.name;
-      found.statements.push({
-        accountId,
-        name,
-        cycle,
-        ...credit,
-        hasWrongIncluded: amount === null,
-        isOpen: true,
-      });
-    } else if (currency !== null && allowance.remaining >= 0) found.excess.push({ name, currency, amount });
-  }
-  return { ...found, isComplete: allowance.remaining >= 0 };
-}
-
-/** Warns that a correction leaves overage on open statements, prepaid units spent, too large a credit, or customers unchecked. */
-function overageWarnings(
-  { statements, prepaid, excess, unchecked }: OpenOverage,
-  hasMore: boolean,
-): CorrectionReport["warnings"] {
-  const kept = [...describeOverage(statements), ...describePrepaid(prepaid)];
-  const parts = [
-    ...kept,
-    ...(kept.length > 0 ? ["The included units that it did not spend stay available too"] : []),
-    ...excess.map(
-      ({ name, currency, amount }) =>
-        `${JSON.stringify(name)} was credited ${formatMoney(amount, currency)} more for this mistake than this correction finds. Check its adjustments`,
-    ),
-    ...describeUnchecked(unchecked, hasMore),
-  ];
-  return parts.length === 0 ? [] : [{ code: "overage_kept", message: parts.join(". ") }];
-}
-
-function describeUnchecked(count: number, hasMore: boolean): string[] {
-  if (count === 0) return [];
+function describeUnchecked(count: number, { hasMore, planKey }: CorrectionScope, sinceMs: number): string[] {
+  const notChecked = "not checked for usage that the right included units would have covered";
+  if (count === 0) return hasMore ? [`Some customers, such as former ones, were ${notChecked}`] : [];
+  if (planKey === undefined) return [`The customer was ${notChecked}`];
   const customers = count === 1 ? "1 customer was" : `${count.toLocaleString("en-US")} customers were`;
   return [
-    `${hasMore ? "At least " : ""}${customers} not checked for usage that the right included units would have covered`,
-    "To find what an unlisted customer is owed, compare the units that its open statement has billed since the mistake with the included units that it has left",
-    "Credit the price of the smaller number with an adjustment",
-  ];
-}
-
-function describePrepaid(prepaid: readonly KeptPrepaid[]): string[] {
-  if (prepaid.length === 0) return [];
-  const list = prepaid.map(
-    ({ name, feature, units }) =>
-      `${units?.toLocaleString("en-US") ?? "some"} prepaid units of ${feature} for ${JSON.stringify(name)}`,
-  );
-  return [
-    `Grants paid for usage that the right included units would have covered. Return ${list.join(", ")} with a new grant`,
-  ];
-}
-
-function describeOverage([first, ...others]: readonly Misstated[]): string[] {
-  if (first === undefined) return [];
-  const { amount, currency } = first;
-  const credit =
-    others.length > 0
-      ? `each of ${others.length + 1} customers`
-      : amount === null || currency === null
-        ? "it"
-        : formatMoney(multiplyPrice(amount, -1), currency);
-  return [
-    `Usage that the right included units would have covered stays billed in the open cycle. Credit ${credit} with an adjustment`,
+    `${hasMore ? "At least " : ""}${customers} ${notChecked}`,
+    `Once the correction is saved, GET /plans/${planKey}/overage?sinceMs=${sinceMs} lists what each customer is owed`,
   ];
 }
 

@@ -1,4 +1,5 @@
 import { expect, test, vi } from "vitest";
+import { overageAdjustmentsOf } from "../../../lib/rules/dashboard/misstated.ts";
 import { BackendError } from "../../../lib/server/backend/convex.ts";
 import { DAY_MS } from "../../../lib/shared/durations.ts";
 import { formatPushReport } from "../../../scripts/push/report.ts";
@@ -14,6 +15,7 @@ const planWith = (includedUnits: number) => ({
   prices: { tokens: "1" },
   included: { tokens: includedUnits },
 });
+type Sender = Awaited<ReturnType<typeof openPricedProduct>>["operator"];
 const RIGHT = { ...planWith(1000), correct: true };
 const events = (count: number, units: number, prefix = "e") => ({
   events: Array.from({ length: count }, (_, index) => ({ key: `${prefix}${index}`, units })),
@@ -21,9 +23,26 @@ const events = (count: number, units: number, prefix = "e") => ({
 const overageWarning = ({ warnings }: { warnings: { code: string; message: string }[] }) =>
   warnings.find(({ code }) => code === "overage_kept")?.message;
 
+/** Follows the warning's advice, and returns the entries of all pages. */
+async function listOverage(
+  send: Sender,
+  corrected: Parameters<typeof overageWarning>[0],
+  onPage = async () => {},
+) {
+  const [line] = /GET \S+/.exec(overageWarning(corrected)!)!;
+  const statements = [];
+  for (let cursor = ""; cursor !== null; await onPage()) {
+    const page = await send(cursor ? `${line}&cursor=${cursor}` : line);
+    expect(page).toMatchObject({ status: 200, reachesAllCustomers: true });
+    statements.push(...page.statements);
+    ({ cursor } = page);
+  }
+  return statements;
+}
+
 test.each([
-  ["all 60", 0, 25, /Credit each of 25 customers.*\. 35 customers were not checked.*To find what/],
-  ["only the last 35", 25, 0, /^35 customers were not checked.*To find what/],
+  ["all 60", 0, 25, /Credit each of 25 customers.*\. 35 customers were not checked.*overage\?sinceMs=\d/],
+  ["only the last 35", 25, 0, /^35 customers were not checked.*overage\?sinceMs=\d/],
 ])("if %s customers have overage, a correction counts the unchecked ones", async (_, first, listed, text) => {
   const { operator, customer, acme } = await openPricedProduct(planWith(100));
   const customers = [acme];
@@ -41,6 +60,39 @@ test.each([
   const retried = await operator("PATCH /plans/pro", { included: RIGHT.included, correct: true });
   expect(overageWarning(retried)).toMatch(text);
   expect(retried.correction).toMatchObject({ statementsToAdjust: listed, isCountExact: false });
+  const owed = await listOverage(operator, retried);
+  expect(owed.map(({ amount }) => amount)).toEqual(Array(60 - first).fill("-400.00"));
+});
+
+test("the pages of overage list each customer once, including those that leave, until it is credited", async () => {
+  const { operator, service, customer, acme } = await openPricedProduct(planWith(100));
+  const customers = [acme];
+  while (customers.length < 30) customers.push(await customer(`c${customers.length}`, { plan: "pro" }));
+  for (const each of customers) await each("POST /usage/events", events(1, 500));
+  await service("DELETE /customers/c28");
+  const corrected = await operator("PUT /plans/pro", RIGHT);
+  const owed = await listOverage(service, corrected, () => service("PUT /customers/c1", { plan: null }));
+  expect(owed.map(({ accountId }) => accountId)).toEqual(customers.map(({ accountId }) => accountId));
+  for (const { accountId, key, ...adjustment } of overageAdjustmentsOf({ statements: owed.slice(1) }))
+    await service(`PUT /accounts/${accountId}/adjustments/${key}`, adjustment);
+  expect(await listOverage(service, corrected)).toEqual([owed[0]]);
+});
+
+test("a list of overage needs the time of an edit, which need not be the latest", async () => {
+  const { operator, ownKey, acme, backend } = await openPricedProduct(planWith(100));
+  const { atMs } = (await operator("PUT /plans/pro", RIGHT)).correction.replaces;
+  const line = `GET /plans/pro/overage?sinceMs=${atMs}`;
+  await backend.advanceMs(1000);
+  await operator("PATCH /plans/pro", { fee: { amount: "1" } });
+  for (const [send, request, status] of [
+    [operator, line, 200],
+    [operator, `GET /plans/pro/overage?sinceMs=${atMs + 1}`, 400],
+    [operator, "GET /plans/pro/overage", 400],
+    [operator, `${line}&cursor=x`, 400],
+    [operator, line.replace("pro", "none"), 404],
+    [await ownKey(acme), line, 403],
+  ] as const)
+    expect(await send(request), request).toMatchObject({ status });
 });
 
 test("a customer is unchecked if earlier ones have used up the entries that may be read", async () => {
@@ -52,7 +104,19 @@ test("a customer is unchecked if earlier ones have used up the entries that may 
   await second("POST /usage/events", events(1, 7));
   const corrected = await operator("PUT /plans/pro", { ...planWith(5000), correct: true });
   expect(corrected.correction.statements).toMatchObject([{ name: "acme", amount: null }]);
-  expect(overageWarning(corrected)).toContain(". 1 customer was not checked");
+  expect(overageWarning(corrected)).toContain(". 2 customers were not checked");
+  expect(await listOverage(operator, corrected)).toMatchObject([{ amount: null }, { amount: "-7.00" }]);
+});
+
+test("a correction warns if later changes of other customers can hide a former customer", async () => {
+  const { operator, service, customer, event, backend } = await openPricedProduct(planWith(1000));
+  await operator("PUT /plans/other", planWith(0));
+  await backend.advanceMs(1000);
+  await operator("PUT /plans/pro", planWith(100));
+  await event(500);
+  for (let index = 0; index < 200; index += 1) await customer(`c${index}`, { plan: "other" });
+  await service("PUT /customers/acme", { plan: "other" });
+  expect(overageWarning(await operator("PUT /plans/pro", RIGHT))).toMatch(/^Some customers.* not checked/);
 });
 
 const REQUESTS = [

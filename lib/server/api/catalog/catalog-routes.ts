@@ -3,7 +3,7 @@ import { createServiceKey } from "../../auth/api-keys.ts";
 import { convexApi } from "../../backend/convex-functions.ts";
 import { apiKey } from "../response-schemas.ts";
 import { invalidResponse, jsonResponse, problemResponse } from "../responses.ts";
-import { withCorrectionReport } from "./correction-report.ts";
+import { overageRoute, withCorrectionReport } from "./correction-report.ts";
 import { featureRoutes } from "./feature-routes.ts";
 import { NAME_LENGTH_MAX, text } from "../request-schemas.ts";
 import { type Route, route } from "../route.ts";
@@ -197,6 +197,7 @@ export const catalogRoutes: readonly Route[] = [
         : jsonResponse({ plan: withCapsInApiFormat(found) });
     },
   }),
+  overageRoute,
   route({
     method: "DELETE",
     path: "/plans/{key}",

@@ -1,6 +1,9 @@
+import { z } from "zod";
 import { type CallArgs, type CallResult, convexApi } from "../../backend/convex-functions.ts";
 import { BackendError } from "../../backend/convex.ts";
-import type { RouteContext } from "../route.ts";
+import { jsonResponse } from "../responses.ts";
+import { type Route, route, type RouteContext } from "../route.ts";
+import { correction as correctionSchema } from "./pricing-schemas.ts";
 
 type Context = Pick<RouteContext<unknown, unknown>, "backend" | "deps">;
 type PendingReport = CallArgs<typeof convexApi.corrections.report>;
@@ -48,3 +51,40 @@ async function readReport(
     };
   }
 }
+
+export const overageRoute: Route = route({
+  method: "GET",
+  path: "/plans/{key}/overage",
+  operationId: "listPlanOverage",
+  summary: "List the overage that a plan's corrected mistake caused",
+  tag: "Features and plans",
+  auth: "operator or service",
+  query: z.strictObject({
+    sinceMs: z.coerce.number().int().min(0).describe("The correction's `replaces.atMs`"),
+    cursor: z.string().max(64).optional().describe("From the previous page"),
+  }),
+  responses: {
+    200: {
+      description:
+        "What up to 25 customers are owed for their open cycles. A page can be empty and still have a cursor",
+      schema: z.object({
+        statements: correctionSchema.unwrap().shape.statements.describe("The open statements to credit"),
+        warning: z
+          .string()
+          .optional()
+          .describe("Also names prepaid units to return, and credits that were too large"),
+        cursor: z.string().nullable(),
+        reachesAllCustomers: z
+          .boolean()
+          .describe(
+            "The pages cover the plan's first 2,000 customers, and the former ones among the first 200 changes since the mistake. If false, there may be others",
+          ),
+      }),
+    },
+  },
+  problems: ["not_found"],
+  handle: async ({ params: { key = "" }, query, backend, deps }) =>
+    jsonResponse(
+      await backend.query(convexApi.corrections.overage, { ...query, key, afterMs: deps.nowMs() }),
+    ),
+});
