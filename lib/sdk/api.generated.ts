@@ -4665,9 +4665,9 @@ export interface Operations {
     input: {
       key: string;
       /**
-       * The correction's `replaces.atMs`
+       * The correction's `replaces.atMs`. The request then fails if the plan has been edited since
        */
-      sinceMs: number;
+      sinceMs?: number;
       /**
        * From the previous page
        */

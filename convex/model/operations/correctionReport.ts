@@ -5,7 +5,6 @@ import type { QueryCtx } from "../../_generated/server";
 import { findAccount } from "../../lib/lookups";
 import { refuseCursor } from "../../lib/pagination";
 import { refuse } from "../../lib/refuse";
-import { planSubject, replacedTerms } from "../catalog/history";
 import { latestEditOf } from "../catalog/latestEdit";
 import { findLocalPlan } from "../catalog/plans";
 import { requireAccount } from "../customers/openAccount";
@@ -27,7 +26,11 @@ export async function readPendingReport(
   return await describeCorrection(ctx, replaces, { ...reached, accounts, changesIncluded }, savedAtMs);
 }
 
-export const overagePageArgs = { key: v.string(), sinceMs: v.number(), cursor: v.optional(v.string()) };
+export const overagePageArgs = {
+  key: v.string(),
+  sinceMs: v.optional(v.number()),
+  cursor: v.optional(v.string()),
+};
 
 export const overagePageValidator = v.object({
   statements: v.array(misstatedValidator),
@@ -43,15 +46,19 @@ const byAge = (a: Doc<"accounts">, b: Doc<"accounts">): number =>
 /** Checks one page of a corrected plan's customers. The cursor is the last account that was checked. */
 export async function readOveragePage(
   ctx: QueryCtx,
-  { key, sinceMs, cursor }: ObjectType<typeof overagePageArgs>,
+  { key, sinceMs: expectedMs, cursor }: ObjectType<typeof overagePageArgs>,
   nowMs: number,
 ): Promise<Infer<typeof overagePageValidator>> {
-  const plan = (await findLocalPlan(ctx, key)) ?? refuse("not_found", `No such plan: ${JSON.stringify(key)}`);
-  // Another time would change the adjustments' keys, so that a customer could be credited twice.
-  const earlier = await replacedTerms(ctx, planSubject(key), { startMs: sinceMs, endMs: sinceMs });
-  if (![(await latestEditOf(ctx, plan)).view.atMs, ...earlier.map(({ fromMs }) => fromMs)].includes(sinceMs))
-    refuse("invalid", "The plan was not edited at this time. Send the correction's replaces.atMs", "sinceMs");
   const last = cursor === undefined ? null : ((await findAccount(ctx, cursor)) ?? refuseCursor());
+  const plan = (await findLocalPlan(ctx, key)) ?? refuse("not_found", `No such plan: ${JSON.stringify(key)}`);
+  // An earlier time would count the overage of a later mistake again, under other adjustment keys.
+  const sinceMs = (await latestEditOf(ctx, plan)).view.atMs;
+  if ((expectedMs ?? sinceMs) !== sinceMs)
+    refuse(
+      "invalid",
+      "Must be the correction's replaces.atMs, and the plan must not have been edited since",
+      "sinceMs",
+    );
   const reached = await customersReachedSince(ctx, plan, sinceMs, nowMs);
   const accounts = reached.accounts.filter((each) => last === null || byAge(each, last) > 0).toSorted(byAge);
   const open = await findOpenOverage(ctx, sinceMs, accounts, nowMs);

@@ -116,7 +116,7 @@ function describeUnchecked(count: number, { hasMore, planKey }: CorrectionScope,
   const customers = count === 1 ? "1 customer was" : `${count.toLocaleString("en-US")} customers were`;
   return [
     `${hasMore ? "At least " : ""}${customers} ${notChecked}`,
-    `Once the correction is saved, GET /plans/${planKey}/overage?sinceMs=${sinceMs} lists what each customer is owed`,
+    `Once the correction is saved, GET /plans/${planKey}/overage?sinceMs=${sinceMs} lists what each customer is owed, until its cycle ends or you edit the plan again`,
   ];
 }
 

@@ -78,21 +78,22 @@ test("the pages of overage list each customer once, including those that leave, 
   expect(await listOverage(service, corrected)).toEqual([owed[0]]);
 });
 
-test("a list of overage needs the time of an edit, which need not be the latest", async () => {
+test("a list of overage needs the time of the latest edit", async () => {
   const { operator, ownKey, acme, backend } = await openPricedProduct(planWith(100));
   const { atMs } = (await operator("PUT /plans/pro", RIGHT)).correction.replaces;
   const line = `GET /plans/pro/overage?sinceMs=${atMs}`;
-  await backend.advanceMs(1000);
-  await operator("PATCH /plans/pro", { fee: { amount: "1" } });
   for (const [send, request, status] of [
     [operator, line, 200],
     [operator, `GET /plans/pro/overage?sinceMs=${atMs + 1}`, 400],
-    [operator, "GET /plans/pro/overage", 400],
+    [operator, "GET /plans/pro/overage", 200],
     [operator, `${line}&cursor=x`, 400],
     [operator, line.replace("pro", "none"), 404],
     [await ownKey(acme), line, 403],
   ] as const)
-    expect(await send(request), request).toMatchObject({ status });
+    expect({ request, ...(await send(request)) }).toMatchObject({ request, status });
+  await backend.advanceMs(1000);
+  await operator("PUT /plans/pro", planWith(50));
+  expect(await operator(line)).toMatchObject({ status: 400, errors: [{ path: "sinceMs" }] });
 });
 
 test("a customer is unchecked if earlier ones have used up the entries that may be read", async () => {

@@ -54,7 +54,6 @@ const examplesAt = (nowMs: number): Readonly<Record<string, Example>> => ({
   createPortalSession: { body: { expiresInSeconds: 900, allowPurchases: true } },
   updateHostedPage: { body: { name: "Example AI", breakdownBy: "kind" } },
   createPortalPurchase: { body: { offerId: "$OFFER_ID", key: "order-1" } },
-  listPlanOverage: { name: "pro", query: "sinceMs=$SINCE_MS" },
   updatePlan: { body: { limits: { images: 1000 } } },
   putFeature: { name: "images", body: { name: "Images" } },
   putPlan: {

@@ -56,11 +56,16 @@ export const overageRoute: Route = route({
   method: "GET",
   path: "/plans/{key}/overage",
   operationId: "listPlanOverage",
-  summary: "List the overage that a plan's corrected mistake caused",
+  summary: "List the overage that a plan's latest edit caused before its correction",
   tag: "Features and plans",
   auth: "operator or service",
   query: z.strictObject({
-    sinceMs: z.coerce.number().int().min(0).describe("The correction's `replaces.atMs`"),
+    sinceMs: z.coerce
+      .number()
+      .int()
+      .min(0)
+      .optional()
+      .describe("The correction's `replaces.atMs`. The request then fails if the plan has been edited since"),
     cursor: z.string().max(64).optional().describe("From the previous page"),
   }),
   responses: {

@@ -46,8 +46,6 @@ function rank({ operationId, method, tag }: (typeof routes)[number]) {
   )
     return 0.6;
   if (operationId.endsWith("PortalSubscription")) return 0.7;
-  // Its correction undoes an edit of the plan that other examples need.
-  if (operationId === "listPlanOverage") return 0.9;
   // A refund of clicks needs a link.
   if (operationId === "refundClicks" || operationId === "getRefund") return 0.1;
   // Unblock before the deletions run, because a blocked link cannot be deleted.
@@ -159,9 +157,6 @@ test("every example of the API reference succeeds, and its sample has the fields
     },
     replayWebhookDelivery: () => ({ DELIVERY_ID: responses["listWebhookDeliveries"].deliveries[0].id }),
     getLink: () => ({ LINK_ID: responses["createLink"].link.id }),
-    listPlanOverage: async () => ({
-      SINCE_MS: String((await operator("PATCH /plans/pro", { correct: true })).correction.replaces.atMs),
-    }),
     getRefund: () => ({ REFUND_ID: responses["refundClicks"].progress.id }),
     listAccountLinks: () => ({ ACCOUNT_ID: signedInId }),
     getEntry: () => ({ ENTRY_ID: responses["listEntries"].entries[0].id }),

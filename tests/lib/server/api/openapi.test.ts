@@ -99,7 +99,7 @@ test("every route except the document itself requires a key, and operator routes
       path === "/openapi.json"
         ? []
         : /^\/(?:statements|accounts\/.*\/(?:statement|summary))$/.test(path) ||
-            /^(?:getPlan|listPlans|listPacks|listInvoices|getPayments|getRefund|putAdjustment|stopAutoTopUp)$/.test(
+            /^(?:getPlan|listPlans|listPlanOverage|listPacks|listInvoices|getPayments|getRefund|putAdjustment|stopAutoTopUp)$/.test(
               operation.operationId,
             )
           ? ["operatorKey", "serviceKey"]
