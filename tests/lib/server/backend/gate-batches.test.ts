@@ -114,6 +114,14 @@ test.each([
   expect(sent).toEqual(transactions);
 });
 
+test("the refund of a new key waits for its account's call in flight", async () => {
+  const { admit, refund, sent } = open({ isEmbedded: false });
+  void admit("stuck");
+  void refund({ jobId: "r" }, keyOf("acme:new"));
+  expect(await refund({ jobId: "other" }, keyOf("other:new"))).toBe("other");
+  expect(sent).toEqual(["stuck", "", "", "other"]);
+});
+
 test("a queued refund outlasts the wait of a job's call", async () => {
   const { refund, clock } = open({ isEmbedded: false });
   clock.callMs = QUEUE_WAIT_MS_MAX;
