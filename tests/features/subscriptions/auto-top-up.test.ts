@@ -390,6 +390,7 @@ describe("the invoice", () => {
     await s.tick(0);
     s.decline();
     await s.use(800);
+    await s.tick(0);
     await s.days(3);
     expect([topUps().map(({ status }) => status), await s.isBlocked()]).toEqual([["paid", "open"], false]);
     s.stripe.declining.clear();
