@@ -68,7 +68,11 @@ test.skipIf(!hasNginx)(
   { timeout: 240_000 },
   async () => {
     const { old, startNext, traffic } = await openServer();
-    const processes = old.pids();
+    // The supervisor's other children are short Litestream commands, which come and go.
+    const services = () =>
+      ["--data-file", "--hostname", "litestream replicate -no-expand-env"].flatMap((part) => old.pids(part));
+    const processes = services();
+    expect(processes).toHaveLength(hasReplicaTools ? 3 : 2);
     for (const [variable, value] of [
       ["HOLDFAST_CLIENT_CLICKS_PER_HOUR", "10,000"],
       ["HOLDFAST_GATEWAY_DEFAULT_PLAN", "Free plan"],
@@ -78,7 +82,7 @@ test.skipIf(!hasNginx)(
       await expect(startNext({ [variable]: value })).rejects.toThrow(variable);
     await expect(startNext({}, { more: ["--test-clock"] })).rejects.toThrow("--test-clock");
     await expect(startNext({}, { convexPort: await freePort() })).rejects.toThrow("--convex-port");
-    expect(old.pids()).toEqual(processes);
+    expect(services()).toEqual(processes);
     traffic.endLongCall();
     expect(await traffic.finish()).toEqual([]);
   },
