@@ -83,11 +83,14 @@ export const check = operatorAction({
   args: {},
   returns: v.array(v.record(v.string(), v.string())),
   handler: async (ctx): Promise<Record<string, string>[]> => {
-    const { features, plans } = await ctx.runQuery(internal.model.subscriptions.requests.catalog, {});
+    const { features, plans } = await ctx.runQuery(internal.model.subscriptions.sales.buyer.catalog, {});
     if (!features.some((each) => each.stripeEventName) && stripeSettings(process.env) === null) return [];
-    const hasTestDeliveries = await ctx.runQuery(internal.model.subscriptions.catchUp.hasTestDeliveries, {
-      nowMs: Date.now(),
-    });
+    const hasTestDeliveries = await ctx.runQuery(
+      internal.model.subscriptions.reads.searchSteps.hasTestDeliveries,
+      {
+        nowMs: Date.now(),
+      },
+    );
     const steps: DoctorStep[] = await checkStripe(process.env, { features, plans }, hasTestDeliveries);
     return steps.map((step) => ({ ...step }));
   },

@@ -1,5 +1,9 @@
 import { serviceQuery } from "../lib/functions";
-import { pricingPageArgs, pricingPageValidator, readPricingPage } from "../model/subscriptions/pricingPage";
+import {
+  pricingPageArgs,
+  pricingPageValidator,
+  readPricingPage,
+} from "../model/subscriptions/sales/pricingPage";
 import { cacheBustingArgs } from "../tables/validators";
 
 export const experimental_reuseContext = true;

@@ -6,15 +6,15 @@ import { internalAction } from "../lib/conflictRetry";
 import { queueStripeCheck } from "../model/inbox/stripeIntake";
 import { claimedEventValidator } from "../model/inbox/worker";
 import { copyEmailToStripe } from "../model/subscriptions/emails";
-import { refreshStripeObject } from "../model/subscriptions/refresh";
+import { refreshStripeObject } from "../model/subscriptions/reads/refresh";
 import {
   eventPageValidator,
   searchEvents,
   checkStripeLinksPage,
   runStripeSearchPage,
   searchSubscriptions,
-} from "../model/subscriptions/search";
-import { needsModeCheck } from "../model/subscriptions/testLinks";
+} from "../model/subscriptions/reads/search";
+import { needsModeCheck } from "../model/subscriptions/reads/testLinks";
 
 export const experimental_reuseContext = true;
 

@@ -35,9 +35,12 @@ import { listInvoices } from "../model/invoices/store";
 import { buysOnlyPacks } from "../model/providers/packBuyers";
 import { writeAuditLog } from "../model/records/auditLog";
 import { reportArgs } from "../model/statements/misstated";
-import { endArgs, type EndResult, endResultValidator } from "../model/subscriptions/endQuote";
-import { subscriptionChangeResultValidator, changeOptionArgs } from "../model/subscriptions/requests";
-import { findScheduledPrices, scheduledPricesValidator } from "../model/subscriptions/scheduledPrices";
+import { endArgs, type EndResult, endResultValidator } from "../model/subscriptions/changes/endQuote";
+import { subscriptionChangeResultValidator, changeOptionArgs } from "../model/subscriptions/sales/buyer";
+import {
+  findScheduledPrices,
+  scheduledPricesValidator,
+} from "../model/subscriptions/changes/scheduledPrices";
 import { findTopUpObstacle } from "../model/subscriptions/topUps/ruleObstacle";
 import { mayOweFees } from "../model/pricing/fees";
 import { currentSubscriberPrices, priceTimeline } from "../model/pricing/history";

@@ -3,14 +3,14 @@ import { Stripe } from "stripe";
 import { readCustomerState } from "../../../lib/providers/stripe/reads";
 import { internalAction } from "../../lib/conflictRetry";
 import { refuse } from "../../lib/refuse";
-import { changeExclusively } from "./attach";
-import { cancelBuyerSubscription } from "./changes";
-import { endSubscriptionNow } from "./endNow";
-import { endArgs, type EndResult, endResultValidator } from "./endQuote";
-import { changePlanOrPrices } from "./priceMoves";
-import { withStripe } from "./refresh";
-import { subscriptionChangeResultValidator, changeOptionArgs } from "./requests";
-import { checkOut, loadBuyer } from "./selling";
+import { changeExclusively } from "./sales/attach";
+import { cancelBuyerSubscription } from "./changes/current";
+import { endSubscriptionNow } from "./changes/endNow";
+import { endArgs, type EndResult, endResultValidator } from "./changes/endQuote";
+import { changePlanOrPrices } from "./changes/priceMoves";
+import { withStripe } from "./reads/refresh";
+import { subscriptionChangeResultValidator, changeOptionArgs } from "./sales/buyer";
+import { checkOut, loadBuyer } from "./sales/checkout";
 
 /** The customer page's calls to Stripe. They have their own module, so that the page's queries do not load Stripe's library. */
 

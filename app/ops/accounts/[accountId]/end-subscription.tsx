@@ -3,7 +3,7 @@
 import { useAction } from "convex/react";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
-import type { EndQuote } from "../../../../convex/model/subscriptions/endQuote.ts";
+import type { EndQuote } from "../../../../convex/model/subscriptions/changes/endQuote.ts";
 import { formatMoney } from "../../../../lib/rules/billing/money.ts";
 import { SelectField } from "../../../components/field.tsx";
 import { FormDialog } from "../../../components/form-dialog.tsx";

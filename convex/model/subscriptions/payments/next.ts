@@ -24,8 +24,8 @@ import { invoicesWithStatus } from "../../providers/stripe/debts";
 import { type InvoiceItem, isItemPending, recentItems } from "../../providers/stripe/invoiceItems";
 import { stripeMetersOf } from "../../providers/stripe/unsentUsage";
 import { findStripePrice } from "../../stripe/prices";
-import { unbilledUsageOf } from "../quotes";
-import { findStripeReadState } from "../readState";
+import { unbilledUsageOf } from "../changes/quotes";
+import { findStripeReadState } from "../reads/state";
 
 /** Estimates a subscriber's next invoice from the stored subscription, without calling Stripe. */
 

@@ -20,7 +20,7 @@ import {
 import { hasAgreedPrice, type TopUpInvoice } from "../../../../lib/providers/stripe/top-up-invoices";
 import { internal } from "../../../_generated/api";
 import type { ActionCtx } from "../../../_generated/server";
-import { refreshStripeObject } from "../refresh";
+import { refreshStripeObject } from "../reads/refresh";
 import type { Claim, TopUpRunOutcome } from "./queue";
 import type { StripeTopUpState, TopUpStep } from "./steps";
 

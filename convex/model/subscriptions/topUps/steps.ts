@@ -21,7 +21,7 @@ import type { TopUpRule } from "../../gate/topUpTrigger";
 import { requestInvoiceRead } from "../../providers/stripe/invoiceQueue";
 import { pauseTopUpRule, stopTopUpRule } from "../../providers/stripe/topUpRules";
 import { readSettings } from "../../records/settings";
-import { ACTOR } from "../customer";
+import { ACTOR } from "../reads/customer";
 import { syncTopUpRuleWithPack } from "./consent";
 import { findPackPurchaseObstacle } from "./obstacle";
 import { topUpRunTicketValidator } from "./queue";

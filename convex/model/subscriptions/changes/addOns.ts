@@ -1,0 +1,114 @@
+import type { Stripe } from "stripe";
+import { isFreePlan } from "../../../../lib/rules/billing/prices";
+import {
+  type AddOns,
+  countOf,
+  findDecreasedAddOn,
+  findIncreasedAddOn,
+  isBilledAlike,
+  storedAddOns,
+} from "../../../../lib/rules/pricing/add-ons";
+import { itemsOfAddOn } from "../../../../lib/providers/stripe/add-on-items";
+import { type Item, itemOf } from "../../../../lib/providers/stripe/changes";
+import {
+  customerMonthlyFee,
+  scaledMonthlyFee,
+  withCustomerTerms,
+} from "../../../../lib/providers/stripe/offers";
+import { itemsOf, matchPrices } from "../../../../lib/providers/stripe/prices";
+import { refuse } from "../../../lib/refuse";
+import type { LocalPlan } from "../../catalog/plans";
+import { checkAddOnFits, refuseDuringTrial } from "../../customers/addOns";
+import type { Buyer } from "../sales/buyer";
+
+/** Decides which add-ons a sale or a change of a subscription results in, and finds their items. */
+
+export interface AddOnTarget {
+  /** The counts that were sent, or else those that the customer keeps. */
+  readonly addOns: AddOns;
+  /** The scheduled counts, which a request without `addOns` leaves scheduled. */
+  readonly laterAddOns?: AddOns;
+  /** The request has `addOns`, which replace the scheduled counts. */
+  readonly hasSentAddOns: boolean;
+}
+
+/** Returns the add-ons that the buyer has on the plan `to`. Throws `customer_conflict` if it cannot have them. */
+export function addOnTargetOf(
+  buyer: Buyer,
+  to: LocalPlan,
+  sent: AddOns | undefined,
+  scheduled?: AddOns,
+): AddOnTarget {
+  const { addOns: held = {}, subscription } = buyer.customer;
+  const isStaying = subscription !== undefined && to.key === buyer.currentPlan?.key;
+  const addOns = storedAddOns(sent ?? (isStaying || to.fee ? held : {})) ?? {};
+  let laterAddOns = sent === undefined && isBilledAlike(buyer.nextPlan, to) ? scheduled : undefined;
+  // Keep only decreases. A schedule still has an add-on that was removed in Stripe, and would bring it back.
+  if (laterAddOns && isBilledAlike(buyer.currentPlan, to))
+    laterAddOns = Object.fromEntries(
+      Object.entries(laterAddOns).map(([key, count]) => [key, Math.min(count, countOf(held, key))]),
+    );
+  if (subscription?.status === "trialing" && findIncreasedAddOn(held, addOns)) refuseDuringTrial();
+  // A subscriber that stays on its plan may keep an add-on that was added in Stripe, even if it does not fit.
+  for (const addOn of buyer.addOns)
+    if (countOf(laterAddOns ?? addOns, addOn.key) > (isStaying ? countOf(held, addOn.key) : 0))
+      checkAddOnFits(addOn, isStaying ? [to, withCustomerTerms(buyer, to)] : [to], "addOns");
+  if (storedAddOns(sent) && isFreePlan(to) && !isStaying)
+    refuse(
+      "customer_conflict",
+      `The plan "${to.key}" is free, so it has no subscription to charge add-ons to. Choose a paid plan, or omit addOns`,
+    );
+  return { addOns, laterAddOns, hasSentAddOns: sent !== undefined };
+}
+
+/**
+ * Returns the scheduled plan and seats if a request on the current plan and seats lowers an add-on. Both wait for the same
+ * renewal, so the decrease joins that move. Throws `customer_conflict` if the add-ons do not fit the scheduled plan,
+ * or if its fee is now the higher one.
+ */
+export function moveJoinedByDecrease(
+  buyer: Buyer,
+  { addOns, seats = buyer.customer.seats }: { readonly addOns?: AddOns; readonly seats?: number },
+): { to: LocalPlan; seats: number } | undefined {
+  const { customer, plan, currentPlan, nextPlan } = buyer;
+  const isDecrease =
+    plan?.key === currentPlan?.key &&
+    seats === customer.seats &&
+    findDecreasedAddOn(customer.addOns, addOns ?? customer.addOns) !== undefined;
+  const isScheduled = customer.subscription?.cancelAtMs === null && customer.nextPlan?.plan === nextPlan?.key;
+  if (!isDecrease || !isScheduled || nextPlan === null || nextPlan.key === plan?.key) return undefined;
+  const nextSeats = customer.nextPlan?.seats ?? seats;
+  if (
+    !isBilledAlike(nextPlan, currentPlan) ||
+    scaledMonthlyFee(nextPlan, nextSeats) > customerMonthlyFee(buyer)
+  )
+    refuse(
+      "customer_conflict",
+      `A move to "${nextPlan.key}" is scheduled, which this decrease would cancel. To undo the move, first send "${plan?.key}" without addOns`,
+    );
+  return { to: nextPlan, seats: nextSeats };
+}
+
+/** Returns the items for these counts. An add-on that the subscription already has keeps its price. */
+export async function addOnItemsFor(
+  stripe: Stripe,
+  buyer: Buyer,
+  counts: AddOns,
+  subscription?: Stripe.Subscription,
+): Promise<Item[]> {
+  const items: Item[] = [];
+  for (const addOn of buyer.addOns) {
+    const own = subscription ? itemsOfAddOn(subscription, addOn).map(itemOf) : [];
+    const quantity = countOf(counts, addOn.key);
+    if (subscription && quantity === countOf(buyer.customer.addOns, addOn.key)) items.push(...own);
+    else if (quantity === 0) continue;
+    else if (own.length > 1)
+      refuse(
+        "customer_conflict",
+        `The subscription has several prices of the add-on "${addOn.key}". Change its count in Stripe`,
+      );
+    else if (own[0]) items.push({ ...own[0], quantity });
+    else items.push(...itemsOf(addOn, await matchPrices(stripe, addOn, [], []), quantity));
+  }
+  return items;
+}

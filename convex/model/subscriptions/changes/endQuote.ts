@@ -1,0 +1,111 @@
+import { type Infer, v } from "convex/values";
+import { multiplyPrice, roundAmount } from "../../../../lib/rules/billing/money";
+import type { Doc, Id } from "../../../_generated/dataModel";
+import { internalMutation, internalQuery, type QueryCtx } from "../../../_generated/server";
+import { requireCustomer } from "../../../lib/principal";
+import { defaultPlanKey, listPlans } from "../../catalog/plans";
+import { customerValidator } from "../../customers/view";
+import { hasYearOnStatements } from "../../customers/yearlyTerm";
+import { GateState } from "../../gate/state";
+import { recentItems } from "../../providers/stripe/invoiceItems";
+import { writeAuditLog } from "../../records/auditLog";
+import { listFeaturesSentToStripe } from "../../stripe/eventNames";
+import { refuse } from "../../../lib/refuse";
+import { estimateChange, pendingItemsOf, unbilledUsageOf } from "./quotes";
+import { readPurchaseEligibility } from "../sales/buyer";
+import { lowerUnusedFee } from "../reads/unusedYear";
+
+export const experimental_reuseContext = true;
+
+/** The query and mutation of ending a subscription now. */
+
+const JOBS_MAX = 100;
+
+const nullableString = v.union(v.string(), v.null());
+
+/** An amount is null if only Stripe knows it. */
+const endQuoteValidator = v.object({
+  subscriptionId: v.string(),
+  /** The plan that the customer has afterwards. */
+  plan: nullableString,
+  currency: v.string(),
+  unbilledUsage: nullableString,
+  pendingItems: v.string(),
+  unusedFee: v.string(),
+  isOverdue: v.boolean(),
+  runningJobIds: v.array(v.id("jobs")),
+});
+export type EndQuote = Infer<typeof endQuoteValidator>;
+
+export const endArgs = {
+  externalId: v.string(),
+  subscriptionId: v.optional(v.string()),
+  dryRun: v.optional(v.boolean()),
+};
+export const endResultValidator = v.object({
+  customer: customerValidator,
+  /** Null if the subscription had already ended. */
+  quote: v.union(endQuoteValidator, v.null()),
+});
+export type EndResult = Infer<typeof endResultValidator>;
+
+export const quote = internalQuery({
+  args: {
+    externalId: v.string(),
+    subscriptionId: v.string(),
+    currency: v.string(),
+    paidFee: v.string(),
+    nowMs: v.number(),
+  },
+  returns: endQuoteValidator,
+  handler: async (ctx, { externalId, subscriptionId, currency, paidFee, nowMs }): Promise<EndQuote> => {
+    const account = await requireCustomer(ctx, externalId);
+    const state = new GateState(ctx, account, nowMs);
+    const shopper = await readPurchaseEligibility(ctx, state, await listPlans(ctx));
+    const isTrial = account.stripeSubscription?.status === "trialing";
+    const proration = isTrial
+      ? "0"
+      : estimateChange(state, shopper, { currency, monthlyAmount: "0", addOnsAmount: "0" }, nowMs);
+    return {
+      subscriptionId,
+      plan: (await hasYearOnStatements(ctx, account)) ? shopper.customer.plan : await defaultPlanKey(ctx),
+      currency,
+      unbilledUsage: isTrial ? roundAmount("0", currency) : await unbilledUsageOf(state, currency),
+      pendingItems: await pendingItemsOf(state, currency),
+      unusedFee: lowerUnusedFee(proration && roundAmount(multiplyPrice(proration, -1), currency), paidFee),
+      isOverdue: account.overdueSinceMs !== null,
+      runningJobIds: isTrial ? [] : await billableJobIdsOf(ctx, account),
+    };
+  },
+});
+
+/** The running jobs whose feature the subscription bills. A job's usage reaches Stripe only once the job has ended. */
+async function billableJobIdsOf(
+  ctx: QueryCtx,
+  { _id, stripeSubscription }: Doc<"accounts">,
+): Promise<Id<"jobs">[]> {
+  const billed = (await listFeaturesSentToStripe(ctx)).filter(({ stripeEventName }) =>
+    stripeSubscription?.eventNames.includes(stripeEventName),
+  );
+  const running = ctx.db
+    .query("jobs")
+    .withIndex("by_account_status_lease", (q) => q.eq("accountId", _id).eq("status", "running"));
+  const ids: Id<"jobs">[] = [];
+  if (billed.length > 0)
+    for await (const job of running)
+      if (billed.some(({ key }) => key === job.feature) && ids.push(job._id) === JOBS_MAX) break;
+  return ids;
+}
+
+/** Records the request, unless the final invoice would miss an amount that its quote includes. */
+export const begin = internalMutation({
+  args: { accountId: v.id("accounts"), subscriptionId: v.string(), actor: v.string() },
+  returns: v.null(),
+  handler: async (ctx, { accountId, subscriptionId, actor }): Promise<null> => {
+    if ((await recentItems(ctx, accountId)).some(({ status }) => status === "unsent"))
+      refuse("unavailable", "An adjustment or correction has not reached Stripe yet. Try again once it has");
+    const entry = { actor, accountId, details: { subscriptionId }, nowMs: Date.now() };
+    await writeAuditLog(ctx, { ...entry, action: "subscription_end_requested" });
+    return null;
+  },
+});

@@ -1,0 +1,37 @@
+import { type Infer, v } from "convex/values";
+import { subscriberPricesValidator } from "../../../../lib/rules/pricing/subscriber";
+import { subscriberPricesOf } from "../../../../lib/providers/stripe/price-facts";
+import { planAndSeatsOf, type Subscription } from "../../../../lib/providers/stripe/subscriptions";
+import { isSameValue } from "../../../../lib/shared/same-value";
+import type { AccountReader } from "../../pricing/reader";
+import { listFeaturesSentToStripe } from "../../stripe/eventNames";
+import { findPricedItems } from "../../stripe/prices";
+import { findStripeReadState } from "../reads/state";
+
+/** A price move that is scheduled in Stripe. `prices` leaves out add-ons, which keep theirs. */
+export const scheduledPricesValidator = v.object({
+  atMs: v.number(),
+  seats: v.number(),
+  prices: subscriberPricesValidator,
+});
+
+/** Returns the prices that a subscriber will move to on its current plan, from the stored subscription. */
+export async function findScheduledPrices(
+  reader: AccountReader,
+): Promise<Infer<typeof scheduledPricesValidator> | undefined> {
+  const { ctx, stored, nowMs } = reader;
+  const plan = await reader.plan();
+  if (plan === null || stored.stripeCustomerId === undefined) return undefined;
+  const reads = await findStripeReadState(ctx, stored.stripeCustomerId);
+  const subscription = reads?.subscriptions?.find(({ id }) => id === stored.stripeSubscription?.id);
+  const { items = [], next, currency = "" } = subscription ?? {};
+  if (!next || next.atMs <= nowMs) return undefined;
+  const ownIds = (some: Subscription["items"]): string[] =>
+    some.flatMap(({ priceId }) => (plan.stripePriceIds?.includes(priceId) ? priceId : [])).toSorted();
+  const seats = planAndSeatsOf(next.items, [plan])?.seats;
+  if (seats === undefined || isSameValue(ownIds(items), ownIds(next.items))) return undefined;
+  const priced = await findPricedItems(ctx, next.items);
+  if (priced === null) return undefined;
+  const prices = subscriberPricesOf(priced, currency, plan, await listFeaturesSentToStripe(ctx));
+  return { atMs: next.atMs, seats, prices };
+}
