@@ -124,13 +124,25 @@ export function mergeMetadata(current: Metadata, changes: Metadata = {}): Metada
 }
 
 /**
- * Sets a subscription's items and metadata. If the subscription has a schedule, the current phase is updated to match,
- * and later phases are unchanged.
+ * Sets a subscription's items and metadata. As at Stripe, a change at `now` that no schedule makes splits the current
+ * phase, so that the first phase is then in the past. Later phases are unchanged.
  */
-export function applyItems(subscription: Subscription, items: Item[], metadata?: Metadata): void {
+export function applyItems(
+  subscription: Subscription,
+  items: Item[],
+  metadata?: Metadata,
+  now?: number,
+): void {
   const { schedule } = subscription;
+  const isChanged = JSON.stringify(phaseItems(items)) !== JSON.stringify(phaseItems(subscription.items.data));
   subscription.items = { data: items };
   subscription.metadata = mergeMetadata(subscription.metadata, metadata);
   const phase = schedule?.phases.find(({ start_date: start }) => start === schedule.current_phase.start_date);
-  if (phase) phase.items = phaseItems(items);
+  if (!schedule || !phase) return;
+  if (isChanged && now !== undefined && now > phase.start_date) {
+    schedule.phases.splice(schedule.phases.indexOf(phase), 0, { ...phase, end_date: now });
+    phase.start_date = now;
+    schedule.current_phase = { start_date: now, end_date: phase.end_date };
+  }
+  phase.items = phaseItems(items);
 }

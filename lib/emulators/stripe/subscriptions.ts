@@ -182,7 +182,7 @@ export function updateSubscription(
       subscription_items: after,
       internal: { invoice },
     };
-  } else applyItems(subscription, after, metadata);
+  } else applyItems(subscription, after, metadata, account.now());
   account.update(subscription, cancellation);
   if (invoice) finalizeDraftInvoice(account, invoice);
   return subscription;
