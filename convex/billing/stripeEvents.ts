@@ -1,5 +1,6 @@
 import { v } from "convex/values";
 import { connectStripe, failureOf } from "../../lib/providers/stripe/client";
+import { isWriteDue } from "../../lib/providers/stripe/renewals";
 import { usesStripeSubscriptions } from "../../lib/providers/stripe/settings";
 import { forEachRow, pagedAction, scheduledAction, scheduledMutation } from "../lib/background";
 import { internalAction } from "../lib/conflictRetry";
@@ -14,6 +15,7 @@ import {
   runStripeSearchPage,
   searchSubscriptions,
 } from "../model/subscriptions/reads/search";
+import { findStripeReadState } from "../model/subscriptions/reads/state";
 import { needsModeCheck } from "../model/subscriptions/reads/testLinks";
 
 export const experimental_reuseContext = true;
@@ -33,8 +35,9 @@ export const apply = internalAction({
 });
 
 export const check = scheduledMutation({
-  args: { stripeCustomerId: v.string() },
-  async handler(ctx, { stripeCustomerId }) {
+  args: { stripeCustomerId: v.string(), ifRenewalDue: v.optional(v.boolean()) },
+  async handler(ctx, { stripeCustomerId, ifRenewalDue }) {
+    if (ifRenewalDue && !isWriteDue((await findStripeReadState(ctx, stripeCustomerId))?.renewal)) return;
     if (usesStripeSubscriptions(process.env)) await queueStripeCheck(ctx, stripeCustomerId, Date.now());
   },
 });

@@ -36,7 +36,7 @@ import { buysOnlyPacks } from "../model/providers/packBuyers";
 import { writeAuditLog } from "../model/records/auditLog";
 import { reportArgs } from "../model/statements/misstated";
 import { endArgs, type EndResult, endResultValidator } from "../model/subscriptions/changes/endQuote";
-import { subscriptionChangeResultValidator, changeOptionArgs } from "../model/subscriptions/sales/buyer";
+import { subscriptionChangeResultValidator, changeArgs } from "../model/subscriptions/changes/validators";
 import {
   findScheduledPrices,
   scheduledPricesValidator,
@@ -217,7 +217,7 @@ export const createCheckoutLink = operatorAction({
 });
 
 export const changeSubscription = operatorAction({
-  args: { externalId: v.string(), plan: v.string(), seats: v.optional(v.number()), ...changeOptionArgs },
+  args: changeArgs,
   returns: subscriptionChangeResultValidator,
   handler: async (ctx, request): Promise<Infer<typeof subscriptionChangeResultValidator>> => {
     requireSeats(request.seats ?? 1);

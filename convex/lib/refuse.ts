@@ -6,3 +6,7 @@ export function refuse(code: ContractCode, message: string, field?: string): nev
   const error = contractError(code, message);
   throw new ConvexError(field === undefined ? error : { code, message, field });
 }
+
+export function refuseForNow(message: string, retryAfterMs: number): never {
+  throw new ConvexError({ code: "too_many_requests", message, retryAfterMs });
+}

@@ -193,6 +193,7 @@ async function openShop(moreEnv: Env, { saved, restored }: ShopOptions) {
         put: (fields: object) => service(`PUT ${path}`, fields),
         attach: (fields: object) => service(`POST ${path}/attach`, { successUrl, ...fields }),
         change: (fields: object) => service(`PUT ${path}/subscription`, fields),
+        edit: (fields: object) => service(`PATCH ${path}/subscription`, fields),
         cancel: () => service(`DELETE ${path}/subscription`),
         /** Pays for a plan in Checkout. Stripe's events are not delivered until `deliver` is called. */
         subscribe: async (plan: string, fields: object = {}) =>

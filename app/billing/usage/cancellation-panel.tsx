@@ -30,7 +30,7 @@ export function CancellationPanel(props: {
   token: string;
   subscription: NonNullable<PortalUsage["subscription"]>;
 }): ReactNode {
-  const { cancelAtMs, trialEndMs, termEndMs } = props.subscription;
+  const { canCancel, cancelAtMs, trialEndMs, termEndMs } = props.subscription;
   const offered = cancelAtMs === null ? CHOICES.cancel : CHOICES.resume;
   // The dialog keeps its own choice, so that a reload of the page cannot reverse what its button does.
   const [choice, setChoice] = useState(offered);
@@ -59,11 +59,16 @@ export function CancellationPanel(props: {
     });
 
   return (
-    <Panel id="subscription" title="Subscription" aside={<Button onClick={open}>{offered.label}</Button>}>
+    <Panel
+      id="subscription"
+      title="Subscription"
+      aside={canCancel && <Button onClick={open}>{offered.label}</Button>}
+    >
       <p role="status" className="text-sm">
         {cancelAtMs === null
           ? "It renews automatically."
           : `Canceled. It ends on ${formatInstant(cancelAtMs)}.`}
+        {!canCancel && " To change that, contact the seller."}
       </p>
       <Dialog isOpen={isOpen} onClose={sending.close} sending={sending} title={choice.title}>
         <div className="flex flex-col gap-4 text-sm">

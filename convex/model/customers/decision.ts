@@ -199,7 +199,7 @@ function checkChange(facts: SubscriptionFacts, change: SubscriptionChange): void
   )
     refuse(
       "customer_conflict",
-      "A Stripe subscription bills this customer, so correctFee would not reach its invoice. Send it to PUT /customers/{externalId}/subscription",
+      "A Stripe subscription bills this customer, so correctFee would not reach its invoice. Send it to PATCH /customers/{externalId}/subscription",
     );
   for (const [name, count] of Object.entries({ seats, "nextPlan.seats": nextPlan?.seats })) {
     const error = checkUnits(name, count ?? 1, { minimum: 1, maximum: SEATS_MAX });

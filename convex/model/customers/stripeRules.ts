@@ -83,7 +83,7 @@ export function applyStripeRules(
   if (field !== undefined)
     refuse(
       "customer_conflict",
-      `The Stripe subscription ${subscription?.id} sets this customer's ${field}. Use PUT or DELETE /customers/{externalId}/subscription, and getOrCreate for sign-ups`,
+      `The Stripe subscription ${subscription?.id} sets this customer's ${field}. Use PATCH or DELETE /customers/{externalId}/subscription, and getOrCreate for sign-ups`,
     );
   return { change, endsSubscription: false };
 }

@@ -4,12 +4,12 @@ import { readCustomerState } from "../../../lib/providers/stripe/reads";
 import { internalAction } from "../../lib/conflictRetry";
 import { refuse } from "../../lib/refuse";
 import { changeExclusively } from "./sales/attach";
-import { cancelBuyerSubscription } from "./changes/current";
+import { cancelBuyerSubscription } from "./changes/cancel";
 import { endSubscriptionNow } from "./changes/endNow";
 import { endArgs, type EndResult, endResultValidator } from "./changes/endQuote";
 import { changePlanOrPrices } from "./changes/priceMoves";
 import { withStripe } from "./reads/refresh";
-import { subscriptionChangeResultValidator, changeOptionArgs } from "./sales/buyer";
+import { changeArgs, subscriptionChangeResultValidator } from "./changes/validators";
 import { checkOut, loadBuyer } from "./sales/checkout";
 
 /** The customer page's calls to Stripe. They have their own module, so that the page's queries do not load Stripe's library. */
@@ -36,13 +36,7 @@ export const checkCustomer = internalAction({
 });
 
 export const changeSubscription = internalAction({
-  args: {
-    externalId: v.string(),
-    plan: v.string(),
-    seats: v.optional(v.number()),
-    ...changeOptionArgs,
-    actor: v.string(),
-  },
+  args: { ...changeArgs, actor: v.string() },
   returns: subscriptionChangeResultValidator,
   handler: (ctx, { actor, ...request }): ReturnType<typeof changePlanOrPrices> =>
     changePlanOrPrices({ ...ctx, actor }, request),

@@ -1,7 +1,7 @@
 import type { Stripe } from "stripe";
 import type { AddOns } from "../../rules/pricing/add-ons.ts";
-import type { Item, ItemSwap } from "./changes.ts";
-import { idOf } from "./expandable.ts";
+import type { Item } from "../../rules/subscriptions/renewal.ts";
+import type { ItemSwap } from "./changes.ts";
 import { addOnsOf, type SoldPlan } from "./subscriptions.ts";
 
 /* An add-on is one licensed item of a subscription, with the count as its quantity. */
@@ -16,15 +16,6 @@ export function itemsOfAddOn(
 
 export function isAddOnPrice(addOns: readonly SoldPlan[], priceId: string): boolean {
   return addOns.some(({ stripePriceIds }) => stripePriceIds?.includes(priceId));
-}
-
-export function addOnItemsOfPhase(
-  { items }: Stripe.SubscriptionSchedule.Phase,
-  addOns: readonly SoldPlan[],
-): Item[] {
-  return items.flatMap(({ price, quantity }) =>
-    quantity && isAddOnPrice(addOns, idOf(price)) ? { price: idOf(price), quantity } : [],
-  );
 }
 
 export function countsOfItems(items: readonly Item[], addOns: readonly SoldPlan[]): AddOns {

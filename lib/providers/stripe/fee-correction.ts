@@ -1,5 +1,6 @@
 import { Stripe } from "stripe";
-import { feeOrUsagePartOf, feeUpdate, type Item, itemOf, type SubscriptionItemsChange } from "./changes.ts";
+import type { Item } from "../../rules/subscriptions/renewal.ts";
+import { feeOrUsagePartOf, feeUpdate, itemOf, type SubscriptionItemsChange } from "./changes.ts";
 import { requireOkResponse } from "./client.ts";
 import { readAll } from "./invoice-reads.ts";
 import { idOf } from "./expandable.ts";

@@ -36,6 +36,11 @@ class Billing(Resource[Result]):
         path = f"/customers/{encode_id('customer', customer)}/attach"
         return self._execute(self._prepare("POST", path, fields))
 
+    def edit_subscription(self, customer: str, **fields: Any) -> Result:
+        """Changes only the fields that you send, such as `seats`. `dry_run` returns only the `quote`."""
+        path = f"/customers/{encode_id('customer', customer)}/subscription"
+        return self._execute(self._prepare("PATCH", path, fields))
+
 
 class Usage(Resource[Result]):
     def get(self, *, customer: str | None = None, feature: str | None = None, **options: Any) -> Result:

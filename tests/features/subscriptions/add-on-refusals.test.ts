@@ -98,13 +98,13 @@ test.each<[string, object, Request, string, RegExp]>([
   ],
   ["a downgrade with an add-on", {}, change({ plan: "pro", ...SSO }), "customer_conflict", /increase first/],
   ["a charge above maxCharge", {}, change({ ...SSO, maxCharge: "149.99" }), "customer_conflict", /\$150\.00/],
-  ["adding on the customer", {}, (s) => s.acme.put(SSO), "customer_conflict", /Use PUT or DELETE/],
+  ["adding on the customer", {}, (s) => s.acme.put(SSO), "customer_conflict", /Use PATCH or DELETE/],
   [
     "removing on the customer",
     SSO,
     (s) => s.acme.put({ addOns: null }),
     "customer_conflict",
-    /Use PUT or DELETE/,
+    /Use PATCH or DELETE/,
   ],
 ])(
   "%s is refused with the way to do it, and nothing changes",

@@ -145,11 +145,12 @@ test("a quote says whether the change replaces what is scheduled", async () => {
 });
 
 test.each(["add a seat", "remove a seat", "move prices"] as const)(
-  "a scheduled removal survives if the request to %s fails after releasing the schedule",
+  "a scheduled removal survives if the request to %s is refused by Stripe",
   async (step) => {
     const s = await openAddOnSubscriber(SALE);
     await STEPS["remove SSO"](s);
-    s.stripe.fault = (_, method) => (method === "POST" && s.subscription.schedule === null ? "400" : null);
+    s.stripe.fault = (_, method, path) =>
+      method === "POST" && path.includes("/subscription") ? "400" : null;
     await expect(STEPS[step](s)).rejects.toThrow(/status/);
     s.stripe.fault = () => null;
     await s.tick(3 * MINUTE_MS);
@@ -166,7 +167,7 @@ test.each([2 * HOUR_MS, 2 * MINUTE_MS])(
     await STEPS.decline(s);
     await s.change({ seats: 20_000 });
     await s.deliver();
-    expect(s.subscription.pending_update !== null).toBe(leftMs > HOUR_MS);
+    expect(s.subscription.pending_update).not.toBeNull();
     s.stripe.declining.clear();
     await s.toDay(30 - MINUTE_MS / DAY_MS);
     expect([await s.renew(), s.invoiced()]).toEqual([50, [350, 50]]);
@@ -197,7 +198,7 @@ test.each([
   expect(await s.renew()).toBe(total);
 });
 
-test("a displaced decrease is not shown once its add-ons were changed in Stripe", async () => {
+test("a scheduled removal stays if another add-on is changed in Stripe", async () => {
   const s = await openAddOnSubscriber(SALE);
   for (const step of ["remove SSO", "decline", "upgrade"] as const) await STEPS[step](s);
   await s.deliver();
@@ -208,7 +209,8 @@ test("a displaced decrease is not shown once its add-ons were changed in Stripe"
     proration_behavior: "always_invoice",
   });
   await s.deliver();
-  expect(await s.acme.get()).toMatchObject({ addOns: { domain: 2, sso: 1 }, nextPlan: null });
+  expect(await s.acme.get()).toMatchObject({ addOns: { domain: 2, sso: 1 } });
+  expect((await s.acme.get()).nextPlan.addOns).toEqual({ domain: 2 });
 });
 
 test("a scheduled decrease is shown while an upgrade is unpaid", async () => {

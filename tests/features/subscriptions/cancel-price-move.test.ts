@@ -85,7 +85,10 @@ test("keeping the prices keeps a scheduled decrease of add-ons", async () => {
   await s.ok(s.operator("PATCH /plans/base", { fee: { amount: "999" } }));
   await s.ok(s.operator("POST /plans/base/stripe-sync"));
   for (const body of [{ addOns: { premium: 1 } }, { prices: "current" }]) await s.change(body);
-  expect(await scheduledPrices(s)).toMatchObject({ prices: { fee: { amount: "999" } } });
+  expect(await scheduledPrices(s)).toMatchObject({
+    addOns: { premium: 1 },
+    prices: { fee: { amount: "999" }, addOnFees: { premium: { amount: "39" } } },
+  });
   await s.change({ prices: "keep" });
   expect(await scheduledPrices(s)).toBeUndefined();
   await s.days(32);

@@ -82,6 +82,27 @@ test("a change that outlives its lease writes nothing, and leaves the next one's
   expect(s.invoiced()).toEqual([10, 40]);
 });
 
+test.each([
+  ["an increase", { seats: 9 }],
+  ["a decrease", { seats: 2 }],
+])("%s that outlives its lease does not replace what was scheduled meanwhile", async (_title, body) => {
+  const s = await openAddOnSubscriber(team(5));
+  const slow = await stall(s, "GET", () => s.acme.edit(body));
+  s.backend.clock.setMs(s.backend.nowMs() + 2 * MINUTE_MS);
+  await s.ok(s.acme.edit({ seats: 4 }));
+  expect([(await slow.resume()).status, await s.renew()]).toEqual([503, 40]);
+});
+
+test("a request waits while a read rewrites the renewal", async () => {
+  const s = await openAddOnSubscriber({ ...team(5), addOns: { sso: 1 } });
+  await s.ok(s.acme.edit({ addOns: { sso: 0 } }));
+  s.stripe.setQuantity(s.subscription, s.subscription.items.data[0]!.price.id, 7);
+  const read = await stall(s, "POST", () => s.deliver());
+  const { status } = await s.acme.cancel();
+  await read.resume();
+  expect([status, (await s.payments()).renewal.amount]).toEqual([429, "70.00"]);
+});
+
 test("a move of all subscribers and a change exclude each other", async () => {
   const s = await openAddOnSubscriber(team(1));
   await s.reprice("team", { amount: "12", perSeat: true });

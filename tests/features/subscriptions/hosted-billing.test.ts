@@ -65,6 +65,7 @@ test("a trial shows the subscription's fee after a price rise, and then its canc
   expect((await page("GET /portal/usage")).subscription).toEqual({
     trialEndMs: periodEndMs,
     cancelAtMs: null,
+    canCancel: true,
     fee: { amount: "30.00", currency: "USD", months: 1 },
   });
   await ok(acme.cancel());

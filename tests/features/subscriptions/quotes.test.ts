@@ -68,7 +68,7 @@ test("a dry run says that a trial pays nothing, and that a cancellation would be
   await acme.cancel();
   expect(await acme.change({ plan: "team", seats: 9, dryRun: true })).toMatchObject({
     quote: { monthlyAmount: "90", estimatedCharge: "0.00", startsAt: null, removesNextPlan: true },
-    warnings: [{ code: "trial_enlarged" }],
+    warnings: [{ code: "cancellation_undone" }, { code: "trial_enlarged" }],
   });
   expect((await acme.change({ plan: "team", seats: 7, dryRun: true })).quote.removesNextPlan).toBe(false);
 });

@@ -63,24 +63,30 @@ test.each<[string, Step[], number]>([
   ["is undone after the resumption", [cancel, resume, resume], 500],
   ["is undone before the cancellation", [resume, cancel, resume], 500],
   ["is replaced by an increase", [cancel, change("team", 51)], 510],
-  [
-    "is replaced by a declined increase",
-    [cancel, async (s) => s.decline(), change("team", 51), (s) => s.days(2)],
-    500,
-  ],
   ["is replaced by a downgrade that is undone", [cancel, change("pro"), resume], 500],
   ["is replaced while the subscription is set to end", [cancel, change("team", 3), resume], 30],
 ])("a scheduled decrease that %s does not return", async (_title, steps, total) => {
   expect(await renewalsAfter([change("team", 2), ...steps])).toEqual([total, total]);
 });
 
-test("a cancellation that fails halfway keeps the scheduled decrease", async () => {
+test("a declined increase leaves a scheduled decrease for the resumption", async () => {
+  const decline: Step = async (s) => {
+    s.decline();
+    await change("team", 51)(s);
+    await s.days(2);
+    s.stripe.declining.clear();
+  };
+  expect(await renewalsAfter([change("team", 2), cancel, decline, resume])).toEqual([20, 20]);
+});
+
+test("a cancellation that fails halfway is completed, and keeps the scheduled decrease", async () => {
   const fail: Step = async (s) => {
     s.stripe.fault = (_, method, path) =>
       method === "POST" && path.startsWith("/v1/subscriptions/") ? "503" : null;
     expect(await s.acme.cancel()).toMatchObject({ status: 503 });
     s.stripe.fault = () => null;
     await s.days(1);
+    expect(s.subscription.cancel_at).not.toBeNull();
   };
-  expect(await renewalsAfter([change("team", 2), fail])).toEqual([20, 20]);
+  expect(await renewalsAfter([change("team", 2), fail, resume])).toEqual([20, 20]);
 });

@@ -116,17 +116,25 @@ test("a dry run moves nobody, and moving again after a correction undoes a mista
   expect(shop.prices()).toEqual(["1", "2000"]);
 });
 
-test.each<[string, object, (shop: Subscriber) => unknown]>([
-  ["trial", { trialDays: 14 }, () => null],
-  ["set to end", {}, ({ acme }) => acme.cancel()],
-  ["scheduled change", {}, ({ acme }) => acme.change({ plan: "team" })],
-])("a subscriber is skipped with the reason: %s", async (reason, fields, act) => {
-  const shop = await openSubscriber("pro", fields);
-  await act(shop);
+test("a subscriber on a trial is skipped with the reason", async () => {
+  const shop = await openSubscriber("pro", { trialDays: 14 });
   await shop.edit("pro", RISE);
   expect((await move(shop)).subscribers).toMatchObject([
-    { status: "skipped", reason: expect.stringContaining(reason) },
+    { status: "skipped", reason: expect.stringContaining("trial") },
   ]);
+});
+
+test.each<[string, (shop: Subscriber) => unknown]>([
+  ["cancellation", ({ acme }) => acme.cancel()],
+  ["downgrade", ({ acme }) => acme.change({ plan: "team" })],
+])("a move applies if the %s that hid it is undone", async (_title, act) => {
+  const shop = await openSubscriber("pro");
+  await act(shop);
+  await shop.edit("pro", { fee: { amount: "30" } });
+  expect((await move(shop)).subscribers).toMatchObject([{ status: "scheduled" }]);
+  await shop.ok(shop.acme.change({ plan: "pro" }));
+  await shop.renew();
+  expect(shop.stripe.invoices.at(-1)!.total).toBe(3000);
 });
 
 const seats = (count: number) => (shop: Subscriber) =>
@@ -243,7 +251,7 @@ test.each([
 });
 
 test.each(["month", "year"])(
-  "a change to another plan's price per %s survives a move that cannot write",
+  "a change to another plan's price per %s that was scheduled by hand survives a move",
   async (interval) => {
     const shop = await openSubscriber("max");
     const price = await addStripePriceToPlan(shop, "pro", {
@@ -252,8 +260,9 @@ test.each(["month", "year"])(
     });
     shop.stripe.schedulePrice(shop.subscription, (await shop.priceIds("max")).at(-1)!, price);
     shop.stripe.fault = (_, method, path) => (method === "POST" && !path.endsWith("/release") ? "429" : null);
-    // A scheduled yearly price counts as chosen by hand, so the price move writes nothing to Stripe and succeeds.
-    expect((await move(shop, "max")).status).toBe(interval === "year" ? 200 : 503);
+    // The phase mixes the prices of two plans, so it was made by hand, and the price move leaves it alone.
+    const { subscribers } = await move(shop, "max");
+    expect(subscribers).toMatchObject([{ status: interval === "year" ? "current" : "skipped" }]);
     expect(shop.subscription.schedule?.phases[1]?.items[0]?.price).toBe(price);
   },
 );

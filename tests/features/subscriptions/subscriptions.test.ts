@@ -348,6 +348,7 @@ const CASES: [string, (scene: Scene) => Promise<unknown>, object][] = [
       s.stripe.declining.add(s.subscription.customer);
       await s.acme.change({ plan: "max" });
       s.stripe.recover(s.subscription);
+      await s.deliver();
       await renew(s);
     },
     { plan: "max", nextPlan: null },

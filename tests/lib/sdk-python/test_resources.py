@@ -62,6 +62,11 @@ def test_attach_sends_add_ons_under_their_own_keys(either, customer, server):
     assert result_of(either.billing.attach(customer.id, **sale))["outcome"] == "checkout"
 
 
+def test_edit_subscription_reaches_its_route(either, customer):
+    with pytest.raises(HoldfastApiError, match="has no subscription"):
+        result_of(either.billing.edit_subscription(customer.id, seats=9, resume=True, dry_run=True))
+
+
 def test_request_handles_files_and_errors(either, customer):
     def request(method, path, **options):
         return result_of(either.request(method, path, customer=customer.id, **options))

@@ -72,6 +72,7 @@ def test_a_write_is_repeated_only_if_that_is_safe(failure, retried_with_key, ret
     [
         ("PUT", "/customers/acme/subscription", {"plan": "pro"}, False),
         ("PUT", "/customers/acme/subscription", {"plan": "pro", "dryRun": True}, True),
+        ("PATCH", "/customers/acme/subscription", {"seats": 9}, True),
         ("POST", "/customers/acme/attach", {"plan": "pro"}, False),
         ("POST", "/customers/acme/attach", {"pack": "small"}, True),
         ("DELETE", "/customers/acme/subscription", {}, True),

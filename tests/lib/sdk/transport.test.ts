@@ -70,6 +70,7 @@ test.each([
   [504, "changePlan", { plan: "pro" }, 1],
   [504, "changePlan", { plan: "pro", dryRun: true }, 2],
   [429, "changePlan", { plan: "pro" }, 2],
+  [504, "editSubscription", { seats: 9 }, 2],
   [504, "attach", { plan: "pro" }, 1],
   [504, "attach", { pack: "small" }, 2],
 ] as const)("after status %i, %s with %j is sent %i times", async (status, method, fields, count) => {

@@ -73,6 +73,7 @@ const examplesAt = (nowMs: number): Readonly<Record<string, Example>> => ({
   },
   createCheckoutSession: { body: { plan: "pro", successUrl: "https://example.com/billing" } },
   attach: { body: { plan: "pro", successUrl: "https://example.com/billing" } },
+  editSubscription: { body: { plan: "pro" } },
   updateSubscription: { body: { plan: "pro" } },
   endSubscription: { body: { dryRun: true } },
   createBillingPortalSession: { body: { returnUrl: "https://example.com/billing" } },

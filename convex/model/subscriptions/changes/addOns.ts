@@ -1,6 +1,7 @@
 import type { Stripe } from "stripe";
 import { isFreePlan } from "../../../../lib/rules/billing/prices";
 import {
+  addOnCountsError,
   type AddOns,
   countOf,
   findDecreasedAddOn,
@@ -9,7 +10,9 @@ import {
   storedAddOns,
 } from "../../../../lib/rules/pricing/add-ons";
 import { itemsOfAddOn } from "../../../../lib/providers/stripe/add-on-items";
-import { type Item, itemOf } from "../../../../lib/providers/stripe/changes";
+import type { Item } from "../../../../lib/rules/subscriptions/renewal";
+import { choiceAtRenewal } from "../../../../lib/providers/stripe/renewals";
+import { itemOf } from "../../../../lib/providers/stripe/changes";
 import {
   customerMonthlyFee,
   scaledMonthlyFee,
@@ -20,6 +23,7 @@ import { refuse } from "../../../lib/refuse";
 import type { LocalPlan } from "../../catalog/plans";
 import { checkAddOnFits, refuseDuringTrial } from "../../customers/addOns";
 import type { Buyer } from "../sales/buyer";
+import type { CurrentSubscription } from "./current";
 
 /** Decides which add-ons a sale or a change of a subscription results in, and finds their items. */
 
@@ -43,7 +47,7 @@ export function addOnTargetOf(
   const isStaying = subscription !== undefined && to.key === buyer.currentPlan?.key;
   const addOns = storedAddOns(sent ?? (isStaying || to.fee ? held : {})) ?? {};
   let laterAddOns = sent === undefined && isBilledAlike(buyer.nextPlan, to) ? scheduled : undefined;
-  // Keep only decreases. A schedule still has an add-on that was removed in Stripe, and would bring it back.
+  // Keep only decreases, because an increase has not been paid for.
   if (laterAddOns && isBilledAlike(buyer.currentPlan, to))
     laterAddOns = Object.fromEntries(
       Object.entries(laterAddOns).map(([key, count]) => [key, Math.min(count, countOf(held, key))]),
@@ -59,6 +63,37 @@ export function addOnTargetOf(
       `The plan "${to.key}" is free, so it has no subscription to charge add-ons to. Choose a paid plan, or omit addOns`,
     );
   return { addOns, laterAddOns, hasSentAddOns: sent !== undefined };
+}
+
+/** The counts from the renewal on, if a change of them is scheduled. */
+export function scheduledAddOnsOf({ now, renewal, plans }: CurrentSubscription): AddOns | undefined {
+  return (renewal.addOns ?? renewal.plan?.addOnItems) && choiceAtRenewal(now, renewal, plans).addOns;
+}
+
+/**
+ * Returns all counts after a partial request for the plan `to`, and the keys whose scheduled decrease it replaces. A plan
+ * that the present add-ons do not fit has its own counts, which start from the scheduled ones.
+ */
+export function mergeAddOns(
+  current: CurrentSubscription,
+  to: LocalPlan | null,
+  sent: AddOns = {},
+): { counts: AddOns; keys: string[] } {
+  const { buyer, plan, now, renewal } = current;
+  const own = (renewal.plan?.addOnItems && scheduledAddOnsOf(current)) ?? {};
+  const misplaced = Object.keys(sent).find((key) => to === null && countOf(own, key) > 0);
+  if (misplaced !== undefined)
+    refuse(
+      "customer_conflict",
+      `The add-on "${misplaced}" is scheduled with the plan "${renewal.plan?.key}". To change its count, also send that plan`,
+    );
+  const fits = to === null || to.key === plan.key || isBilledAlike(plan, to);
+  const isScheduled = renewal.plan?.addOnItems && isBilledAlike(buyer.nextPlan, to);
+  const later = isScheduled ? own : to?.fee && { ...now.addOns, ...renewal.addOns };
+  const counts = { ...(fits ? now.addOns : later), ...sent };
+  const error = addOnCountsError("addOns", counts);
+  if (error !== null) refuse("invalid", error);
+  return { counts, keys: fits ? Object.keys(sent) : [] };
 }
 
 /**

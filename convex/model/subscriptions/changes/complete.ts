@@ -1,30 +1,24 @@
 import type { Stripe } from "stripe";
 import { must } from "../../../../lib/shared/assert";
-import { addOnSwaps } from "../../../../lib/providers/stripe/add-on-items";
 import {
   cancelNow,
-  changeAtPeriodEnd,
   buildItemChange,
-  isCancellationScheduled,
-  itemOf,
   feeOrUsagePartOf,
-  undoScheduledChanges,
   swapItems,
-  withdrawUnpaidChange,
 } from "../../../../lib/providers/stripe/changes";
 import { requireOkResponse, listActiveMeters } from "../../../../lib/providers/stripe/client";
 import { itemsOf, matchPrices } from "../../../../lib/providers/stripe/prices";
 import { expandedObject } from "../../../../lib/providers/stripe/expandable";
 import { hasScheduleMadeLastChange } from "../../../../lib/providers/stripe/reads";
-import { withSeats } from "../../../../lib/providers/stripe/schedules";
 import { UPGRADE_METADATA_KEY } from "../../../../lib/providers/stripe/subscriptions";
 import { internal } from "../../../_generated/api";
 import type { ActionCtx } from "../../../_generated/server";
 import type { LocalPlan } from "../../catalog/plans";
 import { reportNow } from "../../metering/reportRun";
 import { throwStripeApiError } from "../../stripe/refusals";
+import { writeDueRenewal } from "../renewals/write";
 import type { EarlierPrices } from "./quotes";
-import type { UnfinishedChange } from "../unfinished";
+import type { UnfinishedChange } from "./remaining";
 
 /**
  * Completes a subscription change that was unfinished when the subscription was last read from Stripe. The subscription
@@ -33,7 +27,8 @@ import type { UnfinishedChange } from "../unfinished";
 export async function finishChange(
   ctx: ActionCtx,
   stripe: Stripe,
-  { accountId, subscriptionId, planKey, seats, next, withdraws, releases, ends }: UnfinishedChange,
+  subject: string,
+  { accountId, subscriptionId, planKey, seats, renewal, releases, ends }: UnfinishedChange,
 ): Promise<void> {
   const requests = internal.model.subscriptions.sales.buyer;
   const { plans, features } = await ctx.runQuery(requests.catalog, {});
@@ -49,28 +44,13 @@ export async function finishChange(
     if ((await retrieve()).status !== "canceled") await cancelNow(stripe, subscriptionId);
     return;
   }
-  if (withdraws) return await withdrawUnpaidChange(stripe, await retrieve());
   if (releases) {
     const schedule = expandedObject((await retrieve()).schedule);
     if (schedule && hasScheduleMadeLastChange(schedule))
       await requireOkResponse(stripe.subscriptionSchedules.release(schedule.id));
     return;
   }
-  if (next !== undefined) {
-    const subscription = await retrieve();
-    const schedule = expandedObject(subscription.schedule);
-    const isScheduled = schedule?.phases.at(-1)?.end_date !== schedule?.current_phase?.end_date;
-    if (isScheduled || isCancellationScheduled(subscription)) return;
-    await undoScheduledChanges(stripe, subscription);
-    const { items = buildItemChange(subscription, [], plan.stripePriceIds).own.map(itemOf), months } = next;
-    const change = buildItemChange(subscription, withSeats(items, seats), plan.stripePriceIds);
-    const addOns = addOnSwaps(
-      subscription,
-      plans.filter(({ isAddOn }) => isAddOn),
-      next.addOnItems,
-    );
-    return await changeAtPeriodEnd(stripe, { ...change, addOns, months });
-  }
+  if (renewal) return await writeDueRenewal(ctx, stripe, { subject, renewal, plans }, retrieve);
 
   const prices = await matchPrices(
     stripe,
@@ -113,7 +93,7 @@ export async function flushUsage(
   blocked: string = "The prices cannot change",
 ): Promise<void> {
   await reportNow(ctx, accountId);
-  const error: string | null = await ctx.runQuery(internal.model.subscriptions.unfinished.reportError, {
+  const error: string | null = await ctx.runQuery(internal.model.subscriptions.changes.usage.reportError, {
     accountId,
     nowMs: Date.now(),
   });

@@ -1,41 +1,29 @@
 import { literals } from "convex-helpers/validators";
-import { ConvexError, type Infer, type ObjectType, v } from "convex/values";
+import { ConvexError, type Infer, v } from "convex/values";
 import type { Stripe } from "stripe";
 import { hasSameAddOns } from "../../../../lib/rules/pricing/add-ons";
-import { must } from "../../../../lib/shared/assert";
+import { feeMonthsOf } from "../../../../lib/rules/pricing/fees";
+import type { Item, Renewal } from "../../../../lib/rules/subscriptions/renewal";
 import type { ContractError } from "../../../../lib/shared/errors";
-import { addOnSwaps } from "../../../../lib/providers/stripe/add-on-items";
-import {
-  type SubscriptionItemsChange,
-  buildItemChange,
-  changeAtPeriodEnd,
-  isCancellationScheduled,
-  type Item,
-  itemOf,
-  undoScheduledChanges,
-  swapItems,
-  itemUpdateParams,
-} from "../../../../lib/providers/stripe/changes";
-import { expandedObject } from "../../../../lib/providers/stripe/expandable";
-import { schedulesOnlyAddOns } from "../../../../lib/providers/stripe/offers";
+import { swapItems, itemUpdateParams } from "../../../../lib/providers/stripe/changes";
+import { choiceAtRenewal, keyOfItems } from "../../../../lib/providers/stripe/renewals";
 import { withSeats } from "../../../../lib/providers/stripe/schedules";
 import { internal } from "../../../_generated/api";
 import { refuse } from "../../../lib/refuse";
+import { editRenewal } from "../renewals/write";
 import { changeExclusively } from "../sales/attach";
+import type { Buyer } from "../sales/buyer";
+import { type Ctx, refreshBuyer } from "../sales/checkout";
+import { checkSeats, subscriptionItemsOfPlan } from "../sales/items";
+import { changePlan, type ChangeRequest } from "./change";
 import {
-  type SubscriptionChangeResult,
   buildPlanChange,
   checkSubscriptionChangeable,
   type CurrentSubscription,
   readCurrentSubscription,
-  storePriceMove,
-  withScheduleReplaced,
 } from "./current";
-import { checkSeats, subscriptionItemsOfPlan } from "../sales/items";
-import { addMissingItems, repriceScheduledChange } from "./missingItems";
-import { changePlan } from "./change";
-import type { Buyer, changeOptionArgs } from "../sales/buyer";
-import { type Ctx, refreshBuyer, type SaleRequest } from "../sales/checkout";
+import { addMissingItems } from "./missingItems";
+import type { SubscriptionChangeResult } from "./validators";
 
 /** Moves subscribers to the prices that their plan lists today, at the end of their periods. */
 
@@ -52,12 +40,15 @@ export const priceMovePageValidator = v.object({
 });
 export type PriceMovePage = Infer<typeof priceMovePageValidator>;
 
-type SubscriptionChange = SaleRequest & ObjectType<typeof changeOptionArgs> & { seats?: number };
-
 /** Makes a request's price move if it has `prices`, and otherwise its change of plan, seats or add-ons. */
-export function changePlanOrPrices(ctx: Ctx, request: SubscriptionChange): Promise<SubscriptionChangeResult> {
+export function changePlanOrPrices(ctx: Ctx, request: ChangeRequest): Promise<SubscriptionChangeResult> {
   if (request.prices !== undefined && (request.dryRun || request.correctFee))
     refuse("invalid", "prices charges nothing now, and cannot be combined with dryRun or correctFee");
+  const namesChange = (request.plan ?? request.seats ?? request.addOns) !== undefined || request.resume;
+  if (request.prices !== undefined && request.isPartial && namesChange)
+    refuse("invalid", "Send prices in a request of its own");
+  if (request.resume && (request.correctFee || !request.isPartial))
+    refuse("invalid", "resume needs a partial request without correctFee");
   const change = request.prices === undefined ? changePlan : changePrices;
   return changeExclusively(ctx, request, (stripe, buyer) => change(ctx, stripe, buyer, request));
 }
@@ -66,10 +57,11 @@ async function changePrices(
   ctx: Ctx,
   stripe: Stripe,
   known: Buyer,
-  request: SubscriptionChange,
+  request: ChangeRequest,
 ): Promise<SubscriptionChangeResult> {
   const buyer = await refreshBuyer(ctx, stripe, known, request);
-  const { plan, customer } = buyer;
+  const { customer } = buyer;
+  const plan = buyer.plan ?? buyer.currentPlan;
   if (
     plan?.key !== customer.plan ||
     (request.seats ?? customer.seats) !== customer.seats ||
@@ -91,7 +83,7 @@ async function changePrices(
 async function moveOne(ctx: Ctx, stripe: Stripe, buyer: Buyer, items: Item[]): Promise<void> {
   if (buyer.customer.subscription?.status === "trialing") {
     const current = await readCurrentSubscription(stripe, buyer);
-    checkSubscriptionChangeable(current);
+    checkSubscriptionChangeable(current, false);
     await swapItems(stripe, buildPlanChange(current, current.plan, items));
   } else
     await move(ctx, stripe, (await addMissingItems(ctx, stripe, buyer, items, false)).current, items, false);
@@ -99,33 +91,13 @@ async function moveOne(ctx: Ctx, stripe: Stripe, buyer: Buyer, items: Item[]): P
 
 /** Cancels a price move that has not taken effect. Any other scheduled change, such as fewer seats, stays. */
 async function cancelMove(ctx: Ctx, stripe: Stripe, current: CurrentSubscription): Promise<void> {
-  const { buyer, subscription, plan, later } = current;
-  const { seats, nextPlan } = buyer.customer;
-  if (subscription.status === "trialing")
+  if (current.subscription.status === "trialing")
     refuse(
       "customer_conflict",
       "A price move replaces a trial's prices at once, so none is scheduled. To undo it, give the plan its earlier prices, sync it, and move this customer again",
     );
-  checkSubscriptionChangeable(current);
-  if (current.move === undefined) return;
-  if (buyer.displacedMove !== undefined)
-    await ctx.runMutation(internal.model.subscriptions.unfinished.forgetMove, {
-      subject: must(buyer.customer.stripeCustomerId, "the link is missing"),
-    });
-  // If another change has displaced the move, Stripe does not have it.
-  const schedule = expandedObject(subscription.schedule);
-  const isOtherChange =
-    isCancellationScheduled(subscription) || (nextPlan !== null && nextPlan.plan !== plan.key);
-  if (!schedule || isOtherChange) return;
-  const nextSeats = nextPlan?.seats ?? seats;
-  if (nextSeats === seats && later === undefined) return await undoScheduledChanges(stripe, subscription);
-  // Edit the schedule in one request if possible, so that a failure cannot lose the decrease.
-  const isEditable = schedule.phases[0]?.start_date === schedule.current_phase?.start_date;
-  if (!isEditable) await undoScheduledChanges(stripe, subscription);
-  const change = buildItemChange(subscription, [], plan.stripePriceIds);
-  const items = withSeats(change.own.map(itemOf), nextSeats);
-  const addOns = addOnSwaps(subscription, buyer.addOns, later?.items);
-  await changeAtPeriodEnd(stripe, { ...change, items, addOns }, isEditable ? schedule : undefined);
+  checkSubscriptionChangeable(current, current.renewal.move !== undefined);
+  if (current.renewal.move) await editRenewal(ctx, stripe, current, (each) => ({ ...each, move: undefined }));
 }
 
 export async function moveSubscribersToNewPrices(
@@ -188,53 +160,34 @@ async function move(
   items: Item[],
   isDryRun: boolean,
 ): Promise<"scheduled" | "current"> {
-  const { buyer, subscription, plan } = current;
-  const { seats, nextPlan } = buyer.customer;
-  const checkedChange = (): SubscriptionItemsChange => {
-    checkSeats(plan, seats);
-    return buildPlanChange(current, plan, withSeats(items, seats));
-  };
-  // If an earlier price move is stored and waiting to be scheduled, update it too. Otherwise its old prices would be
-  // scheduled when the cancellation or downgrade that displaced it is undone.
-  if (buyer.displacedMove !== undefined) {
-    checkedChange();
-    if (!isDryRun) await storePriceMove(ctx, current, items, false);
-  }
-  const next = await repriceScheduledChange(ctx, stripe, current, isDryRun);
-  if (next === "repriced") return "scheduled";
-  if (next === "completed" && !isDryRun)
-    return await move(ctx, stripe, await readCurrentSubscription(stripe, buyer), items, false);
-  const change = checkedChange();
-  const status = itemUpdateParams(change).length === 0 ? "current" : "scheduled";
-  const idsOf = (list: readonly Item[]): string =>
-    list
-      .map(({ price }) => price)
-      .toSorted()
-      .join();
-  if (current.move === undefined ? status === "current" : idsOf(current.move) === idsOf(items)) return status;
+  const { buyer, subscription, plan, now, renewal, plans } = current;
+  checkSeats(plan, now.seats);
+  const isCurrent =
+    itemUpdateParams(buildPlanChange(current, plan, withSeats(items, now.seats))).length === 0;
+  // A scheduled plan gets its current prices too, unless the seller chose prices with another interval.
+  const [to, { seats }] = [buyer.nextPlan, choiceAtRenewal(now, renewal, plans)];
+  const next =
+    to && renewal.plan?.months === feeMonthsOf(to)
+      ? { ...renewal.plan, items: await subscriptionItemsOfPlan(stripe, buyer, to, seats, isDryRun) }
+      : renewal.plan;
+  const edit = (each: Renewal): Renewal => ({ ...each, plan: next, move: isCurrent ? undefined : items });
+  const hasSamePrices = (one: Item[] = [], other: Item[] = []): boolean =>
+    keyOfItems(withSeats(one, 1)) === keyOfItems(withSeats(other, 1));
+  const keepsPlan = hasSamePrices(next?.items, renewal.plan?.items);
+  const status = isCurrent && keepsPlan ? "current" : "scheduled";
+  if (keepsPlan && hasSamePrices(edit(renewal).move, renewal.move)) return status;
 
-  checkSubscriptionChangeable(current);
+  checkSubscriptionChangeable(current, true);
   if (subscription.status === "trialing")
     refuse(
       "customer_conflict",
       `The subscription ${subscription.id} is on a trial, so it keeps its prices unless you move it alone, with "prices": "current" or on its page`,
     );
-  const [obstacle] =
-    Object.entries({
-      "is set to end": isCancellationScheduled(subscription),
-      "has a scheduled change": nextPlan !== null && !(current.later && schedulesOnlyAddOns(buyer)),
-      "has a change that waits for its payment": subscription.pending_update !== null,
-    }).find(([, applies]) => applies) ?? [];
-  if (obstacle !== undefined)
+  if (subscription.pending_update !== null)
     refuse(
       "customer_conflict",
-      `The subscription ${subscription.id} ${obstacle}, so its prices cannot be changed now`,
+      `The subscription ${subscription.id} has a change that waits for its payment, so its prices cannot be changed now`,
     );
-  if (isDryRun) return status;
-  const addOns = addOnSwaps(subscription, buyer.addOns, current.later?.items);
-  await withScheduleReplaced(ctx, current, current.later?.items, async () => {
-    await undoScheduledChanges(stripe, subscription);
-    if (status === "scheduled" || current.later) await changeAtPeriodEnd(stripe, { ...change, addOns });
-  });
+  if (!isDryRun) await editRenewal(ctx, stripe, current, edit);
   return status;
 }

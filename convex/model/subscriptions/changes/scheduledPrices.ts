@@ -1,17 +1,20 @@
 import { type Infer, v } from "convex/values";
+import { addOnsValidator, countOf, storedAddOns } from "../../../../lib/rules/pricing/add-ons";
 import { subscriberPricesValidator } from "../../../../lib/rules/pricing/subscriber";
 import { subscriberPricesOf } from "../../../../lib/providers/stripe/price-facts";
-import { planAndSeatsOf, type Subscription } from "../../../../lib/providers/stripe/subscriptions";
+import { addOnsOf, planAndSeatsOf, type Subscription } from "../../../../lib/providers/stripe/subscriptions";
 import { isSameValue } from "../../../../lib/shared/same-value";
+import { listPlansAndAddOns } from "../../catalog/plans";
 import type { AccountReader } from "../../pricing/reader";
 import { listFeaturesSentToStripe } from "../../stripe/eventNames";
 import { findPricedItems } from "../../stripe/prices";
 import { findStripeReadState } from "../reads/state";
 
-/** A price move that is scheduled in Stripe. `prices` leaves out add-ons, which keep theirs. */
+/** A price move that is scheduled in Stripe. The seats and add-ons are those from then on. */
 export const scheduledPricesValidator = v.object({
   atMs: v.number(),
   seats: v.number(),
+  addOns: v.optional(addOnsValidator),
   prices: subscriberPricesValidator,
 });
 
@@ -32,6 +35,9 @@ export async function findScheduledPrices(
   if (seats === undefined || isSameValue(ownIds(items), ownIds(next.items))) return undefined;
   const priced = await findPricedItems(ctx, next.items);
   if (priced === null) return undefined;
-  const prices = subscriberPricesOf(priced, currency, plan, await listFeaturesSentToStripe(ctx));
-  return { atMs: next.atMs, seats, prices };
+  const plans = await listPlansAndAddOns(ctx);
+  const addOns = storedAddOns(addOnsOf(next.items, plans));
+  const held = plans.filter(({ key }) => countOf(addOns, key) > 0);
+  const prices = subscriberPricesOf(priced, currency, plan, await listFeaturesSentToStripe(ctx), held);
+  return { atMs: next.atMs, seats, addOns, prices };
 }

@@ -3,17 +3,20 @@ import type { Stripe } from "stripe";
 import { must } from "../../../../lib/shared/assert";
 import { DAY_MS } from "../../../../lib/shared/durations";
 import type { ContractError } from "../../../../lib/shared/errors";
-import { isCancellationScheduled, undoScheduledChanges } from "../../../../lib/providers/stripe/changes";
+import { isCancellationScheduled } from "../../../../lib/providers/stripe/changes";
 import { internal } from "../../../_generated/api";
 import type { Doc } from "../../../_generated/dataModel";
 import { internalMutation } from "../../../_generated/server";
 import { internalAction } from "../../../lib/conflictRetry";
 import { findHostedPurchase } from "../../../lib/lookups";
-import { refuse } from "../../../lib/refuse";
+import { refuse, refuseForNow } from "../../../lib/refuse";
 import { planSettingSubscriptionOf } from "../../../lib/subscribers";
 import { writeAuditLog } from "../../records/auditLog";
-import { cancelKeepingSchedule, readCurrentSubscription, withScheduledPricesKept } from "../changes/current";
-import { countAttempt, nextPurchaseLeaseEndMs, refuseForNow } from "./purchase";
+import { cancelRenewal } from "../changes/cancel";
+import { readCurrentSubscription } from "../changes/current";
+import { editRenewal } from "../renewals/write";
+import { refreshPortalSetting } from "./portalSetting";
+import { countAttempt, nextPurchaseLeaseEndMs } from "./purchase";
 import { cancellationArgs, type CancellationState, cancellationStateValidator } from "./views";
 import { requireUndeletedAccount } from "../sales/offers";
 import { withStripe } from "../reads/refresh";
@@ -31,6 +34,7 @@ const ACTOR = "usage page link";
 const ATTEMPTS_PER_DAY = { cancel: 12, resume: 6 } as const;
 const SELLER_SCHEDULE =
   "The seller has scheduled a change to this subscription. Contact the seller to cancel or keep it";
+const SELLER_ONLY = "Contact the seller to cancel or keep this subscription";
 
 type DailyAttempts = NonNullable<Doc<"hostedPurchases">["cancellations"]>;
 
@@ -105,7 +109,7 @@ export const set = internalAction({
     } catch (error) {
       if (!(error instanceof ConvexError)) throw error;
       const { message } = error.data as ContractError;
-      if (message === SELLER_SCHEDULE) throw error;
+      if (message === SELLER_SCHEDULE || message === SELLER_ONLY) throw error;
       // oxlint-disable-next-line no-console -- Stripe's error is for the seller, who finds it in the deployment's log
       console.error(`hosted_billing_failed: account ${request.accountId}: ${message}`);
       return refuse("unavailable", "The change could not be confirmed. Try again, or contact the seller");
@@ -121,6 +125,7 @@ async function setCancellation(
   externalId: string,
   isCanceled: boolean,
 ): Promise<CancellationState> {
+  if (await refreshPortalSetting(ctx, stripe)) refuse("customer_conflict", SELLER_ONLY);
   let buyer = await refreshBuyer(ctx, stripe, await loadBuyer(ctx, { externalId }), { externalId });
   const current = buyer.customer.subscription && (await readCurrentSubscription(stripe, buyer));
   if (current && isCancellationScheduled(current.subscription) !== isCanceled) {
@@ -128,8 +133,8 @@ async function setCancellation(
     // Both changes release the schedule, so a customer could use them to remove terms that the seller set in Stripe.
     if (isCanceled ? hasOtherSchedule : subscription.schedule !== null)
       refuse("customer_conflict", SELLER_SCHEDULE);
-    if (isCanceled) await cancelKeepingSchedule(ctx, stripe, current);
-    else await withScheduledPricesKept(ctx, current, () => undoScheduledChanges(stripe, subscription));
+    if (isCanceled) await cancelRenewal(ctx, stripe, current);
+    else await editRenewal(ctx, stripe, current, (renewal) => ({ ...renewal, isCanceled }));
     buyer = await refreshBuyer(ctx, stripe, buyer, { externalId });
   }
   // The plan may be over already. For example, canceling a year whose fee is overdue ends it at once.

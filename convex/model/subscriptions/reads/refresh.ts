@@ -20,10 +20,10 @@ import type { ClaimedEvent } from "../../inbox/worker";
 import { storeNewPrices } from "../../stripe/prices";
 import { throwStripeApiError } from "../../stripe/refusals";
 import { finishChange } from "../changes/complete";
-import type { UnfinishedChange } from "../unfinished";
+import type { UnfinishedChange } from "../changes/remaining";
 
-/** A change can leave two steps: replacing the metered items or withdrawing its invoice, and scheduling again what it displaced. */
-const STEPS_MAX = 2;
+/** An upgrade can leave three steps: the renewal, the metered items, and the renewal with those items. */
+const STEPS_MAX = 3;
 
 /**
  * Reads an object from Stripe, applies it, and marks the claimed events about it as finished. Throws if the object
@@ -81,7 +81,7 @@ async function refreshCustomer(
     if (unfinished === null) return;
     if (finished.length === STEPS_MAX || isSameValue(finished.at(-1), unfinished))
       throw new Error(`Stripe does not show the change of ${unfinished.subscriptionId} yet`);
-    await finishChange(ctx, stripe, unfinished);
+    await finishChange(ctx, stripe, subject, unfinished);
     await refreshCustomer(ctx, stripe, subject, claimed, [...finished, unfinished]);
   } catch (thrown) {
     if (claimed.length > 0) throw thrown;

@@ -7,6 +7,7 @@ import { usesStripeSubscriptions } from "../../../../lib/providers/stripe/settin
 import { internal } from "../../../_generated/api";
 import type { ActionCtx } from "../../../_generated/server";
 import { beginRun, finishRun } from "../../../lib/runs";
+import { refreshPortalSetting } from "../hosted/portalSetting";
 import { type EventDeliveryCounts, eventDeliveryCountsValidator } from "./searchSteps";
 
 /*
@@ -69,11 +70,15 @@ export async function searchSubscriptions(
   ctx: ActionCtx,
   after?: string,
 ): Promise<{ after?: string } | null> {
-  const { subscriptions: listed, hasMore } = await listSubscriptions(connectStripe(process.env), {
-    starting_after: after,
-  });
+  const stripe = connectStripe(process.env);
+  const { subscriptions: listed, hasMore } = await listSubscriptions(
+    stripe,
+    { starting_after: after },
+    Date.now(),
+  );
   await ctx.runMutation(internal.model.subscriptions.reads.searchSteps.compareSubscriptions, { listed });
   if (hasMore) return { after: listed.at(-1)?.subscription.id };
+  await refreshPortalSetting(ctx, stripe);
   await ctx.scheduler.runAfter(0, internal.billing.stripeEvents.compareLinks, { cursor: null });
   return null;
 }

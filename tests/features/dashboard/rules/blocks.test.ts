@@ -103,12 +103,23 @@ test.each([
 ])(
   "the hosted page announces a charge only if one is coming: %s",
   (_name, trialEndMs, cancelAtMs, expected) => {
-    const subscription = { trialEndMs, cancelAtMs, fee: { amount: "200", currency: "USD", months: 12 } };
+    const subscription = {
+      trialEndMs,
+      cancelAtMs,
+      canCancel: true,
+      fee: { amount: "200", currency: "USD", months: 12 },
+    };
     expect(JSON.stringify(subscriptionNotice({ subscription }, String))).toMatch(expected);
   },
 );
 
 test("the hosted page announces a cancellation that follows a scheduled change", () => {
-  const subscription = { trialEndMs: null, cancelAtMs: 9, fee: null, change: { planName: "Max", atMs: 7 } };
+  const subscription = {
+    trialEndMs: null,
+    cancelAtMs: 9,
+    canCancel: true,
+    fee: null,
+    change: { planName: "Max", atMs: 7 },
+  };
   expect(JSON.stringify(subscriptionNotice({ subscription }, String))).toMatch(/Max on 7.*ends on 9/);
 });

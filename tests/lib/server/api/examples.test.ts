@@ -120,7 +120,7 @@ test("every example of the API reference succeeds, and its sample has the fields
       await operator("PATCH /plans/pro", { limits: { domains: 10 } });
       return {};
     },
-    updateSubscription: () => ({
+    editSubscription: () => ({
       SUBSCRIPTION_ID: stripe.complete(responses["createCheckoutSession"].id).id,
     }),
     listInvoices: () =>

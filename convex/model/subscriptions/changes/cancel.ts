@@ -1,0 +1,38 @@
+import type { Stripe } from "stripe";
+import { cancelAtPeriodEnd, cancelNow } from "../../../../lib/providers/stripe/changes";
+import { editRenewal } from "../renewals/write";
+import type { Buyer } from "../sales/buyer";
+import { type Ctx, refreshBuyer, type SaleRequest } from "../sales/checkout";
+import { type CurrentSubscription, readCurrentSubscription } from "./current";
+
+/**
+ * Cancels unpaid or paused subscriptions immediately. They give the customer no plan, so there is no reason to wait for
+ * the period's end.
+ */
+export async function cancelDormantSubscriptions(stripe: Stripe, ids: readonly string[]): Promise<void> {
+  for (const id of ids) await cancelNow(stripe, id);
+}
+
+export async function cancelBuyerSubscription(
+  ctx: Ctx,
+  stripe: Stripe,
+  known: Buyer,
+  request: SaleRequest,
+): Promise<Buyer["customer"]> {
+  const buyer = await refreshBuyer(ctx, stripe, known, request);
+  await cancelDormantSubscriptions(stripe, buyer.dormantIds);
+  if (buyer.dormantIds.length === 0 || buyer.customer.subscription !== undefined)
+    await cancelRenewal(ctx, stripe, await readCurrentSubscription(stripe, buyer));
+  return (await refreshBuyer(ctx, stripe, buyer, request)).customer;
+}
+
+/** Cancels at the period's end, also if the subscription is set to end at another time. */
+export function cancelRenewal(ctx: Ctx, stripe: Stripe, current: CurrentSubscription): Promise<void> {
+  return editRenewal(
+    ctx,
+    stripe,
+    current,
+    (renewal) => ({ ...renewal, isCanceled: true }),
+    () => cancelAtPeriodEnd(stripe, current.subscription),
+  );
+}

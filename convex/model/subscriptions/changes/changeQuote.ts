@@ -1,0 +1,133 @@
+import type { Stripe } from "stripe";
+import { formatMoney, multiplyPrice, roundAmount, sum, toScaled } from "../../../../lib/rules/billing/money";
+import { countOf, hasSameAddOns, storedAddOns } from "../../../../lib/rules/pricing/add-ons";
+import { type FeeBasis, feeFor, isYearly, monthlyFee, twelfthOf } from "../../../../lib/rules/pricing/fees";
+import { subscribedFee } from "../../../../lib/rules/pricing/subscriber";
+import { type Choice, undoesChange } from "../../../../lib/rules/subscriptions/renewal";
+import { itemOf } from "../../../../lib/providers/stripe/changes";
+import { addOnFeesOf } from "../../../../lib/providers/stripe/offers";
+import { type PricedItem, subscriberPricesOf } from "../../../../lib/providers/stripe/price-facts";
+import { readPrice } from "../../../../lib/providers/stripe/price-reads";
+import { choiceAtRenewal, itemsAtRenewal } from "../../../../lib/providers/stripe/renewals";
+import { internal } from "../../../_generated/api";
+import { refuse } from "../../../lib/refuse";
+import type { Ctx } from "../sales/checkout";
+import type { CurrentSubscription } from "./current";
+import type { Amounts } from "./quotes";
+import { feeChangeDirection, type PlanChangeTarget, type SubscriptionStep } from "./steps";
+import type { SubscriptionChangeResult } from "./validators";
+
+/** Quotes a change of a subscription's plan, seats or add-ons. */
+
+type Quote = NonNullable<SubscriptionChangeResult["quote"]>;
+
+export async function quoteOf(
+  ctx: Ctx,
+  stripe: Stripe,
+  current: CurrentSubscription,
+  target: PlanChangeTarget,
+  step: SubscriptionStep,
+): Promise<Quote> {
+  const { buyer, plan, subscription, renewal } = current;
+  const { customer, subscriber } = buyer;
+  const currency = subscription.currency.toUpperCase();
+  const paid = subscriber?.fee === null ? null : { fee: subscribedFee(subscriber) ?? plan.fee };
+  const { planKey, seats, addOns, terms, addOnsAfter } =
+    step.startsAtMs === undefined
+      ? {
+          ...target,
+          planKey: target.to.key,
+          // A subscriber that stays on its plan keeps its prices.
+          terms: target.to.key === plan.key ? paid : target.to,
+          addOnsAfter: addOnFeesOf(buyer, target.addOns, buyer.addOns),
+        }
+      : await readRenewalFees(stripe, current, target, step);
+  const before = totalsOf(
+    paid && { terms: paid, seats: customer.seats },
+    addOnFeesOf(buyer, customer.addOns),
+  );
+  const after = totalsOf(terms && { terms, seats }, addOnsAfter);
+  const zero = roundAmount("0", currency);
+  const { proration, ...collected }: Amounts =
+    step.proratesFromMs === undefined
+      ? { proration: zero, unbilledUsage: zero, pendingItems: zero }
+      : await ctx.runQuery(internal.model.subscriptions.changes.quotes.amounts, {
+          externalId: customer.externalId,
+          currency,
+          monthlyAmount: monthlyFee({ terms: terms ?? target.to, seats }),
+          addOnsAmount: hasSameAddOns(addOns, customer.addOns)
+            ? undefined
+            : addOnsAfter && sum(addOnsAfter.map(monthlyFee)),
+          fromMs: step.proratesFromMs,
+          nowMs: Date.now(),
+        });
+  const isCredit = feeChangeDirection(current, target) < 0;
+  return {
+    collector: "stripe",
+    plan: planKey,
+    seats,
+    addOns: storedAddOns(addOns),
+    currency,
+    previousMonthlyAmount: before.monthly,
+    monthlyAmount: after.monthly,
+    previousYearlyAmount: before.yearly,
+    yearlyAmount: after.yearly,
+    estimatedCharge: isCredit ? zero : proration,
+    estimatedCredit: isCredit ? proration && roundAmount(multiplyPrice(proration, -1), currency) : zero,
+    ...collected,
+    startsAt: step.startsAtMs === undefined ? null : new Date(step.startsAtMs).toISOString(),
+    removesNextPlan:
+      customer.nextPlan !== null &&
+      (renewal.isCanceled
+        ? !step.renewal.isCanceled
+        : current.hasOtherChange || undoesChange(renewal, step.renewal)),
+  };
+}
+
+/** Reads the fees from the renewal on. They include what was scheduled earlier, at the prices that were quoted then. */
+async function readRenewalFees(
+  stripe: Stripe,
+  current: CurrentSubscription,
+  target: PlanChangeTarget,
+  { renewal }: SubscriptionStep,
+): Promise<Choice & { terms: FeeBasis["terms"]; addOnsAfter: FeeBasis[] | null }> {
+  const { buyer, subscription, now, plans } = current;
+  const choice = choiceAtRenewal(now, renewal, plans);
+  const { items, addOnItems } = itemsAtRenewal(subscription.items.data.map(itemOf), now, renewal, plans);
+  const priced: PricedItem[] = [];
+  for (const { price, quantity } of [...items, ...addOnItems])
+    if (quantity !== undefined) priced.push({ ...(await readPrice(stripe, price)), quantity });
+  const to = plans.find(({ key }) => key === choice.planKey) ?? target.to;
+  const addOns = buyer.addOns.filter(({ key }) => countOf(choice.addOns, key) > 0);
+  const subscriber = subscriberPricesOf(priced, subscription.currency.toUpperCase(), to, [], addOns);
+  return {
+    ...choice,
+    terms: subscriber.fee === null ? null : { fee: subscribedFee(subscriber) },
+    addOnsAfter: addOnFeesOf(
+      { ...buyer, subscriber, customer: { ...buyer.customer, ...choice } },
+      choice.addOns,
+    ),
+  };
+}
+
+/** Adds up the fees of a plan and its add-ons. Each is null if only Stripe knows it. */
+function totalsOf(
+  plan: FeeBasis | null,
+  addOns: FeeBasis[] | null,
+): { monthly: string | null; yearly?: string } {
+  if (plan === null || addOns === null) return { monthly: null };
+  const fees = [plan, ...addOns];
+  if (!isYearly(plan.terms)) return { monthly: sum(fees.map(monthlyFee)) };
+  const yearly = sum(fees.map(feeFor));
+  return { monthly: twelfthOf(yearly), yearly };
+}
+
+export function checkCharge({ estimatedCharge, currency }: Quote, maxCharge: string | undefined): void {
+  if (maxCharge === undefined) return;
+  if (estimatedCharge !== null && toScaled(estimatedCharge) <= toScaled(maxCharge)) return;
+  const charge = estimatedCharge === null ? "an unknown amount" : formatMoney(estimatedCharge, currency);
+  refuse(
+    "customer_conflict",
+    `This change would charge ${charge}, and only ${formatMoney(maxCharge, currency)} was confirmed. Nothing was changed`,
+  );
+}
