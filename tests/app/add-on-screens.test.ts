@@ -1,14 +1,8 @@
 import { expect, test } from "vitest";
 import { feeName } from "../../app/app/statement/statement-lines.tsx";
-import {
-  nextPlanWithCounts,
-  readAddOnCounts,
-  undoneDecreases,
-  withScheduledDecreases,
-} from "../../app/ops/accounts/[accountId]/add-on-counts.ts";
+import { nextPlanWithCounts, readAddOnCounts } from "../../app/ops/accounts/[accountId]/add-on-counts.ts";
 import { NEW_ADD_ON, toPlanDraft } from "../../app/ops/product/plan/draft.ts";
 import { parsePlanDraft } from "../../app/ops/product/plan/read-draft.ts";
-import type { AddOns } from "../../lib/rules/pricing/add-ons.ts";
 
 test.each([
   [{ a: "2", b: "0", c: "" }, { a: 2 }],
@@ -44,18 +38,6 @@ test.each([
   expect(nextPlanWithCounts(customer, BOTH, () => fits)).toEqual(
     expected && { plan: "pro", at, ...expected },
   );
-});
-
-test.each<[string, AddOns | undefined, AddOns, AddOns, string[]]>([
-  ["keeps another add-on's end", { premium: 3 }, { premium: 2, sso: 1 }, { premium: 2 }, []],
-  ["keeps another add-on's decrease", { premium: 1, sso: 1 }, { premium: 3 }, { premium: 1 }, []],
-  ["replaces its own decrease", { premium: 1, sso: 1 }, { premium: 2, sso: 1 }, { premium: 2, sso: 1 }, []],
-  ["adds no scheduled increase", { premium: 5, sso: 1 }, { premium: 3 }, { premium: 3 }, []],
-  ["has nothing to keep", undefined, { premium: 3 }, { premium: 3 }, []],
-  ["names what its increase undoes", { premium: 3 }, { premium: 4, sso: 1 }, { premium: 4, sso: 1 }, ["sso"]],
-])("an edit of a subscriber's add-ons %s", (_title, scheduled, edited, sent, undone) => {
-  expect(withScheduledDecreases(BOTH, scheduled, edited)).toEqual(sent);
-  expect(undoneDecreases(BOTH, scheduled, sent)).toEqual(undone);
 });
 
 test("a fee line is an increase only after a line of the plan, or of the same add-on", () => {

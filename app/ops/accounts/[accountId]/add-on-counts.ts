@@ -1,10 +1,4 @@
-import {
-  type AddOns,
-  countOf,
-  findIncreasedAddOn,
-  hasSameAddOns,
-  storedAddOns,
-} from "../../../../lib/rules/pricing/add-ons.ts";
+import { type AddOns, countOf, hasSameAddOns, storedAddOns } from "../../../../lib/rules/pricing/add-ons.ts";
 import { SEATS_MAX } from "../../../../lib/rules/pricing/seats.ts";
 import { formatUnits } from "../../../components/format.ts";
 import { parseUnits } from "../../../components/parse-units.ts";
@@ -50,30 +44,4 @@ export function nextPlanWithCounts(
   const isSame =
     nextPlan.plan === plan && (nextPlan.seats ?? seats) === seats && hasSameAddOns(later, addOns);
   return isSame ? null : { ...nextPlan, addOns: storedAddOns(later) ?? {} };
-}
-
-/** Returns the add-ons whose scheduled decrease a subscriber's request with these counts undoes, by leaving them unchanged. */
-export function undoneDecreases(
-  before: AddOns | undefined,
-  scheduled: AddOns | undefined,
-  sent: AddOns | undefined,
-): string[] {
-  if (scheduled === undefined || sent === undefined) return [];
-  return Object.keys(sent).filter(
-    (key) => countOf(sent, key) === countOf(before, key) && countOf(scheduled, key) < countOf(before, key),
-  );
-}
-
-/**
- * Returns a subscriber's edited counts, with the scheduled decreases of the other add-ons. An edit with an increase is
- * returned unchanged, because one request cannot have both.
- */
-export function withScheduledDecreases(
-  before: AddOns | undefined,
-  scheduled: AddOns | undefined,
-  edited: AddOns,
-): AddOns {
-  if (findIncreasedAddOn(before, edited) !== undefined) return edited;
-  const kept = undoneDecreases(before, scheduled, edited).map((key) => [key, countOf(scheduled, key)]);
-  return storedAddOns({ ...edited, ...Object.fromEntries(kept) }) ?? {};
 }

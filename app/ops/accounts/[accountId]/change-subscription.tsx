@@ -5,9 +5,9 @@ import { type ReactNode, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
 import type { LocalPlan } from "../../../../convex/model/catalog/plans.ts";
 import type { HeldAddOn } from "../../../../convex/model/customers/heldAddOns.ts";
-import type { SubscriptionChangeResult } from "../../../../convex/model/subscriptions/changes/current.ts";
+import type { SubscriptionChangeResult } from "../../../../convex/model/subscriptions/changes/validators.ts";
 import { formatMoney, formatTotal } from "../../../../lib/rules/billing/money.ts";
-import { type AddOns, hasSameAddOns, isBilledAlike } from "../../../../lib/rules/pricing/add-ons.ts";
+import { type AddOns, countOf } from "../../../../lib/rules/pricing/add-ons.ts";
 import { unbilledUsageWarning } from "../../../../lib/providers/stripe/offer-text.ts";
 import { CheckboxField, SelectField } from "../../../components/field.tsx";
 import { FormDialog, readFormText, refusalMessage } from "../../../components/form-dialog.tsx";
@@ -17,12 +17,7 @@ import { useLastDefined } from "../../../components/use-last-defined.ts";
 import { WarningList } from "../../warning-list.tsx";
 import { hasSeatFee, priceTexts } from "../../product/plan-terms.tsx";
 import { usePlanName, usePlans, useUnitName } from "../customer-cells.tsx";
-import {
-  INVALID_COUNT_MESSAGE,
-  readAddOnCounts,
-  undoneDecreases,
-  withScheduledDecreases,
-} from "./add-on-counts.ts";
+import { changedAddOnKeys, INVALID_COUNT_MESSAGE, readAddOnCounts } from "./add-on-counts.ts";
 import { AddOnChanges, AddOnFields } from "./add-on-fields.tsx";
 import type { Customer } from "./detail-screen.tsx";
 import { DialogButton } from "./detail.tsx";
@@ -31,12 +26,10 @@ import { INVALID_SEATS_MESSAGE, SeatsField, readSeatCount } from "./plan-details
 type Quote = NonNullable<SubscriptionChangeResult["quote"]>;
 
 interface Previewed {
-  readonly request: { externalId: string; plan: string; seats?: number; addOns?: AddOns };
-  /** The add-ons at the time of the preview, and their scheduled counts. */
-  readonly before: AddOns | undefined;
-  readonly scheduled: AddOns | undefined;
-  /** The counts that the operator typed. A correction sends these instead, because it takes only one add-on. */
-  readonly edited: AddOns | undefined;
+  /** Only what the operator edited, so that everything else that is scheduled stays. */
+  readonly request: { externalId: string; isPartial: true; plan?: string; seats?: number; addOns: AddOns };
+  /** The customer at the time of the preview. */
+  readonly before: Customer;
   readonly result: SubscriptionChangeResult;
   /**
    * The preview of the same change with `correctFee: true`, or the reason why that request would be refused. Null if
@@ -59,7 +52,6 @@ export function ChangeSubscription(
   const { customer, plan } = props;
   const change = useAction(api.dashboard.customer.changeSubscription);
   const planName = usePlanName();
-  const nextPlan = usePlans()?.find(({ key }) => key === customer.nextPlan?.plan);
   const [pending, setPending] = useState<Previewed>();
   const shown = useLastDefined(pending);
 
@@ -69,40 +61,29 @@ export function ChangeSubscription(
     const counts = readAddOnCounts(form);
     if (counts === null) return INVALID_COUNT_MESSAGE;
     const key = readFormText(form, "plan");
-    const keepsPlan = key === plan.key && (!form.has("seats") || seats === customer.seats);
-    // Leave out what was not edited, so that its scheduled decrease can stay.
-    const edited = hasSameAddOns(counts, customer.addOns) ? undefined : counts;
-    // A cancellation, or a move to a plan that the add-ons do not fit, ends them without being a decrease.
-    const isDecrease = customer.subscription?.cancelAtMs === null && isBilledAlike(nextPlan, plan);
-    const scheduled = isDecrease ? customer.nextPlan?.addOns : undefined;
-    const addOns = edited && withScheduledDecreases(customer.addOns, scheduled, edited);
+    const edited = changedAddOnKeys(customer.addOns, counts);
     const request = {
       externalId: customer.externalId,
-      plan: key,
-      seats: keepsPlan && addOns ? undefined : seats,
-      addOns,
-    };
+      isPartial: true,
+      plan: key === plan.key ? undefined : key,
+      seats: form.has("seats") && seats !== customer.seats ? seats : undefined,
+      addOns: Object.fromEntries(edited.map((each) => [each, countOf(counts, each)])),
+    } as const;
+    const isSame = (request.plan ?? request.seats ?? edited[0]) === undefined;
+    if (isSame && !props.owesHigherFee)
+      return `Change the plan, the seats or a count.${customer.nextPlan ? " To undo what is scheduled, close this dialog and choose Cancel change." : ""}`;
     const result = await change({ ...request, dryRun: true });
-    const isSame = key === plan.key && seats === customer.seats && addOns === undefined;
-    const mayCorrect = isSame ? props.owesHigherFee : typeof result.quote?.startsAt === "string";
+    const mayCorrect = isSame || typeof result.quote?.startsAt === "string";
     const corrected = mayCorrect
-      ? await change({ ...request, addOns: edited, correctFee: true, dryRun: true }).catch(refusalMessage)
+      ? await change({ ...request, correctFee: true, dryRun: true }).catch(refusalMessage)
       : null;
-    setPending({ request, before: customer.addOns, scheduled, edited, result, corrected });
+    setPending({ request, before: customer, result, corrected });
     return null;
   }
 
-  async function confirm(
-    { request, edited, result }: Previewed,
-    correctFee: boolean,
-  ): Promise<string | null> {
+  async function confirm({ request, result }: Previewed, correctFee: boolean): Promise<string | null> {
     const maxCharge = result.quote?.estimatedCharge ?? undefined;
-    const changed = await change({
-      ...request,
-      ...(correctFee && { addOns: edited }),
-      correctFee,
-      maxCharge,
-    });
+    const changed = await change({ ...request, correctFee, maxCharge });
     if (changed.paymentUrl !== null)
       return `The payment did not succeed. The change applies once the customer pays ${changed.paymentUrl}`;
     toast.done(changed.quote?.startsAt ? "Change scheduled" : "Subscription changed");
@@ -120,19 +101,18 @@ export function ChangeSubscription(
       </DialogButton>
       {shown !== undefined && (
         <FormDialog
-          title={
-            shown.request.seats === undefined
-              ? "Change the add-ons?"
-              : `Change to ${planName(shown.request.plan)} with ${formatCount(shown.request.seats, "seat")}?`
-          }
+          title={titleOf(shown, planName)}
           submitLabel="Confirm"
           isOpen={pending !== undefined}
           onClose={() => setPending(undefined)}
           submit={(form) => confirm(shown, form.has("correctFee"))}
         >
-          <AddOnChanges before={shown.before} after={shown.edited ?? shown.before} />
+          <AddOnChanges
+            before={shown.before.addOns}
+            after={{ ...shown.before.addOns, ...shown.request.addOns }}
+          />
           <Effects {...shown} />
-          {props.moveAtMs !== undefined && shown.request.plan === plan.key && (
+          {props.moveAtMs !== undefined && shown.request.plan === undefined && (
             <p className="text-sm text-warn">
               A price move stays scheduled for {formatInstant(props.moveAtMs)}. See “Next prices”.
             </p>
@@ -143,14 +123,18 @@ export function ChangeSubscription(
   );
 }
 
-function Effects({ request, before, scheduled, edited, result, corrected }: Previewed): ReactNode {
-  const planName = usePlanName();
+function titleOf({ request, before, result }: Previewed, planName: (key: string | null) => string): string {
+  if ((request.plan ?? request.seats) === undefined && Object.keys(request.addOns).length > 0)
+    return "Change the add-ons?";
+  const { plan, seats } = result.quote ?? before;
+  return `Change to ${planName(plan)} with ${formatCount(seats, "seat")}?`;
+}
+
+function Effects({ before, result, corrected }: Previewed): ReactNode {
   const [isMistake, setIsMistake] = useState(false);
   const shown = (isMistake && corrected) || result;
   const [money, ...notes] = typeof shown === "string" || !shown.quote ? [] : quoteTexts(shown.quote);
-  const cautions = typeof shown === "string" ? [shown] : [];
-  for (const key of undoneDecreases(before, scheduled, isMistake ? edited : request.addOns))
-    cautions.push(`${planName(key)} keeps its count. Schedule its decrease again afterwards.`);
+  const keepsNext = before.nextPlan !== null && typeof shown !== "string" && !shown.quote?.removesNextPlan;
   return (
     <>
       {corrected !== null && (
@@ -171,12 +155,18 @@ function Effects({ request, before, scheduled, edited, result, corrected }: Prev
         {notes.map((text) => (
           <p key={text}>{text}</p>
         ))}
-        {typeof shown !== "string" && <WarningList warnings={shown.warnings} />}
-        {cautions.map((text) => (
-          <p key={text} className="wrap-anywhere text-warn">
-            {text}
+        {keepsNext && (
+          <p>
+            {before.subscription?.cancelAtMs
+              ? "The subscription still ends."
+              : "Other scheduled changes stay."}
           </p>
-        ))}
+        )}
+        {typeof shown === "string" ? (
+          <p className="wrap-anywhere text-warn">{shown}</p>
+        ) : (
+          <WarningList warnings={shown.warnings} />
+        )}
       </div>
     </>
   );
@@ -206,7 +196,7 @@ function quoteTexts(quote: Quote): string[] {
       `Stripe may add waiting adjustments and corrections of ${formatMoney(quote.pendingItems, currency)} to the same invoice.`,
     isCredit &&
       "The credit pays the customer's next invoices. To return it to the card instead, refund the payment in Stripe, and remove the same amount from the customer's credit balance there.",
-    quote.removesNextPlan && "This replaces the scheduled change or cancellation.",
+    quote.removesNextPlan && "This replaces what is scheduled for the fields that you edited.",
   ].flatMap((text) => text || []);
 }
 

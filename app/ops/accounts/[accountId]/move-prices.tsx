@@ -10,21 +10,17 @@ import { usePlans, useUnitName } from "../customer-cells.tsx";
 import type { Customer } from "./detail-screen.tsx";
 import { DialogButton } from "./detail.tsx";
 
-/**
- * Moves a subscriber to the prices that its plan lists today. With a scheduled change, Stripe's schedule can only be
- * repriced, so the button then appears only if that change has a price move.
- */
-export function MovePrices(props: { customer: Customer; isTrial: boolean; hasMove: boolean }): ReactNode {
+/** Moves a subscriber to the prices that its plan lists today, unless it is leaving that plan. */
+export function MovePrices(props: { customer: Customer; isTrial: boolean }): ReactNode {
   const { customer, isTrial } = props;
   const change = useAction(api.dashboard.customer.changeSubscription);
   const plan = usePlans()?.find(({ key }) => key === customer.plan);
   const unitName = useUnitName();
   const isLeaving = customer.nextPlan !== null && customer.nextPlan.plan !== customer.plan;
-  const isBlocked = customer.nextPlan?.seats !== undefined && !props.hasMove;
-  if (plan === undefined || isLeaving || isBlocked) return null;
+  if (plan === undefined || isLeaving) return null;
 
   const submit = async (): Promise<null> => {
-    await change({ externalId: customer.externalId, plan: plan.key, prices: "current" });
+    await change({ externalId: customer.externalId, isPartial: true, prices: "current" });
     toast.done(isTrial ? "Prices changed" : "Prices updated for the next period");
     return null;
   };
@@ -50,10 +46,10 @@ export function MovePrices(props: { customer: Customer; isTrial: boolean; hasMov
   );
 }
 
-export function CancelPriceMove({ externalId, plan }: { externalId: string; plan: string }): ReactNode {
+export function CancelPriceMove({ externalId }: { externalId: string }): ReactNode {
   const change = useAction(api.dashboard.customer.changeSubscription);
   const submit = async (): Promise<null> => {
-    await change({ externalId, plan, prices: "keep" });
+    await change({ externalId, isPartial: true, prices: "keep" });
     toast.done("Price move canceled");
     return null;
   };

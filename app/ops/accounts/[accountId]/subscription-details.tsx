@@ -61,8 +61,10 @@ export function SubscriptionDetails(props: {
     !isTrial && (subscriber?.feeMonths ?? 1) > 1 && customer.termEndMs === undefined
       ? "after the period that the fee has paid for"
       : `on ${formatInstant(customer.termEndMs ?? subscription.periodEndMs)}`;
-  // Sending the counts undoes their decrease, which taking back a cancellation must restore instead.
-  const keptAddOns = subscription.cancelAtMs === null ? customer.addOns : undefined;
+  const undo =
+    subscription.cancelAtMs === null
+      ? { plan: plan.key, seats: customer.seats, addOns: customer.addOns }
+      : { resume: true };
   const changeButton = (label: string): ReactNode => (
     <ChangeSubscription
       {...{ label, customer, held, plan, ownPrices, owesHigherFee }}
@@ -75,30 +77,18 @@ export function SubscriptionDetails(props: {
         {plan.name}{" "}
         <span className="text-muted">(Stripe subscription, {subscription.status.replace("_", " ")})</span>
       </CustomerDetailItem>
-      <CustomerDetailItem
-        name="Subscription"
-        actions={<MovePrices customer={customer} isTrial={isTrial} hasMove={move !== undefined} />}
-      >
+      <CustomerDetailItem name="Subscription" actions={<MovePrices customer={customer} isTrial={isTrial} />}>
         <PriceLines texts={ownPrices} />
         <ExternalLink href={`${stripeUrl}subscriptions/${subscription.id}`}>View in Stripe</ExternalLink>
       </CustomerDetailItem>
       {move && (
-        <CustomerDetailItem
-          name="Next prices"
-          actions={<CancelPriceMove externalId={externalId} plan={plan.key} />}
-        >
+        <CustomerDetailItem name="Next prices" actions={<CancelPriceMove externalId={externalId} />}>
           <PriceLines texts={ownPriceTexts(move.prices, move, unitName)} />
-          <span className="text-muted">
-            From {formatInstant(move.atMs)}
-            {customer.addOns && ", plus add-ons"}
-          </span>
+          <span className="text-muted">From {formatInstant(move.atMs)}</span>
         </CustomerDetailItem>
       )}
       <TermEndDetail {...customer} />
-      <NextPlan
-        customer={customer}
-        cancel={() => change({ externalId, plan: plan.key, seats: customer.seats, addOns: keptAddOns })}
-      >
+      <NextPlan customer={customer} cancel={() => change({ externalId, isPartial: true, ...undo })}>
         <EndSubscription
           externalId={externalId}
           isTrial={isTrial}
