@@ -8,7 +8,9 @@ import {
   type SubscriptionItemsChange,
   undoScheduledChanges,
 } from "../providers/stripe/changes.ts";
+import { idOf } from "../providers/stripe/expandable.ts";
 import { findFeeCharge, planLowerFee } from "../providers/stripe/fee-correction.ts";
+import { writeRenewal } from "../providers/stripe/schedules.ts";
 import { must } from "../shared/assert.ts";
 import { DAY_MS, HOUR_MS, SECOND_MS } from "../shared/durations.ts";
 import {
@@ -53,6 +55,15 @@ export async function checkAddOns(run: SandboxRun, meterId: string): Promise<voi
     ["free add-on", checkFree],
     ["corrected add-on", checkCorrected],
     ["yearly add-on", checkYearly],
+    [
+      "paid seat beside a schedule",
+      (fixture) => checkSeat(fixture, { isCanceled: false, isDeclined: false }),
+    ],
+    [
+      "declined seat beside a schedule",
+      (fixture) => checkSeat(fixture, { isCanceled: false, isDeclined: true }),
+    ],
+    ["seat beside a cancellation", (fixture) => checkSeat(fixture, { isCanceled: true, isDeclined: false })],
   ]);
 }
 
@@ -114,11 +125,15 @@ async function checkAdded(fixture: Fixture): Promise<SandboxFinding> {
   return await checkTotals(fixture, subscription, [cents * shareOn(fixture, change, 10), CENTS.fee + cents]);
 }
 
-async function checkDeclined(fixture: Fixture): Promise<SandboxFinding> {
-  const { stripe, clock, prices } = fixture;
-  const { customer, subscription } = await subscribe(fixture, clock, [prices.fee, prices.metered]);
+async function declinePayments({ stripe }: Fixture, subscription: Stripe.Subscription): Promise<void> {
+  const customer = idOf(subscription.customer);
   const card = await stripe.paymentMethods.attach("pm_card_chargeCustomerFail", { customer });
   await stripe.customers.update(customer, { invoice_settings: { default_payment_method: card.id } });
+}
+
+async function checkDeclined(fixture: Fixture): Promise<SandboxFinding> {
+  const [{ stripe }, subscription] = [fixture, await start(fixture)];
+  await declinePayments(fixture, subscription);
   const change = await changeOn(fixture, subscription, 10, "addOn", 1);
   if ((await raiseFee(stripe, change, "check")) === null)
     return checkAssumption(false, "the add-on did not wait for its payment");
@@ -170,4 +185,31 @@ async function checkYearly(fixture: Fixture): Promise<SandboxFinding> {
   await raiseFee(stripe, change, "check");
   const expected = [CENTS.yearlyFee + CENTS.yearlyAddOn, CENTS.yearlyAddOn * shareOn(fixture, change, day)];
   return await checkTotals(fixture, subscription, expected);
+}
+
+/** Adds a seat while the add-on's removal or a cancellation is scheduled, and then rewrites the renewal. */
+async function checkSeat(
+  fixture: Fixture,
+  { isCanceled, isDeclined }: Record<"isCanceled" | "isDeclined", boolean>,
+): Promise<SandboxFinding> {
+  const [{ stripe, prices }, first] = [fixture, await start(fixture, "addOn")];
+  const plans = [
+    { key: "plan", stripePriceIds: [prices.fee, prices.metered] },
+    { key: "addOn", stripePriceIds: [prices.addOn], isAddOn: true as const },
+  ];
+  const write = async (seats: number): Promise<void> => {
+    const subscription = await stripe.subscriptions.retrieve(first.id, { expand: ["schedule"] });
+    const now = { planKey: "plan", seats, addOns: { addOn: 1 } };
+    await writeRenewal(stripe, { subscription, now, plans }, { isCanceled, addOns: { addOn: 0 } });
+  };
+  await write(1);
+  if (isDeclined) await declinePayments(fixture, first);
+  const change = await changeOn(fixture, first, 10, "addOn", 1);
+  const url = await raiseFee(stripe, { ...change, items: [{ price: prices.fee, quantity: 2 }] }, "check");
+  if ((url !== null) !== isDeclined)
+    return checkAssumption(false, `the seat ${isDeclined ? "did not wait" : "waited"} for its payment`);
+  if (!isDeclined) await write(2);
+  await renew(fixture, change);
+  const paid = [CENTS.fee * shareOn(fixture, change, 10), ...(isCanceled ? [] : [2 * CENTS.fee])];
+  return await checkTotals(fixture, first, isDeclined ? [CENTS.fee] : paid);
 }

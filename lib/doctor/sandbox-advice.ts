@@ -4,6 +4,7 @@ const USAGE = "avoid usage prices";
 const YEARLY = "avoid yearly plans";
 const ITEMS = "avoid putting adjustments and corrections on the next invoice";
 const ADD_ONS = "avoid add-ons for subscribers";
+const INCREASES = "avoid increases while a change, a price move or a cancellation is scheduled";
 const TOP_UPS = "avoid automatic top-ups";
 const DELETING = "avoid deleting a linked customer in Stripe";
 const LINKING = "avoid setting stripeCustomerId yourself";
@@ -25,6 +26,7 @@ export const ADVICE = {
   upgrade: "avoid upgrades and added seats",
   downgrade: "avoid downgrades, removed seats and moving subscribers to new prices",
   cancellation: "avoid usage prices, or collect a leaving customer's last usage from its invoice review",
+  "last invoices": "avoid usage prices, or finalize a leaving customer's last invoice in Stripe",
   "deleted customer": DELETING,
   "summary of a deleted customer": DELETING,
   "missing customer": LINKING,
@@ -58,6 +60,9 @@ export const ADVICE = {
   "free add-on": "avoid free add-ons for subscribers",
   "corrected add-on": "avoid correctFee for add-ons",
   "yearly add-on": "avoid yearly add-ons for subscribers",
+  "paid seat beside a schedule": INCREASES,
+  "declined seat beside a schedule": INCREASES,
+  "seat beside a cancellation": INCREASES,
 
   "top-up consent": TOP_UPS,
   "top-up": TOP_UPS,

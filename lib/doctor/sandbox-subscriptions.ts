@@ -2,6 +2,7 @@ import { ok } from "./report.ts";
 import { HOUR_MS, MINUTE_MS, SECOND_MS } from "../shared/durations.ts";
 import {
   cancelAtPeriodEnd,
+  cancelNow,
   changeAtPeriodEnd,
   feeOrUsagePartOf,
   raiseFee,
@@ -16,6 +17,7 @@ import {
   floorToMinute,
   report,
   runScenario,
+  type SandboxFinding,
   type SandboxRun,
   sendSandboxEvent,
   subscribe,
@@ -74,11 +76,15 @@ async function checkChanges(run: SandboxRun, meterId: string, clock: TestClock):
   const { next = null, periodEndMs: endMs = 0 } = (await read()) ?? {};
   const leaving = await subscribe(run, clock, [metered]);
   await cancelAtPeriodEnd(stripe, leaving.subscription);
+  const ending = await subscribe(run, clock, [metered]);
   await clock.advanceTo(endMs - HOUR_MS);
   await sendSandboxEvent(run, sandboxMeterEvent(run, leaving.customer, 1, endMs - 2 * HOUR_MS));
+  await sendSandboxEvent(run, sandboxMeterEvent(run, ending.customer, 100, endMs - 2 * HOUR_MS));
+  const range = { startMs: floorToMinute(clock.startMs), endMs: floorToMinute(endMs) };
+  await waitFor(run, async () => (await readSummary(stripe, meterId, ending.customer, range)) >= 100);
+  await cancelNow(stripe, ending.subscription.id);
   await clock.advanceTo(endMs + MINUTE_MS);
   await sendSandboxEvent(run, sandboxMeterEvent(run, leaving.customer, 10, floorToMinute(endMs) - SECOND_MS));
-  const range = { startMs: floorToMinute(clock.startMs), endMs: floorToMinute(endMs) };
   await waitFor(run, async () => (await readSummary(stripe, meterId, leaving.customer, range)) >= 11);
   await clock.advanceTo(endMs + 3 * HOUR_MS);
 
@@ -99,6 +105,23 @@ async function checkChanges(run: SandboxRun, meterId: string, clock: TestClock):
   const units = lines.reduce((sum, { quantity }) => sum + (quantity ?? 0), 0);
   const billed = `the last invoice has ${units} units (expected 1 sent before the end and 10 sent just after)`;
   report(run, "cancellation", checkAssumption(units === 11, billed));
+  report(run, "last invoices", await checkLastInvoices(run, [leaving.customer, ending.customer]));
+}
+
+/** Stripe is reported to leave the last invoice of an ended subscription as a draft. */
+async function checkLastInvoices(
+  { stripe }: SandboxRun,
+  customers: readonly string[],
+): Promise<SandboxFinding> {
+  const statuses: string[] = [];
+  for (const customer of customers) {
+    const [last] = (await stripe.invoices.list({ customer })).data;
+    statuses.push((last?.total ? last.status : null) ?? "missing");
+  }
+  return checkAssumption(
+    statuses.every((status) => status === "paid"),
+    `the last invoice is ${statuses[0]} after the period's end, and ${statuses[1]} after ending now (expected paid)`,
+  );
 }
 
 async function checkLostCustomers(run: SandboxRun, meterId: string): Promise<void> {
