@@ -47,7 +47,7 @@ test("an operator's edit keeps what a subscriber has scheduled", async ({ page }
     await expect(details!).toContainText(/Collected by\s*Stripe/, { timeout: 30_000 });
 
     await edit("Edit add-ons", "SSO", "0", /\$120\.00 a month, starting on/);
-    await edit("Edit add-ons", "Boost", "5", /starting now.*Other scheduled changes stay/);
+    await edit("Edit add-ons", "Boost", "5", /starting now.*It renews on Team with 10 seats, for \$125\.00/);
     await expect(payments!).toContainText("for $125.00");
     await sell("team", { name: "Team", fee: { amount: "12", perSeat: true } });
     await operator("/plans/team/move-subscribers", {});

@@ -105,7 +105,7 @@ export function checkAddOnFits(
   const fee = `${addOn.fee?.per === "year" ? "yearly" : "monthly"} fee in ${addOn.currency}`;
   refuse(
     "customer_conflict",
-    `The add-on ${JSON.stringify(addOn.key)} needs a plan with a ${fee}. Choose such a plan, or send ${field} without it`,
+    `The add-on ${JSON.stringify(addOn.key)} needs a plan with a ${fee}. Choose such a plan, or set its count in ${field} to 0`,
   );
 }
 

@@ -117,7 +117,7 @@ export class StripeEmulator extends StripeApi {
     const items = phase.items.map((item) => (item.price === from ? { ...item, price: to } : item));
     updateSchedule(this, schedule, {
       phases: [
-        { ...phase, start_date: start, end_date: at ?? end },
+        { ...phase, start_date: start, end_date: at ?? end, trial_end: subscription.trial_end ?? undefined },
         { ...phase, items },
       ],
     });

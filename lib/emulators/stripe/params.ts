@@ -120,6 +120,7 @@ export const scheduleParams = optionalFieldsSchema({
       metadata,
       proration_behavior: deferredProration,
       start_date: integer,
+      trial_end: integer,
     }).extend({ items: arrayOf(item.extend({ discounts: discounts.optional() })) }),
   ),
   proration_behavior: deferredProration,

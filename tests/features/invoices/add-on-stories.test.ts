@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import type { Doc } from "../../../convex/_generated/dataModel";
 import type { Subscription } from "../../../lib/emulators/stripe/objects.ts";
 import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from "../../../lib/shared/durations.ts";
 import { seededRandom } from "../../helpers/random-values.ts";
@@ -112,9 +113,11 @@ async function runStories(seed: number) {
       if (backup !== undefined) {
         counts.crashes += 1;
         await restart(backup);
-        // End the crashed request's lease. Waiting for that would shift the time from which a fee is prorated.
+        // End the crashed request's leases. Waiting for that would shift the time from which a fee is prorated.
         for (const { _id: id } of await shop.backend.readAll("hostedPurchases"))
           await shop.backend.patchRow(id, { runningUntilMs: 0 });
+        for (const { _id: id, renewal } of await shop.backend.readAll<Doc<"stripeReads">>("stripeReads"))
+          if (renewal) await shop.backend.patchRow(id, { renewal: { ...renewal, notBeforeMs: 0 } });
       } else if (!isTemporary(response) || attempt === ATTEMPTS_MAX)
         return expect(response, `seed ${seed}: ${JSON.stringify(response)}`).toMatchObject({ status: 200 });
     }
@@ -188,7 +191,7 @@ async function runStories(seed: number) {
       await change(story, { addOns: countsOf(after) });
       stripe.declining.clear();
       // The credit from a correction can pay the invoice.
-      hold(story, story.subscription!.pending_update ? story.held : after);
+      if (story.subscription!.pending_update === null) hold(story, after);
     },
     async (story) => {
       const isYearly = intervalOf(story) === "year";

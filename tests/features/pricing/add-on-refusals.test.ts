@@ -96,9 +96,9 @@ test.each<[string, ...Step[]]>([
   ["an add-on on a plan without a fee", conflict({ plan: "free", addOns: sso }, /monthly fee in USD/)],
   ["an add-on without a plan", conflict({ plan: null, addOns: sso }, /monthly fee in USD/)],
   ["an add-on with another interval", conflict({ addOns: { "sso-yearly": 1 } }, /yearly fee in USD/)],
-  ["a move to another currency", hasSso, conflict({ plan: "euro" }, /send addOns without it/)],
-  ["a move to another interval", hasSso, conflict({ plan: "annual" }, /send addOns without it/)],
-  ["a scheduled move that does not fit", hasSso, conflict(next("euro"), /send nextPlan.addOns without it/)],
+  ["a move to another currency", hasSso, conflict({ plan: "euro" }, /count in addOns to 0/)],
+  ["a move to another interval", hasSso, conflict({ plan: "annual" }, /count in addOns to 0/)],
+  ["a scheduled move that does not fit", hasSso, conflict(next("euro"), /count in nextPlan.addOns to 0/)],
   [
     "an add-on on a plan that loses its fee next cycle",
     day(1),

@@ -82,7 +82,7 @@ test.each<[string, object, Request, string, RegExp]>([
     SSO,
     change({ plan: "yearly" }),
     "customer_conflict",
-    /send addOns/,
+    /count in addOns to 0/,
   ],
   ["attaching a yearly plan beside it", SSO, attach({ plan: "yearly" }), "customer_conflict", /Send addOns/],
   ["an add-on during a trial", TRIAL, change(SSO), "customer_conflict", /once it has ended/],

@@ -45,6 +45,7 @@ function applyEdit(
 ): void {
   const isOther = plan !== undefined && plan !== now.plan;
   if (resume || isOther) next.isCanceled = false;
+  if (plan && next.plan && plan !== next.plan && (next.seats ?? 0) > now.seats) next.seats = undefined;
   if (plan)
     Object.assign(
       next,
@@ -177,6 +178,12 @@ async function run(actions: Action[], failed = 0, fault: "400" | "503" | "lost" 
       await s.reprice("team", { fee: { amount: String(model.listed.team), perSeat: true } });
     }
     const [before, outcome] = [renewalOf(model), step(model, action)];
+    const quoted = typeof action === "object" && outcome !== "refused" && model.unpaid !== action;
+    if (quoted)
+      seen.push({
+        quoted: Number((await s.acme.edit({ ...action, dryRun: true })).quote.renewal?.monthlyAmount ?? 0),
+      });
+    if (quoted) expected.push({ quoted: renewalOf(model) });
     const status = await send(s, action);
     // Without a repeat, a request that Stripe refused changes nothing, and a failed change of the renewal is completed.
     if (status === 400 || (status === 503 && outcome === "later")) {

@@ -71,6 +71,13 @@ const withSeats =
     items: [{ ...fee, quantity: seats }, ...others],
   });
 
+const hosted =
+  (method: string, status: number): Step =>
+  async (s) => {
+    const { url } = await s.service("POST /customers/acme/portal-sessions", { allowBilling: true });
+    await answered(s.client(new URL(url).hash.slice(1))(`${method} /portal/cancellation`), status);
+  };
+
 async function run(steps: Step[], sale?: object) {
   const s = await openRenewing(sale);
   for (const step of steps) {
@@ -239,6 +246,94 @@ test.each<[string, Step[], number]>([
     66,
   ],
   ["a price move that is canceled", [patch({ seats: 9 }), moveTo("12"), patch({ prices: "keep" })], 90],
+  [
+    "a plan with more seats that is undone",
+    [patch({ plan: "lite", seats: 15 }), patch({ plan: "team" })],
+    100,
+  ],
+  [
+    "a plan with more seats that is repeated",
+    [patch({ plan: "lite", seats: 15 }), patch({ plan: "lite" })],
+    90,
+  ],
+  [
+    "a plan with more seats that an upgrade replaces",
+    [patch({ plan: "lite", seats: 15 }), patch({ plan: "business" })],
+    300,
+  ],
+  [
+    "a scheduled plan that has become flat",
+    [
+      patch({ plan: "lite", seats: 1 }),
+      (s) => s.reprice("lite", { fee: { amount: "45", perSeat: false } }),
+      moveAll,
+      patch({ seats: 11 }),
+    ],
+    45,
+  ],
+  [
+    "a schedule that the seller ends after its next phase",
+    [
+      patch({ seats: 4 }),
+      (s) => updateSchedule(s.stripe, s.subscription.schedule!, { end_behavior: "cancel" }),
+      patch({ seats: 20 }, 409),
+    ],
+    40,
+  ],
+  [
+    "the seller's plan with an add-on, a cancellation and a resumption",
+    [
+      scheduleInStripe(async (s) => ({
+        items: [...(await businessItems(s)), { price: (await s.priceIds("sso"))[0], quantity: 1 }],
+      })),
+      cancel,
+      resume,
+    ],
+    350,
+  ],
+  [
+    "a price move beside a much later cancellation",
+    [
+      (s) => s.stripe.update(s.subscription, { cancel_at: s.end + 9_000_000 }),
+      moveTo("12"),
+      patch({ prices: "current" }, 409),
+    ],
+    100,
+  ],
+  [
+    "a schedule that is released while an add-on is unpaid",
+    [
+      patch({ seats: 4 }),
+      decline,
+      patch({ addOns: { sso: 1 } }),
+      (s) => releaseSchedule(s.stripe, s.subscription.schedule!),
+      pay,
+    ],
+    150,
+  ],
+  [
+    "the seller's plan, scheduled while a write is due",
+    [
+      patch({ seats: 4 }),
+      async (s) => {
+        await failing("503", SCHEDULE, patch({ seats: 3 }, 503))(s);
+        releaseSchedule(s.stripe, s.subscription.schedule!);
+        await scheduleInStripe(async () => ({ items: await businessItems(s) }))(s);
+      },
+      wait,
+    ],
+    300,
+  ],
+  [
+    "a failed resumption, and a cancellation on the hosted page",
+    [cancel, failing("503", SUBSCRIPTION, hosted("DELETE", 503)), hosted("POST", 200), wait],
+    0,
+  ],
+  [
+    "the seller's later change, which refuses a link's cancellation",
+    [scheduleInStripe(withSeats(15), 2), hosted("POST", 409)],
+    100,
+  ],
 ])("the renewal after %s", async (_title, steps, total) => {
   const s = await run(steps);
   const announced = await s.announced();
@@ -294,6 +389,59 @@ test("a next phase that a paid increase has made stale is neither shown nor take
   await s.days(0.1);
   await patch({ seats: 11 })(s);
   expect(await s.renew()).toBe(350);
+});
+
+test("a paid increase renews, with a review, if Stripe keeps refusing the scheduled plan", async () => {
+  const s = await run([patch({ plan: "lite" })]);
+  await failing("400", SCHEDULE, async () => {
+    await patch({ seats: 20 })(s);
+    for (let round = 0; round < 5; round += 1) await s.days(0.01);
+  })(s);
+  expect([await s.renew(), await s.reviews()]).toMatchObject([
+    200,
+    [{ kind: "stripe_renewal_refused", detail: expect.stringContaining("lite (seats: 20)") }],
+  ]);
+});
+
+test("a restored backup does not complete a cancellation that is days old", async () => {
+  const s = await run([failing("503", SUBSCRIPTION, (each) => answered(each.acme.cancel(), 503))]);
+  const backup = await s.backUp();
+  for (const step of [resume, () => s.days(3)]) await step(s);
+  const shop = await openStripeShop({}, await s.stopFor(backup));
+  for (const days of [0, 1]) await shop.days(days);
+  expect(s.subscription.cancel_at).toBeNull();
+});
+
+test("a trial stays one if the seller's scheduled plan is rewritten", async () => {
+  const s = await openRenewing({ trialDays: 30 });
+  const schedule = createSchedule(s.stripe, s.subscription);
+  const { start_date: start, end_date: end, items } = schedule.phases[0]!;
+  const phases = [
+    { items, start_date: start, end_date: end, trial_end: end },
+    { items: await businessItems(s) },
+  ];
+  updateSchedule(s.stripe, schedule, { phases });
+  await patch({ seats: 11 })(s);
+  expect([s.subscription.status, await s.announced()]).toEqual(["trialing", 330]);
+});
+
+test.each<[string, Step[], object, object | null]>([
+  ["a cancellation", [cancel], { seats: 2 }, null],
+  [
+    "what a resumption restores",
+    [patch({ seats: 2 }), cancel],
+    { resume: true },
+    { seats: 2, monthlyAmount: "20" },
+  ],
+  ["a price move", [moveTo("14")], { seats: 11 }, { monthlyAmount: "154" }],
+  [
+    "a yearly plan without the new add-on",
+    [patch({ plan: "yearly" })],
+    { addOns: { sso: 1 } },
+    { plan: "yearly", yearlyAmount: "1000" },
+  ],
+])("a quote's renewal has %s", async (_title, steps, body, renewal) => {
+  expect((await (await run(steps)).acme.edit({ ...body, dryRun: true })).quote).toMatchObject({ renewal });
 });
 
 test("the daily search writes a renewal whose retries have run out", async () => {
@@ -373,6 +521,7 @@ test.each<[string, object]>([
   ["a charge above maxCharge", { seats: 11, maxCharge: "1" }],
   ["an unknown plan", { plan: "gold" }],
   ["an unknown add-on", { addOns: { gold: 1 } }],
+  ["a mistyped removal", { addOns: { gold: 0 } }],
   ["seats on a flat plan", { plan: "flat", seats: 2 }],
   ["prices beside seats", { prices: "current", seats: 10 }],
   ["a resumption with a correction", { resume: true, correctFee: true, seats: 9 }],

@@ -85,7 +85,7 @@ test("a cancellation that fails halfway is completed, and keeps the scheduled de
       method === "POST" && path.startsWith("/v1/subscriptions/") ? "503" : null;
     expect(await s.acme.cancel()).toMatchObject({ status: 503 });
     s.stripe.fault = () => null;
-    await s.days(1);
+    await s.days(0.1);
     expect(s.subscription.cancel_at).not.toBeNull();
   };
   expect(await renewalsAfter([change("team", 2), fail, resume])).toEqual([20, 20]);

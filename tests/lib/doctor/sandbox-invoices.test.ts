@@ -48,10 +48,13 @@ test.each<[string, Quirk, Record<string, string>]>([
   });
 });
 
+const [PAID, DECLINED] = ["paid seat beside a schedule", "declined seat beside a schedule"];
+const CANCELED = "seat beside a cancellation";
+
 test.each<[string, Quirk, string[]]>([
   ["behaves as assumed", () => undefined, []],
   ["starts an added item with the period", ({ readings }) => (readings.addedItemStartsWithPeriod = true), []],
-  ["applies an unpaid update", (_, form) => form.delete("payment_behavior"), ["declined add-on"]],
+  ["applies an unpaid update", (_, form) => form.delete("payment_behavior"), ["declined add-on", DECLINED]],
   ["ignores proration_date", (_, form) => form.delete("proration_date"), ["corrected add-on"]],
   [
     "does not move the anchor",
@@ -64,16 +67,22 @@ test.each<[string, Quirk, string[]]>([
       if (form.has("phases[1][items][0][price]") && newest?.items.data[2])
         form.set("phases[1][items][2][price]", newest.items.data[2].price.id);
     },
-    ["removed add-on"],
+    ["removed add-on", PAID, DECLINED],
   ],
   [
     "invoices nothing for an added item",
     (_, form) => form.has("payment_behavior") && form.set("proration_behavior", "none"),
-    ["added add-on", "declined add-on", "corrected add-on", "yearly add-on"],
+    ["added add-on", "declined add-on", "corrected add-on", "yearly add-on", PAID, DECLINED, CANCELED],
+  ],
+  [
+    "refuses a pending update beside a schedule or cancellation",
+    ({ subscriptions: [newest] }, form) =>
+      form.has("payment_behavior") && (newest?.schedule ?? newest?.cancel_at) && form.set("unknown", "1"),
+    [PAID, DECLINED, CANCELED],
   ],
 ])("the add-on checks report on a sandbox that %s", async (_title, quirk, failures) => {
   const steps = await stepsOf(checkAddOns, quirk);
-  expect(steps).toHaveLength(6);
+  expect(steps).toHaveLength(9);
   expect(steps.filter(({ kind }) => kind !== "ok").map(({ name }) => name)).toEqual(failures);
 });
 

@@ -113,6 +113,16 @@ test.each<[string, Quirk, CheckName[]]>([
     ["cancellation"],
   ],
   [
+    "leaves the last invoice of an ended subscription as a draft",
+    ({ invoices, subscriptions }) => {
+      const ended = subscriptions
+        .filter(({ status }) => status === "canceled")
+        .map(({ customer }) => customer);
+      for (const each of invoices) if (ended.includes(each.customer)) each.automatically_finalizes_at = null;
+    },
+    ["cancellation", "last invoices"],
+  ],
+  [
     "refuses an item in an update",
     (_, form) => form.has(CREDIT) && form.set("unknown", "1"),
     ["corrected yearly fee"],

@@ -130,11 +130,12 @@ function titleOf({ request, before, result }: Previewed, planName: (key: string 
   return `Change to ${planName(plan)} with ${formatCount(seats, "seat")}?`;
 }
 
-function Effects({ before, result, corrected }: Previewed): ReactNode {
+function Effects({ result, corrected }: Previewed): ReactNode {
+  const planName = usePlanName();
   const [isMistake, setIsMistake] = useState(false);
   const shown = (isMistake && corrected) || result;
-  const [money, ...notes] = typeof shown === "string" || !shown.quote ? [] : quoteTexts(shown.quote);
-  const keepsNext = before.nextPlan !== null && typeof shown !== "string" && !shown.quote?.removesNextPlan;
+  const [money, ...notes] =
+    typeof shown === "string" || !shown.quote ? [] : quoteTexts(shown.quote, planName);
   return (
     <>
       {corrected !== null && (
@@ -155,13 +156,6 @@ function Effects({ before, result, corrected }: Previewed): ReactNode {
         {notes.map((text) => (
           <p key={text}>{text}</p>
         ))}
-        {keepsNext && (
-          <p>
-            {before.subscription?.cancelAtMs
-              ? "The subscription still ends."
-              : "Other scheduled changes stay."}
-          </p>
-        )}
         {typeof shown === "string" ? (
           <p className="wrap-anywhere text-warn">{shown}</p>
         ) : (
@@ -173,8 +167,8 @@ function Effects({ before, result, corrected }: Previewed): ReactNode {
 }
 
 /** Describes a quote in sentences, starting with what Stripe charges or credits now. */
-function quoteTexts(quote: Quote): string[] {
-  const { currency, estimatedCharge, estimatedCredit, startsAt } = quote;
+function quoteTexts(quote: Quote, planName: (key: string) => string): string[] {
+  const { currency, estimatedCharge, estimatedCredit, startsAt, renewal } = quote;
   const [isCharge, isCredit] = [estimatedCharge, estimatedCredit].map(
     (each) => each === null || Number(each) > 0,
   );
@@ -186,17 +180,21 @@ function quoteTexts(quote: Quote): string[] {
       : `${formatTotal(yearly ?? monthly, currency)} a ${yearly ? "year" : "month"}`;
   const before = feeOf(quote.previousMonthlyAmount, quote.previousYearlyAmount);
   const after = feeOf(quote.monthlyAmount, quote.yearlyAmount);
+  const next = renewal && feeOf(renewal.monthlyAmount, renewal.yearlyAmount);
   return [
     isCharge && `Stripe charges the customer ${about(estimatedCharge)} now, before taxes and discounts.`,
     isCredit && `Stripe credits the customer ${about(estimatedCredit)} now, before taxes and discounts.`,
     !isCharge && !isCredit && "Stripe charges nothing now.",
     `The fee is ${after}, starting ${startsAt === null ? "now" : `on ${formatInstant(Date.parse(startsAt))}`}.${before === after ? "" : ` It was ${before}.`}`,
+    renewal === null
+      ? "The subscription still ends, and does not renew."
+      : next !== after &&
+        `It renews on ${planName(renewal.plan)} with ${formatCount(renewal.seats, "seat")}, for ${next}.`,
     unbilledUsageWarning(quote.unbilledUsage, currency),
     Number(quote.pendingItems) !== 0 &&
       `Stripe may add waiting adjustments and corrections of ${formatMoney(quote.pendingItems, currency)} to the same invoice.`,
     isCredit &&
       "The credit pays the customer's next invoices. To return it to the card instead, refund the payment in Stripe, and remove the same amount from the customer's credit balance there.",
-    quote.removesNextPlan && "This replaces what is scheduled for the fields that you edited.",
   ].flatMap((text) => text || []);
 }
 

@@ -81,6 +81,8 @@ export function mergeAddOns(
 ): { counts: AddOns; keys: string[] } {
   const { buyer, plan, now, renewal } = current;
   const own = (renewal.plan?.addOnItems && scheduledAddOnsOf(current)) ?? {};
+  const unknown = Object.keys(sent).find((key) => buyer.addOns.every((addOn) => addOn.key !== key));
+  if (unknown !== undefined) refuse("invalid", `No such add-on: ${JSON.stringify(unknown)}`, "addOns");
   const misplaced = Object.keys(sent).find((key) => to === null && countOf(own, key) > 0);
   if (misplaced !== undefined)
     refuse(

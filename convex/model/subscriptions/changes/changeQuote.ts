@@ -3,12 +3,13 @@ import { formatMoney, multiplyPrice, roundAmount, sum, toScaled } from "../../..
 import { countOf, hasSameAddOns, storedAddOns } from "../../../../lib/rules/pricing/add-ons";
 import { type FeeBasis, feeFor, isYearly, monthlyFee, twelfthOf } from "../../../../lib/rules/pricing/fees";
 import { subscribedFee } from "../../../../lib/rules/pricing/subscriber";
-import { type Choice, undoesChange } from "../../../../lib/rules/subscriptions/renewal";
-import { itemOf } from "../../../../lib/providers/stripe/changes";
+import { type Choice, rebase, type Renewal, undoesChange } from "../../../../lib/rules/subscriptions/renewal";
+import { must } from "../../../../lib/shared/assert";
 import { addOnFeesOf } from "../../../../lib/providers/stripe/offers";
 import { type PricedItem, subscriberPricesOf } from "../../../../lib/providers/stripe/price-facts";
 import { readPrice } from "../../../../lib/providers/stripe/price-reads";
-import { choiceAtRenewal, itemsAtRenewal } from "../../../../lib/providers/stripe/renewals";
+import { choiceAtRenewal } from "../../../../lib/providers/stripe/renewals";
+import { withSeats } from "../../../../lib/providers/stripe/schedules";
 import { internal } from "../../../_generated/api";
 import { refuse } from "../../../lib/refuse";
 import type { Ctx } from "../sales/checkout";
@@ -32,16 +33,19 @@ export async function quoteOf(
   const { customer, subscriber } = buyer;
   const currency = subscription.currency.toUpperCase();
   const paid = subscriber?.fee === null ? null : { fee: subscribedFee(subscriber) ?? plan.fee };
-  const { planKey, seats, addOns, terms, addOnsAfter } =
-    step.startsAtMs === undefined
-      ? {
-          ...target,
-          planKey: target.to.key,
-          // A subscriber that stays on its plan keeps its prices.
-          terms: target.to.key === plan.key ? paid : target.to,
-          addOnsAfter: addOnFeesOf(buyer, target.addOns, buyer.addOns),
-        }
-      : await readRenewalFees(stripe, current, target, step);
+  // A subscriber that stays on its plan keeps its prices.
+  const changed = { ...target, planKey: target.to.key, terms: target.to.key === plan.key ? paid : target.to };
+  const isLater = step.startsAtMs !== undefined;
+  const next = await readRenewalFees(
+    stripe,
+    current,
+    isLater ? { ...current.now, terms: paid } : changed,
+    step.renewal,
+  );
+  const { planKey, seats, addOns, terms, addOnsAfter } = isLater
+    ? next
+    : { ...changed, addOnsAfter: addOnFeesOf(buyer, target.addOns, buyer.addOns) };
+  const renewed = totalsOf(next.terms && { terms: next.terms, seats: next.seats }, next.addOnsAfter);
   const before = totalsOf(
     paid && { terms: paid, seats: customer.seats },
     addOnFeesOf(buyer, customer.addOns),
@@ -75,6 +79,15 @@ export async function quoteOf(
     estimatedCharge: isCredit ? zero : proration,
     estimatedCredit: isCredit ? proration && roundAmount(multiplyPrice(proration, -1), currency) : zero,
     ...collected,
+    renewal: step.renewal.isCanceled
+      ? null
+      : {
+          plan: next.planKey,
+          seats: next.seats,
+          addOns: storedAddOns(next.addOns),
+          monthlyAmount: renewed.monthly,
+          yearlyAmount: renewed.yearly,
+        },
     startsAt: step.startsAtMs === undefined ? null : new Date(step.startsAtMs).toISOString(),
     removesNextPlan:
       customer.nextPlan !== null &&
@@ -84,29 +97,32 @@ export async function quoteOf(
   };
 }
 
-/** Reads the fees from the renewal on. They include what was scheduled earlier, at the prices that were quoted then. */
+type Priced = Choice & { readonly terms: FeeBasis["terms"] };
+
+/** Reads the fees from the renewal on, for a subscriber that has `until` before it. Scheduled prices are as they were quoted. */
 async function readRenewalFees(
   stripe: Stripe,
-  current: CurrentSubscription,
-  target: PlanChangeTarget,
-  { renewal }: SubscriptionStep,
-): Promise<Choice & { terms: FeeBasis["terms"]; addOnsAfter: FeeBasis[] | null }> {
-  const { buyer, subscription, now, plans } = current;
-  const choice = choiceAtRenewal(now, renewal, plans);
-  const { items, addOnItems } = itemsAtRenewal(subscription.items.data.map(itemOf), now, renewal, plans);
+  { buyer, subscription, now, plans }: CurrentSubscription,
+  until: Priced,
+  renewal: Renewal,
+): Promise<Priced & { addOnsAfter: FeeBasis[] | null }> {
+  const [all, wanted] = [[...plans, buyer.plan ?? []].flat(), rebase(renewal, now, { ...now, ...until })];
+  const choice = choiceAtRenewal(until, wanted, all);
+  const [items, addOnItems] = [wanted.plan?.items ?? wanted.move, wanted.plan?.addOnItems];
   const priced: PricedItem[] = [];
-  for (const { price, quantity } of [...items, ...addOnItems])
+  for (const { price, quantity } of [...withSeats(items ?? [], choice.seats), ...(addOnItems ?? [])])
     if (quantity !== undefined) priced.push({ ...(await readPrice(stripe, price)), quantity });
-  const to = plans.find(({ key }) => key === choice.planKey) ?? target.to;
-  const addOns = buyer.addOns.filter(({ key }) => countOf(choice.addOns, key) > 0);
-  const subscriber = subscriberPricesOf(priced, subscription.currency.toUpperCase(), to, [], addOns);
+  const to = must(
+    all.find(({ key }) => key === choice.planKey),
+    "the next plan is missing",
+  );
+  const held = buyer.addOns.filter(({ key }) => countOf(choice.addOns, key) > 0);
+  const subscriber = subscriberPricesOf(priced, subscription.currency.toUpperCase(), to, [], held);
+  const owner = addOnItems ? { ...buyer, subscriber, customer: { ...buyer.customer, ...choice } } : buyer;
   return {
     ...choice,
-    terms: subscriber.fee === null ? null : { fee: subscribedFee(subscriber) },
-    addOnsAfter: addOnFeesOf(
-      { ...buyer, subscriber, customer: { ...buyer.customer, ...choice } },
-      choice.addOns,
-    ),
+    terms: items ? subscriber.fee && { fee: subscribedFee(subscriber) } : until.terms,
+    addOnsAfter: addOnFeesOf(owner, choice.addOns, buyer.addOns),
   };
 }
 

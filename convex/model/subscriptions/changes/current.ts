@@ -8,6 +8,7 @@ import {
   buildItemChange,
   hasExpectedInterval,
   isCancellationScheduled,
+  paidUntil,
 } from "../../../../lib/providers/stripe/changes";
 import { requireOkResponse } from "../../../../lib/providers/stripe/client";
 import { idOf } from "../../../../lib/providers/stripe/expandable";
@@ -79,6 +80,15 @@ export function checkSubscriptionChangeable(
     refuse(
       "customer_conflict",
       `This change would delete what is scheduled for ${id} in Stripe. Make the change there, or release the schedule first`,
+    );
+}
+
+/** Throws if the subscription is set to end after its next renewal. Holdfast schedules nothing beside a cancellation. */
+export function checkEndsWithPeriod({ subscription, plan }: CurrentSubscription): void {
+  if ((subscription.cancel_at ?? 0) > paidUntil(buildItemChange(subscription, [], plan.stripePriceIds)))
+    refuse(
+      "customer_conflict",
+      `The subscription ${subscription.id} is set to end after this period, which a scheduled change would undo. Make the change in Stripe`,
     );
 }
 

@@ -18,6 +18,7 @@ import { checkSeats, subscriptionItemsOfPlan } from "../sales/items";
 import { changePlan, type ChangeRequest } from "./change";
 import {
   buildPlanChange,
+  checkEndsWithPeriod,
   checkSubscriptionChangeable,
   type CurrentSubscription,
   readCurrentSubscription,
@@ -168,7 +169,11 @@ async function move(
   const [to, { seats }] = [buyer.nextPlan, choiceAtRenewal(now, renewal, plans)];
   const next =
     to && renewal.plan?.months === feeMonthsOf(to)
-      ? { ...renewal.plan, items: await subscriptionItemsOfPlan(stripe, buyer, to, seats, isDryRun) }
+      ? {
+          ...renewal.plan,
+          isPerSeat: renewal.plan.isPerSeat && to.fee?.perSeat === true,
+          items: await subscriptionItemsOfPlan(stripe, buyer, to, seats, isDryRun),
+        }
       : renewal.plan;
   const edit = (each: Renewal): Renewal => ({ ...each, plan: next, move: isCurrent ? undefined : items });
   const hasSamePrices = (one: Item[] = [], other: Item[] = []): boolean =>
@@ -178,6 +183,7 @@ async function move(
   if (keepsPlan && hasSamePrices(edit(renewal).move, renewal.move)) return status;
 
   checkSubscriptionChangeable(current, true);
+  checkEndsWithPeriod(current);
   if (subscription.status === "trialing")
     refuse(
       "customer_conflict",

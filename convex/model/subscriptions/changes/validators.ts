@@ -36,6 +36,17 @@ const quoteValidator = v.object({
   estimatedCredit: amount,
   unbilledUsage: amount,
   pendingItems: v.string(),
+  /** Null if the subscription ends. */
+  renewal: v.union(
+    v.object({
+      plan: v.string(),
+      seats: v.number(),
+      addOns: v.optional(addOnsValidator),
+      monthlyAmount: amount,
+      yearlyAmount: v.optional(v.string()),
+    }),
+    v.null(),
+  ),
   /** Null if the change applies at once. */
   startsAt: v.union(v.string(), v.null()),
   removesNextPlan: v.boolean(),

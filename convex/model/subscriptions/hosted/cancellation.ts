@@ -3,7 +3,7 @@ import type { Stripe } from "stripe";
 import { must } from "../../../../lib/shared/assert";
 import { DAY_MS } from "../../../../lib/shared/durations";
 import type { ContractError } from "../../../../lib/shared/errors";
-import { isCancellationScheduled } from "../../../../lib/providers/stripe/changes";
+import { isWriteDue } from "../../../../lib/providers/stripe/renewals";
 import { internal } from "../../../_generated/api";
 import type { Doc } from "../../../_generated/dataModel";
 import { internalMutation } from "../../../_generated/server";
@@ -14,6 +14,7 @@ import { planSettingSubscriptionOf } from "../../../lib/subscribers";
 import { writeAuditLog } from "../../records/auditLog";
 import { cancelRenewal } from "../changes/cancel";
 import { readCurrentSubscription } from "../changes/current";
+import { findStripeReadState } from "../reads/state";
 import { editRenewal } from "../renewals/write";
 import { refreshPortalSetting } from "./portalSetting";
 import { countAttempt, nextPurchaseLeaseEndMs } from "./purchase";
@@ -68,7 +69,9 @@ export const begin = internalMutation({
     const [accountId, nowMs] = [account._id, Date.now()];
     const { cancelAtMs } =
       planSettingSubscriptionOf(account) ?? refuse("customer_conflict", "There is no running subscription");
-    if (isCanceled === (cancelAtMs !== null)) return { cancelAtMs };
+    // A request that failed may still be completed, and must not outlast this one.
+    const isDue = isWriteDue((await findStripeReadState(ctx, account.stripeCustomerId ?? ""))?.renewal);
+    if (isCanceled === (cancelAtMs !== null) && !isDue) return { cancelAtMs };
     const last = await findHostedPurchase(ctx, accountId);
     const fields = {
       runningUntilMs: nextPurchaseLeaseEndMs(last, nowMs),
@@ -128,10 +131,10 @@ async function setCancellation(
   if (await refreshPortalSetting(ctx, stripe)) refuse("customer_conflict", SELLER_ONLY);
   let buyer = await refreshBuyer(ctx, stripe, await loadBuyer(ctx, { externalId }), { externalId });
   const current = buyer.customer.subscription && (await readCurrentSubscription(stripe, buyer));
-  if (current && isCancellationScheduled(current.subscription) !== isCanceled) {
-    const { subscription, hasOtherSchedule } = current;
+  if (current && [current.now, current.renewal].some((each) => each.isCanceled !== isCanceled)) {
+    const { subscription, hasOtherChange } = current;
     // Both changes release the schedule, so a customer could use them to remove terms that the seller set in Stripe.
-    if (isCanceled ? hasOtherSchedule : subscription.schedule !== null)
+    if (isCanceled ? hasOtherChange : current.now.isCanceled && subscription.schedule !== null)
       refuse("customer_conflict", SELLER_SCHEDULE);
     if (isCanceled) await cancelRenewal(ctx, stripe, current);
     else await editRenewal(ctx, stripe, current, (renewal) => ({ ...renewal, isCanceled }));

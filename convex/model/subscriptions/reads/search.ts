@@ -78,8 +78,8 @@ export async function searchSubscriptions(
   );
   await ctx.runMutation(internal.model.subscriptions.reads.searchSteps.compareSubscriptions, { listed });
   if (hasMore) return { after: listed.at(-1)?.subscription.id };
-  await refreshPortalSetting(ctx, stripe);
   await ctx.scheduler.runAfter(0, internal.billing.stripeEvents.compareLinks, { cursor: null });
+  await refreshPortalSetting(ctx, stripe);
   return null;
 }
 

@@ -5,7 +5,7 @@ import { scheduledChangeOf } from "../../../../lib/rules/subscriptions/renewal";
 import type { Doc } from "../../../_generated/dataModel";
 import type { LocalPlan } from "../../catalog/plans";
 
-/** Converts the two records in which version 0.4.0 kept what a cancellation or an unpaid increase had removed. */
+/** Converts the two records in which earlier releases kept what a cancellation or an unpaid increase had removed. */
 export function renewalOfDisplaced(
   { displacedMove, displacedChange }: Doc<"stripeReads">,
   { subscription, planKey, seats, addOns }: SubscribedState,

@@ -32,6 +32,18 @@ const quote = z
     pendingItems: z
       .string()
       .describe("The sum of waiting adjustments and corrections, which Stripe may put on the same invoice"),
+    renewal: z
+      .object({
+        plan: z.string(),
+        seats: z.number().int(),
+        addOns: addOnCounts.optional(),
+        monthlyAmount: amount,
+        yearlyAmount: z.string().optional(),
+      })
+      .nullable()
+      .describe(
+        "What the subscription renews with after this change, including everything that stays scheduled. Null if it ends",
+      ),
     startsAt: z.string().nullable().describe("An ISO 8601 time, or null if the change applies at once"),
     removesNextPlan: z.boolean().describe("The change replaces a scheduled change or cancellation"),
   })
@@ -114,15 +126,6 @@ const shared = {
   },
 };
 
-const pricesRule = [
-  ({ prices, dryRun, correctFee }: z.output<z.ZodObject<typeof options>>): boolean =>
-    prices === undefined || !(dryRun || correctFee),
-  {
-    path: ["prices"],
-    message: "prices charges nothing now, and cannot be combined with dryRun or correctFee",
-  },
-] satisfies [unknown, unknown];
-
 const { checkout } = convexApi.billing;
 
 export const changeRoutes: readonly Route[] = [
@@ -131,24 +134,22 @@ export const changeRoutes: readonly Route[] = [
     method: "PATCH",
     operationId: "editSubscription",
     summary: "Change only the named parts of a subscription",
-    body: z
-      .strictObject({
-        plan: catalogKey
-          .optional()
-          .describe("The current plan undoes a scheduled one. Any other also takes back a cancellation"),
-        seats: seats.describe("The current number undoes a scheduled one"),
-        addOns: addOnCounts
-          .optional()
-          .describe(
-            "The counts to change. 0 removes an add-on, and the current count undoes its scheduled decrease",
-          ),
-        resume: z
-          .boolean()
-          .optional()
-          .describe("Takes back a cancellation. Any change that was scheduled applies again"),
-        ...options,
-      })
-      .refine(...pricesRule),
+    body: z.strictObject({
+      plan: catalogKey
+        .optional()
+        .describe("The current plan undoes a scheduled one. Any other also takes back a cancellation"),
+      seats: seats.describe("The current number undoes a scheduled one"),
+      addOns: addOnCounts
+        .optional()
+        .describe(
+          "The counts to change. 0 removes an add-on, and the current count undoes its scheduled decrease",
+        ),
+      resume: z
+        .boolean()
+        .optional()
+        .describe("Takes back a cancellation. Any change that was scheduled applies again"),
+      ...options,
+    }),
     async handle({ params, body, backend }) {
       const changed = await backend.action(checkout.changeSubscription, {
         ...body,
@@ -164,14 +165,12 @@ export const changeRoutes: readonly Route[] = [
     operationId: "updateSubscription",
     repeatAdvice: SUBSCRIPTION_REPEAT_ADVICE,
     summary: "Replace a subscription's plan, seats and add-ons, and what is scheduled",
-    body: z
-      .strictObject({
-        plan: catalogKey.describe("The current plan and seats undo a scheduled change or cancellation"),
-        seats: seats.describe("Defaults to the current seats on a plan with a fee per seat"),
-        addOns,
-        ...options,
-      })
-      .refine(...pricesRule),
+    body: z.strictObject({
+      plan: catalogKey.describe("The current plan and seats undo a scheduled change or cancellation"),
+      seats: seats.describe("Defaults to the current seats on a plan with a fee per seat"),
+      addOns,
+      ...options,
+    }),
     async handle({ params, body, backend }) {
       const changed = await backend.action(checkout.changeSubscription, {
         ...body,
