@@ -464,25 +464,39 @@ test("a correction warns of the decrease that the mistaken PUT removed", async (
   expect(warnings).toMatchObject([{ code: "next_plan_not_restored" }]);
 });
 
-test("a read that began before a request does not drop what its payment undoes", async () => {
+test("a read that began before a request's write does not drop what its payment undoes", async () => {
   const s = await run([cancel]);
-  let release = (): void => undefined;
-  const held = new Promise<void>((reached) => {
-    s.stripe.delay = async () => {
-      s.stripe.delay = () => undefined;
-      await new Promise<void>((resolve) => reached(void (release = resolve)));
-    };
-  });
-  const read = s.backend.action("billing/stripeEvents:apply", {
-    subject: s.subscription.customer,
-    claimed: [],
-  });
-  await held;
+  let [release, read] = [(): void => undefined, Promise.resolve<unknown>(null)];
+  // The request has made its own read once it retrieves the subscription. Another read then gets a slow response.
+  s.stripe.delay = async (_, path) => {
+    if (!SUBSCRIPTION.test(path)) return;
+    await new Promise<void>((reached) => {
+      s.stripe.delay = async () => {
+        s.stripe.delay = () => undefined;
+        await new Promise<void>((resolve) => reached(void (release = resolve)));
+      };
+      read = s.backend.action("billing/stripeEvents:apply", {
+        subject: s.subscription.customer,
+        claimed: [],
+      });
+    });
+  };
   await failing("lost", SUBSCRIPTION, put({ seats: 11 }, 503))(s);
   release();
   await read;
   await s.deliver();
   expect(await s.renew()).toBe(110);
+});
+
+test("a move that took effect during an outage does not undo a later price in Stripe", async () => {
+  const s = await openRenewing();
+  const old = feeOf(s);
+  await s.reprice("team", { fee: { amount: "12", perSeat: true } });
+  await failing("lost", SCHEDULE, patch({ prices: "current" }, 503))(s);
+  expect(await s.renew()).toBe(120);
+  s.stripe.swapPrice(s.subscription, feeOf(s), old);
+  await s.deliver();
+  expect(await s.announced()).toBe(100);
 });
 
 test.each<[string, object, number, number[]]>([
