@@ -54,8 +54,8 @@ export async function startSyncBackend(
 }
 
 /** Opens a call channel and waits until it is connected. */
-export async function openChannel(url: string, timeoutMs = 20_000) {
-  const channel = new CallChannel(url, timeoutMs);
+export async function openChannel(url: string, timeoutMs = 20_000, kind: "mutation" | "query" = "mutation") {
+  const channel = new CallChannel(url, kind, timeoutMs);
   const send = (path: string, args: object = {}) => channel.send(JSON.stringify({ path, args }));
   channel.connect();
   await waitUntilTrue(async () => (await send("sync:nothing")) !== null);

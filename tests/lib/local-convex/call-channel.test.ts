@@ -3,7 +3,7 @@ import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
 import { WebSocket } from "ws";
 import { NoResponseError } from "../../../lib/server/backend/backend-fetch.ts";
-import { CHANNEL_PATH } from "../../../lib/shared/call-channel.ts";
+import { CHANNEL_PATHS, lineSender } from "../../../lib/shared/call-channel.ts";
 import {
   openChannel,
   type SyncBackend,
@@ -24,8 +24,8 @@ const post = async (route: string, body: string) => {
 };
 const withoutRequestId = (text: string) => text.replace(/Request ID: \w+/, "");
 
-async function rawSocket() {
-  const socket = new WebSocket(served.url + CHANNEL_PATH);
+async function rawSocket(path = CHANNEL_PATHS.mutation) {
+  const socket = new WebSocket(served.url + path);
   socket.on("error", () => undefined);
   await once(socket, "open");
   return socket;
@@ -41,11 +41,19 @@ test.each([
   { name: "a body that is not an object", body: "1" },
   { name: "deep nesting", body: `{"path":"sync:echo","args":{"text":${"[".repeat(200)}${"]".repeat(200)}}}` },
   { name: "too many values", body: call("sync:echo", { text: Array.from({ length: 500_001 }, () => 0) }) },
-])("the channel returns the same response as HTTP for $name", async ({ body }) => {
-  const socket = await rawSocket();
-  socket.send(`7 ${body}`);
-  const [message] = await once(socket, "message");
-  expect(withoutRequestId(String(message))).toBe(withoutRequestId(`7 ${await post("mutation", body)}`));
+])("each channel returns the same response as HTTP for $name", async ({ body }) => {
+  for (const [kind, path] of Object.entries(CHANNEL_PATHS)) {
+    const socket = await rawSocket(path);
+    socket.send(`7 ${body}`);
+    const [message] = await once(socket, "message");
+    expect(withoutRequestId(String(message))).toBe(withoutRequestId(`7 ${await post(kind, body)}`));
+  }
+});
+
+test("the query channel runs no mutation", async () => {
+  const { send } = await openChannel(served.url, undefined, "query");
+  expect(JSON.parse((await send("faults:addNote", { text: "a" }))!.text).status).toBe("error");
+  expect(await served.backend.readAll("notes")).toEqual([]);
 });
 
 test.each([
@@ -63,8 +71,10 @@ test.each([
 test.each([{ origin: "http://localhost" }, { host: "example.com" }, { authorization: "Convex admin-key" }])(
   "a connection with the headers %j is rejected",
   async (headers) => {
-    const [error] = await once(new WebSocket(served.url + CHANNEL_PATH, { headers }), "error");
-    expect(error.message).toContain("403");
+    for (const path of Object.values(CHANNEL_PATHS)) {
+      const [error] = await once(new WebSocket(served.url + path, { headers }), "error");
+      expect(error.message).toContain("403");
+    }
   },
 );
 
@@ -107,6 +117,17 @@ test.each(["breaks", "hangs"])("a call on a channel that %s fails and is not sen
   isFaulty = false;
   await waitUntilTrue(async () => (channel.connect(), Boolean(await send("sync:nothing"))));
   expect(await served.backend.readAll("notes")).toMatchObject([{ text: "once" }]);
+});
+
+test.each([
+  { lengths: [1, 65_536, 1], messages: [65_540] },
+  { lengths: [1, 65_537, 65_537, 1], messages: [65_539, 65_537, 1] },
+])("lines of $lengths characters are sent in messages of $messages", async ({ lengths, messages }) => {
+  const sent: number[] = [];
+  const send = lineSender(queueMicrotask, (message) => sent.push(message.length));
+  for (const length of lengths) send("x".repeat(length));
+  await Promise.resolve();
+  expect(sent).toEqual(messages);
 });
 
 test("a batch over HTTP returns one line for each mutation", async () => {

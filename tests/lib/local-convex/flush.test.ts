@@ -57,6 +57,7 @@ async function observeHeldCommit() {
   const { backend, url } = served;
   const socket = await openWireClient(url);
   const { send } = await openChannel(url);
+  const queries = await openChannel(url, undefined, "query");
   await connectAndSubscribe(socket, [{ path: "faults:notes" }]);
   await backend.engine.settled();
   socket.received.length = 0;
@@ -72,6 +73,11 @@ async function observeHeldCommit() {
       () => (outcomes[name] = "done"),
       (error: Error) => (outcomes[name] = /could not be flushed/.test(error.message) ? "failed" : "threw"),
     );
+  const watchChannel = (name: string, reply: ReturnType<typeof send>) =>
+    watch(
+      name,
+      reply!.then(({ status, text }) => status === 200 || Promise.reject(new Error(text))),
+    );
   held = [];
   const calls = [watch("mutation", backend.mutation("faults:addNoteAndNotify", { text: "new" }))];
   await waitUntilTrue(() => held!.length > 0);
@@ -80,10 +86,8 @@ async function observeHeldCommit() {
     watch("timestamp", post("query_ts", "")),
     watch("query that throws", backend.query("faults:throwsNotes")),
     watch("mutation without writes", backend.mutation("sync:nothing")),
-    watch(
-      "call channel",
-      send("sync:nothing")!.then(({ status, text }) => status === 200 || Promise.reject(new Error(text))),
-    ),
+    watchChannel("call channel", send("sync:nothing")),
+    watchChannel("query channel", queries.send("faults:notes")),
     watch("action", backend.action("faults:sendNotes")),
   );
   // Pause before the next writes. Otherwise the calls above might wait only because they share a commit group with
