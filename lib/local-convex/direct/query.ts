@@ -13,7 +13,13 @@ import type { LibraryQuery } from "./library.ts";
 
 type Order = "asc" | "desc";
 
-const MISSING: JsonValue = { $undefined: null };
+/** The values that JSON lacks and ranges often use, with their encodings. */
+const ENCODED = new Map<unknown, JsonValue>([
+  [undefined, { $undefined: null }],
+  [Infinity, { $float: "AAAAAAAA8H8=" }],
+  [-Infinity, { $float: "AAAAAAAA8P8=" }],
+]);
+const DECODED = new Map([...ENCODED].map(([value, encoded]) => [encoded, value]));
 const NO_STEPS: IndexRangeCondition[] = [];
 
 /** Records the steps of an index range. Like the Convex library's builder, each instance can be used only once. */
@@ -49,12 +55,12 @@ class RangeBuilder {
   private add(type: IndexRangeCondition["type"], fieldPath: unknown, value: unknown): RangeBuilder {
     const next = new RangeBuilder(
       this.steps,
-      this.isUsual && typeof fieldPath === "string" && needsNoEncoding(value),
+      this.isUsual && typeof fieldPath === "string" && (needsNoEncoding(value) || ENCODED.has(value)),
     );
     this.steps.push({
       type,
       fieldPath: fieldPath as string,
-      value: value === undefined ? MISSING : (value as JsonValue),
+      value: ENCODED.get(value) ?? (value as JsonValue),
     });
     next.isUsed = this.isUsed;
     this.isUsed = true;
@@ -67,14 +73,14 @@ function replay(steps: readonly IndexRangeCondition[]): (builder: LibraryQuery) 
   return (builder) =>
     steps.reduce(
       (q, { type, fieldPath, value }) =>
-        q[type.toLowerCase()]!(fieldPath, value === MISSING ? undefined : value) as LibraryQuery,
+        q[type.toLowerCase()]!(fieldPath, DECODED.has(value) ? DECODED.get(value) : value) as LibraryQuery,
       builder,
     );
 }
 
 function needsNoEncoding(value: unknown): boolean {
   if (typeof value === "number") return Number.isFinite(value) && !Object.is(value, -0);
-  return typeof value === "string" || typeof value === "boolean" || value === null || value === undefined;
+  return typeof value === "string" || typeof value === "boolean" || value === null;
 }
 
 export class DirectQuery {

@@ -53,6 +53,9 @@ test("the direct database behaves exactly like the Convex library's database", {
           ids = JSON.parse(expected.outcome.valueText).ids.slice(-12);
       }
       expect(ids).toHaveLength(12);
+      const count = Number((await library.query("script:countUnbounded")).valueText);
+      expect(count).toBeGreaterThan(0);
+      expect((await direct.query("script:countUnbounded")).valueText).toBe(String(count));
     } finally {
       await Promise.all([direct.close(), library.close()]);
     }

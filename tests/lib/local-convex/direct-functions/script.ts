@@ -73,7 +73,11 @@ function draws(seed: number, ids: string[]) {
       () => q,
       () => q.eq("group", mostly(fields["group"]!())),
       () => q.eq("group", "a")[pick("gt", "gte", "lt", "lte", "eq")]("score", mostly(1)),
-      () => q.eq("group", null).gt("score", 0).lte("score", 2),
+      () =>
+        q
+          .eq("group", null)
+          .gt("score", pick(0, -Infinity, Infinity))
+          .lte("score", pick(2, Infinity)),
       () =>
         rarely(
           () =>
@@ -188,7 +192,12 @@ const SELF = makeFunctionReference<"mutation">("script:write");
 
 export const write = mutationGeneric((ctx, args: any) => run(ctx, args));
 export const read = internalQueryGeneric(async (ctx, args: any) => (await run(ctx, args)).trace);
-export const isDirect = queryGeneric((ctx) => ctx.db.query("rows").constructor.name.startsWith("Direct"));
+const unbounded = (db: any): any =>
+  db
+    .query("rows")
+    .withIndex("by_group", (q: any) => q.eq("group", "a").gt("score", -Infinity).lt("score", Infinity));
+export const isDirect = queryGeneric((ctx) => unbounded(ctx.db).constructor.name.startsWith("Direct"));
+export const countUnbounded = queryGeneric(async (ctx) => (await unbounded(ctx.db).collect()).length);
 
 export const returns = queryGeneric({
   returns: v.union(v.object(rowFields), v.null()),
