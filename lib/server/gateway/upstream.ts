@@ -34,7 +34,8 @@ export interface UpstreamRequest {
   readonly model: Model;
   readonly path: string;
   readonly client: Pick<PlainRequest, "headers" | "url">;
-  readonly body: string;
+  /** Pass a prompt as a Buffer. The request keeps its body while it waits, and a string would use the heap. */
+  readonly body: Buffer | string;
   readonly keys: ReadonlyMap<string, string>;
   readonly silenceMs: number;
 }

@@ -1,3 +1,4 @@
+import { getHeapStatistics } from "node:v8";
 import { SECOND_MS } from "../../shared/durations.ts";
 import { ApiProblem } from "../api/responses.ts";
 import type { IncomingRequest } from "./guards.ts";
@@ -30,6 +31,15 @@ const LIMITS: BodyBudgetLimits = {
 const CHUNK_OVERHEAD_BYTES = 512;
 /** The retry delay is short, because bodies are normally released within moments. */
 const RETRY_AFTER_MS = SECOND_MS;
+/** The heap that a web process needs for its code, its pages and its open connections. */
+const BASE_HEAP_BYTES = 128 * 1024 * 1024;
+
+/** The limit of the heap's old generation. V8 reports only a total, which on Node 24 can be 192 MB more. */
+function heapBytesMax(): number {
+  const flags = [process.env.NODE_OPTIONS, ...process.execArgv].join(" ");
+  const megabytes = [...flags.matchAll(/--max[-_]old[-_]space[-_]size=(\d+)/g)].at(-1)?.[1];
+  return Math.min(Number(megabytes) * 1024 * 1024 || Infinity, getHeapStatistics().heap_size_limit);
+}
 
 /**
  * Limits the memory that request bodies use, from their first byte until the response. Memory is counted per client. A
@@ -38,10 +48,15 @@ const RETRY_AFTER_MS = SECOND_MS;
 export class BodyBudget {
   readonly #limits: BodyBudgetLimits;
   readonly #clients = new Map<string, number>();
+  /** The part of the total and the reserve that the heap can hold, at most 1. */
+  readonly #scale: number;
   #bytes = 0;
 
-  constructor(limits = LIMITS) {
+  constructor(limits = LIMITS, heapBytes: number = heapBytesMax()) {
     this.#limits = limits;
+    // A single character beyond Latin-1 makes a body's text take two bytes for every character.
+    const fitBytes = Math.max(heapBytes - BASE_HEAP_BYTES, heapBytes / 4) / 2;
+    this.#scale = Math.min(1, fitBytes / (limits.allBytesMax + (limits.reserve?.bytes ?? 0)));
   }
 
   /** The bytes currently held for all clients. */
@@ -87,7 +102,7 @@ export class BodyBudget {
       throw refusal("too_many_requests", "Too many concurrent uploads from this customer or IP address.");
     }
     const reservedBytes = reserve && ofClient <= reserve.clientBytesMax ? reserve.bytes : 0;
-    if (this.#bytes + bytes > allBytesMax + reservedBytes && ofClient > freeBytes) {
+    if (this.#bytes + bytes > (allBytesMax + reservedBytes) * this.#scale && ofClient > freeBytes) {
       throw refusal("busy", "Too many concurrent uploads.");
     }
     this.#add(client, bytes);

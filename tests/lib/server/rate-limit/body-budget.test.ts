@@ -58,6 +58,33 @@ describe("the memory budget for request bodies", () => {
     expect(room.bytes).toBe(0);
   });
 
+  // Each row has a heap, and the bodies of 1 MiB that fit it: first without the reserve, and then with it.
+  test.each([
+    { heapMb: 4_096, large: 128, small: 32 },
+    { heapMb: 448, large: 128, small: 32 },
+    { heapMb: 288, large: 64, small: 16 },
+    { heapMb: 80, large: 8, small: 2 },
+  ])("a heap of $heapMb MB holds $large MiB, and a reserve of $small", async ({ heapMb, large, small }) => {
+    const MIB = 2 ** 20;
+    const reserve = { bytes: 32 * MIB, clientBytesMax: MIB };
+    const limits = { allBytesMax: 128 * MIB, clientBytesMax: 48 * MIB, freeBytes: 0, reserve };
+    const room = new BodyBudget(limits, heapMb * MIB);
+    const fill = async (count: number, bytes: number) => {
+      for (let index = 0; index < count; index++) await hold(room, `${bytes} ${index}`, bytes - 512);
+      await expect(hold(room, "next", bytes - 512)).rejects.toMatchObject({ code: "busy" });
+    };
+    await fill(large / 2, 2 * MIB);
+    await fill(small, MIB);
+  });
+
+  test("the budget takes the heap's size from the last of Node's options", async () => {
+    vi.stubEnv("NODE_OPTIONS", "--max-old-space-size=4096 --max_old_space_size=16");
+    onTestFinished(() => void vi.unstubAllEnvs());
+    const room = new BodyBudget();
+    await hold(room, "a", 2 * 2 ** 20 - 512);
+    await expect(hold(room, "b", 20_000)).rejects.toMatchObject({ code: "busy" });
+  });
+
   test("a body in many small chunks is charged for the overhead of each chunk", async () => {
     const visit = visitOf("a", Array<number>(100).fill(1));
     const reading = new BodyBudget(LIMITS).during(visit, ({ request }) => readRawBody(request, 100));
