@@ -2,6 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import { stop as stopBundler } from "esbuild";
 import { fileClock } from "../../lib/shared/clock.ts";
 import type { StripeServer } from "../../lib/emulators/stripe/server.ts";
 import { ENGINE_FILE } from "../backup/files.ts";
@@ -53,6 +54,8 @@ export function createDemo(options: SupervisorOptions): DemoHooks {
       prepared = { payments, modelPort: model, signal };
     },
     async open(running) {
+      // The bundler's process would keep its memory for as long as the demo runs.
+      await stopBundler();
       const { payments, modelPort, signal } = prepared;
       const world = await connectToDemo(dataDir, running, payments);
       await world.operator("putModel", demoModelSettings(modelPort));

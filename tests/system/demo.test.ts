@@ -4,6 +4,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { createCall } from "../../lib/sdk/api.ts";
+import { memoryMb, processTree } from "../../scripts/dev/bench/peak-memory.ts";
 import { withServers } from "../../scripts/stack/servers.ts";
 import { withTempFolder } from "../../scripts/support/temp/engine.ts";
 import { freePorts, startTempStack } from "../../scripts/support/temp/stack.ts";
@@ -37,6 +38,9 @@ test("after interrupted seedings, the demo starts with the whole sample business
       ).rejects.toThrow("add --demo");
 
       const stack = await started(startTempStack(dataDir, { more }));
+      // The TypeScript loader may keep a small bundler, but the one that built the functions has stopped.
+      const bundlers = processTree(stack.pid).filter(({ command }) => command.includes("esbuild --service"));
+      expect(bundlers.filter(({ pid }) => memoryMb(pid) > 80)).toEqual([]);
       const apiKey = readFileSync(join(dataDir, "service-key"), "utf8").trim();
       for (const key of [apiKey, stack.operatorKey]) expect(stack.output()).toContain(key);
       const service = createCall({ baseUrl: stack.url, apiKey });
