@@ -17,6 +17,14 @@ const POLL_INTERVAL_MS = 500;
  */
 const WAIT_FOR_OTHER_MS = 15 * 60_000;
 
+export interface BuildOptions {
+  readonly force?: boolean;
+  /** Saves time by not minifying the server's code and not writing the cache for later builds. */
+  readonly isQuick?: boolean;
+  /** Replaces a quick build, even if it is up to date. */
+  readonly needsMinified?: boolean;
+}
+
 /**
  * Builds the sources at `root` into .next if the build is out of date or `force` is set. If two processes start at
  * once, one builds and the other waits. Throws CliError if the build fails.
@@ -24,15 +32,15 @@ const WAIT_FOR_OTHER_MS = 15 * 60_000;
 export async function ensureBuilt(
   root: string,
   children: ChildProcesses,
-  { force = false }: { force?: boolean } = {},
+  { force = false, isQuick = false, needsMinified = false }: BuildOptions = {},
 ): Promise<void> {
   if (isPrebuilt(root)) return;
-  if (!force && isBuilt(root, hashSources(root))) return bundleProcesses(root);
+  if (!force && isBuilt(root, hashSources(root), needsMinified)) return bundleProcesses(root);
   const lock = await takeBuildLock(root, children);
   if (!lock) return;
   try {
     const hash = hashSources(root);
-    if (!force && isBuilt(root, hash)) return;
+    if (!force && isBuilt(root, hash, needsMinified)) return;
     requireBuildPackages(root);
     console.log(
       "building the app (next build); this takes about a minute and is repeated only when the sources change",
@@ -46,13 +54,18 @@ export async function ensureBuilt(
     const exit = await children.start({
       name: "build",
       args: ["--import", "./scripts/stack/exit-with-parent.mjs", "node_modules/next/dist/bin/next", "build"],
-      env: { NODE_ENV: "production", NEXT_TELEMETRY_DISABLED: "1", ...BUILD_ENV },
+      env: {
+        NODE_ENV: "production",
+        NEXT_TELEMETRY_DISABLED: "1",
+        QUICK_BUILD: isQuick ? "1" : "",
+        ...BUILD_ENV,
+      },
     });
     if (children.stopping) return;
     if (exit.code !== 0) throw new CliError(`the build failed (${describeExit(exit)}); see the output above`);
     bundleProcesses(root);
     aliasExternals(root);
-    writeBuildStamp(root, hash);
+    writeBuildStamp(root, hash, isQuick);
   } finally {
     lock.release();
   }

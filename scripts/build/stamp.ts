@@ -10,7 +10,7 @@ const INSTALLED_FILE = "node_modules/.package-lock.json";
 
 /** Maps each package's folder to its version. */
 const versionsShape = z.record(z.string(), z.string());
-const stampShape = z.object({ sources: z.string(), packages: versionsShape });
+const stampShape = z.object({ sources: z.string(), packages: versionsShape, isQuick: z.boolean() });
 const installedShape = z.object({
   packages: z.record(z.string(), z.object({ version: z.string().default("") })),
 });
@@ -42,10 +42,13 @@ export function hashSources(root: string, nodeVersion: string = process.version)
  * Whether .next holds a finished build of the sources with this hash, made with the installed package versions.
  * Packages that were removed since are ignored, because a running server needs fewer packages than a build.
  */
-export function isBuilt(root: string, hash: string): boolean {
+export function isBuilt(root: string, hash: string, needsMinified = false): boolean {
   if (!existsSync(join(root, ".next/BUILD_ID"))) return false;
   try {
-    const { sources, packages } = stampShape.parse(JSON.parse(readFileSync(join(root, STAMP_FILE), "utf8")));
+    const { sources, packages, isQuick } = stampShape.parse(
+      JSON.parse(readFileSync(join(root, STAMP_FILE), "utf8")),
+    );
+    if (isQuick && needsMinified) return false;
     const installed = Object.entries(installedPackages(root));
     return sources === hash && installed.every(([folder, version]) => packages[folder] === version);
   } catch {
@@ -57,8 +60,8 @@ export function isBuilt(root: string, hash: string): boolean {
  * Records the sources' hash and the installed packages for the build in .next. The next `next build` deletes this
  * stamp.
  */
-export function writeBuildStamp(root: string, hash: string): void {
-  const stamp: z.infer<typeof stampShape> = { sources: hash, packages: installedPackages(root) };
+export function writeBuildStamp(root: string, hash: string, isQuick = false): void {
+  const stamp: z.infer<typeof stampShape> = { sources: hash, packages: installedPackages(root), isQuick };
   writeFileSync(join(root, STAMP_FILE), `${JSON.stringify(stamp)}\n`);
 }
 

@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
@@ -31,6 +31,27 @@ function write(path: string, content: string): void {
 test("a build without the dev packages, which NODE_ENV=production omits, fails early and names the install command", async () => {
   await expect(ensureBuilt(root, new ChildProcesses(root))).rejects.toThrow(/; run: npm ci --include=dev$/);
   expect(existsSync(join(root, ".next"))).toBe(false);
+});
+
+const [DEMO, START, PACK] = [{ isQuick: true }, {}, { needsMinified: true }];
+
+test.each([
+  {
+    name: "the package replaces the demo's quick build",
+    steps: [DEMO, PACK, PACK],
+    builds: ["quick", "full"],
+  },
+  { name: "a server reuses the demo's build", steps: [DEMO, START, DEMO], builds: ["quick"] },
+  { name: "the demo and the package reuse a server's build", steps: [START, DEMO, PACK], builds: ["full"] },
+])("$name", async ({ steps, builds }) => {
+  write("node_modules/@tailwindcss/postcss/index.js", "");
+  write(".next/BUILD_ID", "id");
+  write("app/page.tsx", "");
+  const record = `require("node:fs").appendFileSync("builds", process.env.QUICK_BUILD ? "quick " : "full ");`;
+  write("node_modules/next/dist/bin/next", record);
+  vi.spyOn(console, "log").mockReturnValue();
+  for (const options of steps) await ensureBuilt(root, new ChildProcesses(root), options);
+  expect(readFileSync(join(root, "builds"), "utf8").trim().split(" ")).toEqual(builds);
 });
 
 test("a build produces the server bundle, and names the running stack that needs a restart", async () => {
