@@ -36,16 +36,35 @@ const RUN = Date.now().toString(36);
 let serial = 0;
 export const nextKey = (): string => `${RUN}-${serial++}`;
 
-/** Creates `count` accounts with their own keys, and `count` customers that share one service key. */
+export interface Callers {
+  /** Accounts with their own keys. */
+  readonly accounts: ApiSender[];
+  /** Customers that share one service key. */
+  readonly customers: ApiSender[];
+  /** The process of a server that the benchmark started, with customers whose jobs only a grant can pay for. */
+  readonly server?: { readonly pid: number; readonly granted: ApiSender[] };
+}
+
+/** Creates `count` callers of each kind. */
 export async function createCallers(
   url: string,
   operatorKey: string,
   count: number,
-): Promise<{ accounts: ApiSender[]; customers: ApiSender[] }> {
+  pid?: number,
+): Promise<Callers> {
   const operator = createApiSender(url, operatorKey);
   const service = await operator<{ secret: string }>("/service-keys", { name: "Benchmark" });
   const [limitUnits, jobsPerMinute] = [1e12, 1e7];
   const callers = { accounts: [] as ApiSender[], customers: [] as ApiSender[] };
+  const granted: ApiSender[] = [];
+  const createCustomer = async (name: string, tokens: number): Promise<ApiSender> => {
+    const send = createApiSender(url, service.secret, name);
+    type Created = { customer: { accountId: string } };
+    const { customer } = await send<Created>(`/customers/${name}`, { limits: { tokens } }, "PUT");
+    await operator(`/accounts/${customer.accountId}`, { jobsPerMinute }, "PATCH");
+    if (tokens === 0) await send(`/customers/${name}/grants/bench`, { units: limitUnits }, "PUT");
+    return send;
+  };
   for (let index = 0; index < count; index++) {
     const name = `bench-${nextKey()}`;
     const { account } = await operator<{ account: { id: string } }>("/accounts", {
@@ -56,16 +75,10 @@ export async function createCallers(
     callers.accounts.push(
       createApiSender(url, (await operator<{ secret: string }>(`/accounts/${account.id}/keys`, {})).secret),
     );
-    const send = createApiSender(url, service.secret, name);
-    const { customer } = await send<{ customer: { accountId: string } }>(
-      `/customers/${name}`,
-      { limits: { tokens: limitUnits } },
-      "PUT",
-    );
-    await operator(`/accounts/${customer.accountId}`, { jobsPerMinute }, "PATCH");
-    callers.customers.push(send);
+    callers.customers.push(await createCustomer(name, limitUnits));
+    if (pid !== undefined) granted.push(await createCustomer(`${name}-granted`, 0));
   }
-  return callers;
+  return pid === undefined ? callers : { ...callers, server: { pid, granted } };
 }
 
 /**

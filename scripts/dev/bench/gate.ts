@@ -1,5 +1,6 @@
 // `npm run bench:gate`: measures job life cycles (admit, charge, settle) over HTTP, on Holdfast and on a minimal
-// PostgreSQL server, in alternating rounds of one run. It also compares how fast usage events and clicks are recorded.
+// PostgreSQL server, in alternating rounds of one run. It also measures the CPU time of reads, and how fast usage
+// events and clicks are recorded.
 import { fork } from "node:child_process";
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -15,6 +16,7 @@ import { startTempStack } from "../../support/temp/stack.ts";
 import { BASELINE_CHECKOUT_OPTION, resolveBaselineCheckout } from "./against.ts";
 import { engineAccountFactory } from "./gate-calls.ts";
 import {
+  type Callers,
   createCallers,
   runJobLifeCycle,
   idleLatencyMs,
@@ -24,7 +26,8 @@ import {
   createApiSender,
   throughput,
 } from "./gate-load.ts";
-import { BENCH_CONCURRENCY, measureInRounds } from "./measure.ts";
+import { BENCH_CONCURRENCY, callsPerSecond, measureInRounds } from "./measure.ts";
+import { treeCpuMs } from "./peak-memory.ts";
 import { withPostgres } from "./postgres.ts";
 import { sendClicks } from "./raw-http.ts";
 import { reportBench, ROUNDS_OPTION } from "./results.ts";
@@ -48,6 +51,10 @@ const OPTIONS = {
   },
   "sustained-rounds": { ...ROUNDS_OPTION, default: 1, help: "number of sustained runs per server" },
   "only-sustained": { type: "boolean", help: "skip the three-second rounds" },
+  "only-cpu": {
+    type: "boolean",
+    help: "measure only the CPU time of reads and of jobs that a grant pays for",
+  },
   against: BASELINE_CHECKOUT_OPTION,
   url: { type: "url", help: "benchmark a running server instead of starting one" },
   "data-dir": {
@@ -65,10 +72,14 @@ const OPTIONS = {
 } as const;
 
 type Options = Parsed<typeof OPTIONS>;
-type Callers = Awaited<ReturnType<typeof createCallers>>;
 
 /** Starts a server, runs `work` against it and stops it. */
 type Contender = <T>(work: (callers: Callers, url: string) => Promise<T>) => Promise<T>;
+
+interface CpuLoad {
+  readonly count: number;
+  readonly call: (callers: Callers, index: number) => Promise<unknown>;
+}
 
 const ACCOUNTS = 200;
 const SUSTAINED_JOBS_PER_SECOND = 100;
@@ -88,6 +99,13 @@ await runCommand("bench:gate", USAGE, OPTIONS, async (options) => {
     throw usageError("--against and --only-sustained cannot be combined with --skip-http or --replica-url");
   if (options["only-sustained"] && options["sustained-seconds"] === 0)
     throw usageError("--only-sustained needs --sustained-seconds above 0");
+  if (
+    options["only-cpu"] &&
+    (options["skip-http"] || options["only-sustained"] || (replicaUrl ?? options.url))
+  )
+    throw usageError(
+      "--only-cpu cannot be combined with --skip-http, --only-sustained, --replica-url or --url",
+    );
   const figures = await withTempFolder((folder) => {
     if (replicaUrl !== undefined) return benchReplication(folder, replicaUrl, options);
     return options["skip-http"] ? benchEngine(folder, options) : benchHttp(options);
@@ -114,11 +132,16 @@ function benchHttp(options: Options): Promise<object> {
   const other = resolveBaselineCheckout(options.against);
   const holdfast = url === undefined ? fromCheckout() : alreadyRunning(url, options);
   const against = other === null ? null : fromCheckout(other);
+  const besideAgainst = (work: (more: Record<string, Callers>) => Promise<object>): Promise<object> =>
+    against?.((callers) => work({ against: callers })) ?? work({});
+  if (options["only-cpu"])
+    return besideAgainst((more) => holdfast((callers) => compareCpu({ holdfast: callers, ...more }, rounds)));
   return withBaseline(async (accounts) => {
     const postgres = accounts && { accounts, customers: accounts };
     const short = (more: Record<string, Callers>): Promise<object> =>
       holdfast(async (callers, holdfastUrl) => ({
         ...(await compareJobs({ holdfast: callers, ...(postgres && { postgres }), ...more }, options)),
+        ...(callers.server && (await compareCpu({ holdfast: callers, ...more }, rounds))),
         "life cycles/s, one customer": await compareChildren(callers.customers[0]!, rounds),
         "recorded/s, one account": await compareRecording(holdfastUrl, callers.customers[0]!, rounds),
       }));
@@ -126,8 +149,7 @@ function benchHttp(options: Options): Promise<object> {
     if (postgres) contenders.postgres = (work) => work(postgres, "");
     if (against) contenders.against = against;
     return {
-      ...(!options["only-sustained"] &&
-        (await (against?.((callers) => short({ against: callers })) ?? short({})))),
+      ...(!options["only-sustained"] && (await besideAgainst(short))),
       ...(options["sustained-seconds"] > 0 && (await compareSustained(contenders, options))),
     };
   });
@@ -137,8 +159,8 @@ function fromCheckout(checkout?: string): Contender {
   return (work) =>
     withTempFolder((folder) =>
       withServers(async (started) => {
-        const { url, operatorKey } = await started(startTempStack(folder, { checkout }));
-        return await work(await createCallers(url, operatorKey, ACCOUNTS), url);
+        const { url, operatorKey, pid } = await started(startTempStack(folder, { checkout }));
+        return await work(await createCallers(url, operatorKey, ACCOUNTS, pid), url);
       }),
     );
 }
@@ -222,6 +244,35 @@ async function compareJobs(
   for (const [title, measure] of Object.entries(comparisons)) {
     const measures = mapValues(sides, (side) => () => measure(side));
     // Run one unmeasured round to warm up each of the compared servers.
+    await measureInRounds(1, measures);
+    figures[title] = withRatios(await inWatchedRounds(title, rounds, measures));
+  }
+  return figures;
+}
+
+/** Measures the CPU time of all of a server's processes. Every server gets the same number of calls. */
+async function compareCpu(sides: Record<string, Callers>, rounds: number): Promise<object> {
+  const read = (...request: Parameters<ApiSender>): CpuLoad => ({
+    count: 4_000,
+    call: ({ customers }, index) => customers[index % ACCOUNTS]!(...request),
+  });
+  const loads: Record<string, CpuLoad> = {
+    "GET /entitlements": read("/entitlements", undefined, "GET"),
+    "GET /usage": read("/usage", undefined, "GET"),
+    "POST /jobs/preview": read("/jobs/preview", { units: 100 }),
+    "life cycle that a grant pays for": {
+      count: 1_000,
+      call: ({ server }) => runJobLifeCycle(server!.granted),
+    },
+  };
+  const figures: Record<string, object> = {};
+  for (const [name, { count, call }] of Object.entries(loads)) {
+    const measures = mapValues(sides, (side) => async () => {
+      const beforeMs = treeCpuMs(side.server!.pid);
+      await callsPerSecond(count, (index) => call(side, index));
+      return (1000 * (treeCpuMs(side.server!.pid) - beforeMs)) / count;
+    });
+    const title = `CPU per ${name}, µs`;
     await measureInRounds(1, measures);
     figures[title] = withRatios(await inWatchedRounds(title, rounds, measures));
   }

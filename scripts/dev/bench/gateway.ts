@@ -27,7 +27,7 @@ import {
   startModelOrRelayServer,
   startPortkey,
 } from "./gateway-targets.ts";
-import { memoryMb, processTree, treeCpuMs, treeMemoryMb } from "./peak-memory.ts";
+import { memoryMb, processTree, treeCpuMs, treeMemory } from "./peak-memory.ts";
 import { reportBench, ROUNDS_OPTION } from "./results.ts";
 import { CpuStealLog } from "./steal.ts";
 
@@ -102,6 +102,7 @@ async function bench(folder: string, options: Options, started: TrackServer): Pr
 
   const standalone = await withServers(async (startedHere) => {
     const metered = await startMetered("--standalone", startedHere);
+    const idle = await alternate(run, metered, 1, ({ pid }) => Promise.resolve(treeMemory(pid)));
     const gateways: BenchTarget[] = [...metered];
     if (existsSync(portkeyFile)) {
       const headers = `x-portkey-provider: openai\r\nx-portkey-custom-host: ${modelUrl}/v1\r\n`;
@@ -111,6 +112,7 @@ async function bench(folder: string, options: Options, started: TrackServer): Pr
     const all = [...gateways, createBenchTarget(relay, ["key"]), createBenchTarget(model, ["key"])];
     await warmUp(run, all);
     return {
+      "before any model call": withRatios(idle),
       ...(await benchShort(run, all)),
       ...(await benchChat(run, gateways)),
       ...(await checkBilling(metered)),
@@ -193,7 +195,7 @@ async function benchChat(run: Run, targets: readonly BenchTarget[]): Promise<Rec
         "CPU per call, ms": (treeCpuMs(target.pid) - beforeMs) / times.length,
         "first token, median ms": median(times),
         "first token, p99 ms": quantile(times, 0.99)!,
-        "MB of all processes": treeMemoryMb(target.pid),
+        ...treeMemory(target.pid),
       };
     });
     loads[`${perSecond} chats a second`] = withRatios(figures);
@@ -206,7 +208,7 @@ async function benchMemory(run: Run, started: TrackServer): Promise<object> {
   await warmUp(run, metered);
   const underLoad = await alternate(run, metered, run.options.rounds, async (target) => {
     await sendShortChats(target, run.options.calls, 64);
-    return { "MB of all processes under load": treeMemoryMb(target.pid) };
+    return treeMemory(target.pid);
   });
   const billing = await checkBilling(metered);
   const withStreams = await alternate(run, metered, 1, (target) =>

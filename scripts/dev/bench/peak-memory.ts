@@ -13,28 +13,32 @@ export function memoryMb(pid: number): number {
 interface RunningProcess {
   readonly pid: number;
   readonly parentPid: number;
-  readonly residentMb: number;
   readonly command: string;
 }
 
 /** A process and all its descendants. */
 export function processTree(rootPid: number): RunningProcess[] {
-  const listing = execFileSync("ps", ["-A", "-ww", "-o", "pid=,ppid=,rss=,args="], { encoding: "utf8" });
-  const all = [...listing.matchAll(/^ *(\d+) +(\d+) +(\d+) (.*)$/gm)].map(
-    ([, pid, parent, kilobytes, command]) => ({
-      pid: Number(pid),
-      parentPid: Number(parent),
-      residentMb: Number(kilobytes) / 1024,
-      command: command!,
-    }),
-  );
+  const listing = execFileSync("ps", ["-A", "-ww", "-o", "pid=,ppid=,args="], { encoding: "utf8" });
+  const all = [...listing.matchAll(/^ *(\d+) +(\d+) +(.*)$/gm)].map(([, pid, parent, command]) => ({
+    pid: Number(pid),
+    parentPid: Number(parent),
+    command: command!,
+  }));
   const tree = all.filter(({ pid }) => pid === rootPid);
   for (const { pid } of tree) tree.push(...all.filter(({ parentPid }) => parentPid === pid));
   return tree;
 }
 
-export function treeMemoryMb(rootPid: number): number {
-  return processTree(rootPid).reduce((sum, { residentMb }) => sum + residentMb, 0);
+/**
+ * The memory of a process and its descendants, or NaN outside Linux. Proportional memory divides each shared page among
+ * its users, and private memory omits it. A sum of resident sizes would count Node's binary once for each process.
+ */
+export function treeMemory(rootPid: number): Record<"proportional MB" | "private MB", number> {
+  const pids = process.platform === "linux" ? processTree(rootPid).map(({ pid }) => pid) : [];
+  const text = pids.map((pid) => readFileSync(`/proc/${pid}/smaps_rollup`, "utf8")).join("");
+  const sumMb = (field: RegExp): number =>
+    [...text.matchAll(field)].reduce((sum, [, kilobytes]) => sum + Number(kilobytes) / 1024, 0) || Number.NaN;
+  return { "proportional MB": sumMb(/^Pss: +(\d+)/gm), "private MB": sumMb(/^Private_\w+: +(\d+)/gm) };
 }
 
 /** The CPU time of a process and its running descendants so far. Only Linux reports it precisely enough; elsewhere NaN. */
