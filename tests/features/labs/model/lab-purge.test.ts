@@ -16,6 +16,8 @@ interface RunRow extends StoredRow {
 const WORKER_TABLES = new Set(["runs", "runHistory"]);
 const TABLES = Object.keys(schema.tables).filter((name) => !WORKER_TABLES.has(name));
 const LAB = { jobs: 3, units: 40, limitUnits: 80, steps: 2, stepMs: 20 };
+/** For tests that need many runs, whatever their rows. */
+const SMALLEST_LAB = { ...LAB, jobs: 1, steps: 1 };
 
 let backend: Backend;
 let operator: ReturnType<typeof operatorCaller>;
@@ -49,8 +51,8 @@ async function purge(): Promise<void> {
   await backend.advanceMs(1_000);
 }
 
-async function startLabs(count: number): Promise<void> {
-  for (let run = 0; run < count; run += 1) await operator.mutation("lab:start", LAB);
+async function startLabs(count: number, lab = SMALLEST_LAB): Promise<void> {
+  for (let run = 0; run < count; run += 1) await operator.mutation("lab:start", lab);
   await backend.advanceMs(2_000);
 }
 
@@ -58,12 +60,12 @@ describe("purging lab runs", () => {
   test("runs older than 30 days are deleted with all of their rows, and customers' rows are kept", async () => {
     const { accountId } = await createTenant(backend);
     await ledgerHelpers(backend).clicks(accountId, 3);
-    await startLabs(20);
+    await startLabs(20, LAB);
     await operator.mutation("engineRoom:start", {});
     await backend.advanceMs(5_000);
     const before = await counts();
     const known = new Set((await runs("labRuns")).map(({ _id }) => _id));
-    await startLabs(2);
+    await startLabs(2, LAB);
     const added = (await runs("labRuns")).filter(({ _id }) => !known.has(_id));
     expect((await counts())["entries"]).toBeGreaterThan(before["entries"]!);
 
