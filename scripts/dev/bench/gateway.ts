@@ -102,6 +102,8 @@ async function bench(folder: string, options: Options, started: TrackServer): Pr
 
   const standalone = await withServers(async (startedHere) => {
     const metered = await startMetered("--standalone", startedHere);
+    // Memory falls for some seconds after the set-up, which would favor the server that started first.
+    await sleep(15_000);
     const idle = await alternate(run, metered, 1, ({ pid }) => Promise.resolve(treeMemory(pid)));
     const gateways: BenchTarget[] = [...metered];
     if (existsSync(portkeyFile)) {

@@ -1,4 +1,4 @@
-// `npm run bench:start`: measures the first `npm start -- --demo` of a fresh clone of HEAD, including its build. The clone
+// Measures the first `npm start -- --demo` of a fresh clone of HEAD, including its build. The clone
 // links to the checkout's packages, so the temporary folder must be on the same file system.
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
@@ -19,7 +19,8 @@ const OPTIONS = {
   ...RESULT_OPTIONS,
 } as const;
 
-const USAGE = "npm run bench:start -- [options]: measures a fresh clone's first start of the demo";
+const USAGE =
+  "npx tsx scripts/dev/bench/start.ts [options]: measures a fresh clone's first start of the demo";
 
 const steal = new CpuStealLog();
 
