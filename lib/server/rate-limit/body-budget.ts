@@ -48,7 +48,7 @@ function heapBytesMax(): number {
 export class BodyBudget {
   readonly #limits: BodyBudgetLimits;
   readonly #clients = new Map<string, number>();
-  /** The part of the total and the reserve that the heap can hold, at most 1. */
+  /** The part of the total and the reserve that the heap can hold, at most 1. Each budget may use all of the spare heap. */
   readonly #scale: number;
   #bytes = 0;
 
