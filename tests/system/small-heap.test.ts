@@ -68,5 +68,22 @@ test(
     // 64 MiB hold 167 of them, less the overhead of their chunks.
     expect(served).toBeGreaterThan(150);
     expect(served).toBeLessThan(168);
+
+    // Bodies of many values wait for the lookup of their payer, because the engine is paused.
+    const metadata = Object.fromEntries(
+      Array.from({ length: 150_000 }, (_, index) => [index.toString(36), {}]),
+    );
+    const dense = JSON.stringify({ model: "unknown", messages: [], metadata });
+    const engine = stack.pids("local-convex")[0]!;
+    const statuses: number[] = [];
+    process.kill(engine, "SIGSTOP");
+    const calls = keys.slice(0, 60).map(async (_, index) => statuses.push(await chat(index, dense)));
+    try {
+      await Promise.race(calls);
+    } finally {
+      process.kill(engine, "SIGCONT");
+    }
+    await Promise.all(calls);
+    expect(new Set(statuses)).toEqual(new Set([404, 503]));
   },
 );

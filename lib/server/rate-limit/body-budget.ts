@@ -103,7 +103,7 @@ export class BodyBudget {
     }
     const reservedBytes = reserve && ofClient <= reserve.clientBytesMax ? reserve.bytes : 0;
     if (this.#bytes + bytes > (allBytesMax + reservedBytes) * this.#scale && ofClient > freeBytes) {
-      throw refusal("busy", "Too many concurrent uploads.");
+      throw refusal("busy", "The server has no memory left for more request bodies.");
     }
     this.#add(client, bytes);
   }
