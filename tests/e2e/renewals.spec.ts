@@ -50,7 +50,10 @@ test("an operator's edit keeps what a subscriber has scheduled", async ({ page }
     await edit("Edit add-ons", "Boost", "5", /starting now.*It renews on Team with 10 seats, for \$125\.00/);
     await expect(payments!).toContainText("for $125.00");
     await sell("team", { name: "Team", fee: { amount: "12", perSeat: true } });
-    await operator("/plans/team/move-subscribers", {});
+    expect((await operator("/plans/team/move-subscribers", {})).json).toMatchObject({
+      subscribers: [{ status: "scheduled" }],
+    });
+    await deliver(stack.url);
     await expect(details!).toContainText(/Next prices\s*\$145\.00 a month with add-ons/);
     await expectAccessible(page, "a subscriber with next prices");
 
