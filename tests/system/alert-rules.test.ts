@@ -37,6 +37,8 @@ const CASES: [alert: string, series: string, healthy: string, faulty: string][] 
   ["EndpointGone", 'holdfast_deliveries_endpoint_gone{endpoint="a"}', "0x30", "0x25 1x4"],
   ["ReportingLag", "holdfast_reporting_lag_seconds", "55x30", "0+60x30"],
   ["ArchiveOverdue", "holdfast_archive_overdue_seconds", "90000+60x30", "172800+60x30"],
+  // The test's clock starts at 0.
+  ["BackupOverdue", "holdfast_last_backup_timestamp_seconds", "-90000x30", "-172800x30"],
 ];
 const BACKGROUND = [
   { series: 'holdfast_api_requests_total{status="200"}', values: "0+100x30" },

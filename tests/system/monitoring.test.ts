@@ -8,7 +8,8 @@ test(
   "a new server exports every alerting metric, without counting its warm-up",
   { timeout: 180_000 },
   async () => {
-    const stack = await runStack(tempFolder(), ["--api-only"]);
+    const dataDir = tempFolder();
+    const stack = await runStack(dataDir, ["--api-only"]);
     const text = await stack.scrape();
     const samples = parseScrape(text);
     expect(stack.output()).toMatch(/warm-up: [1-9]\d* jobs/);
@@ -28,7 +29,18 @@ test(
     expect(alerting.filter((name) => !text.includes(`# TYPE ${name} `))).toEqual([
       "holdfast_replica_lag_seconds",
       "holdfast_replica_restorable",
+      "holdfast_last_backup_timestamp_seconds",
     ]);
+
+    const backUp = (to: string) =>
+      spawnSync(process.execPath, ["scripts/holdfast.mjs", "backup", "--to", to, "--data-dir", dataDir])
+        .status;
+    const lastBackup = async () =>
+      parseScrape(await stack.scrape())["holdfast_last_backup_timestamp_seconds"];
+    const beforeSeconds = Math.floor(Date.now() / 1000);
+    expect([backUp(tempFolder()), await lastBackup()]).toEqual([1, undefined]);
+    expect(backUp(`${tempFolder()}/copy`)).toBe(0);
+    expect(await lastBackup()).toBeGreaterThanOrEqual(beforeSeconds);
 
     for (const [part, name] of [
       ["local-convex", "local-convex"],
