@@ -15,6 +15,7 @@ import {
   isHeldByServer,
   requireDataOwner,
 } from "./stack/data-dir.ts";
+import { requireSqlite } from "./stack/preflight.ts";
 import { CliError, runCommand, usageError } from "./support/cli.mjs";
 import { withFolderCleanup } from "./support/interrupts.ts";
 
@@ -37,6 +38,7 @@ await runCommand("export", USAGE, OPTIONS, async (options) => {
   if (!existsSync(join(dataDir, ENGINE_FILE)))
     throw new CliError(`${dataDir} has no database; check --data-dir`);
   if (existsSync(to)) throw new CliError(`${to} already exists; choose another name`);
+  requireSqlite();
 
   const lock = lockStopped(dataDir);
   try {

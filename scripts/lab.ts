@@ -9,6 +9,7 @@ import {
   LAB_STEP_MS_MIN,
   LAB_STEPS_MAX,
 } from "../lib/rules/labs/bounds.ts";
+import { requireSqlite } from "./stack/preflight.ts";
 import { CliError, type Parsed, runCommand, usageError } from "./support/cli.mjs";
 import { formatTable } from "./support/progress.mjs";
 import { openEngine, withTempFolder, type LocalEngine } from "./support/temp/engine.ts";
@@ -51,6 +52,7 @@ async function main(options: Parsed<typeof OPTIONS>): Promise<number> {
   const { jobs, units, limit: limitUnits, steps } = options;
   const error = checkLab({ jobs, units, limitUnits, steps, stepMs: options["step-ms"] });
   if (error !== null) throw usageError(error.message);
+  requireSqlite();
   const run = await withTempFolder(async (folder) => {
     const engine = await openEngine(join(folder, "lab.sqlite"));
     try {
