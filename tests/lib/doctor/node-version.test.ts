@@ -10,7 +10,11 @@ test.each([
   ["23.11.0", 1],
   ["24.22.0", 1],
   ["24.22.1", 0],
-  ["26.0.0", 0],
+  ["25.9.0", 1],
+  ["26.0.0", 1],
+  ["26.12.0", 1],
+  ["26.12.1", 0],
+  ["27.0.0", 0],
 ])("Node %s gets %i warnings", (version, count) => {
   expect(nodeVersionWarnings(version)).toHaveLength(count);
 });
