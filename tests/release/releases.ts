@@ -17,6 +17,7 @@ type Lists = Readonly<Record<string, string>>;
 /** What a release exposed. Lists inside records are separated by spaces. */
 interface Release {
   readonly commit: string;
+  readonly version: string;
   /** The kind and argument names of each function, by path. */
   readonly publicFunctions: Lists;
   readonly scheduledFunctions: readonly string[];
@@ -38,13 +39,13 @@ interface Release {
 }
 
 export const RELEASES: readonly Release[] = [
-  { commit: "89bf7d2", ...first },
-  { commit: "dd609f6e", ...second },
-  { commit: "99a81782", ...third },
-  { commit: "5cf0195e", ...fourth },
-  { commit: "6b028155", ...fifth },
-  { commit: "ff699ed6", ...sixth },
-  { commit: "ab7ad5e3", ...seventh },
+  { commit: "89bf7d2", version: "0.1.0", ...first },
+  { commit: "dd609f6e", version: "0.1.0", ...second },
+  { commit: "99a81782", version: "0.2.0", ...third },
+  { commit: "5cf0195e", version: "0.3.0", ...fourth },
+  { commit: "6b028155", version: "0.3.0", ...fifth },
+  { commit: "ff699ed6", version: "0.4.0", ...sixth },
+  { commit: "ab7ad5e3", version: "0.4.0", ...seventh },
 ];
 
 export const findRemovedNames = (released: readonly string[], current: readonly string[]): string[] =>
