@@ -14,6 +14,7 @@ export function FieldsDialog(props: {
   isOpen: boolean;
   onClose: () => void;
   submit: (form: FormData) => Promise<FieldErrors | null>;
+  record?: unknown;
   children: (errors: FieldErrors) => ReactNode;
 }): ReactNode {
   const [errors, setErrors] = useState<FieldErrors>({});

@@ -1,15 +1,18 @@
 "use client";
 
 import { ConvexError } from "convex/values";
-import type { FormEvent, ReactNode } from "react";
+import { type FormEvent, type ReactNode, useState } from "react";
 import type { ContractError } from "../../lib/shared/errors.ts";
 import { Button } from "./button.tsx";
 import { Dialog, DialogActions } from "./dialog.tsx";
 import type { RequestHandlers } from "./dialog-request.ts";
 import { FormError } from "./field.tsx";
-import { withFormattedInstants } from "./format.ts";
+import { toSentence } from "./format.ts";
 import { toast } from "./toast.tsx";
 import { useDialogRequest } from "./use-dialog-request.ts";
+
+const CHANGED =
+  "This was changed elsewhere, and saving would undo that. Close this dialog, and open it again.";
 
 /**
  * A dialog with a form. `submit` returns an error message, or null on success. If the backend refuses the request and
@@ -23,14 +26,21 @@ export function FormDialog(props: {
   isOpen: boolean;
   onClose: () => void;
   submit: (form: FormData) => Promise<string | null>;
+  /** The live record that the form replaces. If it changes while the dialog is open, the form is not sent. */
+  record?: unknown;
   children: ReactNode;
 }): ReactNode {
   const sending = useDialogRequest<string>(props.onClose);
+  const record = props.isOpen ? JSON.stringify([props.record]) : undefined;
+  const [opened, setOpened] = useState(record);
+  if ((opened === undefined) !== (record === undefined)) setOpened(record);
 
   function onSubmit(event: FormEvent<HTMLFormElement>): void {
     event.preventDefault();
     const form = new FormData(event.currentTarget);
-    void sending.send(() => props.submit(form).catch(refusalMessage), saveHandlers(props.onClose));
+    const submit = async (): Promise<string | null> =>
+      record === opened ? await props.submit(form).catch(refusalMessage) : CHANGED;
+    void sending.send(submit, saveHandlers(props.onClose));
   }
 
   return (
@@ -68,6 +78,6 @@ export const readFormText = (form: FormData, name: string): string => (form.get(
 
 export function refusalMessage(error: unknown): string {
   if (!(error instanceof ConvexError)) throw error;
-  const message = withFormattedInstants((error.data as ContractError).message);
-  return `${message.charAt(0).toUpperCase()}${message.slice(1)}${/[.!?]$/.test(message) ? "" : "."}`;
+  const message = toSentence(error.data as ContractError);
+  return `${message.charAt(0).toUpperCase()}${message.slice(1)}`;
 }

@@ -1,3 +1,5 @@
+import type { Text } from "../../lib/shared/warning.ts";
+
 /** Formats amounts and times for the screens. */
 
 export const formatUnits = (units: number): string => units.toLocaleString("en-US");
@@ -21,12 +23,14 @@ export const formatDate = (instantMs: number): string =>
 
 const QUOTED_OR_INSTANT = /"[^"]*"|\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z/g;
 
-/** Formats the ISO timestamps in a backend message. Quoted text is user input, and is left unchanged. */
-export const withFormattedInstants = (message: string): string =>
-  message.replaceAll(QUOTED_OR_INSTANT, (found) => {
+/** Returns a warning or a refusal as screens show it, with local times. Quoted text is user input, and is left unchanged. */
+export function toSentence({ message, summary = message }: Text): string {
+  const text = summary.replaceAll(QUOTED_OR_INSTANT, (found) => {
     const instantMs = found.startsWith('"') ? NaN : Date.parse(found);
     return Number.isNaN(instantMs) ? found : formatInstant(instantMs);
   });
+  return /[.!?]$/.test(text) ? text : `${text}.`;
+}
 
 const TO_THE_SECOND: Intl.DateTimeFormatOptions = { dateStyle: "medium", timeStyle: "medium" };
 

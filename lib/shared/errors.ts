@@ -26,6 +26,8 @@ export type ContractCode =
 export interface ContractError {
   readonly code: ContractCode;
   readonly message: string;
+  /** The message for screens, without the advice that names request fields. */
+  readonly summary?: string;
   /** The argument at fault, if the API's request has a field of the same name. */
   readonly field?: string;
 }

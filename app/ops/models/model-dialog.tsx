@@ -24,6 +24,8 @@ import { ToolFields } from "./tool-fields.tsx";
 interface Props {
   /** The model to edit, or null to add a model. */
   readonly model: Model | null;
+  /** That model as it is stored now. */
+  readonly record: Model | undefined;
   readonly catalog: readonly CatalogProvider[];
   readonly keyedOrigins: readonly string[];
   readonly isOpen: boolean;
@@ -45,7 +47,7 @@ export interface ModelForm {
 const ADVANCED = ["upstreamModel", "minOutputTokens", "maxInputTokens", "capField", "onDisconnect"];
 
 /** A dialog that adds or edits a model. Give it a new `key` each time that it opens, to reset the form. */
-export function ModelDialog({ model, catalog, keyedOrigins, isOpen, onClose }: Props): ReactNode {
+export function ModelDialog({ model, record, catalog, keyedOrigins, isOpen, onClose }: Props): ReactNode {
   const [draft, setDraft] = useState(() => toModelDraft(model));
   const change: ModelForm["change"] = (fields) => setDraft((before) => ({ ...before, ...fields }));
 
@@ -57,7 +59,10 @@ export function ModelDialog({ model, catalog, keyedOrigins, isOpen, onClose }: P
   }
 
   return (
-    <FieldsDialog title={model === null ? "Add model" : "Edit model"} {...{ isOpen, onClose, submit }}>
+    <FieldsDialog
+      title={model === null ? "Add model" : "Edit model"}
+      {...{ record, isOpen, onClose, submit }}
+    >
       {(errors) => {
         const bind: ModelForm["bind"] = (name) => ({
           value: draft[name],

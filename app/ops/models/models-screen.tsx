@@ -98,6 +98,7 @@ export function ModelsScreen(props: {
       <ModelDialog
         key={form.opening}
         model={form.model}
+        record={models?.find(({ name }) => name === form.model?.name)}
         isOpen={form.isOpen}
         onClose={() => setForm((open) => ({ ...open, isOpen: false }))}
         {...{ catalog, keyedOrigins }}

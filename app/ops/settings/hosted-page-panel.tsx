@@ -12,6 +12,8 @@ import {
 } from "../../../lib/rules/dashboard/hosted-page.ts";
 import { isProrated } from "../../../lib/rules/pricing/allowance.ts";
 import type { PlanTerms } from "../../../lib/rules/pricing/fields.ts";
+import { StaleNotice, staleText } from "../../components/stale-notice.tsx";
+import { isSameValue } from "../../../lib/shared/same-value.ts";
 import { Button } from "../../components/button.tsx";
 import { CheckboxField, FormError, TextField } from "../../components/field.tsx";
 import { readFormText, refusalMessage, saveHandlers } from "../../components/form-dialog.tsx";
@@ -35,6 +37,7 @@ interface Item {
 export function HostedPagePanel(): ReactNode {
   const page = useQuery(api.hosted.settings.get, {});
   const plans = usePlans();
+  const [reloads, setReloads] = useState(0);
   const packs = useQuery(api.billing.packs.list, {})?.packs;
   return (
     <Panel
@@ -47,6 +50,8 @@ export function HostedPagePanel(): ReactNode {
         <Loading what="the hosted page's settings" rows={6} />
       ) : (
         <Form
+          key={reloads}
+          onReload={() => setReloads(reloads + 1)}
           page={page}
           plans={plans
             .filter((plan) => !isFreePlan(plan))
@@ -73,7 +78,10 @@ function prorationWarning(plan: PlanTerms): string | undefined {
   return "An upgrade on a cycle's last day buys all included units for one day's fee. Turn on “Prorate included units” in this plan.";
 }
 
-function Form({ page, plans, packs }: { page: HostedPage; plans: Item[]; packs: Item[] }): ReactNode {
+function Form(props: { page: HostedPage; plans: Item[]; packs: Item[]; onReload: () => void }): ReactNode {
+  const { plans, packs, onReload } = props;
+  const [page] = useState(props.page);
+  const isStale = !isSameValue(page, props.page);
   const save = useMutation(api.hosted.settings.put);
   const sending = useDialogRequest<string>(() => undefined);
   const isReadOnly = useIsReadOnly();
@@ -97,8 +105,16 @@ function Form({ page, plans, packs }: { page: HostedPage; plans: Item[]; packs: 
     const offersAutoTopUp = form.has("offersAutoTopUp") || undefined;
     const breakdownBy = readFormText(form, "breakdownBy") || undefined;
     void sending.send(
-      () => save({ name, logo, returnUrl, ...forSale, offersAutoTopUp, breakdownBy }).catch(refusalMessage),
-      saveHandlers(() => toast.done("Hosted page saved")),
+      async () =>
+        isStale
+          ? staleText("The hosted page")
+          : await save({ name, logo, returnUrl, ...forSale, offersAutoTopUp, breakdownBy }).catch(
+              refusalMessage,
+            ),
+      saveHandlers(() => {
+        toast.done("Hosted page saved");
+        onReload();
+      }),
     );
   }
 
@@ -177,6 +193,7 @@ function Form({ page, plans, packs }: { page: HostedPage; plans: Item[]; packs: 
       <p className="text-xs text-muted">
         Only links that allow purchases offer these, and only to customers that can buy them.
       </p>
+      {isStale && !sending.isBusy && <StaleNotice what="The hosted page" onReload={onReload} />}
       <FormError error={sending.error} />
       <AdminOnly>
         <Button type="submit" look="primary" className="self-start" isBusy={sending.isBusy}>

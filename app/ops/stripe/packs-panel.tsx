@@ -104,6 +104,7 @@ export function PacksPanel(): ReactNode {
         isOpen={editing !== undefined}
         onClose={() => setEditing(undefined)}
         submit={submit}
+        record={packs?.find(({ key }) => key === shown.key)}
       >
         {(errors) => <PackFields pack={shown} errors={errors} />}
       </FieldsDialog>

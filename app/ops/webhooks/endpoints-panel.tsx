@@ -132,6 +132,9 @@ export function EndpointsPanel(): ReactNode {
       <FormDialog
         key={editing?.id}
         title="Edit endpoint"
+        record={endpoints?.flatMap(({ id, url, events, thresholds }) =>
+          id === editing?.id ? [url, events, thresholds] : [],
+        )}
         isOpen={editing !== undefined}
         onClose={() => setEditing(undefined)}
         submit={async (form) => {

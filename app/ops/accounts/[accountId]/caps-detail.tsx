@@ -70,6 +70,7 @@ export function CapsDetail(props: {
         <FieldsDialog
           isWide
           title="Edit caps"
+          record={caps}
           isOpen={isOpen}
           submit={submit}
           onClose={() => {

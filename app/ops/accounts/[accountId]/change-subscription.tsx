@@ -94,7 +94,13 @@ export function ChangeSubscription(
     <>
       <DialogButton label={props.label}>
         {(dialog) => (
-          <FormDialog {...dialog} title="Change the subscription" submitLabel="Preview" submit={preview}>
+          <FormDialog
+            {...dialog}
+            record={[plan.key, customer.seats, customer.addOns]}
+            title="Change the subscription"
+            submitLabel="Preview"
+            submit={preview}
+          >
             <ChangeFields {...props} />
           </FormDialog>
         )}

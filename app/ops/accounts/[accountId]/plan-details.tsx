@@ -131,7 +131,13 @@ export function PlanDetails({
         {nextPlan === null && (
           <DialogButton label="Schedule change">
             {(dialog) => (
-              <FormDialog {...dialog} title="Schedule a plan change" submitLabel="Schedule" submit={schedule}>
+              <FormDialog
+                {...dialog}
+                record={[customer.addOns, nextPlan]}
+                title="Schedule a plan change"
+                submitLabel="Schedule"
+                submit={schedule}
+              >
                 <ScheduleFields customer={customer} held={held} cycleEndMs={account.cycle.endMs} />
               </FormDialog>
             )}
@@ -160,7 +166,13 @@ export function PlanDetails({
         actions={
           <DialogButton label="Edit add-ons">
             {(dialog) => (
-              <FormDialog {...dialog} title="Edit add-ons" submitLabel="Preview" submit={previewAddOns}>
+              <FormDialog
+                {...dialog}
+                record={customer.addOns}
+                title="Edit add-ons"
+                submitLabel="Preview"
+                submit={previewAddOns}
+              >
                 <AddOnFields {...{ customer, held, plan: details.plan }} />
                 <p className="text-sm text-muted">
                   Added ones are prorated.{" "}
