@@ -2,8 +2,7 @@ import Link from "next/link";
 import type { ReactNode } from "react";
 import type { Correction } from "../../convex/model/statements/misstated.ts";
 import { describeStatementRemedy } from "../../lib/rules/dashboard/misstated.ts";
-import { formatCount, formatInstant } from "../components/format.ts";
-import { withFieldNames } from "../components/warnings.ts";
+import { formatCount, formatInstant, toSentence } from "../components/format.ts";
 
 /**
  * Shows the effects of a correction: which earlier change it replaces, and which statements will need an
@@ -14,8 +13,8 @@ export function CorrectionNotes({ correction }: { correction: Correction }): Rea
   return (
     <>
       <p className="wrap-anywhere">
-        <strong>Replaces, from {formatInstant(replaces.atMs)}:</strong> {withFieldNames(replaces.description)}
-        .
+        <strong>Replaces, from {formatInstant(replaces.atMs)}:</strong>{" "}
+        {toSentence({ message: replaces.description })}
       </p>
       {statementsToAdjust > 0 && (
         <p className="text-warn">

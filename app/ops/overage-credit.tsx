@@ -7,21 +7,39 @@ import type { Correction, PendingReport } from "../../convex/model/statements/mi
 import { formatMoney, multiplyPrice } from "../../lib/rules/billing/money.ts";
 import { overageAdjustmentsOf } from "../../lib/rules/dashboard/misstated.ts";
 import { CheckboxField } from "../components/field.tsx";
-import { formatCount } from "../components/format.ts";
+import { formatCount, toSentence } from "../components/format.ts";
 import { toast } from "../components/toast.tsx";
 import { withToasts } from "../components/warning-client.ts";
 
 const FIELD = "creditsOverage";
 
-/** Offers to credit the overage that a corrected mistake caused. Renders nothing if it caused none. */
-export function OverageCreditField({ correction }: { correction: Correction | undefined }): ReactNode {
-  const [first, ...others] = overageAdjustmentsOf(correction);
+/**
+ * Offers to credit the overage that a corrected mistake caused. Renders nothing if it caused none. `searches` is set for
+ * a plan with such overage, whose unchecked customers can be checked once the correction is saved.
+ */
+export function OverageCreditField(props: {
+  correction: Correction | undefined;
+  searches?: boolean;
+}): ReactNode {
+  const [first, ...others] = overageAdjustmentsOf(props.correction);
+  if (props.searches && props.correction?.isCountExact === false)
+    return (
+      <CheckboxField
+        name={FIELD}
+        label="Check up to 2,000 customers, and credit each for the overage that the mistake caused"
+      />
+    );
   if (first === undefined) return null;
   const credit =
     others.length === 0
       ? formatMoney(multiplyPrice(first.amount, -1), first.currency)
       : formatCount(others.length + 1, "customer");
   return <CheckboxField name={FIELD} label={`Credit ${credit} for the overage that the mistake caused`} />;
+}
+
+function notChecked(error: unknown): never {
+  toast.failed("Statements not checked", "The correction is saved. Confirm it again to check them.");
+  throw error;
 }
 
 /**
@@ -36,15 +54,22 @@ export function useOverageCredit(): (form: FormData, pending: PendingReport | un
     if (pending === undefined) return;
     const { report } = api.corrections;
     const { correction } = await withToasts(report, pending, () => convex.query(report, pending)).catch(
-      (error: unknown) => {
-        toast.failed("Statements not checked", "The correction is saved. Confirm it again to check them.");
-        throw error;
-      },
+      notChecked,
     );
     if (!form.has(FIELD)) return;
-    const results = await Promise.allSettled(
-      overageAdjustmentsOf(correction).map((adjustment) => adjust(adjustment)),
-    );
+    const credit = (found: Pick<Correction, "statements">): Promise<PromiseSettledResult<unknown>[]> =>
+      Promise.allSettled(overageAdjustmentsOf(found).map((adjustment) => adjust(adjustment)));
+    const [{ subject, replaces }, results] = [pending, await credit(correction)];
+    for (let cursor: string | undefined; "key" in subject && !correction.isCountExact;) {
+      const args = { key: subject.key, sinceMs: replaces.atMs, cursor, afterMs: Date.now() };
+      const read = () => convex.query(api.corrections.overage, args).catch(notChecked);
+      results.push(...(await credit(await read())));
+      // What a page still lists is for the operator to do, such as prepaid units to return.
+      const page = await read();
+      if (page.warning) toast.persistent("Check this correction", toSentence({ message: page.warning }));
+      if (page.cursor === null) break;
+      cursor = page.cursor;
+    }
     const failures = results.filter((result) => result.status === "rejected");
     if (failures[0] === undefined) return;
     toast.failed(

@@ -1,8 +1,7 @@
 import { ConvexError } from "convex/values";
 import { expect, test } from "vitest";
 import { refusalMessage } from "../../app/components/form-dialog.tsx";
-import { formatInstant } from "../../app/components/format.ts";
-import { withoutRequestAdvice } from "../../app/components/warnings.ts";
+import { formatInstant, toSentence } from "../../app/components/format.ts";
 
 const ISO = "2027-12-29T16:30:55.070Z";
 const SHOWN = formatInstant(Date.parse(ISO));
@@ -13,5 +12,10 @@ test.each([
   [`The key "run ${ISO}" is taken`, `The key "run ${ISO}" is taken.`],
 ])("the dashboard formats the dates of a refusal or a warning, but not quoted text: %s", (message, shown) => {
   expect(refusalMessage(new ConvexError({ code: "customer_conflict", message }))).toBe(shown);
-  expect(withoutRequestAdvice(message)).toBe(shown);
+  expect(toSentence({ message })).toBe(shown);
+});
+
+test("the dashboard shows a refusal's summary", () => {
+  const error = { code: "invalid", message: "It waits. Send effective", summary: "It waits" };
+  expect(refusalMessage(new ConvexError(error))).toBe("It waits.");
 });

@@ -2,8 +2,10 @@ import { ConvexReactClient } from "convex/react";
 import { afterEach, expect, onTestFinished, test, vi } from "vitest";
 import { toast } from "../../app/components/toast.tsx";
 import { WarningClient } from "../../app/components/warning-client.ts";
-import { markOnScreen, withoutRequestAdvice } from "../../app/components/warnings.ts";
+import { markOnScreen } from "../../app/components/warnings.ts";
 import { api } from "../../convex/_generated/api";
+import { describeDifference } from "../../lib/rules/dashboard/edit-text.ts";
+import { withAdvice } from "../../lib/shared/warning.ts";
 
 const NEW = { code: "never_seen_before", message: "Something new happened" };
 const OWED = { code: "fee_still_owed", message: "The cycle still owes $12.01" };
@@ -52,35 +54,42 @@ test("a warning is not repeated while a dialog lists it, even if its amount has 
   expect(await toastsOf("mutation", { warnings: [OWED] })).toHaveLength(1);
 });
 
-test.each([
-  ['The fee stays. To lower it, send "correctFee": true', "The fee stays."],
-  ['An edit with "effective": "next_cycle" waits', 'An edit with "effective": "next_cycle" waits.'],
-])("removing the advice for requests never empties a warning: %s", (message, shown) => {
-  expect(withoutRequestAdvice(message)).toBe(shown);
+test("a toast has a warning's summary, without its advice for requests", async () => {
+  const warning = { ...OWED, ...withAdvice("The fee stays", 'To lower it, send "correctFee": true') };
+  expect(await toastsOf("mutation", { warnings: [warning] })).toEqual(["The fee stays."]);
 });
 
-test.each([
+test.each<[Parameters<typeof describeDifference>[0], string]>([
   [
-    'This changes prices.tokens from "0.05" to "5"',
-    "This changes the price of tokens from 0.05 each to 5 each.",
+    { field: "prices", key: "tokens", before: "0.05", after: "5" },
+    "the price of tokens from 0.05 each to 5 each",
   ],
   [
-    'This changes prices.tokens from "0.000003" to "0.00003", prices.images from none to {"perUnits":100,"price":"5"}',
-    "This changes the price of tokens from 3 per million to 30 per million, the price of images from none to 5 per started 100.",
+    { field: "prices", key: "images", before: "0.000003", after: { perUnits: 100, price: "5" } },
+    "the price of images from 3 per million to 5 per started 100",
   ],
   [
-    'This changes prices.tokens from {"tiers":[{"price":"0","upTo":1000000},{"price":"0.000002","upTo":null}]} to none',
-    "This changes the price of tokens from tiers (0 each up to 1M and 2 per million beyond) to none.",
+    {
+      field: "prices",
+      key: "tokens",
+      before: {
+        tiers: [
+          { price: "0", upTo: 1e6 },
+          { price: "0.000002", upTo: null },
+        ],
+      },
+      after: undefined,
+    },
+    "the price of tokens from tiers (0 each up to 1M and 2 per million beyond) to none",
   ],
   [
-    "This changes includedPerSeat.images from none to 50",
-    "This changes each seat's included images from none to 50.",
+    { field: "includedPerSeat", key: "images", before: undefined, after: 5000 },
+    "the included images per seat from none to 5,000",
   ],
-  ["The customer keeps its own limits.images (100)", "The customer keeps its own limit of images (100)."],
-  [
-    'The key "prices.tokens" keeps its prices. It is "5"',
-    'The key "prices.tokens" keeps its prices. It is "5".',
-  ],
-])("a warning names a plan's fields in words: %s", (message, shown) => {
-  expect(withoutRequestAdvice(message)).toBe(shown);
+  [{ field: "limits", key: "$&", before: 1, after: null }, "the limit of $& from 1 to unlimited"],
+  [{ field: "flags", key: "sso", before: true, after: false }, "the flag sso from on to off"],
+  [{ field: "models", before: undefined, after: ["a", "b"] }, "the allowed models from all to a and b"],
+  [{ field: "addOns", before: {}, after: { sso: 2 } }, "the add-ons from none to sso × 2"],
+])("a difference is described in words: %j", (difference, text) => {
+  expect(describeDifference(difference)).toBe(text);
 });

@@ -179,7 +179,7 @@ test("an operator sees what a change costs, and undoes each mistake", async ({ p
   }
 });
 
-test("a correction credits the customers that it checked, and counts the others", async ({ page }) => {
+test("a correction counts the customers that it did not check, and can credit them too", async ({ page }) => {
   const folder = mkdtempSync(join(tmpdir(), "corrections-"));
   const stack = await startTempStack(join(folder, "data"), { more: ["--standalone"] });
   try {
@@ -200,14 +200,19 @@ test("a correction credits the customers that it checked, and counts the others"
     await page.getByLabel("The latest edit was a mistake").check();
     await page.getByRole("button", { name: "Save", exact: true }).click();
     const dialog = page.getByRole("dialog", { name: "Correct the open cycle?" });
-    await expect(dialog).toContainText(/35 customers were not checked.*plans\/pro\/overage\?sinceMs=\d{13} /);
+    await expect(dialog).toContainText("35 customers were not checked");
+    await expect(dialog).not.toContainText("GET /");
     await expectAccessible(page, "unchecked customers");
-    await dialog.getByLabel("Credit 25 customers").check();
+    await dialog.getByLabel("Check up to 2,000 customers").check();
     await dialog.getByRole("button", { name: "Correct", exact: true }).click();
     await expect(page.getByText("Pro corrected")).toBeVisible();
     await expect(page.getByText("Check this correction")).toHaveCount(0);
     const totalOf = async (customer: string) => (await client.usage.statement({ customer })).total;
-    expect([await totalOf("c24"), await totalOf("c25")]).toEqual(["0.00", "4.00"]);
+    expect([await totalOf("c24"), await totalOf("c25"), await totalOf("c59")]).toEqual([
+      "0.00",
+      "0.00",
+      "0.00",
+    ]);
   } finally {
     await stack.stop();
     rmSync(folder, { recursive: true, force: true });

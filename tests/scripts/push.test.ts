@@ -87,7 +87,7 @@ test.each([
   const asked: string[] = [];
   const ask = async (question: string) => [asked.push(question), answer][1] as string;
   expect(await confirmEffectiveTime(preview, holdfast.baseUrl, ask)).toBe(expected);
-  expect(asked).toEqual(Array(questions).fill(expect.stringMatching(/"0\.05" to "5".*--next-cycle/s)));
+  expect(asked).toEqual(Array(questions).fill(expect.stringMatching(/0\.05 each to 5 each.*--next-cycle/s)));
 });
 
 test("a push is not applied if a plan was edited during the prompt", async () => {
@@ -105,7 +105,7 @@ test("without a terminal a push does not prompt, and --correct replaces the push
     status: 2,
     stderr: expect.stringContaining("--correct: "),
   });
-  expect((await pushPrice("0.5", "--correct", "tariff")).stdout).toMatch(/Replaces.*"0\.05" to "5"/);
+  expect((await pushPrice("0.5", "--correct", "tariff")).stdout).toMatch(/Replaces.*0\.05 each to 5 each/);
 }, 60_000);
 
 const JSON_LIST = '{\r\n"features": {"a": {"name": "Café"}}}';

@@ -12,7 +12,6 @@ import { formatInstant } from "../../components/format.ts";
 import { toast } from "../../components/toast.tsx";
 import { useLastDefined } from "../../components/use-last-defined.ts";
 import { WarningList } from "../warning-list.tsx";
-import { withoutRequestAdvice } from "../../components/warnings.ts";
 import { CorrectionNotes } from "../correction-notes.tsx";
 import { OverageCreditField, useOverageCredit } from "../overage-credit.tsx";
 import { CheckoutLink } from "./checkout-link.tsx";
@@ -77,11 +76,7 @@ export function usePlanChange(): {
     // Return the refusal only if the change is not allowed as a correction either. A correction can do more than a
     // normal change, such as ending a yearly plan that was chosen by mistake.
     if (typeof result === "string" && (corrected === null || typeof corrected === "string")) return result;
-    setPending({
-      ...wanted,
-      result: typeof result === "string" ? withoutRequestAdvice(result) : result,
-      corrected,
-    });
+    setPending({ ...wanted, result, corrected });
     return null;
   }
 

@@ -25,7 +25,7 @@ export async function checkAddOnPlan(
   if (before.hadAddOns)
     refuse(
       "invalid",
-      "Customers have had add-ons on this plan, so it must keep a fee with the same currency and fee.per. Create another plan, and move them to it",
+      "Customers have had add-ons on this plan, so it must keep a fee with the same currency and interval. Create another plan, and move them to it",
     );
 }
 

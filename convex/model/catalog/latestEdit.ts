@@ -1,8 +1,9 @@
 import { literals } from "convex-helpers/validators";
 import { type Infer, v } from "convex/values";
-import { describeDifference, differences } from "../../../lib/rules/pricing/edit";
+import { differences } from "../../../lib/rules/pricing/edit";
 import { planTermsOf } from "../../../lib/rules/pricing/fields";
 import type { ReplacedRevision } from "../../../lib/rules/pricing/substitution";
+import { describeDifference } from "../../../lib/rules/dashboard/edit-text";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import {

@@ -1,4 +1,5 @@
 import { isYearly } from "../../../lib/rules/pricing/fees";
+import { withAdvice } from "../../../lib/shared/warning";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/refuse";
@@ -20,14 +21,14 @@ export async function checkYearlyPlan(
   if (isYearly(after) && after.isDefault)
     refuse(
       "invalid",
-      "A plan with a yearly fee cannot have isDefault, because a cancellation would then start another year. Make a free or monthly plan the default",
+      "A plan with a yearly fee cannot be the default, because a cancellation would then start another year. Make a free or monthly plan the default",
     );
   if (before === null || !(isYearly(before) || isYearly(after))) return;
   const isSameInterval = isYearly(before) === isYearly(after);
   if (isSameInterval && before.currency === after.currency) return;
   const what = isSameInterval
     ? "the currency of a yearly plan"
-    : `fee.per ${isYearly(after) ? "to" : "from"} "year"`;
+    : `the fee ${isYearly(after) ? "to" : "from"} a yearly one`;
   const [customer = await findCustomerMovingToPlan(ctx, before.key)] = await customersOfPlan(
     ctx,
     before.key,
@@ -36,10 +37,13 @@ export async function checkYearlyPlan(
   if (customer !== null)
     refuse(
       "invalid",
-      `Cannot change ${what} while the plan has customers or is a nextPlan, as for ${JSON.stringify(customer.externalId)}. Create another plan, and move them to it. If this plan was a mistake, move them with "correct": true`,
+      withAdvice(
+        `Cannot change ${what} while customers have the plan or are scheduled to, such as ${JSON.stringify(customer.externalId)}. Create another plan, and move them to it`,
+        'If this plan was a mistake, move them with "correct": true',
+      ),
     );
   // Even without current customers, allow only an ordinary edit. A correction would also affect customers that have
   // left the plan, and a deferred edit would affect customers that a later correction moves back to the plan.
   if (!isOrdinary)
-    refuse("invalid", `A correction or a deferred edit cannot change ${what}. Send it as an ordinary edit`);
+    refuse("invalid", `A correction or a deferred edit cannot change ${what}. Save it as an ordinary edit`);
 }

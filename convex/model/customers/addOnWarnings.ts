@@ -8,8 +8,10 @@ import type { PlanTerms } from "../../../lib/rules/pricing/fields";
 import { yearlyTermAt } from "../../../lib/rules/pricing/term";
 import { periodAt, type Timeline } from "../../../lib/rules/pricing/timeline";
 import { getOwnProperty } from "../../../lib/shared/own-value";
+import { type Text, withAdvice } from "../../../lib/shared/warning";
+import { describeField } from "../../../lib/rules/dashboard/edit-text";
 import type { Doc } from "../../_generated/dataModel";
-import type { LocalPlan } from "../catalog/plans";
+import { type LocalPlan, requireAddOn } from "../catalog/plans";
 import { rolledOverUnitsOf } from "../gate/rollover";
 import type { GateState } from "../gate/state";
 import { currentAddOns } from "../pricing/addOns";
@@ -20,26 +22,26 @@ import { termsAt } from "../pricing/terms";
 
 /** Warnings about a customer's add-ons. */
 
-type Warning<Code> = { code: Code; message: string };
+type Warning<Code> = Text & { code: Code };
 
 /** Names the customer's own limits and flags that take the place of what these add-ons give. */
 export function overriddenAddOnWarnings(
   own: Pick<PlanTerms, "flags"> & Partial<Pick<PlanTerms, "limits">>,
   addOns: readonly LocalPlan[],
 ): Warning<"add_on_overridden">[] {
-  return addOns.flatMap(({ key, limits, included, flags }) => {
+  return addOns.flatMap(({ name, limits, included, flags }) => {
     const paths = [
       ...Object.entries(own.limits ?? {})
         .filter(
           ([feature, limit]) =>
             Object.hasOwn(limits, feature) || (limit !== null && getOwnProperty(included, feature)),
         )
-        .map(([feature]) => `limits.${feature}`),
+        .map(([feature]) => describeField({ field: "limits", key: feature })),
       ...Object.keys(own.flags ?? {})
         .filter((flag) => getOwnProperty(flags, flag))
-        .map((flag) => `flags.${flag}`),
+        .map((flag) => describeField({ field: "flags", key: flag })),
     ];
-    const message = `The customer has its own ${paths.join(", ")}, which the add-on ${JSON.stringify(key)} does not change. The fee is still owed, so remove or raise that setting`;
+    const message = `The customer has its own ${paths.join(", ")}, which the add-on ${name} does not change. The fee is still owed, so remove or raise that setting`;
     return paths.length === 0 ? [] : { code: "add_on_overridden" as const, message };
   });
 }
@@ -55,7 +57,7 @@ export async function addOnCorrectionWarnings(
   for (const { planKey, seats, terms } of held) {
     const key = planKey ?? "";
     if (countOf(counts, key) >= seats) continue;
-    const name = `the add-on ${JSON.stringify(key)}`;
+    const name = `the add-on ${(await requireAddOn(state.ctx, key)).name}`;
     const earlier = periodAt(await priceTimeline(state, state.cycleAt(fromMs - 1), key), fromMs - 1);
     if (earlier.planKey && earlier.subscribedMeters && earlier.seats > countOf(counts, key)) {
       const message = `This credits ${name} only from the last renewal. The period before it also had a count of ${earlier.seats}, so credit that with an adjustment if it was a mistake`;
@@ -82,29 +84,33 @@ export async function addOnFeeWarnings(
   reader: AccountReader,
   { correctFee }: { readonly correctFee?: boolean },
 ): Promise<Warning<"fee_still_owed">[]> {
-  const messages: string[] = [];
+  const texts: Text[] = [];
   for (const [key, count] of Object.entries(before.addOns ?? {})) {
     if (countOf(reader.account.addOns, key) >= count) continue;
-    const name = `the add-on ${JSON.stringify(key)}`;
+    const name = `the add-on ${(await requireAddOn(reader.ctx, key)).name}`;
     const timeline = await priceTimeline(reader, reader.cycle, key);
     const unused = correctFee ? unusedYearlyFee(reader, timeline) : null;
     if (unused !== null)
-      messages.push(
-        `An earlier statement has the fee for the higher count of ${name}, and a correction does not change it. Credit the unused ${unused} with an adjustment`,
-      );
+      texts.push({
+        message: `An earlier statement has the fee for the higher count of ${name}, and a correction does not change it. Credit the unused ${unused} with an adjustment`,
+      });
     if (!owesHigherFee(timeline)) continue;
     const lines = (await feesOf(reader, reader.cycle)).filter(({ plan }) => plan === key);
     if (lines[0] === undefined) continue;
     const total = formatMoney(sum(lines.map(({ amount }) => amount)), lines[0].currency);
-    const advice =
+    const owed = `The customer still owes the fee for the higher count of ${name}, which costs ${total} in the open cycle`;
+    texts.push(
       lines[0].per === "year" && correctFee
-        ? "Only its last rise was corrected, so credit an earlier one with an adjustment"
-        : 'If that count was a mistake in the previous change, send this change with "correct": true instead. If you have already saved it, credit the fee with an adjustment';
-    messages.push(
-      `The customer still owes the fee for the higher count of ${name}, which costs ${total} in the open cycle. ${advice}`,
+        ? {
+            message: `${owed}. Only its last rise was corrected, so credit an earlier one with an adjustment`,
+          }
+        : withAdvice(
+            owed,
+            'If that count was a mistake in the previous change, send this change with "correct": true instead. If you have already saved it, credit the fee with an adjustment',
+          ),
     );
   }
-  return messages.map((message) => ({ code: "fee_still_owed", message }));
+  return texts.map((text) => ({ code: "fee_still_owed", ...text }));
 }
 
 /** Returns what an earlier statement charged for the rest of the term above the current count, as text. */

@@ -8,6 +8,7 @@ import {
 } from "../../../lib/rules/pricing/add-ons";
 import type { FeeBasis } from "../../../lib/rules/pricing/fees";
 import { must } from "../../../lib/shared/assert";
+import { withAdvice } from "../../../lib/shared/warning";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/refuse";
@@ -48,7 +49,10 @@ export function addOnsOn(
 export function refuseWithoutNextPlan(): never {
   return refuse(
     "customer_conflict",
-    'This customer has a scheduled change, which would undo new addOns. Send nextPlan again with them, or "nextPlan": null',
+    withAdvice(
+      "This customer has a scheduled change, which would undo new add-ons",
+      'Send nextPlan again with them, or "nextPlan": null',
+    ),
   );
 }
 
@@ -72,7 +76,10 @@ export function checkAddOns(
   if (isChanged && change.correctFee && before.localPlanKey === after.localPlanKey && !isCorrectable)
     refuse(
       "invalid",
-      'correctFee does not reach add-ons, except to lower a yearly count. If they were the latest change, send them with "correct": true. Otherwise send them alone, and credit the difference with an adjustment',
+      withAdvice(
+        "A correction of the fee does not reach add-ons, except to lower a yearly count",
+        'If they were the latest change, send them with "correct": true. Otherwise send them alone, and credit the difference with an adjustment',
+      ),
     );
   if (isChanged && after.addOns && after.isTrial) refuseDuringTrial();
   // Stripe can give a subscriber add-ons that do not fit, and this request cannot change them.
@@ -105,7 +112,10 @@ export function checkAddOnFits(
   const fee = `${addOn.fee?.per === "year" ? "yearly" : "monthly"} fee in ${addOn.currency}`;
   refuse(
     "customer_conflict",
-    `The add-on ${JSON.stringify(addOn.key)} needs a plan with a ${fee}. Choose such a plan, or set its count in ${field} to 0`,
+    withAdvice(
+      `The add-on ${JSON.stringify(addOn.key)} needs a plan with a ${fee}`,
+      `Choose such a plan, or set its count in ${field} to 0`,
+    ),
   );
 }
 

@@ -9,6 +9,8 @@ import { CUSTOMER_FIELDS, pickFields } from "../../../lib/rules/pricing/fields";
 import type { CustomerSettings } from "../../../lib/rules/pricing/requests";
 import { periodAt, type Timeline } from "../../../lib/rules/pricing/timeline";
 import { cycleUnitsSpent } from "../../../lib/rules/ledger/days";
+import { textFields, withAdvice } from "../../../lib/shared/warning";
+import { describeField } from "../../../lib/rules/dashboard/edit-text";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { findLocalPlan, requireAddOn } from "../catalog/plans";
@@ -46,7 +48,7 @@ export const warningValidator = v.object({
     "year_billed_again",
     "add_on_overridden",
   ),
-  message: v.string(),
+  ...textFields,
 });
 type Warning = Infer<typeof warningValidator>;
 type Customer = SavedCustomer["customer"];
@@ -98,7 +100,7 @@ export async function warningsOf(
       ? revertedParts(before, customer, change)
       : removedNextPlan(before.account, reader.account, change)),
     ...(change.correctFee && change.nextPlan === undefined
-      ? removedNextPlanWarnings(before.account, customer, "send it again as nextPlan", reader.nowMs)
+      ? removedNextPlanWarnings(before.account, customer, "schedule it again", reader.nowMs)
       : []),
     ...(await missingSubscriptionWarnings(reader, before.account)),
     ...(isMoved ? await currencyWarnings(reader) : []),
@@ -156,11 +158,14 @@ function removedNextPlan(
  */
 function revertedParts({ settings }: Snapshot, customer: Customer, change: CustomerChange): Warning[] {
   if (isPlainUndo(change)) return [];
-  const reverted = [...describeChanges(settings, settingsOf(customer))].flatMap(([path, text]) =>
-    change[path.split(".")[0] as keyof CustomerSettings] === undefined ? text : [],
+  const reverted = [...describeChanges(settings, settingsOf(customer))].flatMap(([path, words]) =>
+    change[path.split(".")[0] as keyof CustomerSettings] === undefined ? words : [],
   );
-  const message = `This also takes back other parts of the replaced change, and changes ${reverted.join(", ")}. To keep a value, send it again`;
-  return reverted.length === 0 ? [] : [{ code: "change_reverted", message }];
+  const text = withAdvice(
+    `This also takes back other parts of the replaced change, and changes ${reverted.join(", ")}`,
+    "To keep a value, send it again",
+  );
+  return reverted.length === 0 ? [] : [{ code: "change_reverted", ...text }];
 }
 
 /**
@@ -169,8 +174,9 @@ function revertedParts({ settings }: Snapshot, customer: Customer, change: Custo
  */
 function keptSettings(customer: Customer, change: CustomerChange): Warning[] {
   const kept = CUSTOMER_FIELDS.filter((name) => change[name] === undefined);
-  const paths = differences({}, pickFields(kept, customer)).map(({ path, after }) =>
-    typeof after === "number" ? `${path} (${after.toLocaleString("en-US")})` : path,
+  const paths = differences({}, pickFields(kept, customer)).map(
+    (part) =>
+      `${describeField(part)}${typeof part.after === "number" ? ` (${part.after.toLocaleString("en-US")})` : ""}`,
   );
   const message = `The customer keeps its own ${paths.join(", ")}. Its own settings outlast a plan, so remove any that were meant for the previous plan`;
   return paths.length === 0 ? [] : [{ code: "own_settings_kept", message }];
@@ -183,9 +189,12 @@ export async function ignoredMaxOverageWarnings(
   const warnings: Warning[] = [];
   for (const feature of Object.keys(maxOverage ?? {})) {
     const terms = await termsAt(reader, feature);
-    const message = `${feature} has no price for this customer, so its own maxOverage does not apply now. To restrict free usage, set limits.${feature}`;
+    const text = withAdvice(
+      `${feature} has no price for this customer, so its own maximum overage does not apply now`,
+      `To restrict free usage, set limits.${feature}`,
+    );
     if (!(await usesCustomerMaxOverage(reader, terms)))
-      warnings.push({ code: "max_overage_ignored", message });
+      warnings.push({ code: "max_overage_ignored", ...text });
   }
   return warnings;
 }
@@ -235,30 +244,38 @@ async function feeWarnings(
   const timeline = await priceTimeline(reader, reader.cycle);
   const owed = "The customer still owes the higher fee for the open cycle";
   if (change.correct) {
-    const message = `${owed}, from before the replaced change. If that fee was a mistake too, send "correctFee": true next`;
-    return owesHigherFee(timeline) ? [{ code: "fee_still_owed", message }] : [];
+    const text = withAdvice(
+      `${owed}, from before the replaced change`,
+      `If that fee was a mistake too, send "correctFee": true next`,
+    );
+    return owesHigherFee(timeline) ? [{ code: "fee_still_owed", ...text }] : [];
   }
   if (before.timeline === undefined) {
-    const message = `${owed}. If that fee came from a mistake in the previous change, send this change with "correct": true instead. If you have already saved it, send it again with "correctFee": true`;
+    const text = withAdvice(
+      owed,
+      `If that fee came from a mistake in the previous change, send this change with "correct": true instead. If you have already saved it, send it again with "correctFee": true`,
+    );
     return isLoweredFee(timeline.at(-2)?.billed ?? null, periodAt(timeline))
-      ? [{ code: "fee_still_owed", message }]
+      ? [{ code: "fee_still_owed", ...text }]
       : [];
   }
   const warnings: Warning[] = [];
   if (!lowersAnyFee(before.timeline, timeline)) {
     const message =
-      "correctFee lowers no fee in the open cycle, so the plan and seats apply only from now. If they were too low before, credit the overage that this caused with an adjustment";
+      "The correction lowers no fee in the open cycle, so the plan and seats apply only from now. If they were too low before, credit the overage that this caused with an adjustment";
     warnings.push({ code: "no_fee_lowered", message });
   }
   if (lowersEarlierFee(before.timeline, timeline)) {
-    const message =
-      'This also lowers a fee from before the customer\'s latest change. If that fee was right, use "correct": true instead of correctFee, which replaces only the latest change';
-    warnings.push({ code: "earlier_fee_lowered", message });
+    const text = withAdvice(
+      "This also lowers a fee from before the customer's latest change",
+      'If that fee was right, use "correct": true instead of correctFee, which replaces only the latest change',
+    );
+    warnings.push({ code: "earlier_fee_lowered", ...text });
   }
   const earlierRise = `${owed}. Only its last rise was corrected, so credit an earlier one with an adjustment`;
-  const message =
-    yearlyCorrectionWarning(account, timeline) ?? (owesHigherFee(timeline) ? earlierRise : null);
-  return message === null ? warnings : [...warnings, { code: "fee_still_owed", message }];
+  const text =
+    yearlyCorrectionWarning(account, timeline) ?? (owesHigherFee(timeline) ? { message: earlierRise } : null);
+  return text === null ? warnings : [...warnings, { code: "fee_still_owed", ...text }];
 }
 
 async function currencyWarnings(reader: AccountReader): Promise<Warning[]> {

@@ -1,12 +1,14 @@
 import { isFreePlan } from "../../../lib/rules/billing/prices";
 import { hasSameAddOns } from "../../../lib/rules/pricing/add-ons";
-import { describeDifference, differences } from "../../../lib/rules/pricing/edit";
+import { differences } from "../../../lib/rules/pricing/edit";
 import { isLoweredFee } from "../../../lib/rules/pricing/fees";
 import { CUSTOMER_FIELDS, type FieldValues, mapFields } from "../../../lib/rules/pricing/fields";
 import { changedFields, type CustomerSettings } from "../../../lib/rules/pricing/requests";
 import { scheduledAfterSeatChange } from "../../../lib/rules/pricing/seats";
 import type { ReplacedRevision } from "../../../lib/rules/pricing/substitution";
 import { isSameValue } from "../../../lib/shared/same-value";
+import { withAdvice } from "../../../lib/shared/warning";
+import { describeDifference, describeField } from "../../../lib/rules/dashboard/edit-text";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/refuse";
@@ -167,10 +169,13 @@ export async function checkSameSubject(
   change: CustomerSettings,
 ): Promise<void> {
   if (before === undefined || isPlainUndo(change)) return;
-  const conflict = (field: string, remedy: string): never =>
+  const conflict = (field: "plan" | "nextPlan" | "maxOverage", remedy: string): never =>
     refuse(
       "customer_conflict",
-      `The customer's latest change set ${field}, so this correction would undo that and leave any earlier mistake. To lower an earlier fee, send "correctFee": true ${remedy}. If the seats or included units were too low, send the right ones without either option, and credit the overage so far with an adjustment.${change.addOns ? " Do the same for mistaken addOns, and credit their fee too." : ""} To replace the latest change anyway, send ${field} with "correct"`,
+      withAdvice(
+        `The customer's latest change set the ${describeField({ field })}, so this correction would undo that and leave any earlier mistake`,
+        `To lower an earlier fee, send "correctFee": true ${remedy}. If the seats or included units were too low, send the right ones without either option, and credit the overage so far with an adjustment.${change.addOns ? " Do the same for mistaken addOns, and credit their fee too." : ""} To replace the latest change anyway, send ${field} with "correct"`,
+      ),
     );
   const earlier = { ...current, ...before };
   if (change.plan === undefined && (await isCancellationOrDowngrade(ctx, earlier, current)))
@@ -192,13 +197,13 @@ async function isCancellationOrDowngrade(
   return isLoweredFee(left, { terms, seats: current.seats ?? 1 });
 }
 
-/** Describes each difference, keyed by field path. For example, `plan from "starter" to "big"`. */
+/** Describes each difference, keyed by field path. For example, "the plan from starter to big". */
 export function describeChanges(before: CustomerSettings, after: CustomerSettings): Map<string, string> {
   const fieldsOf = (settings: CustomerSettings): FieldValues =>
     changedFields(CUSTOMER_FIELDS, null, settings);
   const choices = (["plan", "seats", "addOns", "nextPlan"] as const)
     .filter((path) => !isSameValue(before[path] ?? null, after[path] ?? null))
-    .map((path) => ({ path, before: before[path], after: after[path] }));
+    .map((path) => ({ field: path, path, before: before[path], after: after[path] }));
   const all = [...choices, ...differences(fieldsOf(before), fieldsOf(after))];
   return new Map(all.map((each) => [each.path, describeDifference(each)]));
 }
@@ -212,7 +217,7 @@ export function viewLatestChange(
     const changes = [...describeChanges({ ...current, ...before }, current).values()];
     return { atMs, description: `A change of ${changes.join(", ") || "the customer that was undone"}` };
   }
-  const terms = `plan ${JSON.stringify(current.plan)} and seats ${current.seats}`;
+  const terms = `the plan ${current.plan ?? "none"} and a seat count of ${current.seats}`;
   return {
     atMs,
     description: `${atMs === createdAtMs ? "The customer's creation with" : "The change to"} ${terms}`,

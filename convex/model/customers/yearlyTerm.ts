@@ -3,6 +3,7 @@ import type { FeeLine } from "../../../lib/rules/pricing/fee-lines";
 import { hasHigherFee, isYearly } from "../../../lib/rules/pricing/fees";
 import { feePeriodAt, yearlyTermAt, termChangeError } from "../../../lib/rules/pricing/term";
 import { periodAt, type Timeline } from "../../../lib/rules/pricing/timeline";
+import { type Text, withAdvice } from "../../../lib/shared/warning";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/refuse";
@@ -28,7 +29,7 @@ const CHANGE_ADVICE =
 const ADD_ON_ADVICE =
   'Schedule it with nextPlan.addOns and "at": "term_end". If the count was a mistake, send the right addOns with "correctFee": true and without "correct"';
 const CORRECTION_ADVICE =
-  'The customer had this fee before its latest change, which is all that "correct" replaces. If the fee was a mistake, send "correctFee": true instead. Otherwise, omit "correct" and schedule the change with nextPlan and "at": "term_end"';
+  'If the fee was a mistake, send "correctFee": true instead. Otherwise, omit "correct" and schedule the change with nextPlan and "at": "term_end"';
 
 /**
  * Returns when the customer's yearly fee renews, or undefined if it has none. Any due scheduled change must already be
@@ -110,24 +111,35 @@ export function checkYearlyTerm(
   nowMs: number,
 ): void {
   if (isFeeCollectedByStripe(after)) return;
-  const conflict = (account: Account, problem: string): never =>
+  const conflict = (account: Account, problem: string, advice: string): never =>
     refuse(
       "customer_conflict",
-      `This customer's yearly fee runs until ${new Date(yearlyTermAt(account, nowMs).endMs).toISOString()}, so ${problem}`,
+      withAdvice(
+        `This customer's yearly fee runs until ${new Date(yearlyTermAt(account, nowMs).endMs).toISOString()}, so ${problem}`,
+        advice,
+      ),
     );
   const isCycleChanged =
     after.cycleRestarts?.length !== before.cycleRestarts?.length ||
     after.cycleAnchorMs !== before.cycleAnchorMs;
   if (start !== null) {
     const obstacle = termChangeError(start, { terms, seats: after.seats ?? 1 });
-    if (obstacle !== null) conflict(before, `${obstacle}. ${correct ? CORRECTION_ADVICE : CHANGE_ADVICE}`);
+    if (obstacle !== null)
+      conflict(
+        before,
+        correct
+          ? `${obstacle}. The customer had this fee before its latest change, which is all that a correction replaces`
+          : obstacle,
+        correct ? CORRECTION_ADVICE : CHANGE_ADVICE,
+      );
     const decreased = findDecreasedAddOn(start.addOns, after.addOns);
     if (decreased !== undefined)
-      conflict(before, `the count of the add-on ${JSON.stringify(decreased)} cannot fall. ${ADD_ON_ADVICE}`);
+      conflict(before, `the count of the add-on ${JSON.stringify(decreased)} cannot fall`, ADD_ON_ADVICE);
     if (isCycleChanged)
       conflict(
         before,
-        'restartCycle and cycleAnchor cannot be used. A higher fee needs neither, and any other change needs nextPlan with "at": "term_end". To replace a mistaken cycleAnchor, first remove the plan with "correctFee": true, and then send it again with cycleAnchor and restartCycle',
+        "its cycle cannot change",
+        'Omit restartCycle and cycleAnchor. A higher fee needs neither, and any other change needs nextPlan with "at": "term_end". To replace a mistaken cycleAnchor, first remove the plan with "correctFee": true, and then send it again with cycleAnchor and restartCycle',
       );
   }
   // Check the scheduled date only if the change affects it. Stripe can schedule a cancellation for any day of the term.
@@ -135,22 +147,28 @@ export function checkYearlyTerm(
   const isAffected =
     atMs !== before.nextPlanAtMs || after.localPlanKey !== before.localPlanKey || isCycleChanged;
   if (isAffected && atMs !== undefined && isYearly(terms) && yearlyTermAt(after, atMs).startMs !== atMs)
-    conflict(after, 'nextPlan.at must be "term_end"');
+    conflict(after, "a change can be scheduled only for then", 'nextPlan.at must be "term_end"');
 }
 
 /**
  * Returns a warning that fees on earlier statements remain. It applies when a request with `correctFee` lowers or
  * starts a yearly fee. `timeline` covers the open cycle.
  */
-export function yearlyCorrectionWarning(account: Account, timeline: Timeline): string | null {
+export function yearlyCorrectionWarning(account: Account, timeline: Timeline): Text | null {
   const [first] = timeline;
   if (!hasHigherFee(first, periodAt(timeline))) return null;
   if (isYearly(first.terms))
     return yearlyTermAt(account, first.fromMs).startMs < first.fromMs
-      ? "The yearly fee is on an earlier statement, which a correction does not change. Credit the unused part with an adjustment"
+      ? {
+          message:
+            "The yearly fee is on an earlier statement, which a correction does not change. Credit the unused part with an adjustment",
+        }
       : null;
   return isYearly(first.billed?.terms)
-    ? 'Earlier statements keep their monthly fees, and this one has the rest of the year. To charge the year only once, credit those fees with an adjustment, or use "correct": true instead, which lists them'
+    ? withAdvice(
+        "Earlier statements keep their monthly fees, and this one has the rest of the year. To charge the year only once, credit those fees with an adjustment",
+        'Or use "correct": true instead, which lists them',
+      )
     : null;
 }
 

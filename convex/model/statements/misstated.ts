@@ -104,11 +104,12 @@ export async function describeCorrection(
     correction: { replaces, statementsToAdjust: statements.length + uncompared, isCountExact, statements },
     warnings: overageWarnings(
       open,
-      ...(isSearched ? describeUnchecked(uncheckedCount, reach, replaces.atMs) : []),
+      isSearched ? describeUnchecked(uncheckedCount, reach, replaces.atMs) : [],
     ),
   };
 }
 
+/** Returns a sentence about the customers that were not checked, and any advice for API callers. */
 function describeUnchecked(count: number, { hasMore, planKey }: CorrectionScope, sinceMs: number): string[] {
   const notChecked = "not checked for usage that the right included units would have covered";
   if (count === 0) return hasMore ? [`Some customers, such as former ones, were ${notChecked}`] : [];

@@ -1,5 +1,6 @@
 import { type Infer, v } from "convex/values";
 import { formatMoney, multiplyPrice } from "../../../lib/rules/billing/money";
+import { textFields, withAdvice } from "../../../lib/shared/warning";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { listFeatures } from "../catalog/features";
@@ -36,7 +37,7 @@ export const misstatedValidator = v.object({
 });
 export type Misstated = Infer<typeof misstatedValidator>;
 
-export const overageWarningValidator = v.object({ code: v.literal("overage_kept"), message: v.string() });
+export const overageWarningValidator = v.object({ code: v.literal("overage_kept"), ...textFields });
 
 /** The units of one feature that a customer's grants paid for because of the mistake. Null if they were not counted. */
 interface KeptPrepaid {
@@ -111,7 +112,7 @@ export async function findOpenOverage(
 /** Warns that a correction leaves overage on open statements, prepaid units spent, or too large a credit. */
 export function overageWarnings(
   { statements, prepaid, excess }: OpenOverage,
-  ...lastSentences: string[]
+  [unchecked, advice]: string[] = [],
 ): Infer<typeof overageWarningValidator>[] {
   const kept = [...describeOverage(statements), ...describePrepaid(prepaid)];
   const parts = [
@@ -121,9 +122,10 @@ export function overageWarnings(
       ({ name, currency, amount }) =>
         `${JSON.stringify(name)} was credited ${formatMoney(amount, currency)} more for this mistake than this correction finds. Check its adjustments`,
     ),
-    ...lastSentences,
+    ...(unchecked ? [unchecked] : []),
   ];
-  return parts.length === 0 ? [] : [{ code: "overage_kept", message: parts.join(". ") }];
+  const message = parts.join(". ");
+  return message ? [{ code: "overage_kept", ...(advice ? withAdvice(message, advice) : { message }) }] : [];
 }
 
 function describePrepaid(prepaid: readonly KeptPrepaid[]): string[] {

@@ -18,7 +18,7 @@ interface Correction {
 
 /** Returns the adjustments that credit the overage of open cycles. */
 export function overageAdjustmentsOf(
-  correction: Correction | undefined,
+  correction: Pick<Correction, "statements"> | undefined,
 ): Record<"accountId" | "key" | "cycle" | "amount" | "currency" | "reason", string>[] {
   if (correction === undefined) return [];
   return correction.statements.flatMap(({ accountId, cycle, amount, currency, adjustmentKey: key }) => {

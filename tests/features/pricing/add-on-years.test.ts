@@ -93,7 +93,7 @@ test.each<AddOnStory>([
       expectTotal("2690.00"),
       setAddOns({ boost: 2 }, CORRECT_FEE),
       expectTotal("2690.00"),
-      setAddOns({ boost: 3 }, CORRECT_FEE, refusalMatching(/correctFee/)),
+      setAddOns({ boost: 3 }, CORRECT_FEE, refusalMatching(/does not reach add-ons/)),
     ],
   ],
   [
@@ -126,7 +126,7 @@ test.each<AddOnStory>([
     { plan: "pro", addOns: { domain: 3 } },
     [
       day(15),
-      setAddOns({ domain: 1 }, CORRECT_FEE, refusalMatching(/correctFee/)),
+      setAddOns({ domain: 1 }, CORRECT_FEE, refusalMatching(/does not reach add-ons/)),
       updateCustomer({ plan: null, ...CORRECT_FEE }),
       expectTotal("6.00"),
     ],

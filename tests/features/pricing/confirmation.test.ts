@@ -28,7 +28,7 @@ const STORIES: Story[] = [
       patchPlan(
         "starter",
         { prices: forTokensFeature("5"), ...more },
-        says("price_changed", /"0\.05" to "5"/),
+        says("price_changed", /0\.05 each to 5 each/),
       ),
     ),
   ],
@@ -46,7 +46,7 @@ const STORIES: Story[] = [
       patchPlan(
         "starter",
         { currency: "EUR", ...fee("20"), prices: forTokensFeature("0.05") },
-        says("price_changed", /"USD" to "EUR"/),
+        says("price_changed", /USD to EUR/),
       ),
       patchPlan(
         "starter",
@@ -131,11 +131,11 @@ const STORIES: Story[] = [
     "a move that keeps an own setting warns, unless it sends that setting",
     { ...starter, included: forTokensFeature(1500) },
     [
-      updateCustomer({ plan: "big", dryRun: true }, says("own_settings_kept", /included\.tokens \(1,500\)/)),
+      updateCustomer({ plan: "big", dryRun: true }, says("own_settings_kept", /included tokens \(1,500\)/)),
       updateCustomer({ seats: 2 }, withWarnings()),
       updateCustomer({ plan: "big", included: forTokensFeature(1500) }, withWarnings()),
       updateCustomer({ flags: { sso: true }, included: null }),
-      updateCustomer({ plan: "team", seats: 99 }, says("own_settings_kept", /flags\.sso/)),
+      updateCustomer({ plan: "team", seats: 99 }, says("own_settings_kept", /flag sso/)),
     ],
   ],
   [

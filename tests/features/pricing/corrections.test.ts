@@ -152,7 +152,7 @@ const STORIES: Story[] = [
       ...typo,
       patchPlan("starter", { ...CORRECT_FEE, ...FROM_NEXT_CYCLE }, refusalMatching(/correctFee/)),
       patchPlan("starter", { ...fee("20"), ...FROM_NEXT_CYCLE }),
-      patchPlan("starter", CORRECT_FEE, refusalMatching(/correctFee/)),
+      patchPlan("starter", CORRECT_FEE, refusalMatching(/waiting for the next cycle/)),
       patchPlan("starter", { ...fee("2000"), ...FROM_NEXT_CYCLE }),
       fixEarlier,
       expectTotal("20.00"),

@@ -54,7 +54,7 @@ const STORIES: Story[] = [
     { plan: "metered" },
     [
       ...deferRise,
-      patchPlan("metered", tiers("2", "0.1"), refusalMatching(/prices\.tokens/)),
+      patchPlan("metered", tiers("2", "0.1"), refusalMatching(/price of tokens/)),
       expectTotal("150.00"),
     ],
     tiered,

@@ -142,14 +142,20 @@ test.each<[string, object, string, object, RegExp[]]>([
   ["sends both again", WRONG, "PATCH", RIGHT, []],
   ["sends the whole plan", WRONG, "PUT", priced("2", RIGHT), []],
   ["clears a value", { ...WRONG, included: { tokens: 5 } }, "PATCH", { ...RIGHT, included: null }, []],
-  ["omits the price", WRONG, "PATCH", { fee: RIGHT.fee }, [/changes prices\.tokens from "20" to "2"\./]],
-  ["omits the fee", WRONG, "PUT", priced("2"), [/changes fee from 200 to 20\./]],
+  [
+    "omits the price",
+    WRONG,
+    "PATCH",
+    { fee: RIGHT.fee },
+    [/changes the price of tokens from 20 each to 2 each\./],
+  ],
+  ["omits the fee", WRONG, "PUT", priced("2"), [/changes the fee from 200 to 20\./]],
   [
     "omits a part of the fee",
     { ...WRONG, fee: { perSeat: true } },
     "PATCH",
     RIGHT,
-    [/changes fee from 20 per seat to 20\./],
+    [/changes the fee from 20 per seat to 20\./],
   ],
 ])("a correction that %s warns only of what it omits", async (_name, mistake, method, right, texts) => {
   const { operator } = await open(priced("2", RIGHT));

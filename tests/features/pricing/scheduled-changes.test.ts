@@ -76,7 +76,9 @@ const SEAT_STORIES: Story[] = [
         updateCustomer(
           { seats: 10, ...CORRECT_FEE },
           {
-            warnings: [{ code: "next_plan_not_restored", message: expect.stringMatching(/of 8.*nextPlan/) }],
+            warnings: [
+              { code: "next_plan_not_restored", message: expect.stringMatching(/of 8.*schedule it again/) },
+            ],
           },
         ),
       ),
@@ -153,7 +155,7 @@ const WRONG_CHANGE_STORIES: Story[] = [
     [
       ...mistypeSeats,
       updateCustomer(schedule(null)),
-      correct({ seats: 5 }, refusalMatching(/nextPlan.*correctFee/, 409)),
+      correct({ seats: 5 }, refusalMatching(/scheduled change.*correctFee/, 409)),
       expectTotal("9185.87"),
       updateCustomer({ seats: 5, ...CORRECT_FEE }, { customer: cancellation }),
       expectTotal("94.37"),
@@ -166,7 +168,7 @@ const WRONG_CHANGE_STORIES: Story[] = [
       [
         ...mistypeSeats,
         updateCustomer(move),
-        correct({ seats: 5 }, refusalMatching(/set plan.*correctFee/, 409)),
+        correct({ seats: 5 }, refusalMatching(/set the plan.*correctFee/, 409)),
         expectTotal("9185.87"),
         updateCustomer({ ...team(5), ...CORRECT_FEE }),
         updateCustomer(move),
@@ -177,7 +179,7 @@ const WRONG_CHANGE_STORIES: Story[] = [
   ...[{ plan: "free" }, { plan: "basic" }].map((move): Story => [
     `a correction after a move from a plan without a fee to ${move.plan} is refused`,
     { plan: "metered" },
-    [day(1), updateCustomer(move), correct({ seats: 5 }, refusalMatching(/set plan/, 409))],
+    [day(1), updateCustomer(move), correct({ seats: 5 }, refusalMatching(/set the plan/, 409))],
     { basic: { currency: "USD", limits: {}, fee: { amount: "1" }, isDefault: true } },
   ]),
   ...[team(5), {}].map((fields): Story => [
@@ -200,7 +202,7 @@ const WRONG_CHANGE_STORIES: Story[] = [
     [
       ...mistypeSeats,
       updateCustomer(cap),
-      correct({ seats: 5 }, refusalMatching(/maxOverage.*correctFee/, 409)),
+      correct({ seats: 5 }, refusalMatching(/maximum overage.*correctFee/, 409)),
     ],
   ],
   [

@@ -750,9 +750,9 @@ test.each([
 );
 
 test.each([
-  ["PATCH /plans/year", { fee: { per: "month" } }, /fee\.per.*"own"/],
-  ["PATCH /plans/year", { fee: null, ...FROM_NEXT_CYCLE }, /fee\.per/],
-  ["PATCH /plans/starter", { fee: { per: "year" } }, /fee\.per.*nextPlan/],
+  ["PATCH /plans/year", { fee: { per: "month" } }, /from a yearly one.*"own"/],
+  ["PATCH /plans/year", { fee: null, ...FROM_NEXT_CYCLE }, /from a yearly one/],
+  ["PATCH /plans/starter", { fee: { per: "year" } }, /to a yearly one.*scheduled/],
   [
     "PATCH /plans/year",
     { currency: "EUR", prices: forTokensFeature("0.05"), fee: { amount: "250" } },
@@ -760,7 +760,7 @@ test.each([
   ],
   ["PATCH /plans/large", { fee: { per: "month" }, ...CORRECT_MISTAKE }, /ordinary edit/],
   ["PATCH /plans/big", { fee: { per: "year" }, ...FROM_NEXT_CYCLE }, /ordinary edit/],
-  ["PATCH /plans/large", { isDefault: true }, /isDefault/],
+  ["PATCH /plans/large", { isDefault: true }, /cannot be the default/],
   ["PATCH /plans/large", { fee: { amount: "0" } }, /fee\.amount/],
 ])("%s with %j is refused", (request, body, cause) =>
   runStory([

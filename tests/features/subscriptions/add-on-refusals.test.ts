@@ -33,19 +33,13 @@ test.each<[string, object, Request, string, RegExp]>([
     /Name a plan/,
   ],
   ["new prices with other add-ons", {}, change({ ...SSO, prices: "current" }), "invalid", /separate request/],
-  [
-    "correctFee for two add-ons",
-    BOTH,
-    change({ addOns: {}, correctFee: true }),
-    "invalid",
-    /a request for each/,
-  ],
+  ["correctFee for two add-ons", BOTH, change({ addOns: {}, correctFee: true }), "invalid", /one for each/],
   [
     "correctFee for a plan and an add-on",
     SSO,
     change({ plan: "pro", addOns: {}, correctFee: true }),
     "invalid",
-    /a request for each/,
+    /one for each/,
   ],
   [
     "correctFee for a higher count",

@@ -51,7 +51,7 @@ const ANSWERS = [
 export function ConfirmEditDialog(props: {
   pending: PendingEdit | undefined;
   onClose: () => void;
-  save: (change: PlanChange, form: FormData) => Promise<null>;
+  save: (change: PlanChange, form: FormData) => Promise<string | null>;
 }): ReactNode {
   const pending = useLastDefined(props.pending);
   const [answered, setAnswered] = useState<{ to: PendingEdit; value: string }>();
@@ -146,7 +146,13 @@ function Effects({ change, result }: PreviewedEdit): ReactNode {
 }
 
 function Options({ change, result }: PreviewedEdit): ReactNode {
-  if (isCorrection(change)) return <OverageCreditField correction={result.correction} />;
+  if (isCorrection(change))
+    return (
+      <OverageCreditField
+        correction={result.correction}
+        searches={result.warnings.some(({ code }) => code === "overage_kept")}
+      />
+    );
   return (
     change.effective !== "next_cycle" && (
       <CheckboxField

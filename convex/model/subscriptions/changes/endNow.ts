@@ -6,6 +6,7 @@ import { expandedObject, idOf } from "../../../../lib/providers/stripe/expandabl
 import { readUnusedFee } from "../../../../lib/providers/stripe/unused-fee";
 import { internal } from "../../../_generated/api";
 import { refuse } from "../../../lib/refuse";
+import { withAdvice } from "../../../../lib/shared/warning";
 import { changeExclusively } from "../sales/attach";
 import { checkWithdrawable } from "./current";
 import type { endArgs, EndQuote, EndResult } from "./endQuote";
@@ -55,7 +56,10 @@ async function end(
   if (quote.runningJobIds.length > 0)
     refuse(
       "customer_conflict",
-      `No invoice would bill the usage of running jobs, such as ${quote.runningJobIds[0]}. Pause the customer, and try again once its jobs have ended. To end one now, use POST /jobs/{jobId}/settle`,
+      withAdvice(
+        `No invoice would bill the usage of running jobs, such as ${quote.runningJobIds[0]}. Pause the customer, and try again once its jobs have ended`,
+        `To end one now, use POST /jobs/{jobId}/settle`,
+      ),
     );
 
   await flushUsage(ctx, accountId, "The subscription cannot end");

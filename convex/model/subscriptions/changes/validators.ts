@@ -1,6 +1,7 @@
 import { literals } from "convex-helpers/validators";
 import { type Infer, v } from "convex/values";
 import { addOnsValidator } from "../../../../lib/rules/pricing/add-ons";
+import { textFields } from "../../../../lib/shared/warning";
 import { customerValidator } from "../../customers/view";
 
 /** The request to change a subscription, and its result. */
@@ -62,7 +63,7 @@ export const changeWarningValidator = v.object({
     "fee_still_owed",
     "used_units_kept",
   ),
-  message: v.string(),
+  ...textFields,
 });
 
 export const subscriptionChangeResultValidator = v.object({

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { PRICE_RULE } from "../../../rules/billing/money.ts";
 import { convexApi } from "../../backend/convex-functions.ts";
-import { addOnCounts, withCapsInApiFormat } from "../catalog/pricing-schemas.ts";
+import { addOnCounts, withCapsInApiFormat, warningSummary } from "../catalog/pricing-schemas.ts";
 import { customerParams, customerSchema } from "../customers/customer-routes.ts";
 import { catalogKey } from "../request-schemas.ts";
 import { jsonResponse } from "../responses.ts";
@@ -80,7 +80,7 @@ const endQuote = z
   );
 
 export const changeWarnings = z
-  .array(z.object({ code: z.string(), message: z.string() }))
+  .array(z.object({ code: z.string(), message: z.string(), summary: warningSummary }))
   .describe(
     "`cancellation_undone`: the subscription was set to end, and renews once this change applies. `scheduled_change_undone`: the request replaces a scheduled change. `trial_enlarged`: the customer gets more at no charge until its trial ends. `next_plan_not_restored`: correctFee does not restore a scheduled change that was removed earlier. `add_on_overridden`: the customer's own limits or flags take the place of an add-on's. `fee_still_owed`: the corrected add-on also had the higher count before the last renewal. `used_units_kept`: included units of the corrected add-on were already used, and stay free",
   );

@@ -3,6 +3,7 @@ import { convexApi } from "../../backend/convex-functions.ts";
 import { jsonResponse } from "../responses.ts";
 import { featureField, NAME_LENGTH_MAX, pageQuery, text, units } from "../request-schemas.ts";
 import { type Route, route } from "../route.ts";
+import { warningSummary } from "../catalog/pricing-schemas.ts";
 
 const { packs, stripeSync } = convexApi.billing;
 const TAG = "Stripe";
@@ -34,7 +35,7 @@ const syncResult = z.object({
     }),
   ),
   warnings: z
-    .array(z.object({ code: z.string(), feature: z.string(), message: z.string() }))
+    .array(z.object({ code: z.string(), feature: z.string(), message: z.string(), summary: warningSummary }))
     .describe("`proration_unset`: the plan has a fee and units, but neither rollover nor prorateIncluded"),
 });
 export type SyncResult = z.output<typeof syncResult>;

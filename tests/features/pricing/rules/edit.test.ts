@@ -38,7 +38,8 @@ test.each<[string, FieldValues, FieldValues, FieldValues, FieldValues | string]>
 ])("an immediate edit of %s", (_, own, before, after, expected) => {
   const termsOf = (fields: FieldValues) => ({ ...fields, limits: {} });
   const edit = { before: termsOf(before), after: termsOf(after) };
-  expect(findInseparableField(termsOf(own), edit) ?? applyEdit(termsOf(own), edit)).toEqual(
+  const refused = findInseparableField(termsOf(own), edit);
+  expect(refused ? Object.values(refused).join(".") : applyEdit(termsOf(own), edit)).toEqual(
     typeof expected === "string" ? expected : termsOf(expected),
   );
 });
