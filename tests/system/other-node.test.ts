@@ -21,7 +21,7 @@ test.each([
 ])("after a change of Node, %s names the remedy", { timeout: 60_000 }, async (...words) => {
   const folder = tempFolder();
   for (const file of ["server-secret", "convex.sqlite"])
-    writeFileSync(join(folder, file), "a".repeat(48), { mode: 0o600 });
+    writeFileSync(join(folder, file), "a".repeat(64), { mode: 0o600 });
   const args = words.map((word) => word.replace("FOLDER", folder));
   if (args[0] !== "lab") args.push("--data-dir", folder);
   const env = { ...process.env, NODE_OPTIONS: `--import=${OTHER_NODE}` };
