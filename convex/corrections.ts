@@ -4,7 +4,7 @@ import {
   overagePageValidator,
   readOveragePage,
   readPendingReport,
-} from "./model/operations/correctionReport";
+} from "./model/planEdits/correctionReport";
 import { correctionReportValidator, pendingReportValidator } from "./model/statements/misstated";
 import { cacheBustingArgs } from "./tables/validators";
 

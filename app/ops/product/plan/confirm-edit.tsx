@@ -1,7 +1,7 @@
 "use client";
 
 import { type ReactNode, useState } from "react";
-import type { ChangedPlan } from "../../../../convex/model/operations/planChange.ts";
+import type { ChangedPlan } from "../../../../convex/model/planEdits/planChange.ts";
 import { formatMoney } from "../../../../lib/rules/billing/money.ts";
 import { describeChargeChanges } from "../../../../lib/rules/dashboard/misstated.ts";
 import { isYearly } from "../../../../lib/rules/pricing/fees.ts";
