@@ -3,9 +3,9 @@ import { jsonResponse, problemResponse } from "../responses.ts";
 import * as schemas from "./inbox-ops-schemas.ts";
 import { route, type Route } from "../route.ts";
 
-const { alerts, driftRows, overdue, settings } = convexApi;
+const { alerts, driftRows, overdue } = convexApi;
 
-/** The operator's routes for drift checks, alerts, settings and overdue invoices. Each needs the operator key. */
+/** The operator's routes for drift checks, alerts and overdue invoices. Each needs the operator key. */
 export const inboxOpsRoutes: readonly Route[] = [
   route({
     method: "GET",
@@ -31,32 +31,6 @@ export const inboxOpsRoutes: readonly Route[] = [
     responses: { 200: { description: "A page of alerts, newest first", schema: schemas.alertPage } },
     async handle({ query, backend }) {
       return jsonResponse(await backend.query(alerts.list, { ...query, cursor: query.cursor ?? null }));
-    },
-  }),
-  route({
-    method: "GET",
-    path: "/ops/settings",
-    operationId: "getSettings",
-    summary: "Retrieve global settings",
-    tag: "Operations",
-    auth: "operator",
-    responses: { 200: { description: "The settings", schema: schemas.settingsResponse } },
-    async handle({ backend }) {
-      return jsonResponse(await backend.query(settings.get, {}));
-    },
-  }),
-  route({
-    method: "PUT",
-    path: "/ops/settings",
-    operationId: "setSettings",
-    summary: "Update global settings",
-    tag: "Operations",
-    auth: "operator",
-    body: schemas.settingsBody,
-    responses: { 200: { description: "The updated settings", schema: schemas.settingsResponse } },
-    problems: ["out_of_range"],
-    async handle({ body, backend }) {
-      return jsonResponse(await backend.mutation(settings.save, body));
     },
   }),
   route({

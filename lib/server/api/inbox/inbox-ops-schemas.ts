@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { OVERDUE_BLOCK_DAYS_MAX, SETTLE_NOTE_LENGTH_MAX } from "../../../rules/gate/overdue.ts";
+import { SETTLE_NOTE_LENGTH_MAX } from "../../../rules/gate/overdue.ts";
 import { pageQuery } from "../request-schemas.ts";
 
 /**
@@ -14,38 +14,6 @@ export const driftQuery = pageQuery.extend({ accountId: id.optional().describe("
 export const alertsQuery = pageQuery.extend({
   status: z.enum(["waiting", "sent", "given_up"]).optional().describe("Defaults to all statuses"),
 });
-const checkoutSettings = {
-  automaticTax: z.boolean().describe("Calculate taxes with Stripe Tax"),
-  collectTaxIds: z.boolean().describe("Ask businesses for their tax id"),
-  allowPromotionCodes: z.boolean().describe("Show a field for a promotion code"),
-  invoicePacks: z.boolean().describe("Create an invoice for each pack"),
-};
-export const settingsBody = z
-  .strictObject({
-    overdueBlockDays: z
-      .number()
-      .int()
-      .min(0)
-      .max(OVERDUE_BLOCK_DAYS_MAX)
-      .nullable()
-      .optional()
-      .describe("Days an invoice can be overdue before new jobs are refused; null never refuses them"),
-    checkout: z
-      .strictObject(checkoutSettings)
-      .partial()
-      .optional()
-      .describe("Options of Stripe Checkout. Omitted ones keep their values"),
-    allowLinkFallbacks: z
-      .boolean()
-      .optional()
-      .describe(
-        "Whether a short link may redirect to a fallback URL beyond its cap or expiry, which is never billed",
-      ),
-  })
-  .refine((body) => Object.keys(body).length > 0, {
-    path: ["overdueBlockDays"],
-    message: "Send overdueBlockDays, checkout or allowLinkFallbacks",
-  });
 
 export const settleOverdueBody = z.strictObject({
   note: z.string().min(1).max(SETTLE_NOTE_LENGTH_MAX).describe("How the invoice was resolved"),
@@ -115,12 +83,6 @@ export const alertPage = z.object({
     }),
   ),
   cursor,
-});
-
-export const settingsResponse = z.object({
-  overdueBlockDays: z.number().nullable(),
-  checkout: z.object(checkoutSettings),
-  allowLinkFallbacks: z.boolean(),
 });
 
 export const settleOverdueResponse = z.object({

@@ -1,6 +1,4 @@
 import { z } from "zod";
-import { REVIEW_DECISIONS } from "../../../rules/reviews/kind.ts";
-import { UNITS_MAX } from "../../../shared/units.ts";
 import { accountExternalId, reconciliationStatus } from "../response-schemas.ts";
 import { pageQuery } from "../request-schemas.ts";
 
@@ -9,52 +7,12 @@ import { pageQuery } from "../request-schemas.ts";
  * them.
  */
 
-const NOTE_LENGTH_MAX = 2_000;
 /** Only the length is checked here. The backend checks whether a row has the id. */
 const id = z.string().min(1).max(100);
 const units = (description: string) => z.number().int().describe(description);
 
 export const accountScopeBody = z.strictObject({
   accountId: id.optional().describe("Defaults to all accounts"),
-});
-const reviewStatus = z
-  .enum(["open", "decided", "withdrawn"])
-  .describe("withdrawn: the cause cleared before the review was resolved. The note has the reason");
-export const reviewsQuery = pageQuery.extend({ status: reviewStatus.default("open") });
-export const reviewDecisionBody = z.strictObject({
-  decision: z
-    .enum([...REVIEW_DECISIONS, "correct"])
-    .describe(
-      "correct puts a subscriber's difference on its next Stripe invoice. remove_overrides resolves an own_limits review by removing the settings that it lists",
-    ),
-  amount: z
-    .string()
-    .max(30)
-    .optional()
-    .describe(
-      "Required for correct: the review's `correction.amount`. The request fails if that has changed",
-    ),
-  billedUnits: z
-    .number()
-    .int()
-    .min(0)
-    .max(UNITS_MAX)
-    .optional()
-    .describe(
-      "The total billed for the closed meter. Required if the last report was not confirmed. In a Stripe review, the total at Stripe",
-    ),
-  ledgerUnits: z
-    .number()
-    .int()
-    .min(-UNITS_MAX)
-    .max(UNITS_MAX)
-    .optional()
-    .describe("The review's `late.ledgerUnits` as you last read it. The request fails if it has changed"),
-  note: z
-    .string()
-    .max(NOTE_LENGTH_MAX)
-    .optional()
-    .describe("Required if the decision creates no ledger entries, except for an own_limits review"),
 });
 export const evidenceQuery = pageQuery.extend({ accountId: id });
 export const auditLogQuery = pageQuery.extend({
@@ -113,48 +71,6 @@ export const reconcileResponse = z.object({
     ),
 });
 
-const lateUsage = z.object({
-  ledgerUnits: z.number().int(),
-  sentUnits: z.number().int(),
-  lateUnits: z.number().int(),
-  maybeSentUnits: z.number().int().nullable(),
-  acceptedUnits: z.number().int().optional(),
-});
-
-export const review = z
-  .object({
-    id: z.string(),
-    kind: z.string(),
-    subject: z.string(),
-    accountId: z.string().nullable(),
-    externalId: accountExternalId,
-    detail: z.string(),
-    late: lateUsage.nullable(),
-    correction: z
-      .object({
-        amount: z
-          .string()
-          .optional()
-          .describe("What the decision correct would put on the next invoice. A credit is negative"),
-        currency: z.string().optional(),
-        obstacle: z.string().optional().describe("Set instead of amount: why correct would be refused"),
-      })
-      .optional()
-      .describe("Set on an open review about a Stripe subscriber's invoice, as of the last read of Stripe"),
-    status: reviewStatus,
-    openedAtMs: z.number(),
-    decision: z.string().nullable(),
-    decidedBy: z.string().nullable(),
-    decidedAtMs: z.number().nullable(),
-    note: z.string().nullable(),
-  })
-  .describe("A case that an operator must resolve");
-
-export const reviewPage = z.object({ reviews: z.array(review), cursor: z.string().nullable() });
-export const reviewDecisionResponse = z.object({
-  review,
-  entries: units("Ledger entries created by the decision"),
-});
 export const evidencePage = z.object({
   evidence: z.array(
     meterResult.extend({
