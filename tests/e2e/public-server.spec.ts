@@ -43,8 +43,7 @@ test.use({
 async function startNginx(folder: string, tlsPort: number, httpPort: number, appPort: number) {
   const certificate = `req -x509 -newkey rsa:2048 -nodes -days 1 -subj /CN=${HOST} -keyout privkey.pem -out fullchain.pem`;
   execFileSync("openssl", certificate.split(" "), { cwd: folder, stdio: "pipe" });
-  const site = /```nginx\n([^`]+)```/
-    .exec(readFileSync(join(ROOT, "docs/deployment.md"), "utf8"))![1]!
+  const site = readFileSync(join(ROOT, "deploy/nginx.conf"), "utf8")
     .replaceAll("/etc/letsencrypt/live/app.example.com", folder)
     .replaceAll("app.example.com", HOST)
     .replace("listen 80", `listen 127.0.0.1:${httpPort}`)
