@@ -89,7 +89,7 @@ async function tour(page: Page, stack: TempStack): Promise<void> {
   await take(page, "tour");
   await page.setViewportSize({ width: 900, height: 700 });
   await page.goto(`${stack.siteUrl}/ops/demo?customer=acme`);
-  await page.getByRole("button", { name: "Open the hosted billing page" }).click();
+  await page.getByRole("button", { name: "Open the hosted page" }).click();
   await page.getByRole("region", { name: "Summary" }).waitFor();
   await take(page, "hosted-page", SERVED_FOLDER);
 }

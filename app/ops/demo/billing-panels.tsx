@@ -48,9 +48,7 @@ export function UpgradePanel({ view, refresh }: { view: TourView; refresh: () =>
                 Use {formatUnits(HEAVY_USAGE_UNITS)} tokens
               </StepButton>
             )}
-            <StepButton run={() => follow({ step: "portal", customer })}>
-              Open the hosted billing page
-            </StepButton>
+            <StepButton run={() => follow({ step: "portal", customer })}>Open the hosted page</StepButton>
           </div>
         </>
       ) : (

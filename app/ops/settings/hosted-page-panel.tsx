@@ -33,7 +33,7 @@ interface Item {
   readonly warning?: string;
 }
 
-/** The settings of the customers' hosted usage page: the seller's branding, and what customers can buy there. */
+/** The settings of the customers' hosted page: the seller's branding, and what customers can buy there. */
 export function HostedPagePanel(): ReactNode {
   const page = useQuery(api.hosted.settings.get, {});
   const plans = usePlans();
@@ -42,7 +42,7 @@ export function HostedPagePanel(): ReactNode {
   return (
     <Panel
       id="hosted-page"
-      title="Hosted usage page"
+      title="Hosted page"
       about="What customers see when they open a usage link."
       docs="hosted-page"
     >
