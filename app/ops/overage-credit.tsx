@@ -60,8 +60,10 @@ export function useOverageCredit(): (form: FormData, pending: PendingReport | un
     const credit = (found: Pick<Correction, "statements">): Promise<PromiseSettledResult<unknown>[]> =>
       Promise.allSettled(overageAdjustmentsOf(found).map((adjustment) => adjust(adjustment)));
     const [{ subject, replaces }, results] = [pending, await credit(correction)];
-    for (let cursor: string | undefined; "key" in subject && !correction.isCountExact;) {
-      const args = { key: subject.key, sinceMs: replaces.atMs, cursor, afterMs: Date.now() };
+    const key = "key" in subject && !correction.isCountExact ? subject.key : null;
+    for (let cursor: string | undefined; ;) {
+      if (key === null) break;
+      const args = { key, sinceMs: replaces.atMs, cursor, afterMs: Date.now() };
       const read = () => convex.query(api.corrections.overage, args).catch(notChecked);
       results.push(...(await credit(await read())));
       // What a page still lists is for the operator to do, such as prepaid units to return.
