@@ -12,6 +12,7 @@ import { toast } from "../components/toast.tsx";
 import { withToasts } from "../components/warning-client.ts";
 
 const FIELD = "creditsOverage";
+const NOT_REACHED = "Check the statements of the plan's newest and former customers yourself.";
 
 /**
  * Offers to credit the overage that a corrected mistake caused. Renders nothing if it caused none. `searches` is set for
@@ -60,18 +61,19 @@ export function useOverageCredit(): (form: FormData, pending: PendingReport | un
     const credit = (found: Pick<Correction, "statements">): Promise<PromiseSettledResult<unknown>[]> =>
       Promise.allSettled(overageAdjustmentsOf(found).map((adjustment) => adjust(adjustment)));
     const [{ subject, replaces }, results] = [pending, await credit(correction)];
-    const key = "key" in subject && !correction.isCountExact ? subject.key : null;
-    for (let cursor: string | undefined; ;) {
-      if (key === null) break;
+    const creditPage = async (key: string, cursor?: string): Promise<void> => {
       const args = { key, sinceMs: replaces.atMs, cursor, afterMs: Date.now() };
       const read = () => convex.query(api.corrections.overage, args).catch(notChecked);
-      results.push(...(await credit(await read())));
-      // What a page still lists is for the operator to do, such as prepaid units to return.
       const page = await read();
-      if (page.warning) toast.persistent("Check this correction", toSentence({ message: page.warning }));
-      if (page.cursor === null) break;
-      cursor = page.cursor;
-    }
+      results.push(...(await credit(page)));
+      // What the page still lists is for the operator to do, such as prepaid units to return.
+      const { warning, statements } = await read();
+      const names = statements.map(({ name }) => `“${name}”`).join(", ");
+      if (warning) toast.persistent(`Check ${names || "this correction"}`, toSentence({ message: warning }));
+      if (page.cursor !== null) await creditPage(key, page.cursor);
+      else if (!page.reachesAllCustomers) toast.persistent("Some customers were not checked", NOT_REACHED);
+    };
+    if ("key" in subject && !correction.isCountExact) await creditPage(subject.key);
     const failures = results.filter((result) => result.status === "rejected");
     if (failures[0] === undefined) return;
     toast.failed(
