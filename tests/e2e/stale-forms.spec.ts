@@ -63,6 +63,17 @@ test("an open form does not undo an edit that was made elsewhere", async ({ page
     await expect(notice).toHaveCount(0);
 
     const { accountId } = (await service("/customers/acme", { plan: "team" }, "PUT")).json.customer;
+    await operator("/plans/team", { currency: "USD", fee: { amount: "10", perSeat: true } }, "PATCH");
+    await open(`accounts/${accountId}`);
+    await press("Edit seats");
+    await page.getByRole("dialog").getByLabel("Seats").fill("3");
+    await press("Save");
+    await expect(page.getByRole("button", { name: "Confirm", exact: true })).toBeVisible();
+    await service("/customers/acme", { seats: 888 }, "PUT");
+    await expect(page.locator("main")).toContainText("888");
+    await press("Confirm");
+    await expect(page.getByRole("dialog")).toContainText("changed elsewhere");
+
     const { endpoint } = (
       await operator("/webhook-endpoints", { url: "http://127.0.0.1:9/", events: ["statement.closed"] })
     ).json;

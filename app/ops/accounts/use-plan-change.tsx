@@ -46,9 +46,9 @@ interface Previewed extends ChangeRequest {
 /**
  * Changes a customer's local plan, seats or add-ons. If the change affects the statement's total or has a warning, the
  * `confirmation` dialog opens first. `request` resolves to the error message if the change is refused, and otherwise to
- * null.
+ * null. If `record` changes after the preview, the confirmation is refused.
  */
-export function usePlanChange(): {
+export function usePlanChange(record?: unknown): {
   request: (request: ChangeRequest) => Promise<string | null>;
   confirmation: ReactNode;
 } {
@@ -56,9 +56,12 @@ export function usePlanChange(): {
   const creditOverage = useOverageCredit();
   const [pending, setPending] = useState<Previewed>();
   const shown = useLastDefined(pending);
+  // The dialog's own save changes the record too, and may have to be confirmed again.
+  const [saved, setSaved] = useState<{ record: unknown }>();
 
   async function apply({ change, done }: ChangeRequest, form: FormData): Promise<null> {
     const { pendingReport } = await send({ correct: form.has("correct"), ...change, reportLater: true });
+    setSaved(saved ?? { record });
     await creditOverage(form, pendingReport);
     toast.done(done);
     return null;
@@ -76,6 +79,7 @@ export function usePlanChange(): {
     // Return the refusal only if the change is not allowed as a correction either. A correction can do more than a
     // normal change, such as ending a yearly plan that was chosen by mistake.
     if (typeof result === "string" && (corrected === null || typeof corrected === "string")) return result;
+    setSaved(undefined);
     setPending({ ...wanted, result, corrected });
     return null;
   }
@@ -85,6 +89,7 @@ export function usePlanChange(): {
       title={shown.question}
       submitLabel={lacksSubscription(shown.result) ? "Confirm without payment" : "Confirm"}
       isOpen={pending !== undefined}
+      record={saved ? saved.record : record}
       onClose={() => setPending(undefined)}
       submit={(form) => apply(shown, form)}
     >

@@ -34,7 +34,8 @@ export function PlanDetails({
   customer: Customer;
 }): ReactNode {
   const update = useMutation(api.dashboard.customer.update);
-  const { request, confirmation } = usePlanChange();
+  const record = [customer.plan, customer.seats, customer.addOns, customer.nextPlan];
+  const { request, confirmation } = usePlanChange(record);
   const planName = usePlanName();
   const [isChanging, setIsChanging] = useState(false);
   const { accountId, plan, nextPlan, termEndMs } = customer;
@@ -133,7 +134,7 @@ export function PlanDetails({
             {(dialog) => (
               <FormDialog
                 {...dialog}
-                record={[customer.addOns, nextPlan]}
+                record={record}
                 title="Schedule a plan change"
                 submitLabel="Schedule"
                 submit={schedule}
@@ -168,7 +169,7 @@ export function PlanDetails({
             {(dialog) => (
               <FormDialog
                 {...dialog}
-                record={customer.addOns}
+                record={record}
                 title="Edit add-ons"
                 submitLabel="Preview"
                 submit={previewAddOns}
