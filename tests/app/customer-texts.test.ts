@@ -4,7 +4,7 @@ import { expect, test } from "vitest";
 import { StatementFigures } from "../../app/app/statement/statement-figures.tsx";
 import { noChargesText, StatementLines, totalText } from "../../app/app/statement/statement-lines.tsx";
 import { KindePlans } from "../../app/components/kinde-plans.tsx";
-import { capTermsText } from "../../app/ops/accounts/[accountId]/caps-detail.tsx";
+import { capTermsText } from "../../lib/rules/dashboard/price-sentence.ts";
 import { TermEndDetail } from "../../app/ops/accounts/[accountId]/plan-details.tsx";
 import { formatLimitUsage } from "../../app/ops/accounts/customer-cells.tsx";
 import { describeIncludedUnits, limitTexts } from "../../app/ops/product/plan-terms.tsx";

@@ -138,7 +138,10 @@ export function toReplacementRequest<Change extends CustomerSettings>(
   if (request.nextPlan && Date.parse(request.nextPlan.at) <= nowMs)
     refuse(
       "invalid",
-      `A correction cannot schedule a change for ${request.nextPlan.at}, which has passed. Send "nextPlan": null with the correction, and then change the plan`,
+      withAdvice(
+        `A correction cannot schedule a change for ${request.nextPlan.at}, which has passed`,
+        'Send "nextPlan": null with the correction, and then change the plan',
+      ),
     );
   return request;
 }

@@ -129,7 +129,7 @@ export function checkYearlyTerm(
         before,
         correct
           ? `${obstacle}. The customer had this fee before its latest change, which is all that a correction replaces`
-          : obstacle,
+          : `${obstacle}. You can schedule the change for that time`,
         correct ? CORRECTION_ADVICE : CHANGE_ADVICE,
       );
     const decreased = findDecreasedAddOn(start.addOns, after.addOns);

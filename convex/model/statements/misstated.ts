@@ -116,8 +116,8 @@ function describeUnchecked(count: number, { hasMore, planKey }: CorrectionScope,
   if (planKey === undefined) return [`The customer was ${notChecked}`];
   const customers = count === 1 ? "1 customer was" : `${count.toLocaleString("en-US")} customers were`;
   return [
-    `${hasMore ? "At least " : ""}${customers} ${notChecked}`,
-    `Once the correction is saved, GET /plans/${planKey}/overage?sinceMs=${sinceMs} lists what each customer is owed, until its cycle ends or you edit the plan again`,
+    `${hasMore ? "At least " : ""}${customers} ${notChecked}. Check them before their cycles end, and before you edit the plan again`,
+    `Once the correction is saved, GET /plans/${planKey}/overage?sinceMs=${sinceMs} lists what each customer is owed`,
   ];
 }
 

@@ -3,7 +3,7 @@ import type { PriceRule } from "../billing/prices.ts";
 import type { Cap } from "../gate/types.ts";
 import { type Fee, type FieldName, FIELDS } from "../pricing/fields.ts";
 import type { CustomerSettings } from "../pricing/requests.ts";
-import { capText, ruleText } from "./price-sentence.ts";
+import { capTermsText, ruleText } from "./price-sentence.ts";
 
 /* Describes the fields of a plan or a customer in words. */
 
@@ -30,7 +30,7 @@ export function describeValue(field: Part["field"], value: Value | undefined): s
     const text = ruleText(value as PriceRule, String);
     return typeof value === "object" && "tiers" in value ? `tiers (${text})` : text;
   }
-  if (field === "caps") return capText(value as Cap, String);
+  if (field === "caps") return capTermsText(value as Cap, String);
   if (field === "fee") {
     const { amount, perSeat, per } = value as Fee;
     return `${amount}${perSeat ? " per seat" : ""}${per ? ` a ${per}` : ""}`;

@@ -71,7 +71,7 @@ export function capsError(caps: readonly Cap[]): string | null {
   for (const [index, cap] of caps.entries()) {
     const siblings = caps.filter(({ feature }) => feature === cap.feature);
     if (siblings.length > CAPS_PER_FEATURE_MAX)
-      return `caps can have at most ${CAPS_PER_FEATURE_MAX} entries for the feature ${cap.feature}`;
+      return `The feature ${cap.feature} can have at most ${CAPS_PER_FEATURE_MAX} caps`;
     if (siblings.filter(({ key }) => key === cap.key).length > 1)
       return `caps has the key ${cap.key} twice for the feature ${cap.feature}`;
     const error = capError(cap);

@@ -761,7 +761,7 @@ test.each([
   ["PATCH /plans/large", { fee: { per: "month" }, ...CORRECT_MISTAKE }, /ordinary edit/],
   ["PATCH /plans/big", { fee: { per: "year" }, ...FROM_NEXT_CYCLE }, /ordinary edit/],
   ["PATCH /plans/large", { isDefault: true }, /cannot be the default/],
-  ["PATCH /plans/large", { fee: { amount: "0" } }, /fee\.amount/],
+  ["PATCH /plans/large", { fee: { amount: "0" } }, /yearly fee must be above 0/],
 ])("%s with %j is refused", (request, body, cause) =>
   runStory([
     "",

@@ -4,7 +4,7 @@ import { useMutation } from "convex/react";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
 import { FEATURE_CLICKS } from "../../../../lib/rules/billing/features.ts";
-import { capText } from "../../../../lib/rules/dashboard/price-sentence.ts";
+import { capTermsText } from "../../../../lib/rules/dashboard/price-sentence.ts";
 import type { Cap } from "../../../../lib/rules/gate/types.ts";
 import { Button } from "../../../components/button.tsx";
 import { FieldsDialog } from "../../../components/fields-dialog.tsx";
@@ -21,14 +21,6 @@ import { CustomerDetailItem, DialogButton } from "./detail.tsx";
 const isSameCap = (a: Cap, b: Cap): boolean => a.feature === b.feature && a.key === b.key;
 const termsOf = ({ units, per, by, counts = "all", overrides = [] }: Cap): string =>
   JSON.stringify([units, per, by, counts, overrides]);
-
-/**
- * Describes a usage cap, including whether prepaid units are exempt from it. That exemption can be the only difference
- * between a customer's override and the plan's cap.
- */
-export function capTermsText(cap: Cap, unitName: (feature: string) => string): string {
-  return `${capText(cap, unitName)}${cap.counts === "plan" ? ", prepaid units not counted" : ""}`;
-}
 
 /** The caps that apply to a customer. Editing a cap of the plan saves an override for this customer. */
 export function CapsDetail(props: {

@@ -15,7 +15,7 @@ import { type Column, Table } from "../../../components/table.tsx";
 import { useLastDefined } from "../../../components/use-last-defined.ts";
 import { useIsReadOnly } from "../../read-only.tsx";
 import { useUnitName } from "../customer-cells.tsx";
-import { capTermsText } from "./caps-detail.tsx";
+import { capTermsText } from "../../../../lib/rules/dashboard/price-sentence.ts";
 import type { CustomerStatusView } from "./detail-screen.tsx";
 
 interface Row {

@@ -60,7 +60,7 @@ export function addOnTargetOf(
   if (storedAddOns(sent) && isFreePlan(to) && !isStaying)
     refuse(
       "customer_conflict",
-      `The plan "${to.key}" is free, so it has no subscription to charge add-ons to. Choose a paid plan, or omit addOns`,
+      `The plan "${to.key}" is free, so it has no subscription to charge add-ons to. Choose a paid plan, or no add-ons`,
     );
   return { addOns, laterAddOns, hasSentAddOns: sent !== undefined };
 }
@@ -121,7 +121,7 @@ export function moveJoinedByDecrease(
   )
     refuse(
       "customer_conflict",
-      `A move to "${nextPlan.key}" is scheduled, which this decrease would cancel. To undo the move, first send "${plan?.key}" without addOns`,
+      `A move to "${nextPlan.key}" is scheduled, which this decrease would cancel. First undo the move, by choosing "${plan?.key}" alone`,
     );
   return { to: nextPlan, seats: nextSeats };
 }
