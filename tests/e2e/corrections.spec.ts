@@ -76,7 +76,7 @@ test("an operator sees what a change costs, and undoes each mistake", async ({ p
     await press("Change plan");
     await press("Switch to Starter");
     await expect(dialog.getByRole("status")).toHaveText(
-      /runs until \d+ \w+ \d{4}\b.* without a yearly fee\.$/,
+      /runs until \d+ \w+ \d{4}\b.* without a yearly fee\. You can schedule the change for that time\.$/,
     );
     await page.getByLabel("was a mistake").check();
     await confirm("Confirm", "$20.00", "20.00");
