@@ -69,7 +69,7 @@ test("an open form does not undo an edit that was made elsewhere", async ({ page
     await page.getByRole("dialog").getByLabel("Seats").fill("3");
     await press("Save");
     await expect(page.getByRole("button", { name: "Confirm", exact: true })).toBeVisible();
-    await service("/customers/acme", { seats: 888 }, "PUT");
+    await service("/customers/acme", { limits: { tokens: 888 } }, "PUT");
     await expect(page.locator("main")).toContainText("888");
     await press("Confirm");
     await expect(page.getByRole("dialog")).toContainText("changed elsewhere");

@@ -30,9 +30,10 @@ export interface CustomerWithPlan {
 /** A dialog that changes a customer's plan. It is open while `customer` is set. */
 export function ChangePlanDialog(props: {
   customer: CustomerWithPlan | undefined;
+  record?: unknown;
   onClose: () => void;
 }): ReactNode {
-  const { request, confirmation } = usePlanChange();
+  const { request, confirmation } = usePlanChange(props.record);
   const plans = usePlans();
   const unitName = useUnitName();
   const sending = useDialogRequest<string>(props.onClose);

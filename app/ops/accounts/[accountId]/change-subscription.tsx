@@ -96,7 +96,7 @@ export function ChangeSubscription(
         {(dialog) => (
           <FormDialog
             {...dialog}
-            record={[plan.key, customer.seats, customer.addOns]}
+            record={customer}
             title="Change the subscription"
             submitLabel="Preview"
             submit={preview}
@@ -109,6 +109,7 @@ export function ChangeSubscription(
         <FormDialog
           title={titleOf(shown, planName)}
           submitLabel="Confirm"
+          record={customer}
           isOpen={pending !== undefined}
           onClose={() => setPending(undefined)}
           submit={(form) => confirm(shown, form.has("correctFee"))}

@@ -34,8 +34,7 @@ export function PlanDetails({
   customer: Customer;
 }): ReactNode {
   const update = useMutation(api.dashboard.customer.update);
-  const record = [customer.plan, customer.seats, customer.addOns, customer.nextPlan];
-  const { request, confirmation } = usePlanChange(record);
+  const { request, confirmation } = usePlanChange(customer);
   const planName = usePlanName();
   const [isChanging, setIsChanging] = useState(false);
   const { accountId, plan, nextPlan, termEndMs } = customer;
@@ -120,6 +119,7 @@ export function PlanDetails({
             {confirmation}
             <ChangePlanDialog
               customer={isChanging ? { ...account, planKey: plan, hasAddOns: held.length > 0 } : undefined}
+              record={customer}
               onClose={() => setIsChanging(false)}
             />
           </>
@@ -134,7 +134,7 @@ export function PlanDetails({
             {(dialog) => (
               <FormDialog
                 {...dialog}
-                record={record}
+                record={customer}
                 title="Schedule a plan change"
                 submitLabel="Schedule"
                 submit={schedule}
@@ -150,7 +150,7 @@ export function PlanDetails({
         actions={
           <DialogButton label="Edit seats">
             {(dialog) => (
-              <FormDialog {...dialog} title="Edit seats" submit={saveSeats}>
+              <FormDialog {...dialog} record={customer} title="Edit seats" submit={saveSeats}>
                 <SeatsField
                   seats={customer.seats}
                   hint={`On a plan with a fee per seat, added seats are prorated. ${termEndMs === undefined ? "Removed seats are owed until the cycle ends." : "To remove seats, schedule a change for the end of the year."}`}
@@ -169,7 +169,7 @@ export function PlanDetails({
             {(dialog) => (
               <FormDialog
                 {...dialog}
-                record={record}
+                record={customer}
                 title="Edit add-ons"
                 submitLabel="Preview"
                 submit={previewAddOns}
