@@ -708,6 +708,21 @@ test.fails.each(
         expectTotal("100.00"),
       ],
     ],
+    [
+      "a customer that returned with correctFee before a deferred correction keeps its price",
+      { plan: "metered" },
+      [
+        day(1),
+        switchToPlan("free"),
+        day(2),
+        patchPlan("metered", price("9")),
+        day(3),
+        switchToPlan("metered", CORRECT_FEE),
+        spendTokens(100),
+        fix("metered", { ...price("1"), ...FROM_NEXT_CYCLE }),
+        expectTotal("5.00"),
+      ],
+    ],
   ]),
 )("plan: %s", (_, story) => runStory(story));
 
