@@ -13,7 +13,7 @@ export function requireSqlite(): void {
     new Database(":memory:").close();
   } catch (cause) {
     throw new CliError(
-      `better-sqlite3 is not built for Node ${process.version}; run: npm rebuild better-sqlite3 --foreground-scripts`,
+      `better-sqlite3 is not built for Node ${process.version}; use the Node that installed it, or run: npm rebuild better-sqlite3 --foreground-scripts`,
       { cause },
     );
   }

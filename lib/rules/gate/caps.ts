@@ -73,7 +73,7 @@ export function capsError(caps: readonly Cap[]): string | null {
     if (siblings.length > CAPS_PER_FEATURE_MAX)
       return `The feature ${cap.feature} can have at most ${CAPS_PER_FEATURE_MAX} caps`;
     if (siblings.filter(({ key }) => key === cap.key).length > 1)
-      return `caps has the key ${cap.key} twice for the feature ${cap.feature}`;
+      return `Two caps of the feature ${cap.feature} have the key ${cap.key}`;
     const error = capError(cap);
     if (error !== null) return `caps.${index}.${error}`;
   }

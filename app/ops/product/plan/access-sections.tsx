@@ -93,7 +93,7 @@ export function CapFields(props: {
         label={`${label} for each`}
         placeholder="The whole customer"
         hint={`A metadata key, such as member.${overrides.length > 0 ? ` It has ${formatCount(overrides.length, "exception")} from the API.` : ""}`}
-        {...bindTextField(cap, "by")}
+        {...bindTextField(cap, "by", `${field} by`)}
       />
       <div className="flex flex-col items-start gap-3">
         <CheckboxField

@@ -154,7 +154,7 @@ async function checkLink(
   // could not be reconciled.
   const other = await findStripeAccount(ctx, stripeCustomerId);
   if (other !== null) {
-    const message = `${stripeCustomerId} is already linked to the customer ${JSON.stringify(other.externalId)}`;
+    const message = `The Stripe customer ${stripeCustomerId} is already linked to the customer ${JSON.stringify(other.externalId)}`;
     refuse("customer_conflict", message);
   }
 }
