@@ -98,7 +98,7 @@ test.each<[string, Cap[]]>([
     "caps.0.per",
     [{ ...cap, per }],
   ]),
-  ["twice", [cap, { ...cap, per: "week" }]],
+  ["Two caps", [cap, { ...cap, per: "week" }]],
   ["at most 4", ["a", "b", "c", "d", "e"].map((key) => ({ ...cap, key }))],
   ["requires by", [{ ...cap, overrides: [{ value: "ann", units: 1 }] }]],
   ["overrides.ann", [{ ...cap, by: "member", overrides: [{ value: "ann", units: -1 }] }]],
