@@ -191,8 +191,17 @@ test("a correction counts the customers that it did not check, and can credit th
       await operator.call("putPlan", { key: "pro", ...terms, included: { tokens } });
     for (let index = 0; index < 60; index += 1) {
       await client.customers.upsert(`c${index}`, { plan: "pro" });
+      if (index === 40) await client.grants.create("c40", { key: "gift", units: 3 });
       await client.run({ customer: `c${index}`, units: 5 }, (job) => job.report(5));
     }
+    // The server ends its search early only beyond 2,000 customers, which would take minutes to create.
+    await page.routeWebSocket(/\/api\/.*sync$/, (socket) =>
+      socket
+        .connectToServer()
+        .onMessage((message) =>
+          socket.send(String(message).replace('"reachesAllCustomers":true', '"reachesAllCustomers":false')),
+        ),
+    );
     await page.goto(`${stack.siteUrl}/ops/product/plan?key=pro`);
     await page.getByLabel("Operator key").fill(stack.operatorKey);
     await page.getByRole("button", { name: "Sign in" }).click();
@@ -206,7 +215,10 @@ test("a correction counts the customers that it did not check, and can credit th
     await dialog.getByLabel("Check up to 2,000 customers").check();
     await dialog.getByRole("button", { name: "Correct", exact: true }).click();
     await expect(page.getByText("Pro corrected")).toBeVisible();
-    await expect(page.getByText("Check this correction")).toHaveCount(0);
+    await expect(page.getByText("Check this correction")).toHaveCount(1);
+    await expect(page.getByText('Return 3 prepaid units of tokens for "c40"')).toBeVisible();
+    await expect(page.getByText("Some customers were not checked")).toBeVisible();
+    await expectAccessible(page, "what a credit left to do");
     const totalOf = async (customer: string) => (await client.usage.statement({ customer })).total;
     expect([await totalOf("c24"), await totalOf("c25"), await totalOf("c59")]).toEqual([
       "0.00",

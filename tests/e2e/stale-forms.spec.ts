@@ -117,3 +117,45 @@ test("an open form does not undo an edit that was made elsewhere", async ({ page
     rmSync(folder, { recursive: true, force: true });
   }
 });
+
+for (const [outcome, editMeanwhile, shown, limits] of [
+  ["can be confirmed again", {}, "Pro corrected", { tokens: 1000 }],
+  ["does not undo a later edit", { limits: { tokens: 5000 } }, "Reload it before you save", { tokens: 5000 }],
+] as const)
+  test(`a correction whose report failed ${outcome}`, async ({ page }) => {
+    const folder = mkdtempSync(join(tmpdir(), "stale-forms-"));
+    const stack = await startTempStack(join(folder, "data"), { more: ["--standalone"] });
+    try {
+      const operator = bearerCaller(`${stack.url}/api/v1`, stack.operatorKey);
+      const service = bearerCaller(`${stack.url}/api/v1`, (await operator("/service-keys", {})).json.secret);
+      const terms = { name: "Pro", limits: { tokens: 1000 }, currency: "USD", prices: { tokens: "1" } };
+      for (const tokens of [50, 1]) await operator("/plans/pro", { ...terms, included: { tokens } }, "PUT");
+      await service("/customers/acme", { plan: "pro" }, "PUT");
+      let reportPath = "corrections:missing";
+      await page.routeWebSocket(/\/api\/.*sync$/, (socket) => {
+        const server = socket.connectToServer();
+        socket.onMessage((message) => server.send(String(message).replace("corrections:report", reportPath)));
+      });
+      await page.goto(`${stack.siteUrl}/ops/product/plan?key=pro`);
+      await page.getByLabel("Operator key").fill(stack.operatorKey);
+      await page.getByRole("button", { name: "Sign in" }).click();
+      await page.getByLabel("Tokens included", { exact: true }).fill("100");
+      await page.getByLabel("The latest edit was a mistake").check();
+      await page.getByRole("button", { name: "Save", exact: true }).click();
+      const confirm = page.getByRole("dialog").getByRole("button", { name: "Correct", exact: true });
+      await confirm.click();
+      await expect(page.getByText("Statements not checked").first()).toBeVisible();
+
+      reportPath = "corrections:report";
+      if ("limits" in editMeanwhile) {
+        await operator("/plans/pro", editMeanwhile, "PATCH");
+        await expect(page.getByText("Saving this form would undo that change")).toBeVisible();
+      }
+      await confirm.click();
+      await expect(page.getByText(shown)).toBeVisible();
+      expect((await operator("/plans/pro")).json.plan).toMatchObject({ limits, included: { tokens: 100 } });
+    } finally {
+      await stack.stop();
+      rmSync(folder, { recursive: true, force: true });
+    }
+  });
