@@ -1,12 +1,13 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { expect, test } from "@playwright/test";
+import { expect } from "@playwright/test";
 import { serveStripe } from "../../lib/emulators/stripe/server.ts";
 import { startTempStack } from "../../scripts/support/temp/stack.ts";
 import { bearerCaller } from "../lib/emulators/kinde/calls.ts";
 import { expectAccessible, scrollWidth } from "./screen-checks.ts";
 import { locateTableRows, openTab } from "./stack.ts";
+import { test } from "./standalone.ts";
 
 test("support sends a Checkout link, previews a seat change and reverses a mistaken increase", async ({
   page,
@@ -132,48 +133,43 @@ test("support sends a Checkout link, previews a seat change and reverses a mista
   }
 });
 
-test("support corrects too few seats, and credits the overage that the mistake caused", async ({ page }) => {
-  const folder = mkdtempSync(join(tmpdir(), "seats-"));
-  const stack = await startTempStack(join(folder, "data"), { more: ["--standalone"] });
-  try {
-    const operator = bearerCaller(`${stack.url}/api/v1`, stack.operatorKey);
-    const service = bearerCaller(`${stack.url}/api/v1`, (await operator("/service-keys", {})).json.secret);
-    const units = {
-      limits: { tokens: null },
-      includedPerSeat: { tokens: 1_000 },
-      prices: { tokens: "0.05" },
-    };
-    await operator(
-      "/plans/team",
-      { name: "Team", currency: "USD", fee: { amount: "30", perSeat: true }, ...units },
-      "PUT",
-    );
-    const { accountId } = (await service("/customers/globex", { plan: "team", seats: 1 }, "PUT")).json
-      .customer;
-    const { secret } = (await operator(`/accounts/${accountId}/keys`, {})).json;
-    await bearerCaller(`${stack.url}/api/v1`, secret)("/usage/events", {
-      events: [{ key: "e", units: 8_000 }],
-    });
-    const dialog = page.getByRole("dialog");
-    const press = (name: string) => page.getByRole("button", { name, exact: true }).click();
+test("support corrects too few seats, and credits the overage that the mistake caused", async ({
+  page,
+  stack,
+  operator,
+  service,
+}) => {
+  const units = {
+    limits: { tokens: null },
+    includedPerSeat: { tokens: 1_000 },
+    prices: { tokens: "0.05" },
+  };
+  await operator(
+    "/plans/team",
+    { name: "Team", currency: "USD", fee: { amount: "30", perSeat: true }, ...units },
+    "PUT",
+  );
+  const { accountId } = (await service("/customers/globex", { plan: "team", seats: 1 }, "PUT")).json.customer;
+  const { secret } = (await operator(`/accounts/${accountId}/keys`, {})).json;
+  await bearerCaller(`${stack.url}/api/v1`, secret)("/usage/events", {
+    events: [{ key: "e", units: 8_000 }],
+  });
+  const dialog = page.getByRole("dialog");
+  const press = (name: string) => page.getByRole("button", { name, exact: true }).click();
 
-    await page.setViewportSize({ width: 390, height: 844 });
-    await page.goto(`${stack.siteUrl}/ops/accounts/${accountId}`);
-    await page.getByLabel("Operator key").fill(stack.operatorKey);
-    await press("Sign in");
-    await press("Edit seats");
-    await dialog.getByLabel("Seats").fill("10");
-    await press("Save");
-    await dialog.getByLabel("The previous change was a mistake").check();
-    await dialog.getByLabel("Credit $350.00").check();
-    await expectAccessible(page, "the credit");
-    expect(await scrollWidth(page)).toBeLessThanOrEqual(390);
-    await press("Confirm");
-    await expect(dialog).toHaveCount(0);
-    await openTab(page, "Statement");
-    await expect(page.getByRole("main")).toContainText(/Total so far\s*\$300\.00/);
-  } finally {
-    await stack.stop();
-    rmSync(folder, { recursive: true, force: true });
-  }
+  await page.setViewportSize({ width: 390, height: 844 });
+  await page.goto(`${stack.siteUrl}/ops/accounts/${accountId}`);
+  await page.getByLabel("Operator key").fill(stack.operatorKey);
+  await press("Sign in");
+  await press("Edit seats");
+  await dialog.getByLabel("Seats").fill("10");
+  await press("Save");
+  await dialog.getByLabel("The previous change was a mistake").check();
+  await dialog.getByLabel("Credit $350.00").check();
+  await expectAccessible(page, "the credit");
+  expect(await scrollWidth(page)).toBeLessThanOrEqual(390);
+  await press("Confirm");
+  await expect(dialog).toHaveCount(0);
+  await openTab(page, "Statement");
+  await expect(page.getByRole("main")).toContainText(/Total so far\s*\$300\.00/);
 });
