@@ -60,14 +60,16 @@ export function useOverageCredit(): (form: FormData, pending: PendingReport | un
     if (!form.has(FIELD)) return;
     const credit = (found: Pick<Correction, "statements">): Promise<PromiseSettledResult<unknown>[]> =>
       Promise.allSettled(overageAdjustmentsOf(found).map((adjustment) => adjust(adjustment)));
-    const [{ subject, replaces }, results] = [pending, await credit(correction)];
+    const { subject, replaces } = pending;
+    const results = await credit(correction);
     const creditPage = async (key: string, cursor?: string): Promise<void> => {
       const args = { key, sinceMs: replaces.atMs, cursor, afterMs: Date.now() };
       const read = () => convex.query(api.corrections.overage, args).catch(notChecked);
       const page = await read();
-      results.push(...(await credit(page)));
+      const credits = await credit(page);
+      results.push(...credits);
       // What the page still lists is for the operator to do, such as prepaid units to return.
-      const { warning, statements } = await read();
+      const { warning, statements } = credits.length === 0 ? page : await read();
       const names = statements.map(({ name }) => `“${name}”`).join(", ");
       if (warning) toast.persistent(`Check ${names || "this correction"}`, toSentence({ message: warning }));
       if (page.cursor !== null) await creditPage(key, page.cursor);
