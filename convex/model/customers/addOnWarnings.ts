@@ -30,7 +30,7 @@ export function overriddenAddOnWarnings(
   addOns: readonly LocalPlan[],
 ): Warning<"add_on_overridden">[] {
   return addOns.flatMap(({ name, limits, included, flags }) => {
-    const paths = [
+    const labels = [
       ...Object.entries(own.limits ?? {})
         .filter(
           ([feature, limit]) =>
@@ -41,8 +41,8 @@ export function overriddenAddOnWarnings(
         .filter((flag) => getOwnProperty(flags, flag))
         .map((flag) => describeField({ field: "flags", key: flag })),
     ];
-    const message = `The customer has its own ${paths.join(", ")}, which the add-on ${name} does not change. The fee is still owed, so remove or raise that setting`;
-    return paths.length === 0 ? [] : { code: "add_on_overridden" as const, message };
+    const message = `The customer has its own ${labels.join(", ")}, which the add-on ${name} does not change. The fee is still owed, so remove or raise that setting`;
+    return labels.length === 0 ? [] : { code: "add_on_overridden" as const, message };
   });
 }
 

@@ -174,12 +174,12 @@ function revertedParts({ settings }: Snapshot, customer: Customer, change: Custo
  */
 function keptSettings(customer: Customer, change: CustomerChange): Warning[] {
   const kept = CUSTOMER_FIELDS.filter((name) => change[name] === undefined);
-  const paths = differences({}, pickFields(kept, customer)).map(
+  const labels = differences({}, pickFields(kept, customer)).map(
     (part) =>
       `${describeField(part)}${typeof part.after === "number" ? ` (${part.after.toLocaleString("en-US")})` : ""}`,
   );
-  const message = `The customer keeps its own ${paths.join(", ")}. Its own settings outlast a plan, so remove any that were meant for the previous plan`;
-  return paths.length === 0 ? [] : [{ code: "own_settings_kept", message }];
+  const message = `The customer keeps its own ${labels.join(", ")}. Its own settings outlast a plan, so remove any that were meant for the previous plan`;
+  return labels.length === 0 ? [] : [{ code: "own_settings_kept", message }];
 }
 
 export async function ignoredMaxOverageWarnings(
