@@ -58,6 +58,7 @@ test("an operator's edit keeps what a subscriber has scheduled", async ({ page }
     await expectAccessible(page, "a subscriber with next prices");
 
     await service("/customers/acme/subscription", undefined, "DELETE");
+    await expect(details!).toContainText(/Next plan\s*No plan/);
     await edit("Edit seats", "Seats", "11", /The subscription still ends/);
     expect(subscription.cancel_at).not.toBeNull();
     await press("Cancel change");
