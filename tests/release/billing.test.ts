@@ -599,3 +599,85 @@ test.each([
     expect(stripe.invoicesOf(customer.stripeCustomerId).at(-1)).toMatchObject({ total });
   },
 );
+
+test("148021f2: its closed statements and customers are unchanged", async () => {
+  const { recorded, service, statement } = await upgrade("148021f2");
+  const { statements, serviceResponses } = recorded.billing;
+  const totals = { clicked: "1.00", kept: "25.00", typical: "20.00", agreed: "100.00", hidden: "100.00" };
+  for (const [id, total] of Object.entries(totals)) {
+    const { customer } = serviceResponses[`/customers/${id}`];
+    const released = statements[`${id} 2026-11`];
+    expect(await service(`GET /customers/${id}`)).toMatchObject({ customer });
+    expect
+      .soft(await statement(customer.accountId, "2026-11"), id)
+      .toMatchObject({ ...billOf(released), fees: released.fees, total });
+  }
+});
+
+test("148021f2: a refund that had returned 50 of 170 clicks returns each of the others once", async () => {
+  const { recorded, backend, operator, as } = await upgrade("148021f2");
+  await backend.advanceMs(3 * MINUTE_MS);
+  expect(await backend.readAll("clickRefunds")).toMatchObject([
+    { position: null, newUnits: 170, earlierUnits: 0 },
+  ]);
+  // The refund leaves out 4 clicks in November and 6 in December, at $0.25 each.
+  expect(await as("clicked")(`GET /links/${recorded.billing.link.id}`)).toMatchObject({
+    link: { billedUnits: 10, refundedUnits: 170 },
+  });
+  expect(await as("clicked")("GET /usage/statement")).toMatchObject({ total: "1.50" });
+  expect(await operator("POST /ops/audit")).toMatchObject({ repaired: 0 });
+});
+
+test.each([
+  // The plan costs $20 with 1,000 included units, and then a cent for each unit.
+  [59, { status: "completed", usedUnits: 1400, lateUnits: 0 }, "24.00"],
+  [62, { status: "expired", usedUnits: 0, lateUnits: 1400 }, "20.00"],
+])("148021f2: a hold that is kept for an hour is settled after %i minutes", async (minutes, job, total) => {
+  const { recorded, backend, as } = await upgrade("148021f2");
+  const [kept, { id }] = [as("kept"), recorded.billing.jobs.kept];
+  expect(await kept(`GET /jobs/${id}`)).toMatchObject({ job: recorded.billing.jobs.kept });
+  backend.clock.advanceMs((minutes - 2) * MINUTE_MS);
+  await backend.advanceMs(2 * MINUTE_MS);
+  expect(await kept(`POST /jobs/${id}/settle`, { outcome: "completed", usedUnits: 1400 })).toMatchObject({
+    job,
+  });
+  expect(await kept("GET /usage")).toMatchObject({ usedUnits: job.usedUnits, heldUnits: 0 });
+  expect(await kept("GET /usage/statement")).toMatchObject({ total });
+});
+
+test("148021f2: its run keeps typical holds, and bills what its calls used", async () => {
+  const { recorded, operator, as } = await upgrade("148021f2");
+  const [typical, { run, call }] = [as("typical"), recorded.billing.jobs];
+  for (const job of [run, call]) expect(await typical(`GET /jobs/${job.id}`)).toMatchObject({ job });
+  const wait = { belowUnits: 4000, willRetry: true, typicalUnits: 1000 };
+  const { job } = await typical("POST /jobs", { key: "second", units: 4000, parentJobId: run.id, wait });
+  expect(job).toMatchObject({ holds: "typical", heldUnits: 1000 });
+  for (const [{ id }, usedUnits] of [
+    [call, 1200],
+    [job, 900],
+    [run, 0],
+  ])
+    await typical(`POST /jobs/${id}/settle`, { outcome: "completed", usedUnits });
+  expect(await typical("GET /usage")).toMatchObject({ usedUnits: 2100, heldUnits: 0 });
+  expect(await typical("GET /usage/statement")).toMatchObject({ total: "31.00" });
+  expect(await operator("POST /ops/audit")).toMatchObject({ repaired: 0 });
+});
+
+test.each([
+  // Each subscriber has ten seats at $10.
+  ["that Stripe has", "agreed", 4000],
+  ["whose write to Stripe failed", "due", 2000],
+  ["that a cancellation hid", "hidden", 3000],
+])("148021f2: a stored renewal %s lowers the seats", async (_name, id, total) => {
+  const { backend, service, stripe } = await upgrade("148021f2");
+  if (id === "hidden") await service(`PUT /customers/${id}/subscription`, { plan: "team" });
+  await backend.advanceMs(5 * MINUTE_MS);
+  const { customer } = await service(`GET /customers/${id}`);
+  backend.clock.advanceMs(23 * DAY_MS);
+  stripe.catchUp();
+  expect(stripe.invoicesOf(customer.stripeCustomerId).map((invoice) => invoice.total)).toEqual([
+    10_000,
+    10_000,
+    total,
+  ]);
+});

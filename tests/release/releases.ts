@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
 
+import eighth from "./148021f2.json" with { type: "json" };
 import fourth from "./5cf0195e.json" with { type: "json" };
 import fifth from "./6b028155.json" with { type: "json" };
 import first from "./89bf7d2.json" with { type: "json" };
@@ -17,7 +18,8 @@ type Lists = Readonly<Record<string, string>>;
 /** What a release exposed. Lists inside records are separated by spaces. */
 interface Release {
   readonly commit: string;
-  readonly version: string;
+  /** Add it when the version is raised. Until then, the packages still have this release's version. */
+  readonly version?: string;
   /** The kind and argument names of each function, by path. */
   readonly publicFunctions: Lists;
   readonly scheduledFunctions: readonly string[];
@@ -46,6 +48,7 @@ export const RELEASES: readonly Release[] = [
   { commit: "6b028155", version: "0.3.0", ...fifth },
   { commit: "ff699ed6", version: "0.4.0", ...sixth },
   { commit: "ab7ad5e3", version: "0.4.0", ...seventh },
+  { commit: "148021f2", ...eighth },
 ];
 
 export const findRemovedNames = (released: readonly string[], current: readonly string[]): string[] =>

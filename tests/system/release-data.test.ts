@@ -49,15 +49,17 @@ interface Recorded {
  * For each archive, its Kinde customer's token limit and the clicks that have no referrer. Those clicks are HEAD
  * requests or clicks on a blocked link.
  */
-const EXPECTED: Readonly<Record<string, { limitUnits: number; bareClicks: null[] }>> = {
-  "89bf7d2": { limitUnits: 100_000, bareClicks: [] },
-  dd609f6e: { limitUnits: 10_000, bareClicks: [null] },
-  "5cf0195e": { limitUnits: 100_000, bareClicks: [null] },
-  "6b028155": { limitUnits: 100_000, bareClicks: [null] },
-  "99a81782": { limitUnits: 100_000, bareClicks: [null] },
-  ff699ed6: { limitUnits: 100_000, bareClicks: [null, null] },
-  ab7ad5e3: { limitUnits: 100_000, bareClicks: [null] },
-};
+const EXPECTED: Readonly<Record<string, { limitUnits: number; bareClicks: null[]; hasBackupMarker?: true }>> =
+  {
+    "89bf7d2": { limitUnits: 100_000, bareClicks: [] },
+    dd609f6e: { limitUnits: 10_000, bareClicks: [null] },
+    "5cf0195e": { limitUnits: 100_000, bareClicks: [null] },
+    "6b028155": { limitUnits: 100_000, bareClicks: [null] },
+    "99a81782": { limitUnits: 100_000, bareClicks: [null] },
+    ff699ed6: { limitUnits: 100_000, bareClicks: [null, null] },
+    ab7ad5e3: { limitUnits: 100_000, bareClicks: [null] },
+    "148021f2": { limitUnits: 100_000, bareClicks: [null], hasBackupMarker: true },
+  };
 const SOURCES = ["backup", "data directory"];
 const REFERRERS = ["recorded", "spooled-1", "spooled-2"].map((name) => `https://${name}.example.com/`);
 
@@ -124,7 +126,7 @@ test.each(
     const archive = readArchive(commit, source);
     const { dataDir, stoppedAtMs, apiKey, code, runningJobId, accounts, responses, product } = archive;
     const { blockedCodes = [], spooledUsage } = archive;
-    const { limitUnits, bareClicks } = EXPECTED[commit]!;
+    const { limitUnits, bareClicks, hasBackupMarker = false } = EXPECTED[commit]!;
     // Listen on the port that the archive's stored webhook endpoint points to.
     const receiver = await openReceiver(product?.webhook.port);
     // Freeze the clock `afterMs` after the time when the archived stack was killed, so that today's date and the
@@ -192,6 +194,8 @@ test.each(
     });
 
     const metrics = await readMetrics(stack);
+    // Since release 148021f2, a backup leaves a marker in the data directory. The backup itself has none.
+    expect("holdfast_last_backup_timestamp_seconds" in metrics).toBe(hasBackupMarker && source !== "backup");
     for (const [name, shape] of RELEASES.flatMap((release) => Object.entries(release.metrics ?? {})))
       expect.soft([name, findRemovedNames(shape.split(" "), metrics[name] ?? [])]).toEqual([name, []]);
   },

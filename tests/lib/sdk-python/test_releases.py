@@ -7,7 +7,7 @@ import pytest
 
 from support import LIMIT, ROOT, SDK, TIMEOUT_S
 
-pytestmark = pytest.mark.parametrize("wheel", ["ab7ad5e3-sdk.whl"])
+WHEELS = ["ab7ad5e3-sdk.whl", "148021f2-sdk.whl"]
 
 BACKEND = f"""
 import asyncio, os, sys
@@ -35,6 +35,16 @@ async def extend_hold():
         await job.charge(150)
 
 asyncio.run(extend_hold())
+"""
+
+KEPT_HOLD = """
+import os, sys
+
+client = holdfast.Holdfast(base_url=os.environ["HOLDFAST_URL"], api_key=os.environ["HOLDFAST_API_KEY"])
+job = client.jobs.hold(customer=sys.argv[1], key="video", units=200)["job"]
+for _ in range(2):
+    settled = client.jobs.settle(job["id"], customer=sys.argv[1], outcome="completed", used_units=140)
+    print(settled["replayed"])
 """
 
 PUBLIC_NAMES = """
@@ -65,6 +75,7 @@ def run_with(package, server, script, *args):
     return subprocess.check_output(command, env=env, text=True, timeout=TIMEOUT_S).splitlines()
 
 
+@pytest.mark.parametrize("wheel", WHEELS)
 def test_a_released_sdk_works_against_the_current_server(wheel, server, customer):
     output = run_with(ROOT / "tests/release" / wheel, server, BACKEND, customer.id)
     assert output == [f"limit_reached {LIMIT - 1020}"]
@@ -72,6 +83,13 @@ def test_a_released_sdk_works_against_the_current_server(wheel, server, customer
     assert customer.used_and_held() == (1170, 0)
 
 
+@pytest.mark.parametrize("wheel", WHEELS[1:])
+def test_a_released_sdk_settles_a_kept_hold_once(wheel, server, customer):
+    assert run_with(ROOT / "tests/release" / wheel, server, KEPT_HOLD, customer.id) == ["False", "True"]
+    assert customer.used_and_held() == (140, 0)
+
+
+@pytest.mark.parametrize("wheel", WHEELS)
 def test_the_sdk_keeps_its_released_names_and_parameters(wheel, server):
     released = set(run_with(ROOT / "tests/release" / wheel, server, PUBLIC_NAMES))
     assert "Holdfast.events.enforce" in released
