@@ -6,6 +6,7 @@ import {
   emptyLimitRow,
   withRefreshLease,
   evaluateLimit,
+  isRefreshExpected,
   refreshLeaseLeftMs,
   withRefreshRequired,
 } from "../lib/rules/gate/limit-cache";
@@ -42,6 +43,7 @@ export const experimental_reuseContext = true;
 /** Refreshes cached limits. An action reads the limit from the provider, and mutations store the result. */
 
 const refreshedValidator = v.object({ kind: v.union(v.literal("refreshed"), v.literal("failed")) });
+const refreshedIfDueValidator = refreshedValidator.extend({ isPending: v.optional(v.literal(true)) });
 const tooSoonValidator = v.object({ kind: v.literal("too_soon") });
 
 /**
@@ -95,7 +97,7 @@ export const refreshNow = accountAction({
 export const refreshForPreview = accountAction({
   scope: "jobs:read",
   args: { feature: v.optional(v.string()) },
-  returns: refreshedValidator,
+  returns: refreshedIfDueValidator,
   handler: async (ctx, { feature }): Promise<LimitRefreshResult> =>
     await refreshLimitIfDue(ctx, ctx.accountId, feature),
 });
@@ -104,7 +106,7 @@ export const refreshForPreview = accountAction({
 export const refreshForUsage = accountAction({
   scope: "usage:read",
   args: { feature: v.optional(v.string()) },
-  returns: refreshedValidator,
+  returns: refreshedIfDueValidator,
   handler: async (ctx, { feature }): Promise<LimitRefreshResult> =>
     await refreshLimitIfDue(ctx, ctx.accountId, feature),
 });
@@ -167,16 +169,17 @@ export const requireAndGrant = internalMutation({
 /** Grants the refresh lease under the same conditions as an admission. Returns null if no refresh is due. */
 export const grantIfDue = internalMutation({
   args: { accountId: v.id("accounts"), feature: v.optional(v.string()) },
-  returns: v.union(v.string(), v.null()),
+  returns: v.union(v.object({ refreshLease: v.string() }), v.literal("pending"), v.null()),
   handler: async (ctx, { accountId, ...args }) => {
     const feature = await requireLimitedFeature(ctx, args.feature);
     const nowMs = Date.now();
     const account = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
     const stored = await findLimit(ctx, accountId, feature);
-    if (evaluateLimit(await currentLimit(ctx, account, feature, nowMs), nowMs).kind !== "refresh")
-      return null;
+    const current = await currentLimit(ctx, account, feature, nowMs);
+    if (current !== null && isRefreshExpected(current, nowMs)) return "pending" as const;
+    if (evaluateLimit(current, nowMs).kind !== "refresh") return null;
     const granted = withRefreshLease(stored ?? emptyLimitRow(account.provider), nowMs);
-    return await storeUsedRefreshLease(ctx, accountId, feature, stored, granted);
+    return { refreshLease: await storeUsedRefreshLease(ctx, accountId, feature, stored, granted) };
   },
 });
 

@@ -1,6 +1,6 @@
 import { type Infer, v } from "convex/values";
 import { hasExternalProvider, NO_PLAN_REASON } from "../../../lib/rules/billing/provider";
-import { evaluateLimit } from "../../../lib/rules/gate/limit-cache";
+import { isOutdated, usableLimit } from "../../../lib/rules/gate/limit-cache";
 import { addOnsValidator } from "../../../lib/rules/pricing/add-ons";
 import { nextPlanValidator } from "../../../lib/rules/pricing/requests";
 import { quantityFeatures } from "../catalog/features";
@@ -44,8 +44,7 @@ export async function readEntitlements(
   let isComplete = true;
   for (const feature of await quantityFeatures(ctx)) {
     const row = await (await termsAt(reader, feature)).limit();
-    const { kind } = evaluateLimit(row, nowMs);
-    if (kind === "refresh" || kind === "pending") staleFeature ??= feature;
+    if (hasExternalProvider(account) && isOutdated(row && usableLimit(row, nowMs))) staleFeature ??= feature;
     isComplete &&= row !== null && (row.readAtMs !== null || row.refreshFailure === NO_PLAN_REASON);
     const count = counts.find((each) => each.feature === feature)?.count ?? 0;
     quantities[feature] = { count, limit: lastKnownUnits(row) };

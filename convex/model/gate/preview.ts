@@ -26,8 +26,13 @@ export async function previewJob(
   await simulateJobExpiries(state);
   const now = await state.holdStateWithoutRefresh(feature, metadata);
   const decision = decideAdmission(request, now, await state.rate());
+  const stale = now.limit.kind === "use" && now.limit.limit.stale ? { isLimitStale: true as const } : {};
   if (decision.kind === "refused")
-    return { kind: "would_refuse", refusal: await completeRefusal(state, feature, decision.refusal) };
+    return {
+      kind: "would_refuse",
+      refusal: await completeRefusal(state, feature, decision.refusal),
+      ...stale,
+    };
   if (decision.kind !== "hold") return { kind: "refresh_needed" };
   const crowded = await state.checkRunningJobs();
   if (crowded !== null)
@@ -39,5 +44,6 @@ export async function previewJob(
     usedUnits: now.sources.budget.usedUnits,
     freeUnits: freeUnitsOf({ ...now.sources, limitUnits: decision.limit.limitUnits }),
     limit: decision.limit,
+    ...stale,
   };
 }

@@ -57,6 +57,9 @@ export const settleReturns = v.union(
   refusedResultValidator,
 );
 
+/** Set if a preview was decided under a stale limit, which a job would refresh first. */
+const staleFields = { isLimitStale: v.optional(v.literal(true)) };
+
 export const previewReturns = v.union(
   v.object({
     kind: v.literal("would_admit"),
@@ -65,7 +68,8 @@ export const previewReturns = v.union(
     usedUnits: v.number(),
     freeUnits: v.union(v.number(), v.null()),
     limit: limitViewValidator,
+    ...staleFields,
   }),
-  v.object({ kind: v.literal("would_refuse"), refusal: refusalValidator }),
-  v.object({ kind: v.literal("refresh_needed") }),
+  v.object({ kind: v.literal("would_refuse"), refusal: refusalValidator, ...staleFields }),
+  v.object({ kind: v.literal("refresh_needed"), ...staleFields }),
 );

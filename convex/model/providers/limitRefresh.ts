@@ -7,7 +7,8 @@ import type { ActionCtx, MutationCtx } from "../../_generated/server";
 import { syncAgreements } from "./syncAgreements";
 import { limitProvider } from "./providers";
 
-export type LimitRefreshResult = { kind: "refreshed" | "failed" };
+/** `isPending` means that another caller is reading the limit. */
+export type LimitRefreshResult = { kind: "refreshed" | "failed"; isPending?: true };
 
 interface Lease {
   readonly feature: string;
@@ -20,11 +21,9 @@ export async function refreshLimitIfDue(
   accountId: Id<"accounts">,
   feature?: string,
 ): Promise<LimitRefreshResult> {
-  const refreshLease: string | null = await ctx.runMutation(internal.limits.grantIfDue, {
-    accountId,
-    feature,
-  });
-  const lease = refreshLease === null ? null : parseRefreshLease(refreshLease);
+  const granted = await ctx.runMutation(internal.limits.grantIfDue, { accountId, feature });
+  if (granted === "pending") return { kind: "failed", isPending: true };
+  const lease = granted === null ? null : parseRefreshLease(granted.refreshLease);
   return lease === null ? { kind: "failed" } : await readAndStoreLimit(ctx, accountId, lease);
 }
 

@@ -80,6 +80,16 @@ export function evaluateLimit(row: LimitRow | null, nowMs: number): LimitEvaluat
   return { kind: "refresh", usable };
 }
 
+/** Whether a request that shows this limit should try to refresh it first. Pass null if no usable limit is cached. */
+export function isOutdated(limit: Pick<LimitView, "stale"> | null): boolean {
+  return limit === null || limit.stale;
+}
+
+/** Whether another caller's refresh is worth waiting for. After a failure it is not, so that an outage slows few reads. */
+export function isRefreshExpected(row: LimitRow, nowMs: number): boolean {
+  return refreshLeaseLeftMs(row, nowMs) > 0 && row.refreshFailedAtMs === null;
+}
+
 /** Returns the time left on the refresh lease, or 0 if no caller holds it. */
 export function refreshLeaseLeftMs({ refreshLeaseExpiresAtMs }: LimitRow, nowMs: number): number {
   const grantedAtMs = refreshLeaseExpiresAtMs === null ? null : refreshLeaseExpiresAtMs - REFRESH_LEASE_MS;

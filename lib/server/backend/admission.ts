@@ -5,6 +5,9 @@ import { BackendError } from "./convex.ts";
 import { convexApi } from "./convex-functions.ts";
 import type { ServerDeps } from "../deps.ts";
 
+/** How often a query checks whether another caller's refresh has ended. Each check costs two function calls. */
+const PENDING_POLL_MS = 100;
+
 /**
  * Runs a job admission or a hold extension until the gate accepts or refuses it. If the gate needs a fresh limit first,
  * this refreshes the limit and tries again. Otherwise it takes one call.
@@ -24,18 +27,23 @@ export async function admitWithRefresh<Result extends { readonly kind: string }>
 }
 
 /**
- * Runs a query whose result may depend on the limit. If no usable limit is cached, it waits a bounded time for a
- * refresh and repeats the query once. A query cannot take the refresh lease itself.
+ * Runs a query whose result may depend on the limit. If the cached limit is outdated, it waits a bounded time for a
+ * refresh, its own or another caller's, and repeats the query once. A query cannot take the refresh lease itself.
  */
 export async function queryWithLimit<Result>(
   query: () => Promise<Result>,
-  isLimitUnknown: (result: Result) => boolean,
-  refresh: (result: Result) => Promise<unknown>,
+  needsRefresh: (result: Result) => boolean,
+  refresh: (result: Result) => Promise<{ readonly isPending?: true }>,
   deps: ServerDeps,
 ): Promise<Result> {
   const result = await query();
-  if (!isLimitUnknown(result)) return result;
-  const reading = logFailure(() => refresh(result), deps);
+  if (!needsRefresh(result)) return result;
+  const reading = logFailure(async () => {
+    for (let waitedMs = 0; waitedMs < LIMIT_WAIT_MS_MAX; waitedMs += PENDING_POLL_MS) {
+      if (!(await refresh(result)).isPending) return;
+      await deps.sleep(PENDING_POLL_MS);
+    }
+  }, deps);
   await Promise.race([reading, deps.sleep(LIMIT_WAIT_MS_MAX)]);
   return await query();
 }

@@ -1,4 +1,5 @@
 import { convexApi } from "../../backend/convex-functions.ts";
+import { isOutdated } from "../../../rules/gate/limit-cache.ts";
 import { admitWithRefresh, queryWithLimit } from "../../backend/admission.ts";
 import { jsonResponse } from "../responses.ts";
 import { jobErrorResponse, refusalResponse } from "../outcomes.ts";
@@ -69,7 +70,12 @@ export const jobRoutes: readonly Route[] = [
     async handle({ body, backend, deps }) {
       const read = () => backend.query(gate.preview, { ...body, afterMs: deps.nowMs() });
       const refresh = () => backend.action(limits.refreshForPreview, { feature: body.feature });
-      const result = await queryWithLimit(read, ({ kind }) => kind === "refresh_needed", refresh, deps);
+      const { isLimitStale: _isLimitStale, ...result } = await queryWithLimit(
+        read,
+        ({ kind, isLimitStale }) => kind === "refresh_needed" || isLimitStale === true,
+        refresh,
+        deps,
+      );
       if (result.kind === "refresh_needed") {
         return refusalResponse({ code: "limit_unknown", retryAfterMs: 1000 });
       }
@@ -299,7 +305,7 @@ export const jobRoutes: readonly Route[] = [
     async handle({ query, backend, deps }) {
       const read = () => backend.query(gate.usage, { ...query, afterMs: deps.nowMs() });
       const refresh = () => backend.action(limits.refreshForUsage, query);
-      return jsonResponse(await queryWithLimit(read, ({ limit }) => limit === null, refresh, deps));
+      return jsonResponse(await queryWithLimit(read, ({ limit }) => isOutdated(limit), refresh, deps));
     },
   }),
 ];

@@ -5,6 +5,7 @@ import {
   applyLimitRead,
   withRefreshLease,
   evaluateLimit,
+  isRefreshExpected,
 } from "../../../../lib/rules/gate/limit-cache.ts";
 import { makeLimitRow, NOW_MS } from "./fixtures.ts";
 
@@ -127,4 +128,13 @@ describe("applyRead", () => {
     expect(applyLimitRead(row, read, storedAtMs)).not.toHaveProperty("refreshLeaseExpiresAtMs");
     expect(applyFailedLimitRead(row, { fence: 1, atMs: NOW_MS, reason: "down" })).toEqual({});
   });
+});
+
+test.each([
+  ["nobody is refreshing", {}, false],
+  ["another caller is refreshing", leased, true],
+  ["that caller died", { ...leased, refreshLeaseExpiresAtMs: NOW_MS }, false],
+  ["the refresh before it failed", { ...leased, ...failed }, false],
+])("whether a read waits for a refresh if %s", (_title, change, expected) => {
+  expect(isRefreshExpected(makeLimitRow(change), NOW_MS)).toBe(expected);
 });
