@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { type EmulatorResponse, apiRefusal, json } from "./responses.ts";
-import { getUserOrThrow, isExpanded, parseBody, requiredQuery } from "./api-input.ts";
+import { getUserOrThrow, isExpanded, parseBody, requestedPage, requiredQuery } from "./api-input.ts";
 import { requireMachineToken } from "./bearer.ts";
 import { currentAgreement, startAgreement } from "./billing.ts";
 import { DEFAULT_ORGANIZATION } from "./claims.ts";
@@ -11,11 +11,13 @@ import {
   createOrganization,
   deleteOrganization,
   findOrganization,
+  listOrganizations,
   type Organization,
 } from "./organizations.ts";
 
 export const organizationRoutes: readonly Route[] = [
   { method: "GET", path: "/api/v1/organization", handler: getOrganization },
+  { method: "GET", path: "/api/v1/organizations", handler: getOrganizations },
   { method: "POST", path: "/control/organizations", handler: create },
   { method: "POST", path: "/control/organizations/{code}/members", handler: join },
   { method: "POST", path: "/control/organizations/{code}/plan", handler: changePlan },
@@ -35,6 +37,22 @@ function getOrganization(emulator: Emulator, call: EmulatorRequest): EmulatorRes
     is_default: false,
     ...(isExpanded(call, "billing") ? { billing: { billing_customer_id: customerId, agreements } } : {}),
   });
+}
+
+/** Lists the first page of organizations. Holdfast reads no other. */
+function getOrganizations(emulator: Emulator, call: EmulatorRequest): EmulatorResponse {
+  requireMachineToken(emulator, call, "read:organizations");
+  const all = [DEFAULT_ORGANIZATION, ...listOrganizations(emulator)];
+  const { items } = requestedPage(
+    call,
+    all.map(({ code, name }) => ({ id: code, name })),
+  );
+  const organizations = items.map(({ id, name }) => ({
+    code: id,
+    name,
+    is_default: id === DEFAULT_ORGANIZATION.code,
+  }));
+  return json(200, { code: "OK", message: "Success", organizations });
 }
 
 function create(emulator: Emulator, call: EmulatorRequest): EmulatorResponse {

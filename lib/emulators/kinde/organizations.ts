@@ -26,6 +26,10 @@ export function findOrganization({ storage }: Emulator, id: string): Organizatio
   return storage.get<Organization>(`${SELECT} WHERE code = ? OR customer_id = ?`, id, id);
 }
 
+export function listOrganizations({ storage }: Emulator): Organization[] {
+  return storage.all<Organization>(`${SELECT} ORDER BY code`);
+}
+
 export function addMember(
   { storage }: Emulator,
   code: string,
