@@ -2,7 +2,7 @@ import { DEFAULT_ALLOWANCES, parseAllowances } from "../rules/inbox/allowance.ts
 import { billsOrganizations } from "../rules/accounts/owner.ts";
 import { BILLING_PERMISSION } from "../providers/kinde/permissions.ts";
 import { hashApiKey } from "../server/auth/api-keys.ts";
-import { checkPlans, checkWebhook, type ManagementAccess } from "./billing.ts";
+import { checkWebhook } from "./billing.ts";
 import {
   checkAuthConfig,
   checkDeployment,
@@ -15,6 +15,8 @@ import {
 import { adaptAdviceToDeployment, type SecretLocations } from "./convex-commands.ts";
 import { checkIssuer, checkKeys } from "./issuer.ts";
 import { checkMachineToken, checkScopes, NEEDED_SCOPES } from "./machine.ts";
+import type { ManagementAccess } from "./management.ts";
+import { checkPlans } from "./plans.ts";
 import type { Probe } from "./probe.ts";
 import { type CheckFinding, skipped, type DoctorStep } from "./report.ts";
 import {

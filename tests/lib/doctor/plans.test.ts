@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from "vitest";
-import { checkPlans } from "../../../lib/doctor/billing.ts";
+import { checkPlans } from "../../../lib/doctor/plans.ts";
 import { parseAllowances } from "../../../lib/rules/inbox/allowance.ts";
 import { createProbe } from "../../../lib/doctor/probe.ts";
 import { respondWithJson, startStandInServer, type StandInServer } from "./stand-in-server.ts";
