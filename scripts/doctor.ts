@@ -10,7 +10,7 @@ import { isLocalOnly } from "../lib/doctor/variables.ts";
 import { type Parsed, runCommand, usageError } from "./support/cli.mjs";
 import { readEnvFile, unknownVariableWarnings } from "./stack/env-file.ts";
 import { ENV_SECRET_SOURCE } from "./stack/secrets.ts";
-import { runDeploymentChecks } from "./support/deployment-doctor.ts";
+import { readMeteredFeatures, runDeploymentChecks } from "./support/deployment-doctor.ts";
 
 const OPTIONS = {
   "env-file": { type: "string", help: "load variables from this file; they override the environment" },
@@ -60,8 +60,12 @@ async function main(options: Parsed<typeof OPTIONS>): Promise<number> {
   };
   const isLocal = file === undefined && isLocalOnly(env);
   const probe = createProbe(fetch, options.timeout);
-  const steps = isLocal ? [] : await runDoctor({ env, ...secrets, probe, nowMs: Date.now(), mode, onStep });
-  const deployed = await runDeploymentChecks({ env, dataDir, ...secrets, timeoutMs: options.timeout });
+  const installation = { env, dataDir, ...secrets, timeoutMs: options.timeout };
+  const readFeatures = () => readMeteredFeatures(installation);
+  const steps = isLocal
+    ? []
+    : await runDoctor({ env, ...secrets, probe, nowMs: Date.now(), mode, readFeatures, onStep });
+  const deployed = await runDeploymentChecks(installation);
   if (isLocal && deployed.length === 0) {
     const reason = mode === undefined ? LOCAL : NO_SITE;
     steps.push({ name: "tenant and deployment", ...skipped(reason) });

@@ -1,5 +1,7 @@
+import type { z } from "zod";
 import { readErrorCode } from "../providers/kinde/schemas.ts";
-import type { Probe, ProbeFailure, ProbeResponse } from "./probe.ts";
+import { missingScopesFinding } from "./machine.ts";
+import { type Probe, type ProbeFailure, type ProbeResponse, unreachableFinding } from "./probe.ts";
 import { type CheckFinding, failed } from "./report.ts";
 
 /** Access to Kinde's management API, for the checks of webhooks, plans and features. */
@@ -16,6 +18,25 @@ export function read(api: ManagementAccess, path: string): Promise<ProbeResponse
   return api.probe({ url: `${api.issuerUrl}${path}`, headers });
 }
 
+export type ReadResult<Value> = { readonly kind: "read"; readonly value: Value } | CheckFinding;
+
+/** Reads and validates a response, or returns the finding that explains the failure. The request needs `scope`. */
+export async function readAs<Schema extends z.ZodType>(
+  api: ManagementAccess,
+  schema: Schema,
+  scope: string,
+  path: string,
+  query: Readonly<Record<string, string>>,
+): Promise<ReadResult<z.output<Schema>>> {
+  const response = await read(api, `${path}?${new URLSearchParams(query)}`);
+  if (response.kind === "no_answer")
+    return unreachableFinding("the management API at", api.issuerUrl, response);
+  if (response.status === 403) return missingScopesFinding([scope]);
+  const parsed = schema.safeParse(response.json);
+  if (response.status !== 200 || !parsed.success) return unexpected(`GET ${path}`, response);
+  return { kind: "read", value: parsed.data };
+}
+
 export function unexpected(call: string, { status, json }: ProbeResponse): CheckFinding {
   const code = readErrorCode(json);
   if (status === 401) {
@@ -25,6 +46,6 @@ export function unexpected(call: string, { status, json }: ProbeResponse): Check
       "in Kinde, open the machine-to-machine application and authorize the Kinde Management API under APIs",
     );
   }
-  const detail = `${call} returned ${status}${code === null ? "" : ` (${code})`}`;
+  const detail = `${call} returned ${status === 200 ? "200 with an unexpected body" : status}${code === null ? "" : ` (${code})`}`;
   return failed("unexpected_answer", detail, CONTACT_KINDE);
 }

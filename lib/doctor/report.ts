@@ -29,6 +29,8 @@ export type CheckErrorCode =
   | "webhook_types_missing"
   | "plan_unknown"
   | "feature_missing"
+  | "agreement_unreadable"
+  | "meter_unreadable"
   | "functions_missing"
   | "backend_outdated"
   | "server_secret_refused"

@@ -61,6 +61,8 @@ export interface DoctorInput {
   readonly nowMs: number;
   /** The option that the server was started with, if it runs without sign-in. In these modes a Kinde tenant is optional. */
   readonly mode?: "api-only" | "standalone";
+  /** Reads the keys of the metered features from the embedded engine. Returns undefined if that is not possible. */
+  readonly readFeatures?: () => Promise<string[] | undefined>;
   /** Called with each step as soon as its result is known. */
   readonly onStep: (step: DoctorStep) => void;
 }
@@ -166,16 +168,13 @@ class Doctor {
       checkWebhook(api, this.value("KINDE_SITE_URL")),
     );
     const { allowances, because } = this.allowances();
-    await this.step(
-      "plans and features",
-      [],
-      noToken ?? because ?? (hasTeams ? "the doctor only reads user plans" : null),
-      () =>
-        checkPlans(
-          api,
-          allowances === "" ? DEFAULT_ALLOWANCES : parseAllowances(allowances),
-          this.deployed?.features,
-        ),
+    await this.step("plans and features", [], noToken ?? because, async () =>
+      checkPlans(api, {
+        allowances: allowances === "" ? DEFAULT_ALLOWANCES : parseAllowances(allowances),
+        features: this.deployed?.features ?? (await this.input.readFeatures?.()),
+        hasTeams,
+        nowMs: this.input.nowMs,
+      }),
     );
   }
 

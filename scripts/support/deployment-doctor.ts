@@ -21,17 +21,38 @@ interface Installation {
   readonly timeoutMs: number;
 }
 
+type Call = (type: "query" | "action", path: string) => Promise<unknown>;
+
+/** Returns null if no deployment is running, or its secrets are missing. */
+function connect({ env, dataDir, serverSecret, operatorKey, places, timeoutMs }: Installation): Call | null {
+  const url = env["CONVEX_URL"] || lockOwner(join(dataDir, "supervisor.lock"))?.note["engineUrl"];
+  if (typeof url !== "string" || url === "" || serverSecret === null || operatorKey === null) return null;
+  const secrets = { serverSecret, operatorKey, ...places };
+  return (type, path) =>
+    callAsOperator(url.replace(/\/$/, ""), type, path, {}, secrets, AbortSignal.timeout(2 * timeoutMs));
+}
+
+/** Reads the keys of the metered features. `runDeploymentChecks` reports a deployment that does not respond. */
+export async function readMeteredFeatures(installation: Installation): Promise<string[] | undefined> {
+  try {
+    const listed = (await connect(installation)?.("query", "catalog:features")) as
+      | { features: { key: string; kind?: "quantity" }[] }
+      | undefined;
+    return listed?.features.filter(({ kind }) => kind === undefined).map(({ key }) => key);
+  } catch (error) {
+    if (error instanceof CliError) return undefined;
+    throw error;
+  }
+}
+
 /**
  * Runs the checks, and skips features that are not in use. Without a running deployment, it can check only a Stripe key
  * in the environment.
  */
 export async function runDeploymentChecks(installation: Installation): Promise<DoctorStep[]> {
-  const { env, dataDir, serverSecret, operatorKey, places, timeoutMs } = installation;
-  const url = env["CONVEX_URL"] || lockOwner(join(dataDir, "supervisor.lock"))?.note["engineUrl"];
-  if (typeof url === "string" && url !== "" && serverSecret !== null && operatorKey !== null) {
-    const secrets = { serverSecret, operatorKey, ...places };
-    const call = (type: "query" | "action", path: string): Promise<unknown> =>
-      callAsOperator(url.replace(/\/$/, ""), type, path, {}, secrets, AbortSignal.timeout(2 * timeoutMs));
+  const { env, dataDir } = installation;
+  const call = connect(installation);
+  if (call !== null) {
     let name = "Stripe";
     const steps: DoctorStep[] = [];
     try {

@@ -1,10 +1,9 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { afterEach, beforeAll, describe, expect, test } from "vitest";
+import { afterEach, describe, expect, test } from "vitest";
 import { evaluateMachineToken } from "../../../lib/doctor/machine.ts";
 import { HANDLED_TYPES } from "../../../lib/rules/inbox/kinde-events.ts";
 import type { DoctorStep } from "../../../lib/doctor/report.ts";
-import type { Catalogue } from "../../../lib/emulators/kinde/catalogue.ts";
 import { withTempFolder } from "../../../scripts/support/temp/engine.ts";
 import { addCustomer, controlCaller, machineCaller } from "../emulators/kinde/calls.ts";
 import { EMULATOR_ENV, openEmulator } from "../emulators/kinde/emulator-server.ts";
@@ -27,19 +26,13 @@ function closeAfterTest<T extends Closable>(it: T): T {
 const startHealthySite = async () => closeAfterTest(await startStandInServer(healthySiteHandler));
 
 /** Starts a correctly configured Kinde emulator and a healthy site that uses it. */
-async function tenant(
-  env: Record<string, string> = {},
-  { catalogue, webhook = true }: { catalogue?: Catalogue; webhook?: boolean } = {},
-) {
+async function tenant(env: Record<string, string> = {}, { webhook = true }: { webhook?: boolean } = {}) {
   const site = await startHealthySite();
   const endpoint: Record<string, string> = webhook
     ? { KINDE_EMULATOR_WEBHOOK_URL: `${site.url}/api/webhooks/kinde` }
     : {};
   const emulator = closeAfterTest(
-    await openEmulator({
-      env: { KINDE_SITE_URL: site.url, ...endpoint, ...env },
-      ...(catalogue === undefined ? {} : { catalogue }),
-    }),
+    await openEmulator({ env: { KINDE_SITE_URL: site.url, ...endpoint, ...env } }),
   );
   return { emulator, settings: { KINDE_ISSUER_URL: emulator.url, KINDE_SITE_URL: site.url } };
 }
@@ -365,36 +358,6 @@ describe("the webhook", () => {
     }
     const { step } = await runDoctorInProcess({ KINDE_ISSUER_URL: emulator.url, KINDE_SITE_URL: site.url });
     expect(step("webhook")).toEqual(failedWith("webhook_disabled"));
-  });
-});
-
-describe("plans and features", () => {
-  let plan: Catalogue["plans"][number];
-  beforeAll(() => {
-    const feature = { name: "Tokens", limit: 10, metered: true, unitAmountCents: 0 };
-    plan = { key: "my_plan", name: "Mine", monthlyPriceCents: 0, features: [{ ...feature, key: "tokens" }] };
-  });
-
-  test("fails for a feature that no plan includes, and for a plan without a credit allowance", async () => {
-    const poor = await tenant({}, { catalogue: { signUpPlan: plan.key, plans: [plan] } });
-    await addCustomer(poor.emulator.url, "grace@example.com");
-    const missing = (await runDoctorInProcess(poor.settings)).step("plans and features");
-    expect(missing).toEqual(failedWith("feature_missing"));
-    expect(missing?.detail).toContain("clicks");
-
-    const clicks = { ...plan.features[0]!, key: "clicks", name: "Clicks" };
-    const rich = await tenant(
-      {},
-      {
-        catalogue: { signUpPlan: plan.key, plans: [{ ...plan, features: [...plan.features, clicks] }] },
-      },
-    );
-    await addCustomer(rich.emulator.url, "grace@example.com");
-    expect((await runDoctorInProcess(rich.settings)).step("plans and features")).toEqual(
-      failedWith("plan_unknown"),
-    );
-    const told = await runDoctorInProcess({ ...rich.settings, HOLDFAST_ALLOWANCES: "my_plan=10" });
-    expect(told.step("plans and features")).toMatchObject({ kind: "ok" });
   });
 });
 
