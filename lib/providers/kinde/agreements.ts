@@ -46,6 +46,19 @@ export async function readAgreements(
   return { kind: "read", sentAtMs: result.sentAtMs, agreements: [...rows.values()] };
 }
 
+export interface PlanChange {
+  readonly customerId: string;
+  readonly planKey: string;
+}
+
+/** Moves a customer to a plan under the tenant's own billing policies. Kinde ends all of its other agreements. */
+export function changePlan(
+  api: ManagementApi,
+  { customerId, planKey }: PlanChange,
+): ReturnType<ManagementApi["write"]> {
+  return api.write(PATH, { customer_id: customerId, plan_code: planKey }, null);
+}
+
 /** The latest billing cycle start among the Kinde billing agreements (subscriptions), or null if none has one. */
 export function newestPeriodStartMs(agreements: readonly Agreement[]): number | null {
   const startsMs = agreements.flatMap(({ periodStartMs }) => periodStartMs ?? []);

@@ -1,5 +1,5 @@
 import { SECOND_MS } from "../../shared/durations.ts";
-import { readAgreements, type FetchedAgreements } from "./agreements.ts";
+import { changePlan, readAgreements, type FetchedAgreements, type PlanChange } from "./agreements.ts";
 import { createManagementApi } from "./api.ts";
 import { findCustomer, type CustomerLookup } from "./customers.ts";
 import { readEntitlements, type FetchedEntitlements } from "./entitlements.ts";
@@ -41,6 +41,8 @@ export interface KindeClient {
   writeMeter(write: MeterWrite): Promise<{ readonly kind: "written" | "already_there" } | Failure>;
   readMeter(read: MeterQuery): Promise<FetchedMeter | Failure>;
   readWebhooks(): Promise<FetchedWebhooks | Failure>;
+  /** Only `holdfast kinde-sandbox` changes a plan. It needs the scope `create:billing_agreements`. */
+  changePlan(change: PlanChange): Promise<{ readonly kind: "written" | "already_there" } | Failure>;
 }
 
 /**
@@ -67,5 +69,6 @@ export function createKindeClient(options: KindeClientOptions): KindeClient {
     writeMeter: (write) => writeMeter(api, write),
     readMeter: (read) => readMeter(api, read),
     readWebhooks: () => readWebhooks(api),
+    changePlan: (change) => changePlan(api, change),
   };
 }

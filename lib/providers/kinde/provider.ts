@@ -144,7 +144,7 @@ function notWritten(reason: string): MeterFailure {
  * without a price has no Stripe meter. Kinde users report that the write then fails with this code even though the
  * total was stored.
  */
-function isUnpriced({ errorCode }: Failure): boolean {
+export function isUnpriced({ errorCode }: Failure): boolean {
   return errorCode?.toLowerCase() === "meter_not_found";
 }
 
