@@ -1,12 +1,10 @@
 // `npm run stripe-sandbox`: tests Holdfast's assumptions about Stripe in the user's own sandbox.
 import { randomBytes } from "node:crypto";
-import { setTimeout as sleep } from "node:timers/promises";
-import { stepText } from "../lib/doctor/report.ts";
 import { checkSandbox } from "../lib/doctor/sandbox.ts";
 import { connectSandbox, describeStop, PERMISSIONS_TEXT } from "../lib/doctor/sandbox-access.ts";
 import { isSandboxKey, stripeSettings } from "../lib/providers/stripe/settings.ts";
-import { readEnvFile } from "./stack/env-file.ts";
 import { CliError, runCommand } from "./support/cli.mjs";
+import { runSandboxChecks } from "./support/sandbox-command.ts";
 
 const OPTIONS = {
   "env-file": { type: "string", help: "load variables from this file; they override the environment" },
@@ -18,28 +16,20 @@ HOLDFAST_STRIPE_KEY must be a test key. The command creates a meter, customers, 
 holdfast_check_…, and leaves only the deactivated meter and the prices with their products. Exits with 1 if a check fails.
 ${PERMISSIONS_TEXT}`;
 
-await runCommand("stripe-sandbox", USAGE, OPTIONS, async (options) => {
-  const file = options["env-file"];
-  const env = file === undefined ? process.env : { ...process.env, ...readEnvFile(file) };
-  if (!isSandboxKey(stripeSettings(env)?.key ?? ""))
-    throw new CliError(
-      "HOLDFAST_STRIPE_KEY must be a test key (sk_test_… or rk_test_…); live keys are refused",
-    );
-  let hasFailed = false;
-  try {
-    await checkSandbox({
-      stripe: connectSandbox(env, sleep),
-      name: `holdfast_check_${randomBytes(4).toString("hex")}`,
-      waitMs: options.wait,
-      nowMs: Date.now,
-      sleep,
-      onStep: (step) => {
-        hasFailed ||= step.kind === "failed";
-        console.log(stepText(step));
-      },
-    });
-  } catch (error) {
-    throw new CliError(describeStop(error));
-  }
-  return hasFailed ? 1 : 0;
-});
+await runCommand("stripe-sandbox", USAGE, OPTIONS, (options) =>
+  runSandboxChecks(options, async (runner, env) => {
+    if (!isSandboxKey(stripeSettings(env)?.key ?? ""))
+      throw new CliError(
+        "HOLDFAST_STRIPE_KEY must be a test key (sk_test_… or rk_test_…); live keys are refused",
+      );
+    try {
+      await checkSandbox({
+        ...runner,
+        stripe: connectSandbox(env, runner.sleep),
+        name: `holdfast_check_${randomBytes(4).toString("hex")}`,
+      });
+    } catch (error) {
+      throw new CliError(describeStop(error));
+    }
+  }),
+);

@@ -5,17 +5,20 @@ import { deliverMeterEvent, failureOf, isKeyRefused } from "../providers/stripe/
 import type { MeterEvent } from "../providers/stripe/validators.ts";
 import { ADVICE, type CheckName } from "./sandbox-advice.ts";
 
-/* Helpers shared by the checks that run against a Stripe sandbox. */
+/* Helpers shared by the checks that run against a sandbox. Those that take a `SandboxRun` are for Stripe's. */
 
-export interface SandboxRun {
-  readonly stripe: Stripe;
-  /** Unique to this run. It names everything that the run creates. */
-  readonly name: string;
-  /** How long to wait for Stripe to update a meter summary or advance a test clock. */
+export interface CheckRunner {
+  /** How long to wait for the provider to show a change, such as a meter's new total. */
   readonly waitMs: number;
   readonly nowMs: () => number;
   readonly sleep: (ms: number) => Promise<void>;
   readonly onStep: (step: DoctorStep) => void;
+}
+
+export interface SandboxRun extends CheckRunner {
+  readonly stripe: Stripe;
+  /** Unique to this run. It names everything that the run creates. */
+  readonly name: string;
 }
 
 const POLL_MS = 5 * SECOND_MS;
@@ -32,11 +35,15 @@ export function checkAssumption(holds: boolean, detail: string): SandboxFinding 
   return holds ? ok(detail) : { kind: "broken", detail };
 }
 
-export function report({ onStep }: SandboxRun, name: CheckName, finding: SandboxFinding): void {
-  onStep({
+export function stepOf(name: string, finding: SandboxFinding, advice: string): DoctorStep {
+  return {
     name,
-    ...(finding.kind === "broken" ? failed("unexpected_answer", finding.detail, ADVICE[name]) : finding),
-  });
+    ...(finding.kind === "broken" ? failed("unexpected_answer", finding.detail, advice) : finding),
+  };
+}
+
+export function report({ onStep }: SandboxRun, name: CheckName, finding: SandboxFinding): void {
+  onStep(stepOf(name, finding, ADVICE[name]));
 }
 
 /**
@@ -88,7 +95,7 @@ export async function runOnTestClocks<Fixture extends SandboxRun>(
 
 /** Polls until `isMet` returns true. Returns the elapsed time, or null if `waitMs` passes first. */
 export async function waitFor(
-  { nowMs, sleep, waitMs }: SandboxRun,
+  { nowMs, sleep, waitMs }: CheckRunner,
   isMet: () => Promise<boolean>,
 ): Promise<number | null> {
   const startMs = nowMs();
