@@ -24,6 +24,11 @@ const COMMANDS = [
     script: "./stripe-sandbox.ts",
     help: "test assumptions about Stripe in your sandbox",
   },
+  {
+    name: "kinde-sandbox",
+    script: "./kinde-sandbox.ts",
+    help: "test assumptions about Kinde on a test customer",
+  },
 ];
 
 const HELP = `Usage: holdfast <command> [options]
