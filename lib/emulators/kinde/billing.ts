@@ -2,10 +2,12 @@
  * A billing agreement (Kinde's word for a subscription) records a customer's current or past plan. A plan change
  * creates a new agreement and ends the old one.
  */
+import { DAY_MS } from "../../shared/durations.ts";
 import { recordChange } from "./changes.ts";
 import { findPlan, type Feature, type Plan } from "./catalogue.ts";
 import type { Emulator } from "./context.ts";
 import { timeOrderedId } from "./ids.ts";
+import type { Schedule } from "./periods.ts";
 
 export interface Agreement {
   readonly id: string;
@@ -48,11 +50,13 @@ export function startAgreement(emulator: Emulator, customerId: string, planKey: 
   recordChange(emulator, { kind: "agreement_created", ...details });
   if (before === null) recordChange(emulator, { kind: "plan_assigned", ...details });
   else recordChange(emulator, { kind: "plan_changed", ...details, oldPlanKey: before.planKey });
-  if ((findPlan(catalogue, planKey)?.monthlyPriceCents ?? 0) > 0) {
+  const agreement = findAgreement(emulator, agreementId)!;
+  const isTrial = scheduleOf(emulator, agreement).trialStartMs !== undefined;
+  if ((findPlan(catalogue, planKey)?.monthlyPriceCents ?? 0) > 0 && !isTrial) {
     recordChange(emulator, { kind: "payment_succeeded", ...details });
   }
   if (before !== null) recordEnd(emulator, before, true);
-  return findAgreement(emulator, agreementId)!;
+  return agreement;
 }
 
 export function endAgreement(emulator: Emulator, agreement: Agreement): void {
@@ -93,8 +97,8 @@ export function agreementsOf({ storage }: Emulator, customerId: string): Agreeme
 }
 
 /**
- * Returns the time from which a Kinde billing agreement's (subscription's) cycles are counted. That is the start of the
- * customer's first agreement, or this agreement's own start if a plan change starts a new cycle.
+ * Returns the start of the subscription. That is the start of the customer's first agreement, or this agreement's own
+ * start if a plan change starts a new cycle.
  */
 export function subscribedAtMs({ config, storage }: Emulator, agreement: Agreement): number {
   if (config.planChange === "new_cycle") return agreement.startedAtMs;
@@ -103,6 +107,19 @@ export function subscribedAtMs({ config, storage }: Emulator, agreement: Agreeme
     agreement.customerId,
   );
   return row?.at_ms ?? agreement.startedAtMs;
+}
+
+/** Returns an agreement's billing periods. A plan change during a trial ends the trial. */
+export function scheduleOf(emulator: Emulator, agreement: Agreement): Schedule {
+  const newestFirst = agreementsOf(emulator, agreement.customerId);
+  const trial = newestFirst
+    .slice(newestFirst.findIndex(({ id }) => id === agreement.id))
+    .findLast((each) => planOf(emulator, each)?.trialDays !== undefined);
+  if (trial === undefined) return { anchorMs: subscribedAtMs(emulator, agreement) };
+  const trialEndMs = trial.startedAtMs + planOf(emulator, trial)!.trialDays! * DAY_MS;
+  if (trial.id === agreement.id) return { anchorMs: trialEndMs, trialStartMs: trial.startedAtMs };
+  const isContinued = emulator.config.planChange === "same_cycle";
+  return { anchorMs: isContinued ? Math.min(trialEndMs, trial.endedAtMs!) : agreement.startedAtMs };
 }
 
 export interface Entitlement {

@@ -24,6 +24,8 @@ const plan = z.strictObject({
   key,
   name: z.string().min(1),
   monthlyPriceCents: z.int().min(0),
+  /** The length of the free trial. A customer gets one trial, on the first such plan that it chooses. */
+  trialDays: z.int().min(1).max(730).optional(),
   features: z.array(feature).refine(hasUniqueKeys, "two features have the same key"),
 });
 

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import type { TrialPeriod } from "./periods.ts";
 import { MACHINE_SCOPES, type MachineScope, splitOnWhitespace } from "./scopes.ts";
 import { TIME_SCALE_MAX, TIME_SCALE_MIN } from "./webhooks-clock.ts";
 import { parseWebhookUrl } from "./webhooks-target.ts";
@@ -49,6 +50,8 @@ export interface EmulatorConfig {
    * both readings.
    */
   readonly planChange: "same_cycle" | "new_cycle";
+  /** What an agreement reports as its period during a trial, which Kinde does not document. */
+  readonly trialPeriod: TrialPeriod;
 }
 
 /** A setting is missing or invalid. The one-line message names the setting and never shows its value. */
@@ -112,6 +115,9 @@ const environment = z.object({
   KINDE_EMULATOR_PLAN_CHANGE: z
     .enum(["same_cycle", "new_cycle"], { error: "must be same_cycle or new_cycle" })
     .default("same_cycle"),
+  KINDE_EMULATOR_TRIAL_PERIOD: z
+    .enum(["trial", "month", "none"], { error: "must be trial, month or none" })
+    .default("trial"),
 });
 
 /** Reads the settings from environment variables. Throws `ConfigError` for the first missing or invalid setting. */
@@ -142,6 +148,7 @@ export function readConfig(env: Readonly<Record<string, string | undefined>>): E
     webhookTimeoutMs: values.KINDE_EMULATOR_WEBHOOK_TIMEOUT_SECONDS * 1000,
     webhookIss: values.KINDE_EMULATOR_WEBHOOK_ISS,
     planChange: values.KINDE_EMULATOR_PLAN_CHANGE,
+    trialPeriod: values.KINDE_EMULATOR_TRIAL_PERIOD,
   };
 }
 

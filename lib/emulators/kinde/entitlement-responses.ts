@@ -5,7 +5,7 @@
 import type { Entitlement } from "./billing.ts";
 import type { HandlerFaults } from "./fault-kinds.ts";
 
-/** The limit that Kinde is reported to return for an unlimited entitlement, according to a third party. */
+/** The limit that real tenants return for a feature without a maximum, although the specification says null. */
 const UNLIMITED_SENTINEL = 2_147_483_647;
 
 type Wire = Record<string, unknown>;
@@ -24,7 +24,7 @@ export function serializeEntitlement(
   return {
     id,
     fixed_charge: 0,
-    price_name: feature.name,
+    price_name: feature.unitAmountCents > 0 ? feature.name : null,
     unit_amount: feature.unitAmountCents,
     [keyField]: feature.key,
     feature_name: feature.name,
@@ -36,5 +36,5 @@ export function serializeEntitlement(
 function limitField(limit: number | null, handlerFaults: HandlerFaults): Wire {
   if (limit !== null) return { entitlement_limit_max: limit };
   if (handlerFaults.has("unlimited_missing")) return {};
-  return { entitlement_limit_max: handlerFaults.has("unlimited_max_int") ? UNLIMITED_SENTINEL : null };
+  return { entitlement_limit_max: handlerFaults.has("unlimited_null") ? null : UNLIMITED_SENTINEL };
 }

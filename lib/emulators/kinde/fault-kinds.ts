@@ -26,6 +26,7 @@ export const PRE_HANDLER_FAULTS = ["slow", "key_rotation"] as const;
 export const HANDLER_FAULTS = [
   "unlimited_null",
   "unlimited_missing",
+  // This is the default response. The name stays for callers that set it.
   "unlimited_max_int",
   "empty_entitlements",
   "two_digit_offset",

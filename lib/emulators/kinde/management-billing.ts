@@ -1,5 +1,4 @@
 /** Management API: entitlements and billing agreements. */
-import { cycleAt } from "../../rules/billing/cycle.ts";
 import { apiRefusal, json, type EmulatorResponse } from "./responses.ts";
 import {
   customerFromQuery,
@@ -18,6 +17,7 @@ import {
   entitlementsOf,
   findAgreement,
   planOf,
+  scheduleOf,
   startAgreement,
   subscribedAtMs,
   type Agreement,
@@ -25,6 +25,7 @@ import {
 import { findPlan } from "./catalogue.ts";
 import type { EmulatorRequest, Emulator, Route } from "./context.ts";
 import { serializeEntitlement } from "./entitlement-responses.ts";
+import { listedPeriodAt } from "./periods.ts";
 import { timestampText } from "./timestamps.ts";
 
 export const managementBillingRoutes: readonly Route[] = [
@@ -54,7 +55,7 @@ function getEntitlements(emulator: Emulator, call: EmulatorRequest): EmulatorRes
   });
 }
 
-/** Builds the `plans` field of an entitlements response. `subscribed_on` is the time from which cycles are counted. */
+/** Builds the `plans` field of an entitlements response. */
 export function subscribedPlans(
   emulator: Emulator,
   agreement: Agreement | null,
@@ -108,7 +109,9 @@ function serializeAgreement(
 ): Record<string, unknown> {
   const { id, planKey, customerId, endedAtMs } = agreement;
   const format = { twoDigitOffset: handlerFaults.has("two_digit_offset") };
-  const period = endedAtMs === null ? cycleAt(subscribedAtMs(emulator, agreement), emulator.nowMs()) : null;
+  const schedule = scheduleOf(emulator, agreement);
+  const period =
+    endedAtMs === null ? listedPeriodAt(schedule, emulator.config.trialPeriod, emulator.nowMs()) : null;
   return {
     id,
     plan_code: planKey,

@@ -66,7 +66,7 @@ function usageFields(
 
 function readWrite({ config, nowMs }: Emulator, body: Record<string, unknown>): MeterWrite {
   const type = readType(body["meter_type_code"], config.strict);
-  const value = parseMeterValue(body["meter_value"], type, config.strict);
+  const value = parseMeterValue(body["meter_value"], type);
   if (!value.ok) throw apiRefusal(400, "METER_VALUE_INVALID", value.message);
   const stamp = body["meter_usage_timestamp"];
   if (stamp === undefined || stamp === null) return { valueUnits: value.units, type, usedAtMs: nowMs() };

@@ -1,6 +1,6 @@
 /** How a write changes a meter: `absolute` sets the total, and `delta` adds to it. */
-import { cycleAt } from "../../rules/billing/cycle.ts";
 import { UNITS_MAX } from "../../shared/units.ts";
+import { periodAt, type Schedule } from "./periods.ts";
 
 export type MeterType = "absolute" | "delta";
 
@@ -21,14 +21,14 @@ export type CycleAssignment =
   | { kind: "refused"; code: string; message: string };
 
 /**
- * Assigns a write to a cycle and computes the new total. Cycles are monthly from `anchorMs`. Only the current
+ * Assigns a write to a cycle and computes the new total. Only the current
  * cycle's total can change. That total starts at 0, an absolute write sets it, and a delta adds to it.
  */
 export function assignWriteToCycle(
   write: MeterWrite,
-  at: { readonly anchorMs: number; readonly nowMs: number; readonly liveTotalUnits: number },
+  at: Schedule & { readonly nowMs: number; readonly liveTotalUnits: number },
 ): CycleAssignment {
-  const current = cycleAt(at.anchorMs, at.nowMs);
+  const current = periodAt(at, at.nowMs);
   if (write.usedAtMs >= current.endMs) {
     return {
       kind: "refused",
@@ -37,7 +37,7 @@ export function assignWriteToCycle(
     };
   }
   if (write.usedAtMs < current.startMs) {
-    const { startMs } = cycleAt(at.anchorMs, write.usedAtMs);
+    const { startMs } = periodAt(at, write.usedAtMs);
     return { kind: "placed", cycleStartMs: startMs, totalAfterUnits: null };
   }
   const total = write.type === "absolute" ? write.valueUnits : at.liveTotalUnits + write.valueUnits;
@@ -53,19 +53,14 @@ export function assignWriteToCycle(
 
 export type ParsedValue = { ok: true; units: number } | { ok: false; message: string };
 
-/**
- * Parses `meter_value`, a string that holds an integer. Strict mode rejects a JSON number, because Kinde's
- * specification requires a string.
- */
-export function parseMeterValue(value: unknown, type: MeterType, strict: boolean): ParsedValue {
-  if (typeof value === "number" && strict) return { ok: false, message: "meter_value must be a string" };
+/** Parses `meter_value`, an integer that Kinde accepts as a string or as a number. A total must be greater than zero. */
+export function parseMeterValue(value: unknown, type: MeterType): ParsedValue {
   const text = typeof value === "number" ? String(value) : value;
   if (typeof text !== "string" || !/^-?\d{1,16}$/.test(text) || !Number.isSafeInteger(Number(text))) {
-    return { ok: false, message: "meter_value must be a whole number, given as a string" };
+    return { ok: false, message: "meter_value must be a whole number" };
   }
   const units = Number(text);
-  if (type === "absolute" && units < 0) {
-    return { ok: false, message: "an absolute meter_value cannot be negative" };
-  }
+  if (type === "absolute" && units <= 0)
+    return { ok: false, message: "meter_value must be greater than zero" };
   return { ok: true, units };
 }

@@ -1,10 +1,10 @@
 /** A stored meter write. The newest record of a cycle carries the cycle's total. */
-import { cycleAt } from "../../rules/billing/cycle.ts";
-import { subscribedAtMs, type Agreement } from "./billing.ts";
+import { scheduleOf, type Agreement } from "./billing.ts";
 import { recordChange } from "./changes.ts";
 import type { Emulator } from "./context.ts";
 import { timeOrderedId } from "./ids.ts";
 import { assignWriteToCycle, type MeterType, type MeterWrite } from "./meter-rules.ts";
+import { periodAt } from "./periods.ts";
 
 export interface MeterRecord {
   readonly id: string;
@@ -39,9 +39,8 @@ export function writeMeter(
     return { kind: "refused", code: "AGREEMENT_ENDED", message: "the agreement has ended before this usage" };
   }
   const nowMs = emulator.nowMs();
-  const anchorMs = subscribedAtMs(emulator, agreement);
   const placed = assignWriteToCycle(write, {
-    anchorMs,
+    ...scheduleOf(emulator, agreement),
     nowMs,
     liveTotalUnits: currentMeterTotal(emulator, agreement, featureKey),
   });
@@ -74,7 +73,7 @@ export function writeMeter(
 
 /** Returns the total of the current cycle, which is 0 before the cycle's first write. */
 export function currentMeterTotal(emulator: Emulator, agreement: Agreement, featureKey: string): number {
-  const { startMs } = cycleAt(subscribedAtMs(emulator, agreement), emulator.nowMs());
+  const { startMs } = periodAt(scheduleOf(emulator, agreement), emulator.nowMs());
   const row = emulator.storage.get<{ total_after: number }>(
     `SELECT total_after FROM meter_records
      WHERE agreement_id = ? AND feature_key = ? AND cycle_start_ms = ? AND total_after IS NOT NULL
@@ -92,7 +91,7 @@ export function meterRecordsOf(
   meter: { readonly agreement: Agreement; readonly featureKey: string },
   options: { readonly allCycles: boolean },
 ): MeterRecord[] {
-  const { startMs } = cycleAt(subscribedAtMs(emulator, meter.agreement), emulator.nowMs());
+  const { startMs } = periodAt(scheduleOf(emulator, meter.agreement), emulator.nowMs());
   return emulator.storage
     .all<Row>(
       `SELECT id, value, type, used_at_ms, total_after FROM meter_records

@@ -68,7 +68,7 @@ export function writeMeter(
   const body = {
     customer_agreement_id: write.agreementId,
     billing_feature_code: write.featureKey,
-    // The API specification requires a string, and strict servers reject a number.
+    // The API specification asks for a string.
     meter_value: String(assertUnits("totalUnits", write.totalUnits)),
     meter_type_code: "absolute",
     ...(write.atMs === undefined ? {} : { meter_usage_timestamp: new Date(write.atMs).toISOString() }),

@@ -136,7 +136,7 @@ function writeMeter(provider: Provider, { body }: ApiRequest): ApiResponse {
   const sent = JSON.parse(body) as Record<string, string>;
   const meter = meterOf(provider, sent["customer_agreement_id"]!, sent["billing_feature_code"]!);
   if ("status" in meter) return meter;
-  const value = parseMeterValue(sent["meter_value"], "absolute", true);
+  const value = parseMeterValue(sent["meter_value"], "absolute");
   if (!value.ok) return refused(400, "METER_VALUE_INVALID", value.message);
   const refusal = provider.write(meter.agreement, meter.featureKey, { units: value.units, type: "absolute" });
   return refusal === null ? ok(OK) : refused(400, refusal.code, refusal.message);

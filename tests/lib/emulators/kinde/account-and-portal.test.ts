@@ -45,7 +45,7 @@ describe("the account API", () => {
       `/account_api/v1/entitlements?page_size=1&starting_after=${json.metadata.next_page_starting_after}`,
     );
     expect(next.json.data.entitlements).toMatchObject([
-      { feature_key: "clicks", entitlement_limit_max: null },
+      { feature_key: "clicks", entitlement_limit_max: 2_147_483_647 },
     ]);
     expect(next.json.metadata).toEqual({ has_more: false, next_page_starting_after: null });
   });

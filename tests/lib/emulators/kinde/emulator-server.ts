@@ -58,6 +58,15 @@ function newStateFile(): string {
   return file;
 }
 
+/** The default catalogue, in which Pro starts with a trial. */
+export function catalogueWithTrial(trialDays: number): Catalogue {
+  const catalogue = readCatalogue(DEFAULT_CATALOGUE_FILE);
+  const plans = catalogue.plans.map((plan) =>
+    plan.key === "customer_pro_plan" ? { ...plan, trialDays } : plan,
+  );
+  return { ...catalogue, plans };
+}
+
 export async function openEmulator(
   options: { env?: Record<string, string>; catalogue?: Catalogue; dataFile?: string } = {},
 ): Promise<TestEmulator> {

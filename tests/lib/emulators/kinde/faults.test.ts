@@ -150,6 +150,7 @@ describe("faults that change an endpoint's behaviour", () => {
     await setFault("unlimited_null", path, { count: 1 });
     await setFault("unlimited_missing", path, { count: 1 });
     expect((await entitlements()).entitlements[1]).not.toHaveProperty("entitlement_limit_max");
+    await setFault("unlimited_null", path, { count: 1 });
     expect((await entitlements()).entitlements[1].entitlement_limit_max).toBeNull();
     await setFault("unlimited_max_int", path, { count: 1 });
     const { entitlements: rows } = await entitlements();

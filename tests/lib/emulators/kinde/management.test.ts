@@ -56,13 +56,13 @@ describe("entitlements", () => {
   const read = async (query = "") =>
     (await call(`/api/v1/billing/entitlements?customer_id=${customer.customerId}${query}`)).json;
 
-  test("contain the plan's limits, with null for no maximum", async () => {
+  test("contain the plan's limits, with 2147483647 for no maximum and no name for no price", async () => {
     const json = await read("&expand=plans");
     expect(json).toMatchObject({ code: "OK", message: "Success", has_more: false });
     expect(json.plans).toEqual([{ code: "customer_free_plan", subscribed_on: "2026-10-05T09:00:00.000Z" }]);
     expect(json.entitlements).toMatchObject([
-      { feature_code: "tokens", entitlement_limit_max: 10_000, entitlement_limit_min: 0 },
-      { feature_code: "clicks", entitlement_limit_max: null },
+      { feature_code: "tokens", price_name: null, entitlement_limit_max: 10_000, entitlement_limit_min: 0 },
+      { feature_code: "clicks", entitlement_limit_max: 2_147_483_647 },
     ]);
     expect((await read()).plans).toBeUndefined();
   });

@@ -36,6 +36,10 @@ async function read(query = "", agreementId = customer.agreementId) {
 }
 
 describe("writing usage", () => {
+  test("a value can be a number", async () => {
+    expect((await write(5)).json.current_usage).toBe(5);
+  });
+
   test("absolute sets the total, delta adds to it, and each write creates a record", async () => {
     expect((await read()).current_usage).toBe(0);
     const { json } = await write("100");
@@ -147,7 +151,7 @@ describe("a plan change", () => {
 
 describe("strict mode rejects", () => {
   test.each([
-    ["a number", { meter_value: 5 }, "METER_VALUE_INVALID"],
+    ["a total of 0", { meter_value: "0" }, "METER_VALUE_INVALID"],
     [
       "the non-numeric value from the specification's example",
       { meter_value: "pro_gym" },
@@ -185,11 +189,11 @@ describe("strict mode rejects", () => {
     expect((await write("1", {}, "agreement_0")).status).toBe(404);
   });
 
-  test("what lenient mode accepts: a numeric value, and a missing type, which means absolute", async () => {
+  test("what lenient mode accepts: a missing type, which means absolute", async () => {
     const lenient = await openEmulator({ env: { KINDE_EMULATOR_STRICT: "off" } });
     call = await machineCaller(lenient.url);
     customer = await addCustomer(lenient.url, "a@example.com");
-    expect((await write(5, { meter_type_code: undefined })).status).toBe(200);
+    expect((await write("5", { meter_type_code: undefined })).status).toBe(200);
     expect((await read()).current_usage).toBe(5);
     await lenient.close();
   });
