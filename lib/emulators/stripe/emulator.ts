@@ -123,8 +123,9 @@ export class StripeEmulator extends StripeApi {
     });
   }
 
-  applyCoupon(subscription: Subscription, percentOff: number): Event {
-    return this.update(subscription, { discounts: [this.addDiscount(percentOff)] });
+  /** With `months`, the coupon is a repeating one, which ends that long after now. */
+  applyCoupon(subscription: Subscription, percentOff: number, months?: number): Event {
+    return this.update(subscription, { discounts: [this.addDiscount(percentOff, months)] });
   }
 
   /** Pauses payment collection, or resumes it if `behavior` is null. */

@@ -80,10 +80,24 @@ export const INVOICE_ROUTES: Readonly<Record<string, Handler<unknown>>> = {
       return item;
     },
   ),
-  // A coupon shares its id with its discount. Subscriptions keep the discount after the coupon is deleted.
+  // A coupon is stored as a discount, which each redemption copies. Subscriptions keep theirs after it is deleted.
   "POST coupons": route(
-    z.strictObject({ name: text, percent_off: integer, duration: z.literal("forever") }),
-    (account, params) => ({ id: account.addDiscount(params.percent_off), object: "coupon", ...params }),
+    z
+      .strictObject({
+        name: text,
+        percent_off: integer,
+        duration: z.enum(["forever", "repeating"]),
+        duration_in_months: integer.optional(),
+      })
+      .refine(
+        (each) => (each.duration === "repeating") === "duration_in_months" in each,
+        "only a repeating coupon has duration_in_months",
+      ),
+    (account, params) => ({
+      id: account.addDiscount(params.percent_off, params.duration_in_months),
+      object: "coupon",
+      ...params,
+    }),
   ),
   "DELETE coupons/:id": route(noParams, ({ discounts }, _, id) => ({
     id: findOrThrow(discounts, "coupon", id).id,

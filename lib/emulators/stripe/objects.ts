@@ -152,6 +152,7 @@ export interface Invoice extends Pick<
   | "amount_paid"
   | "amount_remaining"
   | "attempt_count"
+  | "attempted"
   | "automatically_finalizes_at"
   | "billing_reason"
   | "collection_method"

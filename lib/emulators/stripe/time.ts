@@ -2,7 +2,7 @@ import type { Account } from "./account.ts";
 import { closeInvoice, draftInvoice, finalizeDraftInvoice, paymentOf, subscriptionOf } from "./invoices.ts";
 import { feeLines, pendingItemsOf } from "./lines.ts";
 import type { Invoice, Subscription } from "./objects.ts";
-import { PAYMENT_WAIT_SECONDS, periodAt, periodEnd } from "./periods.ts";
+import { PAYMENT_WAIT_SECONDS, periodAt, periodEnd, SECONDS_PER_DAY } from "./periods.ts";
 import { enterPhase, releaseSchedule } from "./schedules.ts";
 import { finalUsageParts, discardPendingUpdate, endSubscription, hasEnded } from "./subscriptions.ts";
 
@@ -50,6 +50,14 @@ function* tasksOf(account: Account): Generator<Task> {
       cancel_at: cancelAt,
       schedule,
     } = subscription;
+    for (const { id, end } of account.discounts)
+      if (end !== undefined && subscription.discounts.includes(id))
+        yield [
+          end,
+          () =>
+            account.update(subscription, { discounts: subscription.discounts.filter((each) => each !== id) }),
+        ];
+    if (status === "past_due") yield* lastRetries(account, subscription);
     if (pending !== null) yield [pending.expires_at, () => discardPendingUpdate(account, subscription)];
     if (
       invoice?.status === "open" &&
@@ -65,6 +73,16 @@ function* tasksOf(account: Account): Generator<Task> {
       Math.min(periodEnd(subscription, "min"), schedule?.current_phase.end_date ?? Infinity),
       () => advance(account, subscription),
     ];
+  }
+}
+
+function* lastRetries(account: Account, subscription: Subscription): Generator<Task> {
+  const { invoices, unpaidAfterDays: days } = account;
+  if (days === null) return;
+  for (const invoice of invoices) {
+    const { finalized_at: finalizedAt } = invoice.status_transitions;
+    if (subscriptionOf(invoice) === subscription && invoice.status === "open" && finalizedAt !== null)
+      yield [finalizedAt + days * SECONDS_PER_DAY, () => account.update(subscription, { status: "unpaid" })];
   }
 }
 

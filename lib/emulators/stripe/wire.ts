@@ -117,17 +117,21 @@ export function checkExpansion(path: string): void {
   const last = keys.at(-1) ?? "";
   if (keys.length > EXPAND_LEVELS_MAX)
     throw new Refusal(`You cannot expand more than ${EXPAND_LEVELS_MAX} levels: ${path}`);
-  if (last !== "tiers" && !REFERENCES.has(last))
+  if (last !== "tiers" && last !== "discounts" && !REFERENCES.has(last))
     throw new Refusal(`This property cannot be expanded: ${path}`);
 }
 
 /**
  * Returns a copy of an object as Stripe sends it: references become ids and `tiers` is omitted, unless `expand` names
- * them.
+ * them. Discounts are stored as ids, which `viewDiscount` expands.
  */
-export function toWire(object: object, expand: readonly string[] = []): object {
+export function toWire(
+  object: object,
+  expand: readonly string[] = [],
+  viewDiscount?: (id: string) => object,
+): object {
   if (Array.isArray(object))
-    return object.map((each) => (typeof each === "object" ? toWire(each, expand) : each));
+    return object.map((each) => (typeof each === "object" ? toWire(each, expand, viewDiscount) : each));
   const copy: Record<string, unknown> = {};
   for (const [key, value] of Object.entries(object)) {
     const below = expand
@@ -136,10 +140,11 @@ export function toWire(object: object, expand: readonly string[] = []): object {
     if (typeof value !== "object" || value === null) copy[key] = value;
     else if (key === "internal" || (key === "tiers" && below.length === 0)) continue;
     else if (REFERENCES.has(key) && below.length === 0) copy[key] = value.id;
+    else if (key === "discounts" && below.length > 0 && viewDiscount) copy[key] = value.map(viewDiscount);
     else if (key === "lines") copy[key] = toWire(listPage(value.data), below);
     else if (key === "items" && "data" in value)
-      copy[key] = toWire(listPage(value.data, { limit: Infinity }), below);
-    else copy[key] = toWire(value, below);
+      copy[key] = toWire(listPage(value.data, { limit: Infinity }), below, viewDiscount);
+    else copy[key] = toWire(value, below, viewDiscount);
   }
   return copy;
 }
