@@ -92,7 +92,7 @@ export const save = internalMutation({
     if (isLinked) await ctx.db.patch(reads._id, { balance: balance && { ...balance, stripeCustomerId } });
     const topUp = account && (await findTopUpRule(ctx, account));
     const listedIds = new Set((await listPlans(ctx)).flatMap(({ stripePriceIds = [] }) => stripePriceIds));
-    for (const { details, subscription, finalizedAtMs, isUnpaid, ...header } of invoices) {
+    for (const { details, subscription, latestOf, finalizedAtMs, isUnpaid, ...header } of invoices) {
       const before = await findInvoice(ctx, accountId, header.id);
       // An unpaid invoice counts as a debt if a plan lists one of its prices. An existing debt still counts after that
       // plan is deleted.
@@ -125,6 +125,8 @@ export const save = internalMutation({
         await ctx.db.patch(topUp._id, { unpaid: { ...topUp.unpaid, url: row.url } });
       if (counts && header.isRenewal)
         await reviewUncollected(ctx, row, subscription?.status === "active", nowMs);
+      if (latestOf)
+        await reviewBlocked(ctx, row, latestOf.subscriptionId, !!counts && latestOf.isBlocked, nowMs);
     }
     for (const draft of await invoicesWithStatus(ctx, accountId, "draft"))
       if (draft.stripeCustomerId === stripeCustomerId && !draftIds.includes(draft.id))
@@ -169,4 +171,26 @@ async function reviewUncollected(
       { actor: "Stripe", note: `the invoice is now ${status}` },
       nowMs,
     );
+}
+
+/** Opens or withdraws the review of an unpaid subscription that no payment can resume. `latest` is its latest invoice. */
+async function reviewBlocked(
+  ctx: MutationCtx,
+  latest: Row,
+  subscriptionId: string,
+  isBlocked: boolean,
+  nowMs: number,
+): Promise<void> {
+  const [amount, url] = [
+    formatMoney(latest.total, latest.currency),
+    dashboardUrl(process.env, `invoices/${latest.id}`),
+  ];
+  const about = { subject: subscriptionId, accountId: latest.accountId };
+  await setReviewFinding(
+    ctx,
+    "stripe_subscription_blocked",
+    about,
+    isBlocked ? { subscriptionId, amount, url } : null,
+    nowMs,
+  );
 }

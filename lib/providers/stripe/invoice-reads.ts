@@ -56,6 +56,7 @@ export async function readInvoicesAndBalance(
     const header = headerOf(invoice, nowMs);
     invoices.push({
       ...header,
+      latestOf: latestOf(invoice, listed),
       isUnpaid: header.isUnpaid && !(await isBeingPaid(stripe, invoice)),
       details:
         stored.get(header.id) === header.credited
@@ -71,10 +72,27 @@ export async function readInvoicesAndBalance(
   return { invoices, balance: { amount: amountOf(owner.balance, currency), currency } };
 }
 
+/**
+ * An unpaid subscription resumes only when its latest invoice is paid, and Stripe finalizes none of its new drafts. So
+ * without an open invoice, the customer can neither resume the subscription nor buy another.
+ */
+function latestOf(invoice: Stripe.Invoice, all: readonly Stripe.Invoice[]): FetchedInvoice["latestOf"] {
+  const subscription = subscriptionOf(invoice);
+  if (subscription?.latest_invoice !== invoice.id) return undefined;
+  const isPayable = all.some(
+    (each) => each.status === "open" && subscriptionOf(each)?.id === subscription.id,
+  );
+  const isBlocked = subscription.status === "unpaid" && invoice.status === "draft" && !isPayable;
+  return { subscriptionId: subscription.id, isBlocked };
+}
+
+const subscriptionOf = ({ parent }: Stripe.Invoice): Stripe.Subscription | undefined =>
+  expandedObject(parent?.subscription_details?.subscription);
+
 function headerOf(invoice: Stripe.Invoice, nowMs: number): FetchedInvoice {
   const { id, number, status, currency, billing_reason: reason, due_date: dueDate } = invoice;
   const finalizedAt = invoice.status_transitions.finalized_at;
-  const subscription = expandedObject(invoice.parent?.subscription_details?.subscription);
+  const subscription = subscriptionOf(invoice);
   const isPendingUpdate =
     status === "open" &&
     reason === "subscription_update" &&

@@ -86,6 +86,8 @@ export const fetchedInvoiceValidator = headerValidator.extend({
   /** The invoice is still open after a failed payment or after its due date, and no payment is in progress. */
   isUnpaid: v.boolean(),
   subscription: v.optional(v.object({ status: v.string(), priceIds: v.array(v.string()) })),
+  /** Set on a subscription's latest invoice. `isBlocked` means that the subscription stays unpaid until the seller acts. */
+  latestOf: v.optional(v.object({ subscriptionId: v.string(), isBlocked: v.boolean() })),
   /** Omitted if the stored details are still current. */
   details: v.optional(
     v.object({ lines: v.array(fetchedInvoiceLineValidator), unassignedCredit: v.string() }),

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { finalizeDraftInvoice } from "../../../lib/emulators/stripe/invoices.ts";
 import { DAY_MS } from "../../../lib/shared/durations.ts";
 import { openSubscriber } from "./subscriber.ts";
 
@@ -158,4 +159,70 @@ test("attach finds a failed renewal before Stripe's events arrive", async () => 
     outcome: "payment_required",
     url: subscription.latest_invoice!.hosted_invoice_url,
   });
+});
+
+/** Opens a debtor whose subscription became unpaid, and that has entered `periods` more periods since. */
+async function openUnpaid(periods: number) {
+  const shop = await openDebtor();
+  await shop.deliver([shop.stripe.update(shop.subscription, { status: "unpaid" })]);
+  for (let period = 0; period < periods; period++) await shop.days(31);
+  const blocked = async () =>
+    (await shop.reviews()).filter(({ kind }: { kind: string }) => kind === "stripe_subscription_blocked");
+  return { ...shop, blocked };
+}
+
+const finalize: Act = ({ stripe, subscription }) =>
+  finalizeDraftInvoice(stripe, subscription.latest_invoice!);
+
+test.each<[string, number, Act, string]>([
+  ["its newest draft is finalized and paid", 1, finalize, "team"],
+  ["only the newest of two drafts is finalized and paid", 2, finalize, "team"],
+  [
+    "it is canceled, and the customer buys again",
+    1,
+    async ({ acme, ok }) => (await ok(acme.cancel())) && acme.subscribe("pro"),
+    "pro",
+  ],
+  [
+    "its Stripe customer is deleted",
+    1,
+    ({ stripe, subscription }) => stripe.deleteCustomer(subscription.customer),
+    "free",
+  ],
+])(
+  "an unpaid subscription that was paid too late has a review until %s",
+  async (_, periods, remedy, plan) => {
+    const shop = await openUnpaid(periods);
+    const { acme, subscription, blocked } = shop;
+    expect(await blocked()).toEqual([]);
+    await pay(shop);
+    await shop.deliver();
+    expect((await acme.get()).plan).toBe("free");
+    expect(await blocked()).toMatchObject([
+      {
+        subject: subscription.id,
+        detail: expect.stringContaining(`invoices/${subscription.latest_invoice!.id}`),
+      },
+    ]);
+    await remedy(shop);
+    await shop.deliver();
+    expect([(await acme.get()).plan, await blocked()]).toEqual([plan, []]);
+  },
+);
+
+test("an unpaid subscription that is paid within its period resumes without a review", async () => {
+  const shop = await openUnpaid(0);
+  await pay(shop);
+  await shop.deliver();
+  expect([(await shop.acme.get()).plan, await shop.blocked()]).toEqual(["team", []]);
+});
+
+test("an accepted review of an unpaid subscription does not return with its next draft", async () => {
+  const shop = await openUnpaid(1);
+  await pay(shop);
+  await shop.deliver();
+  const [{ id }] = await shop.blocked();
+  await shop.ok(shop.operator(`POST /ops/reviews/${id}/decide`, { decision: "accept", note: "Left" }));
+  await shop.days(31);
+  expect(await shop.blocked()).toEqual([]);
 });
