@@ -226,3 +226,16 @@ test("an accepted review of an unpaid subscription does not return with its next
   await shop.days(31);
   expect(await shop.blocked()).toEqual([]);
 });
+
+test("a renewal that waits for 3-D Secure is a debt, although Stripe has counted no attempt", async () => {
+  const shop = await openSubscriber();
+  shop.decline();
+  await shop.tick(31 * DAY_MS);
+  const debt = Object.assign(shop.subscription.latest_invoice!, { attempt_count: 0 });
+  shop.stripe.cancel(shop.subscription);
+  await shop.deliver();
+  expect(await shop.isBlocked()).toBe(true);
+  shop.stripe.pay(debt);
+  await shop.deliver();
+  expect(await shop.isBlocked()).toBe(false);
+});
