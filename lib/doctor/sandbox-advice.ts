@@ -41,6 +41,10 @@ export const ADVICE = {
   "yearly cancellation": "avoid cancelling yearly plans through Holdfast",
   "yearly renewal": YEARLY,
 
+  "downgrade at a coupon's end": "avoid coupons that last a number of months",
+  "change to a monthly fee": "avoid changes from a yearly to a monthly plan",
+  "unpaid subscription": "avoid marking subscriptions as unpaid, and let Stripe cancel them instead",
+
   "declined upgrade": "avoid upgrades from plans with usage prices",
   "declined seat": "avoid adding seats on plans with usage prices",
   "taxed downgrade": "avoid downgrades and removed seats with automatic tax",

@@ -3,6 +3,7 @@ import { checkCheckout } from "./sandbox-checkout.ts";
 import { checkInvoicing } from "./sandbox-invoices.ts";
 import { checkSubscriptionItems } from "./sandbox-items.ts";
 import { checkMeters } from "./sandbox-meters.ts";
+import { checkUnusualRenewals } from "./sandbox-renewals.ts";
 import type { SandboxRun } from "./sandbox-run.ts";
 import { checkRunningYear } from "./sandbox-running-year.ts";
 import { checkSubscriptions } from "./sandbox-subscriptions.ts";
@@ -20,6 +21,7 @@ const GROUPS: readonly ((run: SandboxRun, meterId: string) => Promise<void>)[] =
   checkSubscriptions,
   checkYearlyPlans,
   checkRunningYear,
+  checkUnusualRenewals,
   checkInvoicing,
   checkSubscriptionItems,
   checkAddOns,

@@ -13,11 +13,12 @@ export type Quirk = (stripe: StripeEmulator, form: URLSearchParams) => unknown;
 /**
  * Gives an emulator the endpoints of test clocks. The checks use one at a time, so the emulator's own clock stands for
  * it: `freeze` must set that clock, or release it for null. As at Stripe, a clock advances by at most two intervals, and
- * its customers are deleted with it.
+ * its customers are deleted with it. A subscription becomes unpaid three weeks after a failed payment.
  */
 export function addTestClocks(stripe: StripeEmulator, freeze: (ms: number | null) => void): void {
   const { fetch: respond } = stripe;
   let firstCustomer = 0;
+  stripe.unpaidAfterDays = 21;
   const withClocks: typeof respond = async (input, init) => {
     const response = await respond(input, init);
     const { url, method } = new Request(input, init);
