@@ -5,10 +5,13 @@ import * as values from "convex/values";
 import { convexTest } from "convex-test";
 import { transformSync } from "esbuild";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { DEFAULT_ORGANIZATION } from "../../../lib/emulators/kinde/claims.ts";
 import * as sdk from "../../../lib/sdk/index.ts";
 import { DAY_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
 import { startHoldfast } from "../../../lib/testing/start-holdfast.ts";
 import { openReceiver } from "../../helpers/product.ts";
+import { addCustomer, controlCaller, machineCaller } from "../emulators/kinde/calls.ts";
+import { EMULATOR_ENV, openEmulator, type TestEmulator } from "../emulators/kinde/emulator-server.ts";
 
 const IMPORTS: Record<string, object> = {
   "@holdfast/sdk": sdk,
@@ -29,11 +32,16 @@ const { makeFunctionReference: reference } = server;
 const mine = reference<"query">("billing:mine");
 const signIn = reference<"action">("holdfast:signIn");
 
-/** Returns the guide's code blocks, keyed by the file path in each block's first line. */
-function filesOfGuide() {
+/**
+ * Returns the guide's code blocks, keyed by the file path in each block's first line. With Kinde, the blocks of its
+ * section replace the earlier ones.
+ */
+function filesOfGuide(hasKinde: boolean) {
   const guide = readFileSync(join(import.meta.dirname, "../../../docs/convex-app.md"), "utf8");
   const imports = { ...IMPORTS };
-  const files = [...guide.matchAll(/```ts\n\/\/ convex\/(\S+)\.ts\n(.*?)```/gs)].map(([, name, source]) => {
+  const text = hasKinde ? guide : guide.split("## Next.js and Kinde")[0]!;
+  const blocks = [...text.matchAll(/```ts\n\/\/ convex\/(\S+)\.ts\n(.*?)```/gs)];
+  const files = [...new Map(blocks.map(([, name, source]) => [name, source]))].map(([name, source]) => {
     const loaded = { exports: {} };
     const { code } = transformSync(source!, { loader: "ts", format: "cjs" });
     // oxlint-disable-next-line no-new-func, typescript/no-implied-eval -- the guide's code is the subject of the test
@@ -45,8 +53,9 @@ function filesOfGuide() {
 }
 
 /** Starts Holdfast and the guide's app. Events wait in `receiver` until a test delivers them. */
-async function openApp() {
-  const [holdfast, receiver] = await Promise.all([startHoldfast(), openReceiver()]);
+async function openApp(kinde?: TestEmulator) {
+  const options = kinde && { startMs: kinde.nowMs(), env: { ...EMULATOR_ENV, KINDE_ISSUER_URL: kinde.url } };
+  const [holdfast, receiver] = await Promise.all([startHoldfast(options), openReceiver()]);
   onTestFinished(() => holdfast.close());
   const client = new sdk.Holdfast(holdfast);
   const operator = new sdk.Holdfast({ ...holdfast, apiKey: holdfast.operatorKey });
@@ -55,7 +64,8 @@ async function openApp() {
     limits: { tokens: units * 10 },
     caps: [{ key: "daily", units, per: "day", counts: "plan" } as const],
   });
-  await operator.call("pushPriceList", { plans: { free: plan("Free", 1000), pro: plan("Pro", 5000) } });
+  if (kinde === undefined)
+    await operator.call("pushPriceList", { plans: { free: plan("Free", 1000), pro: plan("Pro", 5000) } });
   const { secret } = await operator.call("createWebhookEndpoint", {
     url: receiver.url,
     events: ["customer.updated", "job.expired"],
@@ -65,7 +75,7 @@ async function openApp() {
   vi.stubEnv("HOLDFAST_API_KEY", holdfast.apiKey);
   vi.stubEnv("HOLDFAST_WEBHOOK_SECRET", secret);
   onTestFinished(() => void vi.unstubAllEnvs());
-  const files = filesOfGuide();
+  const files = filesOfGuide(kinde !== undefined);
   const app = convexTest((await files["convex/schema.ts"]()).default, files);
   const ann = app.withIdentity({ subject: "ann" });
   const deliver = async (request: RequestInit | undefined) =>
@@ -146,4 +156,45 @@ test("a delivery that fails verification gets a 400, and a missing secret is sti
   expect(await ann.query(mine, {})).toBeNull();
   vi.stubEnv("HOLDFAST_WEBHOOK_SECRET", undefined);
   await expect(deliver(request)).rejects.toThrow("signing secret");
+});
+
+test.each([
+  ["a user of an organization is billed alone if teams are not billed", "", "own", "user"],
+  ["a member of the default organization is billed alone", DEFAULT_ORGANIZATION.code, "default", "user"],
+  ["the members of a team share its plan", DEFAULT_ORGANIZATION.code, "own", "team"],
+])("with Kinde, %s", async (_title, defaultOrg, org, payer) => {
+  const kinde = await openEmulator();
+  onTestFinished(() => kinde.close());
+  const control = controlCaller(kinde.url);
+  const user = await addCustomer(kinde.url, "ann@example.com");
+  const { organization, agreement } = (await control("/control/organizations", { name: "Acme" })).json;
+  const [path, agreementId] =
+    payer === "team"
+      ? [`organizations/${organization.code}`, agreement.id]
+      : [`users/${user.userId}`, user.agreementId];
+  const { holdfast, receiver, app } = await openApp(kinde);
+  vi.stubEnv("KINDE_DEFAULT_ORG_CODE", defaultOrg);
+  const org_code = org === "own" ? organization.code : DEFAULT_ORGANIZATION.code;
+  const ann = app.withIdentity({ subject: user.userId, org_code });
+  const advance = async (ms: number): Promise<void> => {
+    kinde.advance(ms);
+    await holdfast.advanceMs(ms);
+  };
+
+  await ann.action(signIn, {});
+  expect(await ann.query(mine, {})).toMatchObject({ plan: "customer_free_plan", balance: 10_000 });
+  await ann.action(reference<"action">("holdfast:work"), {});
+  await expect.poll(async () => (await ann.query(mine, {})).balance).toBe(9900);
+  const colleague = await app.withIdentity({ subject: "kp_bob", org_code }).query(mine, {});
+  expect(colleague?.balance).toBe(payer === "team" ? 9900 : undefined);
+
+  await advance(3 * MINUTE_MS);
+  const meter = `/api/v1/billing/meter_usage?customer_agreement_id=${agreementId}&feature_code=tokens`;
+  expect((await (await machineCaller(kinde.url))(meter)).json.current_usage).toBe(100);
+  await control(`/control/${path}/plan`, { planKey: "customer_pro_plan" });
+  await advance(MINUTE_MS);
+  await ann.action(signIn, {});
+  expect(await ann.query(mine, {})).toMatchObject({ balance: 99_900 });
+  await advance(3 * MINUTE_MS);
+  expect(receiver.requests.at(-1)?.body).toContain("customer_pro_plan");
 });
