@@ -25,6 +25,11 @@ export function checkPeriod(run: KindeRun, { agreement, subscribedAtMs }: Subjec
 
 function evaluatePeriod(agreement: Agreement, subscribedAtMs: number | null, nowMs: number): SandboxFinding {
   const { periodStartMs: startMs, periodEndMs: endMs } = agreement;
+  if (startMs === null && endMs === null && nowMs - (subscribedAtMs ?? 0) <= TRIAL_MS_MAX)
+    return skipped(
+      "Kinde gives no period, which Holdfast handles only during a trial",
+      "run the command again for a customer that is not in a trial; if it has no period either, compare each invoice with Holdfast's statement",
+    );
   if (startMs === null || endMs === null)
     return checkAssumption(
       false,

@@ -1,6 +1,7 @@
 import { describe, expect, onTestFinished, test } from "vitest";
 import { checkKindeTenant, type KindeSandboxRequest } from "../../../lib/doctor/kinde-sandbox/tenant.ts";
 import type { DoctorStep } from "../../../lib/doctor/report.ts";
+import { DEFAULT_CATALOGUE_FILE, readCatalogue } from "../../../lib/emulators/kinde/catalogue.ts";
 import { createKindeClient } from "../../../lib/providers/kinde/client.ts";
 import { DAY_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
 import { runScript } from "../../scripts/run-script.ts";
@@ -25,6 +26,8 @@ const TAKEN = { status: 200, json: {} };
 interface TenantOptions {
   readonly owner?: "user" | "team";
   readonly planChange?: "same_cycle" | "new_cycle";
+  /** Gives every plan a trial of 14 days, which Kinde shows in this way. */
+  readonly trialPeriod?: "trial" | "month" | "none";
   readonly quirk?: TenantQuirk;
   /** The test customer's usage before the run. */
   readonly usedUnits?: number;
@@ -36,11 +39,19 @@ interface TenantOptions {
 async function openTenant({
   owner = "user",
   planChange = "same_cycle",
+  trialPeriod,
   quirk,
   usedUnits,
   startMs,
 }: TenantOptions = {}) {
-  const emulator = await openEmulator({ env: { KINDE_EMULATOR_PLAN_CHANGE: planChange } });
+  const catalogue = readCatalogue(DEFAULT_CATALOGUE_FILE);
+  const emulator = await openEmulator({
+    env: { KINDE_EMULATOR_PLAN_CHANGE: planChange, KINDE_EMULATOR_TRIAL_PERIOD: trialPeriod ?? "trial" },
+    catalogue: {
+      ...catalogue,
+      plans: catalogue.plans.map((plan) => ({ ...plan, trialDays: trialPeriod && 14 })),
+    },
+  });
   onTestFinished(() => emulator.close());
   if (startMs !== undefined) emulator.advance(startMs - emulator.nowMs());
   const user = await addCustomer(emulator.url, "ann@example.com");
@@ -137,13 +148,23 @@ describe("a sound tenant", () => {
   ] as const)(
     "passes for a %s with %s, and announces its writes first",
     async (owner, planChange, change) => {
-      const tenant = await openTenant({ owner, planChange, quirk: writing([0], async () => REFUSED) });
+      const tenant = await openTenant({ owner, planChange });
       const { failed, skipped, detail } = await tenant.run({ planKey: PRO });
       expect([failed, skipped]).toEqual([[], []]);
       expect(detail("plan change")).toMatch(change);
       expect(tenant.events).toEqual(["said", "said", "said", "3", "3", "2", "0", "1", PRO]);
     },
   );
+
+  test.each([
+    ["trial", "same_cycle", []],
+    ["trial", "new_cycle", []],
+    ["month", "same_cycle", []],
+    ["none", "same_cycle", ["period"]],
+  ] as const)("passes in a trial that is shown as %s, with %s", async (trialPeriod, planChange, expected) => {
+    const { failed, skipped } = await (await openTenant({ trialPeriod, planChange })).run({ planKey: PRO });
+    expect([failed, skipped]).toEqual([[], expected]);
+  });
 
   test("passes if it takes a total of 0, and then keeps no unit", async () => {
     const zeroed = editing("GET meter_usage", () => ({ current_usage: 0 }));
@@ -161,7 +182,6 @@ describe("a sound tenant", () => {
   const unpriced = { status: 400, json: { errors: [{ code: "meter_not_found" }] } };
   let staleReads = 2;
   test.each<[string, TenantQuirk]>([
-    ["a trial of 14 days", period(SUBSCRIBED, "2026-10-19T09:00:00Z")],
     ["a month from the last day of a short month", period("2026-09-30T09:00:00Z", "2026-10-31T09:00:00Z")],
     ["an unpriced feature", writing([1, 2, 3], ({ forward }) => forward().then(() => unpriced))],
     [
@@ -197,6 +217,12 @@ describe("a tenant that breaks an assumption", () => {
     ["has daily periods", period("2026-10-06T09:00:00Z", "2026-10-07T09:00:00Z"), ["period"]],
   ])("fails if it %s", async (_title, quirk, expected) => {
     expect((await (await openTenant({ quirk })).run()).failed).toEqual(expected);
+  });
+
+  test("fails if it gives no period long after the subscription", async () => {
+    const tenant = await openTenant({ quirk: period(null, null) });
+    tenant.emulator.advance(40 * DAY_MS);
+    expect((await tenant.run()).failed).toEqual(["period"]);
   });
 
   const CHANGE = "POST agreements";
