@@ -12,7 +12,7 @@ export interface LineKey {
   readonly priceRevision: number;
   /**
    * Set if price edits after this revision were deferred to the next cycle. The line then uses this revision's prices,
-   * plus only those later edits that took effect immediately.
+   * plus only those later edits that took effect immediately. Also set if the customer returned to the plan after an edit.
    */
   readonly baseRevision?: number;
   /**

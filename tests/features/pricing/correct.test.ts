@@ -692,8 +692,7 @@ const CUSTOMER_STORIES: Story[] = [
 test.each(toTestRows(PLAN_STORIES))("plan: %s", (_, story) => runStory(story));
 test.each(toTestRows(CUSTOMER_STORIES))("customer: %s", (_, story) => runStory(story));
 
-// Known bug: usage from before leaving and after returning shares one meter line, so both keep the earlier price.
-test.fails.each(
+test.each(
   toTestRows([
     [
       "a customer that returned before a deferred correction has the corrected price",
@@ -721,6 +720,19 @@ test.fails.each(
         spendTokens(100),
         fix("metered", { ...price("1"), ...FROM_NEXT_CYCLE }),
         expectTotal("5.00"),
+      ],
+    ],
+    [
+      "usage from before leaving and after returning shares its tiers",
+      { plan: "metered" },
+      [
+        day(1),
+        patchPlan("metered", tiers("0.1", "0.01")),
+        spendTokens(1000),
+        switchToPlan("free"),
+        switchToPlan("metered"),
+        spendTokens(1000),
+        expectTotal("110.00"),
       ],
     ],
   ]),
