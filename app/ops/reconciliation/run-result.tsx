@@ -67,7 +67,8 @@ function describeMeter(meter: Meter, all: readonly Meter[], planName: PlanNameLo
   const showed = meterUnits === null ? "could not be read" : `showed ${formatUnits(meterUnits)}`;
   const what = `${name}: ${isAtProvider ? "the meter" : "the local total"} ${showed} (ledger: ${formatUnits(ledgerUnits)})`;
   if (status === "repaired_and_confirmed") {
-    return `${what}. Wrote ${formatUnits(ledgerUnits)} and read back ${formatUnits(readBackUnits ?? ledgerUnits)}.`;
+    const written = formatUnits(readBackUnits ?? ledgerUnits);
+    return `${what}. Wrote ${written} and read back ${written}.`;
   }
   const cause =
     meter.verdict === "closed_cycle_drift" ? "The meter is closed and needs a decision." : meter.cause;

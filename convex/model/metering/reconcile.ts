@@ -295,8 +295,10 @@ export const settleRepair = internalMutation({
     }
     const status = statusOfRepair(repair, hasExternalProvider(account));
     const { readBackUnits } = repair;
+    const isAtMinimum = repair.kind === "seen" && readBackUnits !== totalUnits;
     return await saveReconciliationFinding(ctx, meter, account, {
       ...comparison,
+      ...(isAtMinimum && { cause: `${comparison.cause} ${MISMATCH_CAUSES.zero_rejected}` }),
       status,
       readBackUnits,
       error,

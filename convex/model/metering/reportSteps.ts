@@ -40,7 +40,7 @@ export const outcomeValidator = v.union(
 );
 
 export const meterReadingValidator = v.union(
-  v.object({ kind: v.literal("read"), totalUnits: v.number() }),
+  v.object({ kind: v.literal("read"), totalUnits: v.number(), isMinimum: v.optional(v.literal(true)) }),
   v.object({ kind: v.literal("unreadable"), error: v.string() }),
 );
 

@@ -13,9 +13,12 @@ import { type CycleTotal, currentCycleTotalOf, closingTotalOfCycle } from "./cyc
 import { type FetchedEntitlements, firstSubscribedMs } from "./entitlements.ts";
 import { limitOf } from "../../rules/billing/entitlements.ts";
 import type { Failure } from "./failure.ts";
-import type { MeterAddress } from "./meters.ts";
+import type { MeterAddress, MeterWrite } from "./meters.ts";
 import { BOUNDARY_GUARD_MS, CYCLE_MISMATCH_MS_MAX } from "../../rules/metering/report-state.ts";
 import { WAIT_MS_MAX } from "../../shared/due.ts";
+
+/** Kinde documents that a meter's value must be greater than zero. */
+const METER_UNITS_MIN = 1;
 
 export interface KindeProviderDeps {
   /** Returns an account's Kinde customer id, or null if it is not known yet. */
@@ -68,14 +71,8 @@ export function kindeProvider(client: KindeClient, { customerIdOf }: KindeProvid
         const refusal = await checkCycleStarted(client, { agreementId, featureKey }, meter);
         if (refusal !== null) return refusal;
       }
-      // Skip writing 0 if the meter already shows 0, because Kinde may reject that value.
-      if (totalUnits === 0 && (await showsTotal(client, { agreementId, featureKey }, 0)))
-        return { kind: "set" };
-      const result = await client.writeMeter({ agreementId, featureKey, totalUnits, startBeforeMs });
-      if (result.kind !== "failed") return { kind: "set" };
-      return isUnpriced(result)
-        ? await resolveUnpricedWrite(client, { agreementId, featureKey }, totalUnits, result)
-        : meterFailure(result);
+      const write = { agreementId, featureKey, totalUnits, startBeforeMs };
+      return await (totalUnits === 0 ? clearMeter(client, write) : writeTotal(client, write));
     },
 
     async readTotal(meter) {
@@ -139,6 +136,23 @@ function notWritten(reason: string): MeterFailure {
   return { kind: "failed", reason, retryAfterMs: null, committed: "no", isRefused: false };
 }
 
+async function writeTotal(client: KindeClient, write: MeterWrite): Promise<TotalWriteResult> {
+  const result = await client.writeMeter(write);
+  if (result.kind !== "failed") return { kind: "set" };
+  return isUnpriced(result) ? await resolveUnpricedWrite(client, write, result) : meterFailure(result);
+}
+
+/** Sets a meter to 0, or to `METER_UNITS_MIN` if Kinde rejects 0, so that refunded usage stays off the invoice. */
+async function clearMeter(client: KindeClient, write: MeterWrite): Promise<TotalWriteResult> {
+  const shownUnits = await shownTotal(client, write);
+  if (shownUnits === 0) return { kind: "set" };
+  const result = await writeTotal(client, write);
+  // An unreadable meter may be empty, and writing the minimum would then bill a unit.
+  if (result.kind !== "failed" || !result.isRefused || shownUnits === null) return result;
+  if (shownUnits === METER_UNITS_MIN) return { kind: "set" };
+  return await writeTotal(client, { ...write, totalUnits: METER_UNITS_MIN });
+}
+
 /**
  * Whether a write failed because the feature has no price. Kinde forwards usage to a Stripe meter, and a feature
  * without a price has no Stripe meter. Kinde users report that the write then fails with this code even though the
@@ -154,26 +168,24 @@ export function isUnpriced({ errorCode }: Failure): boolean {
  */
 async function resolveUnpricedWrite(
   client: KindeClient,
-  address: MeterAddress,
-  totalUnits: number,
+  write: MeterWrite,
   refusal: Failure,
 ): Promise<TotalWriteResult> {
-  if (await showsTotal(client, address, totalUnits)) return { kind: "set" };
+  if ((await shownTotal(client, write)) === write.totalUnits) return { kind: "set" };
   return { ...meterFailure(refusal), retryAfterMs: WAIT_MS_MAX };
 }
 
-/** Whether the meter's current total equals `totalUnits`. False if the meter cannot be read. */
-async function showsTotal(client: KindeClient, address: MeterAddress, totalUnits: number): Promise<boolean> {
+/** The meter's current total, or null if it cannot be read. */
+async function shownTotal(client: KindeClient, address: MeterAddress): Promise<number | null> {
   const result = await client.readMeter(address);
-  if (result.kind === "failed") return false;
-  const total = currentCycleTotalOf(result);
-  return total.kind === "total" && total.totalUnits === totalUnits;
+  const total = result.kind === "failed" ? null : currentCycleTotalOf(result);
+  return total?.kind === "total" ? total.totalUnits : null;
 }
 
 function readOf(total: CycleTotal): TotalReadResult {
-  return total.kind === "total"
-    ? { kind: "read", totalUnits: total.totalUnits }
-    : { kind: "untold", reason: total.reason };
+  if (total.kind === "unknown") return { kind: "untold", reason: total.reason };
+  const { totalUnits } = total;
+  return { kind: "read", totalUnits, ...(totalUnits === METER_UNITS_MIN && { isMinimum: true }) };
 }
 
 function noAgreement({ feature }: MeterRef): NoMeter {

@@ -93,7 +93,8 @@ export interface DeferredTotal {
 /** `set` means that the provider confirmed the write, or reported that it already had it. */
 export type TotalWriteResult = { readonly kind: "set" } | DeferredTotal | NoMeter | MeterFailure;
 export type TotalReadResult =
-  | { readonly kind: "read"; readonly totalUnits: number }
+  /** `isMinimum` is set if the provider may accept no lower total, so that this one stands for 0. */
+  | { readonly kind: "read"; readonly totalUnits: number; readonly isMinimum?: true }
   /** The provider responded, but the total cannot be determined from the response. Retrying would not help. */
   | { readonly kind: "untold"; readonly reason: string }
   | DeferredTotal

@@ -1,6 +1,6 @@
 import { unreachable } from "../../shared/assert.ts";
 import { formatAmount } from "../../shared/unit-text.ts";
-import type { LastReconciliation, MeterSyncState } from "./standing.ts";
+import { isAtMinimum, type LastReconciliation, type MeterSyncState } from "./standing.ts";
 
 /*
  * Explains to a customer whether the provider's meter is correct. Only reading the total back from the provider
@@ -61,6 +61,8 @@ const FAILING_THEN =
 
 function foundText(reading: ReconciledReading, standing: MeterSyncState, time: string): string {
   const { status, meterUnits, foundUnits, ledgerUnits, isSeenAgain } = reading;
+  if (isAtMinimum(reading))
+    return `Verified on ${time}: the ledger had 0, and the provider showed 1, the lowest total that it accepts.`;
   const differed = `did not match on ${time}: provider ${count(foundUnits)}, ledger ${count(ledgerUnits)}`;
   switch (status) {
     case "proven":

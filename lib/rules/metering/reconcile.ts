@@ -2,7 +2,7 @@ import { assertUnits } from "../../shared/units.ts";
 import { SECOND_MS } from "../../shared/durations.ts";
 import type { ReportDestination } from "./report.ts";
 import type { ReportState } from "./report-state.ts";
-import type { MeterReading, SendOutcome } from "./report-outcome.ts";
+import { type MeterReading, type SendOutcome, showsTotal } from "./report-outcome.ts";
 
 /*
  * The reconciler's rules for one meter. The ledger is the source of truth and the meter is a copy, so nothing here ever
@@ -31,6 +31,7 @@ export const MISMATCH_CAUSES = {
   meter_moved:
     "The meter changed without a report from this app. A report was " +
     "counted twice, or another client wrote to the meter.",
+  zero_rejected: "The provider rejects a total of 0, so the meter was set to 1.",
 } as const;
 
 export type MismatchCause = keyof typeof MISMATCH_CAUSES;
@@ -51,7 +52,7 @@ export interface MeterFacts {
 
 export interface ReconciliationDecision {
   readonly verdict: ReconciliationVerdict;
-  /** Null if the totals match, or the meter could not be read. */
+  /** Null if the totals are equal, or the meter could not be read. */
   readonly cause: MismatchCause | null;
   /** The provider's total minus the ledger's. Null if the meter could not be read. */
   readonly driftUnits: number | null;
@@ -77,6 +78,9 @@ export function decideReconciliation(facts: MeterFacts): ReconciliationDecision 
   }
   const driftUnits = provider.totalUnits - ledgerUnits;
   if (driftUnits === 0) return { verdict: "match", cause: null, driftUnits, repair: { kind: "none" } };
+  // A total of 1 that was reported as such, and refunded afterwards, is a real difference.
+  if (ledgerUnits === 0 && showsTotal(provider, 0) && facts.report.lastTotalUnits === 0)
+    return { verdict: "match", cause: "zero_rejected", driftUnits, repair: { kind: "none" } };
   const cause = causeOf(facts, provider.totalUnits);
   if (isClosed) return { verdict: "closed_cycle_drift", cause, driftUnits, repair: { kind: "review" } };
   const differs = driftUnits < 0 ? "under_billed" : "over_billed";
@@ -139,7 +143,7 @@ export function statusOfRepair({ kind }: RepairResult, isAtProvider: boolean): E
 }
 
 /**
- * Evaluates a repair. It is confirmed only if the read-back shows exactly the total that was written. One lease covers
+ * Evaluates a repair. It is confirmed only if the read-back shows the total that was written. One lease covers
  * the write and the read-back, so no report runs between them. `foundUnits` is the meter's total before the repair.
  * `reading` is null if the write cannot have arrived.
  */
@@ -150,7 +154,7 @@ export function evaluateRepair(
   reading: MeterReading | null,
 ): RepairResult {
   const readBackUnits = reading?.kind === "read" ? reading.totalUnits : null;
-  if (readBackUnits === totalUnits) return { kind: "seen", readBackUnits };
+  if (readBackUnits !== null && showsTotal(reading, totalUnits)) return { kind: "seen", readBackUnits };
   const isAsBefore = readBackUnits !== null && readBackUnits === foundUnits;
   const written = writeText(totalUnits, outcome, isAsBefore);
   if (reading === null) return { kind: "not_seen", readBackUnits, error: written };

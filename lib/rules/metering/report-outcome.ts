@@ -106,8 +106,14 @@ export function applySendOutcome(
 }
 
 export type MeterReading =
-  | { readonly kind: "read"; readonly totalUnits: number }
+  | { readonly kind: "read"; readonly totalUnits: number; readonly isMinimum?: true }
   | { readonly kind: "unreadable"; readonly error: string };
+
+/** Whether a reading is the result of writing this total. A provider that rejects 0 shows its minimum instead. */
+export function showsTotal(reading: MeterReading | null, writtenUnits: number | null): boolean {
+  if (reading?.kind !== "read") return false;
+  return reading.totalUnits === writtenUnits || (writtenUnits === 0 && reading.isMinimum === true);
+}
 
 /**
  * Confirms a write that got no response, if a read of the provider shows the total that was written. `unsure` stays
@@ -115,7 +121,7 @@ export type MeterReading =
  */
 export function confirmFromReading(state: ReportState, reading: MeterReading, atMs: number): ReportState {
   const { lastOutcome, lastTotalUnits } = state;
-  if (lastOutcome !== "unknown" || reading.kind !== "read" || reading.totalUnits !== lastTotalUnits)
+  if (lastOutcome !== "unknown" || lastTotalUnits === null || !showsTotal(reading, lastTotalUnits))
     return state;
   return { ...state, confirmed: { totalUnits: lastTotalUnits, atMs }, lastOutcome: "confirmed", error: null };
 }
@@ -146,7 +152,7 @@ export function applyReadBack(
   if (state.version !== version || pending !== null || state.unsure === null) return { kind: "stale" };
   const { readerUntilMs: _, ...unsure } = state.unsure;
   const { reading, sentAtMs } = read;
-  if (reading.kind === "read" && reading.totalUnits === lastTotalUnits) {
+  if (lastTotalUnits !== null && showsTotal(reading, lastTotalUnits)) {
     const confirmed = { totalUnits: lastTotalUnits, atMs: sentAtMs };
     const right: ReportState = { ...state, confirmed, lastOutcome: "confirmed", error: null };
     const readAgain = (atMs: number, seen: object): ReportUpdate =>

@@ -72,6 +72,12 @@ export function needsAttention(standing: MeterSyncState): boolean {
   return ["failing", "unreadable", "error", "needs_review"].includes(standing);
 }
 
+/** Whether a verified meter shows the provider's minimum, because the provider rejects the ledger's total of 0. */
+export function isAtMinimum({ status, ledgerUnits, meterUnits }: LastReconciliation): boolean {
+  const isVerified = status === "proven" || status === "repaired_and_confirmed";
+  return isVerified && ledgerUnits === 0 && meterUnits === 1;
+}
+
 export function meterSyncStateOf(facts: MeterSyncFacts): MeterSyncState {
   if (!facts.isMetered) return "unmetered";
   const standing = standingOfTotal(facts);
@@ -98,7 +104,8 @@ function standingOfTotal({
     }
     const isOvertaken = isConfirmed && sent.atMs > reading.atMs;
     if ((status === "error" || status === "unreadable") && !isOvertaken) return status;
-    if (reading.meterUnits === ledgerUnits && reading.ledgerUnits === ledgerUnits) {
+    const isShown = reading.meterUnits === ledgerUnits || isAtMinimum(reading);
+    if (isShown && reading.ledgerUnits === ledgerUnits) {
       return status === "repaired_and_confirmed" && !reading.isSeenAgain ? "repaired" : "proven";
     }
   }

@@ -105,7 +105,7 @@ export const METER_REVIEW_DEFINITIONS = {
   zero_rejected: defineReviewKind<{ meter: string; error: string | null }>({
     name: "Meter cannot be reset to 0",
     about:
-      "The ledger has no usage for this meter, but the provider rejects a total of 0 and may bill the old total. Correct the meter or the invoice at the provider. Retries continue.",
+      "The ledger has no usage for this meter, but the provider rejects a total of 0, and the meter could not be set to 1 instead. The old total may be billed. Correct the meter or the invoice at the provider. Retries continue.",
     describe: ({ meter, error }) => `The provider rejected a total of 0 for ${meter}: ${error}`,
     evidence: "meter",
   }),
