@@ -5,7 +5,7 @@ import { must } from "../lib/shared/assert";
 import { internal } from "./_generated/api";
 import { internalMutation, internalQuery } from "./_generated/server";
 import { pagedMutation } from "./lib/background";
-import { followProviderPeriod } from "./model/customers/providerPeriod";
+import { followProviderPeriod, saveMissingPeriod } from "./model/customers/providerPeriod";
 import { freezeAnchor, needsAnchorFromProvider, setAnchorFromSubscription } from "./model/ledger/cycleAnchor";
 import { agreementsOf } from "./lib/lookups";
 import { queueReopenedMeters } from "./model/ledger/meters";
@@ -13,6 +13,7 @@ import { findAgreement } from "./model/ledger/meterState";
 import {
   listedAgreementValidator,
   accountProviderValidator,
+  providerPeriodValidator,
   agreementsFromEvents,
   reassignEntryBatch,
 } from "./model/ledger/agreements";
@@ -44,7 +45,7 @@ export const learn = internalMutation({
     listed: v.array(listedAgreementValidator),
     /** The start of the provider's cycles, or null if the provider did not report it. */
     anchorMs: v.union(v.number(), v.null()),
-    period: v.optional(v.object({ agreementId: v.string(), startMs: v.number(), endMs: v.number() })),
+    period: v.optional(providerPeriodValidator),
   },
   returns: v.null(),
   handler: async (ctx, { accountId, sentAtMs, listed, anchorMs, period }) => {
@@ -89,7 +90,8 @@ export const learn = internalMutation({
       await ctx.db.patch(accountId, { noAgreementAtMs: sentAtMs });
     }
     let { changedFromMs } = changes;
-    if (period !== undefined && (await followProviderPeriod(ctx, account, period, Date.now()))) {
+    if (period === undefined) await saveMissingPeriod(ctx, account, listed, sentAtMs);
+    else if (await followProviderPeriod(ctx, account, period, Date.now())) {
       account = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
       changedFromMs = Math.min(changedFromMs ?? Infinity, period.startMs);
     }

@@ -11,7 +11,8 @@ import { allowances } from "./model/accounts/allowances";
 import { internal } from "./_generated/api";
 import { internalMutation, internalQuery } from "./_generated/server";
 import { customerState } from "./model/inbox/customerState";
-import { reviewCycleMismatch } from "./model/ledger/cycleAnchor";
+import { providerPeriodValidator } from "./model/ledger/agreements";
+import { checkProviderPeriod } from "./model/ledger/cycleAnchor";
 import { writeEffects } from "./model/inbox/effects";
 import { operatorQuery } from "./lib/functions";
 import { refuse } from "./lib/refuse";
@@ -88,10 +89,11 @@ export const judge = internalMutation({
     }),
     /** The start of the provider's current cycle, or null if the provider does not report it. */
     periodStartMs: v.union(v.number(), v.null()),
+    period: v.optional(providerPeriodValidator),
     entitlements: v.optional(entitlementsValidator),
   },
   returns: driftEvaluationValidator,
-  handler: async (ctx, { accountId, reading, periodStartMs, entitlements }) => {
+  handler: async (ctx, { accountId, reading, entitlements, ...current }) => {
     const nowMs = Date.now();
     const account = await ctx.db.get(accountId);
     const before = {
@@ -104,7 +106,7 @@ export const judge = internalMutation({
     // Record the prices here too, because the limit refresh never runs for customers who only use links.
     if (entitlements !== undefined)
       await recordProviderPrices(ctx, account, { ...reading, entitlements }, reading.sentAtMs);
-    if (periodStartMs !== null) await reviewCycleMismatch(ctx, account, periodStartMs, nowMs);
+    const isNewPeriod = await checkProviderPeriod(ctx, account, current, nowMs);
     const state = await customerState(ctx, account);
     const row = await findUnconfirmedDrift(ctx, accountId);
     const decision = decideDrift({
@@ -122,7 +124,7 @@ export const judge = internalMutation({
           await ctx.db.delete(row._id);
           await saveDriftEvidence(ctx, account, row, reading.sentAtMs, "gone", nowMs);
         }
-        return { kind: "same" as const, ...before, hasMoreToTell: decision.hasAgreementChanges };
+        return { kind: "same" as const, ...before, hasMoreToTell: decision.hasAgreementChanges || isNewPeriod };
       case "wait":
         if (row !== null && decision.dropsSighting) await ctx.db.delete(row._id);
         return { kind: "waiting" as const, ...before };

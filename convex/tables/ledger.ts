@@ -54,6 +54,24 @@ export const ledgerTables = {
      * is live, so that no more usage is sent.
      */
     stripeCustomerId: v.optional(v.string()),
+    /** The provider's billing period as last read (`KnownPeriod`). Written by model/customers/providerPeriod.ts. */
+    period: v.optional(v.object({ startMs: v.number(), endMs: v.union(v.number(), v.null()) })),
+    /**
+     * Each feature whose meter was read for usage from before Holdfast knew the customer. Written by
+     * model/metering/earlierUsage.ts and model/usage/importedUsage.ts.
+     */
+    earlierUsage: v.optional(
+      v.record(
+        v.string(),
+        v.object({
+          cycle: v.string(),
+          /** The time of the last write to the meter. Later usage cannot be part of its total. */
+          untilMs: v.number(),
+          /** The part of the total that no imported event has matched yet. */
+          unmatchedUnits: v.number(),
+        }),
+      ),
+    ),
   })
     .index("by_account", ["accountId", "fromMs"])
     .index("by_agreement", ["agreementId"])

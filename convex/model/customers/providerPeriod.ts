@@ -1,17 +1,21 @@
 import { cycleAt } from "../../../lib/rules/billing/cycle";
-import type { ProviderPeriod } from "../../../lib/rules/billing/provider";
-import { alignmentFor } from "../../../lib/rules/metering/provider-period";
+import { hasExternalProvider, type ProviderPeriod } from "../../../lib/rules/billing/provider";
+import { agreementAt } from "../../../lib/rules/ledger/meter";
+import { alignmentFor, type PeriodSequence, sequenceOf } from "../../../lib/rules/metering/provider-period";
+import { CYCLE_MISMATCH_MS_MAX, newUnconfirmedWrite } from "../../../lib/rules/metering/report-state";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
+import { agreementsOf } from "../../lib/lookups";
 import { canFollowPeriod } from "../ledger/cycleAnchor";
+import { findAgreement, metersOfAccount, reportStateOf, saveReportState } from "../ledger/meterState";
 import { queueCustomerRollup } from "../records/customerIndex";
 import { setReviewFinding } from "../reviews/findings";
 import { moveAnchorAtCycleStart, saveRestartedCycle, withRestartedCycle } from "./planChanges";
 
 /**
- * Aligns the account's cycles with a period that the provider has started, for example at a plan change. Otherwise a
- * total would wait for the next period, which never comes if the plan changes again. Returns whether the cycles changed.
- * The caller must then reassign the entries since the period's start.
+ * Aligns the account's cycles with a period that the provider has started, for example at a plan change or for a trial.
+ * Otherwise a total would wait for the next period, which never comes if the plan changes again. Returns whether the
+ * cycles changed. The caller must then reassign the entries since the period's start.
  */
 export async function followProviderPeriod(
   ctx: MutationCtx,
@@ -21,13 +25,70 @@ export async function followProviderPeriod(
 ): Promise<boolean> {
   const { _id: accountId, cycleAnchorSource } = account;
   const { agreementId, startMs } = period;
-  const alignment = alignmentFor(account, period, nowMs);
-  if (alignment === null || !(await canFollowPeriod(ctx, account, agreementId, startMs))) return false;
+  const sequence = await savePeriod(ctx, period, nowMs);
+  const alignment = alignmentFor(account, period, nowMs, sequence);
+  if (alignment === null || cycleAnchorSource === "operator") return false;
+  const open = cycleAt(account, nowMs);
+  // In these two cases, no usage from before the period's start is meant to be billed in it. A stale list can show the
+  // period of an agreement that has been replaced.
+  const isOwnPeriod =
+    (sequence === "early" || open.startMs === startMs) &&
+    agreementAt(await agreementsOf(ctx, accountId), nowMs) === agreementId;
+  if (!isOwnPeriod && !(await canFollowPeriod(ctx, account, agreementId, startMs))) return false;
   if (alignment.kind === "restart") {
+    await flagLateWrites(ctx, account, period, nowMs);
     const restarted = withRestartedCycle(account, alignment.anchorMs, startMs);
     await saveRestartedCycle(ctx, account, { ...restarted, cycleAnchorSource }, startMs);
-  } else await moveAnchorAtCycleStart(ctx, account, alignment.anchorMs, cycleAt(account, nowMs), nowMs);
+  } else await moveAnchorAtCycleStart(ctx, account, alignment.anchorMs, open, nowMs);
   await setReviewFinding(ctx, "cycle_differs", { subject: accountId, accountId }, null, nowMs);
-  await queueCustomerRollup(ctx, accountId, [cycleAt(account, nowMs).name]);
+  await queueCustomerRollup(ctx, accountId, [open.name]);
   return true;
+}
+
+/** Records that the provider listed these agreements without a period, so that the start of one will be noticed. */
+export async function saveMissingPeriod(
+  ctx: MutationCtx,
+  account: Doc<"accounts">,
+  listed: readonly { agreementId: string }[],
+  sentAtMs: number,
+): Promise<void> {
+  if (!hasExternalProvider(account)) return;
+  for (const row of await agreementsOf(ctx, account._id)) {
+    const isActive =
+      row.untilMs === null && listed.some(({ agreementId }) => agreementId === row.agreementId);
+    if (isActive && row.period === undefined)
+      await ctx.db.patch(row._id, { period: { startMs: sentAtMs, endMs: null } });
+  }
+}
+
+async function savePeriod(
+  ctx: MutationCtx,
+  { agreementId, ...period }: ProviderPeriod,
+  nowMs: number,
+): Promise<PeriodSequence> {
+  const row = await findAgreement(ctx, agreementId);
+  const known = row?.period;
+  // Skip the period of a stale list. A future period cannot be followed yet, so it must still be new at the next read.
+  const isNewer = period.endMs > nowMs && period.startMs <= nowMs + CYCLE_MISMATCH_MS_MAX;
+  if (row !== null && isNewer && (known?.startMs !== period.startMs || known.endMs !== period.endMs))
+    await ctx.db.patch(row._id, { period });
+  return sequenceOf(known, period);
+}
+
+/**
+ * A total that was written after the period began is on that period's meter. Flagging it as unconfirmed makes the
+ * reporter overwrite it, even if the new cycle has no usage.
+ */
+async function flagLateWrites(
+  ctx: MutationCtx,
+  account: Doc<"accounts">,
+  { agreementId, startMs }: ProviderPeriod,
+  nowMs: number,
+): Promise<void> {
+  for (const meter of await metersOfAccount(ctx, account._id)) {
+    if (meter.agreementId !== agreementId || meter.cycleEndMs <= startMs) continue;
+    const state = await reportStateOf(ctx, meter._id);
+    if ((state.confirmed?.atMs ?? 0) > startMs - CYCLE_MISMATCH_MS_MAX)
+      await saveReportState(ctx, meter._id, { ...state, unsure: newUnconfirmedWrite(nowMs) });
+  }
 }

@@ -165,9 +165,9 @@ async function compare(
     await ctx.scheduler.runAfter(DRIFT_READS_GAP_MS, internal.drift.checkOne, { accountId });
   if (read.kind !== "read")
     return { outcome: read.kind === "inconsistent" ? "unclear" : read.kind, error: read.reason };
-  const { periodStartMs, entitlements } = read;
+  const { periodStartMs, period, entitlements } = read;
   const reading = { ...read.reading, inForceIds: [...read.reading.inForceIds] };
-  const args = { accountId, reading, periodStartMs, entitlements };
+  const args = { accountId, reading, periodStartMs, period, entitlements };
   const { kind, hasMoreToTell, ...planKeys } = await ctx.runMutation(internal.driftRows.judge, args);
   if (hasMoreToTell) await syncAgreements(ctx, accountId);
   return { outcome: kind, ...planKeys };

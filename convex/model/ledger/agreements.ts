@@ -28,6 +28,8 @@ export const listedAgreementValidator = v.object({
   untilMs: v.union(v.number(), v.null()),
 });
 
+export const providerPeriodValidator = v.object({ agreementId: v.string(), startMs: v.number(), endMs: v.number() });
+
 export const accountProviderValidator = v.object({
   provider: providerValidator,
   isLab: v.boolean(),

@@ -1,14 +1,15 @@
 import { cycleAt } from "../../../lib/rules/billing/cycle";
 import { FACT_FRESH_MS } from "../../../lib/rules/inbox/facts";
+import { hasTrialLength, sequenceOf } from "../../../lib/rules/metering/provider-period";
 import { CYCLE_MISMATCH_MS_MAX } from "../../../lib/rules/metering/report-state";
 import { DAY_MS } from "../../../lib/shared/durations";
 import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { agreementsOf } from "../../lib/lookups";
-import { hasExternalProvider } from "../../../lib/rules/billing/provider";
+import { hasExternalProvider, type ProviderPeriod } from "../../../lib/rules/billing/provider";
 import { setReviewFinding } from "../reviews/findings";
-import { metersOfAccount, reportStateOf } from "./meterState";
+import { findAgreement, metersOfAccount, reportStateOf } from "./meterState";
 
 /**
  * The cycle anchor is the instant from which an account's cycles are counted. It must match the provider's, because the
@@ -19,6 +20,9 @@ import { metersOfAccount, reportStateOf } from "./meterState";
  * usage has no agreement, and is not reported, until the provider has been read. The reporter retries that read until
  * it succeeds.
  */
+
+/** The end of a longer trial is left to the drift check, which saves a daily request for most meters. */
+const HIDDEN_TRIAL_MS_MAX = 92 * DAY_MS;
 
 type Anchor = Pick<Doc<"accounts">, "cycleAnchorMs" | "cycleAnchorSource" | "cycleAnchorFrozenAtMs">;
 
@@ -98,16 +102,24 @@ export async function canFollowPeriod(
 }
 
 /**
- * Whether the agreements must be read before a meter's first total is sent, because the cycles cannot follow
- * the agreement's period afterwards.
+ * Whether the agreements must be read before a total is sent. That is the case before a meter's first total, because
+ * the cycles cannot follow the agreement's period afterwards, and whenever a trial may have ended.
  */
 export async function needsPeriodRead(
   ctx: Pick<QueryCtx, "db">,
   account: Doc<"accounts">,
-  { _id, agreementId }: Doc<"meters">,
+  { _id, _creationTime, agreementId, cycleStartMs }: Doc<"meters">,
+  nowMs: number,
 ): Promise<boolean> {
   if (agreementId === null || !hasExternalProvider(account)) return false;
-  if ((await reportStateOf(ctx, _id)).confirmed !== null) return false;
+  const { confirmed } = await reportStateOf(ctx, _id);
+  // A trial lasts whole days, and the provider may not show it.
+  const dayOf = (atMs: number): number => Math.floor((atMs - cycleStartMs) / DAY_MS);
+  if (dayOf(confirmed?.atMs ?? _creationTime) < dayOf(nowMs)) {
+    const knownSinceMs = (await findAgreement(ctx, agreementId))?._creationTime ?? 0;
+    if (nowMs - knownSinceMs < HIDDEN_TRIAL_MS_MAX) return true;
+  }
+  if (confirmed !== null) return false;
   const hasSetAnchor =
     account.cycleAnchorSource === "subscription" && (await agreementsOf(ctx, account._id)).length === 1;
   return !hasSetAnchor && (await canFollowPeriod(ctx, account, agreementId));
@@ -123,11 +135,30 @@ export function awaitsPeriod(
 }
 
 /**
+ * Compares the provider's current period with the account's cycles, and opens a review if they differ. Returns whether
+ * the period is new, in which case the caller must read the agreements so that the cycles can follow it.
+ */
+export async function checkProviderPeriod(
+  ctx: MutationCtx,
+  account: Doc<"accounts">,
+  { periodStartMs, period }: { periodStartMs: number | null; period?: ProviderPeriod },
+  nowMs: number,
+): Promise<boolean> {
+  const known = period && (await findAgreement(ctx, period.agreementId))?.period;
+  // The cycles end with a trial, but need not start with it.
+  const isTrial = period !== undefined && hasTrialLength(period) && period.endMs === account.cycleAnchorMs;
+  const willFollow = period !== undefined && sequenceOf(known, period) === "early";
+  if (periodStartMs !== null && !isTrial && !willFollow)
+    await reviewCycleMismatch(ctx, account, periodStartMs, nowMs);
+  return period !== undefined && (known?.startMs !== period.startMs || known.endMs !== period.endMs);
+}
+
+/**
  * Opens a review if the provider's cycle differs from Holdfast's by more than a day, because a month could then be
  * billed twice or not at all. A smaller difference is rounding or a late renewal. A cycle start that an operator set is
  * trusted.
  */
-export async function reviewCycleMismatch(
+async function reviewCycleMismatch(
   ctx: MutationCtx,
   account: Doc<"accounts">,
   periodStartMs: number,

@@ -102,7 +102,7 @@ export const inspect = internalQuery({
       isCustomerDeleted,
       isVerified,
       ...(!isClosed &&
-        (await needsPeriodRead(ctx, account, meter)) && { unreadPeriodMs: nowMs - meter._creationTime }),
+        (await needsPeriodRead(ctx, account, meter, nowMs)) && { unreadPeriodMs: nowMs - meter._creationTime }),
     };
   },
 });

@@ -93,7 +93,7 @@ export const claim = internalMutation({
         step.kind === "unmetered" && (ledgerUnits !== 0 || !needsAnchorFromProvider(account));
       const mayHaveSuccessor =
         step.kind === "review" && destination.closesAtMs < meter.cycleEndMs && hasExternalProvider(account);
-      const needsPeriod = step.kind === "send" && (await needsPeriodRead(ctx, account, meter));
+      const needsPeriod = step.kind === "send" && (await needsPeriodRead(ctx, account, meter, nowMs));
       if ((lacksAgreement || mayHaveSuccessor || needsPeriod) && areAgreementsRead === undefined)
         return { kind: "read_agreements", accountId: account._id };
       if (needsPeriod && awaitsPeriod(meter.agreementId, listedIds, nowMs - meter._creationTime)) {

@@ -1,4 +1,5 @@
 import type { Entitlement } from "../../../lib/rules/billing/entitlements";
+import type { ProviderPeriod } from "../../../lib/rules/billing/provider";
 import type { DriftReading } from "../../../lib/rules/inbox/drift";
 import type { Id } from "../../_generated/dataModel";
 import type { ActionCtx } from "../../_generated/server";
@@ -22,6 +23,7 @@ export type PlanLookupResult =
       readonly reading: DriftReading;
       /** The start of the provider's current cycle, if it reports one. */
       readonly periodStartMs: number | null;
+      readonly period?: ProviderPeriod;
       readonly entitlements: Entitlement[];
     }
   /** The provider returned the plan, but its responses contradict each other, as they can during a plan change. */

@@ -1,4 +1,5 @@
 import type { DeferredTotal, MeterRef } from "../../rules/billing/provider.ts";
+import { hasTrialLength } from "../../rules/metering/provider-period.ts";
 import { BOUNDARY_GUARD_MS, CYCLE_MISMATCH_MS_MAX } from "../../rules/metering/report-state.ts";
 import type { FetchedAgreements } from "./agreements.ts";
 
@@ -17,8 +18,11 @@ export function decisiveInstantMs({ cycleEndMs }: Pick<MeterRef, "cycleEndMs">):
 }
 
 export type PeriodVerdict =
-  /** The total belongs in the current period, as far as Kinde reports it. A write must start before `startBeforeMs`. */
-  | { readonly kind: "current"; readonly startBeforeMs: number }
+  /**
+   * The total belongs in the current period, as far as Kinde reports it. A write must start before `startBeforeMs`.
+   * `isLongTrial` is set if the period is a trial that began in an earlier cycle.
+   */
+  | { readonly kind: "current"; readonly startBeforeMs: number; readonly isLongTrial?: boolean }
   /** The total belongs in a later period, which should have started but has not. */
   | { readonly kind: "not_renewed" }
   /** The billing agreement has ended. */
@@ -40,7 +44,8 @@ export function judgePeriod({ agreements, sentAtMs }: FetchedAgreements, meter: 
   const isLastPeriod = expiresAtMs !== null && expiresAtMs <= periodEndMs;
   const hasPreviousCycle =
     (periodStartMs ?? Infinity) <= decisiveInstantMs({ cycleEndMs: meter.cycleStartMs });
+  const isLongTrial = hasPreviousCycle && hasTrialLength({ startMs: periodStartMs!, endMs: periodEndMs });
   if (periodEndMs > decisiveMs || (isLastPeriod && !hasPreviousCycle))
-    return { kind: "current", startBeforeMs: periodEndMs - BOUNDARY_GUARD_MS };
+    return { kind: "current", startBeforeMs: periodEndMs - BOUNDARY_GUARD_MS, isLongTrial };
   return periodEndMs > sentAtMs ? { kind: "deferred", untilMs: periodEndMs } : { kind: "not_renewed" };
 }

@@ -66,10 +66,11 @@ export function kindeProvider(client: KindeClient, { customerIdOf }: KindeProvid
         if (period.kind === "ended") return { ...notWritten("the agreement has ended"), isRefused: true };
         if (period.kind !== "current") return period;
         startBeforeMs = Math.min(deadlineMs, period.startBeforeMs);
-      }
-      if (!meter.hasBegun) {
-        const refusal = await checkCycleStarted(client, { agreementId, featureKey }, meter);
-        if (refusal !== null) return refusal;
+        // A trial is free, so the total of its earlier cycle may be overwritten.
+        if (!meter.hasBegun && !period.isLongTrial) {
+          const refusal = await checkCycleStarted(client, { agreementId, featureKey }, meter);
+          if (refusal !== null) return refusal;
+        }
       }
       const write = { agreementId, featureKey, totalUnits, startBeforeMs };
       return await (totalUnits === 0 ? clearMeter(client, write) : writeTotal(client, write));

@@ -1,5 +1,5 @@
 import { toDriftReading } from "../../../../lib/rules/inbox/drift";
-import { newestPeriodStartMs } from "../../../../lib/providers/kinde/agreements";
+import { newestPeriod, newestPeriodStartMs } from "../../../../lib/providers/kinde/agreements";
 import { isNotFound } from "../../../../lib/providers/kinde/customers";
 import { internal } from "../../../_generated/api";
 import type { Id } from "../../../_generated/dataModel";
@@ -39,7 +39,7 @@ async function readPlan(
   const read = toDriftReading(entitled, listed);
   if (read.kind !== "read") return { kind: "inconsistent", reason: read.reason };
   const active = listed.agreements.filter(({ expiresAtMs }) => (expiresAtMs ?? Infinity) > listed.sentAtMs);
-  return { ...read, periodStartMs: newestPeriodStartMs(active), entitlements: [...entitled.entitlements] };
+  return { ...read, periodStartMs: newestPeriodStartMs(active), period: newestPeriod(listed), entitlements: [...entitled.entitlements] };
 }
 
 /**

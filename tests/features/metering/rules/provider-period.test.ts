@@ -1,5 +1,9 @@
 import { expect, test } from "vitest";
-import { alignmentFor } from "../../../../lib/rules/metering/provider-period.ts";
+import {
+  alignmentFor,
+  type PeriodSequence,
+  sequenceOf,
+} from "../../../../lib/rules/metering/provider-period.ts";
 
 const at = (time: string): number => Date.parse(`2027-${time}${time.includes("T") ? "Z" : ""}`);
 const cycleAnchorMs = at("03-05");
@@ -39,6 +43,38 @@ test.each([
     expect(alignmentFor({ cycleAnchorMs: at(anchor) }, period, at(start))?.kind).toBe(kind);
   },
 );
+
+test.each<[string, string, PeriodSequence, [kind: string, anchor: string] | null]>([
+  ["04-05", "04-19", "first", ["shorten", "04-19"]],
+  ["04-05", "05-06", "first", ["shorten", "05-06"]],
+  ["04-10", "04-17", "first", ["restart", "04-17"]],
+  ["04-10", "05-05", "first", null],
+  ["04-05", "05-05T01:00", "first", null],
+  ["04-06", "05-06", "early", ["restart", "04-06"]],
+])(
+  "with cycles from the 5th, a period from %s to %s that is %s gives %j",
+  (start, end, sequence, expected) => {
+    expect(
+      alignmentFor({ cycleAnchorMs }, { startMs: at(start), endMs: at(end) }, at("04-11"), sequence),
+    ).toEqual(expected && { kind: expected[0], anchorMs: at(expected[1]) });
+  },
+);
+
+test("a first period of a year is not a trial", () => {
+  const year = { startMs: at("04-10"), endMs: Date.parse("2028-04-10") };
+  expect(alignmentFor({ cycleAnchorMs }, year, at("04-11"), "first")).toBeNull();
+});
+
+test.each<[start: string, end: string | null, next: string, PeriodSequence]>([
+  ["04-05", "05-05", "04-05", "regular"],
+  ["04-05", "05-05", "05-04T23:59:30", "regular"],
+  ["04-05", "05-05", "04-19", "early"],
+  ["04-06", null, "04-05", "first"],
+  ["04-06", null, "04-19", "early"],
+])("after a period from %s to %s, one from %s is %s", (start, end, next, sequence) => {
+  const known = { startMs: at(start), endMs: end === null ? null : at(end) };
+  expect(sequenceOf(known, { startMs: at(next), endMs: at("06-01") })).toBe(sequence);
+});
 
 test("a stale period from before the last restart changes nothing", () => {
   const schedule = {
