@@ -14,9 +14,11 @@ import {
   listedAgreementValidator,
   accountProviderValidator,
   providerPeriodValidator,
+  unreadMeterValidator,
   agreementsFromEvents,
   reassignEntryBatch,
 } from "./model/ledger/agreements";
+import { listUnreadMeters } from "./model/metering/earlierUsage";
 import { queueCustomerRollup } from "./model/records/customerIndex";
 
 export const experimental_reuseContext = true;
@@ -47,12 +49,12 @@ export const learn = internalMutation({
     anchorMs: v.union(v.number(), v.null()),
     period: v.optional(providerPeriodValidator),
   },
-  returns: v.null(),
+  returns: v.array(unreadMeterValidator),
   handler: async (ctx, { accountId, sentAtMs, listed, anchorMs, period }) => {
     const stored = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
     // Ignore the list if the account was merged into another while the request was in flight. The surviving account
     // makes its own request.
-    if (stored.mergedIntoAccountId !== null) return null;
+    if (stored.mergedIntoAccountId !== null) return [];
     // Set the cycle anchor before moving any usage between meters, because each meter's cycle is counted from that
     // time.
     let account = await setAnchorFromSubscription(ctx, stored, anchorMs);
@@ -101,7 +103,7 @@ export const learn = internalMutation({
       if (next !== null)
         await ctx.scheduler.runAfter(0, internal.agreements.move, { accountId: account._id, ...next });
     }
-    return null;
+    return await listUnreadMeters(ctx, account, Date.now());
   },
 });
 

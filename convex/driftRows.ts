@@ -12,6 +12,7 @@ import { internal } from "./_generated/api";
 import { internalMutation, internalQuery } from "./_generated/server";
 import { customerState } from "./model/inbox/customerState";
 import { providerPeriodValidator } from "./model/ledger/agreements";
+import { listUnreadMeters } from "./model/metering/earlierUsage";
 import { checkProviderPeriod } from "./model/ledger/cycleAnchor";
 import { writeEffects } from "./model/inbox/effects";
 import { operatorQuery } from "./lib/functions";
@@ -119,12 +120,18 @@ export const judge = internalMutation({
       knownSinceMs: account.createdAtMs,
     });
     switch (decision.kind) {
-      case "same":
+      case "same": {
         if (row !== null && row.firstSentAtMs <= reading.sentAtMs) {
           await ctx.db.delete(row._id);
           await saveDriftEvidence(ctx, account, row, reading.sentAtMs, "gone", nowMs);
         }
-        return { kind: "same" as const, ...before, hasMoreToTell: decision.hasAgreementChanges || isNewPeriod };
+        // Try again to read earlier usage, because it must count toward the limit even if no write is due.
+        const hasUnreadMeter = (await listUnreadMeters(ctx, account, nowMs)).some(({ feature }) =>
+          entitlements?.some(({ featureKey }) => featureKey === feature),
+        );
+        const hasMoreToTell = decision.hasAgreementChanges || isNewPeriod || hasUnreadMeter;
+        return { kind: "same" as const, ...before, hasMoreToTell };
+      }
       case "wait":
         if (row !== null && decision.dropsSighting) await ctx.db.delete(row._id);
         return { kind: "waiting" as const, ...before };

@@ -191,13 +191,18 @@ export const storeRead = internalMutation({
     planKey: v.union(v.string(), v.null()),
     subscribedAtMs: v.union(v.number(), v.null()),
     entitlements: v.optional(entitlementsValidator),
+    /** Set if the caller can read the agreements and then call again. */
+    canWait: v.optional(v.boolean()),
   },
-  /** Whether the plan differs from the stored one. */
-  returns: v.boolean(),
-  handler: async (ctx, { accountId, feature, subscribedAtMs, entitlements, ...read }) => {
+  /** Whether the plan differs from the stored one, or "waiting" if the limit was not stored. */
+  returns: v.union(v.boolean(), v.literal("waiting")),
+  handler: async (ctx, { accountId, feature, subscribedAtMs, entitlements, canWait, ...read }) => {
     const row = await findLimit(ctx, accountId, feature);
     const hasNewPlan = read.planKey !== (row?.planKey ?? null);
     const account = await ctx.db.get(accountId);
+    if (account !== null) await setAnchorFromSubscription(ctx, account, subscribedAtMs);
+    // Jobs start as soon as the first limit is stored, so the usage that is already at the provider must come first.
+    if (canWait && hasNewPlan && row?.readAtMs === null) return "waiting" as const;
     // An operator may have changed the fixed limit since the action's read, so read the limit again in this
     // transaction.
     const fixed =
@@ -206,7 +211,6 @@ export const storeRead = internalMutation({
         : null;
     const { limitUnits } = fixed ?? read;
     if (row !== null) await ctx.db.patch(row._id, applyLimitRead(row, { ...read, limitUnits }, Date.now()));
-    if (account !== null) await setAnchorFromSubscription(ctx, account, subscribedAtMs);
     if (account !== null && entitlements !== undefined) {
       await recordProviderPrices(ctx, account, { ...read, entitlements }, read.sentAtMs);
       await storeOtherLimits(ctx, account, { ...read, feature, entitlements }, Date.now());

@@ -144,6 +144,13 @@ export const clickClassValidator = v.union(
   v.literal("over_cap"),
 );
 
+export const earlierUsageFields = {
+  /** Set on the total that a provider's meter had before Holdfast knew the customer. */
+  isEarlierTotal: v.optional(v.literal(true)),
+  /** The units of an imported event that such a total already counts. They are not part of the entry's units. */
+  matchedUnits: v.optional(v.number()),
+};
+
 /** The source of a ledger entry. The kinds match those in lib/rules/statements/explanation.ts. */
 export const entryOriginValidator = v.union(
   v.object({
@@ -160,6 +167,7 @@ export const entryOriginValidator = v.union(
     metadata: v.optional(metadataValidator),
     /** The time that the caller sent. It is kept to check that a repeated event is identical. */
     reportedAtMs: v.optional(v.number()),
+    ...earlierUsageFields,
   }),
   v.object({ kind: v.literal("move") }),
   v.object({ kind: v.literal("take_back") }),

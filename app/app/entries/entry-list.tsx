@@ -157,6 +157,7 @@ function EntrySource({ entry: { origin, units }, hasJobIds }: { entry: EntryView
         </span>
       );
     case "event":
+      if (origin.isEarlierTotal) return "Earlier usage of this cycle";
       return (
         <span className="block max-w-64 truncate" title={origin.eventKey}>
           Event <span className="font-mono text-xs">{origin.eventKey}</span>

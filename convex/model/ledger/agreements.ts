@@ -28,7 +28,22 @@ export const listedAgreementValidator = v.object({
   untilMs: v.union(v.number(), v.null()),
 });
 
-export const providerPeriodValidator = v.object({ agreementId: v.string(), startMs: v.number(), endMs: v.number() });
+export const providerPeriodValidator = v.object({
+  agreementId: v.string(),
+  startMs: v.number(),
+  endMs: v.number(),
+});
+
+/** A meter that must be read before its first write. See model/metering/earlierUsage.ts. */
+export const unreadMeterValidator = v.object({
+  accountId: v.id("accounts"),
+  agreementId: v.string(),
+  feature: v.string(),
+  cycle: v.string(),
+  cycleStartMs: v.number(),
+  cycleEndMs: v.number(),
+});
+export type UnreadMeter = Infer<typeof unreadMeterValidator>;
 
 export const accountProviderValidator = v.object({
   provider: providerValidator,

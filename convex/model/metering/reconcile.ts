@@ -7,6 +7,7 @@ import {
   evidenceStatusOf,
   statusOfRepair,
   describeRepairWait,
+  ZERO_REJECTED_CAUSE,
 } from "../../../lib/rules/metering/reconcile";
 import { reportableUnits } from "../../../lib/rules/ledger/lines";
 import { nextReportStep } from "../../../lib/rules/metering/report";
@@ -40,6 +41,7 @@ import {
 } from "../providers/meterTarget";
 import { withdrawReview } from "../reviews/findings";
 import { hasReview } from "../reviews/reads";
+import { isMeterUnread, UNREAD_METER_ERROR } from "./earlierUsage";
 import { type Comparison, comparisonValidator, resultValidator, saveReconciliationFinding } from "./evidence";
 import { updateLocalTotal } from "./localTotal";
 import {
@@ -102,7 +104,8 @@ export const inspect = internalQuery({
       isCustomerDeleted,
       isVerified,
       ...(!isClosed &&
-        (await needsPeriodRead(ctx, account, meter, nowMs)) && { unreadPeriodMs: nowMs - meter._creationTime }),
+        ((await needsPeriodRead(ctx, account, meter, nowMs)) ||
+          (await isMeterUnread(ctx, account, meter))) && { unreadPeriodMs: nowMs - meter._creationTime }),
     };
   },
 });
@@ -152,8 +155,11 @@ export const compare = internalMutation({
     // error.
     const localTotalUnits =
       isClosed || rebuiltUnits === 0 ? await updateLocalTotal(ctx, meter, account, nowMs) : null;
-    const reading: MeterReading =
+    let reading: MeterReading =
       localTotalUnits === null ? args.reading : { kind: "read", totalUnits: localTotalUnits };
+    // A repair would overwrite a total that is not in the ledger yet.
+    if (!isClosed && reading.kind === "read" && (await isMeterUnread(ctx, account, meter)))
+      reading = { kind: "unreadable", error: UNREAD_METER_ERROR };
     const stored = await reportStateOf(ctx, meterId);
     const state = confirmFromReading(withLeaseExpiry(stored, nowMs), reading, nowMs);
     if (!isClosed)
@@ -168,7 +174,7 @@ export const compare = internalMutation({
     const ledgerUnits = await ledgerUnitsOf(ctx, meterId);
     const totals = { ledgerUnits, counterUnits: ledgerUnits - rebuiltUnits };
     const expectedUnits = isClosed ? ledgerUnits : reportableUnits(meter.lines, ledgerUnits);
-    const { verdict, cause } = decideReconciliation({
+    const { verdict, cause, driftUnits } = decideReconciliation({
       ...totals,
       ledgerUnits: expectedUnits,
       report: state,
@@ -181,7 +187,7 @@ export const compare = internalMutation({
       sentUnits: state.confirmed?.totalUnits ?? null,
       providerUnits: reading.kind === "read" ? reading.totalUnits : null,
       verdict,
-      cause: cause === null ? null : MISMATCH_CAUSES[cause],
+      cause: cause === null ? (driftUnits ? ZERO_REJECTED_CAUSE : null) : MISMATCH_CAUSES[cause],
     };
     const unrepaired = { ...comparison, readBackUnits: null, atMs: nowMs };
 
@@ -298,7 +304,7 @@ export const settleRepair = internalMutation({
     const isAtMinimum = repair.kind === "seen" && readBackUnits !== totalUnits;
     return await saveReconciliationFinding(ctx, meter, account, {
       ...comparison,
-      ...(isAtMinimum && { cause: `${comparison.cause} ${MISMATCH_CAUSES.zero_rejected}` }),
+      ...(isAtMinimum && { cause: `${comparison.cause} ${ZERO_REJECTED_CAUSE}` }),
       status,
       readBackUnits,
       error,

@@ -23,6 +23,7 @@ import {
   reportWindowOf,
 } from "../providers/meterTarget";
 import { storedToken, storedTokenValidator } from "../providers/prefetch";
+import { isMeterUnread, UNREAD_METER_ERROR } from "./earlierUsage";
 import { updateLocalTotal } from "./localTotal";
 import {
   applyOutcome,
@@ -94,10 +95,24 @@ export const claim = internalMutation({
       const mayHaveSuccessor =
         step.kind === "review" && destination.closesAtMs < meter.cycleEndMs && hasExternalProvider(account);
       const needsPeriod = step.kind === "send" && (await needsPeriodRead(ctx, account, meter, nowMs));
-      if ((lacksAgreement || mayHaveSuccessor || needsPeriod) && areAgreementsRead === undefined)
+      const isUnread =
+        step.kind === "send" && stored.confirmed === null && (await isMeterUnread(ctx, account, meter));
+      if ((lacksAgreement || mayHaveSuccessor || needsPeriod || isUnread) && areAgreementsRead === undefined)
         return { kind: "read_agreements", accountId: account._id };
       if (needsPeriod && awaitsPeriod(meter.agreementId, listedIds, nowMs - meter._creationTime)) {
         await setReportDueTime(ctx, meterId, nowMs + FLUSH_EVERY_MS);
+        return { kind: "wait" };
+      }
+      if (isUnread) {
+        // Count the wait as a failed write, so that it backs off, shows on the dashboard and opens a review.
+        const outcome = { kind: "failed", retryAfterMs: null, error: UNREAD_METER_ERROR } as const;
+        await setReportDueTime(ctx, meterId, null);
+        await applyOutcome(
+          ctx,
+          meter,
+          applySendOutcome(step.state, step.version, outcome, destination, nowMs),
+          nowMs,
+        );
         return { kind: "wait" };
       }
       if (lacksAgreement && (!areAgreementsRead || (await awaitsListing(ctx, account)))) {

@@ -51,10 +51,14 @@ export async function readAndStoreLimit(
   }
   const { limitUnits, planKey, subscribedAtMs, entitlements } = read;
   const stored = { accountId, ...lease, sentAtMs, limitUnits, planKey, subscribedAtMs, entitlements };
-  const hasNewPlan: boolean = await ctx.runMutation(internal.limits.storeRead, stored);
+  const hasNewPlan: boolean | "waiting" = await ctx.runMutation(internal.limits.storeRead, {
+    ...stored,
+    canWait: true,
+  });
   // Read the billing agreements, because a plan change creates a new agreement and so a new meter. If this read fails,
   // the reporter picks up the agreement later.
   if (hasNewPlan) await syncAgreements(ctx, accountId);
+  if (hasNewPlan === "waiting") await ctx.runMutation(internal.limits.storeRead, stored);
   return { kind: "refreshed" };
 }
 

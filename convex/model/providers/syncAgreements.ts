@@ -1,17 +1,22 @@
 import { v } from "convex/values";
+import type { AgreementsReadResult } from "../../../lib/rules/billing/provider";
+import { forEachConcurrently } from "../../../lib/shared/concurrently";
 import { internal } from "../../_generated/api";
 import type { Id } from "../../_generated/dataModel";
 import type { ActionCtx } from "../../_generated/server";
 import { internalAction } from "../../lib/conflictRetry";
-import type { AccountProvider } from "../ledger/agreements";
+import type { AccountProvider, UnreadMeter } from "../ledger/agreements";
 import { ADAPTERS } from "./providers";
+
+/** Kinde limits concurrent requests, and a customer's first job waits for the reads of its meters. */
+const METER_READ_CONCURRENCY = 5;
 
 /** The ids of the listed agreements, or undefined if the read failed. */
 export type AgreementSyncResult = string[] | undefined;
 
 /**
- * Reads an account's billing agreements (subscriptions) from its provider and stores any changes. Callers continue even
- * if it fails. Until it succeeds, usage is recorded under the last known agreement, or under none.
+ * Reads an account's billing agreements (subscriptions) from its provider and stores any changes. For a new customer, it
+ * also records the usage that is already on their meters. Callers continue even if it fails. Until it succeeds, usage is recorded under the last known agreement, or under none.
  */
 export async function syncAgreements(
   ctx: ActionCtx,
@@ -19,17 +24,33 @@ export async function syncAgreements(
 ): Promise<AgreementSyncResult> {
   const account: AccountProvider = await ctx.runQuery(internal.agreements.providerOf, { accountId });
   try {
-    const read = account.isLab
+    const read: AgreementsReadResult | null = account.isLab
       ? { sentAtMs: Date.now(), listed: [], anchorMs: null }
       : await ADAPTERS[account.provider].readAgreements(ctx, accountId, account.isAnchorOpen);
     if (read === null) return undefined;
-    await ctx.runMutation(internal.agreements.learn, { accountId, ...read });
+    const { readEarlierTotal, ...list } = read;
+    const unread: UnreadMeter[] = await ctx.runMutation(internal.agreements.learn, { accountId, ...list });
+    if (readEarlierTotal !== undefined) await adoptEarlierTotals(ctx, unread, readEarlierTotal);
     return read.listed.map(({ agreementId }) => agreementId);
   } catch (error) {
     // oxlint-disable-next-line no-console -- The console is the function log on Convex.
     console.error(`Could not update the agreements of account ${accountId}: ${String(error)}`);
     return undefined;
   }
+}
+
+/** Records each meter's total. A meter that cannot be read is tried again by the drift check, and before its first write. */
+async function adoptEarlierTotals(
+  ctx: ActionCtx,
+  meters: readonly UnreadMeter[],
+  readEarlierTotal: NonNullable<AgreementsReadResult["readEarlierTotal"]>,
+): Promise<void> {
+  const totals: { meter: UnreadMeter; totalUnits: number; untilMs: number }[] = [];
+  await forEachConcurrently(meters, METER_READ_CONCURRENCY, async (meter) => {
+    const read = await readEarlierTotal({ ...meter, hasBegun: false });
+    if (read.kind === "read") totals.push({ meter, totalUnits: read.totalUnits, untilMs: read.untilMs });
+  });
+  if (totals.length > 0) await ctx.runMutation(internal.model.metering.earlierUsage.record, { totals });
 }
 
 /** Reads the agreements after a billing event has added one, because the event does not say when its period began. */

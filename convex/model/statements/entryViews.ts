@@ -14,7 +14,7 @@ import { findAgreement, ledgerSumOf, reportStateOf } from "../ledger/meterState"
 import { clickTotalsOf } from "../links/counters";
 import { customerMeterViewValidator, readCustomerMeterView } from "../metering/meterStatus";
 import { endedStatusValidator, metadataValidator } from "../../../lib/rules/gate/validators";
-import { unbilledFields, clickClassValidator } from "../../tables/validators";
+import { earlierUsageFields, unbilledFields, clickClassValidator } from "../../tables/validators";
 
 /** Builds the view of an entry that its account sees, including the names of the link, job or event behind it. */
 
@@ -38,7 +38,12 @@ const originViewValidator = v.union(
     /** The cycle whose budget the job counted against, which is the cycle in which the job was admitted. */
     budgetCycle: v.string(),
   }),
-  v.object({ kind: v.literal("event"), eventKey: v.string(), metadata: metadataValidator }),
+  v.object({
+    kind: v.literal("event"),
+    eventKey: v.string(),
+    metadata: metadataValidator,
+    ...earlierUsageFields,
+  }),
   v.object({ kind: v.literal("move"), correctsEntryId: v.string() }),
   v.object({ kind: v.literal("take_back"), correctsEntryId: v.string() }),
   v.object({ kind: v.literal("carry_over"), reviewId: v.string() }),
@@ -128,8 +133,10 @@ async function viewOrigin(
       const job = must(await ctx.db.get(origin.jobId), `the job of entry ${entry._id} is missing`);
       return { ...origin, jobKey: job.key, budgetCycle: entry.budgetCycle ?? job.cycle };
     }
-    case "event":
-      return { kind: "event", eventKey: eventKeyOf(entry.key), metadata: origin.metadata ?? {} };
+    case "event": {
+      const { reportedAtMs: _, metadata = {}, ...shown } = origin;
+      return { ...shown, eventKey: eventKeyOf(entry.key), metadata };
+    }
     case "carry_over":
     case "write_off":
       return origin;

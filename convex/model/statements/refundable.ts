@@ -33,7 +33,9 @@ export const refundableValidator = v.object({
 });
 
 export const isRefundable = (entry: Doc<"entries">): boolean =>
-  (entry.origin.kind === "job" || entry.origin.kind === "event") && usageOf(entry) > 0;
+  (entry.origin.kind === "job" || entry.origin.kind === "event") &&
+  entry.budgetCycle !== null &&
+  usageOf(entry) > 0;
 
 /** Lists the jobs and events with exactly this key in any cycle. If `key` is empty, lists the newest ones in `cycle`. */
 export async function listRefundable(

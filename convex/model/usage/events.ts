@@ -30,6 +30,7 @@ import { readFeatureError } from "../gate/requests";
 import type { UnitOfWork } from "../gate/unitOfWork";
 import { findEntryByKey } from "../ledger/entries";
 import { type Terms, termsAt } from "../pricing/terms";
+import { matchEarlierTotal } from "./importedUsage";
 
 /** Records usage events, which report usage without a job. */
 
@@ -162,13 +163,20 @@ async function recordEvent(
   const { feature, metadata, enforce } = event;
   const datedMs = eventTimeMs(event, account.createdAtMs, nowMs);
   const terms = lateTerms ?? (await termsAt(unit, feature, enforce ? nowMs : datedMs));
-  const charge = await chargeEvent(unit, terms, event, isService ? terms.atMs : nowMs);
+  const matchedUnits = isService && !enforce ? await matchEarlierTotal(unit, event) : 0;
+  const counted = { units: event.units - matchedUnits, metadata };
+  const charge = await chargeEvent(unit, terms, counted, isService ? terms.atMs : nowMs);
   const refused = await (enforce ? checkEnforced(unit, event, datedMs) : checkCountable(unit, charge));
   if (refused !== null) return await refuseEvent(unit, event, refused);
   // For a billing provider's customer, date the entry at the time of the terms that were applied, because the entry's
   // time decides which billing agreement bills it.
   const atMs = hasExternalProvider(account) ? terms.atMs : datedMs;
-  const origin = { kind: "event" as const, metadata, reportedAtMs: event.atMs };
+  const origin = {
+    kind: "event" as const,
+    metadata,
+    reportedAtMs: event.atMs,
+    ...(matchedUnits > 0 && { matchedUnits }),
+  };
   await unit.spend(charge, { key, atMs, origin, use: toStoredModelUse(event.model) });
   if (lateTerms !== undefined) await unit.tallyAcrossCycles(charge.budget, unit.cycle.name, event.units);
   return { status: "recorded" };
@@ -239,5 +247,6 @@ async function findRecorded({ ctx }: UnitOfWork, key: string): Promise<UsageEven
   const { feature, origin } = entry;
   assert(origin.kind === "event", `entry ${entry._id} has an event's key but is not an event`);
   const model = viewModelUse(entry, { seesCosts: true });
-  return { key, feature, units: usageOf(entry), atMs: origin.reportedAtMs, metadata: origin.metadata, model };
+  const units = usageOf(entry) + (origin.matchedUnits ?? 0);
+  return { key, feature, units, atMs: origin.reportedAtMs, metadata: origin.metadata, model };
 }

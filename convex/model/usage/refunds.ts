@@ -65,6 +65,11 @@ export async function refundUsage(
   if (jobId === undefined) {
     const { ctx, account, nowMs } = unit;
     const entry = eventKey === undefined ? null : await requireEvent(unit, eventKey, recordedBy);
+    if (entry?.feature === FEATURE_CLICKS && entry.origin.kind === "event")
+      refuse(
+        "invalid",
+        "Clicks that were reported before Holdfast knew the customer cannot be refunded. Credit them at the provider",
+      );
     if (entry !== null && entry.origin.kind !== "click") return await reverseEntry(unit, entry, actor);
     const link = await findLink(ctx, entry?.origin.kind === "click" ? entry.origin.linkId : (linkId ?? ""));
     if (link?.accountId !== account._id) return refuse("not_found", "Link not found in this account");

@@ -1,4 +1,5 @@
 import {
+  type EarlierTotal,
   type LimitProvider,
   type MeterFailure,
   type MeterRef,
@@ -7,15 +8,17 @@ import {
   type TotalReadResult,
   type TotalWriteResult,
 } from "../../rules/billing/provider.ts";
+import type { FetchedAgreements } from "./agreements.ts";
 import { decisiveInstantMs, judgePeriod, type PeriodVerdict } from "./billing-period.ts";
 import type { KindeClient } from "./client.ts";
 import { type CycleTotal, currentCycleTotalOf, closingTotalOfCycle } from "./cycle-total.ts";
 import { type FetchedEntitlements, firstSubscribedMs } from "./entitlements.ts";
 import { limitOf } from "../../rules/billing/entitlements.ts";
 import type { Failure } from "./failure.ts";
-import type { MeterAddress, MeterWrite } from "./meters.ts";
+import type { FetchedMeter, MeterAddress, MeterWrite } from "./meters.ts";
 import { BOUNDARY_GUARD_MS, CYCLE_MISMATCH_MS_MAX } from "../../rules/metering/report-state.ts";
 import { WAIT_MS_MAX } from "../../shared/due.ts";
+import { SECOND_MS } from "../../shared/durations.ts";
 
 /** Kinde documents that a meter's value must be greater than zero. */
 const METER_UNITS_MIN = 1;
@@ -121,10 +124,33 @@ async function checkCycleStarted(
 ): Promise<MeterFailure | null> {
   const result = await client.readMeter(address);
   if (result.kind === "failed") return result.code === "forbidden" ? null : meterFailure(result);
-  const isBefore = result.records.some(
-    ({ usedAtMs }) => usedAtMs < meter.cycleStartMs - CYCLE_MISMATCH_MS_MAX,
-  );
-  return isBefore ? cycleNotStarted(meter) : null;
+  return hasEarlierCycle(result, meter) ? cycleNotStarted(meter) : null;
+}
+
+function hasEarlierCycle({ records }: FetchedMeter, { cycleStartMs }: MeterRef): boolean {
+  return records.some(({ usedAtMs }) => usedAtMs < cycleStartMs - CYCLE_MISMATCH_MS_MAX);
+}
+
+/** Reads the total that Holdfast's first write to a meter would replace. `listed` must be a fresh read. */
+export async function readEarlierTotal(
+  client: KindeClient,
+  listed: FetchedAgreements,
+  meter: MeterRef,
+): Promise<EarlierTotal | MeterFailure> {
+  const period = judgePeriod(listed, meter);
+  // The current total is invoiced as it is, because this cycle's total will be written in a later period.
+  if (period.kind === "deferred") return { kind: "read", totalUnits: 0, untilMs: 0 };
+  if (period.kind !== "current" || meter.agreementId === null)
+    return notWritten("the agreement has no current period");
+  const read = await client.readMeter({ agreementId: meter.agreementId, featureKey: meter.feature });
+  if (read.kind === "failed") return meterFailure(read);
+  // Without the period's dates, only the records show whether the total is this cycle's.
+  if (period.startBeforeMs === Infinity && hasEarlierCycle(read, meter)) return cycleNotStarted(meter);
+  const total = currentCycleTotalOf(read);
+  if (total.kind === "unknown") return notWritten(total.reason);
+  // The newest record may be on a later page. Kinde's timestamps can be rounded down to the second.
+  const lastMs = Math.max(0, ...read.records.map(({ usedAtMs }) => usedAtMs + SECOND_MS));
+  return { kind: "read", totalUnits: total.totalUnits, untilMs: read.truncated ? read.sentAtMs : lastMs };
 }
 
 function cycleNotStarted({ cycle }: MeterRef): MeterFailure {

@@ -170,6 +170,16 @@ export interface AgreementsReadResult {
   readonly anchorMs: number | null;
   /** The newest billing period, if the provider reports its exact start and end. */
   readonly period?: ProviderPeriod;
+  /** Reads what others reported to a meter of one of these agreements. Absent if nobody else can write to it. */
+  readonly readEarlierTotal?: (meter: MeterRef) => Promise<EarlierTotal | MeterFailure>;
+}
+
+/** The total of a meter that Holdfast has not written yet. */
+export interface EarlierTotal {
+  readonly kind: "read";
+  readonly totalUnits: number;
+  /** The total contains no usage from after this time. */
+  readonly untilMs: number;
 }
 
 export interface ProviderPeriod {

@@ -31,8 +31,10 @@ export const MISMATCH_CAUSES = {
   meter_moved:
     "The meter changed without a report from this app. A report was " +
     "counted twice, or another client wrote to the meter.",
-  zero_rejected: "The provider rejects a total of 0, so the meter was set to 1.",
 } as const;
+
+/** Explains a meter that is correct although it shows 1 for a ledger total of 0. */
+export const ZERO_REJECTED_CAUSE = "The provider rejects a total of 0, so the meter was set to 1.";
 
 export type MismatchCause = keyof typeof MISMATCH_CAUSES;
 
@@ -52,7 +54,7 @@ export interface MeterFacts {
 
 export interface ReconciliationDecision {
   readonly verdict: ReconciliationVerdict;
-  /** Null if the totals are equal, or the meter could not be read. */
+  /** Null if the totals match, or the meter could not be read. */
   readonly cause: MismatchCause | null;
   /** The provider's total minus the ledger's. Null if the meter could not be read. */
   readonly driftUnits: number | null;
@@ -80,7 +82,7 @@ export function decideReconciliation(facts: MeterFacts): ReconciliationDecision 
   if (driftUnits === 0) return { verdict: "match", cause: null, driftUnits, repair: { kind: "none" } };
   // A total of 1 that was reported as such, and refunded afterwards, is a real difference.
   if (ledgerUnits === 0 && showsTotal(provider, 0) && facts.report.lastTotalUnits === 0)
-    return { verdict: "match", cause: "zero_rejected", driftUnits, repair: { kind: "none" } };
+    return { verdict: "match", cause: null, driftUnits, repair: { kind: "none" } };
   const cause = causeOf(facts, provider.totalUnits);
   if (isClosed) return { verdict: "closed_cycle_drift", cause, driftUnits, repair: { kind: "review" } };
   const differs = driftUnits < 0 ? "under_billed" : "over_billed";

@@ -12,7 +12,12 @@ import { type MeterVerification, describeMeterVerification } from "../metering/p
 export type EntryOrigin =
   | { readonly kind: "click"; readonly code: string; readonly class: ClickClass; readonly rule: string }
   | { readonly kind: "job"; readonly jobKey: string; readonly budgetCycle: string }
-  | { readonly kind: "event"; readonly eventKey: string }
+  | {
+      readonly kind: "event";
+      readonly eventKey: string;
+      readonly isEarlierTotal?: true;
+      readonly matchedUnits?: number;
+    }
   /** One of a pair of entries that moved units to the meter of the billing agreement that applied at the time. */
   | { readonly kind: "move"; readonly correctsEntryId: string }
   | { readonly kind: "take_back"; readonly correctsEntryId: string }
@@ -158,7 +163,14 @@ function originText(facts: ExplanationFacts, formatTime: (instantMs: number) => 
         time,
       );
     case "event":
-      return `Usage event ${origin.eventKey} occurred on ${time}.`;
+      if (origin.isEarlierTotal)
+        return `This is earlier usage of this cycle. It was already on the provider's meter on ${formatTime(facts.entry.bookedAtMs)}, so it has no details.`;
+      return (
+        `Usage event ${origin.eventKey} occurred on ${time}.` +
+        (origin.matchedUnits
+          ? ` Another ${count(origin.matchedUnits)} of its units are counted as earlier usage of this cycle.`
+          : "")
+      );
     case "move":
       return (
         `Entry ${origin.correctsEntryId} from ${time} was recorded under the wrong agreement because ` +

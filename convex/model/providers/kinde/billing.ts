@@ -1,8 +1,8 @@
 import { anchorOfPeriod } from "../../../../lib/rules/billing/cycle";
-import type { AgreementsReadResult, LimitProvider } from "../../../../lib/rules/billing/provider";
+import type { AgreementsReadResult, LimitProvider, MeterRef } from "../../../../lib/rules/billing/provider";
 import { newestPeriod, newestPeriodStartMs } from "../../../../lib/providers/kinde/agreements";
 import { firstSubscribedMs } from "../../../../lib/providers/kinde/entitlements";
-import { kindeProvider } from "../../../../lib/providers/kinde/provider";
+import { kindeProvider, readEarlierTotal } from "../../../../lib/providers/kinde/provider";
 import type { Id } from "../../../_generated/dataModel";
 import type { ActionCtx } from "../../../_generated/server";
 import { customerIdOf, kindeClient } from "./client";
@@ -33,7 +33,12 @@ export async function readKindeAgreements(
   });
   const periodStartMs = newestPeriodStartMs(read.agreements);
   const anchorMs = periodStartMs === null ? null : anchorOfPeriod(periodStartMs);
-  const result = { sentAtMs: read.sentAtMs, listed, period: newestPeriod(read) };
+  const result = {
+    sentAtMs: read.sentAtMs,
+    listed,
+    period: newestPeriod(read),
+    readEarlierTotal: (meter: MeterRef) => readEarlierTotal(client, read, meter),
+  };
   if (anchorMs !== null || listed.length === 0 || !needsAnchor) return { ...result, anchorMs };
   // Take the cycle anchor (the time from which cycles are counted) from the subscription's start, because the current
   // period did not determine it. A period that starts on the last day of a short month is ambiguous: February 28 fits

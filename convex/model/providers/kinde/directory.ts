@@ -39,7 +39,12 @@ async function readPlan(
   const read = toDriftReading(entitled, listed);
   if (read.kind !== "read") return { kind: "inconsistent", reason: read.reason };
   const active = listed.agreements.filter(({ expiresAtMs }) => (expiresAtMs ?? Infinity) > listed.sentAtMs);
-  return { ...read, periodStartMs: newestPeriodStartMs(active), period: newestPeriod(listed), entitlements: [...entitled.entitlements] };
+  return {
+    ...read,
+    periodStartMs: newestPeriodStartMs(active),
+    period: newestPeriod(listed),
+    entitlements: [...entitled.entitlements],
+  };
 }
 
 /**

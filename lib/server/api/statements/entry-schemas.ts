@@ -32,7 +32,21 @@ const entryOrigin = z
       jobKey: z.string(),
       budgetCycle: z.string().describe("The cycle whose limit the job was held against"),
     }),
-    z.object({ kind: z.literal("event"), eventKey: z.string(), metadata: z.record(z.string(), z.string()) }),
+    z.object({
+      kind: z.literal("event"),
+      eventKey: z.string(),
+      metadata: z.record(z.string(), z.string()),
+      isEarlierTotal: z
+        .literal(true)
+        .optional()
+        .describe("Set on the total that Kinde's meter had before Holdfast knew the customer"),
+      matchedUnits: z
+        .int()
+        .optional()
+        .describe(
+          "The units of this imported event that the earlier total already counts. The entry has only the rest",
+        ),
+    }),
     z.object({ kind: z.literal("move"), correctsEntryId: corrects }),
     z.object({ kind: z.literal("take_back"), correctsEntryId: corrects }),
     z.object({ kind: z.literal("carry_over"), reviewId: review }),
