@@ -1,0 +1,141 @@
+import { describe, expect, test } from "vitest";
+import { cycleAt } from "../../../lib/rules/billing/cycle.ts";
+import { DAY_MS, HOUR_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
+import { FREE, PRO } from "../../helpers/inbox.ts";
+import { at, openSeller, type Seller } from "./kinde-seller.ts";
+
+/** Uses 40,000 in the trial, then 5,000 and 7,000 in the next two months, and returns those months' invoices. */
+async function runTrial(seller: Seller, endMs: number, feature = "tokens"): Promise<number[]> {
+  const firstMs = cycleAt(endMs, endMs).endMs;
+  for (const [atMs, units] of [
+    [seller.nowMs() + HOUR_MS, 30_000],
+    [endMs - HOUR_MS, 10_000],
+    [endMs + HOUR_MS, 4000],
+    [firstMs - HOUR_MS, 1000],
+    [firstMs + HOUR_MS, 7000],
+  ] as const) {
+    await seller.jumpTo(atMs);
+    await seller.checkDrift();
+    await seller.use(units, feature);
+    await seller.report();
+  }
+  expect(await seller.reconcile()).toMatchObject({ status: "good" });
+  return await seller.invoices([endMs, firstMs, cycleAt(endMs, firstMs).endMs], feature);
+}
+
+describe.each(["trial", "month", "none"])("if Kinde shows a trial's period as %s", (shown) => {
+  const env = { KINDE_EMULATOR_TRIAL_PERIOD: shown };
+
+  test.each([
+    [14, "2026-10-05", "tokens", false],
+    [14, "2026-10-05", "clicks", true],
+    [30, "2026-10-05", "images", false],
+    [30, "2026-11-05", "tokens", true],
+    [30, "2026-10-31", "tokens", false],
+  ])("a trial of %i days from %s bills none of its %s", async (trialDays, signUp, feature, isTeam) => {
+    const seller = await openSeller({ trialDays, signUp, isTeam, env });
+    await seller.link();
+    expect(await runTrial(seller, at(signUp, trialDays * DAY_MS), feature)).toEqual([5000, 7000]);
+    expect(await seller.openReviews()).toEqual([]);
+  });
+
+  test.each(["same_cycle", "new_cycle"])(
+    "a trial that starts with an upgrade is free, with %s",
+    async (reading) => {
+      const seller = await openSeller({
+        trialDays: 14,
+        planKey: FREE,
+        env: { ...env, KINDE_EMULATOR_PLAN_CHANGE: reading },
+      });
+      await seller.link();
+      await seller.jumpTo(at("2026-10-12"));
+      await seller.changePlan(PRO);
+      expect(await runTrial(seller, at("2026-10-26"))).toEqual([5000, 7000]);
+      expect(await seller.openReviews()).toEqual([]);
+    },
+  );
+
+  test("a seller switches during a trial, whose usage counts toward the trial's limit only", async () => {
+    const seller = await openSeller({ trialDays: 14, env });
+    await seller.reportItself("tokens", 25_000);
+    await seller.jumpTo(at("2026-10-12"));
+    await seller.link();
+    expect(await seller.api("GET /usage")).toMatchObject({ freeUnits: 75_000 });
+    expect(await runTrial(seller, at("2026-10-19"))).toEqual([5000, 7000]);
+    expect(await seller.api("GET /usage")).toMatchObject({
+      cycle: { startMs: at("2026-11-19") },
+      freeUnits: 93_000,
+    });
+  });
+
+  test.each(["reporter", "reconciler"])(
+    "the %s never sends the trial's total after its end",
+    async (worker) => {
+      const seller = await openSeller({ trialDays: 14, env });
+      await seller.link();
+      await seller.jumpTo(at("2026-10-19", -10 * MINUTE_MS));
+      await seller.use(40_000);
+      await seller.report();
+      await seller.jumpTo(at("2026-10-19", 2 * MINUTE_MS));
+      if (worker === "reconciler") await seller.reconcile();
+      await seller.use(5000);
+      await seller.report();
+      expect(await seller.totals()).toEqual([40_000, 5000]);
+    },
+  );
+
+  test.each([
+    [30, "2027-02-05"],
+    [60, "2026-10-05"],
+  ])("a trial of %i days from %s outlasts a cycle, and is still free", async (trialDays, signUp) => {
+    const seller = await openSeller({ trialDays, signUp, env });
+    await seller.link();
+    expect(await runTrial(seller, at(signUp, trialDays * DAY_MS))).toEqual([5000, 7000]);
+    // Without the trial's dates, its second cycle cannot be told from a late renewal, so an operator decides.
+    expect(await seller.openReviews()).toEqual(shown === "trial" ? [] : ["late_usage"]);
+  });
+});
+
+test.each(["2026-10-25", "2026-11-10", "2027-01-10"])(
+  "a seller switches on %s, after the trial",
+  async (date) => {
+    const seller = await openSeller({ trialDays: 14 });
+    const { startMs, endMs } = cycleAt(at("2026-10-19"), at(date));
+    await seller.jumpTo(startMs + HOUR_MS);
+    await seller.reportItself("tokens", 60_000);
+    await seller.jumpTo(at(date));
+    await seller.link();
+    await seller.use(1000);
+    await seller.report();
+    await seller.checkDrift();
+    expect(await seller.totals()).toEqual([60_000, 61_000]);
+    expect(await seller.api("GET /usage")).toMatchObject({ cycle: { endMs }, usedUnits: 61_000 });
+    expect(await seller.reconcile()).toMatchObject({ status: "good" });
+    expect(await seller.openReviews()).toEqual([]);
+  },
+);
+
+test.each([
+  [0, 1],
+  [5000, 5000],
+])("a hidden trial's total that is sent late is replaced, if %i follow, by %i", async (units, invoiced) => {
+  const seller = await openSeller({ trialDays: 14, env: { KINDE_EMULATOR_TRIAL_PERIOD: "month" } });
+  await seller.link();
+  await seller.jumpTo(at("2026-10-19", -10 * MINUTE_MS));
+  await seller.use(40_000);
+  await seller.report();
+  await seller.control("/control/faults", {
+    fault: "status_500",
+    endpoint: "GET /api/v1/billing/agreements",
+  });
+  await seller.jumpTo(at("2026-10-19", 2 * MINUTE_MS));
+  if (units > 0) await seller.use(units);
+  await seller.reconcile();
+  expect(await seller.totals()).toEqual([40_000, 40_000 + units]);
+  await seller.endFaults();
+  await seller.checkDrift();
+  await seller.report();
+  await seller.report();
+  expect(await seller.reconcile()).toMatchObject({ status: "good" });
+  expect([(await seller.totals()).at(-1), await seller.openReviews()]).toEqual([invoiced, []]);
+});
