@@ -1,5 +1,6 @@
 import type { Agreement } from "../../providers/kinde/agreements.ts";
 import { cycleAt } from "../../rules/billing/cycle.ts";
+import { hasTrialLength } from "../../rules/metering/provider-period.ts";
 import { CYCLE_MISMATCH_MS_MAX } from "../../rules/metering/report-state.ts";
 import { DAY_MS } from "../../shared/durations.ts";
 import { ok, skipped } from "../report.ts";
@@ -13,8 +14,8 @@ import {
   succeeded,
 } from "./run.ts";
 
-/** A trial of 30 days can be longer than the month in which it starts. */
-const TRIAL_MS_MAX = 31 * DAY_MS;
+/** Holdfast handles a trial without a period only if it is about a month at most. */
+const HIDDEN_TRIAL_MS_MAX = 31 * DAY_MS;
 
 const timeText = (ms: number): string => new Date(ms).toISOString().replace(".000", "");
 
@@ -25,7 +26,7 @@ export function checkPeriod(run: KindeRun, { agreement, subscribedAtMs }: Subjec
 
 function evaluatePeriod(agreement: Agreement, subscribedAtMs: number | null, nowMs: number): SandboxFinding {
   const { periodStartMs: startMs, periodEndMs: endMs } = agreement;
-  if (startMs === null && endMs === null && nowMs - (subscribedAtMs ?? 0) <= TRIAL_MS_MAX)
+  if (startMs === null && endMs === null && nowMs - (subscribedAtMs ?? 0) <= HIDDEN_TRIAL_MS_MAX)
     return skipped(
       "Kinde gives no period, which Holdfast handles only during a trial",
       "run the command again for a customer that is not in a trial; if it has no period either, compare each invoice with Holdfast's statement",
@@ -46,9 +47,9 @@ function evaluatePeriod(agreement: Agreement, subscribedAtMs: number | null, now
   if (isMonth) return ok(`${period}, which is a month`);
   // Only a subscription's first period can be a trial. Kinde may give only the date of the subscription.
   const isFirst = startMs < (subscribedAtMs ?? startMs) + DAY_MS;
-  return isFirst && endMs - startMs <= TRIAL_MS_MAX
+  return isFirst && hasTrialLength({ startMs, endMs })
     ? ok(`${period}, which counts as a trial (if the plan has none, charge monthly)`)
-    : checkAssumption(false, `${period}, which is neither a month nor a trial of up to a month`);
+    : checkAssumption(false, `${period}, which is neither a month nor a trial`);
 }
 
 /** Changes the plan, and checks the period and the meter of the new agreement. */
