@@ -82,7 +82,8 @@ async function interfere({ world, actors }: SimulationState, chance: RandomChoic
   if (chance.happens(0.2)) return await runOperatorAction(world, "ops:audit");
   const customers = new Map(actors.map(({ accountId, externalId }) => [accountId, externalId]));
   const entries = ([...world.checks.mirror.rows("entries").values()] as EntryRow[]).filter(
-    ({ accountId, origin }) => customers.get(accountId) && ["job", "event"].includes(origin.kind),
+    ({ accountId, origin, budgetCycle }) =>
+      customers.get(accountId) && ["job", "event"].includes(origin.kind) && budgetCycle !== null,
   );
   if (entries.length === 0) return;
   const { accountId, origin, key } = chance.pick(entries);

@@ -22,6 +22,7 @@ const COUNTERS = {
   ],
   term_end: ["scheduled changes", "applied changes"],
   "add-ons": ["increases", "decreases", "changes that kept add-ons"],
+  Kinde: ["earlier totals", "overwritten earlier totals", "meters of ended trials", "meters at 1"],
   "refused customer changes": ["predicted refusals"],
 } as const;
 

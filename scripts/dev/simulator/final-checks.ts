@@ -12,6 +12,7 @@ import type { Customer } from "./provider.ts";
 import { SumsByKey } from "./sums.ts";
 import { hasOnlyUnbillableUsage } from "./unknown-agreements.ts";
 import { checkClickRefunds } from "./click-refunds.ts";
+import { checkKindeSwitch } from "./kinde-switch.ts";
 import { checkInvariant } from "./violation.ts";
 import type { SimulatedWorld } from "./world.ts";
 import { outboxOf, stripeUnitsOf } from "./stripe.ts";
@@ -37,6 +38,7 @@ export function checkFinalState(scene: SimulationState): void {
     checkInvariant(found.length === 0, rule, () => JSON.stringify(found[0]));
   world.checks.checkDurability();
   checkClickRefunds(world);
+  checkKindeSwitch(world);
   none(
     ["budgets", "grants", "capWindows"].flatMap(rows).filter(({ heldUnits }) => heldUnits !== 0),
     "all holds are eventually released",
@@ -186,7 +188,9 @@ function checkMeter(
   }
   // A carried-over credit can make an open meter's total negative. The meter then reports 0.
   const expectedUnits = isClosed(world, meter) ? ledgerUnits : Math.max(0, ledgerUnits);
-  const isEqual = sentUnits === expectedUnits && meterUnits === expectedUnits;
+  // Kinde rejects a total of 0, so a meter that had usage cannot go below 1.
+  const isLowest = expectedUnits === 0 && meterUnits === 1 && world.provider.find(agreementId) !== null;
+  const isEqual = sentUnits === expectedUnits && (meterUnits === expectedUnits || isLowest);
   if (isEqual || (isClosed(world, meter) && isReviewed(world, id, ledgerUnits, sentUnits))) return;
   checkInvariant(false, "final ledger, reported and meter totals match", describe);
 }
@@ -204,7 +208,7 @@ function providerUnits({ provider, checks }: SimulatedWorld, meter: MeterRow): n
   const agreement = provider.find(meter.agreementId ?? "");
   if (agreement !== null) {
     // A period that does not start with the cycle overlaps another cycle, and counts for those that wrote to it.
-    const atMs = Math.max(agreement.anchorMs, meter.cycleStartMs);
+    const atMs = Math.max(agreement.trialStartMs ?? agreement.anchorMs, meter.cycleStartMs);
     const isOwn = provider
       .recordsAt(agreement, meter.feature, atMs)
       .some(

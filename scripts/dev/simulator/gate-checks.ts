@@ -76,7 +76,7 @@ export class GateChecks {
       .filter(({ correctsEntryId }) => correctsEntryId === null)
       .toReversed()) {
       const taken = this.takenBy(entry);
-      if (entry.origin.kind === "event")
+      if (entry.origin.kind === "event" && !entry.origin.isEarlierTotal)
         checkAdmission(this.mirror, this.eventAdmission(entry, taken), later);
       for (const id of taken.names()) later.add(id, taken.of(id));
     }
@@ -204,6 +204,8 @@ export class GateChecks {
         describe,
       );
     }
+    // `checkKindeSwitch` compares an earlier total with the provider's.
+    if (entry.origin.isEarlierTotal) return;
     const job = this.mirror.rows("jobs").get(key) as JobRow | undefined;
     checkInvariant(
       usageOf(entry) === (job?.usedUnits ?? this.history.eventOf(entry)?.units),

@@ -41,6 +41,7 @@ export interface EntryRow extends Row, UsageParts {
     readonly kind: string;
     readonly linkId?: string;
     readonly reviewId?: string;
+    readonly isEarlierTotal?: true;
     readonly metadata?: Metadata;
   };
 }

@@ -176,7 +176,9 @@ export class LedgerChecks {
     if (evidence["status"] !== "repaired_and_confirmed") return;
     const rule = "a repair is confirmed by a read-back";
     const units = evidence["readBackUnits"] as number;
-    checkInvariant(units === evidence["ledgerUnits"], rule, () => JSON.stringify(evidence));
+    // Kinde rejects a total of 0.
+    const isLowest = units === 1 && (evidence["ledgerUnits"] as number) <= 0;
+    checkInvariant(units === evidence["ledgerUnits"] || isLowest, rule, () => JSON.stringify(evidence));
     const { agreementId, feature } = this.meterOf(evidence);
     checkInvariant(
       this.outside.hasReturned(agreementId, feature, units) !== false,

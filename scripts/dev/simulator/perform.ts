@@ -21,6 +21,7 @@ import {
 } from "./customer-steps.ts";
 import { changeShortLink, createOrCancelReminders } from "./tenant-steps.ts";
 import { catalogKeysOf, changeLocalPlan, changePricing, editPlan } from "./plan-steps.ts";
+import { refundWholeMeter } from "./kinde-switch.ts";
 import { grant, pickCustomer, pickLocalCustomer, pickMember, refund, revokeGrant } from "./pricing-steps.ts";
 import type { Step } from "./steps.ts";
 import type { Customer } from "./provider.ts";
@@ -87,6 +88,8 @@ export async function performStep(scene: SimulationState, step: Step): Promise<v
         step.number,
         chance,
       );
+    case "meter_refund":
+      return refundWholeMeter(scene, chance);
     case "click_refund":
       return refundClicks(world, chance);
     case "link_change":

@@ -76,7 +76,8 @@ export async function refund({ world, actors }: SimulationState, chance: RandomC
   const rows = [...world.checks.mirror.rows("entries").values()] as EntryRow[];
   const corrected = new Set(rows.map(({ correctsEntryId }) => correctsEntryId));
   const all = rows.filter(
-    ({ accountId, origin }) => customers.get(accountId) && ["job", "event"].includes(origin.kind),
+    ({ accountId, origin, budgetCycle }) =>
+      customers.get(accountId) && ["job", "event"].includes(origin.kind) && budgetCycle !== null,
   );
   if (all.length === 0) return;
   const settled = new Set(rows.filter(({ origin }) => origin.reviewId).map(({ meterId }) => meterId));

@@ -1,8 +1,8 @@
 /** Serves the routes of Kinde's management API that the product uses, from the simulated provider. */
 import { serializeEntitlement } from "../../../lib/emulators/kinde/entitlement-responses.ts";
 import { parseMeterValue } from "../../../lib/emulators/kinde/meter-rules.ts";
+import { listedPeriodAt } from "../../../lib/emulators/kinde/periods.ts";
 import { timestampText } from "../../../lib/emulators/kinde/timestamps.ts";
-import { type Cycle, cycleAt } from "../../../lib/rules/billing/cycle.ts";
 import type { Provider, ProviderAgreement } from "./provider.ts";
 
 export interface ApiRequest {
@@ -66,7 +66,10 @@ function entitlements(provider: Provider, { query }: ApiRequest): ApiResponse {
   if (customer === null) return refused(404, "CUSTOMER_NOT_FOUND", "There is no such customer.");
   const agreement = provider.current(customer);
   const plan = provider.catalogue.plans.find(({ key }) => key === agreement?.planKey);
-  const subscribed_on = timestampText(agreement?.anchorMs ?? customer.signedUpAtMs, PLAIN);
+  const subscribed_on = timestampText(
+    agreement?.trialStartMs ?? agreement?.anchorMs ?? customer.signedUpAtMs,
+    PLAIN,
+  );
   return ok({
     ...OK,
     has_more: false,
@@ -79,7 +82,6 @@ function entitlements(provider: Provider, { query }: ApiRequest): ApiResponse {
 
 function agreements(provider: Provider, { query }: ApiRequest, listAgeMs: number): ApiResponse {
   const customerId = query.get("customer_id");
-  const periodOf = (anchorMs: number): Cycle => cycleAt(anchorMs, provider.nowMs());
   const mine = provider.listedAt(customerId ?? "", provider.nowMs() - listAgeMs);
   // Count a billing agreement as listed only if the list shows its current state. A stale list can show an ended
   // agreement as active. The server ignores such a list once it has seen newer events.
@@ -89,13 +91,17 @@ function agreements(provider: Provider, { query }: ApiRequest, listAgeMs: number
   return ok({
     ...OK,
     has_more: false,
-    agreements: mine.toReversed().map(({ id, planKey, anchorMs, endedAtMs }) => ({
-      id,
-      plan_code: planKey,
-      expires_on: endedAtMs === null ? null : timestampText(endedAtMs, PLAIN),
-      current_period_start: endedAtMs === null ? timestampText(periodOf(anchorMs).startMs, PLAIN) : null,
-      current_period_end: endedAtMs === null ? timestampText(periodOf(anchorMs).endMs, PLAIN) : null,
-    })),
+    agreements: mine.toReversed().map(({ id, planKey, endedAtMs, ...schedule }) => {
+      const period =
+        endedAtMs === null ? listedPeriodAt(schedule, provider.trialPeriod, provider.nowMs()) : null;
+      return {
+        id,
+        plan_code: planKey,
+        expires_on: endedAtMs === null ? null : timestampText(endedAtMs, PLAIN),
+        current_period_start: period && timestampText(period.startMs, PLAIN),
+        current_period_end: period && timestampText(period.endMs, PLAIN),
+      };
+    }),
   });
 }
 
@@ -110,6 +116,7 @@ function meterOf(
 }
 
 function readMeter(provider: Provider, { query }: ApiRequest): ApiResponse {
+  if (provider.areMetersUnreadable) return refused(403, "SCOPE_MISSING", "The token cannot read meters.");
   const meter = meterOf(provider, query.get("customer_agreement_id"), query.get("feature_code"));
   if ("status" in meter) return meter;
   const { agreement, featureKey } = meter;

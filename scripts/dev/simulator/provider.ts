@@ -7,6 +7,7 @@ import { fileURLToPath } from "node:url";
 import { findPlan, readCatalogue, type Catalogue } from "../../../lib/emulators/kinde/catalogue.ts";
 import type { Change } from "../../../lib/emulators/kinde/changes.ts";
 import { assignWriteToCycle, type MeterType } from "../../../lib/emulators/kinde/meter-rules.ts";
+import { periodAt, type Schedule, type TrialPeriod } from "../../../lib/emulators/kinde/periods.ts";
 import {
   buildEventDraft,
   type EventClaims,
@@ -18,24 +19,23 @@ import {
   nextEventTime,
   type EventTime,
 } from "../../../lib/emulators/kinde/webhooks-times.ts";
-import { cycleAt } from "../../../lib/rules/billing/cycle.ts";
+import { DAY_MS } from "../../../lib/shared/durations.ts";
 import type { RandomChoices } from "./chance.ts";
 import { withAddedFeatures } from "./features.ts";
 
 const CATALOGUE_FILE = fileURLToPath(new URL("../../../lib/emulators/kinde/catalogue.json", import.meta.url));
 const MADE_WITHIN_MS = 50;
+const TRIAL_DAYS = [7, 14, 30];
 
 export interface Customer extends EventSubject {
   readonly signedUpAtMs: number;
 }
 
-export interface ProviderAgreement {
+export interface ProviderAgreement extends Schedule {
   readonly id: string;
   readonly customerId: string;
   readonly planKey: string;
   readonly startedAtMs: number;
-  /** The instant from which the agreement's billing periods are counted. */
-  readonly anchorMs: number;
   endedAtMs: number | null;
 }
 
@@ -54,6 +54,13 @@ export class Provider {
   readonly agreements: ProviderAgreement[] = [];
   /** The billing agreements that an API response has listed with their up-to-date state. */
   readonly listed = new Set<string>();
+  /** What the seller reported before Holdfast knew each customer. */
+  readonly earlierTotals: { agreement: ProviderAgreement; feature: string; units: number; atMs: number }[] =
+    [];
+  /** While this is set, reads of meters fail. */
+  areMetersUnreadable = false;
+  /** Kinde's real behaviour is unknown, so this setting varies by seed. */
+  readonly trialPeriod: TrialPeriod;
   private readonly meters = new Map<string, MeterRecord[]>();
   private readonly returnedTotals = new Set<string>();
   private lastEvent: EventTime | null = null;
@@ -67,7 +74,9 @@ export class Provider {
     private readonly onEvent: (event: EventClaims, subject: EventSubject) => void,
     /** Whether a plan change starts a new billing period. */
     private readonly startsNewPeriods: boolean,
+    private readonly hasTrials: boolean,
   ) {
+    this.trialPeriod = chance.fork("trials").pick(["trial", "trial", "month", "none"]);
     this.listsEnded = chance.fork("lists").happens(1 / 2);
   }
 
@@ -121,8 +130,8 @@ export class Provider {
     if (before !== null) before.endedAtMs = Math.floor(this.nowMs());
     const agreementId = this.id("agreement");
     const startedAtMs = Math.floor(this.nowMs());
-    const anchorMs = this.startsNewPeriods && before !== null ? startedAtMs : customer.signedUpAtMs;
-    this.agreements.push({ id: agreementId, customerId, planKey, startedAtMs, anchorMs, endedAtMs: null });
+    const schedule = this.chooseSchedule(customer, before, startedAtMs);
+    this.agreements.push({ id: agreementId, customerId, planKey, startedAtMs, ...schedule, endedAtMs: null });
     const what = { customerId, agreementId, planKey };
     this.emit({ kind: "agreement_created", ...what }, customer);
     if (before === null) this.emit({ kind: "plan_assigned", ...what }, customer);
@@ -131,6 +140,30 @@ export class Provider {
     if (before === null) return;
     const ended = { customerId, agreementId: before.id, planKey: before.planKey };
     this.emit({ kind: "agreement_ended", ...ended, replaced: true }, customer);
+  }
+
+  /** The trial of a first agreement ends during the run, when the customer's cycle would have ended. */
+  private chooseSchedule(
+    { signedUpAtMs }: Customer,
+    before: ProviderAgreement | null,
+    nowMs: number,
+  ): Schedule {
+    if (this.hasTrials && this.chance.happens(before === null ? 0.4 : 0.1)) {
+      const lengthMs = this.chance.pick(TRIAL_DAYS) * DAY_MS;
+      const { endMs } = periodAt({ anchorMs: signedUpAtMs }, nowMs);
+      const trialStartMs = before === null && endMs - nowMs < DAY_MS ? endMs - lengthMs : nowMs;
+      return { trialStartMs, anchorMs: trialStartMs + lengthMs };
+    }
+    if (before === null) return { anchorMs: signedUpAtMs };
+    // A plan change ends a trial.
+    return { anchorMs: this.startsNewPeriods ? nowMs : Math.min(before.anchorMs, nowMs) };
+  }
+
+  /** Reports usage as the seller did before it switched to Holdfast. */
+  reportEarlierTotal(customer: Customer, feature: string, units: number): void {
+    const agreement = this.current(customer)!;
+    this.write(agreement, feature, { units, type: "absolute" });
+    this.earlierTotals.push({ agreement, feature, units, atMs: this.nowMs() });
   }
 
   pay(customer: Customer): void {
@@ -156,12 +189,11 @@ export class Provider {
     if (agreement.endedAtMs !== null && nowMs >= agreement.endedAtMs) {
       return { code: "AGREEMENT_ENDED", message: "the agreement has ended before this usage" };
     }
-    const { anchorMs } = agreement;
     const liveTotalUnits = this.total(agreement, featureKey);
     const { units: valueUnits, type } = write;
     const placed = assignWriteToCycle(
       { valueUnits, type, usedAtMs: nowMs },
-      { anchorMs, nowMs, liveTotalUnits },
+      { ...agreement, nowMs, liveTotalUnits },
     );
     if (placed.kind === "refused") return placed;
     this.recordsOf(agreement.id, featureKey).push({
@@ -205,7 +237,7 @@ export class Provider {
 
   /** Returns the writes in the cycle that contains `atMs`, oldest first. */
   recordsAt(agreement: ProviderAgreement, featureKey: string, atMs: number): MeterRecord[] {
-    const { startMs } = cycleAt(agreement.anchorMs, atMs);
+    const { startMs } = periodAt(agreement, atMs);
     return this.recordsOf(agreement.id, featureKey).filter(({ cycleStartMs }) => cycleStartMs === startMs);
   }
 

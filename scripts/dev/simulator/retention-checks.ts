@@ -7,6 +7,7 @@ import { RETENTION } from "../../../lib/rules/operations/retention.ts";
 import { DAY_MS, SECOND_MS } from "../../../lib/shared/durations.ts";
 import { archiveAtRandom } from "./archive.ts";
 import { checkUnbilledUsageHasReview } from "./final-checks.ts";
+import type { Row } from "./mirror.ts";
 import type { SimulationState } from "./perform.ts";
 import { sendsTermEnd } from "./seeds.ts";
 import { checkInvariant } from "./violation.ts";
@@ -36,7 +37,10 @@ export async function checkRetention(scene: SimulationState): Promise<void> {
   // review of the customer's own settings. The rollup can still be updating the overdraft reviews of earlier cycles.
   const kept = (table: string) =>
     rows(table).filter(({ kind }) => kind !== "overdraft" && (!sendsTermEnd(world) || kind !== "own_limits"));
-  const accountingRows = (): string => JSON.stringify(ACCOUNTING_TABLES.map((table) => [table, kept(table)]));
+  // An agreement's `period` follows the provider's renewals.
+  const withoutPeriod = (row: Row): Row => ("agreementId" in row ? { ...row, period: null } : row);
+  const accountingRows = (): string =>
+    JSON.stringify(ACCOUNTING_TABLES.map((table) => [table, kept(table).map(withoutPeriod)]));
   const waiting = new Set(rows("marks").map(({ _id }) => _id));
   clock.step(32 * DAY_MS);
   await server.machine.sleep(90 * SECOND_MS);

@@ -2,6 +2,7 @@ import { signedInCaller } from "./customer-steps.ts";
 import type { SimulatedShortLink } from "./clicks.ts";
 import { ADDED_FEATURE_LIMITS } from "./features.ts";
 import type { CustomerRequest } from "./judge/operations.ts";
+import { arriveWithEarlierTotals } from "./kinde-switch.ts";
 import type { SimulatedAccount, SimulationState } from "./perform.ts";
 import { catalogKeysOf, customerArgs, editPlan, pickAllowances, STRIPE_CUSTOMER } from "./plan-steps.ts";
 import { grant } from "./pricing-steps.ts";
@@ -62,11 +63,8 @@ export async function createSimulationState(world: SimulatedWorld): Promise<Simu
   for (const [index, signedUpAtMs] of SIGNED_UP_MS.entries()) {
     const name = `customer-${index + 1}`;
     const customer = world.provider.signUp(name, signedUpAtMs, true);
-    const made = await world.server.call<{ accountId: string }>(
-      "action",
-      "signIn:enter",
-      {},
-      signedInCaller(customer),
+    const made = await arriveWithEarlierTotals(world, customer, () =>
+      world.server.call<{ accountId: string }>("action", "signIn:enter", {}, signedInCaller(customer)),
     );
     actors.push(await setUpActor(world, name, requireResult(made).accountId, customer, actors.length + 1));
   }
@@ -97,7 +95,9 @@ async function addPricedCustomers(world: SimulatedWorld, firstNumber: number): P
     });
     const saved = await (customer === null
       ? service.mutation<Saved>("customers:put", args)
-      : service.action<Saved>("customers:putLinked", { ...args, ownerId: customer.userId }));
+      : arriveWithEarlierTotals(world, customer, () =>
+          service.action<Saved>("customers:putLinked", { ...args, ownerId: customer.userId }),
+        ));
     const { accountId } = requireResult(saved).customer;
     // These customers get no short links, because grants never pay for clicks.
     const actor = {

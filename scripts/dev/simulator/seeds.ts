@@ -12,6 +12,9 @@ const FIRST_SEED_WITH_ADD_ONS = 990_000_000;
 /** Only seeds from this one on have kept and typical holds, new periods and click refunds, for the same reason. */
 const FIRST_SEED_WITH_KEPT_HOLDS = 1_000_000_000;
 
+/** Only seeds from this one on have trials at Kinde, earlier totals and full refunds, for the same reason. */
+const FIRST_SEED_WITH_TRIALS = 1_010_000_000;
+
 /**
  * In two of every nine seeds, all plans but "free" have a yearly fee. The seed decides, because a plan with customers
  * cannot switch between monthly and yearly fees.
@@ -32,6 +35,8 @@ export const sendsTermEnd = (seeded: Seeded): boolean => hasRuns(seeded) && hasY
 /** In two of every four seeds, one with add-ons and one without, a plan change at Kinde starts a new billing period. */
 export const startsNewPeriods = ({ seed }: Seeded): boolean =>
   seed >= FIRST_SEED_WITH_KEPT_HOLDS && seed % 4 < 2;
+
+export const hasTrialsAndEarlierTotals = ({ seed }: Seeded): boolean => seed >= FIRST_SEED_WITH_TRIALS;
 
 interface Seeded {
   readonly seed: number;

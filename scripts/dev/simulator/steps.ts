@@ -1,6 +1,6 @@
 import { RandomChoices } from "./chance.ts";
 import { isHighWebhookLossSeed } from "./faults.ts";
-import { hasAddOns, hasClickRefunds, sendsTermEnd } from "./seeds.ts";
+import { hasAddOns, hasClickRefunds, hasTrialsAndEarlierTotals, sendsTermEnd } from "./seeds.ts";
 
 /**
  * One external action in a simulation. A step's random choices are seeded by its own number, so removing other steps
@@ -49,6 +49,7 @@ const WEIGHTS = {
   engine_crash: 2,
   /** Only in the seeds that have it. */
   click_refund: 0,
+  meter_refund: 0,
 } as const;
 
 export type StepKind = keyof typeof WEIGHTS;
@@ -72,6 +73,7 @@ export function makeSteps(seed: number, count: number): Step[] {
     ...(sendsTermEnd({ seed }) && { local_plan_change: 16 }),
     ...(hasAddOns({ seed }) && { local_plan_change: 24, plan_edit: 8 }),
     ...(hasClickRefunds({ seed }) && { click_refund: 5 }),
+    ...(hasTrialsAndEarlierTotals({ seed }) && { meter_refund: 3 }),
   };
   let atMs = 0;
   return Array.from({ length: count }, (_, index) => {

@@ -17,7 +17,7 @@ import {
 } from "./faults.ts";
 import type { MirroredRowChange } from "./mirror.ts";
 import { Provider } from "./provider.ts";
-import { startsNewPeriods } from "./seeds.ts";
+import { hasTrialsAndEarlierTotals, startsNewPeriods } from "./seeds.ts";
 import { createScratchFolder } from "./scratch-folder.ts";
 import { OPERATOR_KEY_HASH, Server, SERVER_SECRET } from "./server.ts";
 import { SimClock } from "./sim-clock.ts";
@@ -82,6 +82,7 @@ export class SimulatedWorld {
       this.chance.fork("provider"),
       (event) => this.webhookSender.send(event),
       startsNewPeriods(this),
+      hasTrialsAndEarlierTotals(this),
     );
     this.deployment = new Deployment({
       ...functions,
