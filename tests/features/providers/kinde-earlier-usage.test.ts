@@ -106,7 +106,8 @@ test("the drift check reads a meter that failed, so that its usage counts before
   const seller = await openSwitch();
   await seller.breakMeterReads();
   await seller.link();
-  await seller.wait(HOUR_MS);
+  // The first checks repair the plan, which also reads the meters.
+  for (let check = 0; check < 3; check += 1) await seller.wait(HOUR_MS);
   await seller.endFaults();
   await seller.checkDrift();
   expect(await usedUnits(seller)).toBe(60_000);
