@@ -13,14 +13,14 @@ import {
 import { parseRefreshLease } from "../lib/rules/gate/refresh-lease";
 import { must } from "../lib/shared/assert";
 import { internal } from "./_generated/api";
-import { internalMutation } from "./_generated/server";
+import { internalMutation, internalQuery } from "./_generated/server";
 import { requireLimitedFeature } from "./model/catalog/features";
 import { currentLimit } from "./model/gate/state";
 import { invalidateLimits, storeOtherLimits } from "./model/pricing/limits";
 import { setAnchorFromSubscription } from "./model/ledger/cycleAnchor";
 import { accountAction } from "./lib/functions";
 import { internalAction } from "./lib/conflictRetry";
-import { findLimitOverride, findLimit } from "./lib/lookups";
+import { findLimitOverride, findLimit, findRunningJobs } from "./lib/lookups";
 import {
   prefetch,
   type PrefetchedData,
@@ -119,6 +119,26 @@ export const readInBackground = internalAction({
     await refreshLimit(ctx, accountId);
     return null;
   },
+});
+
+/**
+ * Refreshes the limit after a plan change if a job is running, because its settlement needs to know whether the new plan
+ * has a price. A query looks for the job, so that the billing event's transaction does not conflict with jobs.
+ */
+export const readForRunningJobs = internalAction({
+  args: { accountId: v.id("accounts") },
+  returns: v.null(),
+  handler: async (ctx, { accountId }): Promise<null> => {
+    if (await ctx.runQuery(internal.limits.hasRunningJob, { accountId })) await refreshLimit(ctx, accountId);
+    return null;
+  },
+});
+
+export const hasRunningJob = internalQuery({
+  args: { accountId: v.id("accounts") },
+  returns: v.boolean(),
+  handler: async (ctx, { accountId }): Promise<boolean> =>
+    (await findRunningJobs(ctx, accountId, 1)).length > 0,
 });
 
 const leaseArgs = { accountId: v.id("accounts"), feature: v.string(), fence: v.number() };

@@ -103,6 +103,8 @@ async function writeEffect(
       await invalidateLimits(ctx, accountId, nowMs);
       // A customer that has left may start no job that would replace the old plan's limits.
       if (await lacksProviderPlan(ctx, account)) await readSubscription(ctx, account);
+      else if (isAtProvider(account))
+        await ctx.scheduler.runAfter(0, internal.limits.readForRunningJobs, { accountId });
       return account;
     case "anchor":
       await readSubscription(ctx, account);
