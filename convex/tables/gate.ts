@@ -198,6 +198,19 @@ export const gateTables = {
      * `planKey`.
      */
     planSource: v.optional(v.union(v.literal("local"), v.literal("subscription"))),
+    /** Set while a job runs that an external provider's plan admitted at no price. That provider keeps no history. */
+    isUnpriced: v.optional(v.literal(true)),
+    /** Set if the job was extended after a plan change. */
+    laterHolds: v.optional(
+      v.object({
+        /** The size of the hold before the first such extension. */
+        firstUnits: v.number(),
+        /** The units that were added at no price. */
+        freeUnits: v.number(),
+        /** The last local plan, or billing agreement of a provider, under which units were added at a price. */
+        pricedBy: v.optional(v.string()),
+      }),
+    ),
     /** The built-in worker's next step for this job, while one is scheduled. */
     runnerStepId: v.union(v.id("_scheduled_functions"), v.null()),
   })

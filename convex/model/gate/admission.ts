@@ -17,6 +17,7 @@ import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import { needsAnchorFromProvider } from "../ledger/cycleAnchor";
 import { planChoiceAt } from "../pricing/history";
+import { termsAt } from "../pricing/terms";
 import { endExpiredJobs } from "./jobEnds";
 import type { RefreshResult } from "./refreshLease";
 import { completeRefusal, type RefusedRequest } from "./refusals";
@@ -79,7 +80,7 @@ export async function admitJob(
 type HoldResult =
   | {
       readonly kind: "held";
-      readonly job: Job & Pick<Doc<"jobs">, "planKey" | "planSource">;
+      readonly job: Job & Pick<Doc<"jobs">, "planKey" | "planSource" | "isUnpriced">;
       readonly limit: LimitView;
     }
   | Exclude<AdmitResult, { kind: "admitted" }>;
@@ -114,6 +115,8 @@ async function holdFromQuota(
     slices: packSlices(await unit.hold(feature, unit.cycle.name, decision.portions, metadata)),
     planKey: account.localPlanKey,
     planSource: planChoiceAt(account, nowMs).subscribedMeters && ("subscription" as const),
+    isUnpriced:
+      (hasExternalProvider(account) && !(await (await termsAt(unit, feature)).isPriced())) || undefined,
   });
   unit.countJob(decision.rate, !(await awaitsProvider(unit, feature)));
   return { kind: "held", job, limit: decision.limit };
@@ -171,6 +174,7 @@ async function holdFromParent(
     cycle: parent.cycle,
     planKey: parent.planKey,
     planSource: parent.planSource,
+    isUnpriced: parent.isUnpriced,
     admittedLimitUnits: parent.admittedLimitUnits,
     parentStart: { atMs: parent.startedAtMs, order: parent._creationTime },
   });

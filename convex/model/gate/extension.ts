@@ -11,6 +11,7 @@ import { holdFieldsOf, slicesOf } from "../../../lib/rules/gate/slices";
 import type { Doc } from "../../_generated/dataModel";
 import { declineHold } from "./admission";
 import { endExpiredJobs, expireJobNow } from "./jobEnds";
+import { laterHoldsAfter } from "./jobHolds";
 import type { extendReturns } from "./results";
 import type { UnitOfWork } from "./unitOfWork";
 import { completeRefusal } from "./refusals";
@@ -49,7 +50,8 @@ export async function extendJob(
   const slices = [...slicesOf(latest), ...(await unit.hold(feature, job.cycle, decision.portions, metadata))];
   const limitUnits = Math.max(job.admittedLimitUnits ?? Infinity, decision.limit.limitUnits ?? Infinity);
   const admittedLimitUnits = limitUnits === Infinity ? undefined : limitUnits;
-  const patch = { admittedLimitUnits, ...holdFieldsOf(slices) };
+  const laterHolds = await laterHoldsAfter(unit, latest, decision.portions);
+  const patch = { admittedLimitUnits, laterHolds, ...holdFieldsOf(slices) };
   return { kind: "extended", job: viewJob(jobId, await unit.jobs.update(latest, patch)) };
 }
 

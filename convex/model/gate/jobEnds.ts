@@ -42,6 +42,8 @@ export async function endJob(
   const overCapUnits = Math.min(UNITS_MAX, end.overCapUnits + (end.usedUnits - usedUnits));
   const patch = Object.assign({}, changes, end, { usedUnits, overCapUnits, runnerStepId: null });
   if (job.isPartialHold) patch.isPartialHold = undefined;
+  // An expired job keeps the flag for its late usage.
+  if (job.isUnpriced && status !== "expired") patch.isUnpriced = undefined;
   const ended = await unit.jobs.update(job, patch);
   unit.runningJobIds?.delete(jobId);
   if (split !== undefined) await returnToParent(unit, ended, split.returned);
@@ -52,7 +54,7 @@ export async function endJob(
   if (charge !== null && usedUnits > 0) {
     const entry = {
       key: jobId,
-      atMs: unit.nowMs,
+      atMs: charge.terms.atMs,
       sinceMs: termsStartMs(job),
       origin: { kind: "job" as const, jobId },
       use,
@@ -74,7 +76,7 @@ export async function endJob(
   if (charge !== null && usedUnits === 0) await recomputeLaterRollover(unit, budget);
   unit.tally(budget, "overCapUnits", overCapUnits);
   if (job.isPartialHold) unit.tally(budget, "partialHoldExcessUnits", overCapUnits);
-  await unit.tallyAcrossCycles(budget, unit.cycle.name, usedUnits);
+  await unit.tallyAcrossCycles(budget, unit.cycleAt(charge?.terms.atMs ?? unit.nowMs).name, usedUnits);
   return ended;
 }
 

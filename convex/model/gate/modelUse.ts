@@ -3,7 +3,7 @@ import { must } from "../../../lib/shared/assert";
 import { hasModelUse, type ModelUse, type StoredModelUse } from "../../../lib/rules/usage/model-use";
 import type { Doc } from "../../_generated/dataModel";
 import type { Principal } from "../../lib/principal";
-import { termsOfJob } from "../pricing/jobTerms";
+import { termsOfJob } from "./jobPlan";
 import { refuseCall } from "./callError";
 import type { UnitOfWork } from "./unitOfWork";
 import { termsStartMs } from "../../../lib/rules/gate/lease";
@@ -53,9 +53,9 @@ export async function recordUnbilledModelUse(
 ): Promise<void> {
   if (!hasModelUse(use)) return;
   const budget = await unit.budget(job.feature, job.cycle);
-  const terms = await termsOfJob(unit, job, budget, 0);
+  const terms = await termsOfJob(unit, job, 0);
   await unit.spend(
     { terms, budget, windows: [], budgetUnits: 0, grants: [] },
-    { key, atMs: unit.nowMs, sinceMs: termsStartMs(job), origin: { kind: "job", jobId: job._id }, use },
+    { key, atMs: terms.atMs, sinceMs: termsStartMs(job), origin: { kind: "job", jobId: job._id }, use },
   );
 }

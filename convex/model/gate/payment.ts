@@ -27,10 +27,10 @@ import type { Metadata } from "../../../lib/rules/usage/metadata";
 import type { Doc } from "../../_generated/dataModel";
 import { findExpiredJobs } from "../../lib/lookups";
 import { hasLocalPlans } from "../pricing/history";
-import { termsOfJob } from "../pricing/jobTerms";
 import { lastKnownUnits } from "../pricing/limits";
 import { type Terms, termsAt } from "../pricing/terms";
 import { dayOf, dayUsageOf } from "./dailyUnits";
+import { termsOfJob } from "./jobPlan";
 import { countSpentIncludedUnits, recomputeLaterRollover } from "./rollover";
 import { type BalanceRow, type BudgetRow, type GateState, sortGrantsBySpendingOrder, isGrant } from "./state";
 import { countUnpricedUnits } from "./unpricedUsage";
@@ -134,7 +134,6 @@ export async function releaseAndCharge(
     return null;
   }
 
-  const terms = await termsOfJob(state, job, budget, units);
   // From a grant that has expired or was reduced, a job takes at most the units that it held.
   const candidates = new Set([...[...holds.keys()].filter(isGrant), ...(await state.grants(job.feature))]);
   const grants = sortGrantsBySpendingOrder(candidates).map((grant) => ({
@@ -144,6 +143,7 @@ export async function releaseAndCharge(
       Math.min(unspentUnits(grant.originalUnits ?? grant.units, grant), holds.get(grant) ?? 0),
     ),
   }));
+  const terms = await termsOfJob(state, job, units, sumUnits(grants));
   const planCapacities = await planCapacitiesOf(state, terms, job, holds);
   const planWindowUnits = Math.min(...planCapacities.map(sumUnits));
   const payers = await payersOf(state, terms, budget, grants, planWindowUnits);

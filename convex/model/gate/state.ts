@@ -120,7 +120,10 @@ export class GateState<Ctx extends Pick<QueryCtx, "db"> = Pick<QueryCtx, "db">> 
 
   /** The included units of the terms, with what has rolled into and out of their cycle, and with daily units. */
   async includedUnder(terms: Terms): Promise<number | null> {
-    return await includedPlusDailyUnits(this, terms, await includedPlusRolloverUnits(this, terms));
+    const units = await includedPlusDailyUnits(this, terms, await includedPlusRolloverUnits(this, terms));
+    if (!terms.keptFreeUnits) return units;
+    const { includedUnits: givenUnits = 0 } = await this.budget(terms.feature, terms.budgetCycle.name);
+    return Math.min(UNITS_MAX, Math.max(units ?? 0, givenUnits) + terms.keptFreeUnits);
   }
 
   /**

@@ -1,24 +1,19 @@
 import { cycleByName } from "../../../lib/rules/billing/cycle";
 import { cyclesBetween } from "../../../lib/rules/dashboard/months";
-import { dayStartMs } from "../../../lib/rules/dashboard/totals";
-import { dailyUnitsSpent } from "../../../lib/rules/ledger/days";
+import { termsStartMs } from "../../../lib/rules/gate/lease";
 import { isProrated, monthlyAllowance, rolloverCycles } from "../../../lib/rules/pricing/allowance";
-import { monthlyFee } from "../../../lib/rules/pricing/fees";
-import { lastPricedPeriod, periodsOfJob } from "../../../lib/rules/pricing/job-plan";
+import { lastPeriodOfEachPlan, periodsOfJob } from "../../../lib/rules/pricing/job-plan";
 import { type Period, periodAt } from "../../../lib/rules/pricing/timeline";
 import { getOwnProperty } from "../../../lib/shared/own-value";
 import type { Doc } from "../../_generated/dataModel";
 import { allowanceOfCycle } from "./allowance";
 import { termsTimeline } from "./history";
-import { lastKnownUnits } from "./limits";
 import type { AccountReader } from "./reader";
-import { currentPurchase, maxOverageOf, readTerms, type Terms, termsAt } from "./terms";
-import { termsStartMs } from "../../../lib/rules/gate/lease";
+import { currentPurchase, readTerms, type Terms, termsAt } from "./terms";
 
-/** The terms under which a job is settled. */
+/** Reads the plans that a job has run under, and its terms on each. model/gate/jobPlan.ts chooses among them. */
 
 type Job = Doc<"jobs">;
-type Usage = Pick<Doc<"budgets">, "usedUnits" | "days">;
 
 /**
  * If the customer's subscription ended while the job ran, returns the subscription's plan key. Otherwise returns null.
@@ -34,20 +29,30 @@ export function endedPlanOf({ account, nowMs }: AccountReader, job: Job): string
 }
 
 /**
- * Returns the terms for settling a job. These are normally the current terms. If a plan change during the job would
- * make the job free, the earlier plan's terms apply instead.
+ * Returns the last timeline period (a span with unchanged terms) of each plan since the job's admission, ending with the
+ * current plan. If the plan has not changed, it reads nothing and returns an empty list.
  */
-export async function termsOfJob(
-  reader: AccountReader,
-  job: Job,
-  budget: Usage,
-  units: number,
-): Promise<Terms> {
+export async function plansOfJob(reader: AccountReader, job: Job): Promise<Period[]> {
+  const { localPlanKey = null, planChangedAtMs = -Infinity } = reader.account;
+  const isUnmoved = planChangedAtMs < termsStartMs(job) && wasAdmittedOn(job, localPlanKey);
+  if (isUnmoved && endedPlanOf(reader, job) === null) return [];
+  return lastPeriodOfEachPlan(await readPeriods(reader, job));
+}
+
+/** If the customer's subscription ended while the job ran, returns the subscription's last timeline period. */
+export async function endedPeriodOf(reader: AccountReader, job: Job): Promise<Period | undefined> {
+  const ended = endedPlanOf(reader, job);
+  if (ended === null) return undefined;
+  const periods = await readPeriods(reader, job);
+  return (
+    periods.findLast(({ subscribedMeters }) => subscribedMeters) ??
+    periods.findLast(({ planKey }) => planKey === ended)
+  );
+}
+
+/** Returns the terms for settling a job on the current plan, or on the plan of an `earlier` timeline period. */
+export async function jobTermsOn(reader: AccountReader, job: Job, earlier?: Period): Promise<Terms> {
   const { account, nowMs } = reader;
-  const earlier = await earlierPeriodOf(reader, job, {
-    usedUnits: budget.usedUnits + units,
-    days: budget.days,
-  });
   const started = job.cycle === reader.cycle.name ? null : cycleByName(account, job.cycle);
   if (earlier === undefined && started === null) return await termsAt(reader, job.feature);
   const [{ feature }, budgetCycle] = [job, started ?? reader.cycle];
@@ -69,39 +74,6 @@ export async function termsOfJob(
   const dailyUnits =
     started && !isOfCycle ? getOwnProperty(last.terms?.includedPerDay, feature) : terms.dailyUnits;
   return { ...terms, dailyUnits, hasRollover: terms.hasRollover || rolloverCycles(last, feature) > 0 };
-}
-
-/**
- * If an earlier plan prices the job, returns the timeline period (a span with unchanged terms) of that plan. Returns
- * undefined if the current plan prices the job.
- */
-async function earlierPeriodOf(reader: AccountReader, job: Job, usage: Usage): Promise<Period | undefined> {
-  const { localPlanKey = null, planChangedAtMs = -Infinity } = reader.account;
-  const ended = endedPlanOf(reader, job);
-  if (ended !== null) {
-    const periods = await readPeriods(reader, job);
-    return (
-      periods.findLast(({ subscribedMeters }) => subscribedMeters) ??
-      periods.findLast(({ planKey }) => planKey === ended)
-    );
-  }
-  const isUnmoved = planChangedAtMs < termsStartMs(job) && wasAdmittedOn(job, localPlanKey);
-  if (isUnmoved || (await isCoveredByPlan(reader, job.feature, usage))) return undefined;
-  const periods = await readPeriods(reader, job);
-  const priced = lastPricedPeriod(periods, job.feature);
-  return localPlanKey === null ? (priced ?? periods.findLast(({ planKey }) => planKey !== null)) : priced;
-}
-
-/** Whether the current plan has a price for the feature, or a fee that buys this much usage. */
-async function isCoveredByPlan(reader: AccountReader, feature: string, usage: Usage): Promise<boolean> {
-  const purchase = await currentPurchase(reader);
-  if (getOwnProperty(purchase.terms?.prices, feature) !== undefined) return true;
-  if (Number(monthlyFee(purchase)) === 0) return false;
-  const terms = await termsAt(reader, feature);
-  const leftToday = Math.max(0, (terms.dailyUnits ?? 0) - dailyUnitsSpent(usage, dayStartMs(reader.nowMs)));
-  const includedUnits = (terms.includedUnits ?? 0) + dailyUnitsSpent(usage) + leftToday;
-  const mostUnits = includedUnits + ((await maxOverageOf(reader, terms)) ?? Infinity);
-  return usage.usedUnits <= Math.min(mostUnits, lastKnownUnits(await terms.limit()) ?? Infinity);
 }
 
 function wasAdmittedOn(job: Job, planKey: string | null): boolean {

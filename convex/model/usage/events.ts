@@ -178,7 +178,8 @@ async function recordEvent(
     ...(matchedUnits > 0 && { matchedUnits }),
   };
   await unit.spend(charge, { key, atMs, origin, use: toStoredModelUse(event.model) });
-  if (lateTerms !== undefined) await unit.tallyAcrossCycles(charge.budget, unit.cycle.name, event.units);
+  if (lateTerms !== undefined)
+    await unit.tallyAcrossCycles(charge.budget, unit.cycleAt(terms.atMs).name, event.units);
   return { status: "recorded" };
 }
 

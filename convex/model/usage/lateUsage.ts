@@ -7,7 +7,7 @@ import { findJobOfAccount } from "../../lib/lookups";
 import { settle, type settleArgs } from "../gate/calls";
 import { addLateUnits } from "../gate/jobEnds";
 import type { UnitOfWork } from "../gate/unitOfWork";
-import { termsOfJob } from "../pricing/jobTerms";
+import { termsOfJob } from "../gate/jobPlan";
 import { recordEvents } from "./events";
 
 /**
@@ -37,7 +37,7 @@ export async function settleJobOrRecordLateUsage(
     unit,
     principal,
     { events, skipRefresh: true },
-    await termsOfJob(unit, job, await unit.budget(feature, job.cycle), units),
+    await termsOfJob(unit, job, units),
   );
   const status = recorded.kind === "processed" ? recorded.results[0]?.status : recorded.kind;
   if (status !== "recorded" && status !== "duplicate") refuse("invalid", `The usage event is ${status}`);

@@ -1,7 +1,6 @@
-import { getOwnProperty } from "../../shared/own-value.ts";
 import type { Period, Timeline } from "./timeline.ts";
 
-/* Chooses the timeline period (a span with unchanged terms) that prices a job. */
+/* Finds the timeline periods (spans with unchanged terms) that can price a job. */
 
 export interface Admission {
   readonly startedAtMs: number;
@@ -30,13 +29,10 @@ export function periodsOfJob(timelines: readonly Timeline[], admission: Admissio
   return periods.slice(Math.max(0, admitted));
 }
 
-/**
- * Finds the last plan that had a price for the feature, and returns its last timeline period. A plan does not qualify
- * if its price was removed before the customer left the plan.
- */
-export function lastPricedPeriod(periods: readonly Period[], feature: string): Period | undefined {
-  return periods.findLast(
-    ({ planKey, terms }, index) =>
-      planKey !== periods[index + 1]?.planKey && getOwnProperty(terms?.prices, feature) !== undefined,
-  );
+/** Returns the timeline period with which each stay on a plan ended. A trial counts as a plan of its own. */
+export function lastPeriodOfEachPlan(periods: readonly Period[]): Period[] {
+  return periods.filter(({ planKey, isTrial }, index) => {
+    const next = periods[index + 1];
+    return next === undefined || next.planKey !== planKey || next.isTrial !== isTrial;
+  });
 }

@@ -70,7 +70,7 @@ const CASES: Case[] = [
   ],
   [
     "a job uses the included units of the plan at its settlement",
-    { plan: "free" },
+    { plan: "metered" },
     async (s) => {
       const job = await s.hold(200);
       await s.move("pro");
@@ -317,12 +317,12 @@ const CASES: Case[] = [
   ],
   [
     "lowering a limit does not make held usage free, even if a grant lapses",
-    { plan: "free", limits: { tokens: 100 } },
+    { plan: "metered", limits: { tokens: 100 } },
     async (s) => {
       const job = await s.hold(100);
       await s.grant("g", 500);
       await s.revoke("g");
-      await s.change({ plan: "metered", limits: { tokens: 0 } });
+      await s.change({ limits: { tokens: 0 } });
       await s.settle(job, 100);
     },
     { amount: "5", overCapUnits: 0 },

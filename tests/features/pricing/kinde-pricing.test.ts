@@ -7,6 +7,7 @@ import { EMULATOR_ENV, openEmulator } from "../../lib/emulators/kinde/emulator-s
 
 const FREE = "customer_free_plan";
 const PRICED = "priced";
+const DEARER = "dearer";
 
 /**
  * Creates the local customer `acme` and a Kinde user to link it to. Kinde's free and priced plans both allow 10,000
@@ -16,6 +17,8 @@ async function openKinde(planKey: string = FREE) {
   const catalogue = readCatalogue(DEFAULT_CATALOGUE_FILE);
   const features = [{ key: "tokens", name: "Tokens", limit: 10_000, metered: true, unitAmountCents: 1 }];
   catalogue.plans.push({ key: PRICED, name: "Priced", monthlyPriceCents: 0, features });
+  const dearer = features.map((feature) => ({ ...feature, limit: 100_000, unitAmountCents: 2 }));
+  catalogue.plans.push({ key: DEARER, name: "Dearer", monthlyPriceCents: 0, features: dearer });
   const emulator = await openEmulator({ catalogue });
   onTestFinished(() => emulator.close());
   const { userId, agreementId } = await addCustomer(emulator.url, "grace@example.com", planKey);
@@ -160,4 +163,39 @@ test("a refund lowers the Kinde meter by its billed part, once", async () => {
     expect(await meter()).toBe(40);
   }
   expect(await grantOf("pay_1")).toMatchObject({ freeUnits: 500 });
+});
+
+/** Each step is a plan to change to, or a number of units to extend the job by. */
+test.each<[string, string, (string | number)[], number, string[]]>([
+  ["a priced job is billed by its plan after a move to a free one", PRICED, [FREE], 50, ["late_usage"]],
+  ["a free job stays free", FREE, [PRICED], 0, []],
+  ["a free job is free after a visit to a priced plan", FREE, [PRICED, FREE], 0, []],
+  ["a priced job takes the new price", PRICED, [DEARER], 100, []],
+  ["only the first hold of a free job is free", FREE, [PRICED, 1000], 10, []],
+  ["a return does not make a priced extension free", FREE, [PRICED, 1000, FREE], 10, ["late_usage"]],
+  ["an extension on a free plan is free", PRICED, [FREE, 1000], 50, ["late_usage"]],
+])("across a plan change at Kinde, %s", async (_, plan, steps, dollars, reviewKinds) => {
+  const { link, hold, extend, settle, atKinde, advance, backend, service, operator } = await openKinde(plan);
+  const { accountId } = await link();
+  const held = await hold(5000, { keepForMs: DAY_MS });
+  let units = 5000;
+  for (const step of steps) {
+    await advance(2 * MINUTE_MS);
+    if (typeof step === "number") units = (await extend(held, step)).job.heldUnits;
+    else await atKinde("plan", { planKey: step });
+    await backend.action("limits:readInBackground", { accountId });
+  }
+  await advance(2 * MINUTE_MS);
+  expect(await settle(held, units)).toMatchObject({ job: { usedUnits: units } });
+  await advance(2 * MINUTE_MS);
+  await operator("POST /ops/report");
+  const { lines } = await service(`GET /accounts/${accountId}/statement`);
+  expect(lines.reduce((sum: number, { amount }: { amount: string }) => sum + Number(amount), 0)).toBe(
+    dollars,
+  );
+  expect((await operator("GET /ops/reviews?status=open")).reviews).toMatchObject(
+    reviewKinds.map((kind) => ({ kind })),
+  );
+  // An older release could not open a job that kept this field.
+  expect(await backend.readAll("jobs")).toEqual([expect.not.objectContaining({ isUnpriced: true })]);
 });

@@ -1,0 +1,59 @@
+import { hasExternalProvider } from "../../../lib/rules/billing/provider";
+import type { HoldPortion } from "../../../lib/rules/gate/quota";
+import { slicesOf, splitSlices, sumSlices, wholeHoldUnits } from "../../../lib/rules/gate/slices";
+import { agreementAt } from "../../../lib/rules/ledger/meter";
+import type { Doc } from "../../_generated/dataModel";
+import { termsAt } from "../pricing/terms";
+import type { GateState } from "./state";
+
+/** Tells apart the units that a job held on the plan that admitted it, and those that it added after a plan change. */
+
+type Job = Doc<"jobs">;
+
+/** The usage of one settlement, by the hold that it fills. Usage fills the holds in the order in which they were placed. */
+export interface HeldUsage {
+  /** The usage that was held in the budget on the first plan. */
+  readonly firstUnits: number;
+  /** Whether some of the usage was held after a plan change. */
+  readonly isExtended: boolean;
+  /** The usage that was held after a plan change, at no price. */
+  readonly laterFreeUnits: number;
+  /** If some of the usage was held after a plan change at a price, the plan or billing agreement that held it. */
+  readonly pricedBy: string | undefined;
+}
+
+/** Returns a job's `laterHolds` after an extension by `portions`. */
+export async function laterHoldsAfter(
+  state: GateState,
+  job: Job,
+  portions: readonly HoldPortion[],
+): Promise<Job["laterHolds"]> {
+  const terms = await termsAt(state, job.feature);
+  const isExternal = hasExternalProvider(state.account);
+  const isMoved = isExternal
+    ? (await terms.isPriced()) === (job.isUnpriced ?? false)
+    : terms.planKey !== (job.planKey ?? null);
+  if (!isMoved && job.laterHolds === undefined) return undefined;
+  const later = job.laterHolds ?? { firstUnits: wholeHoldUnits(job), freeUnits: 0 };
+  if (!(await terms.isPriced()))
+    return { ...later, freeUnits: later.freeUnits + sumSlices(portions).budget.heldUnits };
+  const pricedBy = isExternal ? agreementAt(await state.agreements(), state.nowMs) : terms.planKey;
+  return { ...later, pricedBy: pricedBy ?? undefined };
+}
+
+/** Divides the `units` that a job settles, or reports after its end. A run's children fill the run's holds. */
+export async function heldUsageOf({ ctx }: GateState, job: Job, units: number): Promise<HeldUsage> {
+  const { laterHolds, children } = (job.parentJobId && (await ctx.db.get(job.parentJobId))) ?? job;
+  const { firstUnits = Infinity, freeUnits = 0, pricedBy } = laterHolds ?? {};
+  const ownUnits = job.status === "running" ? 0 : job.usedUnits;
+  // A run's total already has the usage of an ended child.
+  const fromUnits = (children?.usedUnits ?? 0) + (job.parentJobId ? 0 : ownUnits);
+  const unitsBelow = (bound: number): number => Math.max(0, Math.min(units, bound - fromUnits));
+  const { taken } = splitSlices(splitSlices(slicesOf(job), ownUnits).rest, unitsBelow(firstUnits));
+  return {
+    firstUnits: sumSlices(taken).budget.heldUnits,
+    isExtended: unitsBelow(firstUnits) < units,
+    laterFreeUnits: unitsBelow(firstUnits + freeUnits) - unitsBelow(firstUnits),
+    pricedBy: unitsBelow(firstUnits) < units ? pricedBy : undefined,
+  };
+}

@@ -1,0 +1,225 @@
+import { expect, test } from "vitest";
+import { hashApiKey } from "../../../lib/server/auth/api-keys.ts";
+import { DAY_MS } from "../../../lib/shared/durations.ts";
+import { SERVER_SECRET } from "../../helpers/backend.ts";
+import { openStripeShop } from "../../helpers/stripe-shop.ts";
+import {
+  day,
+  expectUsage,
+  fee,
+  forTokensFeature as tokens,
+  grant,
+  hold,
+  runStory,
+  settle,
+  spendTokens,
+  type Step,
+  switchToPlan,
+  updateCustomer,
+} from "./story.ts";
+
+/* Work that was free or paid for when it was held is not billed by a later plan, and priced work stays priced. */
+
+const priced = (price: unknown) => ({ currency: "USD", limits: tokens(null), prices: tokens(price) });
+const PLANS = {
+  flat: { currency: "USD", ...fee("30"), limits: tokens(10_000) },
+  gift: { limits: tokens(null), included: tokens(1000), maxOverage: tokens(0) },
+  dear: priced("0.06"),
+  intro: { ...priced("0.04"), included: tokens(500) },
+  daily: { ...priced("0.04"), includedPerDay: tokens(500) },
+  small: { ...priced("0.01"), limits: tokens(2000) },
+  capped: { ...priced("0.01"), maxOverage: tokens(500) },
+  tiered: priced({
+    tiers: [
+      { upTo: 1000, price: "0" },
+      { upTo: null, price: "0.08" },
+    ],
+  }),
+  prorated: { ...priced("0.03"), ...fee("50"), included: tokens(3000), prorateIncluded: true },
+};
+
+const capOf = (units: number) => updateCustomer({ maxOverage: tokens(units) });
+const endOn = (plan: string) => updateCustomer({ nextPlan: { plan, at: "cycle_end" } });
+const across = (units: number, ...steps: Step[]) => [hold(units), ...steps, settle(units)];
+const acrossEnd = (units: number) => [day(30, -10), ...across(units, day(30, 10))];
+const callJob =
+  (action: string, body: object): Step =>
+  async ({ own, jobs }) =>
+    expect(await own(`POST /jobs/${jobs.at(-1)}/${action}`, body)).toMatchObject({ status: 200 });
+const extend = (units: number) => callJob("extend", { units, fence: 1 });
+const start =
+  (fields: object): Step =>
+  async ({ own, jobs }) =>
+    jobs.push((await own("POST /jobs", { key: `j${jobs.length}`, ...fields })).job.id);
+const child = (units: number): Step[] => [
+  (story) => start({ units, parentJobId: story.jobs[0] })(story),
+  settle(units),
+];
+const settleFirst =
+  (usedUnits: number): Step =>
+  (story) =>
+    settle(usedUnits)({ ...story, jobs: story.jobs.slice(0, 1) });
+const settleLate =
+  (usedUnits: number): Step =>
+  ({ shop, jobs }) =>
+    shop.backend().mutation("gateway:settleLate", {
+      serverSecret: SERVER_SECRET,
+      keyHash: hashApiKey(shop.secret()),
+      onBehalfOf: "own",
+      jobId: jobs[0],
+      outcome: "completed",
+      usedUnits,
+    });
+const toDear = switchToPlan("dear");
+
+type Case = [title: string, plan: string | null, steps: Step[], total: number, cycle?: string];
+
+const CASES: Case[] = [
+  // The first plan charges nothing.
+  ["a flat fee has paid for a job", "flat", across(3000, toDear), 30],
+  [
+    "a flat fee has paid for a job under a spending cap of 0",
+    "flat",
+    [capOf(0), ...across(3000, toDear)],
+    30,
+  ],
+  [
+    "a flat fee has paid for a job across a scheduled move",
+    "flat",
+    [endOn("metered"), ...acrossEnd(8000)],
+    0,
+    "2026-12",
+  ],
+  ["the same before a prorated plan", "flat", [endOn("prorated"), ...acrossEnd(400)], 50, "2026-12"],
+  ["a price of 0 was free", "zero", across(3000, toDear), 0],
+  ["a free job is free after a visit to a priced plan", "free", across(100, toDear, switchToPlan("free")), 0],
+  [
+    "a free job leaves the new included units whole",
+    "free",
+    [...across(100, switchToPlan("intro")), spendTokens(500)],
+    0,
+  ],
+  [
+    "usage on the new plan does not take a free job's room",
+    "free",
+    [...across(100, toDear, spendTokens(500), grant(100)), expectUsage({ prepaidUnits: 100 })],
+    30,
+  ],
+  [
+    "a job that a grant held takes none of the free limit that is gone",
+    "free",
+    [
+      grant(100),
+      hold(100),
+      hold(100),
+      settle(100),
+      toDear,
+      settleFirst(100),
+      expectUsage({ prepaidUnits: 0 }),
+    ],
+    0,
+  ],
+  [
+    "a grant that the new plan's usage spent frees nothing",
+    null,
+    [grant(100), ...across(100, toDear, spendTokens(100))],
+    6,
+  ],
+  ["included units are not given twice", "gift", across(1000, switchToPlan("intro"), spendTokens(400)), 16],
+
+  // The first plan has a price.
+  ["included units stay with the job", "intro", across(500, toDear), 0],
+  ["a partly included job stays on its plan", "intro", across(800, toDear), 12],
+  ["a plan that gives more takes the job", "intro", across(800, switchToPlan("tiered")), 0],
+  ["a fee still covers a partly included job", "intro", across(800, switchToPlan("flat")), 30],
+  ["daily units stay with the job", "daily", across(500, toDear), 0],
+  ["free tiers stay with the job", "tiered", across(1000, toDear), 0],
+  ["spent free tiers do not", "tiered", [spendTokens(1000), ...across(100, toDear)], 6],
+  ["priced work takes the new price", "metered", across(100, toDear), 6],
+  ["a plan's maxOverage keeps a job out", "metered", across(600, switchToPlan("capped")), 30],
+  ["so does its limit", "metered", across(3000, switchToPlan("small")), 150],
+  ["also on a plan in between", "metered", across(600, switchToPlan("capped"), switchToPlan("free")), 30],
+  ["a grant makes room on the new plan", "metered", [grant(100), ...across(600, switchToPlan("capped"))], 5],
+
+  // Extensions.
+  ["only the first hold is free", "flat", [hold(100), toDear, extend(1000), settle(1100)], 90],
+  ["an unused extension costs nothing", "flat", [hold(100), toDear, extend(1000), settle(100)], 30],
+  ["an extension before the change is free", "flat", [hold(100), extend(1000), toDear, settle(1100)], 30],
+  [
+    "the first hold is free beside the new included units",
+    "free",
+    [hold(100), switchToPlan("intro"), extend(600), settle(700)],
+    4,
+  ],
+  [
+    "a return does not make an extension free",
+    "flat",
+    [hold(100), toDear, extend(1000), switchToPlan("free"), settle(1100)],
+    90,
+  ],
+  ["nor does a lowered cap", "zero", [hold(100), toDear, extend(1000), capOf(0), settle(1100)], 60],
+  [
+    "an extension at no price is free",
+    "metered",
+    [capOf(10), hold(10), switchToPlan("free"), extend(90), settle(100)],
+    0.5,
+  ],
+
+  // Other ways to hold and to end.
+  [
+    "a run's children are free",
+    "flat",
+    [hold(3000), toDear, ...child(1000), ...child(1000), settleFirst(1000)],
+    30,
+  ],
+  [
+    "so are those on typical holds",
+    "flat",
+    [start({ units: 3000, holds: "typical" }), toDear, ...child(3000)],
+    30,
+  ],
+  [
+    "children share the first hold of an extended run",
+    "flat",
+    [hold(100), toDear, extend(200), ...child(150), ...child(150)],
+    42,
+  ],
+  [
+    "a kept job is free",
+    "flat",
+    [start({ units: 3000, keepForMs: DAY_MS }), toDear, day(0.5), settle(3000)],
+    30,
+  ],
+  [
+    "an expired job and its late usage are free, up to the hold",
+    "flat",
+    [hold(3000), callJob("charge", { units: 1000, step: 1, fence: 1 }), toDear, day(1), settleLate(3100)],
+    36,
+  ],
+];
+
+test.each(CASES)("%s", (title, plan, steps, total, cycle) => {
+  const check: Step = async ({ statement }) => expect(Number((await statement(cycle)).total)).toBe(total);
+  return runStory([title, { plan }, [day(0, 0.001), ...steps, check], PLANS]);
+});
+
+test.each([{}, { maxOverage: tokens(0) }])(
+  "a free job is not billed by the plan that is bought in Checkout, with %o",
+  async (settings) => {
+    const shop = await openStripeShop();
+    const { own, put, subscribe, statement } = await shop.signUp();
+    await put(settings);
+    await shop.days(1);
+    const { job } = await own("POST /jobs", { key: "free", units: 100 });
+    await shop.tick(1000);
+    await subscribe("pro");
+    await shop.deliver();
+    await own(`POST /jobs/${job.id}/settle`, { outcome: "completed", usedUnits: 100 });
+    expect(await statement()).toMatchObject({ total: "20.00" });
+    expect(await own("GET /usage")).toMatchObject({ included: { units: 1000, usedUnits: 0 } });
+    await shop.report();
+    await shop.days(32);
+    expect(shop.stripe.invoices.map(({ total }) => total)).toEqual([2000, 2000]);
+    expect(await shop.reviews()).toEqual([]);
+  },
+);
