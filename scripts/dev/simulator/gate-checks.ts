@@ -9,6 +9,7 @@ import {
   wholeHoldOf,
 } from "./gate-rows.ts";
 import type { OperationHistory } from "./judge/history.ts";
+import { keptFreeUnitsOf } from "./kinde-jobs.ts";
 import type { MirroredRowChange, DatabaseMirror, Row } from "./mirror.ts";
 import { keyByFields, SumsByKey, UniqueConstraint } from "./sums.ts";
 import { checkInvariant } from "./violation.ts";
@@ -66,7 +67,7 @@ export class GateChecks {
       else if (table === "capWindows") this.window(after);
       else if (table === "entries" && after["budgetCycle"] !== null) entries.push(after as EntryRow);
     }
-    for (const entry of entries) this.entry(entry, touched, isCommit);
+    for (const entry of entries) this.entry(entry, touched, isCommit ? changes : null);
     for (const name of touched) this.balance(name);
     if (!isCommit) return;
     // Check the commit's admissions from last to first. `later` sums the usage recorded after each admission, which
@@ -176,7 +177,7 @@ export class GateChecks {
   }
 
   /** Checks the entry of a job, an event or a refund, and adds it to the expected sums. */
-  private entry(entry: EntryRow, touched: Set<string>, isCommit: boolean): void {
+  private entry(entry: EntryRow, touched: Set<string>, commit: readonly MirroredRowChange[] | null): void {
     const { key, accountId, feature, units, includedUnits = 0, prepaidUnits = 0 } = entry;
     const name = budgetNameOf(entry);
     const includedBefore = this.expected.includedUnits.of(name);
@@ -212,7 +213,7 @@ export class GateChecks {
       USAGE_RULE,
       describe,
     );
-    if (!isCommit) return;
+    if (commit === null) return;
     if (job !== undefined) this.settlement(job, entry, granted);
     // Skip customers on local plans. Their included units depend on the terms at the usage's date, so the billing model
     // in judge/ checks them.
@@ -221,7 +222,9 @@ export class GateChecks {
       includedUnitsAndCapsOf(this.mirror, accountId, feature).includedUnits,
       this.endedWith(entry),
     );
-    const leftUnits = Math.max(0, allowance - includedBefore);
+    const running = commit.find(({ id }) => id === key)?.before as JobRow | undefined;
+    const keptUnits = job && running ? keptFreeUnitsOf(this.mirror, running, job) : 0;
+    const leftUnits = Math.max(0, allowance - includedBefore) + keptUnits;
     checkInvariant(includedUnits === Math.min(units + includedUnits, leftUnits), INCLUDED_RULE, describe);
   }
 

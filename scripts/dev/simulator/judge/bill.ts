@@ -4,6 +4,7 @@ import { SumsByKey } from "../sums.ts";
 import { type Charge, Charges, unlinkedLineOf } from "./charges.ts";
 import { DailyUnits } from "./days.ts";
 import { type HoldWithTerms, lend, returnUnspent } from "./holds.ts";
+import { chooseJobPlan } from "./job-plan.ts";
 import type {
   CapSetting,
   EventRequest,
@@ -12,12 +13,9 @@ import type {
   RecordedIds,
   Settlement,
 } from "./operations.ts";
-import { featurePriceOf } from "./plans.ts";
-import { proratesIncludedUnits } from "./purchases.ts";
 import { sumHeldUnits, type Capacity, CapacityCalculator, windowName } from "./capacity.ts";
 import {
   cycleCapsOf,
-  limitOf,
   monthlyUnits,
   type ExpectedStatementLine,
   stripeCustomerOfLine,
@@ -36,6 +34,8 @@ interface Usage extends Capacity {
   readonly nowMs: number;
   /** The cycle whose limit and included units apply. */
   readonly budgetCycle: string;
+  /** A job's units that count as included, because they were free when it held them. */
+  readonly keptFreeUnits?: number;
   /** The highest limit under which a job held its units. */
   readonly heldLimitUnits: number;
   /**
@@ -92,6 +92,9 @@ export class Bill {
         return void this.holds.push({
           ...operation,
           terms: timeline.current,
+          costsMoney: this.charges.costsMoney(
+            timeline.lineOf(timeline.current, operation.feature, operation.atMs),
+          ),
           budgetCycle: timeline.cycleAt(operation.atMs),
           limitUnits: this.capacity.of(
             operation.feature,
@@ -134,33 +137,6 @@ export class Bill {
       Object.assign(charge, follow(charge), { unlinked: { ...unlinked, ...follow(unlinked) } });
     }
     this.timeline = this.charges.timeline = this.capacity.rollover.timeline = timeline;
-  }
-
-  /**
-   * Chooses the terms under which a job is billed. They can be those of an earlier plan, because a plan change must not
-   * make a running job free.
-   */
-  private termsOfJob(admitted: HoldWithTerms, feature: string, units: number, atMs: number): Terms {
-    const { timeline, days } = this;
-    const now = timeline.now(atMs);
-    const givenToday = days.given.of(`${feature} ${admitted.budgetCycle} ${Math.floor(atMs / DAY_MS)}`);
-    const dailyUnits =
-      days.givenIn(feature, admitted.budgetCycle) +
-      Math.max(0, (now.plan?.includedPerDay?.[feature] ?? 0) - givenToday);
-    const maxOverage = this.capacity.maxOverageOf(feature, now);
-    const added = timeline.addOns.unitsOf(feature, timeline.cycles.at(atMs));
-    const most = Math.min(
-      limitOf(now, feature, added),
-      (timeline.included(feature, timeline.cycles.at(atMs), now) ?? 0) + added + dailyUnits + maxOverage,
-    );
-    if (featurePriceOf(now.plan, feature) !== undefined || (now.plan?.fee && units <= most)) return now;
-    const left = timeline
-      .since(timeline.counterpartOf(admitted.terms))
-      .filter(({ plan }, index, all) => plan !== null && plan.key !== all[index + 1]?.plan?.key);
-    return (
-      left.findLast(({ plan }) => featurePriceOf(plan, feature) !== undefined) ??
-      (now.plan === null ? (left.at(-1) ?? now) : now)
-    );
   }
 
   private event(request: EventRequest, nowMs: number, recorded: RecordedIds): void {
@@ -211,38 +187,21 @@ export class Bill {
     reportedUnits,
     recorded,
   }: Settlement): void {
-    const { timeline } = this;
     this.holds = returnUnspent(this.holds, jobId, reportedUnits);
     if (partsLeft !== undefined)
       this.holds = this.holds.map((hold) => (hold.jobId === jobId ? { ...hold, parts: partsLeft } : hold));
     const holds = this.holds.filter((hold) => hold.jobId === jobId);
     const first = holds[0]!;
     const units = Math.min(reportedUnits, sumHeldUnits(holds));
-    const cycleUnits = this.spent.of(`used ${feature} ${first.budgetCycle}`) + units;
-    const billed = this.termsOfJob(first, feature, cycleUnits, atMs);
-    const line = { ...timeline.lineOf(timeline.current, feature, atMs), terms: billed };
-    const terms = { ...billed, own: timeline.now(atMs).own };
+    const maxDrawFrom = (grant: GrantRequest): number =>
+      isOpen(grant, atMs, this.revoked) ? Infinity : sumHeldUnits(holds, grant.key);
+    const prepaidUnits = this.grantsOf(feature).reduce(
+      (sum, grant) =>
+        sum + Math.min(maxDrawFrom(grant), Math.max(0, grant.units - this.spent.of(`grant ${grant.key}`))),
+      0,
+    );
+    const { line, terms, room, keptFreeUnits } = chooseJobPlan(this, { holds, units, prepaidUnits, atMs });
     const { budgetCycle } = first;
-    const started = timeline.cycleNamed(budgetCycle);
-    const hasEnded = budgetCycle !== line.cycle;
-    const isLaterPlan =
-      hasEnded &&
-      (billed === timeline.now(atMs) ||
-        timeline.purchasesOf(timeline.cycles.at(started.endMs)).some((each) => each.terms === billed) ||
-        billed.fromMs >= started.endMs);
-    const amounts = [
-      !isLaterPlan
-        ? timeline.included(feature, started, billed, terms.own)
-        : proratesIncludedUnits(billed.plan)
-          ? undefined
-          : monthlyUnits(billed, feature, terms.own),
-      hasEnded ? timeline.included(feature, started) : undefined,
-    ].filter((amount) => amount !== undefined);
-    const room = this.capacity.of(feature, started, terms, atMs, {
-      perDay: (isLaterPlan ? timeline.lastOf(started) : billed).plan?.includedPerDay?.[feature],
-      bought: amounts.length === 0 ? undefined : Math.max(...amounts),
-      rolls: timeline.lastOf(started).plan?.rollover?.[feature] !== undefined,
-    });
     this.holds = this.holds.filter((hold) => hold.jobId !== jobId);
     const nameOf = (cap: CapSetting, cycle = budgetCycle): string =>
       windowName(feature, cap.key, cycle, cap.by && member);
@@ -284,7 +243,8 @@ export class Bill {
       // Use the highest limit that the job was held under, so that lowering the limit does not make its usage free.
       heldLimitUnits: Math.max(...holds.map((hold) => hold.limitUnits)),
       planWindows,
-      maxDrawFrom: (grant) => (isOpen(grant, atMs, this.revoked) ? Infinity : sumHeldUnits(holds, grant.key)),
+      keptFreeUnits,
+      maxDrawFrom,
       lapsed: this.grantsOf(feature).filter(
         (grant) => isOpen(grant, startedAtMs, first.revoked) && !isOpen(grant, atMs, this.revoked),
       ),
@@ -311,7 +271,9 @@ export class Bill {
         ...[...planWindows].map(([name, size]) => left(name, size)),
       );
     const includedLeft =
-      Math.max(0, (included ?? 0) - this.capacity.givenOfCycle(feature, budgetCycle)) + usage.dailyLeft;
+      Math.max(0, (included ?? 0) - this.capacity.givenOfCycle(feature, budgetCycle)) +
+      usage.dailyLeft +
+      (usage.keptFreeUnits ?? 0);
     const costsMoney = this.charges.costsMoney(line);
     const isListed =
       (monthlyUnits(terms, feature, terms.own) ?? terms.plan?.includedPerDay?.[feature]) !== undefined;

@@ -14,7 +14,11 @@ export interface Capacity {
   readonly included: number | undefined;
   readonly day: Day | undefined;
   readonly dailyLeft: number;
+  /** All of the cycle's included units so far, spent or not, with daily ones. */
+  readonly includedUnits: number;
   readonly limitUnits: number;
+  /** The limit before rollover and `maxOverage`. */
+  readonly listedLimitUnits: number;
   /** The units rolled over from earlier cycles, or 0 if the terms have no rollover. */
   readonly rolledUnits: number;
 }
@@ -141,6 +145,8 @@ export class CapacityCalculator {
       included: isSet || day ? included : undefined,
       day,
       dailyLeft,
+      includedUnits: all,
+      listedLimitUnits: limit,
       limitUnits: Math.min(most, limit && limit + rolled),
       rolledUnits: hasRollover ? rolled : 0,
     };
