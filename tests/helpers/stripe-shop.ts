@@ -42,6 +42,7 @@ type Env = Record<string, string>;
 interface ShopOptions {
   readonly saved?: SavedStripeFixture & Pick<Restored, "taken" | "count">;
   readonly restored?: Restored;
+  readonly skippedCrons?: readonly string[];
 }
 
 /**
@@ -64,16 +65,17 @@ export async function openStripeShop(moreEnv: Env = {}, options: ShopOptions = {
 export async function openPreparedShop(
   key: readonly unknown[],
   prepare: (shop: StripeShop) => Promise<void>,
+  skippedCrons?: readonly string[],
 ) {
   const saved = await buildOnce(key, async () => {
     const shop = await openStripeShop();
     await prepare(shop);
     return await shop.save();
   });
-  return await openShop({}, { saved });
+  return await openShop({}, { saved, skippedCrons });
 }
 
-async function openShop(moreEnv: Env, { saved, restored }: ShopOptions) {
+async function openShop(moreEnv: Env, { saved, restored, skippedCrons = NON_BILLING_WORKERS }: ShopOptions) {
   const stripe = restored?.stripe ?? new StripeEmulator(() => product.backend.nowMs());
   Object.assign(stripe, structuredClone(saved?.account));
   const env = { ...STRIPE_ENV, HOLDFAST_STRIPE_WEBHOOK_SECRET: `whsec_old, ${WEBHOOK_SECRET}`, ...moreEnv };
@@ -93,7 +95,7 @@ async function openShop(moreEnv: Env, { saved, restored }: ShopOptions) {
     startMs,
     template,
     secret,
-    skippedCrons: NON_BILLING_WORKERS,
+    skippedCrons,
   });
   Object.assign(stripe, { nowMs: () => product.backend.nowMs() });
   const { operator, service, backend } = product;

@@ -1,0 +1,44 @@
+import * as fc from "fast-check";
+import { expect, test } from "vitest";
+import { MINUTE_MS } from "../../../../lib/shared/durations.ts";
+import { sizeForRun } from "../../../helpers/size.ts";
+import { histories } from "./histories.ts";
+import type { MarketName } from "./markets.ts";
+import { LOCAL_PROPERTIES, PROPERTIES, type Property, spendingCap } from "./properties.ts";
+
+const SEED = Number(process.env["HOLDFAST_TEST_SEED"] ?? 1);
+/** A test keeps the servers of its histories until it ends, so a long run is divided into several tests. */
+const HISTORIES_PER_TEST = 25;
+
+/** A history at a provider takes seconds, so the short run checks only one property there. */
+function historyCountOf(market: MarketName, property: Property): number {
+  const shortCount = market === "local" || property === spendingCap ? 1 : 0;
+  return Number(
+    process.env["HOLDFAST_TEST_HISTORIES"] ?? sizeForRun(shortCount, market === "local" ? 100 : 10),
+  );
+}
+
+const cases = (["local", "Stripe", "Kinde"] as const).flatMap((market) =>
+  Object.entries({ ...PROPERTIES, ...(market === "local" && LOCAL_PROPERTIES) }).flatMap(
+    ([title, property], index) => {
+      const count = historyCountOf(market, property);
+      return Array.from({ length: Math.ceil(count / HISTORIES_PER_TEST) }, (_, batch) => {
+        const numRuns = Math.min(HISTORIES_PER_TEST, count - batch * HISTORIES_PER_TEST);
+        return [market, title, SEED + batch, { property, index, numRuns }] as const;
+      });
+    },
+  ),
+);
+
+test.for(cases)(
+  "%s: %s (seed %i)",
+  { timeout: 10 * MINUTE_MS },
+  ([market, , seed, { property, index, numRuns }]) => {
+    expect.hasAssertions();
+    return fc.assert(
+      fc.asyncProperty(histories(market), fc.gen(), (history, pick) => property(market, history, pick)),
+      // Each property gets other histories from the same seed.
+      { seed: 100 * seed + index, numRuns, unbiased: true },
+    );
+  },
+);

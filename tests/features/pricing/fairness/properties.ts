@@ -1,0 +1,200 @@
+import * as fc from "fast-check";
+import { expect } from "vitest";
+import { MINUTE_MS } from "../../../../lib/shared/durations.ts";
+import {
+  backgroundOf,
+  endOf,
+  type History,
+  instantOf,
+  someUnits,
+  spanningJobOf,
+  type Step,
+  type Timed,
+  type UsageForm,
+} from "./histories.ts";
+import { type MarketName, MARKETS } from "./markets.ts";
+import { type Outcome, playTwins, type Twin } from "./twins.ts";
+
+/*
+ * These properties compare twin customers, so they contain no billing rule and cannot share a mistake with the product.
+ * Add an exception only with a reason that a customer would accept.
+ */
+
+/** Checks one history. `pick` generates further values, which are shrunk with the history. */
+export type Property = (market: MarketName, history: History, pick: fc.GeneratorValue) => Promise<void>;
+
+const use = (atMs: number, units: number, form: UsageForm): Timed => ({ kind: "use", units, form, atMs });
+const twinOf = (...steps: Timed[]): Twin => ({ steps });
+const billOf = ({ cents, prepaidUnits, refusals }: Outcome) => ({ cents, prepaidUnits, refusals });
+
+/** Whether two twins did the same work. A hold can make one of them refuse usage that the other admits. */
+function didSameWork(one: Outcome, other: Outcome): boolean {
+  return one.isAdmitted && other.isAdmitted && String(one.refusals) === String(other.refusals);
+}
+
+async function expectSameBills(market: MarketName, history: History, twins: Twin[]): Promise<void> {
+  const [first, ...others] = await playTwins(market, history, twins);
+  for (const other of others) expect(billOf(other)).toEqual(billOf(first!));
+}
+
+async function bracket(market: MarketName, history: History): Promise<void> {
+  const { units, during } = history;
+  const instants = Array.from({ length: during.length + 2 }, (_, count) => instantOf(history, count));
+  const changes = backgroundOf(history).filter(({ kind }) => kind === "change");
+  const [job, idle, alone, ...twins] = await playTwins(market, history, [
+    twinOf(...spanningJobOf(history)),
+    twinOf(),
+    { steps: [use(endOf(history), units, "event")], background: changes },
+    ...instants.map((atMs) => twinOf(use(atMs, units, "job"))),
+  ]);
+  const atStart = twins[0]!;
+  fc.pre(didSameWork(job, atStart));
+  // A job that outlasts its cycle is on the next statement, so it has that cycle's price and tiers.
+  const costOf = ({ cents, pricedUnits }: Outcome): number => (job.hasOutlasted ? pricedUnits : cents);
+  const wasFree = costOf(atStart) === costOf(idle) && atStart.prepaidUnits === idle.prepaidUnits;
+  if (wasFree && didSameWork(job, idle)) {
+    expect(job.cents, "work that was free at its start").toBe(idle.cents);
+    // A pack that is bought during the job can pay for it, as it does for any usage beyond the included units.
+    if (!during.some(({ kind }) => kind === "pack")) expect(job.prepaidUnits).toBe(idle.prepaidUnits);
+  }
+  const costs = twins.filter((twin) => didSameWork(job, twin)).map(costOf);
+  expect(costOf(job), "the dearest twin").toBeLessThanOrEqual(Math.max(...costs));
+  // Such a job can also get the new plan's included units and leave them whole, as after a last-second upgrade.
+  if (job.hasOutlasted) costs.push(costOf(idle) + costOf(alone));
+  expect(costOf(job), "the cheapest twin").toBeGreaterThanOrEqual(Math.min(...costs));
+}
+
+async function splitting(market: MarketName, history: History): Promise<void> {
+  const [atMs, { units }] = [endOf(history), history];
+  await expectSameBills(market, history, [
+    twinOf(use(atMs, units, "event")),
+    twinOf(use(atMs, units / 4, "event"), use(atMs, (3 * units) / 4, "event")),
+  ]);
+}
+
+async function undoing(market: MarketName, history: History): Promise<void> {
+  const [atMs, { units }] = [instantOf(history, 1), history];
+  await expectSameBills(market, history, [
+    twinOf(),
+    twinOf(use(atMs, units, "event"), { kind: "refund", atMs }),
+    twinOf(use(atMs, units, "run"), { kind: "refund", atMs }),
+    twinOf({ kind: "start", units, form: "settled", atMs }, { kind: "end", units: 0, atMs }),
+  ]);
+}
+
+async function forms(market: MarketName, history: History): Promise<void> {
+  const atOnce = (["job", "enforced", "run"] as const).map((form) =>
+    use(endOf(history), history.units, form),
+  );
+  const spanning = [history.form, history.form === "settled" ? "run" : "settled"] as const;
+  const [job, event, run, one, other] = await playTwins(market, history, [
+    ...atOnce.map((step) => twinOf(step)),
+    ...spanning.map((form) => twinOf(...spanningJobOf({ ...history, form }))),
+  ]);
+  expect([event, run]).toEqual([job, job]);
+  expect(one).toEqual(other);
+}
+
+async function correctedAtOnce(market: MarketName, history: History, pick: fc.GeneratorValue): Promise<void> {
+  const choice = () => ({
+    plan: pick(fc.constantFrom, ...MARKETS[market].plans),
+    seats: pick(fc.constantFrom, 1, 3),
+  });
+  const [wrong, right] = [choice(), choice()];
+  const request = (fields: object): Timed => ({ kind: "request", fields, atMs: instantOf(history, 1) });
+  const [plain, corrected] = await playTwins(market, history, [
+    twinOf(...spanningJobOf(history), request(right)),
+    twinOf(...spanningJobOf(history), request(wrong), request({ ...right, correct: true })),
+  ]);
+  fc.pre(plain.isAdmitted && corrected.isAdmitted);
+  expect(billOf(corrected)).toEqual(billOf(plain));
+}
+
+async function correctedLater(market: MarketName, given: History, pick: fc.GeneratorValue): Promise<void> {
+  const plan = pick(fc.constantFrom<string[]>, "metered", "starter");
+  const someEdit = () => ({
+    prices: { tokens: pick(fc.constantFrom, "0.02", "0.09") },
+    effective: pick(fc.boolean) ? "next_cycle" : undefined,
+  });
+  const [wrong, right] = [someEdit(), someEdit()];
+  // The customer leaves the edited plan, returns to it and works there. A correction does not reach a closed cycle.
+  const during = [...given.during, { kind: "change", plan } satisfies Step].map((step) =>
+    step.kind === "change" ? { ...step, when: undefined } : step,
+  );
+  const history = { ...given, plan, before: [], during, renewsAfter: null };
+  const [startMs, endMs] = [instantOf(history, 0) - MINUTE_MS, endOf(history) + MINUTE_MS];
+  const edit = (atMs: number, fields: object): Timed => ({ kind: "edit", plan, fields, atMs });
+  const work = spanningJobOf(history);
+  await expectSameBills(market, history, [
+    twinOf(edit(startMs, right), ...work),
+    twinOf(edit(startMs, wrong), ...work, edit(endMs, { ...right, correct: true })),
+  ]);
+}
+
+async function repeating(market: MarketName, history: History): Promise<void> {
+  const twin = twinOf(...spanningJobOf(history), { kind: "refund", atMs: instantOf(history, 1) });
+  await expectSameBills(market, history, [twin, { ...twin, repeats: true }]);
+}
+
+export async function spendingCap(market: MarketName, history: History): Promise<void> {
+  const capUnits = history.capUnits ?? 0;
+  const [job] = await playTwins(market, { ...history, capUnits }, [twinOf(...spanningJobOf(history))]);
+  fc.pre(job.isAdmitted);
+  // A job can bring the unspent cap of the cycle that it outlasted.
+  expect(Math.max(...job.billedUnits)).toBeLessThanOrEqual((job.hasOutlasted ? 2 : 1) * capUnits);
+  expect(job.billedUnits.reduce((sum, units) => sum + units)).toBeLessThanOrEqual(
+    job.billedUnits.length * capUnits,
+  );
+}
+
+async function monotony(market: MarketName, history: History, pick: fc.GeneratorValue): Promise<void> {
+  const [units, count] = [pick(someUnits), pick(fc.nat, 2)];
+  const [job, atMs] = [spanningJobOf(history), instantOf(history, count) - MINUTE_MS];
+  const [plain, more, ...less] = await playTwins(market, history, [
+    twinOf(...job),
+    twinOf(...job, use(atMs, units, "enforced")),
+    twinOf(...job, { kind: "pack", units, atMs }),
+    twinOf(...job, { kind: "refund", atMs }),
+  ]);
+  fc.pre(plain.isAdmitted);
+  if (didSameWork(plain, more)) expect(more.cents, "more usage").toBeGreaterThanOrEqual(plain.cents);
+  for (const twin of less.filter((each) => didSameWork(plain, each)))
+    expect(twin.cents, "a pack or a refund").toBeLessThanOrEqual(plain.cents);
+}
+
+async function lateness(market: MarketName, given: History): Promise<void> {
+  // Balances are spent in the order of recording, so the event overtakes only changes.
+  const history = { ...given, during: given.during.filter(({ kind }) => kind === "change") };
+  const onTime = use(instantOf(history, 0), history.units, "event");
+  const late = { ...onTime, datedMs: onTime.atMs, atMs: endOf(history) };
+  await expectSameBills(market, history, [twinOf(onTime), twinOf(late)]);
+}
+
+async function holdingMore(market: MarketName, history: History, pick: fc.GeneratorValue): Promise<void> {
+  const moreUnits = pick(someUnits);
+  const [exact, generous] = await playTwins(market, history, [
+    twinOf(...spanningJobOf(history)),
+    twinOf(...spanningJobOf(history, history.units + moreUnits)),
+  ]);
+  fc.pre(didSameWork(exact, generous));
+  expect(billOf(generous)).toEqual(billOf(exact));
+}
+
+/** Properties of all markets. */
+export const PROPERTIES: Record<string, Property> = {
+  "a job costs between its cheapest and dearest twin, and free work stays free": bracket,
+  "splitting an event changes nothing": splitting,
+  "usage that is refunded at once, or a failed job, changes nothing": undoing,
+  "a job, an enforced event and a run cost the same": forms,
+  "retries, previews and dry runs change nothing": repeating,
+  "no statement bills more than the spending cap": spendingCap,
+  "more usage never lowers the bill, and a pack or a refund never raises it": monotony,
+  "a late event costs the same": lateness,
+  "holding more than a job uses does not change its price": holdingMore,
+};
+
+/** Stripe and Kinde keep their own prices, so only local plans have corrections. */
+export const LOCAL_PROPERTIES: Record<string, Property> = {
+  "a mistaken plan or seat count that is corrected at once changes nothing": correctedAtOnce,
+  "a wrong price or effective date that is corrected later changes nothing": correctedLater,
+};
