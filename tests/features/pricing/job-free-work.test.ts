@@ -133,6 +133,13 @@ const CASES: Case[] = [
   ["a plan that gives more takes the job", "intro", across(800, switchToPlan("tiered")), 0],
   ["a fee still covers a partly included job", "intro", across(800, switchToPlan("flat")), 30],
   ["daily units stay with the job", "daily", across(500, toDear), 0],
+  [
+    "they do not add to a later plan's included units",
+    "daily",
+    across(1500, switchToPlan("gift"), switchToPlan("free", { restartCycle: true })),
+    40,
+    "2026-11.2",
+  ],
   ["free tiers stay with the job", "tiered", across(1000, toDear), 0],
   ["spent free tiers do not", "tiered", [spendTokens(1000), ...across(100, toDear)], 6],
   ["priced work takes the new price", "metered", across(100, toDear), 6],

@@ -144,7 +144,9 @@ function onPlan({ timeline, capacity }: BillState, { holds, atMs }: EndingJob, b
       : proratesIncludedUnits(billed.plan)
         ? undefined
         : monthlyUnits(billed, feature, terms.own),
-    hasEnded ? timeline.included(feature, started) : undefined,
+    isLaterPlan || (hasEnded && billed === timeline.lastOf(started))
+      ? timeline.included(feature, started)
+      : undefined,
   ].filter((amount) => amount !== undefined);
   const room = capacity.of(feature, started, terms, atMs, {
     perDay: (isLaterPlan ? timeline.lastOf(started) : billed).plan?.includedPerDay?.[feature],
