@@ -44,13 +44,18 @@ export const planSubject = (planKey: string): string => `plan ${planKey}`;
 /**
  * Appends a row to the price history, unless the newest row has the same plan and prices. Returns the current revision.
  * For a plan, `includedFeatures` lists the features that have included units just before or after the edit.
+ * Any edit of a plan's terms gets a row, because a correction can add a price to it, and later usage then needs its own line.
  */
 export async function recordRevision(
   ctx: MutationCtx,
   subject: string,
   fields: Prices & Pick<PriceRow, "isDeferred" | "isScheduled" | "restart" | "correctsFee" | "replaces">,
   nowMs: number,
-  plan?: { readonly includedFeatures: readonly string[]; readonly isNew: boolean },
+  plan?: {
+    readonly includedFeatures: readonly string[];
+    readonly isNew: boolean;
+    readonly isEdited: boolean;
+  },
 ): Promise<number | undefined> {
   const newest = await lastRowBefore(ctx, subject, Number.MAX_SAFE_INTEGER);
   const { replaces } = fields;
@@ -58,6 +63,7 @@ export async function recordRevision(
   if (
     newest !== null &&
     !plan?.isNew &&
+    !plan?.isEdited &&
     !isNewestReplaced &&
     !fields.restart &&
     !fields.correctsFee &&

@@ -33,12 +33,15 @@ export async function writePlan(
     ),
   );
   const includedFeatures = included.flatMap(([feature, units]) => (units > 0 ? feature : []));
+  const changesTerms =
+    row !== null &&
+    !isSameValue(planTermsOf(row), planTermsOf({ ...plan, priceRevision: row.priceRevision }));
   const priceRevision = await recordRevision(
     ctx,
     planSubject(planKey),
     { planKey, currency, prices, fee, ...effect, replaces: latest?.replaces },
     nowMs,
-    { includedFeatures, isNew },
+    { includedFeatures, isNew, isEdited: changesTerms },
   );
   const revised = { ...plan, priceRevision, hadFee: fee === undefined ? row?.hadFee : (true as const) };
   if (row === null) await ctx.db.insert("plans", { ...revised, termsSinceMs: nowMs });
@@ -49,7 +52,7 @@ export async function writePlan(
       : await recordPlanEdit(ctx, row, revised, { ...effect, nowMs });
     const isFeeEdited =
       row.hadFee && !isDeferred && (!isSameValue(base?.fee, fee) || base?.currency !== currency);
-    const isEdited = latest !== undefined || !isSameValue(planTermsOf(row), planTermsOf(revised));
+    const isEdited = latest !== undefined || priceRevision !== row.priceRevision;
     const isWaiting =
       !isNew && waitsForRenewal(base ?? row, { ...effect, terms: plan, ruleset: PRICING_RULES_VERSION });
     await ctx.db.replace(row._id, {

@@ -77,8 +77,7 @@ test.each(CASES)("%s on a %s plan: %s", async (_title, _interval, history, plans
   expect(await totalAfter(history, plans, wrong, right)).toBe(await totalAfter(history, plans, right));
 });
 
-// Known bug: an edit that changes no price starts no meter line, so usage before and after it cannot be told apart.
-test.fails.each(["edit leave return", "edit month"])(
+test.each(["edit leave return", "edit month"])(
   "a wrong limit becomes a deferred price: %s",
   async (history) => {
     const wrong = { limits: forTokensFeature(99_999) };
