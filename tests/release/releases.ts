@@ -18,8 +18,7 @@ type Lists = Readonly<Record<string, string>>;
 /** What a release exposed. Lists inside records are separated by spaces. */
 interface Release {
   readonly commit: string;
-  /** Add it when the version is raised. Until then, the packages still have this release's version. */
-  readonly version?: string;
+  readonly version: string;
   /** The kind and argument names of each function, by path. */
   readonly publicFunctions: Lists;
   readonly scheduledFunctions: readonly string[];
@@ -48,7 +47,7 @@ export const RELEASES: readonly Release[] = [
   { commit: "6b028155", version: "0.3.0", ...fifth },
   { commit: "ff699ed6", version: "0.4.0", ...sixth },
   { commit: "ab7ad5e3", version: "0.4.0", ...seventh },
-  { commit: "148021f2", ...eighth },
+  { commit: "148021f2", version: "0.5.0", ...eighth },
 ];
 
 export const findRemovedNames = (released: readonly string[], current: readonly string[]): string[] =>
