@@ -117,7 +117,7 @@ test.each<[string, object | null, object, RegExp, string]>([
     /since then can lose/,
     "200.00",
   ],
-  ["a correction of a limit", LIMIT, { correct: true }, /since then can lose/, "220.00"],
+  ["a correction of a limit", LIMIT, { correct: true }, /since then can lose/, "200.00"],
 ])("if %s removes a price, the warning says what keeps it", async (_name, edit, options, text, total) => {
   const { operator, acme, backend, event } = await open(priced("2"));
   await event(100);
