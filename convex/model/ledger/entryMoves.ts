@@ -75,6 +75,8 @@ async function originalEntriesOf(
   const originals = new Map<Id<"entries">, Doc<"entries">>();
   for (const entry of entries) {
     if (adjustsClosedMeter(entry.key, entry.origin)) continue;
+    // An earlier total was read from its meter, so it stays there even if the agreement turns out to start after its date.
+    if (entry.origin.kind === "event" && entry.origin.isEarlierTotal) continue;
     if (entry.correctsEntryId === null) {
       originals.set(entry._id, entry);
       continue;

@@ -158,6 +158,17 @@ test("a meter that an earlier release wrote is not read as earlier usage", async
   expect(await usedUnits(seller)).toBe(1000);
 });
 
+test("an event that gives the agreement a later start leaves the earlier usage on its meter", async () => {
+  const seller = await openSwitch();
+  await seller.link();
+  const [agreement] = await seller.rows<{ agreementId: string }>("agreements");
+  await seller.wait(HOUR_MS);
+  await seller.deliver("plan_assigned", { agreement_id: agreement!.agreementId, plan: { key: PRO } });
+  await seller.use(1000);
+  await seller.report();
+  expect([await seller.totals(), await seller.openReviews()]).toEqual([[60_000, 61_000], []]);
+});
+
 test("a period that began after Holdfast knew the customer is Holdfast's alone", async () => {
   const seller = await openSwitch();
   await seller.breakMeterReads();
