@@ -64,7 +64,9 @@ export const ledgerTables = {
       v.record(
         v.string(),
         v.object({
-          cycle: v.string(),
+          cycleStartMs: v.number(),
+          /** The start of the provider's period, which can be before the cycle's. */
+          fromMs: v.number(),
           /** The time of the last write to the meter. Later usage cannot be part of its total. */
           untilMs: v.number(),
           /** The part of the total that no imported event has matched yet. */

@@ -1,10 +1,9 @@
-import { type Infer, v } from "convex/values";
+import { v } from "convex/values";
 import { cycleAt } from "../../../lib/rules/billing/cycle";
 import { FEATURE_CLICKS } from "../../../lib/rules/billing/features";
 import { hasExternalProvider } from "../../../lib/rules/billing/provider";
 import { agreementAt } from "../../../lib/rules/ledger/meter";
 import { withFinalTotal } from "../../../lib/rules/metering/report-outcome";
-import { eventEntryKey } from "../../../lib/rules/usage/event";
 import { must } from "../../../lib/shared/assert";
 import { getOwnProperty } from "../../../lib/shared/own-value";
 import type { Doc } from "../../_generated/dataModel";
@@ -17,7 +16,7 @@ import { recordUsage } from "../ledger/ledger";
 import { getOrCreateMeter } from "../ledger/meters";
 import { findAgreement, reportStateOf, saveReportState } from "../ledger/meterState";
 import { termsAt } from "../pricing/terms";
-import { importedUnitsOf } from "../usage/importedUsage";
+import { earlierTotalKey, importedUnitsOf } from "../usage/importedUsage";
 
 export const experimental_reuseContext = true;
 
@@ -90,36 +89,39 @@ export async function listUnreadMeters(
   return unread;
 }
 
-const totalValidator = v.object({ meter: unreadMeterValidator, totalUnits: v.number(), untilMs: v.number() });
-
 export const record = internalMutation({
-  args: { totals: v.array(totalValidator) },
+  args: { meter: unreadMeterValidator, totalUnits: v.number(), untilMs: v.number() },
   returns: v.null(),
-  handler: async (ctx, { totals }) => {
+  handler: async (ctx, { meter, totalUnits, untilMs }) => {
     const nowMs = Date.now();
-    for (const total of totals) {
-      const { accountId, cycle } = total.meter;
-      const account = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
-      // Another read may have been recorded, or the cycle may have ended, while this one was in flight.
-      if (cycleAt(account, nowMs).name === cycle && (await isMeterUnread(ctx, account, total.meter)))
-        await inUnitOfWork(ctx, account, nowMs, (unit) => adoptTotal(unit, total));
-    }
+    const account = must(await ctx.db.get(meter.accountId), `account ${meter.accountId} is missing`);
+    // Another read may have been recorded, or the cycle may have ended, while this one was in flight.
+    if (cycleAt(account, nowMs).name === meter.cycle && (await isMeterUnread(ctx, account, meter)))
+      await inUnitOfWork(ctx, account, nowMs, (unit) => adoptTotal(unit, meter, totalUnits, untilMs));
     return null;
   },
 });
 
 async function adoptTotal(
   unit: UnitOfWork,
-  { meter, totalUnits, untilMs }: Infer<typeof totalValidator>,
+  meter: UnreadMeter,
+  totalUnits: number,
+  untilMs: number,
 ): Promise<void> {
   const { ctx, account, nowMs } = unit;
-  const { agreementId, feature, cycle } = meter;
+  const { agreementId, feature, cycleStartMs } = meter;
   const agreement = must(await findAgreement(ctx, agreementId), `agreement ${agreementId} is missing`);
-  const atMs = Math.max(meter.cycleStartMs, agreement.fromMs);
-  const units = totalUnits && Math.max(0, totalUnits - (await importedUnitsOf(unit, feature, atMs, untilMs)));
-  const earlierUsage = { ...agreement.earlierUsage, [feature]: { cycle, untilMs, unmatchedUnits: units } };
+  const span = {
+    cycleStartMs,
+    fromMs: Math.min(cycleStartMs, agreement.period?.startMs ?? Infinity),
+    untilMs,
+  };
+  const atMs = Math.max(cycleStartMs, agreement.fromMs);
+  const units = totalUnits && Math.max(0, totalUnits - (await importedUnitsOf(unit, feature, atMs, span)));
+  const earlierUsage = { ...agreement.earlierUsage, [feature]: { ...span, unmatchedUnits: units } };
   await ctx.db.patch(agreement._id, { earlierUsage });
-  if (units > 0) await recordEarlierUsage(unit, meter, units, atMs);
+  if (units > 0)
+    await recordEarlierUsage(unit, feature, { key: earlierTotalKey(agreement, feature), atMs }, units);
   if (totalUnits === 0) return;
   // The provider has this total. If the meter closes before another write, only the rest is late usage.
   const { _id: meterId } = await getOrCreateMeter(ctx, account, meter);
@@ -128,11 +130,10 @@ async function adoptTotal(
 
 async function recordEarlierUsage(
   unit: UnitOfWork,
-  { agreementId, feature }: UnreadMeter,
+  feature: string,
+  { key, atMs }: { key: string; atMs: number },
   units: number,
-  atMs: number,
 ): Promise<void> {
-  const key = eventEntryKey(unit.account._id, true, `earlier-usage:${feature}:${agreementId}`);
   const entry = { key, atMs, origin: { kind: "event", isEarlierTotal: true } } as const;
   // Clicks have no budget.
   if (feature === FEATURE_CLICKS) return await recordUsage(unit, feature, [{ ...entry, units }]);

@@ -16,7 +16,8 @@ export type AgreementSyncResult = string[] | undefined;
 
 /**
  * Reads an account's billing agreements (subscriptions) from its provider and stores any changes. For a new customer, it
- * also records the usage that is already on their meters. Callers continue even if it fails. Until it succeeds, usage is recorded under the last known agreement, or under none.
+ * also records the usage that is already on their meters. Callers continue even if it fails. Until it succeeds, usage is
+ * recorded under the last known agreement, or under none.
  */
 export async function syncAgreements(
   ctx: ActionCtx,
@@ -45,12 +46,12 @@ async function adoptEarlierTotals(
   meters: readonly UnreadMeter[],
   readEarlierTotal: NonNullable<AgreementsReadResult["readEarlierTotal"]>,
 ): Promise<void> {
-  const totals: { meter: UnreadMeter; totalUnits: number; untilMs: number }[] = [];
+  const { record } = internal.model.metering.earlierUsage;
   await forEachConcurrently(meters, METER_READ_CONCURRENCY, async (meter) => {
     const read = await readEarlierTotal({ ...meter, hasBegun: false });
-    if (read.kind === "read") totals.push({ meter, totalUnits: read.totalUnits, untilMs: read.untilMs });
+    if (read.kind === "read")
+      await ctx.runMutation(record, { meter, totalUnits: read.totalUnits, untilMs: read.untilMs });
   });
-  if (totals.length > 0) await ctx.runMutation(internal.model.metering.earlierUsage.record, { totals });
 }
 
 /** Reads the agreements after a billing event has added one, because the event does not say when its period began. */

@@ -24,6 +24,7 @@ import { AccountReader } from "../pricing/reader";
 import { nameStripeRefund, type RefundWarning, stripeRefundWarnings } from "../providers/stripe/refunds";
 import { writeAuditLog } from "../records/auditLog";
 import { mayBeArchived, mayHaveArchivedEvent, withRefundWindow } from "../records/archiveCut";
+import { isInEarlierTotal } from "./importedUsage";
 import type { RefundResult } from "./refundResult";
 
 /**
@@ -69,6 +70,11 @@ export async function refundUsage(
       refuse(
         "invalid",
         "Clicks that were reported before Holdfast knew the customer cannot be refunded. Credit them at the provider",
+      );
+    if (entry !== null && (await isInEarlierTotal(unit, entry)))
+      refuse(
+        "invalid",
+        "This event is counted in the earlier usage of its cycle. Refund that entry first, and then record the usage that should remain",
       );
     if (entry !== null && entry.origin.kind !== "click") return await reverseEntry(unit, entry, actor);
     const link = await findLink(ctx, entry?.origin.kind === "click" ? entry.origin.linkId : (linkId ?? ""));

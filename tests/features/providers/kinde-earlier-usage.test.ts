@@ -279,6 +279,30 @@ describe("usage that the seller also imports", async () => {
     expect(await usedUnits(seller)).toBe(total);
   });
 
+  test("a matched event can be refunded only after the earlier usage, which then matches no more", async () => {
+    const seller = await openSwitch(23_000);
+    await seller.link();
+    const [{ origin }] = (await seller.api("GET /usage/entries?feature=tokens")).entries;
+    await seller.api("POST /usage/events", { events: [{ key: "a", units: 400, atMs: at("2026-10-13") }] });
+    const statuses = [];
+    for (const eventKey of ["a", origin.eventKey, "a"])
+      statuses.push((await seller.api("POST /usage/refunds", { eventKey })).status);
+    await runImport(seller, 20_000);
+    await seller.report();
+    expect([statuses, (await seller.totals()).at(-1)]).toEqual([[400, 200, 200], 20_000]);
+  });
+
+  test("an event from before a shortened cycle is matched if it is in Kinde's period", async () => {
+    const seller = await openSeller({ trialDays: 14 });
+    await seller.jumpTo(at("2026-10-26"));
+    await seller.reportItself("tokens", 400);
+    await seller.jumpTo(at("2026-11-10"));
+    await seller.link();
+    await seller.api("POST /usage/events", { events: [{ key: "a", units: 400, atMs: at("2026-10-25") }] });
+    await seller.report();
+    expect([await seller.totals(), await seller.openReviews()]).toEqual([[400], []]);
+  });
+
   test("events beyond the total are added, also within one batch", async () => {
     const seller = await openSwitch(500);
     await seller.link();
