@@ -56,6 +56,8 @@ export const ledgerTables = {
     stripeCustomerId: v.optional(v.string()),
     /** The provider's billing period as last read (`KnownPeriod`). Written by model/customers/providerPeriod.ts. */
     period: v.optional(v.object({ startMs: v.number(), endMs: v.union(v.number(), v.null()) })),
+    /** The trial that the cycles have followed. Written with `period`. */
+    trial: v.optional(v.object({ startMs: v.number(), endMs: v.number() })),
     /**
      * Each feature whose meter was read for usage from before Holdfast knew the customer. Written by
      * model/metering/earlierUsage.ts and model/usage/importedUsage.ts.

@@ -1,7 +1,7 @@
 import { cycleAt } from "../../../lib/rules/billing/cycle";
 import { hasExternalProvider, type ProviderPeriod } from "../../../lib/rules/billing/provider";
 import { agreementAt } from "../../../lib/rules/ledger/meter";
-import { alignmentFor, type PeriodSequence, sequenceOf } from "../../../lib/rules/metering/provider-period";
+import { alignmentFor, sequenceOf, trialShownBy } from "../../../lib/rules/metering/provider-period";
 import { CYCLE_MISMATCH_MS_MAX, newUnconfirmedWrite } from "../../../lib/rules/metering/report-state";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
@@ -25,7 +25,9 @@ export async function followProviderPeriod(
 ): Promise<boolean> {
   const { _id: accountId, cycleAnchorSource } = account;
   const { agreementId, startMs } = period;
-  const sequence = await savePeriod(ctx, period, nowMs);
+  const agreement = await findAgreement(ctx, agreementId);
+  const sequence = sequenceOf(agreement?.period, period);
+  if (agreement !== null) await savePeriod(ctx, agreement, period, nowMs);
   const alignment = alignmentFor(account, period, nowMs, sequence);
   if (alignment === null || cycleAnchorSource === "operator") return false;
   const open = cycleAt(account, nowMs);
@@ -40,6 +42,8 @@ export async function followProviderPeriod(
     const restarted = withRestartedCycle(account, alignment.anchorMs, startMs);
     await saveRestartedCycle(ctx, account, { ...restarted, cycleAnchorSource }, startMs);
   } else await moveAnchorAtCycleStart(ctx, account, alignment.anchorMs, open, nowMs);
+  const trial = trialShownBy(agreement?.period, period);
+  if (agreement !== null && trial !== undefined) await ctx.db.patch(agreement._id, { trial });
   await setReviewFinding(ctx, "cycle_differs", { subject: accountId, accountId }, null, nowMs);
   await queueCustomerRollup(ctx, accountId, [open.name]);
   return true;
@@ -63,16 +67,14 @@ export async function saveMissingPeriod(
 
 async function savePeriod(
   ctx: MutationCtx,
-  { agreementId, ...period }: ProviderPeriod,
+  { _id, period: known }: Doc<"agreements">,
+  { startMs, endMs }: ProviderPeriod,
   nowMs: number,
-): Promise<PeriodSequence> {
-  const row = await findAgreement(ctx, agreementId);
-  const known = row?.period;
+): Promise<void> {
   // Skip the period of a stale list. A future period cannot be followed yet, so it must still be new at the next read.
-  const isNewer = period.endMs > nowMs && period.startMs <= nowMs + CYCLE_MISMATCH_MS_MAX;
-  if (row !== null && isNewer && (known?.startMs !== period.startMs || known.endMs !== period.endMs))
-    await ctx.db.patch(row._id, { period });
-  return sequenceOf(known, period);
+  const isCurrent = endMs > nowMs && startMs <= nowMs + CYCLE_MISMATCH_MS_MAX;
+  if (isCurrent && (known?.startMs !== startMs || known.endMs !== endMs))
+    await ctx.db.patch(_id, { period: { startMs, endMs } });
 }
 
 /**

@@ -45,7 +45,10 @@ export async function priceOfLine(
   if (hasExternalProvider(account)) {
     const plan = agreement?.planKey ?? null;
     const row = plan === null ? null : await lastUnnumberedRow(ctx, providerSubject(account, plan), endMs);
-    return { plan, price: findFeaturePrice(row, feature), isFree: false };
+    const price = findFeaturePrice(row, feature);
+    const trial = agreement?.trial;
+    const isTrial = trial !== undefined && cycleEndMs > trial.startMs && cycleEndMs <= trial.endMs;
+    return { plan, price: isTrial && price ? { ...price, rule: "0" } : price, isFree: isTrial };
   }
   const { planKey, priceRevision } = line;
   if (planKey === null) return { plan: null, price: null, isFree: true };

@@ -36,6 +36,13 @@ export function sequenceOf(known: KnownPeriod | undefined, { startMs }: Span): P
   return known.endMs === null ? "first" : "regular";
 }
 
+/** Returns the trial that a period is, or that ended with its early start. */
+export function trialShownBy(known: KnownPeriod | undefined, { startMs, endMs }: Span): Span | undefined {
+  const sequence = sequenceOf(known, { startMs, endMs });
+  if (sequence === "early") return { startMs: known!.startMs, endMs: startMs };
+  return sequence === "first" && hasTrialLength({ startMs, endMs }) ? { startMs, endMs } : undefined;
+}
+
 /** Whether a period has the length of a trial: a number of days that is neither a month nor a year. */
 export function hasTrialLength(period: Span): boolean {
   const lengthMs = period.endMs - period.startMs;
@@ -43,8 +50,11 @@ export function hasTrialLength(period: Span): boolean {
   return isNear(lengthMs, days * DAY_MS) && days < DAYS_PER_YEAR && monthlyAnchorOf(period) === undefined;
 }
 
-/** A period that starts on April 30 can be anchored on the 30th or the 31st, and its end shows which. */
-function monthlyAnchorOf({ startMs, endMs }: Span): number | undefined {
+/**
+ * Returns undefined unless the period is a month. One that starts on April 30 can be anchored on the 30th or the 31st,
+ * and its end shows which.
+ */
+export function monthlyAnchorOf({ startMs, endMs }: Span): number | undefined {
   return [startMs, endMs].find((candidateMs) => {
     const month = cycleAt(candidateMs, startMs);
     return month.startMs === startMs && isNear(month.endMs, endMs);

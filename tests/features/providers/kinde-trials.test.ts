@@ -68,6 +68,23 @@ describe.each(["trial", "month", "none"])("if Kinde shows a trial's period as %s
     });
   });
 
+  test("the trial's statement charges nothing, and the next one has the price", async () => {
+    const seller = await openSeller({ trialDays: 14, env });
+    await seller.link();
+    const names = [];
+    for (const date of ["2026-10-10", "2026-10-20"]) {
+      await seller.jumpTo(at(date));
+      await seller.checkDrift();
+      await seller.use(1000, "images");
+      await seller.report();
+      names.push((await seller.api("GET /usage")).cycle.name);
+    }
+    const statements = await Promise.all(
+      names.map((name) => seller.api(`GET /usage/statement?cycle=${name}`)),
+    );
+    expect(statements.map(({ total }) => total)).toEqual(["0.00", "50.00"]);
+  });
+
   test.each(["reporter", "reconciler"])(
     "the %s never sends the trial's total after its end",
     async (worker) => {
