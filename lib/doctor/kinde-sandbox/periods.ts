@@ -1,6 +1,5 @@
 import type { Agreement } from "../../providers/kinde/agreements.ts";
-import { cycleAt } from "../../rules/billing/cycle.ts";
-import { hasTrialLength } from "../../rules/metering/provider-period.ts";
+import { hasTrialLength, monthlyAnchorOf } from "../../rules/metering/provider-period.ts";
 import { CYCLE_MISMATCH_MS_MAX } from "../../rules/metering/report-state.ts";
 import { DAY_MS } from "../../shared/durations.ts";
 import { ok, skipped } from "../report.ts";
@@ -15,7 +14,7 @@ import {
 } from "./run.ts";
 
 /** Holdfast handles a trial without a period only if it is about a month at most. */
-const HIDDEN_TRIAL_MS_MAX = 31 * DAY_MS;
+const NO_PERIOD_MS_MAX = 31 * DAY_MS;
 
 const timeText = (ms: number): string => new Date(ms).toISOString().replace(".000", "");
 
@@ -26,7 +25,7 @@ export function checkPeriod(run: KindeRun, { agreement, subscribedAtMs }: Subjec
 
 function evaluatePeriod(agreement: Agreement, subscribedAtMs: number | null, nowMs: number): SandboxFinding {
   const { periodStartMs: startMs, periodEndMs: endMs } = agreement;
-  if (startMs === null && endMs === null && nowMs - (subscribedAtMs ?? 0) <= HIDDEN_TRIAL_MS_MAX)
+  if (startMs === null && endMs === null && nowMs - (subscribedAtMs ?? 0) <= NO_PERIOD_MS_MAX)
     return skipped(
       "Kinde gives no period, which Holdfast handles only during a trial",
       "run the command again for a customer that is not in a trial; if it has no period either, compare each invoice with Holdfast's statement",
@@ -39,12 +38,7 @@ function evaluatePeriod(agreement: Agreement, subscribedAtMs: number | null, now
   const period = `Kinde's period runs from ${timeText(startMs)} to ${timeText(endMs)}`;
   if (startMs > nowMs + CYCLE_MISMATCH_MS_MAX || endMs <= nowMs)
     return checkAssumption(false, `${period}, which excludes the current time`);
-  // A period that starts on April 30 can be anchored on the 30th or the 31st.
-  const isMonth = [startMs, endMs].some((anchorMs) => {
-    const month = cycleAt(anchorMs, startMs + DAY_MS);
-    return Math.max(Math.abs(month.startMs - startMs), Math.abs(month.endMs - endMs)) < CYCLE_MISMATCH_MS_MAX;
-  });
-  if (isMonth) return ok(`${period}, which is a month`);
+  if (monthlyAnchorOf({ startMs, endMs }) !== undefined) return ok(`${period}, which is a month`);
   // Only a subscription's first period can be a trial. Kinde may give only the date of the subscription.
   const isFirst = startMs < (subscribedAtMs ?? startMs) + DAY_MS;
   return isFirst && hasTrialLength({ startMs, endMs })
