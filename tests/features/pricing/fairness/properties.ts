@@ -96,11 +96,10 @@ async function forms(market: MarketName, history: History): Promise<void> {
 }
 
 async function correctedAtOnce(market: MarketName, history: History, pick: fc.GeneratorValue): Promise<void> {
-  const choice = () => ({
-    plan: pick(fc.constantFrom, ...MARKETS[market].plans),
-    seats: pick(fc.constantFrom, 1, 3),
-  });
-  const [wrong, right] = [choice(), choice()];
+  const somePlan = (): string | null => pick(fc.constantFrom, ...MARKETS[market].plans);
+  // No history has this many seats. A request that changed nothing would leave an earlier change to be corrected.
+  const wrong = { plan: somePlan(), seats: 50 };
+  const right = { plan: somePlan(), seats: pick(fc.constantFrom, 1, 3) };
   const request = (fields: object): Timed => ({ kind: "request", fields, atMs: instantOf(history, 1) });
   const [plain, corrected] = await playTwins(market, history, [
     twinOf(...spanningJobOf(history), request(right)),
