@@ -2,9 +2,9 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { MINUTE_MS } from "../../../../lib/shared/durations.ts";
 import { sizeForRun } from "../../../helpers/size.ts";
-import { histories } from "./histories.ts";
+import { histories, type History } from "./histories.ts";
 import type { MarketName } from "./markets.ts";
-import { LOCAL_PROPERTIES, PROPERTIES, type Property, spendingCap } from "./properties.ts";
+import { bracket, LOCAL_PROPERTIES, PROPERTIES, type Property, spendingCap } from "./properties.ts";
 
 const SEED = Number(process.env["HOLDFAST_TEST_SEED"] ?? 1);
 /** A test keeps the servers of its histories until it ends, so a long run is divided into several tests. */
@@ -42,3 +42,14 @@ test.for(cases)(
     );
   },
 );
+
+/** Histories that have shown a fault, and that a few hundred random ones can miss. */
+test.for([
+  ["intro", "metered", 400],
+  ["metered", "small", 3000],
+] as const)("a job across a change from %s to %s costs what a twin's does", ([plan, nextPlan, units]) => {
+  expect.hasAssertions();
+  const during: History["during"] = [{ kind: "change", plan: nextPlan }];
+  const rest = { capUnits: null, before: [], after: [], renewsAfter: null, form: "settled" } as const;
+  return bracket("local", { plan, during, units, ...rest });
+});

@@ -37,7 +37,7 @@ async function expectSameBills(market: MarketName, history: History, twins: Twin
   for (const other of others) expect(billOf(other)).toEqual(billOf(first!));
 }
 
-async function bracket(market: MarketName, history: History): Promise<void> {
+export async function bracket(market: MarketName, history: History): Promise<void> {
   const { units, during } = history;
   const instants = Array.from({ length: during.length + 2 }, (_, count) => instantOf(history, count));
   const changes = backgroundOf(history).filter(({ kind }) => kind === "change");
