@@ -11,6 +11,7 @@ import {
 import type { LineKey } from "../../../lib/rules/ledger/lines";
 import type { ReportState } from "../../../lib/rules/metering/report-state";
 import { REVIEW_DECISIONS } from "../../../lib/rules/reviews/kind";
+import { isInTrial } from "../../../lib/rules/metering/provider-period";
 import { must } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
@@ -156,6 +157,9 @@ async function openCurrentLine(
   closed: Doc<"meters">,
 ): Promise<CurrentLine | null> {
   const { ctx, account, nowMs } = reader;
+  const agreement = (await reader.agreements()).find(({ agreementId }) => agreementId === closed.agreementId);
+  if (isInTrial(agreement?.trial, closed.cycleEndMs))
+    refuse("invalid", "This usage is from a free trial, so it cannot be carried over. Write it off");
   const terms = await termsAt(reader, closed.feature);
   const { meter: wanted } = (await meterFinderOf(reader, account, closed.feature))(terms, nowMs);
   if (wanted.agreementId === null) return null;

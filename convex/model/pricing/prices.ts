@@ -10,6 +10,7 @@ import {
 } from "../../../lib/rules/pricing/line-price";
 import { subscriberChangesBetween, subscriberPrice } from "../../../lib/rules/pricing/subscriber";
 import { correctedChanges, type PlanEdit } from "../../../lib/rules/pricing/timeline";
+import { isInTrial } from "../../../lib/rules/metering/provider-period";
 import type { Doc } from "../../_generated/dataModel";
 import { lastUnnumberedRow, planSubject, type PriceRow } from "../catalog/history";
 import { customerChanges, priceEdits, priceTimeline, subscriberChanges } from "./history";
@@ -46,8 +47,7 @@ export async function priceOfLine(
     const plan = agreement?.planKey ?? null;
     const row = plan === null ? null : await lastUnnumberedRow(ctx, providerSubject(account, plan), endMs);
     const price = findFeaturePrice(row, feature);
-    const trial = agreement?.trial;
-    const isTrial = trial !== undefined && cycleEndMs > trial.startMs && cycleEndMs <= trial.endMs;
+    const isTrial = isInTrial(agreement?.trial, cycleEndMs);
     return { plan, price: isTrial && price ? { ...price, rule: "0" } : price, isFree: isTrial };
   }
   const { planKey, priceRevision } = line;

@@ -43,6 +43,11 @@ export function trialShownBy(known: KnownPeriod | undefined, { startMs, endMs }:
   return sequence === "first" && hasTrialLength({ startMs, endMs }) ? { startMs, endMs } : undefined;
 }
 
+/** Whether the cycle that ends at `cycleEndMs` is part of this trial. */
+export function isInTrial(trial: Span | undefined, cycleEndMs: number): boolean {
+  return trial !== undefined && cycleEndMs > trial.startMs && cycleEndMs <= trial.endMs;
+}
+
 /** Whether a period has the length of a trial: a number of days that is neither a month nor a year. */
 export function hasTrialLength(period: Span): boolean {
   const lengthMs = period.endMs - period.startMs;

@@ -113,6 +113,23 @@ describe.each(["trial", "month", "none"])("if Kinde shows a trial's period as %s
   });
 });
 
+test("a trial's usage that a plan change left unreported cannot be carried over to a paid meter", async () => {
+  const seller = await openSeller({ trialDays: 14 });
+  await seller.link();
+  await seller.wait(HOUR_MS);
+  await seller.breakMeterReads();
+  await seller.use(300, "clicks");
+  await seller.wait(1000);
+  await seller.changePlan("customer_starter_plan");
+  await seller.endFaults();
+  await seller.report();
+  const { operator } = seller.product();
+  const [{ id }] = (await operator("GET /ops/reviews?status=open")).reviews;
+  const decide = async (decision: string) =>
+    (await operator(`POST /ops/reviews/${id}/decide`, { decision })).status;
+  expect([await decide("carry_over"), await decide("write_off")]).toEqual([400, 200]);
+});
+
 test.each(["2026-10-25", "2026-11-10", "2027-01-10"])(
   "a seller switches on %s, after the trial",
   async (date) => {
