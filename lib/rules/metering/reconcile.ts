@@ -34,7 +34,8 @@ export const MISMATCH_CAUSES = {
 } as const;
 
 /** Explains a meter that is correct although it shows 1 for a ledger total of 0. */
-export const ZERO_REJECTED_CAUSE = "The provider rejects a total of 0, so the meter was set to 1.";
+export const ZERO_REJECTED_CAUSE =
+  "The provider rejects a total of 0, so the meter was set to 1. That unit is invoiced unless more usage follows.";
 
 export type MismatchCause = keyof typeof MISMATCH_CAUSES;
 

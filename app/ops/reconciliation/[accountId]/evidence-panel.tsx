@@ -81,7 +81,11 @@ function Item({ evidence, meters }: { evidence: Evidence; meters: readonly Meter
   const mark = meter === undefined ? null : agreementLabel(meter, meters, planName);
   // These statuses mean that the meter was not repaired, because Stripe's meters are never overwritten. The usual
   // verdict says that the meter must be updated, so show the cause of the difference instead.
-  const isLeftAsIs = status === "waiting" || (status === "needs_review" && verdict !== "closed_cycle_drift");
+  // A match has a cause if the meter shows 1 for a total of 0.
+  const isLeftAsIs =
+    (verdict === "match" && cause !== null) ||
+    status === "waiting" ||
+    (status === "needs_review" && verdict !== "closed_cycle_drift");
   const isLocalTotalCorrected = !isAtProvider && status !== "error" && readBackUnits !== null;
   return (
     <li className="relative flex gap-4 pb-8 last:pb-0">
@@ -180,13 +184,13 @@ function Reading({ name, units, none }: { name: string; units: number | null; no
 }
 
 function Repair({ evidence }: { evidence: Evidence }) {
-  const { status, ledgerUnits, readBackUnits, error, isAtProvider } = evidence;
+  const { status, readBackUnits, error, isAtProvider } = evidence;
   const name = isAtProvider ? "meter" : "local total";
   if (status !== "error" && readBackUnits !== null) {
     return (
       <>
         <Step name="Repair">
-          The {name} was set to {formatUnits(ledgerUnits)}.
+          The {name} was set to {formatUnits(readBackUnits)}.
         </Step>
         <Step name="Read-back">
           <span className="text-good">
