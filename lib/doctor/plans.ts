@@ -122,7 +122,7 @@ function evaluatePlans(
     return failed(
       "plan_unknown",
       `no monthly credit allowance is configured for the plan ${unknown.join(", ")}`,
-      `set HOLDFAST_ALLOWANCES on the Convex deployment (or locally if CONVEX_URL is unset), with the free plan first: ${unknown[0]}=10,…`,
+      `set HOLDFAST_ALLOWANCES on the Convex deployment (or locally if CONVEX_URL is unset), and list every plan with the free one first: …,${unknown[0]}=10`,
     );
   }
   // A plan may leave out a feature on purpose, so a missing one is reported but is not a failure.

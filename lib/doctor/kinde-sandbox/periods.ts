@@ -6,6 +6,7 @@ import { ok, skipped } from "../report.ts";
 import { checkAssumption, type SandboxFinding, waitFor } from "../sandbox-run.ts";
 import {
   type KindeRun,
+  KindeSandboxError,
   readActiveAgreements,
   readTotal,
   runKindeCheck,
@@ -55,7 +56,10 @@ export async function checkPlanChange(run: KindeRun, subject: Subject, planKey: 
     active.length === 1 && active[0]!.planKey === planKey && active[0]!.id !== before.id;
   await runKindeCheck(run, "plan change", advice, async () => {
     const changedAtMs = run.nowMs();
-    succeeded(await run.kinde.changePlan({ customerId, planKey }), "create:billing_agreements");
+    const changed = await run.kinde.changePlan({ customerId, planKey });
+    if (changed.kind === "failed" && changed.code === "rejected")
+      throw new KindeSandboxError(`${changed.message}; check that ${planKey} is the key of a published plan`);
+    succeeded(changed, "create:billing_agreements");
     await waitFor(run, async () => {
       active = await readActiveAgreements(run, customerId);
       return hasChanged();
