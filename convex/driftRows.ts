@@ -11,7 +11,7 @@ import { allowances } from "./model/accounts/allowances";
 import { internal } from "./_generated/api";
 import { internalMutation, internalQuery } from "./_generated/server";
 import { customerState } from "./model/inbox/customerState";
-import { providerPeriodValidator } from "./model/ledger/agreements";
+import { providerPeriodValidator, recordPlanPrices } from "./model/ledger/agreements";
 import { listUnreadMeters } from "./model/metering/earlierUsage";
 import { checkProviderPeriod } from "./model/ledger/cycleAnchor";
 import { writeEffects } from "./model/inbox/effects";
@@ -35,7 +35,6 @@ import {
   lastWebhookArrivalMs,
 } from "./model/inbox/driftFindings";
 import { setReviewFinding } from "./model/reviews/findings";
-import { recordProviderPrices } from "./model/pricing/providerPrices";
 import { entitlementsValidator } from "./tables/validators";
 
 export const experimental_reuseContext = true;
@@ -106,7 +105,7 @@ export const judge = internalMutation({
       return { kind: "skipped" as const, ...before };
     // Record the prices here too, because the limit refresh never runs for customers who only use links.
     if (entitlements !== undefined)
-      await recordProviderPrices(ctx, account, { ...reading, entitlements }, reading.sentAtMs);
+      await recordPlanPrices(ctx, account, { ...reading, entitlements }, reading.sentAtMs);
     const isNewPeriod = await checkProviderPeriod(ctx, account, current, nowMs);
     const state = await customerState(ctx, account);
     const row = await findUnconfirmedDrift(ctx, accountId);

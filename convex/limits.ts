@@ -36,7 +36,7 @@ import {
   storeUsedRefreshLease,
 } from "./model/providers/limitRefresh";
 import { hasExternalProvider } from "../lib/rules/billing/provider";
-import { recordProviderPrices } from "./model/pricing/providerPrices";
+import { recordPlanPrices } from "./model/ledger/agreements";
 
 export const experimental_reuseContext = true;
 
@@ -232,7 +232,7 @@ export const storeRead = internalMutation({
     const { limitUnits } = fixed ?? read;
     if (row !== null) await ctx.db.patch(row._id, applyLimitRead(row, { ...read, limitUnits }, Date.now()));
     if (account !== null && entitlements !== undefined) {
-      await recordProviderPrices(ctx, account, { ...read, entitlements }, read.sentAtMs);
+      await recordPlanPrices(ctx, account, { ...read, entitlements }, read.sentAtMs);
       await storeOtherLimits(ctx, account, { ...read, feature, entitlements }, Date.now());
     }
     return hasNewPlan;

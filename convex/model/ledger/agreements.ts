@@ -10,9 +10,10 @@ import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { moveMisplacedEntries } from "./entryMoves";
 import { metersOfAccount } from "./meterState";
-import { nextCursor } from "../../lib/lookups";
+import { agreementsOf, nextCursor } from "../../lib/lookups";
 import { providerValidator } from "../../../lib/rules/gate/validators";
 import { planHistory } from "../pricing/planHistory";
+import { recordProviderPrices } from "../pricing/providerPrices";
 import { archivedBeforeMs } from "../records/archiveCut";
 import { setReviewFinding } from "../reviews/findings";
 
@@ -88,6 +89,20 @@ export async function reassignEntriesFrom(
   if (first === undefined) return;
   const checkpoint = { accountId: account._id, fromMs, at: null, cursor: null };
   await ctx.scheduler.runAfter(0, internal.agreements.move, checkpoint);
+}
+
+/** Records a plan's prices. The first ones can change which agreement bills a job that spans the move to that plan. */
+export async function recordPlanPrices(
+  ctx: MutationCtx,
+  account: Doc<"accounts">,
+  read: Parameters<typeof recordProviderPrices>[2],
+  nowMs: number,
+): Promise<void> {
+  if (!(await recordProviderPrices(ctx, account, read, nowMs))) return;
+  const agreements = await agreementsOf(ctx, account._id);
+  // The list is newest first, and no move led to the oldest agreement.
+  const moved = agreements.slice(0, -1).find(({ planKey }) => planKey === read.planKey);
+  if (moved !== undefined) await reassignEntriesFrom(ctx, account, moved.fromMs);
 }
 
 /**

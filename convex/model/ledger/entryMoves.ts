@@ -1,11 +1,12 @@
 import { type EntryRow, correctionPairsFor } from "../../../lib/rules/ledger/corrections";
 import { adjustsClosedMeter } from "../../../lib/rules/metering/late-usage";
 import { NO_LOCAL_PLAN_LINE_KEY } from "../../../lib/rules/ledger/lines";
-import { meterFinder } from "../../../lib/rules/ledger/meter";
+import { agreementAt, meterFinder } from "../../../lib/rules/ledger/meter";
 import { chooseShard } from "../../../lib/rules/ledger/shard";
 import { must } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
+import { isPricedAtProvider } from "../pricing/providerPrices";
 import { correctionsOf } from "./entries";
 import { recordCorrectionEntry } from "./ledger";
 import { meteredAccount, getOrCreateMeter } from "./meters";
@@ -24,7 +25,10 @@ export async function moveMisplacedEntries(
   entries: readonly Doc<"entries">[],
 ): Promise<boolean> {
   const owner = await accountOf(ctx, account.mergedIntoAccountId ?? account._id);
-  const meterOf = meterFinder(await meteredAccount(ctx, owner), feature);
+  const metered = await meteredAccount(ctx, owner);
+  const meterOf = meterFinder(metered, feature);
+  const isPriced = (planKey: string): Promise<boolean | undefined> =>
+    isPricedAtProvider(ctx, owner, planKey, feature);
   const meters = new Map<Id<"meters">, Doc<"meters">>();
   const rows: EntryRow[] = [];
   const carried = new Set<string>();
@@ -35,7 +39,9 @@ export async function moveMisplacedEntries(
       const { meterId } = entry;
       const meter = meters.get(meterId) ?? must(await ctx.db.get(meterId), "an entry without meter");
       meters.set(meterId, meter);
-      rows.push({ ...entry, id: entry._id, meter });
+      const atMs =
+        entry === first ? await billedAtMs(first, meter, metered.agreements, isPriced) : entry.atMs;
+      rows.push({ ...entry, atMs, id: entry._id, meter });
     }
   }
   const nowMs = Date.now();
@@ -61,6 +67,28 @@ export async function moveMisplacedEntries(
     }
   }
   return pairs.length <= MOVES_MAX;
+}
+
+/**
+ * Returns the time that decides an entry's agreement. A job that was settled before Holdfast knew of a plan change stays
+ * with the agreement that admitted it if only one of the two plans has a price. Otherwise the change would make priced
+ * work free, or bill free work.
+ */
+async function billedAtMs(
+  { atMs, sinceMs = atMs }: Doc<"entries">,
+  meter: Doc<"meters">,
+  agreements: readonly Doc<"agreements">[],
+  isPriced: (planKey: string) => Promise<boolean | undefined>,
+): Promise<number> {
+  const [first, last] = [sinceMs, atMs].map((ms) =>
+    agreements.find(({ agreementId }) => agreementId === agreementAt(agreements, ms)),
+  );
+  if (first === last || first?.agreementId !== meter.agreementId || !first.planKey || !last?.planKey)
+    return atMs;
+  const [wasPriced, isPricedNow] = [await isPriced(first.planKey), await isPriced(last.planKey)];
+  if (wasPriced === undefined || isPricedNow === undefined || wasPriced === isPricedNow) return atMs;
+  const laterStartsMs = agreements.flatMap(({ fromMs }) => (fromMs > first.fromMs ? fromMs : []));
+  return Math.min(first.untilMs ?? atMs, ...laterStartsMs) - 1;
 }
 
 /**

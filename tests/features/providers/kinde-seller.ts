@@ -19,6 +19,8 @@ export interface SellerOptions {
   /** The trial of Pro. */
   readonly trialDays?: number;
   readonly signUp?: string;
+  /** The price of a token, by plan. */
+  readonly tokenCents?: Record<string, number>;
   readonly env?: Record<string, string>;
 }
 
@@ -31,6 +33,8 @@ export async function openSeller(options: SellerOptions = {}) {
   const pro = catalogue.plans.find(({ key }) => key === PRO)!;
   pro.features.push({ key: "images", name: "Images", limit: 100_000, metered: true, unitAmountCents: 5 });
   pro.trialDays = trialDays;
+  for (const { key, features } of catalogue.plans)
+    features[0]!.unitAmountCents = options.tokenCents?.[key] ?? 0;
   const emulator = await openEmulator({ catalogue, env });
   onTestFinished(() => emulator.close());
   emulator.advance(at(signUp) - emulator.nowMs());
@@ -99,8 +103,8 @@ export async function openSeller(options: SellerOptions = {}) {
       };
       await product.backend.as({ ...SYSTEM_CALLER, admin: false, identity }).action("signIn:enter", {});
     },
-    async deliver(type: string, data: object = {}): Promise<void> {
-      const time = new Date(emulator.nowMs()).toISOString();
+    async deliver(type: string, data: object = {}, atMs = emulator.nowMs()): Promise<void> {
+      const time = new Date(atMs).toISOString();
       const owner = isTeam ? { org_code: code } : { user_id: userId };
       const event = customerEvent(type, `${type} ${time}`, time, {
         ...owner,
@@ -119,11 +123,13 @@ export async function openSeller(options: SellerOptions = {}) {
       }
     },
     checkDrift: async () => await product.backend.action("drift:checkOne", { accountId: await accountId() }),
-    async changePlan(key: string): Promise<void> {
+    async changePlan(key: string, beforeWebhook?: () => Promise<void>): Promise<void> {
       const path = isTeam ? `organizations/${code}` : `users/${userId}`;
       const agreement_id = (await control(`/control/${path}/plan`, { planKey: key })).json.agreement.id;
       agreementIds.push(agreement_id);
-      await seller.deliver("plan_changed", { agreement_id, plan: { key } });
+      const changedAtMs = emulator.nowMs();
+      await beforeWebhook?.();
+      await seller.deliver("plan_changed", { agreement_id, plan: { key } }, changedAtMs);
     },
     /** Runs a job and returns its id, or records clicks. */
     async use(units: number, feature = "tokens"): Promise<string> {
