@@ -18,7 +18,7 @@ import {
   agreementsFromEvents,
   reassignEntryBatch,
 } from "./model/ledger/agreements";
-import { listUnreadMeters } from "./model/metering/earlierUsage";
+import { listUnreadMeters, recordEarlierTotal } from "./model/metering/earlierUsage";
 import { queueCustomerRollup } from "./model/records/customerIndex";
 
 export const experimental_reuseContext = true;
@@ -104,6 +104,16 @@ export const learn = internalMutation({
         await ctx.scheduler.runAfter(0, internal.agreements.move, { accountId: account._id, ...next });
     }
     return await listUnreadMeters(ctx, account, Date.now());
+  },
+});
+
+/** Records the usage that a meter had before Holdfast knew the customer. */
+export const adoptTotal = internalMutation({
+  args: { meter: unreadMeterValidator, totalUnits: v.number(), untilMs: v.number() },
+  returns: v.null(),
+  handler: async (ctx, total) => {
+    await recordEarlierTotal(ctx, total, Date.now());
+    return null;
   },
 });
 

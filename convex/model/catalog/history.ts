@@ -42,7 +42,7 @@ export const subscriberSubject = (accountId: Id<"accounts">): string => `subscri
 export const planSubject = (planKey: string): string => `plan ${planKey}`;
 
 /**
- * Appends a row to the price history, unless the newest row has the same plan and prices. Returns the current revision.
+ * Appends a row to the price history, unless nothing has changed since the newest row. Returns the current revision.
  * For a plan, `includedFeatures` lists the features that have included units just before or after the edit.
  * Any edit of a plan's terms gets a row, because a correction can add a price to it, and later usage then needs its own line.
  */

@@ -1,4 +1,3 @@
-import { v } from "convex/values";
 import { cycleAt } from "../../../lib/rules/billing/cycle";
 import { FEATURE_CLICKS } from "../../../lib/rules/billing/features";
 import { hasExternalProvider } from "../../../lib/rules/billing/provider";
@@ -7,18 +6,16 @@ import { withFinalTotal } from "../../../lib/rules/metering/report-outcome";
 import { must } from "../../../lib/shared/assert";
 import { getOwnProperty } from "../../../lib/shared/own-value";
 import type { Doc } from "../../_generated/dataModel";
-import { internalMutation, type QueryCtx } from "../../_generated/server";
+import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { agreementsOf } from "../../lib/lookups";
 import { meteredFeatures } from "../catalog/features";
 import { inUnitOfWork, type UnitOfWork } from "../gate/unitOfWork";
-import { type UnreadMeter, unreadMeterValidator } from "../ledger/agreements";
+import type { UnreadMeter } from "../ledger/agreements";
 import { recordUsage } from "../ledger/ledger";
 import { getOrCreateMeter } from "../ledger/meters";
 import { findAgreement, reportStateOf, saveReportState } from "../ledger/meterState";
 import { termsAt } from "../pricing/terms";
 import { earlierTotalKey, importedUnitsOf } from "../usage/importedUsage";
-
-export const experimental_reuseContext = true;
 
 /*
  * A seller may have reported usage to the provider before it switched to Holdfast, and Holdfast's first total would
@@ -89,18 +86,17 @@ export async function listUnreadMeters(
   return unread;
 }
 
-export const record = internalMutation({
-  args: { meter: unreadMeterValidator, totalUnits: v.number(), untilMs: v.number() },
-  returns: v.null(),
-  handler: async (ctx, { meter, totalUnits, untilMs }) => {
-    const nowMs = Date.now();
-    const account = must(await ctx.db.get(meter.accountId), `account ${meter.accountId} is missing`);
-    // Another read may have been recorded, or the cycle may have ended, while this one was in flight.
-    if (cycleAt(account, nowMs).name === meter.cycle && (await isMeterUnread(ctx, account, meter)))
-      await inUnitOfWork(ctx, account, nowMs, (unit) => adoptTotal(unit, meter, totalUnits, untilMs));
-    return null;
-  },
-});
+/** Records the total that was read from an unread meter. */
+export async function recordEarlierTotal(
+  ctx: MutationCtx,
+  { meter, totalUnits, untilMs }: { meter: UnreadMeter; totalUnits: number; untilMs: number },
+  nowMs: number,
+): Promise<void> {
+  const account = must(await ctx.db.get(meter.accountId), `account ${meter.accountId} is missing`);
+  // Another read may have been recorded, or the cycle may have ended, while this one was in flight.
+  if (cycleAt(account, nowMs).name === meter.cycle && (await isMeterUnread(ctx, account, meter)))
+    await inUnitOfWork(ctx, account, nowMs, (unit) => adoptTotal(unit, meter, totalUnits, untilMs));
+}
 
 async function adoptTotal(
   unit: UnitOfWork,

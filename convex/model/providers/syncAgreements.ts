@@ -46,11 +46,14 @@ async function adoptEarlierTotals(
   meters: readonly UnreadMeter[],
   readEarlierTotal: NonNullable<AgreementsReadResult["readEarlierTotal"]>,
 ): Promise<void> {
-  const { record } = internal.model.metering.earlierUsage;
   await forEachConcurrently(meters, METER_READ_CONCURRENCY, async (meter) => {
     const read = await readEarlierTotal({ ...meter, hasBegun: false });
     if (read.kind === "read")
-      await ctx.runMutation(record, { meter, totalUnits: read.totalUnits, untilMs: read.untilMs });
+      await ctx.runMutation(internal.agreements.adoptTotal, {
+        meter,
+        totalUnits: read.totalUnits,
+        untilMs: read.untilMs,
+      });
   });
 }
 
