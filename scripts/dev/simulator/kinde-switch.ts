@@ -88,7 +88,8 @@ export function checkKindeSwitch(world: SimulatedWorld): void {
     const hasEndedTrial = agreement.trialStartMs !== undefined && agreement.anchorMs <= clock.nowMs();
     // Holdfast cannot learn of a hidden trial's end if the agreement ends soon afterwards.
     if (!hasEndedTrial || (provider.trialPeriod !== "trial" && agreement.endedAtMs !== null)) continue;
-    checkInvariant(periodAt(agreement, startMs).endMs >= endMs, "a cycle ends with its trial", () =>
+    const closedAtMs = Math.min(endMs, agreement.endedAtMs ?? Infinity);
+    checkInvariant(periodAt(agreement, startMs).endMs >= closedAtMs, "a cycle ends with its trial", () =>
       JSON.stringify({ agreement, meter }),
     );
     if (endMs === agreement.anchorMs) coverage.add("meters of ended trials");
