@@ -61,6 +61,8 @@ export const gateTables = {
     heldUnits: v.number(),
     /** Included units are part of `usedUnits`. Prepaid units are not. */
     ...unbilledFields,
+    /** The sum of its entries' `keptFreeUnits`. They are part of `includedUnits`, but spend no plan's included units. */
+    keptFreeUnits: v.optional(v.number()),
     /** Usage per day, summed from the `day` field of its entries. Daily units are part of `includedUnits`. */
     days: v.optional(v.array(dayUsageValidator)),
     /** Unused included units that rolled over from earlier cycles. Written by model/gate/rollover.ts. */
@@ -198,7 +200,10 @@ export const gateTables = {
      * `planKey`.
      */
     planSource: v.optional(v.union(v.literal("local"), v.literal("subscription"))),
-    /** Set while a job runs that an external provider's plan admitted at no price. That provider keeps no history. */
+    /**
+     * Set if an external provider's plan had no price when it admitted the job, because the provider keeps no history of
+     * prices. It is removed when the job ends, unless the job expired and can still report late usage.
+     */
     isUnpriced: v.optional(v.literal(true)),
     /** Set if the job was extended after a plan change. */
     laterHolds: v.optional(
@@ -207,6 +212,8 @@ export const gateTables = {
         firstUnits: v.number(),
         /** The units that were added at no price. */
         freeUnits: v.number(),
+        /** The last local plan under which units were added at no price. */
+        freeBy: v.optional(v.string()),
         /** The last local plan, or billing agreement of a provider, under which units were added at a price. */
         pricedBy: v.optional(v.string()),
       }),

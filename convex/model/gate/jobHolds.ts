@@ -18,6 +18,8 @@ export interface HeldUsage {
   readonly isExtended: boolean;
   /** The usage that was held after a plan change, at no price. */
   readonly laterFreeUnits: number;
+  /** The last local plan that held some of `laterFreeUnits`. */
+  readonly freeBy: string | undefined;
   /** If some of the usage was held after a plan change at a price, the plan or billing agreement that held it. */
   readonly pricedBy: string | undefined;
 }
@@ -35,8 +37,11 @@ export async function laterHoldsAfter(
     : terms.planKey !== (job.planKey ?? null);
   if (!isMoved && job.laterHolds === undefined) return undefined;
   const later = job.laterHolds ?? { firstUnits: wholeHoldUnits(job), freeUnits: 0 };
-  if (!(await terms.isPriced()))
-    return { ...later, freeUnits: later.freeUnits + sumSlices(portions).budget.heldUnits };
+  if (!(await terms.isPriced())) {
+    const { heldUnits } = sumSlices(portions).budget;
+    if (heldUnits === 0) return later;
+    return { ...later, freeUnits: later.freeUnits + heldUnits, freeBy: terms.planKey ?? undefined };
+  }
   const pricedBy = isExternal ? agreementAt(await state.agreements(), state.nowMs) : terms.planKey;
   return { ...later, pricedBy: pricedBy ?? undefined };
 }
@@ -44,7 +49,7 @@ export async function laterHoldsAfter(
 /** Divides the `units` that a job settles, or reports after its end. A run's children fill the run's holds. */
 export async function heldUsageOf({ ctx }: GateState, job: Job, units: number): Promise<HeldUsage> {
   const { laterHolds, children } = (job.parentJobId && (await ctx.db.get(job.parentJobId))) ?? job;
-  const { firstUnits = Infinity, freeUnits = 0, pricedBy } = laterHolds ?? {};
+  const { firstUnits = Infinity, freeUnits = 0, freeBy, pricedBy } = laterHolds ?? {};
   const ownUnits = job.status === "running" ? 0 : job.usedUnits;
   // A run's total already has the usage of an ended child.
   const fromUnits = (children?.usedUnits ?? 0) + (job.parentJobId ? 0 : ownUnits);
@@ -54,6 +59,7 @@ export async function heldUsageOf({ ctx }: GateState, job: Job, units: number): 
     firstUnits: sumSlices(taken).budget.heldUnits,
     isExtended: unitsBelow(firstUnits) < units,
     laterFreeUnits: unitsBelow(firstUnits + freeUnits) - unitsBelow(firstUnits),
+    freeBy,
     pricedBy: unitsBelow(firstUnits) < units ? pricedBy : undefined,
   };
 }

@@ -4,12 +4,13 @@ import { termsStartMs } from "../../../lib/rules/gate/lease";
 import { monthlyFee } from "../../../lib/rules/pricing/fees";
 import type { Period, Purchase } from "../../../lib/rules/pricing/timeline";
 import { getOwnProperty } from "../../../lib/shared/own-value";
+import { UNITS_MAX } from "../../../lib/shared/units";
 import type { Doc } from "../../_generated/dataModel";
 import { countedLinesOf } from "../ledger/lines";
 import { metersOfCycle } from "../ledger/meterState";
 import { endedPeriodOf, jobTermsOn, plansOfJob } from "../pricing/jobTerms";
 import { lastKnownUnits } from "../pricing/limits";
-import { currentPurchase, freeTierUnitsOf, isPriced, type Terms } from "../pricing/terms";
+import { currentPurchase, freeTierUnitsOf, isPriced, type KeptUnits, type Terms } from "../pricing/terms";
 import { type HeldUsage, heldUsageOf } from "./jobHolds";
 import { termsAtProvider } from "./providerJobPlan";
 import type { GateState } from "./state";
@@ -29,37 +30,77 @@ export async function termsOfJob(
   prepaidUnits: number = 0,
 ): Promise<Terms> {
   if (hasExternalProvider(state.account)) return await termsAtProvider(state, job, units);
-  const [firstPlan, ...laterPlans] = await plansOfJob(state, job);
+  const plans = await plansOfJob(state, job);
+  const [firstPlan] = plans;
   if (firstPlan === undefined) return await jobTermsOn(state, job);
   const held = await heldUsageOf(state, job, units);
-  const earlier = [firstPlan, ...laterPlans].slice(0, -1);
-  const billing = await billingTermsOf(state, job, earlier, units - prepaidUnits, held);
-  if (earlier.length === 0) return billing;
+  const work = { earlier: plans.slice(0, -1), unpaidUnits: units - prepaidUnits, pricedBy: held.pricedBy };
+  if (plans.length === 1) return await billingTermsOf(state, job, work);
 
   const first = await jobTermsOn(state, job, firstPlan);
-  const includedUnits = await includedLeft(state, first);
   const wasFree =
     first.isZeroPriced || !(await isPriced(state, job.feature, termsStartMs(job), firstPlan.terms));
-  const unpricedUnits = wasFree ? await unpricedLeft(state, job, first) : 0;
-  const freeUnits = Math.min(held.firstUnits, includedUnits + unpricedUnits);
-  if (!held.isExtended && wasFree && freeUnits > 0 && freeUnits + prepaidUnits >= units)
-    return await withFreeRoom(state, first, freeUnits);
-  if (!held.isExtended && !wasFree && (await givesMoreAway(state, first, billing, units))) return first;
-  // The job cannot stay on its first plan as a whole, so it brings its free units along. Plans share included units.
-  const sharedUnits = Math.min(freeUnits, includedUnits, await includedLeft(state, billing));
-  return { ...billing, keptFreeUnits: freeUnits - sharedUnits + held.laterFreeUnits };
+  const includedUnits = await includedLeft(state, first);
+  const allowedUnits = includedUnits + (wasFree ? await unpricedLeft(state, job, first) : 0);
+  const freeUnits = Math.min(held.firstUnits, allowedUnits);
+  if (!held.isExtended && wasFree && freeUnits > 0 && freeUnits >= work.unpaidUnits)
+    return await withFreeRoom(state, first, freeUnits, allowedUnits);
+  if (!held.isExtended && !wasFree) {
+    if (includedUnits > 0 && includedUnits >= work.unpaidUnits) return first;
+    const tierUnits = await freeTierLeft(state, first);
+    // Stripe would bill these units at the current plan's price, so they must not reach its meter.
+    if (tierUnits > 0 && includedUnits + tierUnits >= work.unpaidUnits)
+      return { ...first, isZeroPriced: first.planKey !== state.account.localPlanKey };
+  }
+
+  const firstIncluded = Math.min(freeUnits, includedUnits);
+  const later = await freeExtensionsOf(state, job, plans, held, firstIncluded);
+  return await billingTermsOf(state, job, work, {
+    freeUnits: freeUnits - firstIncluded + later.freeUnits,
+    includedUnits: firstIncluded + later.includedUnits,
+    dailyUnits: first.dailyUnits,
+  });
 }
 
-/** Returns the terms of the last plan that sells the feature and has room for the job's `unpaidUnits`. */
+/** Divides the usage that extensions held at no price. `takenUnits` are the included units that the first hold takes. */
+async function freeExtensionsOf(
+  state: GateState,
+  job: Job,
+  plans: readonly Period[],
+  { laterFreeUnits, freeBy }: HeldUsage,
+  takenUnits: number,
+): Promise<KeptUnits> {
+  const period = plans.findLast(({ planKey }) => planKey === freeBy);
+  // A correction can remove the plan from the customer's history.
+  if (laterFreeUnits === 0 || period === undefined) return { freeUnits: laterFreeUnits, includedUnits: 0 };
+  const terms = await jobTermsOn(state, job, period === plans.at(-1) ? undefined : period);
+  const includedUnits = Math.min(
+    laterFreeUnits,
+    Math.max(0, (await includedLeft(state, terms)) - takenUnits),
+  );
+  const freeUnits = Math.min(laterFreeUnits - includedUnits, await unpricedLeft(state, job, terms));
+  return { freeUnits, includedUnits };
+}
+
+interface Work {
+  /** The plans that the customer has left since the job's admission. */
+  readonly earlier: readonly Period[];
+  /** The usage that grants cannot pay for. */
+  readonly unpaidUnits: number;
+  readonly pricedBy: HeldUsage["pricedBy"];
+}
+
+/** Returns the terms of the last plan that sells the feature and has room for the job, with the job's `free` units. */
 async function billingTermsOf(
   state: GateState,
   job: Job,
-  earlier: readonly Period[],
-  unpaidUnits: number,
-  { pricedBy }: HeldUsage,
+  { earlier, unpaidUnits, pricedBy }: Work,
+  free?: KeptUnits,
 ): Promise<Terms> {
+  const termsOn = async (period?: Period): Promise<Terms> =>
+    await withKeptUnits(state, await jobTermsOn(state, job, period), free);
   const ended = await endedPeriodOf(state, job);
-  if (ended !== undefined) return await jobTermsOn(state, job, ended);
+  if (ended !== undefined) return await termsOn(ended);
   const current = await currentPurchase(state);
   const hasPrice = ({ terms }: Purchase): boolean => getOwnProperty(terms?.prices, job.feature) !== undefined;
   // A plan that the customer had left before an extension does not price that extension.
@@ -67,36 +108,47 @@ async function billingTermsOf(
   const priced = earlier.slice(Math.max(0, since)).filter(hasPrice);
   const isSold = hasPrice(current) || Number(monthlyFee(current)) > 0;
   for (const period of isSold ? [undefined, ...priced.toReversed()] : priced.toReversed()) {
-    const terms = await jobTermsOn(state, job, period);
+    const terms = await termsOn(period);
     const { usedUnits } = await state.budget(job.feature, job.cycle);
     const limitUnits = lastKnownUnits(await state.limitUnder(terms)) ?? Infinity;
     if (unpaidUnits <= Math.max(0, limitUnits - usedUnits)) return terms;
   }
-  const lastPlan = current.planKey === null ? earlier.findLast(({ planKey }) => planKey !== null) : undefined;
-  return await jobTermsOn(state, job, priced[0] ?? lastPlan);
+  if (priced.length === 0)
+    return await termsOn(
+      current.planKey === null ? earlier.findLast(({ planKey }) => planKey !== null) : undefined,
+    );
+  // Every plan with a price would exceed its limit or the spending cap, which included units can still prevent.
+  for (const period of [undefined, ...earlier.toReversed()]) {
+    const terms = await termsOn(period);
+    if (unpaidUnits <= (await includedLeft(state, terms))) return terms;
+  }
+  return await termsOn(priced[0]);
 }
 
-/** Whether a job's first plan, which has a price, gives all of the job away, or more of it than the `later` plan. */
-async function givesMoreAway(state: GateState, first: Terms, later: Terms, units: number): Promise<boolean> {
-  const freeUnitsOn = async (terms: Terms): Promise<number> =>
-    (await includedLeft(state, terms)) + (await freeTierLeft(state, terms));
-  const freeUnits = await freeUnitsOn(first);
-  if (freeUnits >= units) return freeUnits > 0;
-  return (await later.isPriced()) && freeUnits > (await freeUnitsOn(later));
+/** Adds a job's `free` units to the terms. Plans share included units, so it adds only those that the terms lack. */
+async function withKeptUnits(state: GateState, terms: Terms, free?: KeptUnits): Promise<Terms> {
+  if (free === undefined) return terms;
+  const includedUnits = Math.max(0, free.includedUnits - (await includedLeft(state, terms)));
+  return { ...terms, kept: { ...free, includedUnits } };
 }
 
 /**
  * Returns the terms of a plan without a price, with room for `freeUnits`. Later usage on other plans must not use up
- * that room, and a later link to Stripe must not bill it.
+ * that room, and a later link to Stripe must not bill it. `allowedUnits` is all that the plan still allows.
  */
-async function withFreeRoom(state: GateState, terms: Terms, freeUnits: number): Promise<Terms> {
+async function withFreeRoom(
+  state: GateState,
+  terms: Terms,
+  freeUnits: number,
+  allowedUnits: number,
+): Promise<Terms> {
   const { usedUnits } = await state.budget(terms.feature, terms.budgetCycle.name);
   const row = await terms.limit();
-  const limitUnits = row?.limitUnits ?? null;
-  const raised = row && {
-    ...row,
-    limitUnits: limitUnits === null ? null : Math.max(limitUnits, usedUnits + freeUnits),
-  };
+  const limitUnits =
+    terms.planMaxOverageUnits === undefined
+      ? Math.max(row?.limitUnits ?? Infinity, usedUnits + freeUnits)
+      : Math.min(UNITS_MAX, usedUnits + allowedUnits);
+  const raised = row && { ...row, limitUnits: limitUnits === Infinity ? null : limitUnits };
   return {
     ...terms,
     planMaxOverageUnits: undefined,

@@ -19,7 +19,7 @@ import { findInconsistency } from "../../../lib/rules/gate/settle";
 import { slicesOf, sumSlices } from "../../../lib/rules/gate/slices";
 import type { BalanceId, Job } from "../../../lib/rules/gate/types";
 import type { DayUsage } from "../../../lib/rules/ledger/days";
-import type { UsageParts } from "../../../lib/rules/ledger/parts";
+import type { KeptParts, UsageParts } from "../../../lib/rules/ledger/parts";
 import { must } from "../../../lib/shared/assert";
 import { DAY_MS, SECOND_MS } from "../../../lib/shared/durations";
 import { BACKDATE_DAYS_MAX } from "../../../lib/rules/usage/event";
@@ -176,12 +176,17 @@ export async function releaseAndCharge(
 export async function applyCharge(
   state: GateState,
   charge: Charge,
-): Promise<{ parts: UsageParts; draws: Draw[]; day?: DayUsage }> {
+): Promise<{ parts: UsageParts; kept: KeptParts; draws: Draw[]; day?: DayUsage }> {
   const parts = splitPayment(charge, await state.includedUnder(charge.terms), charge.budget);
+  const kept = keptPartsOf(charge.terms, parts);
+  const spentUnits = (parts.includedUnits ?? 0) - (kept.keptFreeUnits ?? 0);
+  const dayTerms = withKeptDailyUnits(charge.terms);
   const day =
-    charge.terms.dailyUnits === undefined ? undefined : await dayUsageOf(state, charge.terms, parts);
-  state.addToBudget(charge.budget, parts, 0, day);
-  countSpentIncludedUnits(charge.budget, charge.terms, (parts.includedUnits ?? 0) - (day?.dailyUnits ?? 0));
+    dayTerms.dailyUnits === undefined
+      ? undefined
+      : await dayUsageOf(state, dayTerms, { units: parts.units, includedUnits: spentUnits });
+  state.addToBudget(charge.budget, { ...parts, ...kept }, 0, day);
+  countSpentIncludedUnits(charge.budget, charge.terms, spentUnits - (day?.dailyUnits ?? 0));
   await countUnpricedUnits(state, charge.budget, charge.terms, parts.units);
   const overdraftUnits = Math.min(charge.overdraftUnits ?? 0, parts.units);
   if (overdraftUnits > 0) charge.budget.overdraftUnits = (charge.budget.overdraftUnits ?? 0) + overdraftUnits;
@@ -192,7 +197,21 @@ export async function applyCharge(
       draws.push({ balanceId: ("_id" in window ? window : await state.openWindow(window))._id, units });
   }
   for (const { balanceId, units } of draws) await state.addToBalance(balanceId, units, 0);
-  return { parts, draws, day };
+  return { parts, kept, draws, day };
+}
+
+/** Returns the part of a charge's included units that its job kept from another plan. Those are used first. */
+function keptPartsOf({ kept }: Terms, { includedUnits = 0 }: UsageParts): KeptParts {
+  if (kept === undefined) return {};
+  const keptFreeUnits = Math.min(includedUnits, kept.freeUnits);
+  return { keptFreeUnits, keptIncludedUnits: Math.min(includedUnits - keptFreeUnits, kept.includedUnits) };
+}
+
+/** Counts a job's kept included units against the day, so that a return to their plan does not give them again. */
+function withKeptDailyUnits(terms: Terms): Terms {
+  const { kept, dailyUnits = 0 } = terms;
+  if (!kept?.includedUnits || kept.dailyUnits === undefined) return terms;
+  return { ...terms, dailyUnits: Math.max(dailyUnits, kept.dailyUnits) };
 }
 
 /** Returns the inconsistency in the stored rows that prevents a running job from ending, or null. */

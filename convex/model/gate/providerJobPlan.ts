@@ -27,10 +27,10 @@ export async function termsAtProvider(state: GateState, job: Doc<"jobs">, units:
   const isPricedNow = current !== undefined && (row?.planKey === current.planKey ? row?.isPriced : undefined);
   if (priced === undefined && isPricedNow === false) return terms;
   // Included units reach no meter, so no agreement bills them.
-  const keptFreeUnits = (job.isUnpriced ? held.firstUnits : 0) + held.laterFreeUnits;
-  if (priced === undefined || priced === current || isPricedNow) return { ...terms, keptFreeUnits };
+  const kept = { freeUnits: (job.isUnpriced ? held.firstUnits : 0) + held.laterFreeUnits, includedUnits: 0 };
+  if (priced === undefined || priced === current || isPricedNow) return { ...terms, kept };
 
   const laterStartsMs = agreements.flatMap(({ fromMs }) => (fromMs > priced.fromMs ? fromMs : []));
   const atMs = Math.min(priced.untilMs ?? nowMs, ...laterStartsMs) - 1;
-  return { ...terms, atMs, keptFreeUnits, isPriced: () => Promise.resolve(true) };
+  return { ...terms, atMs, kept, isPriced: () => Promise.resolve(true) };
 }

@@ -16,7 +16,7 @@ import type { RateWindow } from "../../../lib/rules/gate/rate";
 import { runningJobsRefusal } from "../../../lib/rules/gate/running-jobs";
 import type { BalanceId, Cap, Refusal, WindowId } from "../../../lib/rules/gate/types";
 import { type DayUsage, sumDays } from "../../../lib/rules/ledger/days";
-import type { UsageParts } from "../../../lib/rules/ledger/parts";
+import type { KeptParts, UsageParts } from "../../../lib/rules/ledger/parts";
 import { overageLimit } from "../../../lib/rules/pricing/overage";
 import { must } from "../../../lib/shared/assert";
 import { getOwnProperty } from "../../../lib/shared/own-value";
@@ -114,16 +114,24 @@ export class GateState<Ctx extends Pick<QueryCtx, "db"> = Pick<QueryCtx, "db">> 
     const budget = await this.budget(terms.feature, terms.budgetCycle.name);
     const includedUnits = (await this.includedUnder(terms)) ?? 0;
     const freeUnits = await unitsExemptFromMaxOverage(this, budget, terms);
-    const mostUnits = overageLimit(budget, includedUnits, maxOverageUnits, freeUnits);
+    // Without a price, `maxOverage` limits free usage, and that includes the free units that jobs have kept.
+    const keptUnits = budget.keptFreeUnits && !(await terms.isPriced()) ? budget.keptFreeUnits : 0;
+    const mostUnits = overageLimit(
+      budget,
+      includedUnits,
+      Math.max(0, maxOverageUnits - keptUnits),
+      freeUnits,
+    );
     return { ...row, limitUnits: Math.min(limitUnits ?? Infinity, mostUnits) };
   }
 
   /** The included units of the terms, with what has rolled into and out of their cycle, and with daily units. */
   async includedUnder(terms: Terms): Promise<number | null> {
     const units = await includedPlusDailyUnits(this, terms, await includedPlusRolloverUnits(this, terms));
-    if (!terms.keptFreeUnits) return units;
+    const keptUnits = terms.kept ? terms.kept.freeUnits + terms.kept.includedUnits : 0;
+    if (keptUnits === 0) return units;
     const { includedUnits: givenUnits = 0 } = await this.budget(terms.feature, terms.budgetCycle.name);
-    return Math.min(UNITS_MAX, Math.max(units ?? 0, givenUnits) + terms.keptFreeUnits);
+    return Math.min(UNITS_MAX, Math.max(units ?? 0, givenUnits) + keptUnits);
   }
 
   /**
@@ -282,7 +290,7 @@ export class GateState<Ctx extends Pick<QueryCtx, "db"> = Pick<QueryCtx, "db">> 
 
   addToBudget(
     budget: BudgetRow,
-    { units, includedUnits, prepaidUnits }: UsageParts,
+    { units, includedUnits, prepaidUnits, keptFreeUnits }: UsageParts & KeptParts,
     heldUnits: number = 0,
     day?: DayUsage,
   ): void {
@@ -291,6 +299,8 @@ export class GateState<Ctx extends Pick<QueryCtx, "db"> = Pick<QueryCtx, "db">> 
     if (includedUnits !== undefined)
       budget.includedUnits = addUnits(budget.includedUnits ?? 0, includedUnits);
     if (prepaidUnits !== undefined) budget.prepaidUnits = (budget.prepaidUnits ?? 0) + prepaidUnits;
+    if (keptFreeUnits)
+      budget.keptFreeUnits = Math.max(0, (budget.keptFreeUnits ?? 0) + keptFreeUnits) || undefined;
     if (day !== undefined) budget.days = sumDays([...(budget.days ?? []), day]);
     this.changedBudgets.add(budget);
   }

@@ -8,7 +8,7 @@ import { sumSlices } from "../../../lib/rules/gate/slices";
 import type { PaymentOverdue, Slice, WindowId } from "../../../lib/rules/gate/types";
 import type { DayUsage } from "../../../lib/rules/ledger/days";
 import type { LineKey } from "../../../lib/rules/ledger/lines";
-import type { UsageParts } from "../../../lib/rules/ledger/parts";
+import type { KeptParts, UsageParts } from "../../../lib/rules/ledger/parts";
 import { rotatingShard } from "../../../lib/rules/ledger/shard";
 import { UNITS_MAX } from "../../../lib/shared/units";
 import type { UsageEvent } from "../../../lib/rules/usage/event";
@@ -104,9 +104,9 @@ export class UnitOfWork extends GateState<MutationCtx> {
   /** Adds a charge's units to the budget, grants and cap windows that it uses, and queues the charge's ledger entry. */
   async spend(charge: Charge, entry: Omit<EntryInput, keyof UsageParts>): Promise<UsageParts> {
     const { budget, terms } = charge;
-    const { parts, draws, day } = await applyCharge(this, charge);
+    const { parts, kept, draws, day } = await applyCharge(this, charge);
     const entries = this.entries.get(budget) ?? [];
-    entries.push({ terms, budgetCycle: budget.cycle, day, ...entry, ...parts });
+    entries.push({ terms, budgetCycle: budget.cycle, day, ...entry, ...parts, ...kept });
     this.entries.set(budget, entries);
     await this.insertDraws(entry.key, draws);
     return parts;
@@ -120,13 +120,14 @@ export class UnitOfWork extends GateState<MutationCtx> {
     budget: BudgetRow,
     entryKey: string,
     line: LineKey,
-    parts: UsageParts,
+    parts: UsageParts & KeptParts,
     draws: readonly Draw[],
     day?: DayUsage,
   ): Promise<void> {
     this.addToBudget(budget, parts, 0, day);
     addUnpricedUnits(budget, line, parts.units);
-    await countRefundedIncludedUnits(this, budget, line, (day?.dailyUnits ?? 0) - (parts.includedUnits ?? 0));
+    const returnedUnits = (parts.keptFreeUnits ?? 0) - (parts.includedUnits ?? 0);
+    await countRefundedIncludedUnits(this, budget, line, returnedUnits + (day?.dailyUnits ?? 0));
     await recomputeLaterRollover(this, budget);
     for (const { balanceId, units } of draws) await this.addToBalance(balanceId, units, 0);
     await this.insertDraws(entryKey, draws);

@@ -7,7 +7,7 @@ import {
   withOpenLine,
 } from "../../../lib/rules/ledger/lines";
 import type { Meter } from "../../../lib/rules/ledger/meter";
-import { hasNoUnits, type UsageParts, sumParts } from "../../../lib/rules/ledger/parts";
+import { hasNoUnits, type KeptParts, type UsageParts, sumParts } from "../../../lib/rules/ledger/parts";
 import { meterCloseTimeMs } from "../../../lib/rules/metering/report";
 import { addToShard, chooseShard } from "../../../lib/rules/ledger/shard";
 import { must } from "../../../lib/shared/assert";
@@ -28,7 +28,7 @@ import { meterClosesAtMs, ledgerPartsOf } from "./meterState";
  * model/metering/shardCheck.ts, when it repairs one.
  */
 
-export interface EntryInput extends UsageParts {
+export interface EntryInput extends UsageParts, KeptParts {
   readonly key: string;
   readonly atMs: number;
   readonly sinceMs?: number;
@@ -163,6 +163,8 @@ async function insertEntry(
     units: entry.units,
     includedUnits: entry.includedUnits || undefined,
     prepaidUnits: entry.prepaidUnits || undefined,
+    keptFreeUnits: entry.keptFreeUnits || undefined,
+    keptIncludedUnits: entry.keptIncludedUnits || undefined,
     day: entry.day,
     atMs,
     sinceMs,

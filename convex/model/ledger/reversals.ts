@@ -61,6 +61,7 @@ export async function recordRefund(
     origin: { kind: "take_back" as const },
     budgetCycle: entry.budgetCycle ?? undefined,
     day,
+    keptFreeUnits: 0 - (entry.keptFreeUnits ?? 0),
   };
   await reverse(reader, entry, { parts, otherLine }, refund, entry._id);
   return { key, parts, line: otherLine ?? line, day, isReplayed: false };
@@ -174,7 +175,7 @@ async function reverse(
   reader: AccountReader<MutationCtx>,
   entry: Doc<"entries">,
   { parts, otherLine }: Reversal,
-  fields: Pick<EntryInput, "key" | "origin" | "budgetCycle" | "day">,
+  fields: Pick<EntryInput, "key" | "origin" | "budgetCycle" | "day" | "keptFreeUnits">,
   refundedId: Id<"entries">,
 ): Promise<void> {
   const { ctx, nowMs } = reader;

@@ -19,6 +19,7 @@ export type DayUsage = Infer<typeof dayUsageValidator>;
 
 interface WithDays {
   readonly includedUnits?: number;
+  readonly keptFreeUnits?: number;
   readonly days?: readonly DayUsage[];
 }
 
@@ -52,10 +53,10 @@ export function dailyUnitsSpent({ days }: WithDays, dayMs?: number): number {
 
 /**
  * Returns the included units that a budget has spent from its cycle's allowance. Rolled-over units count, and daily
- * units do not.
+ * units and the free units that jobs kept across a plan change do not.
  */
 export function cycleUnitsSpent(budget: WithDays): number {
-  return Math.max(0, (budget.includedUnits ?? 0) - dailyUnitsSpent(budget));
+  return Math.max(0, (budget.includedUnits ?? 0) - dailyUnitsSpent(budget) - (budget.keptFreeUnits ?? 0));
 }
 
 /**

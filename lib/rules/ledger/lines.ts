@@ -1,5 +1,5 @@
 import { must } from "../../shared/assert.ts";
-import { makeParts, negateParts, type UsageParts, sumParts } from "./parts.ts";
+import { makeParts, negateParts, type KeptParts, type UsageParts, sumParts } from "./parts.ts";
 
 /*
  * A meter's usage is divided into lines, one for each local plan and revision of its prices. One line is open: it
@@ -141,7 +141,13 @@ interface RefundContext {
  * removes the other 900 included units.
  */
 export function refundedParts(
-  { units, includedUnits = 0, prepaidUnits }: UsageParts,
+  {
+    units,
+    includedUnits = 0,
+    prepaidUnits,
+    keptFreeUnits = 0,
+    keptIncludedUnits = 0,
+  }: UsageParts & KeptParts,
   lines: readonly CountedLine[],
   { costsMoney, removedUnits, restoredUnits, dailyUnits = 0 }: RefundContext,
 ): UsageParts {
@@ -153,8 +159,10 @@ export function refundedParts(
   const creditedUnits = sumOf("correctionUnits") + removedUnits;
   const billedUnits = Math.max(0, total.units - creditedUnits - sumOf("earlierUnits")) + restoredUnits;
   const allUnits = units + includedUnits;
+  // Units that a job kept from another plan cannot cover this plan's usage. Kept included units can be daily ones.
+  const reservedUnits = keptFreeUnits + Math.max(keptIncludedUnits, dailyUnits);
   const billableUnits = Math.max(
-    Math.min(allUnits - dailyUnits, costsMoney ? allUnits : units, billedUnits),
+    Math.min(allUnits - reservedUnits, costsMoney ? allUnits : units, billedUnits),
     Math.min(units, allUnits - total.includedUnits),
   );
   return makeParts(billableUnits, allUnits - billableUnits, prepaidUnits);

@@ -11,6 +11,14 @@ export interface UsageParts extends UnbilledParts {
   readonly units: number;
 }
 
+/** The parts of a job's included units that it kept from a plan other than the one that billed it. */
+export interface KeptParts {
+  /** Held at no price. */
+  readonly keptFreeUnits?: number;
+  /** Held in included units that the billing plan did not have. */
+  readonly keptIncludedUnits?: number;
+}
+
 export function makeParts(units: number, includedUnits = 0, prepaidUnits = 0): UsageParts {
   return {
     units,

@@ -29,6 +29,8 @@ export class GateChecks {
   };
   /** The units that each entry drew from grants and cap windows, by entry key. */
   private readonly draws = new Map<string, BalanceDeductionRow[]>();
+  /** The included units of each budget that spend none of its allowance. */
+  private readonly keptFreeUnits = new SumsByKey();
   private readonly windows = new Map<string, Row[]>();
   private readonly budgets = new UniqueConstraint("budgets", budgetName);
   private readonly unique = [
@@ -180,7 +182,8 @@ export class GateChecks {
   private entry(entry: EntryRow, touched: Set<string>, commit: readonly MirroredRowChange[] | null): void {
     const { key, accountId, feature, units, includedUnits = 0, prepaidUnits = 0 } = entry;
     const name = budgetNameOf(entry);
-    const includedBefore = this.expected.includedUnits.of(name);
+    const includedBefore = this.expected.includedUnits.of(name) - this.keptFreeUnits.of(name);
+    this.keptFreeUnits.add(name, entry.keptFreeUnits ?? 0);
     this.expected.usedUnits.add(name, units + includedUnits);
     this.expected.includedUnits.add(name, includedUnits);
     this.expected.prepaidUnits.add(name, prepaidUnits);

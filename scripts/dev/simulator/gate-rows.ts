@@ -1,6 +1,6 @@
 /** The fields of stored rows that the checks read. */
 import type { Slice } from "../../../lib/rules/gate/types.ts";
-import type { UsageParts } from "../../../lib/rules/ledger/parts.ts";
+import type { KeptParts, UsageParts } from "../../../lib/rules/ledger/parts.ts";
 import type { Metadata } from "../../../lib/rules/usage/metadata.ts";
 import type { Row } from "./mirror.ts";
 
@@ -29,7 +29,7 @@ export interface JobRow extends Row {
 export const wholeHoldOf = (job: JobRow | null): number =>
   (job?.heldUnits ?? 0) + (job?.children?.lentUnits ?? 0);
 
-export interface EntryRow extends Row, UsageParts {
+export interface EntryRow extends Row, UsageParts, KeptParts {
   readonly accountId: string;
   readonly feature: string;
   readonly key: string;

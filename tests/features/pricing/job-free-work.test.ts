@@ -24,7 +24,9 @@ const priced = (price: unknown) => ({ currency: "USD", limits: tokens(null), pri
 const PLANS = {
   flat: { currency: "USD", ...fee("30"), limits: tokens(10_000) },
   gift: { limits: tokens(null), included: tokens(1000), maxOverage: tokens(0) },
+  over: { limits: tokens(null), maxOverage: tokens(1000) },
   dear: priced("0.06"),
+  cheap: priced("0.01"),
   intro: { ...priced("0.04"), included: tokens(500) },
   daily: { ...priced("0.04"), includedPerDay: tokens(500) },
   small: { ...priced("0.01"), limits: tokens(2000) },
@@ -71,6 +73,16 @@ const settleLate =
       usedUnits,
     });
 const toDear = switchToPlan("dear");
+/** Holds `units`, switches to `plan`, and settles one more unit, which an extension holds. */
+const extendedOn = (plan: string, units: number) => [
+  hold(units),
+  switchToPlan(plan),
+  extend(1),
+  settle(units + 1),
+];
+const refundJob: Step = async ({ own, jobs }) =>
+  expect(await own("POST /usage/refunds", { jobId: jobs.at(-1) })).toMatchObject({ status: 200 });
+const expectFree = (freeUnits: number) => expectUsage({ freeUnits });
 
 type Case = [title: string, plan: string | null, steps: Step[], total: number, cycle?: string];
 
@@ -125,11 +137,48 @@ const CASES: Case[] = [
     [grant(100), ...across(100, toDear, spendTokens(100))],
     6,
   ],
+  [
+    "a plan's maxOverage without a price pays before a grant",
+    "over",
+    [grant(500), ...across(100, toDear), expectUsage({ prepaidUnits: 500 })],
+    0,
+  ],
+  [
+    "the grant pays for the rest",
+    "over",
+    [grant(500), ...across(1200, toDear), expectUsage({ prepaidUnits: 300 })],
+    0,
+  ],
   ["included units are not given twice", "gift", across(1000, switchToPlan("intro"), spendTokens(400)), 16],
 
   // The first plan has a price.
   ["included units stay with the job", "intro", across(500, toDear), 0],
-  ["a partly included job stays on its plan", "intro", across(800, toDear), 12],
+  ["a partly included job keeps its included units", "intro", across(800, toDear), 18],
+  [
+    "one included unit does not keep a job from a lower price",
+    "intro",
+    [spendTokens(499), ...across(10_000, switchToPlan("cheap"))],
+    99.99,
+  ],
+  [
+    "kept included units are spent",
+    "intro",
+    [...across(800, toDear), switchToPlan("intro"), spendTokens(100)],
+    22,
+  ],
+  ["so are kept daily units", "daily", [...across(800, toDear), switchToPlan("daily"), spendTokens(100)], 22],
+  [
+    "a later plan's included units keep a job within a spending cap",
+    "intro",
+    [capOf(0), ...across(500, switchToPlan("gift"), spendTokens(500))],
+    0,
+  ],
+  [
+    "kept included units make room under a spending cap",
+    "intro",
+    [capOf(300), ...across(800, switchToPlan("cheap"))],
+    3,
+  ],
   ["a plan that gives more takes the job", "intro", across(800, switchToPlan("tiered")), 0],
   ["a fee still covers a partly included job", "intro", across(800, switchToPlan("flat")), 30],
   ["daily units stay with the job", "daily", across(500, toDear), 0],
@@ -141,6 +190,7 @@ const CASES: Case[] = [
     "2026-11.2",
   ],
   ["free tiers stay with the job", "tiered", across(1000, toDear), 0],
+  ["so they do beside a grant", "tiered", [grant(500), ...across(1500, toDear)], 0],
   ["spent free tiers do not", "tiered", [spendTokens(1000), ...across(100, toDear)], 6],
   ["priced work takes the new price", "metered", across(100, toDear), 6],
   ["a plan's maxOverage keeps a job out", "metered", across(600, switchToPlan("capped")), 30],
@@ -170,6 +220,51 @@ const CASES: Case[] = [
     "metered",
     [capOf(10), hold(10), switchToPlan("free"), extend(90), settle(100)],
     0.5,
+  ],
+  [
+    "an extension shares the included units that it held",
+    "dear",
+    [hold(1), switchToPlan("gift"), extend(999), switchToPlan("intro"), spendTokens(500), settle(1000)],
+    20,
+  ],
+  [
+    "an extension spends the included units that it held",
+    "dear",
+    [hold(1), switchToPlan("gift"), extend(900), settle(901), expectFree(100)],
+    0.06,
+  ],
+  [
+    "kept free units leave the included units whole",
+    "flat",
+    [...extendedOn("intro", 3000), spendTokens(499), expectUsage({ included: { usedUnits: 500 } })],
+    30,
+  ],
+  [
+    "kept free units count toward a maxOverage without a price",
+    "over",
+    [...extendedOn("dear", 900), switchToPlan("over"), expectFree(99), refundJob, expectFree(1000)],
+    0,
+  ],
+
+  // Refunds.
+  [
+    "kept free units pay for no other usage",
+    "flat",
+    [...extendedOn("dear", 3000), spendTokens(3000), refundJob],
+    210,
+  ],
+  ["nor do kept included units", "intro", [...across(800, toDear), spendTokens(500), refundJob], 30],
+  [
+    "kept daily units return to their day",
+    "daily",
+    [...across(800, toDear), spendTokens(500), refundJob, switchToPlan("daily"), spendTokens(500)],
+    30,
+  ],
+  [
+    "the billing plan's own included units pay for other usage",
+    "flat",
+    [hold(3000), switchToPlan("intro"), extend(600), settle(3600), spendTokens(600), refundJob],
+    34,
   ],
 
   // Other ways to hold and to end.
@@ -210,23 +305,25 @@ test.each(CASES)("%s", (title, plan, steps, total, cycle) => {
   return runStory([title, { plan }, [day(0, 0.001), ...steps, check], PLANS]);
 });
 
-test.each([{}, { maxOverage: tokens(0) }])(
-  "a free job is not billed by the plan that is bought in Checkout, with %o",
-  async (settings) => {
-    const shop = await openStripeShop();
-    const { own, put, subscribe, statement } = await shop.signUp();
-    await put(settings);
-    await shop.days(1);
-    const { job } = await own("POST /jobs", { key: "free", units: 100 });
-    await shop.tick(1000);
-    await subscribe("pro");
-    await shop.deliver();
-    await own(`POST /jobs/${job.id}/settle`, { outcome: "completed", usedUnits: 100 });
-    expect(await statement()).toMatchObject({ total: "20.00" });
-    expect(await own("GET /usage")).toMatchObject({ included: { units: 1000, usedUnits: 0 } });
-    await shop.report();
-    await shop.days(32);
-    expect(shop.stripe.invoices.map(({ total }) => total)).toEqual([2000, 2000]);
-    expect(await shop.reviews()).toEqual([]);
-  },
-);
+test.each([
+  [{}, 100],
+  [{ maxOverage: tokens(0) }, 100],
+  [{ plan: "tiered", maxOverage: tokens(0) }, 1000],
+])("a free job is not billed by the plan that is bought in Checkout, with %o", async (settings, units) => {
+  const shop = await openStripeShop();
+  await shop.ok(shop.operator("PUT /plans/tiered", { name: "Tiered", ...PLANS.tiered }));
+  const { own, put, subscribe, statement } = await shop.signUp();
+  await put(settings);
+  await shop.days(1);
+  const { job } = await own("POST /jobs", { key: "free", units });
+  await shop.tick(1000);
+  await subscribe("pro");
+  await shop.deliver();
+  await own(`POST /jobs/${job.id}/settle`, { outcome: "completed", usedUnits: units });
+  expect(await statement()).toMatchObject({ total: "20.00" });
+  expect(await own("GET /usage")).toMatchObject({ included: { units: 1000, usedUnits: 0 } });
+  await shop.report();
+  await shop.days(32);
+  expect(shop.stripe.invoices.map(({ total }) => total)).toEqual([2000, 2000]);
+  expect(await shop.reviews()).toEqual([]);
+});

@@ -4,7 +4,7 @@ import { SumsByKey } from "../sums.ts";
 import { type Charge, Charges, unlinkedLineOf } from "./charges.ts";
 import { DailyUnits } from "./days.ts";
 import { type HoldWithTerms, lend, returnUnspent } from "./holds.ts";
-import { chooseJobPlan } from "./job-plan.ts";
+import { chooseJobPlan, type KeptUnits } from "./job-plan.ts";
 import type {
   CapSetting,
   EventRequest,
@@ -35,7 +35,7 @@ interface Usage extends Capacity {
   /** The cycle whose limit and included units apply. */
   readonly budgetCycle: string;
   /** A job's units that count as included, because they were free when it held them. */
-  readonly keptFreeUnits?: number;
+  readonly kept?: KeptUnits;
   /** The highest limit under which a job held its units. */
   readonly heldLimitUnits: number;
   /**
@@ -200,7 +200,7 @@ export class Bill {
         sum + Math.min(maxDrawFrom(grant), Math.max(0, grant.units - this.spent.of(`grant ${grant.key}`))),
       0,
     );
-    const { line, terms, room, keptFreeUnits } = chooseJobPlan(this, { holds, units, prepaidUnits, atMs });
+    const { line, terms, room, kept } = chooseJobPlan(this, { holds, units, prepaidUnits, atMs });
     const { budgetCycle } = first;
     this.holds = this.holds.filter((hold) => hold.jobId !== jobId);
     const nameOf = (cap: CapSetting, cycle = budgetCycle): string =>
@@ -243,7 +243,7 @@ export class Bill {
       // Use the highest limit that the job was held under, so that lowering the limit does not make its usage free.
       heldLimitUnits: Math.max(...holds.map((hold) => hold.limitUnits)),
       planWindows,
-      keptFreeUnits,
+      kept,
       maxDrawFrom,
       lapsed: this.grantsOf(feature).filter(
         (grant) => isOpen(grant, startedAtMs, first.revoked) && !isOpen(grant, atMs, this.revoked),
@@ -256,7 +256,7 @@ export class Bill {
 
   /** Pays for usage from included units first, then grants, then the budget. Returns the number of units paid. */
   private pay(usage: Usage): number {
-    const { line, terms, included, day, limitUnits, units, planWindows, budgetCycle, recorded } = usage;
+    const { line, terms, included, kept, limitUnits, units, planWindows, budgetCycle, recorded } = usage;
     const { feature } = line;
     const budget = `${feature} ${budgetCycle}`;
     const draws: Draw[] = [];
@@ -273,7 +273,7 @@ export class Bill {
     const includedLeft =
       Math.max(0, (included ?? 0) - this.capacity.givenOfCycle(feature, budgetCycle)) +
       usage.dailyLeft +
-      (usage.keptFreeUnits ?? 0);
+      (kept ? kept.freeUnits + kept.includedUnits : 0);
     const costsMoney = this.charges.costsMoney(line);
     const isListed =
       (monthlyUnits(terms, feature, terms.own) ?? terms.plan?.includedPerDay?.[feature]) !== undefined;
@@ -301,7 +301,12 @@ export class Bill {
     // Do not add the included units to `draws`, the list of amounts that a refund returns exactly. Refunds can move
     // included units between charges, so a refund returns the amount that the charge has by then.
     this.spent.add(`included ${budget}`, includedUnits);
-    const dailyUnits = Math.min(includedUnits, usage.dailyLeft);
+    const keptFreeUnits = Math.min(includedUnits, kept?.freeUnits ?? 0);
+    const keptIncludedUnits = Math.min(includedUnits - keptFreeUnits, kept?.includedUnits ?? 0);
+    draw(`kept ${budget}`, keptFreeUnits);
+    const { day, dailyLeft } =
+      kept?.includedUnits && (kept.daily.day?.units ?? -1) > (usage.day?.units ?? -1) ? kept.daily : usage;
+    const dailyUnits = Math.min(includedUnits - keptFreeUnits, dailyLeft);
     // Group usage by plan and Stripe link. When usage is refunded, only priced usage in the same group can take over
     // its daily included units.
     const plan = costsMoney && budgetCycle === line.cycle ? terms.plan?.key : undefined;
@@ -310,18 +315,24 @@ export class Bill {
       cycle: budgetCycle,
       day: day.number,
       group: `${budget} ${day.number} ${plan === undefined ? "" : `${plan} ${stripeCustomerOfLine(line)}`}`,
-      units: plan === undefined ? includedUnits : budgetUnits,
+      units: (plan === undefined ? includedUnits : budgetUnits) - keptFreeUnits,
       ownUnits: plan === undefined ? 0 : dailyUnits,
     };
     if (share) this.days.give(share, dailyUnits);
     if (recorded !== null && usage.rolledUnits > 0)
-      this.capacity.giveWithRollover(feature, budgetCycle, includedUnits - dailyUnits);
+      this.capacity.giveWithRollover(feature, budgetCycle, includedUnits - keptFreeUnits - dailyUnits);
     draw(`prepaid ${budget}`, prepaidUnits);
     for (const [name, counted] of usage.countOthers(units - shortUnits)) draw(name, counted);
 
     const parts = { units: budgetUnits - includedUnits, includedUnits, prepaidUnits };
     const charge = this.charges.add(line, parts, recorded?.meterId ?? "", usage.nowMs);
-    Object.assign(charge, { budgetCycle, share, freeUnits: costsMoney ? 0 : parts.units });
+    Object.assign(charge, {
+      budgetCycle,
+      share,
+      keptFreeUnits,
+      keptIncludedUnits,
+      freeUnits: costsMoney ? 0 : parts.units,
+    });
     if (recorded !== null) this.refundable.set(recorded.entryId, { charge, draws, budgetCycle });
     return units - shortUnits;
   }

@@ -68,11 +68,13 @@ export class CapacityCalculator {
       .reduce((sum, { freeUnits = 0 }) => sum + freeUnits, 0);
   }
 
-  /** Returns the included units that a cycle has used, not counting daily units. */
+  /** Returns the included units that a cycle has used, not counting daily units or kept units without a price. */
   givenOfCycle(feature: string, cycle: string): number {
+    const { spent, days } = this.bill;
+    const budget = `${feature} ${cycle}`;
     return Math.max(
       0,
-      this.bill.spent.of(`included ${feature} ${cycle}`) - this.bill.days.givenIn(feature, cycle),
+      spent.of(`included ${budget}`) - spent.of(`kept ${budget}`) - days.givenIn(feature, cycle),
     );
   }
 
@@ -111,7 +113,14 @@ export class CapacityCalculator {
       rolls,
       perDay,
       datedMs,
-    }: { bought: number | undefined; rolls?: boolean; perDay: number | undefined; datedMs?: number } = {
+      keptUnits = 0,
+    }: {
+      bought: number | undefined;
+      rolls?: boolean;
+      perDay: number | undefined;
+      datedMs?: number;
+      keptUnits?: number;
+    } = {
       bought: this.bill.timeline.included(feature, cycle, terms),
       perDay: terms.plan?.includedPerDay?.[feature],
     },
@@ -129,15 +138,15 @@ export class CapacityCalculator {
     const included = Math.max(0, units - Math.max(0, rollover.protectLater(feature, cycle) - spareUnits));
     const given = spent.of(`included ${feature} ${cycle.name}`);
     const billable = spent.of(`used ${feature} ${cycle.name}`) - given;
-    const freeUnits = this.costsMoney(feature, terms)
-      ? Math.min(billable, this.freeUnitsIn(feature, cycle))
-      : 0;
-    const maxOverage = this.maxOverageOf(feature, terms) + freeUnits;
+    const maxOverage = this.costsMoney(feature, terms)
+      ? this.maxOverageOf(feature, terms) + Math.min(billable, this.freeUnitsIn(feature, cycle))
+      : Math.max(0, this.maxOverageOf(feature, terms) - spent.of(`kept ${feature} ${cycle.name}`));
     const day = dayAt(Math.max(cycle.startMs, Math.min(atMs, cycle.endMs - 1)), perDay);
     const dailyLeft = this.dailyLeft(feature, cycle, terms, day);
     const isSet = bought !== undefined || added + rolled > 0;
     const cycleLeft = included - this.givenOfCycle(feature, cycle.name);
-    const all = day ? given + Math.max(0, cycleLeft) + dailyLeft : isSet ? given + cycleLeft : 0;
+    const own = day ? given + Math.max(0, cycleLeft) + dailyLeft : isSet ? given + cycleLeft : 0;
+    const all = keptUnits > 0 ? Math.max(own, given) + keptUnits : own;
     const hasRoom = given < all || billable < maxOverage;
     const most = hasRoom ? Math.max(given, all) + Math.max(billable, maxOverage) : all + maxOverage;
     const limit = limitOf(terms, feature, added);
@@ -164,12 +173,16 @@ export class CapacityCalculator {
   }
 
   /** Updates the rollover count for a refund. Call it after the charge's included units have been returned to the bill. */
-  refund({ feature, terms, includedUnits }: Charge, cycle: string, dailyUnits: number): void {
+  refund(
+    { feature, terms, includedUnits, keptFreeUnits = 0 }: Charge,
+    cycle: string,
+    dailyUnits: number,
+  ): void {
     const budget = `${feature} ${cycle}`;
     const givenUnits = this.givenWithRollover.get(budget);
     if (givenUnits === undefined) return;
     const rolls = this.bill.timeline.newest(terms.plan?.key)?.rollover?.[feature] !== undefined;
-    const leftUnits = givenUnits - (rolls ? includedUnits - dailyUnits : 0);
+    const leftUnits = givenUnits - (rolls ? includedUnits - keptFreeUnits - dailyUnits : 0);
     this.givenWithRollover.set(budget, Math.max(0, Math.min(leftUnits, this.givenOfCycle(feature, cycle))));
   }
 }

@@ -25,6 +25,9 @@ export interface Charge extends ExpectedStatementLine, UnitParts {
   freeUnits?: number;
   /** The included units that refunds of other charges have passed to this one. */
   receivedUnits?: number;
+  /** The included units that a job kept from another plan, where they had no price or were included. */
+  keptFreeUnits?: number;
+  keptIncludedUnits?: number;
   share?: DailyUnitsShare;
   /** A review has written off or carried over this charge's billable units. */
   isRemoved?: boolean;
@@ -62,13 +65,16 @@ export class Charges {
    * Before a charge is refunded, gives its included units to billable usage on the same statement line, starting with
    * usage of the same day. The charge's `dailyUnits` are not passed on, because they return to that day's allowance.
    * On a free line it passes on only what it has received, which any other charge of the line could have received.
+   * Units that a job kept from another plan are never passed on.
    */
   passOnIncluded(charge: Charge, dailyUnits: number, nowMs: number): void {
     const rankOf = ({ share }: Charge): number => (share && share.group === charge.share?.group ? 0 : 1);
     const others = this.lineOf(charge).filter((each) => each !== charge);
     const ownUnits = this.isFree(charge) ? charge.includedUnits - (charge.receivedUnits ?? 0) : 0;
+    const { keptFreeUnits = 0, keptIncludedUnits = 0 } = charge;
+    const reservedUnits = Math.max(ownUnits, keptFreeUnits + Math.max(keptIncludedUnits, dailyUnits));
     for (const other of others.toSorted((one, another) => rankOf(one) - rankOf(another))) {
-      const units = Math.min(charge.includedUnits - Math.max(dailyUnits, ownUnits), other.units);
+      const units = Math.min(charge.includedUnits - reservedUnits, other.units);
       if (units <= 0) continue;
       charge.includedUnits -= units;
       other.includedUnits += units;

@@ -31,7 +31,15 @@ interface JobOnPlan {
   readonly terms: Terms;
   readonly room: Capacity;
   readonly includedLeft: number;
-  readonly keptFreeUnits?: number;
+  readonly kept?: KeptUnits;
+}
+
+/** The units that were free when a job held them, and that it keeps on the plan that bills it. */
+export interface KeptUnits {
+  readonly freeUnits: number;
+  readonly includedUnits: number;
+  /** The daily units of the plan that admitted the job. */
+  readonly daily: Pick<Capacity, "day" | "dailyLeft">;
 }
 
 export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
@@ -48,7 +56,6 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
   const movedAt = holds.findIndex(({ terms }) => terms.plan?.key !== admitted.terms.plan?.key);
   const [early, later] = movedAt < 0 ? [holds, []] : [holds.slice(0, movedAt), holds.slice(movedAt)];
   const laterUnits = Math.max(0, units - sumHeldUnits(early));
-  const billing = lastSellerOf(bill, job, left, laterUnits > 0 ? later : []);
   const first = onPlan(bill, job, left[0]!);
   const wasFree = !charges.costsMoney({
     ...first.line,
@@ -59,23 +66,38 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
 
   if (laterUnits === 0 && wasFree && freeUnits > 0 && freeUnits + prepaidUnits >= units) {
     const usedUnits = spent.of(`used ${feature} ${budgetCycle}`);
+    const limitUnits =
+      first.terms.plan?.maxOverage?.[feature] === undefined
+        ? Math.max(first.room.listedLimitUnits, usedUnits + freeUnits)
+        : usedUnits + allowedUnits;
     return {
       ...first,
       line: charges.costsMoney(first.line) ? { ...first.line, link: null } : first.line,
       room: {
         ...first.room,
-        limitUnits: Math.max(first.room.listedLimitUnits, usedUnits + freeUnits) + first.room.rolledUnits,
+        limitUnits: limitUnits + first.room.rolledUnits,
       },
     };
   }
-  const givesMore = charges.costsMoney(billing.line) && first.includedLeft > billing.includedLeft;
-  if (laterUnits === 0 && !wasFree && (first.includedLeft >= units || givesMore)) return first;
-  const freeLater = later.filter(({ costsMoney }) => !costsMoney);
-  const sharedUnits = Math.min(freeUnits, first.includedLeft, billing.includedLeft);
-  return {
-    ...billing,
-    keptFreeUnits: freeUnits - sharedUnits + Math.min(laterUnits, sumHeldUnits(freeLater, null)),
-  };
+  if (laterUnits === 0 && !wasFree && first.includedLeft > 0 && first.includedLeft + prepaidUnits >= units)
+    return first;
+
+  const freeLater = later.filter((hold) => !hold.costsMoney && sumHeldUnits([hold], null) > 0);
+  const freeKey = freeLater.at(-1)?.terms.plan?.key;
+  const freeTerms = [...left, now].findLast(({ plan }) => plan !== null && plan.key === freeKey);
+  const extended = freeTerms && onPlan(bill, job, freeTerms);
+  const heldUnits = Math.min(laterUnits, sumHeldUnits(freeLater, null));
+  const firstIncluded = Math.min(freeUnits, first.includedLeft);
+  const laterIncluded = Math.min(heldUnits, Math.max(0, (extended?.includedLeft ?? 0) - firstIncluded));
+  const laterFree = Math.min(
+    heldUnits - laterIncluded,
+    extended ? unpricedLeft(bill, job, extended) : Infinity,
+  );
+  return lastSellerOf(bill, job, left, laterUnits > 0 ? later : [], {
+    freeUnits: freeUnits - firstIncluded + laterFree,
+    includedUnits: firstIncluded + laterIncluded,
+    daily: first.room,
+  });
 }
 
 /** Finds the last plan that sells the feature and has room for the job. `left` are the plans that the customer has left. */
@@ -84,6 +106,7 @@ function lastSellerOf(
   job: EndingJob,
   left: readonly Terms[],
   extensions: readonly HoldWithTerms[],
+  free: KeptUnits,
 ): JobOnPlan {
   const { feature, budgetCycle } = job.holds[0]!;
   const now = bill.timeline.now(job.atMs);
@@ -93,10 +116,21 @@ function lastSellerOf(
   const priced = left.filter((terms, index) => index >= from && hasPrice(terms));
   const usedUnits = bill.spent.of(`used ${feature} ${budgetCycle}`);
   const fitting = [...priced, ...(hasPrice(now) || now.plan?.fee ? [now] : [])]
-    .map((terms) => onPlan(bill, job, terms))
+    .map((terms) => keepingOn(bill, job, terms, free))
     .findLast(({ room }) => job.units <= job.prepaidUnits + Math.max(0, room.limitUnits - usedUnits));
   const lastPlan = now.plan === null ? left.findLast(({ plan }) => plan !== null) : undefined;
-  return fitting ?? onPlan(bill, job, priced[0] ?? lastPlan ?? now);
+  if (fitting !== undefined || priced[0] === undefined)
+    return fitting ?? keepingOn(bill, job, lastPlan ?? now, free);
+  const covering = [...left, now]
+    .map((terms) => keepingOn(bill, job, terms, free))
+    .findLast(({ includedLeft }) => job.units <= job.prepaidUnits + includedLeft);
+  return covering ?? keepingOn(bill, job, priced[0], free);
+}
+
+/** Returns how a plan would bill a job that keeps its `free` units. Plans share included units. */
+function keepingOn(bill: BillState, job: EndingJob, billed: Terms, free: KeptUnits): JobOnPlan {
+  const includedUnits = Math.max(0, free.includedUnits - onPlan(bill, job, billed).includedLeft);
+  return { ...onPlan(bill, job, billed, free.freeUnits + includedUnits), kept: { ...free, includedUnits } };
 }
 
 /** Returns what a plan that charges nothing still allows beyond its included units. */
@@ -127,7 +161,12 @@ function budgetUnitsAmong(holds: readonly HoldWithTerms[], units: number): numbe
   return budgetUnits;
 }
 
-function onPlan({ timeline, capacity }: BillState, { holds, atMs }: EndingJob, billed: Terms): JobOnPlan {
+function onPlan(
+  { timeline, capacity }: BillState,
+  { holds, atMs }: EndingJob,
+  billed: Terms,
+  keptUnits = 0,
+): JobOnPlan {
   const { feature, budgetCycle } = holds[0]!;
   const line = { ...timeline.lineOf(timeline.current, feature, atMs), terms: billed };
   const terms = { ...billed, own: timeline.now(atMs).own };
@@ -151,9 +190,12 @@ function onPlan({ timeline, capacity }: BillState, { holds, atMs }: EndingJob, b
   const room = capacity.of(feature, started, terms, atMs, {
     perDay: (isLaterPlan ? timeline.lastOf(started) : billed).plan?.includedPerDay?.[feature],
     bought: amounts.length === 0 ? undefined : Math.max(...amounts),
+    keptUnits,
     rolls: timeline.lastOf(started).plan?.rollover?.[feature] !== undefined,
   });
   const includedLeft =
-    Math.max(0, (room.included ?? 0) - capacity.givenOfCycle(feature, budgetCycle)) + room.dailyLeft;
+    Math.max(0, (room.included ?? 0) - capacity.givenOfCycle(feature, budgetCycle)) +
+    room.dailyLeft +
+    keptUnits;
   return { line, terms, room, includedLeft };
 }

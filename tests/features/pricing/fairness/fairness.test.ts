@@ -46,6 +46,7 @@ test.for(cases)(
 /** Histories that have shown a fault, and that a few hundred random ones can miss. */
 test.for([
   ["intro", "metered", 400],
+  ["intro", "small", 900],
   ["metered", "small", 3000],
 ] as const)("a job across a change from %s to %s costs what a twin's does", ([plan, nextPlan, units]) => {
   expect.hasAssertions();

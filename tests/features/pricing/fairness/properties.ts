@@ -61,6 +61,11 @@ export async function bracket(market: MarketName, history: History): Promise<voi
   expect(costOf(job), "the dearest twin").toBeLessThanOrEqual(Math.max(...costs));
   // Such a job can also get the new plan's included units and leave them whole, as after a last-second upgrade.
   if (job.hasOutlasted) costs.push(costOf(idle) + costOf(alone));
+  // A job keeps the included units that it held, and the new plan prices the rest. So it can cost less than on either
+  // plan, but it must pay for as many units as at its start.
+  const isPartlyIncluded =
+    atStart.pricedUnits > idle.pricedUnits && atStart.pricedUnits < idle.pricedUnits + units;
+  if (isPartlyIncluded && job.pricedUnits >= atStart.pricedUnits) return;
   expect(costOf(job), "the cheapest twin").toBeGreaterThanOrEqual(Math.min(...costs));
 }
 
