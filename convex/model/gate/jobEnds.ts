@@ -44,6 +44,8 @@ export async function endJob(
   if (job.isPartialHold) patch.isPartialHold = undefined;
   // An expired job keeps the flag for its late usage.
   if (job.isUnpriced && status !== "expired") patch.isUnpriced = undefined;
+  // A run keeps its holds for the late usage of its children.
+  if (job.laterHolds && !job.children && status !== "expired") patch.laterHolds = undefined;
   const ended = await unit.jobs.update(job, patch);
   unit.runningJobIds?.delete(jobId);
   if (split !== undefined) await returnToParent(unit, ended, split.returned);
