@@ -406,6 +406,7 @@ const SAFE_TO_REPEAT = [
   // These actions copy the current state, so a repeat is harmless.
   "billing/stripeEvents:copyEmail",
   "drift:checkOne",
+  "limits:readForRunningJobs",
   "limits:readInBackground",
   "model/providers/syncAgreements:run",
 ];
