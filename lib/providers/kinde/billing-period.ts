@@ -22,7 +22,7 @@ export type PeriodVerdict =
    * The total belongs in the current period, as far as Kinde reports it. A write must start before `startBeforeMs`.
    * `isLongTrial` is set if the period is a trial that began in an earlier cycle.
    */
-  | { readonly kind: "current"; readonly startBeforeMs: number; readonly isLongTrial?: boolean }
+  | { readonly kind: "current"; readonly startBeforeMs: number; readonly isLongTrial?: true }
   /** The total belongs in a later period, which should have started but has not. */
   | { readonly kind: "not_renewed" }
   /** The billing agreement has ended. */
@@ -46,6 +46,10 @@ export function judgePeriod({ agreements, sentAtMs }: FetchedAgreements, meter: 
     (periodStartMs ?? Infinity) <= decisiveInstantMs({ cycleEndMs: meter.cycleStartMs });
   const isLongTrial = hasPreviousCycle && hasTrialLength({ startMs: periodStartMs!, endMs: periodEndMs });
   if (periodEndMs > decisiveMs || (isLastPeriod && !hasPreviousCycle))
-    return { kind: "current", startBeforeMs: periodEndMs - BOUNDARY_GUARD_MS, isLongTrial };
+    return {
+      kind: "current",
+      startBeforeMs: periodEndMs - BOUNDARY_GUARD_MS,
+      ...(isLongTrial && { isLongTrial }),
+    };
   return periodEndMs > sentAtMs ? { kind: "deferred", untilMs: periodEndMs } : { kind: "not_renewed" };
 }
