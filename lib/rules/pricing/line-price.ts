@@ -102,7 +102,7 @@ export function linePrice(
     periods.map(({ cause }) => cause?.kind === "edit" && cause.planKey === planKey && cause.revision),
   );
   let price = findFeaturePrice(base, feature);
-  let listed = base?.prices ?? {};
+  let isUnlisted = isEmpty(base?.prices);
   let repriced: Price | null = null;
   let isFirstPriced = false;
   let staysFree = false;
@@ -115,16 +115,26 @@ export function linePrice(
     if (isAfterUsage && (isDeferred || isPriceFixed || !reached.has(revision))) continue;
 
     const previous = edits[index - 1]?.terms;
-    if (!isSameValue(terms.prices ?? {}, previous?.prices ?? {})) listed = terms.prices ?? {};
+    if (isEmpty(terms.prices) !== isUnlisted && !isSameValue(terms.prices ?? {}, previous?.prices ?? {}))
+      isUnlisted = !isUnlisted;
     const edited = findFeaturePrice(terms, feature);
-    if (priceKey(edited) === priceKey(findFeaturePrice(previous, feature))) continue;
+    if (isSamePrice(edited, findFeaturePrice(previous, feature))) continue;
     if (!isAfterUsage) price = edited;
     // An edit that removes the price does not affect earlier usage.
     else if (edited !== null) [repriced, staysFree] = [edited, isFirstPriced];
   }
-  if (repriced === null) return { price, isFree: price === null && Object.keys(listed).length === 0 };
+  if (repriced === null) return { price, isFree: price === null && isUnlisted };
   const wasFree = price === null || isZeroPrice(price.rule);
   return { price: wasFree && staysFree ? { ...repriced, rule: "0" } : repriced, isFree: false };
+}
+
+const isEmpty = (prices: object = {}): boolean => Object.keys(prices).length === 0;
+
+/** Every line is compared with every later edit, so this avoids building keys for a price that an edit only repeats. */
+function isSamePrice(one: Price | null, other: Price | null): boolean {
+  return (
+    (one?.rule === other?.rule && one?.currency === other?.currency) || priceKey(one) === priceKey(other)
+  );
 }
 
 export function findFeaturePrice(
