@@ -384,6 +384,8 @@ export class TermsTimeline {
       if (version === unlinked || fromMs > (unlinked?.datedMs ?? Infinity) || this.cycleAt(fromMs) > cycle)
         break;
       if (typeof cause !== "object" || cause.after.key !== terms.plan?.key || !changesPrices(cause)) continue;
+      // An edit reprices only the cycle in which it is made, even if a job brings earlier terms into a later one.
+      if (this.cycleAt(fromMs) < cycle) continue;
       // Skip an edit that precedes late usage in an ended cycle. The usage's terms already reflect that edit and any
       // correction of it.
       if (this.closed.has(cycle) && version.step < line.step && fromMs <= line.atMs) continue;
