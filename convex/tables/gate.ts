@@ -205,7 +205,7 @@ export const gateTables = {
      * prices. It is removed when the job ends, unless the job expired and can still report late usage.
      */
     isUnpriced: v.optional(v.literal(true)),
-    /** Set if the job was extended after a plan change. */
+    /** Set if the job was extended after a plan change, or after its feature got a price. */
     laterHolds: v.optional(
       v.object({
         /** The size of the hold before the first such extension. */

@@ -6,7 +6,7 @@ import type { Doc } from "../../_generated/dataModel";
 import { termsAt } from "../pricing/terms";
 import type { GateState } from "./state";
 
-/** Tells apart the units that a job held on the plan that admitted it, and those that it added after a plan change. */
+/** Tells apart the units that a job held on the plan that admitted it, and those that it added after a plan change or a first price. */
 
 type Job = Doc<"jobs">;
 
@@ -32,12 +32,14 @@ export async function laterHoldsAfter(
 ): Promise<Job["laterHolds"]> {
   const terms = await termsAt(state, job.feature);
   const isExternal = hasExternalProvider(state.account);
+  const isPriced = await terms.isPriced();
   const isMoved = isExternal
-    ? (await terms.isPriced()) === (job.isUnpriced ?? false)
-    : terms.planKey !== (job.planKey ?? null);
+    ? isPriced === (job.isUnpriced ?? false)
+    : terms.planKey !== (job.planKey ?? null) ||
+      (isPriced && !(await (await termsAt(state, job.feature, job.startedAtMs)).isPriced()));
   if (!isMoved && job.laterHolds === undefined) return undefined;
   const later = job.laterHolds ?? { firstUnits: wholeHoldUnits(job), freeUnits: 0 };
-  if (!(await terms.isPriced())) {
+  if (!isPriced) {
     const { heldUnits } = sumSlices(portions).budget;
     if (heldUnits === 0) return later;
     return { ...later, freeUnits: later.freeUnits + heldUnits, freeBy: terms.planKey ?? undefined };

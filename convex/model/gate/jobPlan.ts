@@ -1,23 +1,22 @@
 import { hasExternalProvider } from "../../../lib/rules/billing/provider";
-import { sumUnits } from "../../../lib/rules/gate/audit";
 import { termsStartMs } from "../../../lib/rules/gate/lease";
 import { monthlyFee } from "../../../lib/rules/pricing/fees";
+import { lastPeriodOfEachPlan } from "../../../lib/rules/pricing/job-plan";
 import type { Period, Purchase } from "../../../lib/rules/pricing/timeline";
 import { getOwnProperty } from "../../../lib/shared/own-value";
 import { UNITS_MAX } from "../../../lib/shared/units";
 import type { Doc } from "../../_generated/dataModel";
-import { countedLinesOf } from "../ledger/lines";
-import { metersOfCycle } from "../ledger/meterState";
-import { endedPeriodOf, jobTermsOn, plansOfJob } from "../pricing/jobTerms";
+import { endedPeriodOf, jobTermsOn, periodsSinceAdmission } from "../pricing/jobTerms";
 import { lastKnownUnits } from "../pricing/limits";
-import { currentPurchase, freeTierUnitsOf, isPriced, type KeptUnits, type Terms } from "../pricing/terms";
+import { currentPurchase, type KeptUnits, type Terms } from "../pricing/terms";
+import { type Allowance, allowanceIn, freeTierLeft, includedLeft, unpricedLeft } from "./jobAllowance";
 import { type HeldUsage, heldUsageOf } from "./jobHolds";
 import { termsAtProvider } from "./providerJobPlan";
 import type { GateState } from "./state";
 
 /**
- * Chooses the plan that bills a job. After a plan change, work that was free when it was held stays free, and other
- * work is billed by the last plan that sells it and has room for it.
+ * Chooses the plan that bills a job. After a change of plan or terms, work that was free when it was held stays free,
+ * and other work is billed by the last plan that sells it and has room for it.
  */
 
 type Job = Doc<"jobs">;
@@ -30,36 +29,45 @@ export async function termsOfJob(
   prepaidUnits: number = 0,
 ): Promise<Terms> {
   if (hasExternalProvider(state.account)) return await termsAtProvider(state, job, units);
-  const plans = await plansOfJob(state, job);
-  const [firstPlan] = plans;
-  if (firstPlan === undefined) return await jobTermsOn(state, job);
+  const periods = await periodsSinceAdmission(state, job);
+  const plans = lastPeriodOfEachPlan(periods);
+  if (periods[0] === undefined || plans[0] === undefined) return await jobTermsOn(state, job);
   const held = await heldUsageOf(state, job, units);
   const work = { earlier: plans.slice(0, -1), unpaidUnits: units - prepaidUnits, pricedBy: held.pricedBy };
-  if (plans.length === 1) return await billingTermsOf(state, job, work);
 
-  const first = await jobTermsOn(state, job, firstPlan);
-  const wasFree =
-    first.isZeroPriced || !(await isPriced(state, job.feature, termsStartMs(job), firstPlan.terms));
-  const includedUnits = await includedLeft(state, first);
-  const allowedUnits = includedUnits + (wasFree ? await unpricedLeft(state, job, first) : 0);
-  const freeUnits = Math.min(held.firstUnits, allowedUnits);
-  if (!held.isExtended && wasFree && freeUnits > 0 && freeUnits >= work.unpaidUnits)
-    return await withFreeRoom(state, first, freeUnits, allowedUnits);
-  if (!held.isExtended && !wasFree) {
-    if (includedUnits > 0 && includedUnits >= work.unpaidUnits) return first;
-    const tierUnits = await freeTierLeft(state, first);
-    // Stripe would bill these units at the current plan's price, so they must not reach its meter.
-    if (tierUnits > 0 && includedUnits + tierUnits >= work.unpaidUnits)
-      return { ...first, isZeroPriced: first.planKey !== state.account.localPlanKey };
-  }
+  // An edit of the first plan, or of the customer's own settings, does not take free units from the job either.
+  const admitted = await allowanceIn(state, job, periods[0], termsStartMs(job));
+  const latest = await allowanceIn(state, job, plans[0]);
+  const isCut = latest.freeUnits < Math.min(held.firstUnits, admitted.freeUnits);
+  if (!isCut && plans.length === 1) return await billingTermsOf(state, job, work);
+  const first = isCut ? admitted : latest;
+  const freeUnits = Math.min(held.firstUnits, first.freeUnits);
+  const coveredUnits = first.wasFree ? freeUnits : first.freeUnits;
+  if (!held.isExtended && coveredUnits > 0 && coveredUnits >= work.unpaidUnits)
+    return await coveringTermsOf(state, first, freeUnits, work.unpaidUnits);
 
-  const firstIncluded = Math.min(freeUnits, includedUnits);
-  const later = await freeExtensionsOf(state, job, plans, held, firstIncluded);
+  const includedUnits = Math.min(freeUnits, first.includedUnits);
+  const furtherUnits = freeUnits - includedUnits;
+  const later = await freeExtensionsOf(state, job, plans, held, includedUnits);
   return await billingTermsOf(state, job, work, {
-    freeUnits: freeUnits - firstIncluded + later.freeUnits,
-    includedUnits: firstIncluded + later.includedUnits,
-    dailyUnits: first.dailyUnits,
+    freeUnits: (first.wasFree ? furtherUnits : 0) + later.freeUnits,
+    includedUnits: includedUnits + later.includedUnits,
+    dailyUnits: first.terms.dailyUnits,
+    tier: { planKey: first.terms.planKey, units: first.wasFree ? 0 : furtherUnits },
   });
+}
+
+/** Returns the terms for a job that stays on its first plan, because that plan's free units and the grants cover it. */
+async function coveringTermsOf(
+  state: GateState,
+  { terms, wasFree, includedUnits, freeUnits: allowedUnits }: Allowance,
+  freeUnits: number,
+  unpaidUnits: number,
+): Promise<Terms> {
+  if (wasFree) return await withFreeRoom(state, terms, freeUnits, allowedUnits);
+  if (includedUnits > 0 && includedUnits >= unpaidUnits) return terms;
+  // Stripe would bill the units in the free tiers at the current plan's price, so they must not reach its meter.
+  return { ...terms, isZeroPriced: terms.planKey !== state.account.localPlanKey };
 }
 
 /** Divides the usage that extensions held at no price. `takenUnits` are the included units that the first hold takes. */
@@ -90,12 +98,17 @@ interface Work {
   readonly pricedBy: HeldUsage["pricedBy"];
 }
 
+interface FreeUnits extends KeptUnits {
+  /** The units that the free tiers of the job's first plan cover. */
+  readonly tier: { readonly planKey: string | null; readonly units: number };
+}
+
 /** Returns the terms of the last plan that sells the feature and has room for the job, with the job's `free` units. */
 async function billingTermsOf(
   state: GateState,
   job: Job,
   { earlier, unpaidUnits, pricedBy }: Work,
-  free?: KeptUnits,
+  free?: FreeUnits,
 ): Promise<Terms> {
   const termsOn = async (period?: Period): Promise<Terms> =>
     await withKeptUnits(state, await jobTermsOn(state, job, period), free);
@@ -125,11 +138,17 @@ async function billingTermsOf(
   return await termsOn(priced[0]);
 }
 
-/** Adds a job's `free` units to the terms. Plans share included units, so it adds only those that the terms lack. */
-async function withKeptUnits(state: GateState, terms: Terms, free?: KeptUnits): Promise<Terms> {
+/** Adds a job's `free` units to the terms. Of its included units and free tiers, it adds only what the terms lack. */
+async function withKeptUnits(state: GateState, terms: Terms, free?: FreeUnits): Promise<Terms> {
   if (free === undefined) return terms;
-  const includedUnits = Math.max(0, free.includedUnits - (await includedLeft(state, terms)));
-  return { ...terms, kept: { ...free, includedUnits } };
+  const { tier, freeUnits, dailyUnits } = free;
+  const lackingUnits = free.includedUnits - (await includedLeft(state, terms));
+  const tierUnits =
+    tier.units === 0 || tier.planKey === terms.planKey
+      ? 0
+      : Math.max(0, tier.units + Math.min(0, lackingUnits) - (await freeTierLeft(state, terms)));
+  const kept = { freeUnits: freeUnits + tierUnits, includedUnits: Math.max(0, lackingUnits), dailyUnits };
+  return { ...terms, kept };
 }
 
 /**
@@ -156,32 +175,4 @@ async function withFreeRoom(
     limit: () => Promise.resolve(raised),
     isPriced: () => Promise.resolve(false),
   };
-}
-
-async function includedLeft(state: GateState, terms: Terms): Promise<number> {
-  const { includedUnits = 0 } = await state.budget(terms.feature, terms.budgetCycle.name);
-  return Math.max(0, ((await state.includedUnder(terms)) ?? 0) - includedUnits);
-}
-
-/** Returns what a plan without a price still allows beyond its included units, counting only the usage on that plan. */
-async function unpricedLeft(state: GateState, job: Job, terms: Terms): Promise<number> {
-  const { unpricedLines = [] } = await state.budget(job.feature, job.cycle);
-  const limitUnits = job.admittedLimitUnits ?? lastKnownUnits(await terms.limit()) ?? Infinity;
-  const beyondUnits = limitUnits - ((await state.includedUnder(terms)) ?? 0);
-  const usedUnits = sumUnits(unpricedLines.filter(({ planKey }) => planKey === terms.planKey));
-  return Math.max(0, Math.min(beyondUnits, terms.planMaxOverageUnits ?? Infinity) - usedUnits);
-}
-
-async function freeTierLeft(state: GateState, terms: Terms): Promise<number> {
-  let leftUnits = await freeTierUnitsOf(state, terms);
-  if (leftUnits === 0) return 0;
-  for (const meter of await metersOfCycle(
-    state.ctx,
-    state.account._id,
-    terms.feature,
-    terms.budgetCycle.name,
-  ))
-    for (const { planKey, parts } of await countedLinesOf(state.ctx, meter, state.nowMs))
-      if (planKey === terms.planKey) leftUnits -= parts.units;
-  return Math.max(0, leftUnits);
 }

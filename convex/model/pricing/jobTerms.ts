@@ -2,12 +2,12 @@ import { cycleByName } from "../../../lib/rules/billing/cycle";
 import { cyclesBetween } from "../../../lib/rules/dashboard/months";
 import { termsStartMs } from "../../../lib/rules/gate/lease";
 import { isProrated, monthlyAllowance, rolloverCycles } from "../../../lib/rules/pricing/allowance";
-import { lastPeriodOfEachPlan, periodsOfJob } from "../../../lib/rules/pricing/job-plan";
+import { periodsOfJob } from "../../../lib/rules/pricing/job-plan";
 import { type Period, periodAt } from "../../../lib/rules/pricing/timeline";
 import { getOwnProperty } from "../../../lib/shared/own-value";
 import type { Doc } from "../../_generated/dataModel";
 import { allowanceOfCycle } from "./allowance";
-import { termsTimeline } from "./history";
+import { changedAtMs, termsTimeline } from "./history";
 import type { AccountReader } from "./reader";
 import { currentPurchase, readTerms, type Terms, termsAt } from "./terms";
 
@@ -29,14 +29,17 @@ export function endedPlanOf({ account, nowMs }: AccountReader, job: Job): string
 }
 
 /**
- * Returns the last timeline period (a span with unchanged terms) of each plan since the job's admission, ending with the
- * current plan. If the plan has not changed, it reads nothing and returns an empty list.
+ * Returns the timeline periods (spans with unchanged terms) from the job's admission until now. If the terms have not
+ * changed, it reads no history and returns an empty list.
  */
-export async function plansOfJob(reader: AccountReader, job: Job): Promise<Period[]> {
-  const { localPlanKey = null, planChangedAtMs = -Infinity } = reader.account;
-  const isUnmoved = planChangedAtMs < termsStartMs(job) && wasAdmittedOn(job, localPlanKey);
-  if (isUnmoved && endedPlanOf(reader, job) === null) return [];
-  return lastPeriodOfEachPlan(await readPeriods(reader, job));
+export async function periodsSinceAdmission(reader: AccountReader, job: Job): Promise<Period[]> {
+  const { account, cycle } = reader;
+  const { termsSinceMs: editedAtMs = 0, deferredAtMs } = (await reader.plan()) ?? {};
+  const isUnchanged =
+    Math.max(changedAtMs(account), editedAtMs) < termsStartMs(job) &&
+    (deferredAtMs === undefined || job.cycle === cycle.name) &&
+    wasAdmittedOn(job, account.localPlanKey ?? null);
+  return isUnchanged && endedPlanOf(reader, job) === null ? [] : await readPeriods(reader, job);
 }
 
 /** If the customer's subscription ended while the job ran, returns the subscription's last timeline period. */
@@ -50,8 +53,16 @@ export async function endedPeriodOf(reader: AccountReader, job: Job): Promise<Pe
   );
 }
 
-/** Returns the terms for settling a job on the current plan, or on the plan of an `earlier` timeline period. */
-export async function jobTermsOn(reader: AccountReader, job: Job, earlier?: Period): Promise<Terms> {
+/**
+ * Returns the terms for settling a job on the current plan, or on the plan of an `earlier` timeline period. That period
+ * has the customer's own included units as of `ownAtMs`.
+ */
+export async function jobTermsOn(
+  reader: AccountReader,
+  job: Job,
+  earlier?: Period,
+  ownAtMs: number = reader.nowMs,
+): Promise<Terms> {
   const { account, nowMs } = reader;
   const started = job.cycle === reader.cycle.name ? null : cycleByName(account, job.cycle);
   if (earlier === undefined && started === null) return await termsAt(reader, job.feature);
@@ -61,7 +72,7 @@ export async function jobTermsOn(reader: AccountReader, job: Job, earlier?: Peri
   const last = periodAt(await termsTimeline(reader, budgetCycle));
   const amounts = [
     isOfCycle
-      ? await allowanceOfCycle(reader, budgetCycle, feature, earlier, nowMs)
+      ? await allowanceOfCycle(reader, budgetCycle, feature, earlier, ownAtMs)
       : started && isProrated(purchase.terms)
         ? null
         : monthlyAllowance(purchase, feature, getOwnProperty(account.included, feature)),

@@ -8,8 +8,10 @@ import {
   expectUsage,
   fee,
   forTokensFeature as tokens,
+  FROM_NEXT_CYCLE,
   grant,
   hold,
+  patchPlan,
   runStory,
   settle,
   spendTokens,
@@ -25,6 +27,7 @@ const PLANS = {
   flat: { currency: "USD", ...fee("30"), limits: tokens(10_000) },
   gift: { limits: tokens(null), included: tokens(1000), maxOverage: tokens(0) },
   over: { limits: tokens(null), maxOverage: tokens(1000) },
+  open: { limits: tokens(null), included: tokens(100) },
   dear: priced("0.06"),
   cheap: priced("0.01"),
   intro: { ...priced("0.04"), included: tokens(500) },
@@ -73,6 +76,13 @@ const settleLate =
       usedUnits,
     });
 const toDear = switchToPlan("dear");
+const ownUnits = (units: number) => updateCustomer({ included: tokens(units) });
+const toDearAlone: Step = async (story) => {
+  await story.shop.pass(1000);
+  await switchToPlan("dear", { included: null })(story);
+};
+const cutIntro = patchPlan("intro", { included: tokens(100) });
+const priceFlat = patchPlan("flat", { prices: tokens("0.05"), ...FROM_NEXT_CYCLE });
 /** Holds `units`, switches to `plan`, and settles one more unit, which an extension holds. */
 const extendedOn = (plan: string, units: number) => [
   hold(units),
@@ -198,7 +208,54 @@ const CASES: Case[] = [
   ["also on a plan in between", "metered", across(600, switchToPlan("capped"), switchToPlan("free")), 30],
   ["a grant makes room on the new plan", "metered", [grant(100), ...across(600, switchToPlan("capped"))], 5],
 
+  ["a job that free tiers cover in part keeps those units", "tiered", across(1200, toDear), 12],
+  ["two jobs share the tiers", "tiered", [hold(1200), ...across(1200, toDear), settleFirst(1200)], 84],
+  ["they do not add to a later plan's included units", "tiered", across(1200, switchToPlan("intro")), 8],
+  ["nor to the plan's own tiers", "tiered", across(1200, toDear, switchToPlan("tiered")), 16],
+  [
+    "a covered and a priced job cost the same in this order",
+    "intro",
+    [hold(500), hold(300), toDear, settleFirst(500), settle(300)],
+    18,
+  ],
+  ["and in the other", "intro", [hold(500), ...across(300, toDear), settleFirst(500)], 18],
+
+  // The first plan or the customer's own settings change.
+  ["own included units stay with the job", "metered", [ownUnits(5000), ...across(5000, toDearAlone)], 0],
+  [
+    "so they do under a spending cap of 0",
+    "metered",
+    [ownUnits(5000), capOf(0), ...across(5000, toDearAlone)],
+    0,
+  ],
+  ["and without a plan change", "metered", [ownUnits(500), ...across(800, day(0, 1), ownUnits(0))], 15],
+  ["a cut of included units leaves the job's", "intro", across(800, cutIntro), 12],
+  ["also before a plan change", "intro", across(500, cutIntro, toDear), 0],
+  ["usage after a cut spends the same included units", "intro", across(500, cutIntro, spendTokens(100)), 4],
+  ["a job that is held after a cut has the smaller amount", "intro", [cutIntro, ...across(500)], 16],
+  [
+    "a deferred first price leaves the job free",
+    "flat",
+    [capOf(0), priceFlat, ...acrossEnd(8000)],
+    30,
+    "2026-12",
+  ],
+  [
+    "a first price that leaves earlier usage free bills only a later extension",
+    "open",
+    [hold(500), day(0, 1), patchPlan("open", priced("0.05")), extend(1000), settle(1500)],
+    50,
+  ],
+  [
+    "a deferred removal of the free tiers leaves the job free",
+    "tiered",
+    [capOf(0), patchPlan("tiered", { prices: tokens("0.08"), ...FROM_NEXT_CYCLE }), ...acrossEnd(1000)],
+    0,
+    "2026-12",
+  ],
+
   // Extensions.
+  ["an extended job keeps its free tiers", "tiered", extendedOn("dear", 1000), 0.06],
   ["only the first hold is free", "flat", [hold(100), toDear, extend(1000), settle(1100)], 90],
   ["an unused extension costs nothing", "flat", [hold(100), toDear, extend(1000), settle(100)], 30],
   ["an extension before the change is free", "flat", [hold(100), extend(1000), toDear, settle(1100)], 30],

@@ -31,3 +31,10 @@ test.each([
     expect((await seller.totals()).at(-1) ?? 0).toBe(next === STARTER ? 5000 : 0);
   },
 );
+
+test("a customer with a job on its own limit cannot be linked, so Kinde never bills that job", async () => {
+  const seller = await openSeller({ tokenCents: { [PRO]: 1 } });
+  await seller.product().service("PUT /customers/acme", { limits: { tokens: 100 } });
+  expect(await seller.api("POST /jobs", { key: "k", units: 100 })).toHaveProperty("job");
+  expect(await seller.link()).toMatchObject({ code: "customer_conflict" });
+});

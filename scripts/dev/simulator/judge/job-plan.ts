@@ -48,21 +48,25 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
   const admitted = holds[0]!;
   const { feature, budgetCycle } = admitted;
   const now = timeline.now(atMs);
+  const original = timeline.counterpartOf(admitted.terms);
   const left = timeline
-    .since(timeline.counterpartOf(admitted.terms))
+    .since(original)
     .filter(({ plan }, index, all) => index + 1 < all.length && plan?.key !== all[index + 1]!.plan?.key);
-  if (left.length === 0) return onPlan(bill, job, now);
 
-  const movedAt = holds.findIndex(({ terms }) => terms.plan?.key !== admitted.terms.plan?.key);
+  const movedAt = holds.findIndex(
+    ({ terms, costsMoney }) =>
+      terms.plan?.key !== admitted.terms.plan?.key || (costsMoney && !admitted.costsMoney),
+  );
   const [early, later] = movedAt < 0 ? [holds, []] : [holds.slice(0, movedAt), holds.slice(movedAt)];
   const laterUnits = Math.max(0, units - sumHeldUnits(early));
-  const first = onPlan(bill, job, left[0]!);
-  const wasFree = !charges.costsMoney({
-    ...first.line,
-    stripeCustomerId: admitted.terms.own.stripeCustomerId ?? null,
-  });
-  const allowedUnits = first.includedLeft + (wasFree ? unpricedLeft(bill, job, first) : 0);
-  const freeUnits = Math.min(allowedUnits, budgetUnitsAmong(early, units));
+  const { included } = timeline.at(Math.max(admitted.atMs, original.fromMs)).own;
+  const whenHeld = allowanceOf(bill, job, onPlan(bill, job, original, 0, { ...now.own, included }));
+  const whenLeft = allowanceOf(bill, job, onPlan(bill, job, left[0] ?? now));
+  const earlyUnits = budgetUnitsAmong(early, units);
+  const isCut = whenLeft.allowedUnits < Math.min(earlyUnits, whenHeld.allowedUnits);
+  if (left.length === 0 && !isCut) return onPlan(bill, job, now);
+  const { first, wasFree, allowedUnits } = isCut ? whenHeld : whenLeft;
+  const freeUnits = Math.min(allowedUnits, earlyUnits);
 
   if (laterUnits === 0 && wasFree && freeUnits > 0 && freeUnits + prepaidUnits >= units) {
     const usedUnits = spent.of(`used ${feature} ${budgetCycle}`);
@@ -98,6 +102,21 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
     includedUnits: firstIncluded + laterIncluded,
     daily: first.room,
   });
+}
+
+/** Counts the units that a version of the job's first plan still gives for free. */
+function allowanceOf(
+  bill: BillState,
+  job: EndingJob,
+  first: JobOnPlan,
+): { first: JobOnPlan; wasFree: boolean; allowedUnits: number } {
+  const stripeCustomerId = job.holds[0]!.terms.own.stripeCustomerId ?? null;
+  const wasFree = !bill.charges.costsMoney({ ...first.line, stripeCustomerId });
+  return {
+    first,
+    wasFree,
+    allowedUnits: first.includedLeft + (wasFree ? unpricedLeft(bill, job, first) : 0),
+  };
 }
 
 /** Finds the last plan that sells the feature and has room for the job. `left` are the plans that the customer has left. */
@@ -166,10 +185,11 @@ function onPlan(
   { holds, atMs }: EndingJob,
   billed: Terms,
   keptUnits = 0,
+  own = timeline.now(atMs).own,
 ): JobOnPlan {
   const { feature, budgetCycle } = holds[0]!;
   const line = { ...timeline.lineOf(timeline.current, feature, atMs), terms: billed };
-  const terms = { ...billed, own: timeline.now(atMs).own };
+  const terms = { ...billed, own };
   const started = timeline.cycleNamed(budgetCycle);
   const hasEnded = budgetCycle !== line.cycle;
   const isLaterPlan =

@@ -26,6 +26,7 @@ export type Property = (market: MarketName, history: History, pick: fc.Generator
 const use = (atMs: number, units: number, form: UsageForm): Timed => ({ kind: "use", units, form, atMs });
 const twinOf = (...steps: Timed[]): Twin => ({ steps });
 const billOf = ({ cents, prepaidUnits, refusals }: Outcome) => ({ cents, prepaidUnits, refusals });
+const billedUnitsOf = ({ billedUnits }: Outcome): number => billedUnits.reduce((sum, units) => sum + units);
 
 /** Whether two twins did the same work. A hold can make one of them refuse usage that the other admits. */
 function didSameWork(one: Outcome, other: Outcome): boolean {
@@ -61,8 +62,10 @@ export async function bracket(market: MarketName, history: History): Promise<voi
   expect(costOf(job), "the dearest twin").toBeLessThanOrEqual(Math.max(...costs));
   // Such a job can also get the new plan's included units and leave them whole, as after a last-second upgrade.
   if (job.hasOutlasted) costs.push(costOf(idle) + costOf(alone));
-  // A job keeps the included units that it held, and the new plan prices the rest. So it can cost less than on either
-  // plan, but it must pay for as many units as at its start.
+  // A job keeps the free units that it held, and the new plan prices the rest. So it can cost less than on either plan,
+  // but it must pay for as many units as at its start.
+  const paidAtStart = billedUnitsOf(atStart) - billedUnitsOf(idle);
+  if (paidAtStart > 0 && paidAtStart < units && billedUnitsOf(job) >= billedUnitsOf(atStart)) return;
   const isPartlyIncluded =
     atStart.pricedUnits > idle.pricedUnits && atStart.pricedUnits < idle.pricedUnits + units;
   if (isPartlyIncluded && job.pricedUnits >= atStart.pricedUnits) return;
@@ -146,9 +149,7 @@ export async function spendingCap(market: MarketName, history: History): Promise
   fc.pre(job.isAdmitted);
   // A job can bring the unspent cap of the cycle that it outlasted.
   expect(Math.max(...job.billedUnits)).toBeLessThanOrEqual((job.hasOutlasted ? 2 : 1) * capUnits);
-  expect(job.billedUnits.reduce((sum, units) => sum + units)).toBeLessThanOrEqual(
-    job.billedUnits.length * capUnits,
-  );
+  expect(billedUnitsOf(job)).toBeLessThanOrEqual(job.billedUnits.length * capUnits);
 }
 
 async function monotony(market: MarketName, history: History, pick: fc.GeneratorValue): Promise<void> {

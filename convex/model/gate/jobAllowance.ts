@@ -1,0 +1,66 @@
+import { sumUnits } from "../../../lib/rules/gate/audit";
+import { termsStartMs } from "../../../lib/rules/gate/lease";
+import type { Period } from "../../../lib/rules/pricing/timeline";
+import type { Doc } from "../../_generated/dataModel";
+import { countedLinesOf } from "../ledger/lines";
+import { metersOfCycle } from "../ledger/meterState";
+import { jobTermsOn } from "../pricing/jobTerms";
+import { lastKnownUnits } from "../pricing/limits";
+import { freeTierUnitsOf, isPriced, type Terms } from "../pricing/terms";
+import type { GateState } from "./state";
+
+/** Counts the units that a version of a plan still gives a job for free. */
+
+type Job = Doc<"jobs">;
+
+export interface Allowance {
+  readonly terms: Terms;
+  /** Whether the plan charged nothing for the feature when the job started. */
+  readonly wasFree: boolean;
+  readonly includedUnits: number;
+  /** The included units, and then the rest of a free plan's limit or a priced plan's free tiers. */
+  readonly freeUnits: number;
+}
+
+/** Returns a job's allowance in a timeline period of its first plan, with the customer's own settings as of `ownAtMs`. */
+export async function allowanceIn(
+  state: GateState,
+  job: Job,
+  period: Period,
+  ownAtMs?: number,
+): Promise<Allowance> {
+  const terms = await jobTermsOn(state, job, period, ownAtMs);
+  const wasFree =
+    terms.isZeroPriced || !(await isPriced(state, job.feature, termsStartMs(job), period.terms));
+  const includedUnits = await includedLeft(state, terms);
+  // Tier units that other jobs have kept are on the lines of other plans.
+  const { keptFreeUnits = 0 } = await state.budget(job.feature, job.cycle);
+  const furtherUnits = wasFree
+    ? await unpricedLeft(state, job, terms)
+    : Math.max(0, (await freeTierLeft(state, terms)) - keptFreeUnits);
+  return { terms, wasFree, includedUnits, freeUnits: includedUnits + furtherUnits };
+}
+
+export async function includedLeft(state: GateState, terms: Terms): Promise<number> {
+  const { includedUnits = 0 } = await state.budget(terms.feature, terms.budgetCycle.name);
+  return Math.max(0, ((await state.includedUnder(terms)) ?? 0) - includedUnits);
+}
+
+/** Returns what a plan without a price still allows beyond its included units, counting only the usage on that plan. */
+export async function unpricedLeft(state: GateState, job: Job, terms: Terms): Promise<number> {
+  const { unpricedLines = [] } = await state.budget(job.feature, job.cycle);
+  const limitUnits = job.admittedLimitUnits ?? lastKnownUnits(await terms.limit()) ?? Infinity;
+  const beyondUnits = limitUnits - ((await state.includedUnder(terms)) ?? 0);
+  const usedUnits = sumUnits(unpricedLines.filter(({ planKey }) => planKey === terms.planKey));
+  return Math.max(0, Math.min(beyondUnits, terms.planMaxOverageUnits ?? Infinity) - usedUnits);
+}
+
+export async function freeTierLeft(state: GateState, terms: Terms): Promise<number> {
+  const { ctx, account, nowMs } = state;
+  let leftUnits = await freeTierUnitsOf(state, terms);
+  if (leftUnits === 0) return 0;
+  for (const meter of await metersOfCycle(ctx, account._id, terms.feature, terms.budgetCycle.name))
+    for (const { planKey, parts } of await countedLinesOf(ctx, meter, nowMs))
+      if (planKey === terms.planKey) leftUnits -= parts.units;
+  return Math.max(0, leftUnits);
+}
