@@ -388,7 +388,8 @@ export class TermsTimeline {
       if (this.cycleAt(fromMs) < cycle) continue;
       // Skip an edit that precedes late usage in an ended cycle. The usage's terms already reflect that edit and any
       // correction of it.
-      if (this.closed.has(cycle) && version.step < line.step && fromMs <= line.atMs) continue;
+      const isLate = line.step > (this.closed.get(cycle)?.log.length ?? Infinity);
+      if (isLate && version.step < line.step && fromMs <= line.atMs) continue;
       ({ hasPrices } = cause.after);
       const newPrice = featurePriceOf(cause.after, feature);
       if (newPrice === undefined || newPrice === featurePriceOf(cause.before, feature)) continue;
