@@ -63,6 +63,8 @@ export const gateTables = {
     ...unbilledFields,
     /** The sum of its entries' `keptFreeUnits`. They are part of `includedUnits`, but spend no plan's included units. */
     keptFreeUnits: v.optional(v.number()),
+    /** The sum of its entries' `keptTierUnits`, so that two jobs cannot keep the same free tier. */
+    keptTierUnits: v.optional(v.number()),
     /** Usage per day, summed from the `day` field of its entries. Daily units are part of `includedUnits`. */
     days: v.optional(v.array(dayUsageValidator)),
     /** Unused included units that rolled over from earlier cycles. Written by model/gate/rollover.ts. */
@@ -205,7 +207,9 @@ export const gateTables = {
      * prices. It is removed when the job ends, unless the job expired and can still report late usage.
      */
     isUnpriced: v.optional(v.literal(true)),
-    /** Set if the job was extended after a plan change, or after its feature got a price. */
+    /** The cycle's included units at the admission, if a local plan had any. A later cut does not reach the job. */
+    admittedIncludedUnits: v.optional(v.number()),
+    /** Set if the job was extended after a plan change, a first price or a change of its included units. */
     laterHolds: v.optional(
       v.object({
         /** The size of the hold before the first such extension. */
@@ -216,6 +220,8 @@ export const gateTables = {
         freeBy: v.optional(v.string()),
         /** The last local plan, or billing agreement of a provider, under which units were added at a price. */
         pricedBy: v.optional(v.string()),
+        /** The cycle's included units at that time. */
+        includedUnits: v.optional(v.number()),
       }),
     ),
     /** The built-in worker's next step for this job, while one is scheduled. */

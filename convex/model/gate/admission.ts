@@ -80,7 +80,8 @@ export async function admitJob(
 type HoldResult =
   | {
       readonly kind: "held";
-      readonly job: Job & Pick<Doc<"jobs">, "planKey" | "planSource" | "isUnpriced">;
+      readonly job: Job &
+        Pick<Doc<"jobs">, "planKey" | "planSource" | "isUnpriced" | "admittedIncludedUnits">;
       readonly limit: LimitView;
     }
   | Exclude<AdmitResult, { kind: "admitted" }>;
@@ -111,12 +112,13 @@ async function holdFromQuota(
   if (decision.kind !== "hold")
     return await declineHold(unit, { ...refused, willRetry: request.wait?.willRetry }, decision);
 
+  const [terms, isExternal] = [await termsAt(unit, feature), hasExternalProvider(account)];
   const job = Object.assign(decision.job, {
     slices: packSlices(await unit.hold(feature, unit.cycle.name, decision.portions, metadata)),
     planKey: account.localPlanKey,
     planSource: planChoiceAt(account, nowMs).subscribedMeters && ("subscription" as const),
-    isUnpriced:
-      (hasExternalProvider(account) && !(await (await termsAt(unit, feature)).isPriced())) || undefined,
+    isUnpriced: (isExternal && !(await terms.isPriced())) || undefined,
+    admittedIncludedUnits: (!isExternal && terms.includedUnits) || undefined,
   });
   unit.countJob(decision.rate, !(await awaitsProvider(unit, feature)));
   return { kind: "held", job, limit: decision.limit };
@@ -175,6 +177,7 @@ async function holdFromParent(
     planKey: parent.planKey,
     planSource: parent.planSource,
     isUnpriced: parent.isUnpriced,
+    admittedIncludedUnits: parent.admittedIncludedUnits,
     admittedLimitUnits: parent.admittedLimitUnits,
     parentStart: { atMs: parent.startedAtMs, order: parent._creationTime },
   });

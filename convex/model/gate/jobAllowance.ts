@@ -22,22 +22,25 @@ export interface Allowance {
   readonly freeUnits: number;
 }
 
-/** Returns a job's allowance in a timeline period of its first plan, with the customer's own settings as of `ownAtMs`. */
+/** Returns a job's allowance in a timeline period of its first plan, if that had at least `leastIncludedUnits`. */
 export async function allowanceIn(
   state: GateState,
   job: Job,
   period: Period,
-  ownAtMs?: number,
+  leastIncludedUnits: number = 0,
 ): Promise<Allowance> {
-  const terms = await jobTermsOn(state, job, period, ownAtMs);
+  const listed = await jobTermsOn(state, job, period);
+  const terms =
+    leastIncludedUnits > (listed.includedUnits ?? 0)
+      ? { ...listed, includedUnits: leastIncludedUnits }
+      : listed;
   const wasFree =
     terms.isZeroPriced || !(await isPriced(state, job.feature, termsStartMs(job), period.terms));
   const includedUnits = await includedLeft(state, terms);
-  // Tier units that other jobs have kept are on the lines of other plans.
-  const { keptFreeUnits = 0 } = await state.budget(job.feature, job.cycle);
+  const { keptTierUnits = 0 } = await state.budget(job.feature, job.cycle);
   const furtherUnits = wasFree
     ? await unpricedLeft(state, job, terms)
-    : Math.max(0, (await freeTierLeft(state, terms)) - keptFreeUnits);
+    : Math.max(0, (await freeTierLeft(state, terms)) - keptTierUnits);
   return { terms, wasFree, includedUnits, freeUnits: includedUnits + furtherUnits };
 }
 

@@ -3,10 +3,10 @@ import type { HoldPortion } from "../../../lib/rules/gate/quota";
 import { slicesOf, splitSlices, sumSlices, wholeHoldUnits } from "../../../lib/rules/gate/slices";
 import { agreementAt } from "../../../lib/rules/ledger/meter";
 import type { Doc } from "../../_generated/dataModel";
-import { termsAt } from "../pricing/terms";
+import { type Terms, termsAt } from "../pricing/terms";
 import type { GateState } from "./state";
 
-/** Tells apart the units that a job held on the plan that admitted it, and those that it added after a plan change or a first price. */
+/** Tells apart the units that a job held on the plan that admitted it, and those that it added after its terms changed. */
 
 type Job = Doc<"jobs">;
 
@@ -20,6 +20,9 @@ export interface HeldUsage {
   readonly laterFreeUnits: number;
   /** The last local plan that held some of `laterFreeUnits`. */
   readonly freeBy: string | undefined;
+  /** The usage that was held after a plan change at a price, and the cycle's included units at that time. */
+  readonly laterPricedUnits: number;
+  readonly laterIncludedUnits: number;
   /** If some of the usage was held after a plan change at a price, the plan or billing agreement that held it. */
   readonly pricedBy: string | undefined;
 }
@@ -35,8 +38,7 @@ export async function laterHoldsAfter(
   const isPriced = await terms.isPriced();
   const isMoved = isExternal
     ? isPriced === (job.isUnpriced ?? false)
-    : terms.planKey !== (job.planKey ?? null) ||
-      (isPriced && !(await (await termsAt(state, job.feature, job.startedAtMs)).isPriced()));
+    : terms.planKey !== (job.planKey ?? null) || (isPriced && !(await hasSameOffer(state, job, terms)));
   if (!isMoved && job.laterHolds === undefined) return undefined;
   const later = job.laterHolds ?? { firstUnits: wholeHoldUnits(job), freeUnits: 0 };
   if (!isPriced) {
@@ -45,13 +47,19 @@ export async function laterHoldsAfter(
     return { ...later, freeUnits: later.freeUnits + heldUnits, freeBy: terms.planKey ?? undefined };
   }
   const pricedBy = isExternal ? agreementAt(await state.agreements(), state.nowMs) : terms.planKey;
-  return { ...later, pricedBy: pricedBy ?? undefined };
+  return { ...later, pricedBy: pricedBy ?? undefined, includedUnits: terms.includedUnits ?? undefined };
+}
+
+/** Whether the job's plan had a price and the same included units when it admitted the job. */
+async function hasSameOffer(state: GateState, job: Job, { includedUnits }: Terms): Promise<boolean> {
+  if ((includedUnits ?? 0) !== (job.admittedIncludedUnits ?? 0)) return false;
+  return await (await termsAt(state, job.feature, job.startedAtMs)).isPriced();
 }
 
 /** Divides the `units` that a job settles, or reports after its end. A run's children fill the run's holds. */
 export async function heldUsageOf({ ctx }: GateState, job: Job, units: number): Promise<HeldUsage> {
   const { laterHolds, children } = (job.parentJobId && (await ctx.db.get(job.parentJobId))) ?? job;
-  const { firstUnits = Infinity, freeUnits = 0, freeBy, pricedBy } = laterHolds ?? {};
+  const { firstUnits = Infinity, freeUnits = 0, freeBy, pricedBy, includedUnits = 0 } = laterHolds ?? {};
   const ownUnits = job.status === "running" ? 0 : job.usedUnits;
   // A run's total already has the usage of an ended child.
   const fromUnits = (children?.usedUnits ?? 0) + (job.parentJobId ? 0 : ownUnits);
@@ -62,6 +70,8 @@ export async function heldUsageOf({ ctx }: GateState, job: Job, units: number): 
     isExtended: unitsBelow(firstUnits) < units,
     laterFreeUnits: unitsBelow(firstUnits + freeUnits) - unitsBelow(firstUnits),
     freeBy,
+    laterPricedUnits: units - unitsBelow(firstUnits + freeUnits),
+    laterIncludedUnits: includedUnits,
     pricedBy: unitsBelow(firstUnits) < units ? pricedBy : undefined,
   };
 }

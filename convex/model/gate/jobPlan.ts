@@ -1,5 +1,4 @@
 import { hasExternalProvider } from "../../../lib/rules/billing/provider";
-import { termsStartMs } from "../../../lib/rules/gate/lease";
 import { monthlyFee } from "../../../lib/rules/pricing/fees";
 import { lastPeriodOfEachPlan } from "../../../lib/rules/pricing/job-plan";
 import type { Period, Purchase } from "../../../lib/rules/pricing/timeline";
@@ -35,11 +34,11 @@ export async function termsOfJob(
   const held = await heldUsageOf(state, job, units);
   const work = { earlier: plans.slice(0, -1), unpaidUnits: units - prepaidUnits, pricedBy: held.pricedBy };
 
-  // An edit of the first plan, or of the customer's own settings, does not take free units from the job either.
-  const admitted = await allowanceIn(state, job, periods[0], termsStartMs(job));
+  // An edit or a correction does not take free units from the job either.
+  const admitted = await allowanceIn(state, job, periods[0], job.admittedIncludedUnits);
   const latest = await allowanceIn(state, job, plans[0]);
   const isCut = latest.freeUnits < Math.min(held.firstUnits, admitted.freeUnits);
-  if (!isCut && plans.length === 1) return await billingTermsOf(state, job, work);
+  if (!isCut && !held.isExtended && plans.length === 1) return await billingTermsOf(state, job, work);
   const first = isCut ? admitted : latest;
   const freeUnits = Math.min(held.firstUnits, first.freeUnits);
   const coveredUnits = first.wasFree ? freeUnits : first.freeUnits;
@@ -49,11 +48,18 @@ export async function termsOfJob(
   const includedUnits = Math.min(freeUnits, first.includedUnits);
   const furtherUnits = freeUnits - includedUnits;
   const later = await freeExtensionsOf(state, job, plans, held, includedUnits);
+  const spentUnits = includedUnits + later.includedUnits;
+  // Included units can also have covered an extension on a plan with a price.
+  const laterTerms = { ...first.terms, includedUnits: held.laterIncludedUnits, dailyUnits: undefined };
+  const coveredLaterUnits = Math.min(
+    held.laterPricedUnits,
+    (await includedLeft(state, laterTerms)) - spentUnits,
+  );
   return await billingTermsOf(state, job, work, {
     freeUnits: (first.wasFree ? furtherUnits : 0) + later.freeUnits,
-    includedUnits: includedUnits + later.includedUnits,
+    includedUnits: spentUnits + Math.max(0, coveredLaterUnits),
     dailyUnits: first.terms.dailyUnits,
-    tier: { planKey: first.terms.planKey, units: first.wasFree ? 0 : furtherUnits },
+    tierUnits: first.wasFree ? 0 : furtherUnits,
   });
 }
 
@@ -98,17 +104,12 @@ interface Work {
   readonly pricedBy: HeldUsage["pricedBy"];
 }
 
-interface FreeUnits extends KeptUnits {
-  /** The units that the free tiers of the job's first plan cover. */
-  readonly tier: { readonly planKey: string | null; readonly units: number };
-}
-
 /** Returns the terms of the last plan that sells the feature and has room for the job, with the job's `free` units. */
 async function billingTermsOf(
   state: GateState,
   job: Job,
   { earlier, unpaidUnits, pricedBy }: Work,
-  free?: FreeUnits,
+  free?: KeptUnits,
 ): Promise<Terms> {
   const termsOn = async (period?: Period): Promise<Terms> =>
     await withKeptUnits(state, await jobTermsOn(state, job, period), free);
@@ -139,16 +140,14 @@ async function billingTermsOf(
 }
 
 /** Adds a job's `free` units to the terms. Of its included units and free tiers, it adds only what the terms lack. */
-async function withKeptUnits(state: GateState, terms: Terms, free?: FreeUnits): Promise<Terms> {
+async function withKeptUnits(state: GateState, terms: Terms, free?: KeptUnits): Promise<Terms> {
   if (free === undefined) return terms;
-  const { tier, freeUnits, dailyUnits } = free;
   const lackingUnits = free.includedUnits - (await includedLeft(state, terms));
   const tierUnits =
-    tier.units === 0 || tier.planKey === terms.planKey
-      ? 0
-      : Math.max(0, tier.units + Math.min(0, lackingUnits) - (await freeTierLeft(state, terms)));
-  const kept = { freeUnits: freeUnits + tierUnits, includedUnits: Math.max(0, lackingUnits), dailyUnits };
-  return { ...terms, kept };
+    free.tierUnits &&
+    Math.max(0, free.tierUnits + Math.min(0, lackingUnits) - (await freeTierLeft(state, terms)));
+  const freeUnits = free.freeUnits + (tierUnits ?? 0);
+  return { ...terms, kept: { ...free, freeUnits, tierUnits, includedUnits: Math.max(0, lackingUnits) } };
 }
 
 /**

@@ -204,7 +204,11 @@ export async function applyCharge(
 function keptPartsOf({ kept }: Terms, { includedUnits = 0 }: UsageParts): KeptParts {
   if (kept === undefined) return {};
   const keptFreeUnits = Math.min(includedUnits, kept.freeUnits);
-  return { keptFreeUnits, keptIncludedUnits: Math.min(includedUnits - keptFreeUnits, kept.includedUnits) };
+  return {
+    keptFreeUnits,
+    keptTierUnits: Math.min(keptFreeUnits, kept.tierUnits ?? 0),
+    keptIncludedUnits: Math.min(includedUnits - keptFreeUnits, kept.includedUnits),
+  };
 }
 
 /** Counts a job's kept included units against the day, so that a return to their plan does not give them again. */

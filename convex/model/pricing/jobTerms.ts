@@ -7,7 +7,7 @@ import { type Period, periodAt } from "../../../lib/rules/pricing/timeline";
 import { getOwnProperty } from "../../../lib/shared/own-value";
 import type { Doc } from "../../_generated/dataModel";
 import { allowanceOfCycle } from "./allowance";
-import { changedAtMs, termsTimeline } from "./history";
+import { termsTimeline } from "./history";
 import type { AccountReader } from "./reader";
 import { currentPurchase, readTerms, type Terms, termsAt } from "./terms";
 
@@ -36,10 +36,13 @@ export async function periodsSinceAdmission(reader: AccountReader, job: Job): Pr
   const { account, cycle } = reader;
   const { termsSinceMs: editedAtMs = 0, deferredAtMs } = (await reader.plan()) ?? {};
   const isUnchanged =
-    Math.max(changedAtMs(account), editedAtMs) < termsStartMs(job) &&
+    Math.max(account.planChangedAtMs ?? 0, editedAtMs) < termsStartMs(job) &&
     (deferredAtMs === undefined || job.cycle === cycle.name) &&
-    wasAdmittedOn(job, account.localPlanKey ?? null);
-  return isUnchanged && endedPlanOf(reader, job) === null ? [] : await readPeriods(reader, job);
+    wasAdmittedOn(job, account.localPlanKey ?? null) &&
+    job.laterHolds === undefined &&
+    endedPlanOf(reader, job) === null &&
+    (job.admittedIncludedUnits ?? 0) <= ((await jobTermsOn(reader, job)).includedUnits ?? 0);
+  return isUnchanged ? [] : await readPeriods(reader, job);
 }
 
 /** If the customer's subscription ended while the job ran, returns the subscription's last timeline period. */
@@ -53,16 +56,8 @@ export async function endedPeriodOf(reader: AccountReader, job: Job): Promise<Pe
   );
 }
 
-/**
- * Returns the terms for settling a job on the current plan, or on the plan of an `earlier` timeline period. That period
- * has the customer's own included units as of `ownAtMs`.
- */
-export async function jobTermsOn(
-  reader: AccountReader,
-  job: Job,
-  earlier?: Period,
-  ownAtMs: number = reader.nowMs,
-): Promise<Terms> {
+/** Returns the terms for settling a job on the current plan, or on the plan of an `earlier` timeline period. */
+export async function jobTermsOn(reader: AccountReader, job: Job, earlier?: Period): Promise<Terms> {
   const { account, nowMs } = reader;
   const started = job.cycle === reader.cycle.name ? null : cycleByName(account, job.cycle);
   if (earlier === undefined && started === null) return await termsAt(reader, job.feature);
@@ -72,7 +67,7 @@ export async function jobTermsOn(
   const last = periodAt(await termsTimeline(reader, budgetCycle));
   const amounts = [
     isOfCycle
-      ? await allowanceOfCycle(reader, budgetCycle, feature, earlier, ownAtMs)
+      ? await allowanceOfCycle(reader, budgetCycle, feature, earlier, nowMs)
       : started && isProrated(purchase.terms)
         ? null
         : monthlyAllowance(purchase, feature, getOwnProperty(account.included, feature)),

@@ -175,8 +175,11 @@ export async function reverseEntry(
     .withIndex("by_entry", (q) => q.eq("entryKey", entry.key))
     .collect();
   const returned = draws.map(({ balanceId, units }) => ({ balanceId, units: -units }));
-  const keptFreeUnits = 0 - (entry.keptFreeUnits ?? 0);
-  await unit.reverse(budget, key, line, { ...negateParts(parts), keptFreeUnits }, returned, day);
+  const kept = {
+    keptFreeUnits: 0 - (entry.keptFreeUnits ?? 0),
+    keptTierUnits: 0 - (entry.keptTierUnits ?? 0),
+  };
+  await unit.reverse(budget, key, line, { ...negateParts(parts), ...kept }, returned, day);
   await unit.tallyAcrossCycles(budget, entry.cycle, -refund.refundedUnits);
   const details = { entryId: correctsEntryId, ...refund };
   await writeAuditLog(ctx, { actor, action: "usage_refunded", accountId, details, nowMs });

@@ -28,6 +28,7 @@ const PLANS = {
   gift: { limits: tokens(null), included: tokens(1000), maxOverage: tokens(0) },
   over: { limits: tokens(null), maxOverage: tokens(1000) },
   open: { limits: tokens(null), included: tokens(100) },
+  boost: { isAddOn: true, currency: "USD", limits: {}, ...fee("10"), included: tokens(5000) },
   dear: priced("0.06"),
   cheap: priced("0.01"),
   intro: { ...priced("0.04"), included: tokens(500) },
@@ -77,10 +78,7 @@ const settleLate =
     });
 const toDear = switchToPlan("dear");
 const ownUnits = (units: number) => updateCustomer({ included: tokens(units) });
-const toDearAlone: Step = async (story) => {
-  await story.shop.pass(1000);
-  await switchToPlan("dear", { included: null })(story);
-};
+const toDearAlone = switchToPlan("dear", { included: null });
 const cutIntro = patchPlan("intro", { included: tokens(100) });
 const priceFlat = patchPlan("flat", { prices: tokens("0.05"), ...FROM_NEXT_CYCLE });
 /** Holds `units`, switches to `plan`, and settles one more unit, which an extension holds. */
@@ -228,7 +226,7 @@ const CASES: Case[] = [
     [ownUnits(5000), capOf(0), ...across(5000, toDearAlone)],
     0,
   ],
-  ["and without a plan change", "metered", [ownUnits(500), ...across(800, day(0, 1), ownUnits(0))], 15],
+  ["and without a plan change", "metered", [ownUnits(500), ...across(800, ownUnits(0))], 15],
   ["a cut of included units leaves the job's", "intro", across(800, cutIntro), 12],
   ["also before a plan change", "intro", across(500, cutIntro, toDear), 0],
   ["usage after a cut spends the same included units", "intro", across(500, cutIntro, spendTokens(100)), 4],
@@ -254,7 +252,60 @@ const CASES: Case[] = [
     "2026-12",
   ],
 
+  [
+    "and keeps them for a larger job",
+    "tiered",
+    [patchPlan("tiered", { prices: tokens("0.08"), ...FROM_NEXT_CYCLE }), ...acrossEnd(1001)],
+    0.08,
+    "2026-12",
+  ],
+  [
+    "a correction takes no job past a spending cap",
+    "team",
+    [
+      capOf(0),
+      day(0, 1),
+      updateCustomer({ seats: 5 }),
+      ...across(4000, updateCustomer({ seats: 1, correct: true })),
+    ],
+    19,
+  ],
+  [
+    "nor does a cut of an add-on",
+    "starter",
+    [
+      updateCustomer({ addOns: { boost: 1 }, maxOverage: tokens(0) }),
+      day(0, 1),
+      ...across(6000, patchPlan("boost", { included: tokens(1000) })),
+    ],
+    30,
+  ],
+
   // Extensions.
+  [
+    "an extension after a cut has the smaller amount",
+    "intro",
+    [hold(100), cutIntro, extend(400), settle(500)],
+    16,
+  ],
+  [
+    "an extension keeps the included units that it held",
+    "intro",
+    [capOf(0), hold(500), ownUnits(5000), extend(4500), ownUnits(500), settle(5000)],
+    0,
+  ],
+  [
+    "also those of a later plan",
+    "free",
+    [hold(100), switchToPlan("intro"), extend(400), toDear, settle(500)],
+    0,
+  ],
+  [
+    "kept units without a price leave a later job its free tiers",
+    "flat",
+    [...extendedOn("tiered", 3000), ...across(900, toDear)],
+    30,
+  ],
   ["an extended job keeps its free tiers", "tiered", extendedOn("dear", 1000), 0.06],
   ["only the first hold is free", "flat", [hold(100), toDear, extend(1000), settle(1100)], 90],
   ["an unused extension costs nothing", "flat", [hold(100), toDear, extend(1000), settle(100)], 30],
@@ -304,6 +355,12 @@ const CASES: Case[] = [
   ],
 
   // Refunds.
+  [
+    "kept tier units return to the plan's other jobs",
+    "tiered",
+    [hold(1200), ...across(1200, toDear), refundJob, settleFirst(1200)],
+    12,
+  ],
   [
     "kept free units pay for no other usage",
     "flat",

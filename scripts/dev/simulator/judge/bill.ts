@@ -102,6 +102,7 @@ export class Bill {
             timeline.current,
             operation.atMs,
           ).limitUnits,
+          includedUnits: this.includedAt(operation.feature, operation.atMs),
           revoked: new Set(this.revoked),
         });
       case "event":
@@ -128,6 +129,14 @@ export class Bill {
       case "decide":
         return this.charges.decide(operation);
     }
+  }
+
+  private includedAt(feature: string, atMs: number): number {
+    const { timeline } = this;
+    const cycle = timeline.cycles.at(atMs);
+    return (
+      (timeline.included(feature, cycle, timeline.now(atMs)) ?? 0) + timeline.addOns.unitsOf(feature, cycle)
+    );
   }
 
   private correct(operation: Extract<Operation, { kind: "plan" | "customer" }>): void {

@@ -9,6 +9,8 @@ export interface HoldWithTerms extends Hold {
   readonly costsMoney: boolean;
   readonly budgetCycle: string;
   readonly limitUnits: number;
+  /** The cycle's included units when the units were held, with those of add-ons. */
+  readonly includedUnits: number;
   readonly revoked: ReadonlySet<string>;
 }
 

@@ -54,17 +54,17 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
     .filter(({ plan }, index, all) => index + 1 < all.length && plan?.key !== all[index + 1]!.plan?.key);
 
   const movedAt = holds.findIndex(
-    ({ terms, costsMoney }) =>
-      terms.plan?.key !== admitted.terms.plan?.key || (costsMoney && !admitted.costsMoney),
+    ({ terms, costsMoney, includedUnits }) =>
+      terms.plan?.key !== admitted.terms.plan?.key ||
+      (costsMoney && (!admitted.costsMoney || includedUnits !== admitted.includedUnits)),
   );
   const [early, later] = movedAt < 0 ? [holds, []] : [holds.slice(0, movedAt), holds.slice(movedAt)];
   const laterUnits = Math.max(0, units - sumHeldUnits(early));
-  const { included } = timeline.at(Math.max(admitted.atMs, original.fromMs)).own;
-  const whenHeld = allowanceOf(bill, job, onPlan(bill, job, original, 0, { ...now.own, included }));
+  const whenHeld = allowanceOf(bill, job, onPlan(bill, job, original, 0, admitted.includedUnits));
   const whenLeft = allowanceOf(bill, job, onPlan(bill, job, left[0] ?? now));
   const earlyUnits = budgetUnitsAmong(early, units);
   const isCut = whenLeft.allowedUnits < Math.min(earlyUnits, whenHeld.allowedUnits);
-  if (left.length === 0 && !isCut) return onPlan(bill, job, now);
+  if (left.length === 0 && !isCut && laterUnits === 0) return onPlan(bill, job, now);
   const { first, wasFree, allowedUnits } = isCut ? whenHeld : whenLeft;
   const freeUnits = Math.min(allowedUnits, earlyUnits);
 
@@ -97,9 +97,18 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
     heldUnits - laterIncluded,
     extended ? unpricedLeft(bill, job, extended) : Infinity,
   );
+  const started = timeline.cycleNamed(budgetCycle);
+  const boughtLater = later.findLast(({ costsMoney }) => costsMoney)?.includedUnits ?? 0;
+  const { included = 0 } = bill.capacity.of(feature, started, first.terms, atMs, {
+    bought: boughtLater - timeline.addOns.unitsOf(feature, started),
+    perDay: undefined,
+    rolls: timeline.lastOf(started).plan?.rollover?.[feature] !== undefined,
+  });
+  const unspentUnits = included - bill.capacity.givenOfCycle(feature, budgetCycle);
+  const spentUnits = firstIncluded + laterIncluded;
   return lastSellerOf(bill, job, left, laterUnits > 0 ? later : [], {
     freeUnits: freeUnits - firstIncluded + laterFree,
-    includedUnits: firstIncluded + laterIncluded,
+    includedUnits: Math.max(spentUnits, Math.min(unspentUnits, spentUnits + laterUnits - heldUnits)),
     daily: first.room,
   });
 }
@@ -185,11 +194,11 @@ function onPlan(
   { holds, atMs }: EndingJob,
   billed: Terms,
   keptUnits = 0,
-  own = timeline.now(atMs).own,
+  leastIncludedUnits = 0,
 ): JobOnPlan {
   const { feature, budgetCycle } = holds[0]!;
   const line = { ...timeline.lineOf(timeline.current, feature, atMs), terms: billed };
-  const terms = { ...billed, own };
+  const terms = { ...billed, own: timeline.now(atMs).own };
   const started = timeline.cycleNamed(budgetCycle);
   const hasEnded = budgetCycle !== line.cycle;
   const isLaterPlan =
@@ -206,6 +215,7 @@ function onPlan(
     isLaterPlan || (hasEnded && billed === timeline.lastOf(started))
       ? timeline.included(feature, started)
       : undefined,
+    leastIncludedUnits > 0 ? leastIncludedUnits - timeline.addOns.unitsOf(feature, started) : undefined,
   ].filter((amount) => amount !== undefined);
   const room = capacity.of(feature, started, terms, atMs, {
     perDay: (isLaterPlan ? timeline.lastOf(started) : billed).plan?.includedPerDay?.[feature],
