@@ -9,6 +9,7 @@ import type {
   CapSetting,
   EventRequest,
   GrantRequest,
+  Hold,
   Operation,
   RecordedIds,
   Settlement,
@@ -88,23 +89,7 @@ export class Bill {
       case "revoke":
         return void this.revoked.add(operation.key);
       case "hold":
-        if (operation.parentJobId !== undefined) return void (this.holds = lend(this.holds, operation));
-        return void this.holds.push({
-          ...operation,
-          terms: timeline.current,
-          costsMoney: this.charges.costsMoney(
-            timeline.lineOf(timeline.current, operation.feature, operation.atMs),
-          ),
-          budgetCycle: timeline.cycleAt(operation.atMs),
-          limitUnits: this.capacity.of(
-            operation.feature,
-            timeline.cycles.at(operation.atMs),
-            timeline.current,
-            operation.atMs,
-          ).limitUnits,
-          includedUnits: this.includedAt(operation.feature, operation.atMs),
-          revoked: new Set(this.revoked),
-        });
+        return this.hold(operation);
       case "event":
         return this.event(operation.request, operation.atMs, operation.recorded);
       case "settle":
@@ -131,12 +116,22 @@ export class Bill {
     }
   }
 
-  private includedAt(feature: string, atMs: number): number {
+  private hold(hold: Hold): void {
+    if (hold.parentJobId !== undefined) return void (this.holds = lend(this.holds, hold));
     const { timeline } = this;
-    const cycle = timeline.cycles.at(atMs);
-    return (
-      (timeline.included(feature, cycle, timeline.now(atMs)) ?? 0) + timeline.addOns.unitsOf(feature, cycle)
-    );
+    const { feature, atMs } = hold;
+    const line = timeline.lineOf(timeline.current, feature, atMs);
+    const bought = timeline.included(feature, line.span, timeline.now(atMs)) ?? 0;
+    this.holds.push({
+      ...hold,
+      terms: line.terms,
+      step: line.step,
+      costsMoney: this.charges.costsMoney(line),
+      budgetCycle: line.cycle,
+      limitUnits: this.capacity.of(feature, line.span, line.terms, atMs).limitUnits,
+      includedUnits: bought + timeline.addOns.unitsOf(feature, line.span),
+      revoked: new Set(this.revoked),
+    });
   }
 
   private correct(operation: Extract<Operation, { kind: "plan" | "customer" }>): void {

@@ -5,6 +5,8 @@ import type { Terms } from "./terms.ts";
 
 export interface HoldWithTerms extends Hold {
   readonly terms: Terms;
+  /** The number of steps in the timeline before the hold. */
+  readonly step: number;
   /** Whether the feature cost money when the units were held. */
   readonly costsMoney: boolean;
   readonly budgetCycle: string;

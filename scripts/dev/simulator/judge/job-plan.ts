@@ -48,10 +48,14 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
   const admitted = holds[0]!;
   const { feature, budgetCycle } = admitted;
   const now = timeline.now(atMs);
-  const original = timeline.counterpartOf(admitted.terms);
-  const left = timeline
-    .since(original)
-    .filter(({ plan }, index, all) => index + 1 < all.length && plan?.key !== all[index + 1]!.plan?.key);
+  const versions = timeline.since(timeline.counterpartOf(admitted.terms));
+  // A correction can have made an edit from before the job immediate.
+  const original =
+    versions.findLast(({ step, plan }) => step < admitted.step && plan?.key === versions[0]!.plan?.key) ??
+    versions[0]!;
+  const left = versions.filter(
+    ({ plan }, index, all) => index + 1 < all.length && plan?.key !== all[index + 1]!.plan?.key,
+  );
 
   const movedAt = holds.findIndex(
     ({ terms, costsMoney, includedUnits }) =>
