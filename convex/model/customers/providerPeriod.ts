@@ -7,7 +7,7 @@ import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { agreementsOf } from "../../lib/lookups";
 import { canFollowPeriod } from "../ledger/cycleAnchor";
-import { findAgreement, metersOfAccount, reportStateOf, saveReportState } from "../ledger/meterState";
+import { metersOfAccount, reportStateOf, saveReportState } from "../ledger/meterState";
 import { queueCustomerRollup } from "../records/customerIndex";
 import { setReviewFinding } from "../reviews/findings";
 import { moveAnchorAtCycleStart, saveRestartedCycle, withRestartedCycle } from "./planChanges";
@@ -25,25 +25,26 @@ export async function followProviderPeriod(
 ): Promise<boolean> {
   const { _id: accountId, cycleAnchorSource } = account;
   const { agreementId, startMs } = period;
-  const agreement = await findAgreement(ctx, agreementId);
-  const sequence = sequenceOf(agreement?.period, period);
-  if (agreement !== null) await savePeriod(ctx, agreement, period, nowMs);
+  const agreements = await agreementsOf(ctx, accountId);
+  const agreement = agreements.find((each) => each.agreementId === agreementId);
+  // A stale list can show the period of an agreement that has been replaced.
+  if (agreement === undefined || agreementAt(agreements, Math.max(nowMs, agreement.fromMs)) !== agreementId)
+    return false;
+  const sequence = sequenceOf(agreement.period, period);
+  await savePeriod(ctx, agreement, period, nowMs);
   const alignment = alignmentFor(account, period, nowMs, sequence);
   if (alignment === null || cycleAnchorSource === "operator") return false;
   const open = cycleAt(account, nowMs);
-  // In these two cases, no usage from before the period's start is meant to be billed in it. A stale list can show the
-  // period of an agreement that has been replaced.
-  const isOwnPeriod =
-    (sequence === "early" || open.startMs === startMs) &&
-    agreementAt(await agreementsOf(ctx, accountId), nowMs) === agreementId;
+  // In these two cases, no usage from before the period's start is meant to be billed in it.
+  const isOwnPeriod = sequence === "early" || open.startMs === startMs;
   if (!isOwnPeriod && !(await canFollowPeriod(ctx, account, agreementId, startMs))) return false;
   if (alignment.kind === "restart") {
     await flagLateWrites(ctx, account, period, nowMs);
     const restarted = withRestartedCycle(account, alignment.anchorMs, startMs);
     await saveRestartedCycle(ctx, account, { ...restarted, cycleAnchorSource }, startMs);
   } else await moveAnchorAtCycleStart(ctx, account, alignment.anchorMs, open, nowMs);
-  const trial = trialShownBy(agreement?.period, period);
-  if (agreement !== null && trial !== undefined) await ctx.db.patch(agreement._id, { trial });
+  const trial = trialShownBy(agreement.period, period);
+  if (trial !== undefined) await ctx.db.patch(agreement._id, { trial });
   await setReviewFinding(ctx, "cycle_differs", { subject: accountId, accountId }, null, nowMs);
   await queueCustomerRollup(ctx, accountId, [open.name]);
   return true;

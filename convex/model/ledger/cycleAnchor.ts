@@ -144,12 +144,16 @@ export async function checkProviderPeriod(
   { periodStartMs, period }: { periodStartMs: number | null; period?: ProviderPeriod },
   nowMs: number,
 ): Promise<boolean> {
+  if (periodStartMs === null) {
+    // A trial can have no period. Its end is noticed only if that has been recorded.
+    const agreements = await agreementsOf(ctx, account._id);
+    return agreements.some((each) => each.untilMs === null && each.period === undefined && !each.provider);
+  }
   const known = period && (await findAgreement(ctx, period.agreementId))?.period;
   // The cycles end with a trial, but need not start with it.
   const isTrial = period !== undefined && hasTrialLength(period) && period.endMs === account.cycleAnchorMs;
   const willFollow = period !== undefined && sequenceOf(known, period) === "early";
-  if (periodStartMs !== null && !isTrial && !willFollow)
-    await reviewCycleMismatch(ctx, account, periodStartMs, nowMs);
+  if (!isTrial && !willFollow) await reviewCycleMismatch(ctx, account, periodStartMs, nowMs);
   return period !== undefined && (known?.startMs !== period.startMs || known.endMs !== period.endMs);
 }
 

@@ -173,3 +173,43 @@ test.each([
   expect(await seller.reconcile()).toMatchObject({ status: "good" });
   expect([(await seller.totals()).at(-1), await seller.openReviews()]).toEqual([invoiced, []]);
 });
+
+test("a stale list does not move the cycles to a trial that a plan change has ended", async () => {
+  const seller = await openSeller({ trialDays: 14, env: { KINDE_EMULATOR_TRIAL_PERIOD: "none" } });
+  await seller.link();
+  const { agreementId } = (await seller.rows<{ agreementId: string }>("agreements"))[0]!;
+  const period = { agreementId, startMs: at("2026-10-05"), endMs: at("2026-10-19") };
+  await seller.wait(MINUTE_MS / 2);
+  await seller.changePlan(FREE);
+  await seller.use(100);
+  const { cycle } = await seller.api("GET /usage");
+  await seller.product().backend.mutation("agreements:learn", {
+    accountId: await seller.accountId(),
+    sentAtMs: seller.nowMs(),
+    listed: [{ agreementId, planKey: PRO, untilMs: null }],
+    anchorMs: null,
+    period,
+  });
+  expect(await seller.api("GET /usage")).toMatchObject({ cycle });
+});
+
+test("a trial without a period is free, even if the first list did not have its agreement", async () => {
+  const seller = await openSeller({ trialDays: 14, env: { KINDE_EMULATOR_TRIAL_PERIOD: "none" } });
+  await seller.link();
+  await seller.use(40_000);
+  await seller.report();
+  // The first checks repair the plan, which also reads the agreements.
+  for (let check = 0; check < 3; check += 1) {
+    await seller.wait(HOUR_MS);
+    await seller.checkDrift();
+  }
+  const [agreement] = await seller.rows("agreements");
+  await seller.product().backend.patchRow(agreement!._id, { period: undefined });
+  await seller.checkDrift();
+  await seller.jumpTo(at("2026-10-20"));
+  await seller.checkDrift();
+  expect(await seller.api("GET /usage")).toMatchObject({
+    cycle: { startMs: at("2026-10-19") },
+    usedUnits: 0,
+  });
+});
