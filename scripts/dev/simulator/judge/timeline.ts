@@ -126,9 +126,12 @@ export class TermsTimeline {
         const isReached = terms.step >= position || (isImmediate && atMs >= this.log[position]!.atMs);
         return isReached ? { link, terms: { ...terms, plan: timeline.plans.get(key)! } } : {};
       }
-      const right = timeline.versions.findLast(
-        (each) => each.plan?.key === key && each.step < step && each.fromMs <= Math.max(atMs, terms.fromMs),
-      )!;
+      const precedesLine = (each: Terms): boolean =>
+        each.plan?.key === key && each.step < step && each.fromMs <= Math.max(atMs, terms.fromMs);
+      // A job has kept terms from before the mistake.
+      if (terms.step < position && this.versions.findLast(precedesLine) !== this.counterpartOf(terms))
+        return {};
+      const right = timeline.versions.findLast(precedesLine)!;
       const wasUnderMistake = terms.step >= position || listedPlan !== undefined;
       const isDeferred = correction.kind === "plan" && correction.request.effective !== undefined;
       const listed = wasUnderMistake && isDeferred ? timeline.plans.get(key) : undefined;
