@@ -1,6 +1,8 @@
 import { sumUnits } from "../../../lib/rules/gate/audit";
 import { termsStartMs } from "../../../lib/rules/gate/lease";
 import type { Period } from "../../../lib/rules/pricing/timeline";
+import { getOwnProperty } from "../../../lib/shared/own-value";
+import { isSameValue } from "../../../lib/shared/same-value";
 import type { Doc } from "../../_generated/dataModel";
 import { countedLinesOf } from "../ledger/lines";
 import { metersOfCycle } from "../ledger/meterState";
@@ -8,6 +10,7 @@ import { jobTermsOn } from "../pricing/jobTerms";
 import { lastKnownUnits } from "../pricing/limits";
 import { freeTierUnitsOf, isPriced, type Terms } from "../pricing/terms";
 import type { GateState } from "./state";
+import { priceInBudgetCycle } from "./unpricedUsage";
 
 /** Counts the units that a version of a plan still gives a job for free. */
 
@@ -32,7 +35,7 @@ export async function allowanceIn(
   const listed = await jobTermsOn(state, job, period);
   const terms =
     leastIncludedUnits > (listed.includedUnits ?? 0)
-      ? { ...listed, includedUnits: leastIncludedUnits }
+      ? { ...listed, includedUnits: leastIncludedUnits, listsIncluded: true }
       : listed;
   const wasFree =
     terms.isZeroPriced || !(await isPriced(state, job.feature, termsStartMs(job), period.terms));
@@ -42,6 +45,13 @@ export async function allowanceIn(
     ? await unpricedLeft(state, job, terms)
     : Math.max(0, (await freeTierLeft(state, terms)) - keptTierUnits);
   return { terms, wasFree, includedUnits, freeUnits: includedUnits + furtherUnits };
+}
+
+/** Whether an edit has given a new price to the usage of a timeline period in the job's cycle. */
+export async function isRepriced(state: GateState, job: Job, period: Period): Promise<boolean> {
+  const terms = await jobTermsOn(state, job, period);
+  const price = await priceInBudgetCycle(state, terms, terms);
+  return price !== null && !isSameValue(price.rule, getOwnProperty(period.terms?.prices, job.feature));
 }
 
 export async function includedLeft(state: GateState, terms: Terms): Promise<number> {

@@ -8,7 +8,14 @@ import type { Doc } from "../../_generated/dataModel";
 import { endedPeriodOf, jobTermsOn, periodsSinceAdmission } from "../pricing/jobTerms";
 import { lastKnownUnits } from "../pricing/limits";
 import { currentPurchase, type KeptUnits, type Terms } from "../pricing/terms";
-import { type Allowance, allowanceIn, freeTierLeft, includedLeft, unpricedLeft } from "./jobAllowance";
+import {
+  type Allowance,
+  allowanceIn,
+  freeTierLeft,
+  includedLeft,
+  isRepriced,
+  unpricedLeft,
+} from "./jobAllowance";
 import { type HeldUsage, heldUsageOf } from "./jobHolds";
 import { termsAtProvider } from "./providerJobPlan";
 import type { GateState } from "./state";
@@ -34,8 +41,9 @@ export async function termsOfJob(
   const held = await heldUsageOf(state, job, units);
   const work = { earlier: plans.slice(0, -1), unpaidUnits: units - prepaidUnits, pricedBy: held.pricedBy };
 
-  // An edit or a correction does not take free units from the job either.
-  const admitted = await allowanceIn(state, job, periods[0], job.admittedIncludedUnits);
+  // An edit does not take free units from the job either, unless it also reprices the usage before it.
+  const start = periods[0] === plans[0] || (await isRepriced(state, job, periods[0])) ? plans[0] : periods[0];
+  const admitted = await allowanceIn(state, job, start, job.admittedIncludedUnits);
   const latest = await allowanceIn(state, job, plans[0]);
   const isCut = latest.freeUnits < Math.min(held.firstUnits, admitted.freeUnits);
   if (!isCut && !held.isExtended && plans.length === 1) return await billingTermsOf(state, job, work);
@@ -164,7 +172,7 @@ async function withFreeRoom(
   const row = await terms.limit();
   const limitUnits =
     terms.planMaxOverageUnits === undefined
-      ? Math.max(row?.limitUnits ?? Infinity, usedUnits + freeUnits)
+      ? Math.max(lastKnownUnits(row) ?? Infinity, usedUnits + freeUnits)
       : Math.min(UNITS_MAX, usedUnits + allowedUnits);
   const raised = row && { ...row, limitUnits: limitUnits === Infinity ? null : limitUnits };
   return {

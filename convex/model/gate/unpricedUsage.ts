@@ -1,4 +1,4 @@
-import { isZeroPrice } from "../../../lib/rules/billing/prices";
+import { isZeroPrice, type Price } from "../../../lib/rules/billing/prices";
 import { indexOfLine, type LineKey, lineKeyOf } from "../../../lib/rules/ledger/lines";
 import { hasLocalPlans } from "../pricing/history";
 import { priceOfLine } from "../pricing/prices";
@@ -58,12 +58,20 @@ export async function overdraftOf(reader: AccountReader, budget: BudgetRow, term
 }
 
 async function stillUnpricedUnits(reader: AccountReader, budget: BudgetRow, terms: Terms): Promise<number> {
-  const { name: cycle, startMs: cycleStartMs, endMs: cycleEndMs } = terms.budgetCycle;
-  const meter = { feature: budget.feature, agreementId: null, cycle, cycleStartMs, cycleEndMs };
   let freeUnits = 0;
-  for (const line of budget.unpricedLines ?? []) {
-    const { price } = await priceOfLine(reader, meter, line);
-    if (price === null || isZeroPrice(price.rule)) freeUnits += line.units;
-  }
+  for (const line of budget.unpricedLines ?? [])
+    if ((await priceInBudgetCycle(reader, terms, line)) === null) freeUnits += line.units;
   return freeUnits;
+}
+
+/** Returns a line's listed price after the edits of the terms' cycle, or null if the line costs nothing. */
+export async function priceInBudgetCycle(
+  reader: AccountReader,
+  { feature, budgetCycle }: Terms,
+  line: LineKey,
+): Promise<Price | null> {
+  const { name: cycle, startMs: cycleStartMs, endMs: cycleEndMs } = budgetCycle;
+  const meter = { feature, agreementId: null, cycle, cycleStartMs, cycleEndMs };
+  const { price } = await priceOfLine(reader, meter, line);
+  return price === null || isZeroPrice(price.rule) ? null : price;
 }

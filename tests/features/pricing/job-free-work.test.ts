@@ -239,6 +239,13 @@ const CASES: Case[] = [
     "2026-12",
   ],
   [
+    "a first price that bills earlier usage also bills a job that outlasts the cycle",
+    "flat",
+    [day(30, -10), ...across(1000, patchPlan("flat", { prices: tokens("0.05") }), day(30, 10))],
+    80,
+    "2026-12",
+  ],
+  [
     "a first price that leaves earlier usage free bills only a later extension",
     "open",
     [hold(500), day(0, 1), patchPlan("open", priced("0.05")), extend(1000), settle(1500)],
@@ -271,7 +278,18 @@ const CASES: Case[] = [
     19,
   ],
   [
-    "nor does a cut of an add-on",
+    "a job that a mistaken plan included spends no grant",
+    null,
+    [
+      grant(500),
+      switchToPlan("open"),
+      ...across(100, switchToPlan(null, { correct: true })),
+      expectUsage({ prepaidUnits: 500 }),
+    ],
+    0,
+  ],
+  [
+    "a cut of an add-on takes no job past a spending cap",
     "starter",
     [
       updateCustomer({ addOns: { boost: 1 }, maxOverage: tokens(0) }),

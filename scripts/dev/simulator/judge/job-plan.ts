@@ -64,7 +64,13 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
   );
   const [early, later] = movedAt < 0 ? [holds, []] : [holds.slice(0, movedAt), holds.slice(movedAt)];
   const laterUnits = Math.max(0, units - sumHeldUnits(early));
-  const whenHeld = allowanceOf(bill, job, onPlan(bill, job, original, 0, admitted.includedUnits));
+  const { price } = timeline.priceOf({
+    ...timeline.lineOf(original, feature, admitted.atMs),
+    step: admitted.step,
+    stripeCustomerId: null,
+  });
+  const start = price && price !== featurePriceOf(original.plan, feature) ? (left[0] ?? now) : original;
+  const whenHeld = allowanceOf(bill, job, onPlan(bill, job, start, 0, admitted.includedUnits));
   const whenLeft = allowanceOf(bill, job, onPlan(bill, job, left[0] ?? now));
   const earlyUnits = budgetUnitsAmong(early, units);
   const isCut = whenLeft.allowedUnits < Math.min(earlyUnits, whenHeld.allowedUnits);
@@ -219,8 +225,12 @@ function onPlan(
     isLaterPlan || (hasEnded && billed === timeline.lastOf(started))
       ? timeline.included(feature, started)
       : undefined,
-    leastIncludedUnits > 0 ? leastIncludedUnits - timeline.addOns.unitsOf(feature, started) : undefined,
   ].filter((amount) => amount !== undefined);
+  const leastBought = leastIncludedUnits - timeline.addOns.unitsOf(feature, started);
+  if (leastBought > Math.max(0, ...amounts)) {
+    amounts.push(leastBought);
+    terms.own = { ...terms.own, included: { [feature]: leastBought } };
+  }
   const room = capacity.of(feature, started, terms, atMs, {
     perDay: (isLaterPlan ? timeline.lastOf(started) : billed).plan?.includedPerDay?.[feature],
     bought: amounts.length === 0 ? undefined : Math.max(...amounts),
