@@ -113,6 +113,24 @@ test("the drift check reads a meter that failed, so that its usage counts before
   expect(await usedUnits(seller)).toBe(60_000);
 });
 
+test("a reading of a meter whose total is not recorded yet starts no repair", async () => {
+  const seller = await openSwitch();
+  await seller.breakMeterReads();
+  await seller.link();
+  await seller.use(1000);
+  const { backend } = seller.product();
+  const meterId = (await seller.rows("meters"))[0]!._id;
+  const [report] = await seller.rows<{ state: { version: number } }>("reports");
+  const compared = await backend.mutation("model/metering/reconcile:compare", {
+    meterId,
+    version: report?.state.version ?? 0,
+    wasClosed: false,
+    rebuiltUnits: 0,
+    reading: { kind: "read", totalUnits: 60_000 },
+  });
+  expect(compared).toMatchObject({ kind: "recorded", result: { verdict: "unreadable" } });
+});
+
 test("the reconciler repairs no meter whose total it could not record", async () => {
   const seller = await openSwitch();
   await seller.breakMeterReads();
