@@ -73,7 +73,11 @@ export function needsAttention(standing: MeterSyncState): boolean {
 }
 
 /** Whether a verified meter shows the provider's minimum, because the provider rejects the ledger's total of 0. */
-export function isAtMinimum({ status, ledgerUnits, meterUnits }: LastReconciliation): boolean {
+export function isAtMinimum({
+  status,
+  ledgerUnits,
+  meterUnits,
+}: Omit<LastReconciliation, "isSeenAgain">): boolean {
   const isVerified = status === "proven" || status === "repaired_and_confirmed";
   return isVerified && ledgerUnits === 0 && meterUnits === 1;
 }

@@ -187,6 +187,7 @@ function Repair({ evidence }: { evidence: Evidence }) {
   const { status, readBackUnits, error, isAtProvider } = evidence;
   const name = isAtProvider ? "meter" : "local total";
   if (status !== "error" && readBackUnits !== null) {
+    const isAtMinimum = evidence.ledgerUnits === 0 && readBackUnits === 1;
     return (
       <>
         <Step name="Repair">
@@ -194,7 +195,8 @@ function Repair({ evidence }: { evidence: Evidence }) {
         </Step>
         <Step name="Read-back">
           <span className="text-good">
-            The {name} now shows {formatUnits(readBackUnits)} and matches the ledger.
+            The {name} now shows {formatUnits(readBackUnits)}
+            {isAtMinimum ? ", the lowest total that it accepts." : " and matches the ledger."}
           </span>
         </Step>
       </>

@@ -2,7 +2,8 @@
 
 import { CircleAlert, CircleCheck, CircleDashed, type LucideIcon } from "lucide-react";
 import type { ReactNode } from "react";
-import { needsAttention, type MeterSyncState } from "../../../../lib/rules/metering/standing.ts";
+import { ZERO_REJECTED_CAUSE } from "../../../../lib/rules/metering/reconcile.ts";
+import { isAtMinimum, needsAttention, type MeterSyncState } from "../../../../lib/rules/metering/standing.ts";
 import { Badge } from "../../../components/badge.tsx";
 import { ButtonLink } from "../../../components/button.tsx";
 import { cycleMonth } from "../../../components/cycle-text.ts";
@@ -78,7 +79,11 @@ export function MeterPanel({ meter }: { meter: MeterView }) {
           className={`mt-0.5 size-4 shrink-0 ${isGood ? "text-good" : needsAttention(standing) ? "text-bad" : "text-muted"}`}
         />
         <div className="flex min-w-0 flex-col items-start gap-2">
-          <p>{METER_STATUS_EXPLANATIONS[standing]}</p>
+          <p>
+            {isGood && reading !== null && isAtMinimum(reading)
+              ? ZERO_REJECTED_CAUSE
+              : METER_STATUS_EXPLANATIONS[standing]}
+          </p>
           {error !== null && needsAttention(standing) && <p className="break-words text-muted">{error}</p>}
           {standing === "needs_review" && (
             <ButtonLink size="sm" href="/ops/reviews">
