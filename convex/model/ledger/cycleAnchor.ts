@@ -1,6 +1,6 @@
 import { cycleAt } from "../../../lib/rules/billing/cycle";
 import { FACT_FRESH_MS } from "../../../lib/rules/inbox/facts";
-import { hasTrialLength, sequenceOf } from "../../../lib/rules/metering/provider-period";
+import { hasTrialLength, HIDDEN_TRIAL_MS_MAX, sequenceOf } from "../../../lib/rules/metering/provider-period";
 import { CYCLE_MISMATCH_MS_MAX } from "../../../lib/rules/metering/report-state";
 import { DAY_MS } from "../../../lib/shared/durations";
 import { internal } from "../../_generated/api";
@@ -20,9 +20,6 @@ import { findAgreement, metersOfAccount, reportStateOf } from "./meterState";
  * usage has no agreement, and is not reported, until the provider has been read. The reporter retries that read until
  * it succeeds.
  */
-
-/** The end of a longer trial is left to the drift check, which saves a daily request for most meters. */
-const HIDDEN_TRIAL_MS_MAX = 92 * DAY_MS;
 
 type Anchor = Pick<Doc<"accounts">, "cycleAnchorMs" | "cycleAnchorSource" | "cycleAnchorFrozenAtMs">;
 

@@ -2,6 +2,7 @@ import { type Infer, v } from "convex/values";
 
 import { hasExternalProvider } from "../../../lib/rules/billing/provider";
 import { meterOpenTimeMs, type ReportDestination } from "../../../lib/rules/metering/report";
+import { HIDDEN_TRIAL_MS_MAX } from "../../../lib/rules/metering/provider-period";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { providerValidator } from "../../../lib/rules/gate/validators";
@@ -20,6 +21,7 @@ export const meterReportingContextValidator = v.object({
   cycleEndMs: v.number(),
   closesAtMs: v.number(),
   hasBegun: v.boolean(),
+  mayBeInTrial: v.optional(v.boolean()),
 });
 export type MeterReportingContext = Infer<typeof meterReportingContextValidator>;
 
@@ -32,7 +34,17 @@ export async function loadMeterReportingContext(
   const closesAtMs = await meterClosesAtMs(ctx, meter);
   const provider = await providerOfMeter(ctx, meter, account);
   const hasBegun = (await reportStateOf(ctx, meterId)).confirmed !== null;
-  const span = { cycle, cycleStartMs, cycleEndMs, closesAtMs, hasBegun };
+  const agreement = hasBegun || agreementId === null ? null : await findAgreement(ctx, agreementId);
+  const { startMs = 0, endMs } = agreement?.period ?? {};
+  const mayBeInTrial = endMs === null && cycleStartMs - startMs < HIDDEN_TRIAL_MS_MAX;
+  const span = {
+    cycle,
+    cycleStartMs,
+    cycleEndMs,
+    closesAtMs,
+    hasBegun,
+    ...(mayBeInTrial && { mayBeInTrial }),
+  };
   return { meterId, accountId, provider, agreementId, feature, ...span };
 }
 

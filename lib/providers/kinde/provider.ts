@@ -1,4 +1,5 @@
 import {
+  type DeferredTotal,
   type EarlierTotal,
   type LimitProvider,
   type MeterFailure,
@@ -86,7 +87,8 @@ export function kindeProvider(client: KindeClient, { customerIdOf }: KindeProvid
       const period = meter.hasBegun ? null : await checkPeriod(meter);
       if (period?.kind === "deferred" || period?.kind === "failed") return period;
       const result = await client.readMeter({ agreementId, featureKey });
-      return result.kind === "failed" ? meterFailure(result) : readOf(currentCycleTotalOf(result));
+      if (result.kind === "failed") return meterFailure(result);
+      return waitForTrial(result, meter) ?? readOf(currentCycleTotalOf(result));
     },
 
     async readClosedTotal(meter) {
@@ -121,10 +123,16 @@ async function checkCycleStarted(
   client: KindeClient,
   address: MeterAddress,
   meter: MeterRef,
-): Promise<MeterFailure | null> {
+): Promise<MeterFailure | DeferredTotal | null> {
   const result = await client.readMeter(address);
   if (result.kind === "failed") return result.code === "forbidden" ? null : meterFailure(result);
-  return hasEarlierCycle(result, meter) ? cycleNotStarted(meter) : null;
+  return waitForTrial(result, meter) ?? (hasEarlierCycle(result, meter) ? cycleNotStarted(meter) : null);
+}
+
+/** A trial can last for weeks, so waiting for its end is no failure. Each wait is as long as the cycle so far. */
+function waitForTrial(read: FetchedMeter, meter: MeterRef): DeferredTotal | null {
+  if (!meter.mayBeInTrial || !hasEarlierCycle(read, meter)) return null;
+  return { kind: "deferred", untilMs: 2 * read.sentAtMs - meter.cycleStartMs };
 }
 
 function hasEarlierCycle({ records }: FetchedMeter, { cycleStartMs }: MeterRef): boolean {

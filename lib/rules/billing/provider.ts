@@ -62,6 +62,8 @@ export interface MeterRef {
    * cycle.
    */
   readonly hasBegun: boolean;
+  /** Set if the cycle may have begun during a trial that has no period, so that the provider's cycle has not changed. */
+  readonly mayBeInTrial?: boolean;
 }
 
 /** The account has no meter to write or read. This is not a failure, and it lasts until the account changes. */

@@ -6,6 +6,9 @@ import { CYCLE_MISMATCH_MS_MAX } from "./report-state.ts";
 const MONTHS_BETWEEN_LEAP_DAYS = 48;
 const DAYS_PER_YEAR = 365;
 
+/** The end of a longer trial is left to the drift check, which saves a daily request for most meters. */
+export const HIDDEN_TRIAL_MS_MAX: number = 92 * DAY_MS;
+
 /**
  * How to make the cycles end with the provider's periods. "restart" starts a cycle where the period began. If a
  * cycle has started then or since, "shorten" ends that one with the period, because its name is already on budgets and entries.

@@ -12,7 +12,7 @@ import type { Customer } from "./provider.ts";
 import { SumsByKey } from "./sums.ts";
 import { hasOnlyUnbillableUsage } from "./unknown-agreements.ts";
 import { checkClickRefunds } from "./click-refunds.ts";
-import { checkKindeSwitch } from "./kinde-switch.ts";
+import { checkKindeSwitch, isInHiddenTrial } from "./kinde-switch.ts";
 import { checkInvariant } from "./violation.ts";
 import type { SimulatedWorld } from "./world.ts";
 import { outboxOf, stripeUnitsOf } from "./stripe.ts";
@@ -60,9 +60,11 @@ export function checkFinalState(scene: SimulationState): void {
   const isHandedOver = ({ meterId, _creationTime }: Row): boolean =>
     outboxOf(world, meterId) !== null && world.clock.nowMs() - (_creationTime as number) < 70_000;
   none(
-    rows("marks").filter(
-      (mark) => !isAhead(mark["meterId"] as string) && !isHandedOver(mark) && !awaitsClosing(world, mark),
-    ),
+    rows("marks")
+      .filter(({ meterId }) => !isInHiddenTrial(world, meterId as string))
+      .filter(
+        (mark) => !isAhead(mark["meterId"] as string) && !isHandedOver(mark) && !awaitsClosing(world, mark),
+      ),
     "all meters are eventually reported",
   );
   none(
@@ -191,6 +193,7 @@ function checkMeter(
   // Kinde rejects a total of 0, so a meter that had usage cannot go below 1.
   const isLowest = expectedUnits === 0 && meterUnits === 1 && world.provider.find(agreementId) !== null;
   const isEqual = sentUnits === expectedUnits && (meterUnits === expectedUnits || isLowest);
+  if (sentUnits === 0 && meterUnits === 0 && isInHiddenTrial(world, id)) return;
   if (isEqual || (isClosed(world, meter) && isReviewed(world, id, ledgerUnits, sentUnits))) return;
   checkInvariant(false, "final ledger, reported and meter totals match", describe);
 }

@@ -54,6 +54,17 @@ export async function refundWholeMeter(
   world.trace.note(`all usage of ${meterId} refunded`);
 }
 
+/**
+ * Whether a meter's cycle began during a running trial for which Kinde lists no period. Nothing invoices its usage, and nothing
+ * shows that its total may replace the previous cycle's.
+ */
+export function isInHiddenTrial({ provider, checks, clock }: SimulatedWorld, meterId: string): boolean {
+  const meter = checks.mirror.rows("meters").get(meterId)!;
+  const cycleStartMs = meter["cycleStartMs"] as number;
+  const { trialStartMs = Infinity, anchorMs = 0 } = provider.find(String(meter["agreementId"])) ?? {};
+  return provider.trialPeriod === "none" && trialStartMs < cycleStartMs && clock.nowMs() < anchorMs;
+}
+
 /** Checks that no earlier total was lost or counted twice, and that no meter bills a trial's usage. */
 export function checkKindeSwitch(world: SimulatedWorld): void {
   const { provider, checks, clock, coverage } = world;

@@ -213,3 +213,17 @@ test("a trial without a period is free, even if the first list did not have its 
     usedUnits: 0,
   });
 });
+
+test("a cycle that begins during a trial without a period waits without a failure", async () => {
+  const env = { KINDE_EMULATOR_TRIAL_PERIOD: "none" };
+  const seller = await openSeller({ trialDays: 30, signUp: "2027-02-05", env });
+  await seller.link();
+  for (const date of ["2027-02-06", "2027-03-06"]) {
+    await seller.jumpTo(at(date));
+    await seller.use(1000);
+    await seller.report();
+  }
+  const reports = await seller.rows<{ state: { error: string | null } }>("reports");
+  expect(reports.map(({ state }) => state.error)).toEqual([null, null]);
+  expect([await seller.totals(), await seller.reconcile()]).toMatchObject([[1000], { status: "good" }]);
+});
