@@ -209,6 +209,11 @@ export const gateTables = {
     isUnpriced: v.optional(v.literal(true)),
     /** The cycle's included units at the admission, if a local plan had any. A later cut does not reach the job. */
     admittedIncludedUnits: v.optional(v.number()),
+    /**
+     * The `termsSinceMs` of the local plan at the admission. An edit that overlaps the admission can be dated before it,
+     * but commit after it.
+     */
+    planEditedAtMs: v.optional(v.number()),
     /** Set if the job was extended after a plan change, a first price or a change of its included units. */
     laterHolds: v.optional(
       v.object({

@@ -81,7 +81,10 @@ type HoldResult =
   | {
       readonly kind: "held";
       readonly job: Job &
-        Pick<Doc<"jobs">, "planKey" | "planSource" | "isUnpriced" | "admittedIncludedUnits">;
+        Pick<
+          Doc<"jobs">,
+          "planKey" | "planSource" | "isUnpriced" | "admittedIncludedUnits" | "planEditedAtMs"
+        >;
       readonly limit: LimitView;
     }
   | Exclude<AdmitResult, { kind: "admitted" }>;
@@ -116,6 +119,7 @@ async function holdFromQuota(
   const job = Object.assign(decision.job, {
     slices: packSlices(await unit.hold(feature, unit.cycle.name, decision.portions, metadata)),
     planKey: account.localPlanKey,
+    planEditedAtMs: (await unit.plan())?.termsSinceMs,
     planSource: planChoiceAt(account, nowMs).subscribedMeters && ("subscription" as const),
     isUnpriced: (isExternal && !(await terms.isPriced())) || undefined,
     admittedIncludedUnits: (!isExternal && terms.includedUnits) || undefined,
@@ -175,6 +179,7 @@ async function holdFromParent(
     slices: packSlices(slices),
     cycle: parent.cycle,
     planKey: parent.planKey,
+    planEditedAtMs: parent.planEditedAtMs,
     planSource: parent.planSource,
     isUnpriced: parent.isUnpriced,
     admittedIncludedUnits: parent.admittedIncludedUnits,

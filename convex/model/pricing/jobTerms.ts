@@ -37,6 +37,7 @@ export async function periodsSinceAdmission(reader: AccountReader, job: Job): Pr
   const { termsSinceMs: editedAtMs = 0, deferredAtMs } = (await reader.plan()) ?? {};
   const isUnchanged =
     Math.max(account.planChangedAtMs ?? 0, editedAtMs) < termsStartMs(job) &&
+    editedAtMs <= (job.planEditedAtMs ?? Infinity) &&
     (deferredAtMs === undefined || job.cycle === cycle.name) &&
     wasAdmittedOn(job, account.localPlanKey ?? null) &&
     job.laterHolds === undefined &&
@@ -101,9 +102,11 @@ async function readPeriods(reader: AccountReader, job: Job): Promise<Period[]> {
   // change there.
   if (!timelines.flat().some(matches))
     timelines.unshift(await termsTimeline(reader, reader.cycleAt((cycles[0] ?? reader.cycle).startMs - 1)));
+  const isUnseenEdit = ({ cause }: Period): boolean =>
+    cause?.kind === "edit" && cause.fromMs > (job.planEditedAtMs ?? Infinity);
   return periodsOfJob(timelines, {
     startedAtMs: termsStartMs(job),
     order: job.parentStart?.order ?? job._creationTime,
-    matches,
+    matches: (period) => matches(period) && !isUnseenEdit(period),
   });
 }

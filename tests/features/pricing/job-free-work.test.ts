@@ -13,6 +13,7 @@ import {
   hold,
   patchPlan,
   runStory,
+  setClockBack,
   settle,
   spendTokens,
   type Step,
@@ -244,6 +245,12 @@ const CASES: Case[] = [
     [day(30, -10), ...across(1000, patchPlan("flat", { prices: tokens("0.05") }), day(30, 10))],
     80,
     "2026-12",
+  ],
+  [
+    "an edit that is dated before the job, but follows it, leaves it free",
+    "open",
+    [day(1), ...across(500, setClockBack, patchPlan("open", priced("0.05")))],
+    0,
   ],
   [
     "a first price that leaves earlier usage free bills only a later extension",
