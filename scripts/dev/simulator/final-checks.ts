@@ -212,14 +212,16 @@ function providerUnits({ provider, checks }: SimulatedWorld, meter: MeterRow): n
   if (agreement !== null) {
     // A period that does not start with the cycle overlaps another cycle, and counts for those that wrote to it.
     const atMs = Math.max(agreement.trialStartMs ?? agreement.anchorMs, meter.cycleStartMs);
-    const isOwn = provider
-      .recordsAt(agreement, meter.feature, atMs)
-      .some(
-        ({ cycleStartMs, usedAtMs }) =>
-          cycleStartMs === meter.cycleStartMs ||
-          (usedAtMs >= meter.cycleStartMs && usedAtMs < meter.cycleEndMs),
-      );
+    const records = provider.recordsAt(agreement, meter.feature, atMs);
+    const isOwn = records.some(
+      ({ cycleStartMs, usedAtMs }) =>
+        cycleStartMs === meter.cycleStartMs ||
+        (usedAtMs >= meter.cycleStartMs && usedAtMs < meter.cycleEndMs),
+    );
     if (!isOwn) return 0;
+    // A trial is not invoiced, so a later cycle within it may replace the total that this cycle ended with.
+    if (agreement.trialStartMs !== undefined && meter.cycleEndMs < agreement.anchorMs)
+      return records.findLast(({ usedAtMs }) => usedAtMs < meter.cycleEndMs)?.totalAfterUnits ?? 0;
     return provider.totalAt(agreement, meter.feature, atMs) ?? 0;
   }
   const fixed = [...checks.mirror.rows("fixedTotals").values()].find(({ meterId }) => meterId === meter._id);
