@@ -38,6 +38,18 @@ async function expectSameBills(market: MarketName, history: History, twins: Twin
   for (const other of others) expect(billOf(other)).toEqual(billOf(first!));
 }
 
+/** A pack that is bought during a job can pay for it. This twin buys its packs first, and works at the job's start. */
+async function workAfterPacks(market: MarketName, history: History): Promise<Outcome> {
+  const startMs = instantOf(history, 0);
+  const background = backgroundOf(history).map((step, index) =>
+    step.kind === "pack" ? { ...step, atMs: Math.min(step.atMs, startMs - 1 - index) } : step,
+  );
+  const [twin] = await playTwins(market, history, [
+    { steps: [use(startMs, history.units, "job")], background },
+  ]);
+  return twin;
+}
+
 export async function bracket(market: MarketName, history: History): Promise<void> {
   const { units, during } = history;
   const instants = Array.from({ length: during.length + 2 }, (_, count) => instantOf(history, count));
@@ -48,7 +60,7 @@ export async function bracket(market: MarketName, history: History): Promise<voi
     { steps: [use(endOf(history), units, "event")], background: changes },
     ...instants.map((atMs) => twinOf(use(atMs, units, "job"))),
   ]);
-  const atStart = twins[0]!;
+  const [atStart, hasPack] = [twins[0]!, during.some(({ kind }) => kind === "pack")];
   fc.pre(didSameWork(job, atStart));
   // A job that outlasts its cycle is on the next statement, so it has that cycle's price and tiers.
   const costOf = ({ cents, pricedUnits }: Outcome): number => (job.hasOutlasted ? pricedUnits : cents);
@@ -56,12 +68,13 @@ export async function bracket(market: MarketName, history: History): Promise<voi
   if (wasFree && didSameWork(job, idle)) {
     expect(job.cents, "work that was free at its start").toBe(idle.cents);
     // A pack that is bought during the job can pay for it, as it does for any usage beyond the included units.
-    if (!during.some(({ kind }) => kind === "pack")) expect(job.prepaidUnits).toBe(idle.prepaidUnits);
+    if (!hasPack) expect(job.prepaidUnits).toBe(idle.prepaidUnits);
   }
   const costs = twins.filter((twin) => didSameWork(job, twin)).map(costOf);
   expect(costOf(job), "the dearest twin").toBeLessThanOrEqual(Math.max(...costs));
   // Such a job can also get the new plan's included units and leave them whole, as after a last-second upgrade.
   if (job.hasOutlasted) costs.push(costOf(idle) + costOf(alone));
+  if (job.hasOutlasted && hasPack) costs.push(costOf(await workAfterPacks(market, history)));
   // A job keeps the free units that it held, and the new plan prices the rest. So it can cost less than on either plan,
   // but it must pay for as many units as at its start.
   const paidAtStart = billedUnitsOf(atStart) - billedUnitsOf(idle);
