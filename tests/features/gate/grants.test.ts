@@ -69,12 +69,15 @@ test("large concurrent holds do not bill a customer who stays within the include
   expect(await usage()).toMatchObject({ included: { units: 1000, usedUnits: 200 } });
 });
 
-test("a job gets the included units of its settlement", async () => {
+test.each([
+  ["keeps its 1,000 included units after a cut to 300", 300, { units: 200, includedUnits: 1000 }],
+  ["gets the included units of a raise to 1,100", 1100, { units: 100, includedUnits: 1100 }],
+])("a running job of 1,200 %s", async (_name, tokens, expected) => {
   const { hold, settle, line, service } = await openPricedProduct(withIncluded);
   const job = await hold(1200);
-  await service("PUT /customers/acme", { included: { tokens: 300 } });
+  await service("PUT /customers/acme", { included: { tokens } });
   await settle(job, 1200);
-  expect(await line()).toMatchObject({ units: 900, includedUnits: 300 });
+  expect(await line()).toMatchObject(expected);
 });
 
 test("a hold outlives its grant, and the units that it releases expire", async () => {
