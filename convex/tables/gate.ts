@@ -63,8 +63,8 @@ export const gateTables = {
     ...unbilledFields,
     /** The sum of its entries' `keptFreeUnits`. They are part of `includedUnits`, but spend no plan's included units. */
     keptFreeUnits: v.optional(v.number()),
-    /** The sum of its entries' `keptTierUnits`, so that two jobs cannot keep the same free tier. */
-    keptTierUnits: v.optional(v.number()),
+    /** The sum of its entries' `keptTier` by plan, so that two jobs cannot keep the same free tier. */
+    keptTierUnits: v.optional(v.record(v.string(), v.number())),
     /** Usage per day, summed from the `day` field of its entries. Daily units are part of `includedUnits`. */
     days: v.optional(v.array(dayUsageValidator)),
     /** Unused included units that rolled over from earlier cycles. Written by model/gate/rollover.ts. */
@@ -207,8 +207,9 @@ export const gateTables = {
      * prices. It is removed when the job ends, unless the job expired and can still report late usage.
      */
     isUnpriced: v.optional(v.literal(true)),
-    /** The cycle's included units at the admission, if a local plan had any. A later cut does not reach the job. */
+    /** The cycle's and the day's included units at the admission, if a local plan had any. A later cut does not reach the job. */
     admittedIncludedUnits: v.optional(v.number()),
+    admittedDailyUnits: v.optional(v.number()),
     /**
      * The `termsSinceMs` of the local plan at the admission. An edit that overlaps the admission can be dated before it,
      * but commit after it.
@@ -227,6 +228,8 @@ export const gateTables = {
         pricedBy: v.optional(v.string()),
         /** The cycle's included units at that time. */
         includedUnits: v.optional(v.number()),
+        /** The larger amounts of earlier such extensions, each with the size that the hold had reached under it. */
+        beforeCuts: v.optional(v.array(v.object({ includedUnits: v.number(), untilUnits: v.number() }))),
       }),
     ),
     /** The built-in worker's next step for this job, while one is scheduled. */

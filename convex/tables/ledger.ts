@@ -129,7 +129,7 @@ export const ledgerTables = {
     ...unbilledFields,
     /** The parts of `includedUnits` that a job kept across a plan change. See `KeptParts` in lib/rules/ledger/parts.ts. */
     keptFreeUnits: v.optional(v.number()),
-    keptTierUnits: v.optional(v.number()),
+    keptTier: v.optional(v.object({ planKey: v.string(), units: v.number() })),
     keptIncludedUnits: v.optional(v.number()),
     /** The entry's contribution to its day's usage. Set only under a plan with included units per day. */
     day: v.optional(dayUsageValidator),

@@ -83,7 +83,12 @@ type HoldResult =
       readonly job: Job &
         Pick<
           Doc<"jobs">,
-          "planKey" | "planSource" | "isUnpriced" | "admittedIncludedUnits" | "planEditedAtMs"
+          | "planKey"
+          | "planSource"
+          | "isUnpriced"
+          | "admittedIncludedUnits"
+          | "admittedDailyUnits"
+          | "planEditedAtMs"
         >;
       readonly limit: LimitView;
     }
@@ -123,6 +128,7 @@ async function holdFromQuota(
     planSource: planChoiceAt(account, nowMs).subscribedMeters && ("subscription" as const),
     isUnpriced: (isExternal && !(await terms.isPriced())) || undefined,
     admittedIncludedUnits: (!isExternal && terms.includedUnits) || undefined,
+    admittedDailyUnits: terms.dailyUnits,
   });
   unit.countJob(decision.rate, !(await awaitsProvider(unit, feature)));
   return { kind: "held", job, limit: decision.limit };
@@ -183,6 +189,7 @@ async function holdFromParent(
     planSource: parent.planSource,
     isUnpriced: parent.isUnpriced,
     admittedIncludedUnits: parent.admittedIncludedUnits,
+    admittedDailyUnits: parent.admittedDailyUnits,
     admittedLimitUnits: parent.admittedLimitUnits,
     parentStart: { atMs: parent.startedAtMs, order: parent._creationTime },
   });

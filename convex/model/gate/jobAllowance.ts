@@ -25,22 +25,24 @@ export interface Allowance {
   readonly freeUnits: number;
 }
 
-/** Returns a job's allowance in a timeline period of its first plan, if that had at least `leastIncludedUnits`. */
+/** Returns a job's allowance in a timeline period of its first plan, with at least the `least` included units. */
 export async function allowanceIn(
   state: GateState,
   job: Job,
   period: Period,
-  leastIncludedUnits: number = 0,
+  least: Pick<Job, "admittedIncludedUnits" | "admittedDailyUnits"> = {},
 ): Promise<Allowance> {
-  const listed = await jobTermsOn(state, job, period);
-  const terms =
-    leastIncludedUnits > (listed.includedUnits ?? 0)
-      ? { ...listed, includedUnits: leastIncludedUnits, listsIncluded: true }
-      : listed;
+  const { admittedIncludedUnits = 0, admittedDailyUnits = 0 } = least;
+  let terms = await jobTermsOn(state, job, period);
+  if (admittedIncludedUnits > (terms.includedUnits ?? 0))
+    terms = { ...terms, includedUnits: admittedIncludedUnits, listsIncluded: true };
+  if (admittedDailyUnits > (terms.dailyUnits ?? 0))
+    terms = { ...terms, dailyUnits: admittedDailyUnits, listsIncluded: true };
   const wasFree =
     terms.isZeroPriced || !(await isPriced(state, job.feature, termsStartMs(job), period.terms));
   const includedUnits = await includedLeft(state, terms);
-  const { keptTierUnits = 0 } = await state.budget(job.feature, job.cycle);
+  const budget = await state.budget(job.feature, job.cycle);
+  const keptTierUnits = getOwnProperty(budget.keptTierUnits, terms.planKey ?? "") ?? 0;
   const furtherUnits = wasFree
     ? await unpricedLeft(state, job, terms)
     : Math.max(0, (await freeTierLeft(state, terms)) - keptTierUnits);

@@ -20,9 +20,8 @@ export interface HeldUsage {
   readonly laterFreeUnits: number;
   /** The last local plan that held some of `laterFreeUnits`. */
   readonly freeBy: string | undefined;
-  /** The usage that was held after a plan change at a price, and the cycle's included units at that time. */
-  readonly laterPricedUnits: number;
-  readonly laterIncludedUnits: number;
+  /** For each amount of the cycle's included units, the usage that had been held at a price after a plan change by then. */
+  readonly laterPriced: readonly { readonly units: number; readonly includedUnits: number }[];
   /** If some of the usage was held after a plan change at a price, the plan or billing agreement that held it. */
   readonly pricedBy: string | undefined;
 }
@@ -47,12 +46,24 @@ export async function laterHoldsAfter(
     return { ...later, freeUnits: later.freeUnits + heldUnits, freeBy: terms.planKey ?? undefined };
   }
   const pricedBy = isExternal ? agreementAt(await state.agreements(), state.nowMs) : terms.planKey;
-  return { ...later, pricedBy: pricedBy ?? undefined, includedUnits: terms.includedUnits ?? undefined };
+  const { includedUnits = 0, beforeCuts } = job.laterHolds ?? {};
+  const cut = { includedUnits, untilUnits: wholeHoldUnits(job) };
+  return {
+    ...later,
+    pricedBy: pricedBy ?? undefined,
+    includedUnits: terms.includedUnits ?? undefined,
+    beforeCuts: (terms.includedUnits ?? 0) < includedUnits ? [...(beforeCuts ?? []), cut] : beforeCuts,
+  };
 }
 
-/** Whether the job's plan had a price and the same included units when it admitted the job. */
-async function hasSameOffer(state: GateState, job: Job, { includedUnits }: Terms): Promise<boolean> {
+/** Whether the job's plan had a price and the same included units when it admitted the job, and no more daily units. */
+async function hasSameOffer(
+  state: GateState,
+  job: Job,
+  { includedUnits, dailyUnits = 0 }: Terms,
+): Promise<boolean> {
   if ((includedUnits ?? 0) !== (job.admittedIncludedUnits ?? 0)) return false;
+  if (dailyUnits < (job.admittedDailyUnits ?? 0)) return false;
   return await (await termsAt(state, job.feature, job.startedAtMs)).isPriced();
 }
 
@@ -64,14 +75,17 @@ export async function heldUsageOf({ ctx }: GateState, job: Job, units: number): 
   // A run's total already has the usage of an ended child.
   const fromUnits = (children?.usedUnits ?? 0) + (job.parentJobId ? 0 : ownUnits);
   const unitsBelow = (bound: number): number => Math.max(0, Math.min(units, bound - fromUnits));
+  const amounts = [...(laterHolds?.beforeCuts ?? []), { includedUnits, untilUnits: Infinity }];
   const { taken } = splitSlices(splitSlices(slicesOf(job), ownUnits).rest, unitsBelow(firstUnits));
   return {
     firstUnits: sumSlices(taken).budget.heldUnits,
     isExtended: unitsBelow(firstUnits) < units,
     laterFreeUnits: unitsBelow(firstUnits + freeUnits) - unitsBelow(firstUnits),
     freeBy,
-    laterPricedUnits: units - unitsBelow(firstUnits + freeUnits),
-    laterIncludedUnits: includedUnits,
+    laterPriced: amounts.map((amount) => ({
+      units: unitsBelow(amount.untilUnits) - unitsBelow(firstUnits + freeUnits),
+      includedUnits: amount.includedUnits,
+    })),
     pricedBy: unitsBelow(firstUnits) < units ? pricedBy : undefined,
   };
 }

@@ -43,32 +43,44 @@ export async function termsOfJob(
 
   // An edit does not take free units from the job either, unless it also reprices the usage before it.
   const start = periods[0] === plans[0] || (await isRepriced(state, job, periods[0])) ? plans[0] : periods[0];
-  const admitted = await allowanceIn(state, job, start, job.admittedIncludedUnits);
+  const admitted = await allowanceIn(state, job, start, job);
   const latest = await allowanceIn(state, job, plans[0]);
   const isCut = latest.freeUnits < Math.min(held.firstUnits, admitted.freeUnits);
   if (!isCut && !held.isExtended && plans.length === 1) return await billingTermsOf(state, job, work);
   const first = isCut ? admitted : latest;
   const freeUnits = Math.min(held.firstUnits, first.freeUnits);
   const coveredUnits = first.wasFree ? freeUnits : first.freeUnits;
-  if (!held.isExtended && coveredUnits > 0 && coveredUnits >= work.unpaidUnits)
+  // The job cannot stay on an older version of the current plan, whose statement line later edits and usage would reach.
+  const hasLeft = plans.length > 1 || first.terms.planKey === null;
+  if (hasLeft && !held.isExtended && coveredUnits > 0 && coveredUnits >= work.unpaidUnits)
     return await coveringTermsOf(state, first, freeUnits, work.unpaidUnits);
 
   const includedUnits = Math.min(freeUnits, first.includedUnits);
   const furtherUnits = freeUnits - includedUnits;
   const later = await freeExtensionsOf(state, job, plans, held, includedUnits);
   const spentUnits = includedUnits + later.includedUnits;
-  // Included units can also have covered an extension on a plan with a price.
-  const laterTerms = { ...first.terms, includedUnits: held.laterIncludedUnits, dailyUnits: undefined };
-  const coveredLaterUnits = Math.min(
-    held.laterPricedUnits,
-    (await includedLeft(state, laterTerms)) - spentUnits,
-  );
   return await billingTermsOf(state, job, work, {
     freeUnits: (first.wasFree ? furtherUnits : 0) + later.freeUnits,
-    includedUnits: spentUnits + Math.max(0, coveredLaterUnits),
+    includedUnits: spentUnits + (await includedInPricedExtensions(state, first.terms, held, spentUnits)),
     dailyUnits: first.terms.dailyUnits,
     tierUnits: first.wasFree ? 0 : furtherUnits,
+    tierPlanKey: first.terms.planKey ?? undefined,
   });
+}
+
+/** Returns the included units that covered extensions on a plan with a price, beyond the job's `spentUnits`. */
+async function includedInPricedExtensions(
+  state: GateState,
+  terms: Terms,
+  { laterPriced }: HeldUsage,
+  spentUnits: number,
+): Promise<number> {
+  let coveredUnits = 0;
+  for (const { units, includedUnits } of laterPriced) {
+    const leftUnits = await includedLeft(state, { ...terms, includedUnits, dailyUnits: undefined });
+    coveredUnits = Math.max(coveredUnits, Math.min(units, leftUnits - spentUnits));
+  }
+  return coveredUnits;
 }
 
 /** Returns the terms for a job that stays on its first plan, because that plan's free units and the grants cover it. */

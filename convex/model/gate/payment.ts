@@ -204,9 +204,10 @@ export async function applyCharge(
 function keptPartsOf({ kept }: Terms, { includedUnits = 0 }: UsageParts): KeptParts {
   if (kept === undefined) return {};
   const keptFreeUnits = Math.min(includedUnits, kept.freeUnits);
+  const [planKey, units] = [kept.tierPlanKey, Math.min(keptFreeUnits, kept.tierUnits ?? 0)];
   return {
     keptFreeUnits,
-    keptTierUnits: Math.min(keptFreeUnits, kept.tierUnits ?? 0),
+    keptTier: planKey !== undefined && units > 0 ? { planKey, units } : undefined,
     keptIncludedUnits: Math.min(includedUnits - keptFreeUnits, kept.includedUnits),
   };
 }

@@ -290,7 +290,7 @@ export class GateState<Ctx extends Pick<QueryCtx, "db"> = Pick<QueryCtx, "db">> 
 
   addToBudget(
     budget: BudgetRow,
-    { units, includedUnits, prepaidUnits, keptFreeUnits, keptTierUnits }: UsageParts & KeptParts,
+    { units, includedUnits, prepaidUnits, keptFreeUnits, keptTier }: UsageParts & KeptParts,
     heldUnits: number = 0,
     day?: DayUsage,
   ): void {
@@ -301,7 +301,10 @@ export class GateState<Ctx extends Pick<QueryCtx, "db"> = Pick<QueryCtx, "db">> 
     if (prepaidUnits !== undefined) budget.prepaidUnits = (budget.prepaidUnits ?? 0) + prepaidUnits;
     if (keptFreeUnits)
       budget.keptFreeUnits = Math.max(0, (budget.keptFreeUnits ?? 0) + keptFreeUnits) || undefined;
-    if (keptTierUnits) budget.keptTierUnits = (budget.keptTierUnits ?? 0) + keptTierUnits || undefined;
+    if (keptTier !== undefined) {
+      const tierUnits = (getOwnProperty(budget.keptTierUnits, keptTier.planKey) ?? 0) + keptTier.units;
+      budget.keptTierUnits = { ...budget.keptTierUnits, [keptTier.planKey]: tierUnits };
+    }
     if (day !== undefined) budget.days = sumDays([...(budget.days ?? []), day]);
     this.changedBudgets.add(budget);
   }

@@ -164,7 +164,7 @@ async function insertEntry(
     includedUnits: entry.includedUnits || undefined,
     prepaidUnits: entry.prepaidUnits || undefined,
     keptFreeUnits: entry.keptFreeUnits || undefined,
-    keptTierUnits: entry.keptTierUnits || undefined,
+    keptTier: entry.keptTier,
     keptIncludedUnits: entry.keptIncludedUnits || undefined,
     day: entry.day,
     atMs,

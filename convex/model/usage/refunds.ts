@@ -177,7 +177,7 @@ export async function reverseEntry(
   const returned = draws.map(({ balanceId, units }) => ({ balanceId, units: -units }));
   const kept = {
     keptFreeUnits: 0 - (entry.keptFreeUnits ?? 0),
-    keptTierUnits: 0 - (entry.keptTierUnits ?? 0),
+    keptTier: entry.keptTier && { ...entry.keptTier, units: -entry.keptTier.units },
   };
   await unit.reverse(budget, key, line, { ...negateParts(parts), ...kept }, returned, day);
   await unit.tallyAcrossCycles(budget, entry.cycle, -refund.refundedUnits);

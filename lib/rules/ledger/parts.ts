@@ -15,8 +15,8 @@ export interface UsageParts extends UnbilledParts {
 export interface KeptParts {
   /** Held at no price. */
   readonly keptFreeUnits?: number;
-  /** The part of `keptFreeUnits` that was held in a price's free tiers. */
-  readonly keptTierUnits?: number;
+  /** The part of `keptFreeUnits` that was held in a plan's free tiers. */
+  readonly keptTier?: { readonly planKey: string; readonly units: number };
   /** Held in included units that the billing plan did not have. */
   readonly keptIncludedUnits?: number;
 }

@@ -24,6 +24,12 @@ import {
 /* Work that was free or paid for when it was held is not billed by a later plan, and priced work stays priced. */
 
 const priced = (price: unknown) => ({ currency: "USD", limits: tokens(null), prices: tokens(price) });
+const TIERS = {
+  tiers: [
+    { upTo: 1000, price: "0" },
+    { upTo: null, price: "0.08" },
+  ],
+};
 const PLANS = {
   flat: { currency: "USD", ...fee("30"), limits: tokens(10_000) },
   gift: { limits: tokens(null), included: tokens(1000), maxOverage: tokens(0) },
@@ -36,12 +42,8 @@ const PLANS = {
   daily: { ...priced("0.04"), includedPerDay: tokens(500) },
   small: { ...priced("0.01"), limits: tokens(2000) },
   capped: { ...priced("0.01"), maxOverage: tokens(500) },
-  tiered: priced({
-    tiers: [
-      { upTo: 1000, price: "0" },
-      { upTo: null, price: "0.08" },
-    ],
-  }),
+  tiered: priced(TIERS),
+  alsoTiered: priced(TIERS),
   prorated: { ...priced("0.03"), ...fee("50"), included: tokens(3000), prorateIncluded: true },
 };
 
@@ -82,6 +84,7 @@ const ownUnits = (units: number) => updateCustomer({ included: tokens(units) });
 const toDearAlone = switchToPlan("dear", { included: null });
 const cutIntro = patchPlan("intro", { included: tokens(100) });
 const priceFlat = patchPlan("flat", { prices: tokens("0.05"), ...FROM_NEXT_CYCLE });
+const dropTiers = patchPlan("tiered", { prices: tokens("0.08"), ...FROM_NEXT_CYCLE });
 /** Holds `units`, switches to `plan`, and settles one more unit, which an extension holds. */
 const extendedOn = (plan: string, units: number) => [
   hold(units),
@@ -209,6 +212,18 @@ const CASES: Case[] = [
 
   ["a job that free tiers cover in part keeps those units", "tiered", across(1200, toDear), 12],
   ["two jobs share the tiers", "tiered", [hold(1200), ...across(1200, toDear), settleFirst(1200)], 84],
+  [
+    "another plan's tiers are separate",
+    "tiered",
+    [...across(1200, toDear), switchToPlan("alsoTiered"), ...across(900, toDear)],
+    12,
+  ],
+  [
+    "a return does not give a second job the kept tiers",
+    "tiered",
+    [...across(1200, toDear), switchToPlan("tiered"), ...across(900, toDear)],
+    66,
+  ],
   ["they do not add to a later plan's included units", "tiered", across(1200, switchToPlan("intro")), 8],
   ["nor to the plan's own tiers", "tiered", across(1200, toDear, switchToPlan("tiered")), 16],
   [
@@ -261,17 +276,50 @@ const CASES: Case[] = [
   [
     "a deferred removal of the free tiers leaves the job free",
     "tiered",
-    [capOf(0), patchPlan("tiered", { prices: tokens("0.08"), ...FROM_NEXT_CYCLE }), ...acrossEnd(1000)],
+    [capOf(0), dropTiers, ...acrossEnd(1000)],
     0,
     "2026-12",
   ],
 
+  ["and keeps them for a larger job", "tiered", [dropTiers, ...acrossEnd(1001)], 0.08, "2026-12"],
   [
-    "and keeps them for a larger job",
+    "the new cycle's usage does not take those tiers",
     "tiered",
-    [patchPlan("tiered", { prices: tokens("0.08"), ...FROM_NEXT_CYCLE }), ...acrossEnd(1001)],
-    0.08,
+    [dropTiers, day(30, -10), ...across(1000, day(30, 10), spendTokens(1000))],
+    80,
     "2026-12",
+  ],
+  [
+    "a later price edit does not reach a job that stayed free",
+    "flat",
+    [priceFlat, ...acrossEnd(8000), day(31), patchPlan("flat", { prices: tokens("0.04") })],
+    30,
+    "2026-12",
+  ],
+  [
+    "nor one that kept its tiers",
+    "tiered",
+    [dropTiers, ...acrossEnd(1000), day(31), patchPlan("tiered", { prices: tokens("0.07") })],
+    0,
+    "2026-12",
+  ],
+  [
+    "a refund after a cut frees no more than the smaller amount",
+    "intro",
+    [...across(500, cutIntro), spendTokens(500), refundJob],
+    16,
+  ],
+  [
+    "daily units stay with a job through an edit that also changes the price",
+    "daily",
+    [capOf(0), ...across(500, patchPlan("daily", { includedPerDay: tokens(100), prices: tokens("0.03") }))],
+    0,
+  ],
+  [
+    "and through a correction",
+    "dear",
+    [capOf(0), switchToPlan("daily"), ...across(500, switchToPlan("dear", { correct: true }))],
+    0,
   ],
   [
     "a correction takes no job past a spending cap",
@@ -312,6 +360,18 @@ const CASES: Case[] = [
     "intro",
     [hold(100), cutIntro, extend(400), settle(500)],
     16,
+  ],
+  [
+    "so has one after a cut of the daily units",
+    "daily",
+    [hold(100), patchPlan("daily", { includedPerDay: tokens(100) }), extend(400), settle(500)],
+    16,
+  ],
+  [
+    "a later extension leaves an earlier one its included units",
+    "free",
+    [hold(100), switchToPlan("intro"), extend(400), toDear, extend(100), settle(600)],
+    6,
   ],
   [
     "an extension keeps the included units that it held",
@@ -465,4 +525,25 @@ test.each([
   await shop.days(32);
   expect(shop.stripe.invoices.map(({ total }) => total)).toEqual([2000, 2000]);
   expect(await shop.reviews()).toEqual([]);
+});
+
+test("a review corrects Stripe's invoice for a job that the new plan had no room for", async () => {
+  const shop = await openStripeShop();
+  const tight = { ...priced("0.05"), ...fee("40"), included: tokens(1000), maxOverage: tokens(500) };
+  await shop.ok(shop.operator("PUT /plans/tight", { name: "Tight", ...tight }));
+  await shop.ok(shop.operator("PUT /plans/cheap", { name: "Cheap", ...PLANS.cheap }));
+  await shop.ok(shop.operator("POST /plans/tight/stripe-sync"));
+  const { own, put, subscribe } = await shop.signUp();
+  await put({ plan: "cheap" });
+  await shop.days(1);
+  const { job } = await own("POST /jobs", { key: "large", units: 5000 });
+  await shop.tick(1000);
+  await subscribe("tight");
+  await shop.deliver();
+  await own(`POST /jobs/${job.id}/settle`, { outcome: "completed", usedUnits: 5000 });
+  await shop.report();
+  await shop.days(34);
+  expect(await shop.reviews()).toMatchObject([
+    { kind: "stripe_invoice_differs", correction: { amount: "-200.00" } },
+  ]);
 });

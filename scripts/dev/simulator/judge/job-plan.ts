@@ -57,10 +57,14 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
     ({ plan }, index, all) => index + 1 < all.length && plan?.key !== all[index + 1]!.plan?.key,
   );
 
+  const perDayOf = ({ plan }: Terms): number => plan?.includedPerDay?.[feature] ?? 0;
   const movedAt = holds.findIndex(
     ({ terms, costsMoney, includedUnits }) =>
       terms.plan?.key !== admitted.terms.plan?.key ||
-      (costsMoney && (!admitted.costsMoney || includedUnits !== admitted.includedUnits)),
+      (costsMoney &&
+        (!admitted.costsMoney ||
+          includedUnits !== admitted.includedUnits ||
+          perDayOf(terms) < perDayOf(admitted.terms))),
   );
   const [early, later] = movedAt < 0 ? [holds, []] : [holds.slice(0, movedAt), holds.slice(movedAt)];
   const laterUnits = Math.max(0, units - sumHeldUnits(early));
@@ -70,7 +74,11 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
     stripeCustomerId: null,
   });
   const start = price && price !== featurePriceOf(original.plan, feature) ? (left[0] ?? now) : original;
-  const whenHeld = allowanceOf(bill, job, onPlan(bill, job, start, 0, admitted.includedUnits));
+  const whenHeld = allowanceOf(
+    bill,
+    job,
+    onPlan(bill, job, start, 0, admitted.includedUnits, perDayOf(admitted.terms)),
+  );
   const whenLeft = allowanceOf(bill, job, onPlan(bill, job, left[0] ?? now));
   const earlyUnits = budgetUnitsAmong(early, units);
   const isCut = whenLeft.allowedUnits < Math.min(earlyUnits, whenHeld.allowedUnits);
@@ -78,7 +86,8 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
   const { first, wasFree, allowedUnits } = isCut ? whenHeld : whenLeft;
   const freeUnits = Math.min(allowedUnits, earlyUnits);
 
-  if (laterUnits === 0 && wasFree && freeUnits > 0 && freeUnits + prepaidUnits >= units) {
+  const canStay = laterUnits === 0 && (left.length > 0 || first.terms.plan === null);
+  if (canStay && wasFree && freeUnits > 0 && freeUnits + prepaidUnits >= units) {
     const usedUnits = spent.of(`used ${feature} ${budgetCycle}`);
     const limitUnits =
       first.terms.plan?.maxOverage?.[feature] === undefined
@@ -93,7 +102,7 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
       },
     };
   }
-  if (laterUnits === 0 && !wasFree && first.includedLeft > 0 && first.includedLeft + prepaidUnits >= units)
+  if (canStay && !wasFree && first.includedLeft > 0 && first.includedLeft + prepaidUnits >= units)
     return first;
 
   const freeLater = later.filter((hold) => !hold.costsMoney && sumHeldUnits([hold], null) > 0);
@@ -108,17 +117,23 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
     extended ? unpricedLeft(bill, job, extended) : Infinity,
   );
   const started = timeline.cycleNamed(budgetCycle);
-  const boughtLater = later.findLast(({ costsMoney }) => costsMoney)?.includedUnits ?? 0;
-  const { included = 0 } = bill.capacity.of(feature, started, first.terms, atMs, {
-    bought: boughtLater - timeline.addOns.unitsOf(feature, started),
-    perDay: undefined,
-    rolls: timeline.lastOf(started).plan?.rollover?.[feature] !== undefined,
-  });
-  const unspentUnits = included - bill.capacity.givenOfCycle(feature, budgetCycle);
   const spentUnits = firstIncluded + laterIncluded;
+  // Each priced extension's included units cover the job up to that extension, and the last one's cover all of it.
+  const priced = later.filter(({ costsMoney }) => costsMoney);
+  const coveredUnits = [0, ...priced.map(({ includedUnits }) => includedUnits)].map((bought, index) => {
+    const { included = 0 } = bill.capacity.of(feature, started, first.terms, atMs, {
+      bought: bought - timeline.addOns.unitsOf(feature, started),
+      perDay: undefined,
+      rolls: timeline.lastOf(started).plan?.rollover?.[feature] !== undefined,
+    });
+    const next = priced[index];
+    const untilUnits = next === undefined ? Infinity : sumHeldUnits(later.slice(0, later.indexOf(next)));
+    const unspentUnits = included - bill.capacity.givenOfCycle(feature, budgetCycle);
+    return Math.min(unspentUnits, spentUnits + Math.min(laterUnits, untilUnits) - heldUnits);
+  });
   return lastSellerOf(bill, job, left, laterUnits > 0 ? later : [], {
     freeUnits: freeUnits - firstIncluded + laterFree,
-    includedUnits: Math.max(spentUnits, Math.min(unspentUnits, spentUnits + laterUnits - heldUnits)),
+    includedUnits: Math.max(spentUnits, ...coveredUnits),
     daily: first.room,
   });
 }
@@ -205,6 +220,7 @@ function onPlan(
   billed: Terms,
   keptUnits = 0,
   leastIncludedUnits = 0,
+  leastPerDay = 0,
 ): JobOnPlan {
   const { feature, budgetCycle } = holds[0]!;
   const line = { ...timeline.lineOf(timeline.current, feature, atMs), terms: billed };
@@ -231,8 +247,9 @@ function onPlan(
     amounts.push(leastBought);
     terms.own = { ...terms.own, included: { [feature]: leastBought } };
   }
+  const perDay = (isLaterPlan ? timeline.lastOf(started) : billed).plan?.includedPerDay?.[feature];
   const room = capacity.of(feature, started, terms, atMs, {
-    perDay: (isLaterPlan ? timeline.lastOf(started) : billed).plan?.includedPerDay?.[feature],
+    perDay: leastPerDay > (perDay ?? 0) ? leastPerDay : perDay,
     bought: amounts.length === 0 ? undefined : Math.max(...amounts),
     keptUnits,
     rolls: timeline.lastOf(started).plan?.rollover?.[feature] !== undefined,
