@@ -2,6 +2,7 @@ import { stream } from "convex-helpers/server/stream";
 import { type Infer, v } from "convex/values";
 import { FEATURE_CLICKS } from "../../../lib/rules/billing/features";
 import { must } from "../../../lib/shared/assert";
+import { HOUR_MS } from "../../../lib/shared/durations";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { readBoundedPage } from "../../lib/pagination";
@@ -54,7 +55,8 @@ export async function readBilledClicks(
   position: ClickPosition,
   clicksMax: number = ROWS_READ_MAX,
 ): Promise<{ clicks: BilledClick[]; next: ClickPosition | null }> {
-  const { accountId, fromMs, toMs } = selection;
+  const { accountId } = selection;
+  const { fromMs, toMs } = await narrowPeriod(ctx, selection, position);
   const cycle = position.cursor === null ? await nextCycle(ctx, accountId, position.cycle) : position.cycle;
   if (cycle === null || fromMs >= toMs) return { clicks: [], next: null };
   const clicks = stream(ctx.db, schema)
@@ -71,6 +73,50 @@ export async function readBilledClicks(
   const size = { numItems: clicksMax, maximumRowsRead: ROWS_READ_MAX };
   const { rows, cursor } = await readBoundedPage(clicks, { ...size, cursor: position.cursor });
   return { clicks: rows, next: { cycle, cursor } };
+}
+
+/** Narrows a period to the hours in which the link had clicks, so that a search skips the account's other history. */
+async function narrowPeriod(
+  ctx: Reader,
+  { accountId, linkId, fromMs, toMs }: ClickSelection,
+  { cursor }: ClickPosition,
+): Promise<{ fromMs: number; toMs: number }> {
+  const edgeMs = async (order: "asc" | "desc"): Promise<number | undefined> => {
+    const hours = ctx.db.query("linkStats").withIndex("by_link_hour", (q) =>
+      q
+        .eq("linkId", linkId)
+        .gt("hourMs", fromMs - HOUR_MS)
+        .lt("hourMs", toMs),
+    );
+    return (await hours.order(order).first())?.hourMs;
+  };
+  const [firstHourMs = Infinity, lastHourMs = -Infinity] = [await edgeMs("asc"), await edgeMs("desc")];
+  // A cursor is already past the start.
+  const earliestMs = cursor === null ? await earliestClickSinceCreationMs(ctx, accountId, linkId) : 0;
+  return { fromMs: Math.max(fromMs, firstHourMs, earliestMs), toMs: Math.min(toMs, lastHourMs + HOUR_MS) };
+}
+
+/**
+ * Returns the earliest time of the clicks that the account has recorded since it created the link, or 0 if they exceed
+ * a page. The link's creation time would not do, because a web server's clock can be behind.
+ */
+async function earliestClickSinceCreationMs(
+  ctx: Reader,
+  accountId: Id<"accounts">,
+  linkId: Id<"links">,
+): Promise<number> {
+  const { _creationTime } = must(await ctx.db.get(linkId), `link ${linkId} is missing`);
+  const rows = await ctx.db
+    .query("entries")
+    .withIndex("by_account_feature_budgetCycle", (q) =>
+      q
+        .eq("accountId", accountId)
+        .eq("feature", FEATURE_CLICKS)
+        .eq("budgetCycle", null)
+        .gte("_creationTime", _creationTime),
+    )
+    .take(ROWS_READ_MAX + 1);
+  return rows.length > ROWS_READ_MAX ? 0 : Math.min(...rows.map(({ atMs }) => atMs));
 }
 
 async function nextCycle(ctx: Reader, accountId: Id<"accounts">, after: string): Promise<string | null> {

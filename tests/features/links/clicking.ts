@@ -1,4 +1,5 @@
-import { expect } from "vitest";
+import { expect, vi } from "vitest";
+import { LimitCounters } from "../../../lib/local-convex/limits.ts";
 import { CLICKS_PER_BATCH_MAX } from "../../../lib/rules/links/click.ts";
 import { SERVER_SECRET } from "../../helpers/backend.ts";
 
@@ -32,4 +33,14 @@ export async function recordClicks(
     });
   }
   return clicks.map(({ key }) => key);
+}
+
+export async function countDocumentsRead(work: () => Promise<unknown>) {
+  const reads = vi.spyOn(LimitCounters.prototype, "countRead");
+  try {
+    await work();
+    return reads.mock.calls.length;
+  } finally {
+    reads.mockRestore();
+  }
 }

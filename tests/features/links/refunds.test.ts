@@ -9,7 +9,7 @@ import { sizeForRun } from "../../helpers/size.ts";
 import { openStripeShop } from "../../helpers/stripe-shop.ts";
 import { operatorCaller } from "../../helpers/tenant.ts";
 import { openArchive } from "../archive/archive-world.ts";
-import { recordClicks } from "./clicking.ts";
+import { countDocumentsRead, recordClicks } from "./clicking.ts";
 
 const target = "https://example.com/";
 const planAt = (clicks: unknown) => ({
@@ -97,6 +97,28 @@ test.each([
   expect(await refund(period)).toMatchObject(refunded(units));
   expect([await count(period), await total()]).toEqual([0, `${723 - units}.00`]);
   expect(await refund()).toMatchObject(refunded(123, 123 - units));
+});
+
+test.each([
+  ["a new link, right after them", 0, "before"],
+  ["an older link, in an hour after them", HOUR_MS, "before"],
+  ["an older link, in an hour before them", HOUR_MS, "after"],
+])("a refund does not read 2,000 other clicks for %s", async (_title, gapMs, others) => {
+  const { acme, backend, click, count, linkId: busyId } = await setUp();
+  const addLink = async () => (await acme("POST /links", { target })).link.id;
+  const olderId = await addLink();
+  if (others === "before") await click(2000);
+  await backend.advanceMs(gapMs + MINUTE_MS);
+  const linkId = gapMs === 0 ? await addLink() : olderId;
+  // The web server's clock is behind, so the clicks are dated before a new link's creation.
+  await recordClicks(backend, linkId, 10, { atMs: backend.nowMs() - 5000 });
+  await backend.advanceMs(gapMs);
+  if (others === "after") await recordClicks(backend, busyId, 2000);
+  const documents = await countDocumentsRead(async () => {
+    expect(await count({ linkId })).toBe(10);
+  });
+  expect(documents).toBeLessThan(1100);
+  expect(await acme("POST /usage/refunds", { linkId })).toMatchObject(refunded(10));
 });
 
 test("overlapping requests refund each click once", async () => {
