@@ -30,6 +30,7 @@ const sentClick = v.object({
   rule: v.string(),
   referrer: v.union(v.string(), v.null()),
   agent: v.union(v.string(), v.null()),
+  country: v.optional(v.union(v.string(), v.null())),
 });
 
 /**

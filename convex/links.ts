@@ -28,7 +28,7 @@ import { findConflictingLink, findVisitedLink, generateUnusedCode } from "./mode
 import { importedLinkValidator, importLink, importOutcomeValidator } from "./model/links/importLink";
 import { sumStatsByPeriod, readBreakdown } from "./model/links/stats";
 import { readSettings } from "./model/records/settings";
-import { breakdownFields } from "./tables/ledger";
+import { breakdownFields, sharesValidator } from "./tables/ledger";
 
 export const experimental_reuseContext = true;
 
@@ -235,7 +235,10 @@ export const stats = accountQuery({
 export const breakdown = accountQuery({
   scope: "links:read",
   args: { linkId: v.string() },
-  returns: v.union(v.object({ ...breakdownFields, earlierClicks: v.number() }), v.null()),
+  returns: v.union(
+    v.object({ ...breakdownFields, countries: sharesValidator, earlierClicks: v.number() }),
+    v.null(),
+  ),
   handler: async (ctx, { linkId }) => {
     const link = await findLinkOfAccount(ctx, ctx.principal.accountId, linkId);
     return link === null ? null : await readBreakdown(ctx, link._id);

@@ -17,8 +17,14 @@ import {
   verdictValidator,
 } from "./validators";
 
-const shares = v.array(v.object({ name: v.string(), clicks: v.number() }));
-export const breakdownFields = { referrers: shares, devices: shares, browsers: shares };
+export const sharesValidator = v.array(v.object({ name: v.string(), clicks: v.number() }));
+export const breakdownFields = {
+  referrers: sharesValidator,
+  devices: sharesValidator,
+  browsers: sharesValidator,
+  /** Absent until a click is recorded with `HOLDFAST_COUNTRY_HEADER` set. */
+  countries: v.optional(sharesValidator),
+};
 
 /** How far a search through an account's clicks has come. A null `cursor` means that `cycle` is finished. */
 export const clickPositionValidator = v.object({ cycle: v.string(), cursor: v.union(v.string(), v.null()) });
@@ -368,7 +374,7 @@ export const ledgerTables = {
     meters: v.array(v.object({ meterId: v.id("meters"), cycle: v.string(), atMs: v.number() })),
   }),
 
-  /** Billable clicks of a link by referrer, device and browser, in LINK_SHARDS rows. Written with the click. */
+  /** Billable clicks of a link by referrer, device, browser and country, in LINK_SHARDS rows. Written with the click. */
   linkBreakdowns: defineTable({ linkId: v.id("links"), shard: v.number(), ...breakdownFields }).index(
     "by_link_shard",
     ["linkId", "shard"],

@@ -3,6 +3,7 @@ import { configuredKindePlans } from "../providers/kinde/plans.ts";
 import { shortLinkSettingsOf } from "../rules/links/short-links.ts";
 import { gatewaySettingsOf } from "./gateway/settings.ts";
 import { modelProblems } from "./model-jobs/settings.ts";
+import { countryHeaderError } from "./redirect/country-header.ts";
 import { readThrottleSettings } from "./redirect/throttle-settings.ts";
 
 /** Validates the web server's settings, other than the provider's and the inbox's. Values are never shown. */
@@ -18,6 +19,7 @@ export function serverSettingsErrors(env: Environment): SettingsError[] {
     CONVEX_URL: convexUrlError(env["CONVEX_URL"]?.trim() ?? ""),
     HOLDFAST_SERVER_SECRET: env["HOLDFAST_SERVER_SECRET"]?.trim() ? null : "is not set",
     HOLDFAST_SHORT_URL: shortUrlError(env["HOLDFAST_SHORT_URL"] ?? ""),
+    HOLDFAST_COUNTRY_HEADER: countryHeaderError(env),
     ...modelProblems(env),
     ...gatewaySettingsOf(env).problems,
   };

@@ -44,6 +44,7 @@ test.each<Partial<SupervisorOptions>>([
   for (const [variable, value] of [
     ["HOLDFAST_CLIENT_CLICKS_PER_HOUR", "10,000"],
     ["HOLDFAST_CLICK_EXEMPT_ADDRESSES", "office"],
+    ["HOLDFAST_COUNTRY_HEADER", "CF-IPCountry: DE"],
     ["HOLDFAST_MODEL_URL", "llama"],
     ["HOLDFAST_GATEWAY_CUSTOMER_HEADER", "authorization"],
     ["HOLDFAST_CURRENCY", "dollars"],

@@ -60,7 +60,7 @@ export async function countClicks(
     shard,
     entries.map(({ atMs, origin }) => ({ atMs, class: origin.class, count: 1 })),
   );
-  const billed = entries.filter(({ units }) => units > 0).map(({ origin }) => origin);
+  const billed = clicks.filter((_, index) => entries[index]?.units === 1);
   if (billed.length > 0) await addBreakdown(ctx, linkId, shard, breakdownOf(billed));
   return entries;
 }

@@ -1,4 +1,4 @@
-import { type Breakdown, mergeBreakdowns } from "../../../lib/rules/links/breakdown";
+import { type Breakdown, countriesOf, mergeBreakdowns } from "../../../lib/rules/links/breakdown";
 import type { StatsClass } from "../../../lib/rules/links/classify";
 import { HOUR_MS } from "../../../lib/shared/durations";
 import type { Doc, Id } from "../../_generated/dataModel";
@@ -81,7 +81,7 @@ export async function addBreakdown(
 export async function readBreakdown(
   ctx: Pick<QueryCtx, "db">,
   linkId: Id<"links">,
-): Promise<Breakdown & { earlierClicks: number }> {
+): Promise<Required<Breakdown> & { earlierClicks: number }> {
   const breakdown = mergeBreakdowns(
     await ctx.db
       .query("linkBreakdowns")
@@ -91,5 +91,6 @@ export async function readBreakdown(
   const covered = breakdown.devices.reduce((sum, { clicks }) => sum + clicks, 0);
   // The breakdown keeps refunded clicks, because it has merged its small sources and cannot subtract from them.
   const { billedUnits, refundedUnits } = await clickTotalsOf(ctx, linkId);
-  return { ...breakdown, earlierClicks: billedUnits + refundedUnits - covered };
+  const countries = countriesOf(breakdown, covered);
+  return { ...breakdown, countries, earlierClicks: billedUnits + refundedUnits - covered };
 }

@@ -8,7 +8,8 @@ export interface BreakdownRow {
 }
 
 /** Billable clicks by source, largest first. */
-export type Breakdown = Record<"referrers" | "devices" | "browsers", BreakdownRow[]>;
+export type Breakdown = Record<BoundedList, BreakdownRow[]> & { countries?: BreakdownRow[] };
+type BoundedList = "referrers" | "devices" | "browsers";
 
 /**
  * The maximum number of names in each list of referrers, devices or browsers. Visitors control these names, so the
@@ -19,8 +20,13 @@ const NAME_CHARS_MAX = 100;
 const UNKNOWN = "(unknown)";
 const OTHER = "(other)";
 
-export function breakdownOf(clicks: readonly Pick<RequestFacts, "agent" | "referrer">[]): Breakdown {
-  const breakdown: Breakdown = { referrers: [], devices: [], browsers: [] };
+export function breakdownOf(
+  clicks: readonly Pick<RequestFacts, "agent" | "referrer" | "country">[],
+): Breakdown {
+  const countries = clicks.flatMap(({ country }) =>
+    country === undefined ? [] : { name: country ?? UNKNOWN, clicks: 1 },
+  );
+  const breakdown: Breakdown = { referrers: [], devices: [], browsers: [], countries };
   // Parsing is the costly part, so each distinct header is parsed once.
   for (const share of summed(clicks.map(({ referrer }) => ({ name: referrer ?? "", clicks: 1 })))) {
     breakdown.referrers.push({ ...share, name: referrerName(share.name) });
@@ -39,12 +45,20 @@ export function breakdownOf(clicks: readonly Pick<RequestFacts, "agent" | "refer
 }
 
 export function mergeBreakdowns(parts: readonly Breakdown[]): Breakdown {
-  const merged = (list: keyof Breakdown): BreakdownRow[] => {
+  const merged = (list: BoundedList): BreakdownRow[] => {
     const shares = summed(parts.flatMap((part) => part[list]));
     if (shares.length <= NAMES_MAX) return shares;
     return summed(shares.map((share, rank) => (rank < NAMES_MAX / 2 ? share : { ...share, name: OTHER })));
   };
-  return { referrers: merged("referrers"), devices: merged("devices"), browsers: merged("browsers") };
+  const countries = summed(parts.flatMap((part) => part.countries ?? []));
+  const lists = { referrers: merged("referrers"), devices: merged("devices"), browsers: merged("browsers") };
+  return countries.length === 0 ? lists : { ...lists, countries };
+}
+
+/** Lists the countries of `totalClicks` clicks. Those from before countries were recorded count as unknown. */
+export function countriesOf({ countries = [] }: Breakdown, totalClicks: number): BreakdownRow[] {
+  const clicks = countries.reduce((rest, country) => rest - country.clicks, totalClicks);
+  return countries.length > 0 && clicks > 0 ? summed([...countries, { name: UNKNOWN, clicks }]) : countries;
 }
 
 function summed(shares: readonly BreakdownRow[]): BreakdownRow[] {

@@ -1,5 +1,6 @@
 import { isbotMatch } from "isbot";
 import { type LinkBlock, wasBlockedAt } from "./blocks.ts";
+import { countryOf } from "./country.ts";
 
 /*
  * Decides whether a click is billable. Every click that reaches a link is stored. An automated click, or one that did
@@ -45,6 +46,8 @@ export interface ClickVerdict {
 export interface RequestFacts extends ClickVerdict {
   readonly agent: string | null;
   readonly referrer: string | null;
+  /** Null if it is unknown, and absent if countries are not recorded. Only a link's totals keep it. */
+  readonly country?: string | null;
 }
 
 interface ClickRequest {
@@ -62,10 +65,16 @@ export type FindBot = (agent: string) => string | null;
  * Classifies a request, such as a Fetch `Request`, by the rules that need no link state: `head`, `prefetch` and `bot`.
  * Headers are truncated first, so long ones take no extra time.
  */
-export function classifyRequest(request: ClickRequest, findBot: FindBot = isbotMatch): RequestFacts {
+export function classifyRequest(
+  request: ClickRequest,
+  findBot: FindBot = isbotMatch,
+  countryHeader?: string,
+): RequestFacts {
   const agent = cut(request.headers.get("user-agent"), AGENT_CHARS_MAX);
   const referrer = cut(request.headers.get("referer"), REFERRER_CHARS_MAX);
-  return { agent, referrer, ...requestVerdict(request, agent, findBot) };
+  const facts = { agent, referrer, ...requestVerdict(request, agent, findBot) };
+  if (countryHeader === undefined) return facts;
+  return { ...facts, country: countryOf(request.headers.get(countryHeader)) };
 }
 
 function requestVerdict(

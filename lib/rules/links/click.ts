@@ -5,6 +5,7 @@ import {
   type ServedResponse,
   type ClickVerdict,
 } from "./classify.ts";
+import { countryOf } from "./country.ts";
 
 /** The maximum number of clicks in one batch. A mutation of this size stays well within Convex's limits. */
 export const CLICKS_PER_BATCH_MAX = 100;
@@ -42,6 +43,7 @@ export interface SentClick {
   readonly rule: string;
   readonly referrer: string | null;
   readonly agent: string | null;
+  readonly country?: string | null;
 }
 
 export interface CheckedClick {
@@ -51,6 +53,7 @@ export interface CheckedClick {
   readonly seen: ClickVerdict;
   readonly referrer: string | null;
   readonly agent: string | null;
+  readonly country?: string | null;
 }
 
 /** Validates a click. Returns null if this version cannot record it. */
@@ -67,6 +70,7 @@ export function checkClick(sent: SentClick): CheckedClick | null {
     (referrer?.length ?? 0) <= REFERRER_CHARS_MAX &&
     (agent?.length ?? 0) <= AGENT_CHARS_MAX;
   if (!isClick) return null;
+  const country = sent.country === undefined ? undefined : countryOf(sent.country);
   const seen = { class: sent.class as ClickClass, rule };
-  return { key, atMs, served: served as ServedResponse, seen, referrer, agent };
+  return { key, atMs, served: served as ServedResponse, seen, referrer, agent, country };
 }

@@ -17,6 +17,7 @@ export const clickSchema = z.strictObject({
   rule: z.string(),
   referrer: z.string().nullable(),
   agent: z.string().nullable(),
+  country: z.string().nullable().optional(),
 });
 
 export type Click = Readonly<z.infer<typeof clickSchema>>;
@@ -25,7 +26,7 @@ export type Click = Readonly<z.infer<typeof clickSchema>>;
  * The fields of a click that come from its request's headers, already truncated. lib/rules/links defines the values of
  * `class`.
  */
-export type RequestFacts = Pick<Click, "class" | "rule" | "referrer" | "agent">;
+export type RequestFacts = Pick<Click, "class" | "rule" | "referrer" | "agent" | "country">;
 
 /** Clicks on one link, in the order in which they were recorded. */
 export interface ClickBatch {

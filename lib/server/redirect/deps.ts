@@ -13,6 +13,7 @@ import { processClock } from "../process-clock.ts";
 import { processSingleton } from "../process-value.ts";
 import { createRedirectService, type RedirectService, type RedirectServiceOptions } from "./redirects.ts";
 import { createClickKeyGenerator } from "./click-keys.ts";
+import { countryHeaderOf } from "./country-header.ts";
 import { spoolFolderOf } from "./spool-files.ts";
 import { startTimer } from "./timers.ts";
 import { readThrottleSettings } from "./throttle-settings.ts";
@@ -56,11 +57,12 @@ function redirectSettings(env: NodeJS.ProcessEnv): RedirectServiceOptions {
     memoMethod: (agent) => ({ bot: isbotMatch(agent) }),
   });
   const findBot = (agent: string): string | null => agents.memo(agent).bot;
+  const countryHeader = countryHeaderOf(env);
   return {
     readLink: (code) => processDeps(env).convex.query(links.resolve, { code }),
     writeClicks: ({ linkId, accountId, clicks: sent }) =>
       processDeps(env).convex.mutation(clicks.record, { linkId, accountId, clicks: [...sent] }),
-    classify: (request) => classifyRequest(request, findBot),
+    classify: (request) => classifyRequest(request, findBot, countryHeader),
     throttle: {
       ...readThrottleSettings(env),
       writeTally: (linkId, count) =>

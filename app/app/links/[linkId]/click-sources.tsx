@@ -9,16 +9,23 @@ import { Panel } from "../../../components/panel.tsx";
 
 const SHOWN_MAX = 8;
 
-export function ClickSources({ linkId }: { linkId: string }): ReactNode {
+/** Names a country code. Any other name, such as "(unknown)", stays as it is. */
+function countryName(code: string): string {
+  return (code.length === 2 && new Intl.DisplayNames("en", { type: "region" }).of(code)) || code;
+}
+
+export function ClickSources({ linkId, hasCountries }: { linkId: string; hasCountries: boolean }): ReactNode {
   const found = useQuery(api.links.breakdown, { linkId });
+  const countries = found?.countries.map((row) => ({ ...row, name: countryName(row.name) }));
   return (
     <Panel
       id="sources"
       title="Click sources"
       about="Billed clicks since the link was created, including refunded ones."
     >
-      <div className="grid gap-6 sm:grid-cols-3">
+      <div className={`grid gap-6 ${hasCountries ? "sm:grid-cols-2" : "sm:grid-cols-3"}`}>
         <Shares title="Referrers" shares={found?.referrers} />
+        {hasCountries && <Shares title="Countries" shares={countries} />}
         <Shares title="Devices" shares={found?.devices} />
         <Shares title="Browsers" shares={found?.browsers} />
       </div>

@@ -1,8 +1,10 @@
 import type { Metadata } from "next";
+import { countryHeaderOf } from "../../../../lib/server/redirect/country-header.ts";
 import { LinkScreen } from "./link-screen.tsx";
 
 export const metadata: Metadata = { title: "Link" };
 
 export default async function LinkPage({ params }: { params: Promise<{ linkId: string }> }) {
-  return <LinkScreen linkId={(await params).linkId} />;
+  const { linkId } = await params;
+  return <LinkScreen linkId={linkId} hasCountries={countryHeaderOf(process.env) !== undefined} />;
 }

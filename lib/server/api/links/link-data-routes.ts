@@ -60,6 +60,9 @@ const breakdown = z.object({
   referrers: shares,
   devices: shares,
   browsers: shares,
+  countries: shares.describe(
+    "Upper-case ISO 3166-1 codes and (unknown). Empty until a click is recorded with HOLDFAST_COUNTRY_HEADER set",
+  ),
   earlierClicks: z
     .number()
     .int()
@@ -148,7 +151,7 @@ export const linkDataRoutes: readonly Route[] = [
     scope: "links:read",
     responses: {
       200: {
-        description: "All-time billable clicks by referrer, device and browser, largest first",
+        description: "All-time billable clicks by referrer, device, browser and country, largest first",
         schema: breakdown,
       },
     },

@@ -387,6 +387,24 @@ test("the breakdown counts each billed click once and stays bounded", async () =
       { name: "(unknown)", clicks: 100 },
       { name: "Safari", clicks: 3 },
     ],
+    countries: [],
     earlierClicks: 0,
+  });
+});
+
+test("the breakdown counts billed clicks by country, and earlier ones as unknown", async () => {
+  await record(clicks(2));
+  expect(JSON.stringify(await backend.readAll("linkBreakdowns"))).not.toContain("countries");
+  await record([
+    ...clicks(5, { country: "DE" }),
+    ...[null, "<b>", "us"].map((country) => click({ country })),
+    click({ country: "FR", class: "bot" }),
+  ]);
+  expect(await tenant.query("links:breakdown", { linkId: link.id })).toMatchObject({
+    countries: [
+      { name: "DE", clicks: 5 },
+      { name: "(unknown)", clicks: 4 },
+      { name: "US", clicks: 1 },
+    ],
   });
 });

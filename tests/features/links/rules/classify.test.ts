@@ -9,6 +9,7 @@ import {
   type LinkState,
   type ServedResponse,
 } from "../../../../lib/rules/links/classify.ts";
+import { countryHeaderOf } from "../../../../lib/server/redirect/country-header.ts";
 
 const CHROME =
   "Mozilla/5.0 (Windows NT 10.0; Win64; x64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/131.0.0.0 Safari/537.36";
@@ -182,4 +183,19 @@ describe("classifying a click by the link's state when it is written", () => {
     }
     expect(billedUnits).toBe(7);
   });
+});
+
+test.each([
+  ["DE", "DE"],
+  [" gb ", "GB"],
+  ["XK", "XK"],
+  ...["XX", "T1", "ZZ", "EU", "DEU", "DE, US", "ß", "", null].map((value) => [value, null]),
+])("the country header %j is the country %j", (value, country) => {
+  const request = {
+    method: "GET",
+    headers: { get: (name: string) => (name === "cf-ipcountry" ? value : null) },
+  };
+  const header = countryHeaderOf({ HOLDFAST_COUNTRY_HEADER: " CF-IPCountry" });
+  expect(classifyRequest(request, undefined, header).country).toBe(country);
+  expect(classifyRequest(request, undefined, countryHeaderOf({}))).not.toHaveProperty("country");
 });
