@@ -7,6 +7,7 @@ import { accountMutation, accountQuery, serverQuery } from "./lib/functions";
 import { refuse } from "./lib/refuse";
 import { readBoundedPage } from "./lib/pagination";
 import schema from "./schema";
+import { findLink } from "./model/links/clicks";
 import { clickTotalsOf, releaseReservations } from "./model/links/counters";
 import { notFoundValidator } from "./tables/validators";
 import {
@@ -243,6 +244,19 @@ export const breakdown = accountQuery({
     const link = await findLinkOfAccount(ctx, ctx.principal.accountId, linkId);
     return link === null ? null : await readBreakdown(ctx, link._id);
   },
+});
+
+/** Names the links of a usage summary, including deleted ones. */
+export const names = serverQuery({
+  args: { linkIds: v.array(v.string()) },
+  returns: v.array(v.object({ code: v.string(), title: v.string(), isDeleted: v.boolean() })),
+  handler: (ctx, { linkIds }) =>
+    Promise.all(
+      linkIds.map(async (linkId) => {
+        const link = (await findLink(ctx, linkId)) ?? refuse("not_found", "Link not found");
+        return { code: link.code, title: link.title, isDeleted: link.deletedAtMs !== null };
+      }),
+    ),
 });
 
 /** Returns the fields that the redirect needs for a code, or null if the code was never used. */

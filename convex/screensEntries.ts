@@ -1,4 +1,5 @@
 import { v } from "convex/values";
+import { extraCyclesOf } from "../lib/rules/billing/cycle";
 import { FEATURE_CLICKS } from "../lib/rules/billing/features";
 import { breakdownOf } from "../lib/rules/links/breakdown";
 import { entryViewValidator } from "./model/statements/entryViews";
@@ -17,6 +18,14 @@ export const firstCycle = accountQuery({
   args: {},
   returns: v.union(v.string(), v.null()),
   handler: (ctx) => firstCycleOf(ctx, ctx.principal.accountId),
+});
+
+/** Returns the cycles that a restart added to their month, such as 2026-10.2. */
+export const extraCycles = accountQuery({
+  scope: "usage:read",
+  args: {},
+  returns: v.array(v.string()),
+  handler: (ctx) => extraCyclesOf(ctx.principal.account) ?? [],
 });
 
 /** Like `firstCycle`, for an operator viewing any account. */

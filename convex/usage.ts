@@ -1,6 +1,13 @@
 import { v } from "convex/values";
+import { FEATURE_CLICKS } from "../lib/rules/billing/features";
 import { pagedMutation } from "./lib/background";
-import { accountMutation, accountQuery, operatorOrServiceQuery, operatorQuery } from "./lib/functions";
+import {
+  accountMutation,
+  accountQuery,
+  operatorOrServiceQuery,
+  operatorQuery,
+  serverMutation,
+} from "./lib/functions";
 import { refuse } from "./lib/refuse";
 import { findAccount } from "./lib/lookups";
 import { toMutationHandler } from "./model/gate/calls";
@@ -55,6 +62,13 @@ export const summaryPageOfAccount = operatorOrServiceQuery({
     const account = (await findAccount(ctx, accountId)) ?? refuse("not_found", "Account not found");
     return await readSummaryPage(ctx, { account, seesCosts: true }, args, Date.now());
   },
+});
+
+/** Adds a page of a cycle's clicks to its checkpoint. Returns whether there are more pages. */
+export const summarizeClicks = serverMutation({
+  args: { accountId: v.id("accounts"), cycle: v.string() },
+  returns: v.boolean(),
+  handler: (ctx, id) => addSummaryPage(ctx, { ...id, feature: FEATURE_CLICKS }, Date.now()),
 });
 
 export const statement = accountQuery({

@@ -228,6 +228,7 @@ import type * as model_labs_purge from "../model/labs/purge.js";
 import type * as model_labs_removal from "../model/labs/removal.js";
 import type * as model_ledger_adjustments from "../model/ledger/adjustments.js";
 import type * as model_ledger_agreements from "../model/ledger/agreements.js";
+import type * as model_ledger_clickEntries from "../model/ledger/clickEntries.js";
 import type * as model_ledger_cycleAnchor from "../model/ledger/cycleAnchor.js";
 import type * as model_ledger_cycles from "../model/ledger/cycles.js";
 import type * as model_ledger_entries from "../model/ledger/entries.js";
@@ -712,6 +713,7 @@ declare const fullApi: ApiFromModules<{
   "model/labs/removal": typeof model_labs_removal;
   "model/ledger/adjustments": typeof model_ledger_adjustments;
   "model/ledger/agreements": typeof model_ledger_agreements;
+  "model/ledger/clickEntries": typeof model_ledger_clickEntries;
   "model/ledger/cycleAnchor": typeof model_ledger_cycleAnchor;
   "model/ledger/cycles": typeof model_ledger_cycles;
   "model/ledger/entries": typeof model_ledger_entries;

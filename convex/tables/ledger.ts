@@ -179,7 +179,7 @@ export const ledgerTables = {
     .index("by_part", ["part"])
     .index("by_account", ["accountId"]),
 
-  /** A budget's older entries, grouped by one dimension. Written by model/ledger/summaries.ts. */
+  /** The older entries of a budget or of a cycle's clicks, grouped by one dimension. Written by model/ledger/summaries.ts. */
   usageSummaries: defineTable({
     accountId: v.id("accounts"),
     feature: v.string(),

@@ -25,6 +25,7 @@ export interface Instance {
   readonly engine: Engine;
   readonly baseUrl: string;
   readonly operatorKey: string;
+  readonly serverSecret: string;
 }
 
 /** Runs the engine, the API and the gateway in this process. The caller runs `cleanups` in reverse, also after a failure. */
@@ -76,5 +77,6 @@ export async function startInstance(
     engine,
     baseUrl,
     operatorKey: operator.secret,
+    serverSecret,
   };
 }

@@ -1,4 +1,5 @@
 import { type Infer, v } from "convex/values";
+import { FEATURE_CLICKS } from "../../../lib/rules/billing/features";
 import { recomputeBudget } from "../../../lib/rules/gate/audit";
 import type { UsageParts } from "../../../lib/rules/ledger/parts";
 import { SECOND_MS } from "../../../lib/shared/durations";
@@ -53,20 +54,29 @@ export const requiredCheckpointValidator = v.object({
   target: sumTargetValidator,
   accountId: v.id("accounts"),
   time: v.number(),
+  /** The usage summary that must also cover the rows. */
+  summary: v.optional(v.object({ accountId: v.id("accounts"), feature: v.string(), cycle: v.string() })),
 });
 export type RequiredCheckpoint = Infer<typeof requiredCheckpointValidator>;
 
 export function requiredCheckpointsOf(lines: readonly ArchiveLine[]): RequiredCheckpoint[] {
   const needs = new Map<string, RequiredCheckpoint>();
-  const add = (target: SumTarget, { accountId, _creationTime }: Doc<"entries" | "draws">): void => {
+  const add = (
+    target: SumTarget,
+    row: Doc<"entries" | "draws">,
+    summary?: RequiredCheckpoint["summary"],
+  ): void => {
     const name = checkpointNameOf(target);
-    needs.set(name, { target, accountId, time: Math.max(_creationTime, needs.get(name)?.time ?? 0) });
+    const time = Math.max(row._creationTime, needs.get(name)?.time ?? 0);
+    needs.set(name, { target, accountId: row.accountId, time, summary });
   };
   for (const { entry, draws = [] } of lines) {
     if (entry === undefined) continue;
     const { accountId, feature, budgetCycle: cycle, meterId, shard } = entry;
-    add({ kind: "counter", meterId, shard }, entry);
-    if (cycle !== null) add({ kind: "budget", accountId, feature, cycle }, entry);
+    const clicks = feature === FEATURE_CLICKS ? { accountId, feature, cycle: entry.cycle } : undefined;
+    add({ kind: "counter", meterId, shard }, entry, clicks);
+    const budget = cycle === null ? null : { accountId, feature, cycle };
+    if (budget !== null) add({ kind: "budget", ...budget }, entry, budget);
     for (const draw of draws) add({ kind: "balance", balanceId: draw.balanceId }, draw);
   }
   return [...needs.values()];
@@ -77,8 +87,8 @@ export async function hasRequiredCheckpoint(ctx: Reader, need: RequiredCheckpoin
   return checkpoint !== null && checkpoint.untilCreationTime >= need.time && (await isSummarized(ctx, need));
 }
 
-async function isSummarized(ctx: Reader, { target, time }: RequiredCheckpoint): Promise<boolean> {
-  return target.kind !== "budget" || (await isSummaryPinnedPast(ctx, target, time));
+async function isSummarized(ctx: Reader, { summary, time }: RequiredCheckpoint): Promise<boolean> {
+  return summary === undefined || (await isSummaryPinnedPast(ctx, summary, time));
 }
 
 const mismatchValidator = v.object({ ...requiredCheckpointValidator.fields, difference: v.string() });
@@ -208,13 +218,13 @@ export const report = internalMutation({
   },
 });
 
-/** Adds one page of a budget's entries to its usage summary. Returns whether another page is needed. */
+/** Adds one page of entries to their usage summary. Returns whether another page is needed. */
 export const summarize = internalMutation({
   args: requiredCheckpointValidator.fields,
   returns: v.boolean(),
   handler: async (ctx, need): Promise<boolean> => {
-    if (need.target.kind !== "budget") return false;
-    const { kind: _, ...budget } = need.target;
-    return (await pinSummaryPage(ctx, budget, Date.now())) && !(await isSummarized(ctx, need));
+    // The counters of a meter share one summary of clicks, so an earlier call may have done the work.
+    if (need.summary === undefined || (await isSummarized(ctx, need))) return false;
+    return (await pinSummaryPage(ctx, need.summary, Date.now())) && !(await isSummarized(ctx, need));
   },
 });

@@ -1,4 +1,5 @@
 import { type Infer, v } from "convex/values";
+import { FEATURE_CLICKS } from "../../../lib/rules/billing/features";
 import { sumUnits } from "../../../lib/rules/gate/audit";
 import { usageOf } from "../../../lib/rules/ledger/parts";
 import { assert } from "../../../lib/shared/assert";
@@ -15,10 +16,10 @@ import {
   type Breakdown,
   EMPTY_BREAKDOWN,
   type UsageGroup,
-  GROUP_BY_PATTERN,
-  GROUP_BY_RULE,
+  groupByError,
   keepLargestGroups,
   labelsOf,
+  LINK_GROUPS_MAX,
 } from "../../../lib/rules/usage/summary";
 import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
@@ -28,11 +29,15 @@ import { findJobOfAccount } from "../../lib/lookups";
 import { cycleValidator, usageGroupValidator, modelUseTotalFields } from "../../tables/validators";
 import { cycleDifferenceFields, cycleDifferenceOf, requireCycle } from "./cycles";
 import { requireFeature } from "../catalog/features";
+import { archivedBeforeMs } from "../records/archiveCut";
+import { readClickEntries } from "./clickEntries";
 import { COMMITTED_AGE_MS } from "./entrySums";
+import { ledgerPartsOf, metersOfCycle } from "./meterState";
 
 /**
  * Breaks a budget's usage down by a dimension, such as day or model. A summary is a stored checkpoint plus the entries
- * after it, so recording usage needs no extra write and a query never reads more than one page.
+ * after it, so recording usage needs no extra write and a query never reads more than one page. Clicks have no budget,
+ * so their summary covers the cycle's meters, as the statement does.
  */
 
 /**
@@ -79,6 +84,10 @@ export const summaryPageValidator = v.object({
    * page's.
    */
   next: v.union(v.number(), v.null()),
+  /** The clicks on the cycle's statement. Set if some of their entries may be archived. */
+  ledgerUnits: v.optional(v.number()),
+  /** The arguments of `usage:summarizeClicks`. Set if more than a page of clicks follows the checkpoint. */
+  behind: v.optional(v.object({ accountId: v.id("accounts"), cycle: v.string() })),
 });
 
 export async function readSummaryPage(
@@ -87,8 +96,10 @@ export async function readSummaryPage(
   args: { feature?: string; cycle?: string; groupBy: string; after?: number },
   nowMs: number,
 ): Promise<Infer<typeof summaryPageValidator>> {
-  if (!GROUP_BY_PATTERN.test(args.groupBy)) refuse("invalid", `groupBy must be ${GROUP_BY_RULE}`);
-  const feature = await requireFeature(ctx, args.feature);
+  const isClicks = args.feature === FEATURE_CLICKS;
+  const error = groupByError(args.groupBy, isClicks);
+  if (error !== null) refuse("invalid", `groupBy ${error}`, "groupBy");
+  const feature = isClicks ? FEATURE_CLICKS : await requireFeature(ctx, args.feature);
   const { name, startMs, endMs } = requireCycle(account, args.cycle, nowMs);
   const id = { accountId: account._id, feature, cycle: name };
 
@@ -113,7 +124,14 @@ export async function readSummaryPage(
       .filter((dimension) => dimension.startsWith("metadata.") && !isHidden(dimension))
       .map((dimension) => dimension.slice("metadata.".length)),
     next,
+    ...(isClicks && next !== null && { behind: { accountId: account._id, cycle: name } }),
+    ...(isClicks && (await archivedBeforeMs(ctx, startMs)) && { ledgerUnits: await ledgerUnitsOf(ctx, id) }),
   };
+}
+
+async function ledgerUnitsOf(ctx: Reader, { accountId, feature, cycle }: BudgetId): Promise<number> {
+  const meters = await metersOfCycle(ctx, accountId, feature, cycle);
+  return sumUnits(await Promise.all(meters.map(({ _id }) => ledgerPartsOf(ctx, _id))));
 }
 
 /** Returns the checkpoint that a summary continues from. If `position` is absent, the summary starts at the first entry. */
@@ -214,10 +232,11 @@ export async function addSummaryPage(ctx: MutationCtx, id: BudgetId, nowMs: numb
   };
   for (const dimension of dimensionsOf(stored, rows)) {
     const row = checkpointOf(stored, dimension);
+    const groupsMax = dimension === "link" ? LINK_GROUPS_MAX : undefined;
     const breakdown =
       isDeleted && dimension.startsWith("metadata.")
         ? EMPTY_BREAKDOWN
-        : keepLargestGroups(addGroups(row ?? EMPTY_BREAKDOWN, groupsOf(rows, dimension)));
+        : keepLargestGroups(addGroups(row ?? EMPTY_BREAKDOWN, groupsOf(rows, dimension)), groupsMax);
     const fields = { ...position, ...breakdown };
     if (row?.dimension !== dimension) await ctx.db.insert("usageSummaries", { ...id, dimension, ...fields });
     else await ctx.db.patch(row._id, fields);
@@ -245,17 +264,20 @@ async function readEntries(
   from: number,
   until: number,
 ): Promise<{ rows: LabelledUnits[]; next: number | null }> {
-  const entries = await ctx.db
-    .query("entries")
-    .withIndex("by_account_feature_budgetCycle", (q) =>
-      q
-        .eq("accountId", accountId)
-        .eq("feature", feature)
-        .eq("budgetCycle", cycle)
-        .gte("_creationTime", from)
-        .lt("_creationTime", until),
-    )
-    .take(PAGE + 1);
+  const isClicks = feature === FEATURE_CLICKS;
+  const entries = isClicks
+    ? await readClickEntries(ctx, { accountId, cycle }, { from, until }, PAGE + 1)
+    : await ctx.db
+        .query("entries")
+        .withIndex("by_account_feature_budgetCycle", (q) =>
+          q
+            .eq("accountId", accountId)
+            .eq("feature", feature)
+            .eq("budgetCycle", cycle)
+            .gte("_creationTime", from)
+            .lt("_creationTime", until),
+        )
+        .take(PAGE + 1);
   const next = entries[PAGE]?._creationTime ?? null;
   assert(next !== from, `more than ${PAGE} entries share the creation time ${from}`);
   const page = entries.filter(({ _creationTime }) => _creationTime !== next);
@@ -263,26 +285,40 @@ async function readEntries(
   for (let start = 0; start < page.length; start += CONCURRENT_READS_MAX) {
     const labelled = page.slice(start, start + CONCURRENT_READS_MAX).map(async (entry) => {
       // A refund has the labels of the entry that it reverses.
-      const refunded = entry.correctsEntryId === null ? null : await ctx.db.get(entry.correctsEntryId);
-      const { key, origin, atMs, model } = refunded ?? entry;
-      const job =
-        origin.kind === "job" ? await ctx.db.get(origin.jobId) : await jobOfLateEvent(ctx, accountId, key);
-      // Count each job once, at its first entry. A job that ended with neither units nor tokens has no entry of its
-      // own, so a later entry is its first.
-      const isFirst = job === null || key === job._id || !(job.usedUnits > 0 || hasModelUse(job));
-      const metadata = origin.kind === "event" ? origin.metadata : job?.metadata;
-      return {
-        units: usageOf(entry),
-        count: isFirst ? (refunded === null ? 1 : -1) : 0,
-        labels: labelsOf(atMs, job?.kind, metadata, model?.name),
-        // A refund has no tokens or cost, because the model provider refunds nothing.
-        tokens: entry.model?.tokens,
-        cost: entry.modelCost,
-      };
+      const corrected = entry.correctsEntryId === null ? null : await ctx.db.get(entry.correctsEntryId);
+      return isClicks ? labelClick(entry, corrected ?? entry) : await labelUsage(ctx, entry, corrected);
     });
     rows.push(...(await Promise.all(labelled)));
   }
   return { rows, next };
+}
+
+/** An unbilled click has no labels. Neither has a review's correction, or a total that was read from Kinde's meter. */
+function labelClick({ units }: Doc<"entries">, { origin, atMs }: Doc<"entries">): LabelledUnits {
+  const isBilled = origin.kind === "click" && units !== 0;
+  return { units, count: units, labels: isBilled ? labelsOf(atMs).set("link", origin.linkId) : new Map() };
+}
+
+async function labelUsage(
+  ctx: Reader,
+  entry: Doc<"entries">,
+  refunded: Doc<"entries"> | null,
+): Promise<LabelledUnits> {
+  const { key, origin, atMs, model } = refunded ?? entry;
+  const job =
+    origin.kind === "job" ? await ctx.db.get(origin.jobId) : await jobOfLateEvent(ctx, entry.accountId, key);
+  // Count each job once, at its first entry. A job that ended with neither units nor tokens has no entry of its
+  // own, so a later entry is its first.
+  const isFirst = job === null || key === job._id || !(job.usedUnits > 0 || hasModelUse(job));
+  const metadata = origin.kind === "event" ? origin.metadata : job?.metadata;
+  return {
+    units: usageOf(entry),
+    count: isFirst ? (refunded === null ? 1 : -1) : 0,
+    labels: labelsOf(atMs, job?.kind, metadata, model?.name),
+    // A refund has no tokens or cost, because the model provider refunds nothing.
+    tokens: entry.model?.tokens,
+    cost: entry.modelCost,
+  };
 }
 
 /** If an event records usage that arrived after a job's lease had ended, returns that job. Otherwise returns null. */

@@ -47,7 +47,9 @@ export const RETENTION = {
   entries: forever("the ledger"),
   shards: bounded("64 per meter"),
   entrySums: bounded("one per counter, budget, grant and cap window"),
-  usageSummaries: bounded("32 per budget with thousands of entries, or with archived ones"),
+  usageSummaries: bounded(
+    "32 per budget or cycle of clicks with thousands of entries, or with archived ones",
+  ),
   archives: forever("one per archived day, with the checksum of its file"),
   marks: bounded("one per meter"),
   reports: bounded("one per meter"),

@@ -4,8 +4,18 @@ import { sumModelUse, type ModelUseTotals } from "./model-use.ts";
 /** The maximum number of groups per dimension. This keeps a stored summary far below Convex's document size limit. */
 export const GROUPS_MAX = 500;
 
+/** A checkpoint keeps more links than a summary lists, so that their figures stay exact. A link's group is small. */
+export const LINK_GROUPS_MAX = 5_000;
+
 export const GROUP_BY_PATTERN = /^(?:day|kind|model|metadata\.[A-Za-z0-9][\w.-]{0,63})$/;
 export const GROUP_BY_RULE = "day, kind, model or metadata.<key>";
+
+/** Returns why a feature's summary cannot have this `groupBy`, or null if it can. */
+export function groupByError(groupBy: string, isClicks: boolean): string | null {
+  if (isClicks) return groupBy === "day" || groupBy === "link" ? null : "must be day or link for clicks";
+  if (groupBy === "link") return "can be link only with feature=clicks";
+  return GROUP_BY_PATTERN.test(groupBy) ? null : `must be ${GROUP_BY_RULE}`;
+}
 
 export interface UsageGroup extends ModelUseTotals {
   key: string;
@@ -34,7 +44,7 @@ export const EMPTY_BREAKDOWN: Breakdown = { groups: [], otherUnits: 0 };
  */
 export function labelsOf(
   atMs: number,
-  kind: string | undefined,
+  kind?: string,
   metadata: Metadata = {},
   model: string | undefined = metadata.model,
 ): Map<string, string> {
@@ -63,14 +73,14 @@ export function addGroups(before: Breakdown, added: readonly UsageGroup[]): Brea
 }
 
 /**
- * Limits a breakdown to `GROUPS_MAX` groups for storage, using the Space-Saving algorithm. Groups are ranked by the
+ * Limits a breakdown to `groupsMax` groups for storage, using the Space-Saving algorithm. Groups are ranked by the
  * upper bound of their usage, so a value that grows in small steps still displaces smaller groups. A group with more
- * than 1/`GROUPS_MAX` of all units is never dropped.
+ * than 1/`groupsMax` of all units is never dropped.
  */
-export function keepLargestGroups(breakdown: Breakdown): Breakdown {
+export function keepLargestGroups(breakdown: Breakdown, groupsMax: number = GROUPS_MAX): Breakdown {
   const unitsMax = ({ units, missingUnitsMax = 0 }: UsageGroup): number => units + missingUnitsMax;
   const groups = breakdown.groups.toSorted((a, b) => unitsMax(b) - unitsMax(a));
-  const dropped = groups.splice(GROUPS_MAX);
+  const dropped = groups.splice(groupsMax);
   if (dropped[0] === undefined) return breakdown;
   return {
     groups,
@@ -90,7 +100,10 @@ interface SummaryFields extends Breakdown, ModelUseTotals {
 
 export interface UsageSummary extends Omit<SummaryFields, "unlistedUnitsMax"> {
   readonly groupBy: string;
+  readonly groups: (UsageGroup & { link?: { code: string; title: string; isDeleted: boolean } })[];
   readonly ungroupedUnits: number;
+  /** The part of `ungroupedUnits` that an earlier release archived without a summary. */
+  readonly archivedUnits?: number;
   /** Every value is listed, with exact figures. */
   readonly isComplete: boolean;
 }
@@ -98,7 +111,7 @@ export interface UsageSummary extends Omit<SummaryFields, "unlistedUnitsMax"> {
 /** Adds up the pages of a summary and lists the largest groups. Days are sorted by date, other groups by units. */
 export async function readSummary(
   groupBy: string,
-  readPage: (after?: number) => Promise<SummaryFields & { next: number | null }>,
+  readPage: (after?: number) => Promise<SummaryFields & { next: number | null; ledgerUnits?: number }>,
 ): Promise<UsageSummary> {
   let page = await readPage();
   let { totalUnits, metadataKeys } = page;
@@ -116,6 +129,8 @@ export async function readSummary(
   );
   const dropped = groups.splice(GROUPS_MAX);
   const otherUnits = breakdown.otherUnits + unitsOfGroups(dropped);
+  const archivedUnits = (page.ledgerUnits ?? totalUnits) - totalUnits;
+  totalUnits += archivedUnits;
   return {
     feature: page.feature,
     cycle: page.cycle,
@@ -126,8 +141,9 @@ export async function readSummary(
     toNextCycleUnits: page.toNextCycleUnits,
     groups,
     ungroupedUnits: totalUnits - unitsOfGroups(groups) - otherUnits,
+    ...(archivedUnits !== 0 && { archivedUnits }),
     otherUnits,
-    isComplete: dropped.length === 0 && breakdown.unlistedUnitsMax === undefined,
+    isComplete: archivedUnits === 0 && dropped.length === 0 && breakdown.unlistedUnitsMax === undefined,
     metadataKeys: metadataKeys.toSorted(),
   };
 }

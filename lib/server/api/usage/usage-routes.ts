@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { EVENTS_MAX } from "../../../rules/usage/event.ts";
-import { GROUP_BY_PATTERN, GROUP_BY_RULE, GROUPS_MAX, readSummary } from "../../../rules/usage/summary.ts";
+import { GROUP_BY_PATTERN, GROUP_BY_RULE, GROUPS_MAX } from "../../../rules/usage/summary.ts";
 import { convexApi } from "../../backend/convex-functions.ts";
 import { cycleDifferenceSchemas, usage } from "../response-schemas.ts";
 import { jsonResponse } from "../responses.ts";
@@ -10,6 +10,7 @@ import { entriesQuery, featureField } from "../request-schemas.ts";
 import { type Route, route } from "../route.ts";
 import { processEvents, usageEvent, usageEventResult } from "./usage-events.ts";
 import { statementRoutes } from "../statements/statement-routes.ts";
+import { readNamedSummary } from "./read-summary.ts";
 import { refundRoutes } from "./refund-routes.ts";
 
 const { $schema: _dialect, ...eventJsonSchema } = z.toJSONSchema(usageEvent, { io: "input" });
@@ -35,6 +36,10 @@ const summary = z.object({
         key: z.string(),
         units: z.number().int(),
         count: z.number().int(),
+        link: z
+          .object({ code: z.string(), title: z.string(), isDeleted: z.boolean() })
+          .optional()
+          .describe("Present with groupBy=link, whose keys are link ids"),
         ...useTotals,
         missingUnitsMax: z
           .number()
@@ -44,7 +49,17 @@ const summary = z.object({
       }),
     )
     .describe("UTC days in order; other groups by units, largest first"),
-  ungroupedUnits: z.number().int().describe("Usage that has no value for groupBy"),
+  ungroupedUnits: z
+    .number()
+    .int()
+    .describe(
+      "Usage that has no value for groupBy. For clicks: corrections, a total from before Holdfast, and archivedUnits",
+    ),
+  archivedUnits: z
+    .number()
+    .int()
+    .optional()
+    .describe("Clicks that a version before 0.6.0 archived. They cannot be split by link or day"),
   otherUnits: z.number().int().describe(`Usage that is not counted in the ${GROUPS_MAX} largest groups`),
   isComplete: z.boolean().describe("Whether every value is listed, with exact figures"),
 });
@@ -52,10 +67,17 @@ const summary = z.object({
 const summaryQuery = z.strictObject({
   feature: featureField,
   cycle: entriesQuery.shape.cycle,
-  groupBy: z.string().regex(GROUP_BY_PATTERN, `Must be ${GROUP_BY_RULE}`).default("day"),
+  groupBy: z
+    .string()
+    .regex(new RegExp(`${GROUP_BY_PATTERN.source}|^link$`), `Must be ${GROUP_BY_RULE}, or link for clicks`)
+    .default("day"),
 });
 const summaryResponses = {
-  200: { description: "The cycle's usage by day, job kind, model or metadata key", schema: summary },
+  200: {
+    description:
+      "The cycle's usage by day, job kind, model or metadata key, or its billed clicks by day or link",
+    schema: summary,
+  },
 };
 
 export const usageRoutes: readonly Route[] = [
@@ -95,8 +117,10 @@ export const usageRoutes: readonly Route[] = [
     async handle({ query, backend, deps }) {
       const args = { ...query, afterMs: deps.nowMs() };
       return jsonResponse(
-        await readSummary(query.groupBy, (after) =>
-          backend.query(convexApi.usage.summaryPage, { ...args, after }),
+        await readNamedSummary(
+          query.groupBy,
+          (after) => backend.query(convexApi.usage.summaryPage, { ...args, after }),
+          deps,
         ),
       );
     },
@@ -113,8 +137,10 @@ export const usageRoutes: readonly Route[] = [
     async handle({ params: { accountId = "" }, query, backend, deps }) {
       const args = { ...query, accountId, afterMs: deps.nowMs() };
       return jsonResponse(
-        await readSummary(query.groupBy, (after) =>
-          backend.query(convexApi.usage.summaryPageOfAccount, { ...args, after }),
+        await readNamedSummary(
+          query.groupBy,
+          (after) => backend.query(convexApi.usage.summaryPageOfAccount, { ...args, after }),
+          deps,
         ),
       );
     },
