@@ -1,7 +1,7 @@
 "use client";
 
 import type { FunctionReturnType } from "convex/server";
-import { useEffect } from "react";
+import { useEffect, useRef } from "react";
 import { api } from "../../convex/_generated/api";
 import { FEATURE_CLICKS, FEATURE_TOKENS } from "../../lib/rules/billing/features.ts";
 import { describeMeterVerification, wasAwaitingReport } from "../../lib/rules/metering/proof.ts";
@@ -20,35 +20,43 @@ type Meter = FunctionReturnType<typeof api.screensUsage.meters>["meters"][number
 
 /** Shows whether the provider's meters for the account match the ledger. */
 export function MetersPanel() {
-  // Scroll to this panel if the URL ends with #meters. The browser tries that only once, possibly before the panel has
+  const fold = useRef<HTMLDetailsElement>(null);
+  // Open this panel and scroll to it if the URL ends with #meters. The browser tries that only once, possibly before the panel has
   // rendered.
   useEffect(() => {
-    if (window.location.hash === "#meters")
-      document.getElementById("meters")?.closest("section")?.scrollIntoView();
+    if (window.location.hash !== "#meters" || fold.current === null) return;
+    fold.current.open = true;
+    fold.current.closest("section")?.scrollIntoView();
   }, []);
   const found = usePeriodQuery(api.screensUsage.meters, {}, ({ cycle }) => cycle.endMs);
   return (
     <Panel
       id="meters"
       title="Meters"
-      docs="concepts#the-ledger"
+      docs="for-your-customers#the-statement"
       about="Your invoice is based on the provider's meters, which should match your ledger."
       aside={found?.meters.some(({ isAtProvider }) => isAtProvider) && <CheckMetersButton />}
     >
-      {found === undefined ? (
-        <Loading what="your meters" rows={4} />
-      ) : (
-        <ul aria-label="Meters" className="flex flex-col gap-4">
-          {shownMeters(found.meters).map((meter) => (
-            <li key={meter.id} className="border-line not-first:border-t not-first:pt-4">
-              <MeterItem meter={meter} all={found.meters} />
-            </li>
-          ))}
-        </ul>
-      )}
+      <details ref={fold} open={found?.meters.some(differs) || undefined}>
+        <summary className="cursor-pointer text-sm text-muted">Show meters</summary>
+        {found === undefined ? (
+          <Loading what="your meters" rows={4} />
+        ) : (
+          <ul aria-label="Meters" className="mt-4 flex flex-col gap-4">
+            {shownMeters(found.meters).map((meter) => (
+              <li key={meter.id} className="border-line not-first:border-t not-first:pt-4">
+                <MeterItem meter={meter} all={found.meters} />
+              </li>
+            ))}
+          </ul>
+        )}
+      </details>
     </Panel>
   );
 }
+
+/** Whether the provider's meter differs from the ledger, or cannot be compared. Usage on its way does not count. */
+const differs = (meter: Meter): boolean => badgeOf(meter).tone === "warn" || meter.standing === "accepted";
 
 type Shown = Meter | { readonly id: string; readonly feature: string; readonly ledgerUnits: 0 };
 

@@ -18,6 +18,7 @@ import { hasBalances, usageTotalsWithGrants } from "../components/usage-totals.t
 import { useFeatures } from "../components/use-features.ts";
 import { useTextFilter } from "../components/use-filter.ts";
 import { BreakdownPanel } from "./breakdown-panel.tsx";
+import { ChargesPanel } from "./charges-panel.tsx";
 import { ClickUsage } from "./click-usage.tsx";
 import { GettingStartedChecklist } from "./first-steps.tsx";
 import { HoldList } from "./hold-list.tsx";
@@ -46,7 +47,7 @@ export function UsageScreen() {
     <>
       <ScreenHeader
         title="Usage"
-        docs="concepts#cycles"
+        docs="for-your-customers"
         action={
           <div className="flex items-center gap-2">
             <FilterField
@@ -62,18 +63,23 @@ export function UsageScreen() {
           </div>
         }
       >
-        Your usage in the current billing cycle.
+        Your charges and usage in the current billing cycle.
       </ScreenHeader>
+      {!isClicks && usage !== undefined && (
+        <>
+          {feature === FEATURE_TOKENS && (
+            <PlanChangeNotice planKey={me ? currentPlanKey(me) : null} usage={usage} />
+          )}
+          <LimitNotice usage={usage} />
+        </>
+      )}
+      <ChargesPanel />
       {isClicks ? (
         <ClickUsage />
       ) : usage === undefined || totals === undefined || byDay === undefined ? (
         <Loading what="your usage" rows={8} />
       ) : (
         <>
-          {feature === FEATURE_TOKENS && (
-            <PlanChangeNotice planKey={me ? currentPlanKey(me) : null} usage={usage} />
-          )}
-          <LimitNotice usage={usage} />
           <Panel id="usage" title="This cycle" aside={<CurrentPlan />}>
             <UsageBar usage={{ ...totals, feature }} />
             <UsageFigures

@@ -3,6 +3,8 @@ import { CLICK_CLASSES } from "../../app/app/links/click-classes.ts";
 import {
   queryRanges,
   barIndexOf,
+  cycleBarStartTimes,
+  cycleQueryRanges,
   barStartTimes,
   latestBarBoundaryMs,
   CHART_TIME_RANGES,
@@ -90,4 +92,19 @@ test("the 30-day chart stays within the 31 days that one query allows", () => {
 test("every class of clicks has its own colour in the chart", () => {
   const colors = Object.values(CLICK_CLASSES).map(({ color }) => color);
   expect([...new Set(colors)]).toEqual(colors);
+});
+
+test.each([
+  ["in its first hour", "2026-10-10T12:10Z", "2026-10-10T11:00Z", "2026-10-10T13:00Z"],
+  ["after its end", "2027-01-01T00:00Z", "2026-10-10T12:00Z", "2026-11-10T13:00Z"],
+])("a cycle's chart %s has 32 UTC days, and ranges that the query accepts", (_title, now, from, until) => {
+  const cycle = { startMs: Date.parse("2026-10-10T12:07Z"), endMs: Date.parse("2026-11-10T12:07Z") };
+  const { past, running } = cycleQueryRanges(cycle, Date.parse(now));
+  expect([past.fromMs, past.untilMs, running.untilMs]).toEqual([
+    Date.parse(from),
+    running.fromMs,
+    Date.parse(until),
+  ]);
+  expect(past.untilMs - past.fromMs).toBeLessThanOrEqual(31 * 24 * HOUR_MS);
+  expect(cycleBarStartTimes(cycle)).toHaveLength(32);
 });

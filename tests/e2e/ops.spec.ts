@@ -153,6 +153,9 @@ test("a meter that was changed externally is detected, repaired and read back, e
   // The customer sees the repair too.
   await page.goto(`${stack.siteUrl}/app`);
   const mine = page.getByRole("list", { name: "Meters" }).getByRole("listitem").first();
+  await expect(page.getByRole("button", { name: "Check now" })).toBeVisible();
+  await expect(mine).toBeHidden();
+  await page.getByText("Show meters").click();
   await expect(mine).toContainText("Repaired");
   await expect(mine).toContainText(/did not match on .*: provider 7, ledger 3/);
   await page.goto(`${stack.siteUrl}/ops/reconciliation`);

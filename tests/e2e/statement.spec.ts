@@ -53,6 +53,7 @@ test("a click on an imported link is priced on the statement and matches the pro
   const response = await fetch(`${stack.url}/menu).`, { redirect: "manual", headers });
   expect(response.headers.get("location")).toBe("https://shop.test/menu");
   await expect(page.getByRole("list", { name: "Referrers" })).toContainText("news.test");
+  await expect(page.getByRole("list", { name: "Countries" })).toHaveCount(0);
   await page.getByLabel("Error correction").selectOption("H");
   await expect(page.getByRole("img", { name: /^QR code/ })).toHaveAttribute("src", /level=H/);
   await page.getByRole("button", { name: "Edit" }).click();

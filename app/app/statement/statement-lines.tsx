@@ -5,6 +5,7 @@ import type { ReactNode } from "react";
 import type { Statement } from "../../../convex/model/statements/statement.ts";
 import type { Adjustment } from "../../../lib/rules/statements/adjustments.ts";
 import type { FeeLine } from "../../../lib/rules/pricing/fee-lines.ts";
+import { FEATURE_CLICKS } from "../../../lib/rules/billing/features.ts";
 import { formatMoney, formatTotal, roundAmount, multiplyPrice } from "../../../lib/rules/billing/money.ts";
 import { quotedPrice } from "../../../lib/rules/dashboard/price-per.ts";
 import { sortLargestFirst, sumByKey } from "../../../lib/rules/dashboard/totals.ts";
@@ -118,12 +119,14 @@ interface Props {
   readonly hasCorrections?: boolean;
   /** Whether to show projected usage. False for a paused customer, whose usage does not continue. */
   readonly hasProjection?: boolean;
+  /** Whether to leave out the projection and the total, which the caller shows. */
+  readonly isBrief?: boolean;
   readonly nameOfPlan?: PlanNameLookup;
   readonly renderAction?: (adjustment: Adjustment) => ReactNode;
 }
 
 function usageItem(line: Line, props: Props, nameOfPlan: PlanNameLookup): StatementItem {
-  const { hasLinks = true, hasMeters = true, hasCorrections = true, hasProjection = true } = props;
+  const { hasLinks = true, hasMeters = true, hasCorrections = true, hasProjection = !props.isBrief } = props;
   const { cycle, isOpen, isProjectionEarly, amount, total } = props.statement;
   const { feature, name, plan, includedUnits, prepaidUnits, correctionUnits, providerUnits } = line;
   const isLocal = line.reconciliation === "kept_here";
@@ -163,10 +166,22 @@ function usageItem(line: Line, props: Props, nameOfPlan: PlanNameLookup): Statem
         !(isLocal && line.amount === null) &&
         `Projected: ${formatCount(line.projectedUnits, "unit")} (${money(line.projectedAmount)})`,
     ],
-    extra: hasMeters && !isLocal && (
+    extra: (
       <>
-        Meter <Badge tone={tone}>{verdict}</Badge>
-        {providerUnits !== null && <span>{formatUnits(providerUnits)} at the last check</span>}
+        {hasMeters && !isLocal && (
+          <>
+            Meter <Badge tone={tone}>{verdict}</Badge>
+            {providerUnits !== null && <span>{formatUnits(providerUnits)} at the last check</span>}
+          </>
+        )}
+        {hasLinks && feature === FEATURE_CLICKS && (
+          <Link
+            href={`/app/statement/clicks?cycle=${cycle.name}`}
+            className={`${linkClass} basis-full text-sm print:hidden`}
+          >
+            View by link and day
+          </Link>
+        )}
       </>
     ),
     quantity: formatUnits(line.units),
@@ -231,7 +246,7 @@ export function StatementLines(props: Props): ReactNode {
         <StatementItemTable
           items={items}
           totalName={isOpen ? "Total so far" : "Total"}
-          total={totalText(statement)}
+          total={props.isBrief ? null : totalText(statement)}
         />
       )}
       <InvoicedUsage statement={statement} hasComparison={hasMeters} />

@@ -7,48 +7,28 @@ import { api } from "../../../convex/_generated/api";
 import { hasExternalProvider } from "../../../lib/rules/billing/provider.ts";
 import { Button, buttonClass } from "../../components/button.tsx";
 import { CycleDifference } from "../../components/cycle-difference.tsx";
-import { cycleDates, cycleMonth } from "../../components/cycle-text.ts";
-import { useKindePlanName } from "../../components/kinde-plans.tsx";
+import { cycleDates } from "../../components/cycle-text.ts";
 import { FilterField } from "../../components/list-controls.tsx";
 import { Panel, ScreenHeader } from "../../components/panel.tsx";
 import { EmptyState, Loading } from "../../components/states.tsx";
-import { useTextFilter } from "../../components/use-filter.ts";
 import { CheckMetersButton } from "../check-meters.tsx";
-import { listEarlierCycles } from "../entries/cycles-before.ts";
-import { useUsage } from "../use-usage.ts";
 import { StatementFigures } from "./statement-figures.tsx";
 import { StatementLines, totalText } from "./statement-lines.tsx";
+import { useCycleChoice, usePlanNames } from "./use-cycles.ts";
 
 export function StatementScreen(): ReactNode {
-  // `useUsage` also refreshes the entitlements from the provider, which include the prices.
-  const current = useUsage()?.cycle.name;
   const me = useQuery(api.signIn.me, {});
-  const first = useQuery(api.screensEntries.firstCycle, {});
-  const plans = useQuery(api.portal.planNames, {});
-  const kindePlanName = useKindePlanName();
-  const nameOfPlan = (key: string): string =>
-    plans?.find((plan) => plan.key === key)?.name ?? kindePlanName(key);
-  const earlier = current === undefined ? [] : listEarlierCycles(current, first ?? null);
-  const [chosen, choose] = useTextFilter("cycle");
-  const cycle = earlier.includes(chosen) ? chosen : current;
-  const statement = useQuery(
-    api.usage.statement,
-    cycle === undefined || first === undefined ? "skip" : { cycle },
-  );
+  const nameOfPlan = usePlanNames();
+  const { cycle, field } = useCycleChoice();
+  const statement = useQuery(api.usage.statement, cycle === undefined ? "skip" : { cycle });
   return (
     <>
       <ScreenHeader
         title="Statement"
-        docs="statements"
+        docs="for-your-customers#the-statement"
         action={
           <div className="flex flex-wrap gap-2 print:hidden">
-            <FilterField
-              label="Cycle"
-              className="w-40"
-              options={[["", "This cycle"], ...earlier.map((name) => [name, cycleMonth(name)] as const)]}
-              value={cycle === current ? "" : chosen}
-              onChange={choose}
-            />
+            <FilterField label="Cycle" className="w-40" {...field} />
             <a
               download
               href={`/api/v1/usage/statement?format=csv${cycle === undefined ? "" : `&cycle=${cycle}`}`}

@@ -7,8 +7,10 @@ import type { Payments } from "../../../convex/model/subscriptions/payments/view
 import { FEATURE_CLICKS } from "../../../lib/rules/billing/features.ts";
 import { sumUnits } from "../../../lib/rules/gate/audit.ts";
 import { isEmptyStatement } from "../../../lib/rules/statements/statement.ts";
+import type { UsageSummary } from "../../../lib/rules/usage/summary.ts";
 import type { PortalBreakdown } from "../../../lib/server/api/subscriptions/hosted-page-routes.ts";
 import { DAY_MS } from "../../../lib/shared/durations.ts";
+import { ClickTables } from "../../app/statement/clicks/click-tables.tsx";
 import { noChargesText, StatementLines } from "../../app/statement/statement-lines.tsx";
 import { Chart, type ChartData } from "../../components/chart.tsx";
 import { CycleDifference } from "../../components/cycle-difference.tsx";
@@ -47,8 +49,7 @@ export function CycleHistory({
   const hasFees = statement.fees.length > 0;
   const noCharges = noChargesText(statement, nameOfPlan);
   const features = new Map(statement.lines.map(({ feature, name }) => [feature, name]));
-  // Clicks have no summary, so a chart would have to read every click of the cycle.
-  features.delete(FEATURE_CLICKS);
+  const hasClicks = features.delete(FEATURE_CLICKS);
   return (
     <>
       <Panel id="statement" title="Statement" about={`${cycleDates(statement.cycle)} (UTC)`}>
@@ -77,6 +78,7 @@ export function CycleHistory({
           </>
         )}
       </Panel>
+      {hasClicks && <Clicks token={token} cycle={cycle} />}
       {[...features].map(([feature, name]) => (
         <div key={feature} className="grid gap-6 lg:auto-cols-fr lg:grid-flow-col">
           <Panel id={`history-${feature}`} title={`${name} per day`} about="Days are in UTC.">
@@ -87,6 +89,15 @@ export function CycleHistory({
       ))}
     </>
   );
+}
+
+function Clicks({ token, cycle }: { token: string; cycle: string }): ReactNode {
+  const path = `history?cycle=${cycle}&feature=${FEATURE_CLICKS}`;
+  const byLink = usePortal<UsageSummary>(token, `${path}&groupBy=link`);
+  const byDay = usePortal<UsageSummary>(token, path);
+  if (byLink.kind !== "read") return <LoadingOrError kind={byLink.kind} what="the clicks" />;
+  if (byDay.kind !== "read") return <LoadingOrError kind={byDay.kind} what="the clicks" />;
+  return <ClickTables byLink={byLink.value} byDay={byDay.value} />;
 }
 
 /** Shows what a feature's usage was for, if the seller has turned that on. */

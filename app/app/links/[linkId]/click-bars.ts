@@ -42,6 +42,12 @@ export function barStartTimes({ bars, of }: ChartTimeRange, nowMs: number): numb
   });
 }
 
+/** Returns the start of each UTC day of a cycle, as on the statement. */
+export function cycleBarStartTimes({ startMs, endMs }: { startMs: number; endMs: number }): number[] {
+  const firstMs = Math.floor(startMs / DAY_MS) * DAY_MS;
+  return Array.from({ length: Math.ceil((endMs - firstMs) / DAY_MS) }, (_, day) => firstMs + day * DAY_MS);
+}
+
 export interface QueryRange {
   readonly fromMs: number;
   readonly untilMs: number;
@@ -60,6 +66,15 @@ export function queryRanges(
     past: { fromMs: startsMs[0] ?? hourMs, untilMs: hourMs },
     running: { fromMs: hourMs, untilMs: hourMs + HOUR_MS },
   };
+}
+
+/** Like `queryRanges`, for a cycle. A query's range cannot be empty, as it would be in a cycle's first hour. */
+export function cycleQueryRanges(
+  { startMs, endMs }: { startMs: number; endMs: number },
+  nowMs: number,
+): ReturnType<typeof queryRanges> {
+  const lastMs = Math.min(nowMs, endMs - 1);
+  return queryRanges([Math.min(hourOf(startMs), hourOf(lastMs) - HOUR_MS)], lastMs);
 }
 
 /** Returns the index of the chart bar that contains `hourMs`, or -1 if that time is before the first bar. */

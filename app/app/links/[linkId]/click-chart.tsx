@@ -1,9 +1,12 @@
 "use client";
 
+import { useQuery } from "convex/react";
 import type { FunctionReturnType } from "convex/server";
 import { useCallback, useMemo, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
+import { HOUR_MS } from "../../../../lib/shared/durations.ts";
 import { Chart, type ChartData } from "../../../components/chart.tsx";
+import { cycleDates } from "../../../components/cycle-text.ts";
 import { formatUnits } from "../../../components/format.ts";
 import { FilterField } from "../../../components/list-controls.tsx";
 import { Panel } from "../../../components/panel.tsx";
@@ -11,11 +14,14 @@ import { Loading } from "../../../components/states.tsx";
 import { useLastDefined } from "../../../components/use-last-defined.ts";
 import { useDerivedFromNow } from "../../../components/use-now.ts";
 import { useRangeParts } from "../../../components/use-range-parts.ts";
+import type { CycleChoice } from "../../statement/use-cycles.ts";
 import { CLICK_CLASSES } from "../click-classes.ts";
 import {
   type QueryRange,
   queryRanges,
   barIndexOf,
+  cycleBarStartTimes,
+  cycleQueryRanges,
   defaultTimeRange,
   barStartTimes,
   latestBarBoundaryMs,
@@ -23,39 +29,57 @@ import {
   CHART_TIME_RANGES,
 } from "./click-bars.ts";
 
+const DAY_LABEL = { day: "numeric", month: "short" } as const;
+const LABELS = { day: DAY_LABEL, hour: { hour: "2-digit", minute: "2-digit" } } as const;
+
 interface Hour {
   readonly hourMs: number;
   readonly clicks: Readonly<Record<string, number>>;
 }
 
-/** Charts a link's clicks by class, per hour or per day in the browser's time zone. */
-export function ClickChart({ linkId, createdAtMs }: { linkId: string; createdAtMs: number }) {
+/** Charts a link's clicks by class: the last hours or days in the browser's time zone, or a cycle's UTC days. */
+export function ClickChart(props: { linkId: string; createdAtMs: number; choice: CycleChoice }) {
+  const { linkId, createdAtMs, choice } = props;
   const [chosenSpan, setSpan] = useState<ChartTimeRange>();
   // This time changes only when a new bar may start. Using the current time instead would create a new query every
   // second.
   const advancedAtMs = useDerivedFromNow(latestBarBoundaryMs);
   const span = chosenSpan ?? defaultTimeRange((advancedAtMs ?? 0) - createdAtMs);
+  // The list of clicks subscribes to the same query, so this adds no request.
+  const listArgs = choice.isChosen ? { linkId, cycle: choice.cycle, cursor: null } : "skip";
+  const cycle = useQuery(api.screensEntries.ofLink, listArgs)?.cycle;
+  const isReady =
+    advancedAtMs !== null && choice.cycle !== undefined && choice.isChosen === (cycle !== undefined);
   const startsMs = useMemo(
-    () => (advancedAtMs === null ? [] : barStartTimes(span, advancedAtMs)),
-    [span, advancedAtMs],
+    () => (!isReady ? [] : cycle ? cycleBarStartTimes(cycle) : barStartTimes(span, advancedAtMs)),
+    [isReady, cycle, span, advancedAtMs],
   );
-  const ranges = advancedAtMs === null ? null : queryRanges(startsMs, advancedAtMs);
+  const ranges = !isReady
+    ? null
+    : cycle
+      ? cycleQueryRanges(cycle, advancedAtMs)
+      : queryRanges(startsMs, advancedAtMs);
   const over = useHours(linkId, ranges?.past);
   const running = useHours(linkId, ranges?.running);
   // Keep the data and its caption together, so that the old range's data never appears under the new range's name.
   const shown = useLastDefined(
     useMemo(() => {
       if (over === undefined || running === undefined) return undefined;
-      const data = chartOf([...over, ...running], startsMs, span);
+      // Clicks are counted by quarter of an hour, and a cycle can start or end within one.
+      const hours = [...over, ...running].filter(
+        ({ hourMs }) => !cycle || (hourMs + HOUR_MS / 4 > cycle.startMs && hourMs < cycle.endMs),
+      );
+      const data = chartOf(hours, startsMs, cycle ? { ...DAY_LABEL, timeZone: "UTC" } : LABELS[span.of]);
       const clicks = data.series.flatMap(({ values }) => values);
       const total = clicks.reduce<number>((sum, count) => sum + (count ?? 0), 0);
-      const throttled = [...over, ...running].reduce((sum, hour) => sum + (hour.clicks["throttled"] ?? 0), 0);
+      const throttled = hours.reduce((sum, hour) => sum + (hour.clicks["throttled"] ?? 0), 0);
       const note =
         throttled === 0
           ? ""
           : ` ${formatUnits(throttled)} exceeded the limit for a single visitor and were not billed.`;
-      return { data, about: `${formatUnits(total)} in the last ${span.name}, by class.${note}` };
-    }, [over, running, startsMs, span]),
+      const period = cycle ? `${cycleDates(cycle)} (UTC)` : `the last ${span.name}`;
+      return { data, about: `${formatUnits(total)} in ${period}, by class.${note}` };
+    }, [over, running, startsMs, span, cycle]),
   );
   return (
     <Panel
@@ -65,12 +89,14 @@ export function ClickChart({ linkId, createdAtMs }: { linkId: string; createdAtM
       aside={
         <FilterField
           label="Time range"
-          className="w-32"
-          options={CHART_TIME_RANGES.map(({ name }) => [name, name] as const)}
-          value={span.name}
-          onChange={(chosen) =>
-            setSpan(CHART_TIME_RANGES.find(({ name }) => name === chosen) ?? CHART_TIME_RANGES[0])
-          }
+          className="w-40"
+          options={[...CHART_TIME_RANGES.map(({ name }) => [name, name] as const), ...choice.field.options]}
+          value={choice.isChosen ? choice.field.value : span.name}
+          onChange={(chosen) => {
+            const range = CHART_TIME_RANGES.find(({ name }) => name === chosen);
+            setSpan(range);
+            choice.field.onChange(range === undefined ? chosen : "");
+          }}
         />
       }
     >
@@ -103,11 +129,12 @@ type Stats = FunctionReturnType<typeof api.links.stats>;
 /** Ignores the result for a deleted link, so that its last chart stays on screen. */
 const readOf = (stats: Stats) => (stats.kind === "read" ? stats : undefined);
 
-function chartOf(hours: readonly Hour[], startsMs: readonly number[], { of }: ChartTimeRange): ChartData {
-  const label = new Intl.DateTimeFormat(
-    undefined,
-    of === "day" ? { day: "numeric", month: "short" } : { hour: "2-digit", minute: "2-digit" },
-  );
+function chartOf(
+  hours: readonly Hour[],
+  startsMs: readonly number[],
+  format: Intl.DateTimeFormatOptions,
+): ChartData {
+  const label = new Intl.DateTimeFormat(undefined, format);
   const bars = startsMs.map(() => new Map<string, number>());
   for (const { hourMs, clicks } of hours) {
     const bar = bars[barIndexOf(startsMs, hourMs)];

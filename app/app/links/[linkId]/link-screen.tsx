@@ -12,6 +12,7 @@ import { formatUnits } from "../../../components/format.ts";
 import { ScreenHeader } from "../../../components/panel.tsx";
 import { EmptyState, Loading } from "../../../components/states.tsx";
 import { toast } from "../../../components/toast.tsx";
+import { useCycleChoice } from "../../statement/use-cycles.ts";
 import { BlockedLinkNotice } from "../block-notice.tsx";
 import { ClickSources } from "./click-sources.tsx";
 import { ClickChart } from "./click-chart.tsx";
@@ -25,7 +26,8 @@ const ConfirmDialog = lazy(async () => ({
 }));
 
 /** One link, with its click chart, its latest clicks and how they were classified, its QR code and its actions. */
-export function LinkScreen({ linkId }: { linkId: string }) {
+export function LinkScreen({ linkId, hasCountries }: { linkId: string; hasCountries: boolean }) {
+  const choice = useCycleChoice();
   const link = useQuery(api.links.get, { linkId });
   if (link === undefined) return <Loading what="the link" rows={6} />;
   if (link === null) {
@@ -35,7 +37,7 @@ export function LinkScreen({ linkId }: { linkId: string }) {
         title="Link not found"
         action={<ButtonLink href="/app/links">All links</ButtonLink>}
       >
-        Check the URL. If the link was deleted, its clicks are still under Entries.
+        Check the URL. If the link was deleted, its clicks are still on your statement.
       </EmptyState>
     );
   }
@@ -50,9 +52,9 @@ export function LinkScreen({ linkId }: { linkId: string }) {
       </div>
       <BlockedLinkNotice block={link.block} />
       <LinkSummary link={link} />
-      <ClickChart linkId={linkId} createdAtMs={link.createdAtMs} />
-      <ClickSources linkId={linkId} />
-      <RecentClicks linkId={linkId} />
+      <ClickChart linkId={linkId} createdAtMs={link.createdAtMs} choice={choice} />
+      <ClickSources linkId={linkId} hasCountries={hasCountries} />
+      <RecentClicks linkId={linkId} choice={choice} />
     </>
   );
 }

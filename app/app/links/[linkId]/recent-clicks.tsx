@@ -6,30 +6,42 @@ import { api } from "../../../../convex/_generated/api";
 import type { EntryView } from "../../../../convex/model/statements/entryViews.ts";
 import { Button } from "../../../components/button.tsx";
 import { ListBody } from "../../../components/list-body.tsx";
+import { FilterField } from "../../../components/list-controls.tsx";
 import { Panel } from "../../../components/panel.tsx";
 import { EmptyState } from "../../../components/states.tsx";
 import { LocalTimestamp } from "../../../components/time.tsx";
 import { useList } from "../../../components/use-list.ts";
 import { ClassBadge, ExplanationDialog } from "../../entries/entry-list.tsx";
-import { useUsage } from "../../use-usage.ts";
+import type { CycleChoice } from "../../statement/use-cycles.ts";
 
-/** A live list of a link's clicks in the current cycle, newest first. */
-export function RecentClicks({ linkId }: { linkId: string }): ReactNode {
-  const cycle = useUsage()?.cycle.name;
+/** A live list of a link's clicks in one cycle, newest first. */
+export function RecentClicks({
+  linkId,
+  choice: { cycle, field },
+}: {
+  linkId: string;
+  choice: CycleChoice;
+}): ReactNode {
+  const isCurrent = cycle === field.options[0]?.[0];
   const list = useList(api.screensEntries.ofLink, cycle === undefined ? "skip" : { linkId, cycle });
   const [dialog, setDialog] = useState<{ entry: EntryView; isOpen: boolean } | null>(null);
   return (
-    <Panel id="clicks" title="Recent clicks" about="Billed and unbilled clicks in this billing cycle.">
+    <Panel
+      id="clicks"
+      title="Recent clicks"
+      about="Billed and unbilled clicks, newest first."
+      aside={<FilterField label="Cycle" className="w-40" {...field} />}
+    >
       <ListBody
         list={list}
         rows={list.page?.entries}
         what="clicks"
         loading="the recent clicks"
         noMatches={
-          <EmptyState icon={MousePointerClick} title="No recent clicks">
+          <EmptyState icon={MousePointerClick} title="No clicks in this cycle">
             {list.hasMore
               ? "The next page may have some."
-              : "Open the link, and the click appears within a second."}
+              : isCurrent && "Open the link, and the click appears within a second."}
           </EmptyState>
         }
       >
