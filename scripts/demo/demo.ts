@@ -29,6 +29,7 @@ export function createDemo(options: SupervisorOptions): DemoHooks {
   Object.assign(process.env, maskedModelVariables(ROOT));
   if (!process.env["KINDE_EMULATOR_CATALOGUE"])
     process.env["HOLDFAST_KINDE_PLANS"] ||= JSON.stringify(KINDE_PLANS);
+  process.env["HOLDFAST_COUNTRY_HEADER"] ||= "CF-IPCountry";
   const nowMs = (): number => fileClock(clockFile(dataDir)).nowMs();
   const cleanups: (() => unknown)[] = [];
   const routes: Routes = new Map();
@@ -61,7 +62,7 @@ export function createDemo(options: SupervisorOptions): DemoHooks {
       await world.operator("putModel", demoModelSettings(modelPort));
       if (!options.apiOnly) await addDemoUser(dataDir, running, world);
       payments.afterPageAction(() => applyEvents(world));
-      routes.set(tourPath, createTour(world, running.kinde.siteUrl));
+      routes.set(tourPath, createTour(world, running));
       void keepDeliveringStripeEvents(world, signal);
       return welcome(options, running, world.serviceKey);
     },

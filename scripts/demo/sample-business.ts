@@ -66,6 +66,8 @@ export const PRICE_LIST = {
 export const KINDE_PLANS: readonly KindePlan[] = DEFAULT_KINDE_PLANS.map((plan) => ({
   ...plan,
   name: `App ${plan.name}`,
+  // Demo User is on the free plan, and its clicks need a price.
+  clickPrice: plan.clickPrice === "0" ? "0.005" : plan.clickPrice,
 }));
 
 export const PAID_PLANS: readonly string[] = ["demo_starter", "demo_pro", "demo_pro_yearly", "demo_team"];

@@ -36,7 +36,8 @@ export const SAMPLE_LINKS: readonly SampleLink[] = [
   },
 ];
 
-/** Both lists start with their most common value. */
+/** Each list starts with its most common value. */
+const COUNTRIES = ["US", "DE", "GB", "IN", "BR", "JP", "XX"];
 const REFERRERS = [
   "https://news.example/",
   "",
@@ -52,20 +53,29 @@ const AGENTS = [
   "Googlebot/2.1",
 ];
 
-/** Returns a link's visits in time order. They are the same at every call, so recording them twice adds nothing. */
-export function sampleClicks({ code, visits }: SampleLink, fromMs: number, spanMs: number): SentClick[] {
+/** Returns a link's visits in time order. They are the same for one `seed`, so recording them twice adds nothing. */
+export function sampleClicks(
+  { code, visits }: SampleLink,
+  fromMs: number,
+  spanMs: number,
+  seed: string,
+): SentClick[] {
   return Array.from({ length: visits }, (_, index) => {
-    const hash = createHash("sha256").update(`${code} ${index}`).digest();
+    const hash = createHash("sha256").update(`${code} ${index}${seed}`).digest();
     const share = (offset: number): number => hash.readUInt32BE(offset) / 2 ** 32;
     const pick = (list: readonly string[], offset: number): string =>
       list[Math.floor(share(offset) ** 2 * list.length)] ?? "";
-    const headers = new Headers({ referer: pick(REFERRERS, 0), "user-agent": pick(AGENTS, 4) });
+    const headers = new Headers({
+      referer: pick(REFERRERS, 0),
+      "user-agent": pick(AGENTS, 4),
+      country: pick(COUNTRIES, 12),
+    });
     return {
       key: hash.toString("hex", 16),
       // The exponent makes the traffic grow over time.
       atMs: fromMs + Math.floor(share(8) ** 0.7 * spanMs),
       served: "target",
-      ...classifyRequest({ method: "GET", headers }),
+      ...classifyRequest({ method: "GET", headers }, undefined, "country"),
     };
   }).toSorted((a, b) => a.atMs - b.atMs);
 }

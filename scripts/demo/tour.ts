@@ -6,16 +6,21 @@ import { FEATURE_TOKENS } from "../../lib/rules/billing/features.ts";
 import { tourStep, type TourView } from "../../lib/server/demo.ts";
 import { DAY_MS, MINUTE_MS } from "../../lib/shared/durations.ts";
 import { getOwnProperty } from "../../lib/shared/own-value.ts";
+import type { RunningStack } from "../stack/options.ts";
 import { sendDemoChat } from "./history.ts";
 import { TOUR_PLAN } from "./sample-business.ts";
 import { gatewayErrorResponse } from "./server.ts";
 import { applyEvents, advanceDemoClock, type DemoEnvironment } from "./time.ts";
 import { AGENT_CUSTOMER, runAgent } from "./agent.ts";
+import { visitSampleLinks } from "./user.ts";
 
 /** How far the tour advances the clock. 31 days reach the next renewal of every monthly subscription. */
 const MONTH_MS = 31 * DAY_MS;
 
-export function createTour(world: DemoEnvironment, siteUrl: string): (body: unknown) => Promise<Response> {
+export function createTour(
+  world: DemoEnvironment,
+  stack: RunningStack,
+): (body: unknown) => Promise<Response> {
   /** The time at which the running advance started, or null if the clock is not being advanced. */
   let advanceStartMs: number | null = null;
   let advanceError: string | null = null;
@@ -31,7 +36,7 @@ export function createTour(world: DemoEnvironment, siteUrl: string): (body: unkn
       // Respond at once, because a browser resends a request whose idle connection closes. The page polls the progress.
       if (advanceStartMs === null) {
         [advanceStartMs, advanceError] = [world.nowMs(), null];
-        void advanceMonth(world)
+        void advanceMonth(world, stack)
           .catch((error: Error) => (advanceError = error.message))
           .finally(() => (advanceStartMs = null));
       }
@@ -56,7 +61,7 @@ export function createTour(world: DemoEnvironment, siteUrl: string): (body: unkn
       return Response.json(
         await world.service("createPortalSession", { externalId, allowPurchases: true, allowBilling: true }),
       );
-    const page = `${siteUrl}/ops/demo?${new URLSearchParams({ customer: externalId })}`;
+    const page = `${stack.kinde.siteUrl}/ops/demo?${new URLSearchParams({ customer: externalId })}`;
     return Response.json(
       await world.service("createCheckoutSession", {
         externalId,
@@ -68,7 +73,7 @@ export function createTour(world: DemoEnvironment, siteUrl: string): (body: unkn
   };
 }
 
-async function advanceMonth(world: DemoEnvironment): Promise<void> {
+async function advanceMonth(world: DemoEnvironment, stack: RunningStack): Promise<void> {
   const startMs = world.nowMs();
   await applyEvents(world);
   // Advance two minutes first. If the customer upgraded in a cycle's first minute, the new plan's usage prices are
@@ -76,6 +81,7 @@ async function advanceMonth(world: DemoEnvironment): Promise<void> {
   await advanceDemoClock(world, startMs + 2 * MINUTE_MS);
   await applyEvents(world);
   await advanceDemoClock(world, startMs + MONTH_MS);
+  await visitSampleLinks(stack, world);
   // Advance three more minutes, because the dashboard's totals lag by up to two.
   await advanceDemoClock(world, world.nowMs() + 3 * MINUTE_MS);
 }

@@ -6,6 +6,7 @@ import type { Agreement } from "../../lib/emulators/kinde/billing.ts";
 import type { User } from "../../lib/emulators/kinde/users.ts";
 import { FEATURE_CLICKS } from "../../lib/rules/billing/features.ts";
 import { CLICKS_PER_BATCH_MAX } from "../../lib/rules/links/click.ts";
+import { HoldfastApiError } from "../../lib/sdk/errors.ts";
 import { hashApiKey } from "../../lib/server/auth/api-keys.ts";
 import { must } from "../../lib/shared/assert.ts";
 import { DAY_MS } from "../../lib/shared/durations.ts";
@@ -72,27 +73,54 @@ export async function addDemoUser(
   rmSync(linksPendingFile(dataDir));
 }
 
-/**
- * Creates the links and their clicks, and returns the key of the last billed click. It calls the functions directly,
- * because a redirect cannot backdate a click.
- */
+/** Creates the links and their clicks, and returns the key of the last billed click. */
 async function addLinks(
-  { convexUrl, secrets: { serverSecret } }: RunningStack,
+  stack: RunningStack,
   serviceKey: string,
   createdAtMs: number,
 ): Promise<string | undefined> {
-  const convex = new ConvexHttpClient(convexUrl);
-  const caller = { serverSecret, keyHash: hashApiKey(serviceKey), onBehalfOf: CUSTOMER };
+  const caller = {
+    serverSecret: stack.secrets.serverSecret,
+    keyHash: hashApiKey(serviceKey),
+    onBehalfOf: CUSTOMER,
+  };
   const links = SAMPLE_LINKS.map(({ visits: _visits, ...link }) => ({ ...link, createdAtMs }));
-  await convex.mutation(api.links.importBatch, { ...caller, links, dryRun: false });
+  await new ConvexHttpClient(stack.convexUrl).mutation(api.links.importBatch, {
+    ...caller,
+    links,
+    dryRun: false,
+  });
+  return await addSampleClicks(stack, createdAtMs, HISTORY_MS, "");
+}
+
+/** Gives the links their visits of the current cycle, after the clock has moved. */
+export async function visitSampleLinks(stack: RunningStack, world: DemoEnvironment): Promise<void> {
+  try {
+    const { name, startMs } = (await world.service("getStatement", { customer: CUSTOMER })).cycle;
+    await addSampleClicks(stack, startMs, world.nowMs() - startMs, ` ${name}`);
+  } catch (error) {
+    // A visitor may have deleted the customer, and a demo with a custom catalogue never had it.
+    if (!(error instanceof HoldfastApiError && error.status === 404)) throw error;
+  }
+}
+
+/**
+ * Records a period's visits to those sample links that are still active, and returns the key of the last billed one. It
+ * calls the functions directly, because a redirect cannot backdate a click.
+ */
+async function addSampleClicks(
+  { convexUrl, secrets: { serverSecret } }: RunningStack,
+  fromMs: number,
+  spanMs: number,
+  seed: string,
+): Promise<string | undefined> {
+  const convex = new ConvexHttpClient(convexUrl);
   let lastKey: string | undefined;
   for (const sample of SAMPLE_LINKS) {
-    const { code } = sample;
-    const { linkId, accountId } = must(
-      await convex.query(api.links.resolve, { serverSecret, code }),
-      `/${code} was not imported`,
-    );
-    const left = sampleClicks(sample, createdAtMs, HISTORY_MS);
+    const link = await convex.query(api.links.resolve, { serverSecret, code: sample.code });
+    if (!link?.isActive) continue;
+    const { linkId, accountId } = link;
+    const left = sampleClicks(sample, fromMs, spanMs, seed);
     lastKey = left.findLast((click) => click.class === "billable")?.key;
     while (left.length > 0) {
       const clicks = left.slice(0, CLICKS_PER_BATCH_MAX).map((click) => ({ ...click, linkId, accountId }));

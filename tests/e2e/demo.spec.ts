@@ -349,6 +349,47 @@ test("a customer buys a year and turns on top-up, and every invoice is right", a
   expect(await openReviews()).toEqual(["stripe_payment_disputed"]);
 });
 
+for (const width of [1280, 390]) {
+  test(`at ${width} px, three clicks lead from last month's amount to the link that caused most of it`, async ({
+    page,
+  }) => {
+    await page.setViewportSize({ width, height: 844 });
+    const expectUsable = async (name: string) => {
+      await expectAccessible(page, name);
+      expect(await scrollWidth(page)).toBeLessThanOrEqual(width);
+    };
+    const totalOf = (name: string) => page.getByRole("table", { name }).getByRole("cell").last();
+    await enter(page, "/app");
+    const charges = page.getByRole("region", { name: "Charges" });
+    await expect(charges.getByRole("definition").first()).toHaveText(/^\$[1-9]/);
+    await expectUsable("the home page");
+    await charges.getByRole("link", { name: /^\$[1-9]/ }).click();
+    await expect(page.getByText("Estimated total")).toBeVisible();
+    const clicks = await page
+      .getByRole("table", { name: "Charges" })
+      .locator("td:nth-child(2)")
+      .last()
+      .textContent();
+    await expectUsable("the statement");
+    await page.getByRole("link", { name: "View by link and day" }).click();
+    await expect(totalOf("Clicks by link")).toHaveText(clicks!);
+    await expect(totalOf("Clicks by day")).toHaveText(clicks!);
+    await expectUsable("the billed clicks");
+    await page.getByRole("table", { name: "Clicks by link" }).getByRole("link").first().click();
+    await expect(page.getByRole("heading", { level: 1 })).toHaveText("Launch announcement");
+    await expect(page.getByRole("region", { name: "Clicks over time" })).toContainText(/6\d\d in .*\(UTC\)/);
+    await expect(page.getByRole("list", { name: "Clicks" }).getByRole("listitem")).toHaveCount(10);
+    await expect(page.getByRole("list", { name: "Countries" })).toContainText("Germany");
+    await expectUsable("the link");
+
+    const cycle = new URL(page.url()).searchParams.get("cycle");
+    await page.goto((await serviceCall()("createPortalSession", { externalId: "demo-user" })).url);
+    await page.getByLabel("Billing cycle").selectOption(cycle);
+    await expect(totalOf("Clicks by link")).toHaveText(clicks!);
+    await expectUsable("the hosted page");
+  });
+}
+
 test("jobs, links and the labs work after the clock has moved", async ({ page }) => {
   await page.emulateMedia({ reducedMotion: "reduce" });
   await enter(page, "/app/jobs");
