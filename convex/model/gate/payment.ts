@@ -204,7 +204,8 @@ export async function applyCharge(
 function keptPartsOf({ kept }: Terms, { includedUnits = 0 }: UsageParts): KeptParts {
   if (kept === undefined) return {};
   const keptFreeUnits = Math.min(includedUnits, kept.freeUnits);
-  const [planKey, units] = [kept.tierPlanKey, Math.min(keptFreeUnits, kept.tierUnits ?? 0)];
+  const planKey = kept.tierPlanKey;
+  const units = Math.min(keptFreeUnits, kept.tierUnits ?? 0);
   return {
     keptFreeUnits,
     keptTier: planKey !== undefined && units > 0 ? { planKey, units } : undefined,

@@ -90,7 +90,8 @@ async function narrowPeriod(
     );
     return (await hours.order(order).first())?.hourMs;
   };
-  const [firstHourMs = Infinity, lastHourMs = -Infinity] = [await edgeMs("asc"), await edgeMs("desc")];
+  const firstHourMs = (await edgeMs("asc")) ?? Infinity;
+  const lastHourMs = (await edgeMs("desc")) ?? -Infinity;
   // A cursor is already past the start.
   const earliestMs = cursor === null ? await earliestClickSinceCreationMs(ctx, accountId, linkId) : 0;
   return { fromMs: Math.max(fromMs, firstHourMs, earliestMs), toMs: Math.min(toMs, lastHourMs + HOUR_MS) };

@@ -1,5 +1,5 @@
-// `npm run bench:clicks`: the cost of a cycle's clicks by link, and of a small refund, as a customer's clicks grow. The
-// requests use the HTTP API of an engine in this process, which enforces Convex's limits on each function.
+// `npx tsx scripts/dev/bench/clicks.ts`: the cost of a cycle's clicks by link, and of a small refund, as a customer's
+// clicks grow. The requests use the HTTP API of an engine in this process, which enforces Convex's limits.
 import assert from "node:assert/strict";
 import { ManualClock } from "../../../lib/local-convex/clock.ts";
 import { CLICKS_PER_BATCH_MAX } from "../../../lib/rules/links/click.ts";
@@ -16,9 +16,10 @@ import { reportBench } from "./results.ts";
 const LINKS = 1_000;
 const SIZES = [10_000, 100_000];
 const REFUNDED_CLICKS = 10;
-const USAGE = "npm run bench:clicks -- [options]: measures a summary of clicks and a small refund";
+const USAGE =
+  "npx tsx scripts/dev/bench/clicks.ts [options]: measures a summary of clicks and a small refund";
 
-await runCommand("bench:clicks", USAGE, RESULT_OPTIONS, async (options) => {
+await runCommand("clicks", USAGE, RESULT_OPTIONS, async (options) => {
   const figures: Record<string, object> = {};
   for (const clicks of SIZES) {
     figures[`${clicks.toLocaleString("en")} clicks`] = await withTempFolder(async (folder) => {
