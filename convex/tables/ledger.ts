@@ -300,6 +300,11 @@ export const ledgerTables = {
     /** The code in lower case. Absent on links that were created by a release from before this field existed. */
     foldedCode: v.optional(v.string()),
     /**
+     * Identifies the imported row, even after an edit. Only the first of a file's several links to one target has it,
+     * because the others have it as their code (model/links/importLink.ts).
+     */
+    rowCode: v.optional(v.string()),
+    /**
      * The exact value of the `Location` header. `displayHost` is the host as shown to users
      * (lib/rules/links/target.ts).
      */

@@ -56,7 +56,8 @@ export function customCodeErrors(wanted: string | undefined): FieldError[] {
 
 export async function insertLink(
   ctx: MutationCtx,
-  link: StoredLinkFields & Pick<Doc<"links">, "accountId" | "code" | "createdAtMs" | "inactiveSinceMs">,
+  link: StoredLinkFields &
+    Pick<Doc<"links">, "accountId" | "code" | "rowCode" | "createdAtMs" | "inactiveSinceMs">,
 ): Promise<Id<"links">> {
   const defaults = { location: "", displayHost: "", title: "", capUnits: null, overCapLocation: null };
   await recordOrigins(ctx, link);

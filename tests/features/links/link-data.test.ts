@@ -1,4 +1,6 @@
 import { expect, test } from "vitest";
+import type { Doc } from "../../../convex/_generated/dataModel";
+import { derivedCode } from "../../../lib/rules/links/code.ts";
 import { openProduct } from "../../helpers/product.ts";
 
 test("an import reports bad rows, matches its dry run, bills nothing and is safe to repeat", async () => {
@@ -28,6 +30,95 @@ test("an import reports bad rows, matches its dry run, bills nothing and is safe
   expect((await ada("GET /links/export")).text.trim().split("\r\n")).toHaveLength(122);
   expect(await ada("POST /links/import", Buffer.from("Kürzel,URL\na,https://x.test/"))).toMatchObject({
     status: 400,
+  });
+});
+
+const SALE = "https://example.com/sale";
+const [POSTER, NEWSLETTER, RADIO] = ["Poster,print", "Newsletter,mail", "Radio,radio"];
+const saleFile = (rows: string[], header = "Title,Tags"): Buffer =>
+  Buffer.from([`${header},URL`, ...rows.map((row) => `${row},${SALE}`)].join("\n"));
+
+// Each step is a file's rows, and the numbers of links created and of warnings.
+test.each<[string, [string[], number, number][]]>([
+  [
+    "a repeat in any order creates nothing",
+    [
+      [[POSTER, NEWSLETTER, RADIO], 3, 0],
+      [[POSTER, NEWSLETTER, RADIO], 0, 0],
+      [[RADIO, POSTER, NEWSLETTER], 0, 0],
+      [[RADIO], 0, 0],
+    ],
+  ],
+  ["equal rows make one link", [[[POSTER, POSTER, RADIO, RADIO], 2, 0]]],
+  [
+    "a new row creates a link wherever it stands",
+    [
+      [[POSTER], 1, 0],
+      [[RADIO, POSTER], 1, 0],
+      [[NEWSLETTER, RADIO], 1, 0],
+      [[NEWSLETTER], 0, 0],
+    ],
+  ],
+  [
+    "a later file's only row joins them",
+    [
+      [[POSTER, RADIO], 2, 0],
+      [[NEWSLETTER], 1, 0],
+    ],
+  ],
+  [
+    "a changed only row is skipped with a warning",
+    [
+      [[POSTER], 1, 0],
+      [[RADIO], 0, 1],
+    ],
+  ],
+])("rows without a code for one target: %s", async (_name, steps) => {
+  const product = await openProduct();
+  const ada = await product.customer("ada", {});
+  for (const [rows, created, warnings] of steps) {
+    const dry = await ada("POST /links/import?dryRun=true", saleFile(rows));
+    expect(dry).toMatchObject({
+      created,
+      skipped: rows.length - created,
+      errors: [],
+      warnings: { length: warnings },
+    });
+    expect(await ada("POST /links/import", saleFile(rows))).toEqual(dry);
+  }
+  const links = await product.backend.readAll<Doc<"links">>("links");
+  expect(new Set(links.map(({ title }) => title)).size).toBe(
+    steps.reduce((sum, [, created]) => sum + created, 0),
+  );
+  expect(links[0]).toMatchObject({ title: "Poster", code: derivedCode(`${links[0]!.accountId} ${SALE}`) });
+});
+
+test.each([[[POSTER]], [[POSTER, NEWSLETTER, RADIO]]])(
+  "a repeat of %j after edits or deletions creates nothing",
+  async (rows) => {
+    const ada = await (await openProduct()).customer("ada", {});
+    await ada("POST /links/import", saleFile(rows));
+    const { links } = await ada("GET /links");
+    const repeat = () => ada("POST /links/import", saleFile(rows.toReversed()));
+    for (const { id } of links) await ada(`PATCH /links/${id}`, { title: "Edited" });
+    expect(await repeat()).toMatchObject({ created: 0, skipped: rows.length, errors: [] });
+    for (const { id } of links) await ada(`DELETE /links/${id}`);
+    expect(await repeat()).toMatchObject({ created: 0, errors: { length: rows.length } });
+  },
+);
+
+test.each([
+  ["Cap", ["5", "6"], { created: 2 }],
+  ["Active", ["yes", "no"], { created: 2 }],
+  ["Created", ["2020-01-01", "2099-01-01"], { created: 2 }],
+  ["Tags", ["a|b", "b|a"], { created: 1, warnings: [] }],
+  ["Code,Title", ["sale,Poster", "sale,Radio"], { created: 1, warnings: [{ row: 3 }] }],
+])("rows for one target with the %s %j give %j", async (header, rows, result) => {
+  const ada = await (await openProduct()).customer("ada", {});
+  expect(await ada("POST /links/import", saleFile(rows, header))).toMatchObject(result);
+  expect(await ada("POST /links/import", saleFile(rows.toReversed(), header))).toMatchObject({
+    created: 0,
+    skipped: 2,
   });
 });
 

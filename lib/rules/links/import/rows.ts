@@ -152,7 +152,8 @@ class RowReader {
     if ("value" in parsed && parsed.value >= 0 && parsed.value <= nowMs) return parsed.value;
     const problem = "problem" in parsed ? parsed.problem : "is in the future or before 1970";
     this.warnings.push(`the link is dated today because ${this.describeProblem("createdAt", problem)}`);
-    return undefined;
+    // The backend replaces such a date. It is still sent, so that the row is recognized once the date has passed.
+    return "value" in parsed ? parsed.value : undefined;
   }
 
   private tags(): string[] {

@@ -10,6 +10,23 @@ export interface ImportedLink extends LinkFields {
   readonly code?: string;
   readonly isActive?: boolean;
   readonly createdAtMs?: number;
+  /** For a row without a code: whether the file has a different row without a code for the same target. */
+  readonly sharesTarget?: boolean;
+}
+
+/** The values that tell apart two rows with one target. Codes are derived from this text, so it must never change. */
+export function detailsOf(link: ImportedLink): string {
+  return JSON.stringify([
+    link.title ?? "",
+    link.tags?.toSorted() ?? [],
+    link.capUnits ?? null,
+    link.overCapTarget ?? null,
+    link.expiresAtMs ?? null,
+    link.expiredTarget ?? null,
+    link.forwardQuery ?? false,
+    link.isActive ?? true,
+    link.createdAtMs ?? null,
+  ]);
 }
 
 export interface RowError {
@@ -31,7 +48,8 @@ interface LinkRow {
 }
 
 export type ImportRow = LinkRow | RowError;
-export type ImportOutcome = "created" | "skipped" | { cause: string };
+/** `cause` is an error, or with `isSkipped` a warning. */
+export type ImportOutcome = "created" | "skipped" | { cause: string; isSkipped?: true };
 
 export interface ImportResult {
   created: number;
@@ -56,42 +74,67 @@ export async function runImport(
     errors: [],
     warnings: fileWarnings.map((message) => ({ row: null, message })),
   };
-  const accepted = new Map<string, { row: number; target: string }>();
+  const items = [...rows];
+  const sharedTargets = findSharedTargets(items);
+  const accepted = new Map<string, LinkRow>();
   const batch = new Map<string, LinkRow>();
   let batchChars = 0;
   const flush = async (): Promise<void> => {
     const outcomes = await send(Array.from(batch.values(), ({ link }) => link));
-    for (const [index, [key, { row, link, warnings }]] of [...batch].entries()) {
+    for (const [index, [key, item]] of [...batch].entries()) {
+      const { row, warnings } = item;
       const outcome = outcomes[index]!;
-      if (typeof outcome === "string") {
-        result[outcome] += 1;
-        accepted.set(key, { row, target: link.target });
+      if (typeof outcome === "string" || outcome.isSkipped) {
+        result[outcome === "created" ? "created" : "skipped"] += 1;
+        accepted.set(key, item);
         if (result.warnings.at(-1)?.row !== row)
           result.warnings.push(...warnings.map((message) => ({ row, message })));
+        if (typeof outcome !== "string") result.warnings.push({ row, message: outcome.cause });
       } else result.errors.push({ row, cause: outcome.cause });
       if (index === batch.size - 1) onProgress?.(row);
     }
     batch.clear();
     batchChars = 0;
   };
-  for (const item of rows) {
+  for (const item of items) {
     if ("cause" in item) {
       result.errors.push(item);
       continue;
     }
     const { code, target } = item.link;
-    const key = code ?? target;
+    const key = code ?? `${target} ${detailsOf(item.link)}`;
     // Send the batch before handling a duplicate, whose result depends on the outcome of its first occurrence.
     if (batch.has(key) || batch.size === IMPORT_BATCH_MAX || batchChars > BATCH_CHARS_MAX) await flush();
     const first = accepted.get(key);
     if (first === undefined) {
-      batch.set(key, item);
+      const sharesTarget = code === undefined ? sharedTargets.has(target) : undefined;
+      batch.set(key, { ...item, link: { ...item.link, sharesTarget } });
       batchChars += JSON.stringify(item.link).length;
-    } else if (first.target === target) result.skipped += 1;
-    else
+    } else if (first.link.target === target) {
+      result.skipped += 1;
+      if (detailsOf(first.link) !== detailsOf(item.link))
+        result.warnings.push({
+          row: item.row,
+          message: `the row is skipped, because code ${key} has other details in row ${first.row}`,
+        });
+    } else
       result.errors.push({ row: item.row, cause: `code ${key} has a different target in row ${first.row}` });
   }
   if (batch.size > 0) await flush();
   result.errors.sort((a, b) => a.row - b.row);
+  result.warnings.sort((a, b) => (a.row ?? 0) - (b.row ?? 0));
   return result;
+}
+
+/** Finds the targets that have several different rows without a code. */
+function findSharedTargets(rows: readonly ImportRow[]): Set<string> {
+  const previous = new Map<string, ImportedLink>();
+  const shared = new Set<string>();
+  for (const item of rows) {
+    if ("cause" in item || item.link.code !== undefined) continue;
+    const other = previous.get(item.link.target);
+    if (other !== undefined && detailsOf(other) !== detailsOf(item.link)) shared.add(other.target);
+    previous.set(item.link.target, item.link);
+  }
+  return shared;
 }
