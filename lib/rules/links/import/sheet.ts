@@ -33,11 +33,15 @@ export function readSheet(bytes: Uint8Array, charset?: string): Sheet {
   if (text.includes("\0")) throw new ImportError("This is not a text file. Save the spreadsheet as CSV.");
   const { delimiter, cells: header, row: headerRow } = findHeader(text);
   checkCellCount(text, delimiter);
+  // Database clients write tab-separated files without quoting, so a cell can start with a quotation mark. Papa's fast
+  // mode reads quotation marks as text.
+  const isUnquoted = delimiter === "\t" && hasBrokenQuotes(text, delimiter);
   const rows: SheetRow[] = [];
   let row = 0;
   Papa.parse<string[]>(text, {
     delimiter,
     newline: "\n",
+    fastMode: isUnquoted || undefined,
     step({ data: cells, errors }) {
       row += 1;
       // After a broken quote, the boundaries of all later rows are unreliable.
@@ -75,6 +79,10 @@ function findHeader(text: string): SheetRow & { delimiter: string } {
   if (best.cells.length > COLUMNS_MAX)
     throw new ImportError(`The file has more than ${COLUMNS_MAX} columns.`);
   return best;
+}
+
+function hasBrokenQuotes(text: string, delimiter: string): boolean {
+  return text.includes('"') && Papa.parse(text, { delimiter, newline: "\n" }).errors.length > 0;
 }
 
 function checkCellCount(text: string, delimiter: string): void {

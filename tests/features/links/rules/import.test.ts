@@ -118,6 +118,7 @@ test.each([
 
 test.each([
   ['code,target\na,"https://x.test/\nb,https://y.test/', /Row 2/],
+  ['code;target;title\na;https://x.test/;"Best" - Gazette', /Row 2/],
   ["a,https://x.test/", /no header/],
   ["", /no header/],
   ["PK\x03\x04\0\0", /not a text file/],
@@ -126,6 +127,20 @@ test.each([
 ])("the file %j is rejected", (file, message) => {
   expect(() => read(Buffer.from(file, "latin1"))).toThrow(message);
 });
+
+test.each([
+  [["Our menu", '"Best bread in town" - The Gazette', '55" screens'], undefined],
+  [['"Unclosed', "Our menu"], undefined],
+  [['"A ""quoted""\ttitle"'], ['A "quoted" title']],
+])(
+  "a tab-separated file with the titles %j is read without quoting only if its quotes are broken",
+  (cells, titles) => {
+    const lines = cells.map((cell, index) => `d${index}\thttps://example.com/${index}\t${cell}\n`);
+    expect(read(`keyword\turl\ttitle\n${lines.join("")}`)).toMatchObject(
+      (titles ?? cells).map((each) => ({ title: each })),
+    );
+  },
+);
 
 test("spaces after separators are not part of a value", () => {
   expect(read("code, target, title\na, https://x.test/, Sale")).toMatchObject([
