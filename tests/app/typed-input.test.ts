@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { hasRepeatedScheme, withScheme } from "../../lib/rules/links/typed-target.ts";
+import { hasRepeatedScheme, trimInvisible, withScheme } from "../../lib/rules/links/typed-target.ts";
 import { parseUnits, parseUnitsOrNaN } from "../../app/components/parse-units.ts";
 
 test.each<[number, string[]]>([
@@ -47,3 +47,13 @@ test.each([
   ["https://httpbin.org/", false],
   ["https://web.archive.org/web/https://example.com", false],
 ])("%s repeats its scheme: %s", (typed, repeats) => expect(hasRepeatedScheme(typed)).toBe(repeats));
+
+test.each([
+  ["https://example.com/menu\u200B", "https://example.com/menu"],
+  [" \u202A \uFEFFexample.com\u00A0\u2060 \u202C\u00AD\u3164\uFE0F", "example.com"],
+  ["\u200B \u200E", ""],
+  ["example.com/a\u200Cb", "example.com/a\u200Cb"],
+  ["example.com/\u2764\uFE0F\u200B", "example.com/\u2764\uFE0F"],
+])("%j without the invisible characters around it is %j", (pasted, text) =>
+  expect(trimInvisible(pasted)).toBe(text),
+);

@@ -22,7 +22,7 @@ test("a link is created and clicked, and the click appears with the reason it wa
   await dialog.getByLabel("Target", { exact: true }).fill("https://https://example.com");
   await dialog.getByRole("button", { name: "Create link" }).click();
   await expect(dialog.getByRole("alert")).toBeVisible();
-  await dialog.getByLabel("Target", { exact: true }).fill("example.com/autumn");
+  await dialog.getByLabel("Target", { exact: true }).fill("\u200E example.com/autumn \u200B");
   await expect(dialog.getByRole("textbox")).toHaveCount(2);
   await page.getByRole("button", { name: "More options" }).click();
   await dialog.getByLabel("Title").fill("Autumn sale");

@@ -15,7 +15,7 @@ import { type DialogRequestControls, useDialogRequest } from "../../components/u
 import { pickChangedFields } from "./link-changes.ts";
 import { parseUnits } from "../../components/parse-units.ts";
 import { UnitsField } from "../../components/units-field.tsx";
-import { hasRepeatedScheme, withScheme } from "../../../lib/rules/links/typed-target.ts";
+import { hasRepeatedScheme, trimInvisible, withScheme } from "../../../lib/rules/links/typed-target.ts";
 import { splitTags } from "../../../lib/rules/links/link-fields.ts";
 
 const LABELS = {
@@ -85,8 +85,9 @@ function Form(props: {
     if (cap.kind === "invalid") return {};
     const given = new FormData(form);
     const text = (name: string) => (given.get(name) as string | null)?.trim() ?? "";
+    const address = (name: string): string => trimInvisible(text(name));
     const repeated = (["target", "overCapTarget", "expiredTarget"] as const).find((name) =>
-      hasRepeatedScheme(text(name)),
+      hasRepeatedScheme(address(name)),
     );
     if (repeated !== undefined)
       return { [repeated]: `${LABELS[repeated]} starts with http:// or https:// twice. Remove one.` };
@@ -94,22 +95,22 @@ function Form(props: {
     if (expiry.validity.badInput) return { expiresAtMs: "Enter both a date and a time." };
     const typedExpiryMs = expiry.value === "" ? null : new Date(expiry.value).getTime();
     const fields = {
-      target: withScheme(text("target")),
+      target: withScheme(address("target")),
       title: text("title"),
       capUnits: cap.kind === "empty" ? null : cap.units,
       // The input has no seconds, so keep the stored expiry unless the user edited it.
       expiresAtMs: expiry.value === expiry.defaultValue ? (link?.expiresAtMs ?? null) : typedExpiryMs,
       // While fallbacks are off, the link keeps its stored ones.
       ...(hasFallbacks && {
-        overCapTarget: withScheme(text("overCapTarget")) || null,
-        expiredTarget: withScheme(text("expiredTarget")) || null,
+        overCapTarget: withScheme(address("overCapTarget")) || null,
+        expiredTarget: withScheme(address("expiredTarget")) || null,
       }),
       tags: splitTags(text("tags")),
       forwardQuery: given.has("forwardQuery"),
     };
     const result =
       link === null
-        ? await create({ ...fields, ...(text("code") === "" ? {} : { code: text("code") }) })
+        ? await create({ ...fields, ...(address("code") === "" ? {} : { code: address("code") }) })
         : await update({ linkId: link.id, ...pickChangedFields(fields, link) });
     switch (result.kind) {
       case "created":

@@ -15,3 +15,13 @@ export function withScheme(typed: string): string {
 export function hasRepeatedScheme(typed: string): boolean {
   return /^https?:\/\/(?:www\.)?https?:?\//i.test(typed);
 }
+
+const VISIBLE = String.raw`[^\s\p{Cc}\p{Cf}\p{Default_Ignorable_Code_Point}]`;
+/** A variation selector or a flag's tags are invisible, but belong to the emoji before them. */
+const EMOJI_END = String.raw`(?<=\p{Extended_Pictographic})[\uFE0F\u{E0020}-\u{E007F}]+`;
+const VISIBLE_SPAN = new RegExp(`${VISIBLE}(?:.*${VISIBLE})?(?:${EMOJI_END})?`, "su");
+
+/** Removes the spaces and invisible characters that chats and documents put around a copied address. */
+export function trimInvisible(pasted: string): string {
+  return VISIBLE_SPAN.exec(pasted)?.[0] ?? "";
+}

@@ -1,5 +1,5 @@
 import { unescapeFormulas } from "../../../shared/csv.ts";
-import { hasRepeatedScheme, withScheme } from "../typed-target.ts";
+import { hasRepeatedScheme, trimInvisible, withScheme } from "../typed-target.ts";
 import { checkCustomCode } from "../code.ts";
 import { isValidExpiry, splitTags, TAG_CHARS_MAX, TAGS_MAX, TITLE_CHARS_MAX } from "../link-fields.ts";
 import { checkTarget } from "../target.ts";
@@ -113,7 +113,7 @@ class RowReader {
   }
 
   text(field: Field): string {
-    return this.raw(field).trim();
+    return trimInvisible(this.raw(field));
   }
 
   private raw(field: Field): string {
@@ -202,7 +202,9 @@ function readCodes(code: string, shortLink: string, customLinks: string): string
   if (isComparable && !`/${pathOf(shortLink)}`.endsWith(`/${pathOf(code)}`)) {
     throw new ImportError(`the code ${quote(code)} does not match the short link ${quote(shortLink)}`);
   }
-  const addresses = [code || shortLink, ...customLinks.split(/[\s,;|]+(?=\S*\/)/)].filter(isFilled);
+  const addresses = [code || shortLink, ...customLinks.split(/[\s,;|]+(?=\S*\/)/)]
+    .map(trimInvisible)
+    .filter(isFilled);
   if (addresses.length > ADDRESSES_MAX)
     throw new ImportError(`a row can have at most ${ADDRESSES_MAX} short links`);
   const bare = addresses.find((address) => pathOf(address) === "");

@@ -170,3 +170,13 @@ test.each([
   const [row] = read(`code,target,expiredTarget\nmenu,${typed},${typed}`);
   expect(row).toMatchObject(url ? { target: url, expiredTarget: url } : { row: 2 });
 });
+
+test("invisible characters around a code or a URL are dropped", () => {
+  const url = "https://example.com/menu";
+  const cells = ["zw", "https://s.test/zw", url, "example.com/menu", url, ""].map(
+    (cell) => `\u200E ${cell}\u200B \u2060`,
+  );
+  expect(read(`code,shortUrl,target,overCapTarget,expiredTarget,capUnits\n${cells.join(",")}`)).toMatchObject(
+    [{ code: "zw", target: url, overCapTarget: url, expiredTarget: url, capUnits: undefined }],
+  );
+});
