@@ -2,6 +2,8 @@ import { v } from "convex/values";
 
 import { viewJob } from "../lib/rules/gate/job-view";
 import { isShortLinkCode, shortUrl } from "../lib/rules/links/code";
+import { decodeForSearch } from "../lib/rules/links/search";
+import { trimInvisible } from "../lib/rules/links/typed-target";
 import { accountQuery } from "./lib/functions";
 import { findLinkByCode, shortLinks } from "./model/links/counters";
 import { linkValidator, type LinkView, toLinkView as viewLink } from "./model/links/links";
@@ -38,8 +40,8 @@ export const jobs = accountQuery({
 });
 
 /**
- * Finds links whose code, title, tags or target contains the text, ignoring case. `hasMore` means that older links were
- * not searched.
+ * Finds links whose code, title, tags or target contains the text, ignoring case and percent-encoding. `hasMore` means
+ * that older links were not searched.
  */
 export const links = accountQuery({
   scope: "links:read",
@@ -55,13 +57,17 @@ export const links = accountQuery({
     const exact = isShortLinkCode(text) ? await findLinkByCode(ctx, text) : null;
     if (exact?.accountId === ctx.principal.accountId && exact.deletedAtMs === null)
       found.push(await viewLink(ctx, exact, ctx.principal.account));
+    const wanted = decodeForSearch(trimInvisible(text));
     let read = 0;
     for await (const link of rows) {
       read += 1;
       if (read > LINKS_READ_MAX || found.length === FOUND_MAX) return { links: found, hasMore: true };
       const texts = [link.code, link.title, link.location, shortUrl(shortLinks().baseUrl, link.code)];
-      if (link._id !== exact?._id && anyContainsText([...texts, ...(link.tags ?? [])], text))
-        found.push(await viewLink(ctx, link, ctx.principal.account));
+      const shown = link.location.replace(/(?<=\/\/)[^/?#:[]+/, () => link.displayHost);
+      const isMatch =
+        anyContainsText([...texts, ...(link.tags ?? [])], text) ||
+        anyContainsText([decodeForSearch(shown)], wanted);
+      if (link._id !== exact?._id && isMatch) found.push(await viewLink(ctx, link, ctx.principal.account));
     }
     return { links: found, hasMore: false };
   },

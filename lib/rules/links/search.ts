@@ -82,6 +82,18 @@ export function domainKeyOf(location: string): string {
   return `${host.replace(/\.$/, "").split(".").toReversed().join(".")}.`;
 }
 
+/** Decodes a URL's percent-encoded text for a search. Sequences that are not UTF-8 stay as they are. */
+export function decodeForSearch(url: string): string {
+  const decoded = url.replaceAll(/(?:%[\da-f]{2})+/gi, (encoded) => {
+    try {
+      return decodeURIComponent(encoded);
+    } catch {
+      return encoded;
+    }
+  });
+  return decoded.normalize("NFC");
+}
+
 function prefixesOf(location: string): string[] {
   const rest = location.replace(/^https?:\/\/(?:www\.)?/, "").replace(/\/$/, "");
   return ["https://", "https://www.", "http://", "http://www."].map((start) => start + rest);

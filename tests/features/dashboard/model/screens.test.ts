@@ -159,6 +159,21 @@ test("links are found by code, title and target in any case, except deleted link
   expect(await find("garden", await createTenant(backend))).toBe(0);
 });
 
+test.each([
+  ["Bäckerei", "https://de.example.org/wiki/Bäckerei"],
+  ["BÄCKEREI", "https://de.example.org/wiki/B%c3%a4ckerei"],
+  ["B%C3%A4ckerei", "https://de.example.org/wiki/Bäckerei"],
+  ["Bäckerei", "https://de.example.org/wiki/Ba\u0308ckerei"],
+  ["Bäckerei", "https://de.example.org/100%/%E4/Bäckerei"],
+  ["fresh bread", "https://example.org/?q=fresh%20bread"],
+  ["https://bücher.example/Bäckerei\u200B", "https://bücher.example/Bäckerei"],
+  ["xn--bcher", "https://bücher.example/"],
+])("a search for %j finds the link to %s", async (text, target) => {
+  const { id } = await createLink({ target });
+  await createLink({ target: "https://example.org/%E0%A4%A" });
+  expect(await tenant.query("screensLists:links", { text })).toMatchObject({ links: [{ id }] });
+});
+
 test("usage by day counts settled tokens from the start of the cycle, in ranges that add up to the total", async () => {
   interface ByDay {
     readonly days: { day: number; units: number }[];
