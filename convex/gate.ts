@@ -4,7 +4,7 @@ import { v } from "convex/values";
 import { estimateKinds, ESTIMATE_JOBS_MAX, ESTIMATE_SPAN_MS } from "../lib/rules/gate/estimates";
 import { viewJob } from "../lib/rules/gate/job-view";
 import { leaseHasEnded } from "../lib/rules/gate/lease";
-import { requireFeature } from "./model/catalog/features";
+import { requireFeatureToRead } from "./model/catalog/features";
 import { previewJob } from "./model/gate/preview";
 import { accountMutation, accountQuery } from "./lib/functions";
 import { withKeyMetadata } from "./lib/principal";
@@ -162,7 +162,7 @@ export const usage = accountQuery({
   handler: async (ctx, args) => {
     const { accountId, account } = ctx.principal;
     const nowMs = args.nowMs ?? Date.now();
-    const feature = await requireFeature(ctx, args.feature);
+    const feature = await requireFeatureToRead(ctx, args.feature);
     const running = (await runningJobs(ctx, accountId, feature)).filter((job) => !leaseHasEnded(job, nowMs));
     return { accountId, ...(await featureUsage(new GateState(ctx, account, nowMs), feature)), running };
   },
@@ -188,7 +188,7 @@ export const estimates = accountQuery({
     ),
   }),
   handler: async (ctx, { kind, nowMs, ...args }) => {
-    const feature = await requireFeature(ctx, args.feature);
+    const feature = await requireFeatureToRead(ctx, args.feature);
     const sinceMs = (nowMs ?? Date.now()) - ESTIMATE_SPAN_MS;
     const newest = await findJobsForEstimates(ctx, ctx.principal.accountId, sinceMs, ESTIMATE_JOBS_MAX);
     const wanted = newest.filter((job) => job.feature === feature && job.kind === (kind ?? job.kind));

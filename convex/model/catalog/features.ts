@@ -57,6 +57,8 @@ export async function limitedFeatures(ctx: Pick<QueryCtx, "db">): Promise<string
 
 const CLICKS_ARE_NOT_GATED =
   'The feature "clicks" is metered by short links only and has no limit, included units or grants. For free clicks, give its price a free first tier: {"tiers":[{"upTo":1000,"price":"0"},{"upTo":null,"price":"0.01"}]}';
+const CLICKS_ARE_READ_ELSEWHERE =
+  'The feature "clicks" has no limit or jobs, so this route does not report it. Read clicks from GET /usage/summary?feature=clicks with groupBy=link or groupBy=day, GET /usage/statement or GET /links';
 
 /**
  * Returns the reason that a job, event, grant or cap cannot use this feature, or null if it can. The default feature
@@ -77,6 +79,13 @@ export async function requireFeature(
 ): Promise<string> {
   const error = await featureError(ctx, key);
   return error === null ? key : refuse("invalid", error);
+}
+
+/** Like `requireFeature`, for a request that reads usage. Its error for clicks says where to read them. */
+export async function requireFeatureToRead(ctx: Pick<QueryCtx, "db">, key?: string): Promise<string> {
+  return key === FEATURE_CLICKS
+    ? refuse("invalid", CLICKS_ARE_READ_ELSEWHERE)
+    : await requireFeature(ctx, key);
 }
 
 /** Like `requireFeature`, but also accepts a quantity feature, because those have limits too. */

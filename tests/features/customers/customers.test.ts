@@ -60,6 +60,13 @@ describe("features and plans", () => {
     expect(await acme("POST /jobs", { key: "k", units: 1, feature: "clicks" })).toMatchObject({
       status: 400,
     });
+    for (const [response, advice] of [
+      [await acme("GET /usage?feature=clicks"), "GET /usage/summary?feature=clicks"],
+      [await acme("GET /jobs/estimates?feature=clicks"), "GET /usage/summary?feature=clicks"],
+      [await operator("PUT /plans/pro", { name: "Pro", limits: { clicks: 1 } }), "free first tier"],
+      [await service("PUT /customers/acme/grants/a", { feature: "clicks", units: 1 }), "free first tier"],
+    ])
+      expect(response).toMatchObject({ status: 400, detail: expect.stringContaining(advice) });
     expect(await operator("PUT /features/two%20words", { name: "x" })).toMatchObject({ status: 400 });
     expect((await operator("GET /features")).features).toHaveLength(3);
   });
