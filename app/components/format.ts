@@ -21,14 +21,25 @@ export const formatInstant = (instantMs: number): string =>
 export const formatDate = (instantMs: number): string =>
   new Date(instantMs).toLocaleDateString(undefined, { dateStyle: "medium" });
 
-const QUOTED_OR_INSTANT = /"[^"]*"|\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z/g;
+/** A bare date counts only after "until", because it can also be part of a key. */
+const QUOTED_OR_TIME =
+  /"[^"]*"|\d{4}-\d\d-\d\d(?:T\d\d:\d\d:\d\d\.\d{3}Z| \d\d:\d\d UTC)|(?<=until )\d{4}-\d\d-\d\d\b/g;
 
-/** Returns a warning or a refusal as screens show it, with local times. Quoted text is user input, and is left unchanged. */
-export function toSentence({ message, summary = message }: Text): string {
-  const text = summary.replaceAll(QUOTED_OR_INSTANT, (found) => {
-    const instantMs = found.startsWith('"') ? NaN : Date.parse(found);
-    return Number.isNaN(instantMs) ? found : formatInstant(instantMs);
+/** Formats the times in a text from the server. Quoted text is user input, and is left unchanged. */
+export function withLocalTimes(text: string): string {
+  return text.replaceAll(QUOTED_OR_TIME, (found) => {
+    const instantMs = found.startsWith('"') ? NaN : Date.parse(found.replace(" UTC", "Z").replace(" ", "T"));
+    if (Number.isNaN(instantMs)) return found;
+    // A date without a time would become the day before in a zone west of UTC.
+    return found.includes(":")
+      ? formatInstant(instantMs)
+      : new Date(instantMs).toLocaleDateString(undefined, { dateStyle: "medium", timeZone: "UTC" });
   });
+}
+
+/** Returns a warning or a refusal as screens show it, with local times. */
+export function toSentence({ message, summary = message }: Text): string {
+  const text = withLocalTimes(summary);
   return /[.!?]$/.test(text) ? text : `${text}.`;
 }
 

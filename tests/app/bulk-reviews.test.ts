@@ -1,6 +1,8 @@
 import { expect, test } from "vitest";
+import { formatInstant } from "../../app/components/format.ts";
 import { summarizeReview } from "../../app/ops/reviews/amounts.ts";
 import { decideAllReviews, readReviewBatch } from "../../app/ops/reviews/bulk.ts";
+import { detailOf } from "../../lib/rules/reviews/kinds.ts";
 import { hashApiKey } from "../../lib/server/auth/api-keys.ts";
 import { MINUTE_MS } from "../../lib/shared/durations.ts";
 import { SERVER_SECRET } from "../helpers/backend.ts";
@@ -114,4 +116,20 @@ test("a bulk decision that is sent twice bills once, and reports the reviews tha
     Array(23).fill("0.30"),
   );
   expect((await batch()).reviews).toHaveLength(2);
+});
+
+const AT = "2026-12-11T20:38:00.000Z";
+const LOCAL_TIME = formatInstant(Date.parse(AT));
+
+test.each([
+  [detailOf("long_overdue", { since: AT }), `overdue since ${LOCAL_TIME}, and`],
+  [`Started at ${AT}, not at ${AT}.`, `at ${LOCAL_TIME}, not at ${LOCAL_TIME}.`],
+  [
+    "tokens 2026-12, of pro until 2026-12-11 20:38 UTC, has closed",
+    `2026-12, of pro until ${LOCAL_TIME}, has`,
+  ],
+  ["Paid until 2027-11-01.", new Date(2027, 10, 1).toLocaleDateString(undefined, { dateStyle: "medium" })],
+  ["The event import-2026-12-11 failed", "import-2026-12-11"],
+])("the review %j is shown with %j", (detail, shown) => {
+  expect(summarizeReview({ detail, difference: null, late: null, url: null }, String)).toContain(shown);
 });

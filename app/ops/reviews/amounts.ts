@@ -3,7 +3,7 @@ import { formatMoney, formatTotal, multiplyPrice } from "../../../lib/rules/bill
 import { type Amounts, sortLargestFirst } from "../../../lib/rules/dashboard/totals.ts";
 import { formatAmount } from "../../../lib/shared/unit-text.ts";
 import { cycleMonth } from "../../components/cycle-text.ts";
-import { formatUnits } from "../../components/format.ts";
+import { formatUnits, withLocalTimes } from "../../components/format.ts";
 import { DECISION_LABELS, type ReviewView } from "./labels.ts";
 
 /** Describes a review's difference in units and money. */
@@ -29,7 +29,8 @@ export function summarizeReview(
   { difference, late, detail, url }: Pick<ReviewView, "difference" | "late" | "detail" | "url">,
   unitName: UnitName,
 ): string {
-  if (difference === null) return url === null ? detail : detail.slice(0, -url.length).trimEnd();
+  if (difference === null)
+    return withLocalTimes(url === null ? detail : detail.slice(0, -url.length).trimEnd());
   const { units, cycle, provider, amounts, isMixed } = difference;
   const size = sizeOf(difference, unitName);
   if (provider !== undefined)
@@ -37,7 +38,7 @@ export function summarizeReview(
       ? `Stripe is missing ${size} in the ${cycleMonth(cycle)} cycle.`
       : `Stripe has ${size} too many in the ${cycleMonth(cycle)} cycle.`;
   if (isMixed || units === 0)
-    return `${detail}. Net amount: ${amounts === null ? "unknown" : formatMoneyAmounts(amounts)}.`;
+    return `${withLocalTimes(detail)}. Net amount: ${amounts === null ? "unknown" : formatMoneyAmounts(amounts)}.`;
   const doubt = late?.maybeSentUnits == null ? "" : ", unless the unconfirmed report arrived";
   return `${units > 0 ? "Not billed" : "Overbilled"} in the ${cycleMonth(cycle)} cycle: ${size}${doubt}.`;
 }
