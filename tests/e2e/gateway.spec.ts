@@ -107,7 +107,7 @@ test("in standalone mode, an operator sells a model without an operator request"
       error: { code: "limit_reached", cap: { per: "day" } },
     });
     const margin = page.getByRole("region", { name: "Model cost and margin" });
-    await expect(margin).toContainText(/Cost\$0\.01Margin\$0\.0161\.9%/);
+    await expect(margin).toContainText(/Cost\$0\.01Margin\$0\.0160%/);
 
     await press("Copy usage link");
     const opened = context.waitForEvent("page");
@@ -126,7 +126,7 @@ test("in standalone mode, an operator sells a model without an operator request"
     ]);
     await check("the call log");
     await openMenuPage(page, "Overview");
-    await expect(margin).toContainText(/Cost\$0\.01Margin\$0\.0161\.9%/);
+    await expect(margin).toContainText(/Cost\$0\.01Margin\$0\.0160%/);
 
     await openMenuPage(page, "Models");
     await press("Edit mock");

@@ -12,7 +12,6 @@ import {
 import { dailyUsageAndLimit } from "../../../lib/rules/dashboard/daily-usage";
 import {
   sortLargestFirst,
-  sumByCurrency,
   sumByKey,
   type Totals,
   withoutEmptyTotals,
@@ -28,7 +27,7 @@ import { type GateState, grantCountOf } from "../gate/state";
 import { withExhaustion } from "../usage/exhaustion";
 import { featureUsage } from "../usage/featureUsage";
 import { closedStatusOf } from "../records/customerIndex";
-import { planRevenueOf, revenuePartsOf } from "./revenue";
+import { chargesOf, planRevenueOf, revenuePartsOf } from "./revenue";
 import { lacksProviderPlan } from "../pricing/missingPlan";
 
 /** Computes one customer's dashboard figures, with the same code that its statement and the gate use. */
@@ -95,7 +94,7 @@ function lastKnownLimit(row: LimitRow | null): FeatureBalance["limitUnits"] {
 /** Reads the totals that a margin needs. It reads no refusals, so a live query does not rerun after each refusal. */
 export async function readRevenue(state: GateState, { statement, billed }: BilledStatement): Promise<Totals> {
   return {
-    charges: sumByCurrency([...billed, ...statement.fees, ...statement.adjustments]),
+    charges: chargesOf(statement, billed),
     prepaid: {},
     counts: billed.some(({ amount }) => amount === null) ? { unpriced: "1" } : {},
     ...(await revenuePartsOf(state, statement)),

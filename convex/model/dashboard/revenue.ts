@@ -12,13 +12,22 @@ import { hasInexpressibleFee } from "../../../lib/rules/pricing/subscriber";
 import { planSettingSubscriptionOf } from "../../lib/subscribers";
 import { planOf } from "../customers/view";
 import { closedStatusOf } from "../records/customerIndex";
-import type { Statement } from "../statements/statement";
+import type { BilledStatement, Statement } from "../statements/statement";
 import { currentAddOnsAsPaid } from "../pricing/addOns";
 import { currentSubscriberPrices } from "../pricing/history";
 import type { AccountReader } from "../pricing/reader";
 import { soldGrants } from "../subscriptions/payments/purchases";
 
 /** One customer's part of the revenue figures. */
+
+/** Adds up a statement with its lines rounded, as the customer is billed, so that every figure of revenue agrees. */
+export function chargesOf({ fees, adjustments }: Statement, billed: BilledStatement["billed"]): Amounts {
+  return sumByCurrency([
+    ...billed.map(({ currency, total }) => ({ currency, amount: total })),
+    ...fees,
+    ...adjustments,
+  ]);
+}
 
 /** Computes a customer's revenue for one cycle. A pack and its refund both count in the cycle of the purchase. */
 export async function revenuePartsOf(

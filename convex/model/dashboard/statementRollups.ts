@@ -2,18 +2,13 @@ import { type Infer, v } from "convex/values";
 import { cycleByName } from "../../../lib/rules/billing/cycle";
 import { isEmptyStatement } from "../../../lib/rules/statements/statement";
 import { cyclesBetween, monthOf } from "../../../lib/rules/dashboard/months";
-import {
-  sortLargestFirst,
-  NO_TOTALS,
-  replaceContribution,
-  sumByCurrency,
-} from "../../../lib/rules/dashboard/totals";
+import { sortLargestFirst, NO_TOTALS, replaceContribution } from "../../../lib/rules/dashboard/totals";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { cycleProgressValidator, statementFigureFields } from "../../tables/business";
 import { type BilledStatement, readBilledStatement } from "../statements/statement";
 import type { AccountReader } from "../pricing/reader";
-import { revenuePartsOf } from "./revenue";
+import { chargesOf, revenuePartsOf } from "./revenue";
 
 /**
  * Stores a summary of each statement, and the sum of the summaries for each month. One transaction writes both, so they
@@ -92,15 +87,10 @@ async function allCyclesOf(reader: AccountReader): Promise<string[]> {
 }
 
 async function summaryOf(reader: AccountReader, { statement, billed }: BilledStatement): Promise<Summary> {
-  const { cycle, isOpen, lines, fees, adjustments } = statement;
+  const { cycle, isOpen, lines, fees } = statement;
   const parts = await revenuePartsOf(reader, statement);
   if (isEmptyStatement(statement) && parts.packs === undefined) return { cycle: cycle.name, figures: null };
-  const owed = [
-    ...billed.map(({ currency, total }) => ({ currency, amount: total })),
-    ...fees,
-    ...adjustments,
-  ];
-  const charges = sumByCurrency(owed);
+  const charges = chargesOf(statement, billed);
   const isUnpriced = billed.some(({ amount }) => amount === null);
   const counts = { statements: "1", ...(isOpen && { open: "1" }), ...(isUnpriced && { unpriced: "1" }) };
   const [largest] = sortLargestFirst(charges);

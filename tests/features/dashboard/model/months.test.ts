@@ -64,6 +64,14 @@ test("a month keeps its total after it ends, and follows late usage, refunds and
   expect((await november()).charges).toEqual({ USD: "20" });
 });
 
+test("the overview and the month show the same revenue when a statement is rounded", async () => {
+  const { event, months, query } = await open({ ...PRO, prices: { tokens: "0.001" } });
+  await event(1_006);
+  const charges = { USD: "1.01" };
+  expect(await months()).toMatchObject([{ charges }]);
+  expect(await query("screensOverview:business")).toMatchObject({ charges });
+});
+
 test("moving the anchor of a new customer moves its fee between months", async () => {
   const { service, months, statements } = await open({ ...PRO, fee: { amount: "31" } });
   expect(await months()).toMatchObject([{ month: "2026-10" }]);

@@ -50,7 +50,7 @@ test(
         name: key,
         limits: { tokens: 500, images: null },
         currency: currencies[key],
-        prices: { tokens: `0.00000${1 + pick(9)}`, images: `0.${pick(99)}` },
+        prices: { tokens: `0.00${1 + pick(9)}`, images: `0.${pick(99)}` },
       });
     const plans = ["pro", "max", "euro"] as const;
     for (const key of plans) await putPlan(key);
@@ -85,10 +85,10 @@ test(
       await Promise.all([refresh(), steps[pick(steps.length)]!(ids[pick(3)]!, `k${step}`), refresh()]);
       const { charges } = await overview();
       const { statements } = await operator("GET /statements?limit=100");
-      const lines: { currency: string; amount: string }[] = statements.flatMap(
+      const lines: { currency: string; total: string }[] = statements.flatMap(
         ({ lines }: { lines: [] }) => lines,
       );
-      expect(charges, `step ${step}`).toEqual(sumByKey(lines.map((line) => [line.currency, line.amount])));
+      expect(charges, `step ${step}`).toEqual(sumByKey(lines.map((line) => [line.currency, line.total])));
       seen.add(JSON.stringify(charges));
     }
     expect(seen.size).toBeGreaterThan(20);

@@ -40,8 +40,8 @@ test.each(["dd609f6e", "99a81782"])("the months of %s are filled in without any 
 test("the data of a release is rolled up and searchable without any request", async () => {
   const { backend, operator, service, product } = await openUpgraded("dd609f6e");
   const { statements } = await operator("GET /statements");
-  const totals: { currency: string | null; amount: string }[] = statements;
-  const charges = sumByKey(totals.flatMap(({ currency, amount }) => (currency ? [[currency, amount]] : [])));
+  const totals: { currency: string | null; total: string }[] = statements;
+  const charges = sumByKey(totals.flatMap(({ currency, total }) => (currency ? [[currency, total]] : [])));
   const overview = await dashboardHelpers(backend).query("screensOverview:business");
   expect(charges).toHaveProperty("EUR");
   expect(overview.charges).toEqual(charges);
