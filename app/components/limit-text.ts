@@ -18,8 +18,9 @@ export function formatLimitWithLabel(limit: Limit): string {
   return limitStateOf(limit) === "unlimited" ? "no limit" : `limit ${formatLimitValue(limit)}`;
 }
 
-/** Formats a limit that follows an amount: "of 10,000", "(no limit)" or "(limit unknown)". */
+/** Formats a limit that follows an amount: "of 10,000", "(no allowance)", "(no limit)" or "(limit unknown)". */
 export function formatLimitSuffix(limit: Limit): string {
+  if (limit?.limitUnits === 0) return "(no allowance)";
   return limitStateOf(limit) === "known"
     ? `of ${formatLimitValue(limit)}`
     : `(${formatLimitWithLabel(limit)})`;
