@@ -112,10 +112,12 @@ test("reaching the limit shows a message with the numbers and the next step", as
 });
 
 test("a killed worker's hold is released when its lease expires", async ({ page, stack }) => {
+  await page.setViewportSize({ width: 1280, height: 800 });
   await signUp(page, stack);
   await openMenuPage(page, "Jobs");
   await startJob(page, { units: 3_000, stepUnits: 100, steps: 20 });
   await expect(locateLiveJobCards(page).getByText(/^Step 1: charged 100/)).toBeVisible();
+  await expect(page.getByRole("button", { name: "Kill worker" })).toBeInViewport({ ratio: 1 });
   await page.getByRole("button", { name: "Kill worker" }).click();
   await expect(locateLiveJobCards(page).getByText("no worker")).toBeVisible();
   await openMenuPage(page, "Usage");

@@ -60,6 +60,7 @@ export function LiveJob(props: { job: JobView; isKilled: boolean; onKilled: () =
           </span>
         )}
       </p>
+      {isRunning && !job.startedByService && <JobActions {...props} />}
       <ol className="flex min-h-20 flex-col gap-0.5 border-l-2 border-line pl-3 text-xs text-muted">
         {lines.slice(-LINES_SHOWN).map(({ id, text }) => (
           <li key={id} className="last:text-ink">
@@ -67,7 +68,6 @@ export function LiveJob(props: { job: JobView; isKilled: boolean; onKilled: () =
           </li>
         ))}
       </ol>
-      {isRunning && !job.startedByService && <JobActions {...props} />}
     </li>
   );
 }
