@@ -113,7 +113,7 @@ test("the eleventh reminder is refused for lack of credits, and replaying the up
   await page.getByLabel("Status").selectOption("Any status");
   await page.getByLabel("Type").selectOption("Plan changed");
   await change.getByRole("link", { name: "Details of Plan changed" }).click();
-  await expect(page.getByRole("region", { name: "Payload" }).last()).toContainText(
+  await expect(page.getByRole("region", { name: "Payload" })).toContainText(
     '"type": "customer.plan_changed"',
   );
   await expect(page.getByRole("table", { name: "Deliveries" }).getByText("original")).toBeVisible();

@@ -93,7 +93,7 @@ export function EventScreen({ eventId }: { eventId: string }) {
             // oxlint-disable-next-line jsx-a11y/no-noninteractive-tabindex -- so that the keyboard can scroll it
             tabIndex={0}
             role="region"
-            aria-label="Payload"
+            aria-label="JSON"
             className="max-h-112 overflow-auto rounded-md bg-sunken p-3 font-mono text-xs leading-relaxed"
           >
             {payload}
