@@ -7,6 +7,7 @@ import { LiveQueryProvider } from "../components/live.tsx";
 import { CUSTOMER_MENU } from "../components/menus.ts";
 import { readSession } from "../session.ts";
 import { ReminderToasts } from "./reminders/reminder-toasts.tsx";
+import { UnreadCount } from "./reminders/unread-count.tsx";
 import { browserConvexUrl } from "../../lib/server/site.ts";
 
 export const metadata: Metadata = { title: "Your account" };
@@ -17,7 +18,14 @@ export default async function CustomerLayout({ children }: { children: ReactNode
   const { name, email, isOperator } = session;
   return (
     <LiveQueryProvider convexUrl={browserConvexUrl(process.env) ?? ""}>
-      <AppShell name={name} email={email} hasBothAreas={isOperator} current="app" sections={CUSTOMER_MENU}>
+      <AppShell
+        name={name}
+        email={email}
+        hasBothAreas={isOperator}
+        current="app"
+        sections={CUSTOMER_MENU}
+        badges={{ Reminders: <UnreadCount /> }}
+      >
         <AccountGate home="/app">
           <ReminderToasts />
           {children}

@@ -17,6 +17,8 @@ export function AppShell(props: {
   hasBothAreas: boolean;
   current: "app" | "ops";
   sections: readonly MenuSection[];
+  /** What follows a menu item's name, by that name. */
+  badges?: Readonly<Record<string, ReactNode>>;
   children: ReactNode;
 }) {
   return (
@@ -43,6 +45,7 @@ export function AppShell(props: {
                   <SectionLink pages={pages}>
                     <Icon aria-hidden className="size-4 max-lg:hidden" />
                     {name}
+                    {props.badges?.[name]}
                   </SectionLink>
                 </li>
               ))}

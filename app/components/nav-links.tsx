@@ -25,7 +25,7 @@ export function SectionLink({
       href={pages[0].href}
       prefetch={false}
       aria-current={pages.some((page) => contains(page, path))}
-      className="flex h-9 items-center justify-center gap-2.5 rounded-md text-sm text-ink/80 hover:bg-sunken hover:text-ink aria-[current=true]:bg-accent-soft aria-[current=true]:font-medium aria-[current=true]:text-accent max-[24rem]:text-xs lg:justify-start lg:px-2.5"
+      className="relative flex h-9 items-center justify-center gap-2.5 rounded-md text-sm text-ink/80 hover:bg-sunken hover:text-ink aria-[current=true]:bg-accent-soft aria-[current=true]:font-medium aria-[current=true]:text-accent max-[24rem]:text-xs lg:justify-start lg:px-2.5"
     >
       {children}
     </Link>

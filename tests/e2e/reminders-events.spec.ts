@@ -1,4 +1,5 @@
 import type { Page } from "@playwright/test";
+import { expectAccessible } from "./screen-checks.ts";
 import { collectErrors, expect, openMenuPage, locateTableRows, signUp, test } from "./stack.ts";
 
 /** Locates a figure in the credits panel. */
@@ -66,10 +67,15 @@ test("a reminder costs a credit, appears on another screen and is marked as read
   await arrived.getByRole("button", { name: "Dismiss notification" }).click();
   await expect(arrived).toHaveCount(0);
 
+  // A newly opened app shows no notification, so the menu announces the reminder.
+  await page.reload();
+  await expect(page.getByRole("link", { name: /^Reminders/ })).toContainText("1 unread");
   await openMenuPage(page, "Reminders");
-  await expect(page.getByText("1 unread")).toBeVisible();
-  await row(page, "Arrive soon")
-    .getByRole("button", { name: /^Mark as read/ })
+  await expect(page.getByRole("heading", { level: 2 }).first()).toHaveText("Due now");
+  await expectAccessible(page, "a due reminder");
+  await page
+    .getByRole("table", { name: "Due now" })
+    .getByRole("button", { name: /^Mark as read.*Arrive soon/ })
     .click();
   await expect(row(page, "Arrive soon").getByText("read", { exact: true })).toBeVisible();
   await expect(page.getByText("1 unread")).toHaveCount(0);

@@ -71,7 +71,9 @@ export async function openMenuPage(page: Page, section: string): Promise<void> {
   );
   if (item === undefined) throw new Error(`No menu has a page named ${section}`);
   const link = (navigation: string, name: string) =>
-    page.getByRole("navigation", { name: navigation }).getByRole("link", { name, exact: true });
+    page
+      .getByRole("navigation", { name: navigation })
+      .getByRole("link", { name: new RegExp(`^${name}(?: ?\\d+ unread)?$`) });
   const tab = link("Section pages", section);
   const isFirst = item.pages[0].name === section;
   if (isFirst || !(await tab.isVisible())) await link("Sections", item.name).click();

@@ -1,9 +1,9 @@
 "use client";
 
-import { useMutation, useQuery } from "convex/react";
+import { useMutation } from "convex/react";
 import type { FunctionReturnType } from "convex/server";
 import { Bell } from "lucide-react";
-import { useState } from "react";
+import { type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api";
 import { periodAt } from "../../../lib/rules/inbox/allowance.ts";
 import { must } from "../../../lib/shared/assert.ts";
@@ -73,27 +73,13 @@ function State({ reminder: { status, readAtMs, dueAtMs } }: { reminder: Reminder
   return readAtMs === null ? <Badge tone="warn">unread</Badge> : <Badge tone="good">read</Badge>;
 }
 
-/** A live list of the account's reminders. Scheduled reminders are listed soonest first, and other views newest first. */
-export function ReminderList() {
-  const [filter, setFilter] = useFilter("state", FILTERS, "");
-  const [text, setText] = useTextFilter();
-  const list = useList(api.screensReminders.recent, {
-    ...(filter === "" || filter === "unread" ? {} : { status: filter }),
-    ...(text === "" ? {} : { text }),
-    isUnread: filter === "unread",
-  });
-  const arrivals = useQuery(api.screensReminders.arrivals, {});
+/** A table of reminders with their actions. */
+function ReminderTable(props: {
+  label: string;
+  rows: readonly ReminderView[];
+  onCancel?: (reminder: ReminderView) => void;
+}): ReactNode {
   const markRead = useMutation(api.reminders.markRead);
-  const [toCancel, setToCancel] = useState<ReminderView | null>(null);
-  // The open state is separate from the reminder, so that the dialog keeps its text while it fades out.
-  const [isConfirmOpen, setIsConfirmOpen] = useState(false);
-  const columns = columnsOf(
-    (reminder) => void onRead(reminder),
-    (reminder) => {
-      setToCancel(reminder);
-      setIsConfirmOpen(true);
-    },
-  );
 
   async function onRead({ id }: ReminderView) {
     try {
@@ -106,18 +92,43 @@ export function ReminderList() {
     }
   }
 
+  const columns = columnsOf(
+    (reminder) => void onRead(reminder),
+    (reminder) => props.onCancel?.(reminder),
+  );
+  return <Table label={props.label} columns={columns} rows={props.rows} keyOf={({ id }) => id} />;
+}
+
+/** The newest unread reminders. Older ones move up as these are read. */
+export function DueReminders({ rows }: { rows: readonly ReminderView[] }): ReactNode {
+  if (rows.length === 0) return null;
   return (
-    <Panel
-      id="reminders"
-      title="Your reminders"
-      aside={
-        <div role="status" className="empty:hidden">
-          {arrivals !== undefined && arrivals.unread > 0 && (
-            <Badge tone="warn">{arrivals.unread} unread</Badge>
-          )}
-        </div>
-      }
-    >
+    <Panel id="due" title="Due now">
+      <ReminderTable label="Due now" rows={rows} />
+    </Panel>
+  );
+}
+
+/** A live list of the account's reminders. Scheduled reminders are listed soonest first, and other views newest first. */
+export function ReminderList() {
+  const [filter, setFilter] = useFilter("state", FILTERS, "");
+  const [text, setText] = useTextFilter();
+  const list = useList(api.screensReminders.recent, {
+    ...(filter === "" || filter === "unread" ? {} : { status: filter }),
+    ...(text === "" ? {} : { text }),
+    isUnread: filter === "unread",
+  });
+  const [toCancel, setToCancel] = useState<ReminderView | null>(null);
+  // The open state is separate from the reminder, so that the dialog keeps its text while it fades out.
+  const [isConfirmOpen, setIsConfirmOpen] = useState(false);
+
+  function onCancel(reminder: ReminderView): void {
+    setToCancel(reminder);
+    setIsConfirmOpen(true);
+  }
+
+  return (
+    <Panel id="reminders" title="Your reminders">
       <FilteredList
         search={{
           label: "Search reminders",
@@ -137,7 +148,7 @@ export function ReminderList() {
           </EmptyState>
         }
       >
-        {(reminders) => <Table label="Reminders" columns={columns} rows={reminders} keyOf={({ id }) => id} />}
+        {(reminders) => <ReminderTable label="Reminders" rows={reminders} onCancel={onCancel} />}
       </FilteredList>
       <CancelDialog reminder={toCancel} isOpen={isConfirmOpen} onClose={() => setIsConfirmOpen(false)} />
     </Panel>

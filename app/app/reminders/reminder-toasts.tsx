@@ -9,7 +9,7 @@ const SHOWN_LENGTH_MAX = 140;
 
 /**
  * Shows a toast, on any screen, when a reminder is delivered. The toast stays until it is closed or the reminder is
- * read. Reminders delivered before the page loaded appear only on the Reminders screen.
+ * read. Reminders delivered before the page loaded are announced by the count in the menu.
  */
 export function ReminderToasts() {
   const arrivals = useQuery(api.screensReminders.arrivals, {});

@@ -1,19 +1,31 @@
 "use client";
 
+import { useQuery } from "convex/react";
+import { api } from "../../../convex/_generated/api";
 import { ScreenHeader } from "../../components/panel.tsx";
+import { Loading } from "../../components/states.tsx";
 import { CreditPanel } from "./credit-panel.tsx";
 import { ReminderForm } from "./reminder-form.tsx";
-import { ReminderList } from "./reminder-list.tsx";
+import { DueReminders, ReminderList } from "./reminder-list.tsx";
 
 export function RemindersScreen() {
+  // The panels wait for this, because due reminders would push them down.
+  const due = useQuery(api.screensReminders.recent, { isUnread: true, cursor: null });
   return (
     <>
       <ScreenHeader title="Reminders">
         Schedule a one-time message. It appears here and as a notification in the app.
       </ScreenHeader>
-      <CreditPanel />
-      <ReminderForm />
-      <ReminderList />
+      {due === undefined ? (
+        <Loading what="your reminders" rows={6} />
+      ) : (
+        <>
+          <DueReminders rows={due.reminders} />
+          <CreditPanel />
+          <ReminderForm />
+          <ReminderList />
+        </>
+      )}
     </>
   );
 }
