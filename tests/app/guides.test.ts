@@ -36,11 +36,21 @@ test("every guide is in a section", () => {
   expect(readGuides().filter(({ name }) => !listed.includes(`/docs/${name}`))).toEqual([]);
 });
 
-test("the screens link to existing guides and headings", () => {
-  const links = readdirSync("app", { recursive: true, encoding: "utf8" })
+/** The targets of the "Learn more" links in a folder, each matched as a guide and a heading. */
+function learnMoreLinks(folder: string): RegExpExecArray[] {
+  return readdirSync(folder, { recursive: true, encoding: "utf8" })
     .filter((file) => file.endsWith(".tsx"))
-    .flatMap((file) => readFileSync(join("app", file), "utf8").match(/ docs=(?:"[^"]*"|\{[^}]*\})/g) ?? [])
+    .flatMap((file) => readFileSync(join(folder, file), "utf8").match(/ docs=(?:"[^"]*"|\{[^}]*\})/g) ?? [])
     .flatMap((property) => [...property.matchAll(/"([\w-]+)(?:#([\w-]+))?"/g)]);
+}
+
+test("a customer's screens link only to the customer's guide", () => {
+  const links = ["app/app", "app/billing"].flatMap(learnMoreLinks);
+  expect(new Set(links.map(([, name]) => name))).toEqual(new Set(["for-your-customers"]));
+});
+
+test("the screens link to existing guides and headings", () => {
+  const links = learnMoreLinks("app");
   expect(links.length).toBeGreaterThan(0);
   for (const [, name, anchor] of links) {
     const source = readFileSync(join("docs", `${name}.md`), "utf8");

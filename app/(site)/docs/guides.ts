@@ -23,7 +23,7 @@ const SECTIONS = {
     "testing-your-app",
   ],
   Price: ["price-lists", "pricing", "entitlements", "plans-as-code"],
-  Sell: ["stripe", "subscriptions", "hosted-page", "credits", "auto-top-up", "support"],
+  Sell: ["stripe", "subscriptions", "hosted-page", "credits", "auto-top-up", "support", "for-your-customers"],
   Bill: ["statements", "invoices", "stripe-meters", "kinde", "reminders", "webhooks", "migrating"],
   Operate: ["deployment", "convex", "dashboard", "operations", "backups", "archive", "security"],
   Reference: ["billing-rules", "stripe-reference", "configuration", "api", "errors", "benchmarks"],

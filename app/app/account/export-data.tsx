@@ -67,7 +67,7 @@ export function ExportData() {
     <Panel
       id="export"
       title="Export"
-      docs="operations#data-retention"
+      docs="for-your-customers#your-keys-and-data"
       about="Download your account data as a JSON file."
       aside={
         isRunning ? (

@@ -23,7 +23,7 @@ export function EntriesScreen() {
   if (feature !== undefined) exported.set("feature", feature);
   return (
     <>
-      <ScreenHeader title="Entries" docs="concepts#the-ledger">
+      <ScreenHeader title="Entries" docs="for-your-customers#usage">
         An immutable record of every settled job, usage event, click and correction.
       </ScreenHeader>
       <Panel

@@ -74,7 +74,7 @@ export function EventsScreen() {
   });
   return (
     <>
-      <ScreenHeader title="Billing events" docs="webhooks#receive-events-from-kinde">
+      <ScreenHeader title="Billing events" docs="for-your-customers#the-statement">
         Plan, payment and agreement updates from the billing provider, kept for 90 days.
       </ScreenHeader>
       <Panel id="events" title="Your billing events">

@@ -35,7 +35,7 @@ export function HoldEstimatesPanel() {
     <Panel
       id="estimates"
       title="Estimated and actual usage"
-      docs="concepts#the-gate"
+      docs="for-your-customers#jobs"
       about="The suggested hold covers 90% of past jobs."
     >
       <EstimateChart kinds={estimates.kinds} />

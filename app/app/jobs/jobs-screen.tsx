@@ -34,7 +34,7 @@ export function JobsScreen({ model, isOperator }: { model: string | null; isOper
   ];
   return (
     <>
-      <ScreenHeader title="Jobs" docs="concepts#the-gate">
+      <ScreenHeader title="Jobs" docs="for-your-customers#jobs">
         A job reserves tokens before it starts and cannot exceed that hold.
       </ScreenHeader>
       <QuotaSummary />

@@ -40,7 +40,7 @@ export function KeysScreen() {
   );
   return (
     <>
-      <ScreenHeader title="API keys" docs="security#keys" action={make}>
+      <ScreenHeader title="API keys" docs="for-your-customers#your-keys-and-data" action={make}>
         Send a key as a bearer token. Its secret is shown only once.
       </ScreenHeader>
       <BillingPermissionNotice action="create, rotate or revoke keys" />

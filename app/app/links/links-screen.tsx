@@ -38,7 +38,7 @@ export function LinksScreen() {
   );
   return (
     <>
-      <ScreenHeader title="Links" docs="links#which-clicks-are-billed" action={make}>
+      <ScreenHeader title="Links" docs="for-your-customers#billed-clicks" action={make}>
         Known bots and prefetches are not billed, but a mail scanner posing as a browser is.
       </ScreenHeader>
       <BlockedLinkNotice block={block} />

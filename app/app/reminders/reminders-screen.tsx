@@ -13,7 +13,7 @@ export function RemindersScreen() {
   const due = useQuery(api.screensReminders.recent, { isUnread: true, cursor: null });
   return (
     <>
-      <ScreenHeader title="Reminders">
+      <ScreenHeader title="Reminders" docs="for-your-customers#reminders">
         Schedule a one-time message. It appears here and as a notification in the app.
       </ScreenHeader>
       {due === undefined ? (
