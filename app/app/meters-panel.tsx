@@ -33,7 +33,7 @@ export function MetersPanel() {
     <Panel
       id="meters"
       title="Meters"
-      docs="for-your-customers#the-statement"
+      docs="for-your-customers#usage"
       about="Your invoice is based on the provider's meters, which should match your ledger."
       aside={found?.meters.some(({ isAtProvider }) => isAtProvider) && <CheckMetersButton />}
     >

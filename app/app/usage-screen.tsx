@@ -47,7 +47,7 @@ export function UsageScreen() {
     <>
       <ScreenHeader
         title="Usage"
-        docs="for-your-customers"
+        docs="for-your-customers#usage"
         action={
           <div className="flex items-center gap-2">
             <FilterField
