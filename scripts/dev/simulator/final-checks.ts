@@ -193,7 +193,9 @@ function checkMeter(
   // Kinde rejects a total of 0, so a meter that had usage cannot go below 1.
   const isLowest = expectedUnits === 0 && meterUnits === 1 && world.provider.find(agreementId) !== null;
   const isEqual = sentUnits === expectedUnits && (meterUnits === expectedUnits || isLowest);
-  if (sentUnits === 0 && meterUnits === 0 && isInHiddenTrial(world, id)) return;
+  // A trial is not invoiced, so a third party's write to it may stay.
+  const isUnwritten = meterUnits === 0 || world.provider.isWrittenByOthers(agreementId, feature);
+  if (sentUnits === 0 && isUnwritten && isInHiddenTrial(world, id)) return;
   if (isEqual || (isClosed(world, meter) && isReviewed(world, id, ledgerUnits, sentUnits))) return;
   checkInvariant(false, "final ledger, reported and meter totals match", describe);
 }
