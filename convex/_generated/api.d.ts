@@ -358,6 +358,7 @@ import type * as model_statements_announcer from "../model/statements/announcer.
 import type * as model_statements_callLog from "../model/statements/callLog.js";
 import type * as model_statements_closing from "../model/statements/closing.js";
 import type * as model_statements_customerStatements from "../model/statements/customerStatements.js";
+import type * as model_statements_entryCharge from "../model/statements/entryCharge.js";
 import type * as model_statements_entryPages from "../model/statements/entryPages.js";
 import type * as model_statements_entrySearch from "../model/statements/entrySearch.js";
 import type * as model_statements_entryViews from "../model/statements/entryViews.js";
@@ -843,6 +844,7 @@ declare const fullApi: ApiFromModules<{
   "model/statements/callLog": typeof model_statements_callLog;
   "model/statements/closing": typeof model_statements_closing;
   "model/statements/customerStatements": typeof model_statements_customerStatements;
+  "model/statements/entryCharge": typeof model_statements_entryCharge;
   "model/statements/entryPages": typeof model_statements_entryPages;
   "model/statements/entrySearch": typeof model_statements_entrySearch;
   "model/statements/entryViews": typeof model_statements_entryViews;

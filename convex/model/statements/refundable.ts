@@ -7,7 +7,7 @@ import { findJobByKey } from "../../lib/lookups";
 import { gatedFeatures } from "../catalog/features";
 import { findEntryByKey } from "../ledger/entries";
 import type { AccountReader } from "../pricing/reader";
-import { chargeOf, chargeValidator } from "./callLog";
+import { chargeOf, chargeValidator } from "./entryCharge";
 
 /** The jobs and events that an operator can choose from for a refund. */
 
