@@ -50,9 +50,9 @@ export async function termsOfJob(
   const first = isCut ? admitted : latest;
   const freeUnits = Math.min(held.firstUnits, first.freeUnits);
   const coveredUnits = first.wasFree ? freeUnits : first.freeUnits;
-  // The job cannot stay on an older version of the current plan, whose statement line later edits and usage would reach.
-  const hasLeft = plans.length > 1 || first.terms.planKey === null;
-  if (hasLeft && !held.isExtended && coveredUnits > 0 && coveredUnits >= work.unpaidUnits)
+  // A job cannot stay on the current plan or on an outdated version, because later edits and usage would reach its line.
+  const canStay = first.terms.planKey === null || (!isCut && first.terms.planKey !== plans.at(-1)?.planKey);
+  if (canStay && !held.isExtended && coveredUnits > 0 && coveredUnits >= work.unpaidUnits)
     return await coveringTermsOf(state, first, freeUnits, work.unpaidUnits);
 
   const includedUnits = Math.min(freeUnits, first.includedUnits);

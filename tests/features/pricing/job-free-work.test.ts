@@ -297,7 +297,32 @@ const CASES: Case[] = [
     "2026-12",
   ],
   [
-    "nor one that kept its tiers",
+    "also after a visit to another plan",
+    "flat",
+    [
+      priceFlat,
+      day(30, -10),
+      ...across(8000, day(30, 10), toDear),
+      switchToPlan("flat"),
+      day(31),
+      patchPlan("flat", { prices: tokens("0.04") }),
+    ],
+    30,
+    "2026-12",
+  ],
+  [
+    "usage after a return does not take a job's tiers",
+    "tiered",
+    [
+      dropTiers,
+      day(30, -10),
+      ...across(1000, day(30, 10), toDear, switchToPlan("tiered"), spendTokens(1000)),
+    ],
+    80,
+    "2026-12",
+  ],
+  [
+    "a later price edit does not reach a job that kept its tiers",
     "tiered",
     [dropTiers, ...acrossEnd(1000), day(31), patchPlan("tiered", { prices: tokens("0.07") })],
     0,

@@ -86,7 +86,8 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
   const { first, wasFree, allowedUnits } = isCut ? whenHeld : whenLeft;
   const freeUnits = Math.min(allowedUnits, earlyUnits);
 
-  const canStay = laterUnits === 0 && (left.length > 0 || first.terms.plan === null);
+  const canStay =
+    laterUnits === 0 && (first.terms.plan === null || (!isCut && first.terms.plan.key !== now.plan?.key));
   if (canStay && wasFree && freeUnits > 0 && freeUnits + prepaidUnits >= units) {
     const usedUnits = spent.of(`used ${feature} ${budgetCycle}`);
     const limitUnits =
