@@ -81,8 +81,12 @@ function findHeader(text: string): SheetRow & { delimiter: string } {
   return best;
 }
 
+/** Two stray quotation marks can also pair up, such as `"Open` and a later `27"`, and enclose the rows between them. */
 function hasBrokenQuotes(text: string, delimiter: string): boolean {
-  return text.includes('"') && Papa.parse(text, { delimiter, newline: "\n" }).errors.length > 0;
+  if (!text.includes('"')) return false;
+  const { data, errors } = Papa.parse<string[]>(text, { delimiter, newline: "\n" });
+  const enclosesRows = (cell: string): boolean => cell.includes("\n") && cell.includes(delimiter);
+  return errors.length > 0 || data.some((cells) => cells.some(enclosesRows));
 }
 
 function checkCellCount(text: string, delimiter: string): void {

@@ -131,6 +131,7 @@ test.each([
 test.each([
   [["Our menu", '"Best bread in town" - The Gazette', '55" screens'], undefined],
   [['"Unclosed', "Our menu"], undefined],
+  [['"Open quote', "Our menu", 'Screen 27"'], undefined],
   [['"A ""quoted""\ttitle"'], ['A "quoted" title']],
 ])(
   "a tab-separated file with the titles %j is read without quoting only if its quotes are broken",
