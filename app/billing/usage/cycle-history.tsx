@@ -94,10 +94,15 @@ export function CycleHistory({
 function Clicks({ token, cycle }: { token: string; cycle: string }): ReactNode {
   const path = `history?cycle=${cycle}&feature=${FEATURE_CLICKS}`;
   const byLink = usePortal<UsageSummary>(token, `${path}&groupBy=link`);
-  const byDay = usePortal<UsageSummary>(token, path);
   if (byLink.kind !== "read") return <LoadingOrError kind={byLink.kind} what="the clicks" />;
+  return <ClicksWithDays token={token} path={path} byLink={byLink.value} />;
+}
+
+/** Reads the days after the links, so that the two reads do not compete to store one checkpoint. */
+function ClicksWithDays(props: { token: string; path: string; byLink: UsageSummary }): ReactNode {
+  const byDay = usePortal<UsageSummary>(props.token, props.path);
   if (byDay.kind !== "read") return <LoadingOrError kind={byDay.kind} what="the clicks" />;
-  return <ClickTables byLink={byLink.value} byDay={byDay.value} />;
+  return <ClickTables byLink={props.byLink} byDay={byDay.value} />;
 }
 
 /** Shows what a feature's usage was for, if the seller has turned that on. */

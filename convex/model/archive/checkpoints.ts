@@ -39,7 +39,7 @@ type Reader = Pick<QueryCtx, "db">;
  */
 const WORK_MS = 3 * SECOND_MS;
 /**
- * The maximum number of totals compared per query. Each comparison takes four reads, and Convex allows 4,096 per
+ * The maximum number of totals compared per query. Each comparison takes up to five reads, and Convex allows 4,096 per
  * function.
  */
 const TARGETS_MAX = 500;

@@ -1,18 +1,27 @@
 import { FEATURE_CLICKS } from "../../../lib/rules/billing/features";
 import { SHARD_COUNT } from "../../../lib/rules/ledger/shard";
-import type { Doc, Id } from "../../_generated/dataModel";
+import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { metersOfCycle } from "./meterState";
 
 type Entry = Doc<"entries">;
+type Reader = Pick<QueryCtx, "db">;
+type CycleId = Pick<Doc<"meters">, "accountId" | "cycle">;
+
+/** Each meter takes 64 of Convex's 4,096 reads, and a page of refunds 2,000. A plan change at Kinde adds a meter. */
+export const CLICK_METERS_MAX = 30;
+
+export async function hasTooManyClickMeters(ctx: Reader, { accountId, cycle }: CycleId): Promise<boolean> {
+  return (await metersOfCycle(ctx, accountId, FEATURE_CLICKS, cycle)).length > CLICK_METERS_MAX;
+}
 
 /**
  * Returns up to `count` of a cycle's click entries, oldest first by creation time. A click has no budget, so no single
  * index has that order, and every click would pay for a new one. This merges the ranges of the meters' counters instead.
  */
 export async function readClickEntries(
-  ctx: Pick<QueryCtx, "db">,
-  { accountId, cycle }: { readonly accountId: Id<"accounts">; readonly cycle: string },
+  ctx: Reader,
+  { accountId, cycle }: CycleId,
   { from, until }: { readonly from: number; readonly until: number },
   count: number,
 ): Promise<Entry[]> {

@@ -30,7 +30,7 @@ import { cycleValidator, usageGroupValidator, modelUseTotalFields } from "../../
 import { cycleDifferenceFields, cycleDifferenceOf, requireCycle } from "./cycles";
 import { requireFeature } from "../catalog/features";
 import { archivedBeforeMs } from "../records/archiveCut";
-import { readClickEntries } from "./clickEntries";
+import { CLICK_METERS_MAX, hasTooManyClickMeters, readClickEntries } from "./clickEntries";
 import { COMMITTED_AGE_MS } from "./entrySums";
 import { ledgerPartsOf, metersOfCycle } from "./meterState";
 
@@ -102,6 +102,12 @@ export async function readSummaryPage(
   const feature = isClicks ? FEATURE_CLICKS : await requireFeature(ctx, args.feature);
   const { name, startMs, endMs } = requireCycle(account, args.cycle, nowMs);
   const id = { accountId: account._id, feature, cycle: name };
+  if (isClicks && (await hasTooManyClickMeters(ctx, id)))
+    refuse(
+      "invalid",
+      `This cycle has clicks under more than ${CLICK_METERS_MAX} subscriptions. Export its entries instead`,
+      "cycle",
+    );
 
   const isHidden = (dimension: string): boolean =>
     account.deletedAtMs !== null && dimension.startsWith("metadata.");
@@ -209,7 +215,9 @@ export async function pinSummaryPage(ctx: MutationCtx, id: BudgetId, nowMs: numb
 
 export async function isSummaryPinnedPast(ctx: Reader, id: BudgetId, creationTime: number): Promise<boolean> {
   const [first] = await checkpointsOf(ctx, id, 1);
-  return first?.isPinned === true && first.untilCreationTime > creationTime;
+  if (first?.isPinned === true && first.untilCreationTime > creationTime) return true;
+  // A summary that is refused needs no entries, and must not stop the archive.
+  return id.feature === FEATURE_CLICKS && (await hasTooManyClickMeters(ctx, id));
 }
 
 /**

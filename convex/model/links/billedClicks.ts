@@ -92,8 +92,10 @@ async function narrowPeriod(
   };
   const firstHourMs = (await edgeMs("asc")) ?? Infinity;
   const lastHourMs = (await edgeMs("desc")) ?? -Infinity;
-  // A cursor is already past the start.
-  const earliestMs = cursor === null ? await earliestClickSinceCreationMs(ctx, accountId, linkId) : 0;
+  const link = must(await ctx.db.get(linkId), `link ${linkId} is missing`);
+  // A new link's first hour can have many clicks from before the link. A cursor is already past those.
+  const isNew = cursor === null && link._creationTime > firstHourMs;
+  const earliestMs = isNew ? await earliestClickSinceCreationMs(ctx, accountId, link) : 0;
   return { fromMs: Math.max(fromMs, firstHourMs, earliestMs), toMs: Math.min(toMs, lastHourMs + HOUR_MS) };
 }
 
@@ -104,9 +106,8 @@ async function narrowPeriod(
 async function earliestClickSinceCreationMs(
   ctx: Reader,
   accountId: Id<"accounts">,
-  linkId: Id<"links">,
+  { _creationTime }: Doc<"links">,
 ): Promise<number> {
-  const { _creationTime } = must(await ctx.db.get(linkId), `link ${linkId} is missing`);
   const rows = await ctx.db
     .query("entries")
     .withIndex("by_account_feature_budgetCycle", (q) =>

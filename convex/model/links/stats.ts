@@ -5,7 +5,7 @@ import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { clickTotalsOf, LINK_SHARDS } from "./counters";
 
-/** Click statistics for charts. Billing does not depend on them. */
+/** Click statistics for charts. A refund searches only the hours that they list, so they must never be pruned. */
 
 const QUARTER_MS = HOUR_MS / 4;
 

@@ -78,7 +78,7 @@ export const RETENTION = {
   linkTotals: bounded("64 per link"),
   linkBreakdowns: bounded("16 per link"),
   clickRefunds: forever("one per request to refund clicks, whose result stays readable"),
-  linkStats: forever("chart data; never more rows than clicks"),
+  linkStats: forever("charts and refunds need them; never more rows than clicks"),
 
   // The inbox
   inboxEvents: removed(

@@ -160,3 +160,17 @@ test.each([
   const { acme } = await openPricedProduct(PLAN);
   expect(await acme(`GET /usage/summary?${query}`)).toMatchObject({ status: 400, errors: [{ path }] });
 });
+
+test("a cycle with too many meters has no summary, and does not stop the archive", async () => {
+  const world = await openArchive();
+  const { backend, sale, click, summary } = await setUp(() => Promise.resolve(world));
+  for (let count = 0; count < 65; count += 1) {
+    await click(sale, 1);
+    await backend.patchRow((await backend.readAll("meters")).at(-1)!._id, { agreementId: `fixed:${count}` });
+  }
+  expect(await summary("link")).toMatchObject({ status: 400, errors: [{ path: "cycle" }] });
+  await world.passDays(45);
+  await backend.advanceMs(5 * MINUTE_MS);
+  await world.archive();
+  expect(await world.live()).toEqual([]);
+});

@@ -1,4 +1,5 @@
 import { readSummary, type UsageSummary } from "../../../rules/usage/summary.ts";
+import { retryAbortedCall } from "../../backend/conflict-retry.ts";
 import { type CallResult, convexApi } from "../../backend/convex-functions.ts";
 import type { ServerDeps } from "../../deps.ts";
 
@@ -11,12 +12,14 @@ type Page = CallResult<typeof convexApi.usage.summaryPage>;
 export async function readNamedSummary(
   groupBy: string,
   readPage: (after?: number) => Promise<Page>,
-  { convex }: Pick<ServerDeps, "convex">,
+  deps: ServerDeps,
 ): Promise<UsageSummary> {
+  const { convex } = deps;
   let first = await readPage();
-  if (first.behind !== undefined) {
+  const { behind } = first;
+  if (behind !== undefined) {
     for (let hasMore = true; hasMore;)
-      hasMore = await convex.mutation(convexApi.usage.summarizeClicks, first.behind);
+      hasMore = await retryAbortedCall(() => convex.mutation(convexApi.usage.summarizeClicks, behind), deps);
     first = await readPage();
   }
   const summary = await readSummary(groupBy, async (after) =>
