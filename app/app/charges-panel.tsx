@@ -9,7 +9,7 @@ import { isEmptyStatement } from "../../lib/rules/statements/statement.ts";
 import { ButtonLink, linkClass } from "../components/button.tsx";
 import { cycleDates } from "../components/cycle-text.ts";
 import { Figure, Figures, Panel } from "../components/panel.tsx";
-import { Loading } from "../components/states.tsx";
+import type { PlanNameLookup } from "./plan/plans.ts";
 import { noChargesText, StatementLines, totalText } from "./statement/statement-lines.tsx";
 import { useCycles, usePlanNames } from "./statement/use-cycles.ts";
 
@@ -18,40 +18,47 @@ function amountText(statement: Statement): string {
   return totalText(statement) ?? (isFree ? "No charges" : "Unknown");
 }
 
-/** What the customer owes so far and for which features, and the amount of the last cycle. */
-export function ChargesPanel(): ReactNode {
-  const { current, earlier } = useCycles();
+interface Charges {
+  readonly statement: Statement;
+  readonly last: Statement | undefined;
+  readonly nameOfPlan: PlanNameLookup;
+}
+
+/** Subscribes to the statements of this cycle and the last. Returns undefined until both have loaded. */
+export function useCharges(): Charges | undefined {
+  const {
+    current,
+    earlier: [previous],
+  } = useCycles();
   const nameOfPlan = usePlanNames();
   const statement = useQuery(api.usage.statement, current === undefined ? "skip" : { cycle: current });
-  const last = useQuery(api.usage.statement, earlier[0] === undefined ? "skip" : { cycle: earlier[0] });
+  const last = useQuery(api.usage.statement, previous === undefined ? "skip" : { cycle: previous });
+  return statement && (previous === undefined || last) ? { statement, last, nameOfPlan } : undefined;
+}
+
+/** What the customer owes so far and for which features, and the amount of the last cycle. */
+export function ChargesPanel({ statement, last, nameOfPlan }: Charges): ReactNode {
   return (
     <Panel id="charges" title="Charges" aside={<ButtonLink href="/app/statement">View statement</ButtonLink>}>
-      {statement === undefined ? (
-        <Loading what="your charges" rows={2} />
-      ) : (
-        <>
-          <Figures>
-            <Figure name="Estimated so far" note={cycleDates(statement.cycle)}>
-              {amountText(statement)}
-            </Figure>
-            {last !== undefined && (
-              <Figure name="Last cycle" note={cycleDates(last.cycle)}>
-                <Link href={`/app/statement?cycle=${last.cycle.name}`} className={linkClass}>
-                  {amountText(last)}
-                </Link>
-              </Figure>
-            )}
-          </Figures>
-          {!isEmptyStatement(statement) && (
-            <StatementLines statement={statement} nameOfPlan={nameOfPlan} hasMeters={false} isBrief />
-          )}
-          {amountText(statement) === "Unknown" && (
-            <p className="text-xs text-muted">
-              Your billing provider has not given a price for some of these units. Its invoice shows the
-              amount.
-            </p>
-          )}
-        </>
+      <Figures>
+        <Figure name="Estimated so far" note={cycleDates(statement.cycle)}>
+          {amountText(statement)}
+        </Figure>
+        {last !== undefined && (
+          <Figure name="Last cycle" note={cycleDates(last.cycle)}>
+            <Link href={`/app/statement?cycle=${last.cycle.name}`} className={linkClass}>
+              {amountText(last)}
+            </Link>
+          </Figure>
+        )}
+      </Figures>
+      {!isEmptyStatement(statement) && (
+        <StatementLines statement={statement} nameOfPlan={nameOfPlan} hasMeters={false} isBrief />
+      )}
+      {amountText(statement) === "Unknown" && (
+        <p className="text-xs text-muted">
+          Your billing provider has not given a price for some of these units. Its invoice shows the amount.
+        </p>
       )}
     </Panel>
   );

@@ -12,11 +12,12 @@ import { toast } from "../components/toast.tsx";
  * A button that reads the provider's meters now, without waiting for the nightly reconciliation. The meters panel shows
  * the totals that were read.
  */
-export function CheckMetersButton() {
+export function CheckMetersButton({ onPress }: { onPress?: () => void }) {
   const check = useAction(api.ownMeters.check);
   const [isBusy, setIsBusy] = useState(false);
 
   async function onCheck() {
+    onPress?.();
     setIsBusy(true);
     try {
       showResult(await check({}));

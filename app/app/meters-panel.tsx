@@ -1,159 +1,48 @@
 "use client";
 
-import type { FunctionReturnType } from "convex/server";
-import { useEffect, useRef } from "react";
+import { lazy, Suspense, useEffect, useState } from "react";
 import { api } from "../../convex/_generated/api";
-import { FEATURE_CLICKS, FEATURE_TOKENS } from "../../lib/rules/billing/features.ts";
-import { describeMeterVerification, wasAwaitingReport } from "../../lib/rules/metering/proof.ts";
 import type { MeterSyncState } from "../../lib/rules/metering/standing.ts";
-import { Badge, type Tone } from "../components/badge.tsx";
-import { formatInstant, formatUnits } from "../components/format.ts";
-import { Figure, Figures, Panel } from "../components/panel.tsx";
-import { Loading } from "../components/states.tsx";
-import { LocalTimestamp } from "../components/time.tsx";
-import { useFeatureName } from "../components/use-features.ts";
+import { Panel } from "../components/panel.tsx";
 import { usePeriodQuery } from "../components/use-period-query.ts";
 import { CheckMetersButton } from "./check-meters.tsx";
-import { useKindePlanName } from "../components/kinde-plans.tsx";
 
-type Meter = FunctionReturnType<typeof api.screensUsage.meters>["meters"][number];
+/** The list is loaded when it is first shown, which keeps it out of the screen's initial bundle. */
+const MeterList = lazy(async () => ({ default: (await import("./meter-list.tsx")).MeterList }));
 
-/** Shows whether the provider's meters for the account match the ledger. */
+/** The states in which a meter differs from the ledger, or cannot be compared. Usage that is on its way is no difference. */
+const DIFFERING: readonly MeterSyncState[] = ["error", "needs_review", "accepted", "unreadable", "failing"];
+
+/** Shows whether the provider's meters for the account match the ledger. The list is folded unless one differs. */
 export function MetersPanel() {
-  const fold = useRef<HTMLDetailsElement>(null);
-  // Open this panel and scroll to it if the URL ends with #meters. The browser tries that only once, possibly before the panel has
-  // rendered.
+  const [isChosenOpen, setOpen] = useState<boolean>();
+  // Open this panel and scroll to it if the URL ends with #meters. The browser tries that only once, possibly before the
+  // panel has rendered.
   useEffect(() => {
-    if (window.location.hash !== "#meters" || fold.current === null) return;
-    fold.current.open = true;
-    fold.current.closest("section")?.scrollIntoView();
+    const section =
+      window.location.hash === "#meters" && document.getElementById("meters")?.closest("section");
+    if (!section) return;
+    section.querySelector("details")?.setAttribute("open", "");
+    section.scrollIntoView();
   }, []);
-  const found = usePeriodQuery(api.screensUsage.meters, {}, ({ cycle }) => cycle.endMs);
+  const meters = usePeriodQuery(api.screensUsage.meters, {}, ({ cycle }) => cycle.endMs)?.meters;
+  const isOpen = isChosenOpen ?? meters?.some(({ standing }) => DIFFERING.includes(standing));
   return (
     <Panel
       id="meters"
       title="Meters"
       docs="for-your-customers#usage"
       about="Your invoice is based on the provider's meters, which should match your ledger."
-      aside={found?.meters.some(({ isAtProvider }) => isAtProvider) && <CheckMetersButton />}
+      aside={
+        meters?.some(({ isAtProvider }) => isAtProvider) && (
+          <CheckMetersButton onPress={() => setOpen(true)} />
+        )
+      }
     >
-      <details ref={fold} open={found?.meters.some(differs) || undefined}>
+      <details open={isOpen} onToggle={(event) => setOpen(event.currentTarget.open)}>
         <summary className="cursor-pointer text-sm text-muted">Show meters</summary>
-        {found === undefined ? (
-          <Loading what="your meters" rows={4} />
-        ) : (
-          <ul aria-label="Meters" className="mt-4 flex flex-col gap-4">
-            {shownMeters(found.meters).map((meter) => (
-              <li key={meter.id} className="border-line not-first:border-t not-first:pt-4">
-                <MeterItem meter={meter} all={found.meters} />
-              </li>
-            ))}
-          </ul>
-        )}
+        <Suspense>{isOpen && meters && <MeterList meters={meters} />}</Suspense>
       </details>
     </Panel>
   );
-}
-
-/** Whether the provider's meter differs from the ledger, or cannot be compared. Usage on its way does not count. */
-const differs = (meter: Meter): boolean => badgeOf(meter).tone === "warn" || meter.standing === "accepted";
-
-type Shown = Meter | { readonly id: string; readonly feature: string; readonly ledgerUnits: 0 };
-
-/**
- * Returns the meters to show. If clicks or tokens have no usage yet, and therefore no meter, a row with 0 units is
- * added for that feature.
- */
-function shownMeters(meters: readonly Meter[]): readonly Shown[] {
-  return [...new Set([FEATURE_CLICKS, FEATURE_TOKENS, ...meters.map(({ feature }) => feature)])].flatMap(
-    (feature): readonly Shown[] => {
-      const ofFeature = meters.filter((meter) => meter.feature === feature);
-      return ofFeature.length > 0 ? ofFeature : [{ id: feature, feature, ledgerUnits: 0 }];
-    },
-  );
-}
-
-function MeterItem({ meter, all }: { meter: Shown; all: readonly Meter[] }) {
-  const planName = useKindePlanName();
-  const name = useFeatureName(meter.feature);
-  if (!("standing" in meter)) {
-    return (
-      <p className="text-sm text-pretty">
-        <span className="font-medium">{name}</span>{" "}
-        <span className="text-muted">No usage in this cycle.</span>
-      </p>
-    );
-  }
-  const { sent, ledgerUnits, planKey } = meter;
-  const isAlone = all.filter(({ feature }) => feature === meter.feature).length === 1;
-  const badge = badgeOf(meter);
-  return (
-    <div className="flex flex-col gap-2">
-      <div className="flex flex-wrap items-center gap-2">
-        <h3 className="text-sm font-medium">
-          {name}
-          {!isAlone && (planKey === null ? ", unknown plan" : `, ${planName(planKey)} plan`)}
-        </h3>
-        <Badge tone={badge.tone}>{badge.name}</Badge>
-      </div>
-      <Figures>
-        <Figure name="Ledger">{formatUnits(ledgerUnits)}</Figure>
-        <Figure name="Last reported">{sent === null ? "None" : formatUnits(sent.totalUnits)}</Figure>
-        <Figure name="Provider's meter" {...noteOf(meter)}>
-          {readUnits(meter)}
-        </Figure>
-      </Figures>
-      <p className="text-sm text-pretty text-muted">
-        {sent !== null && <SentAt confirmedAtMs={sent.confirmedAtMs} />}{" "}
-        {describeMeterVerification(meter, formatInstant)}
-      </p>
-    </div>
-  );
-}
-
-function SentAt({ confirmedAtMs }: { confirmedAtMs: number | null }) {
-  if (confirmedAtMs === null) return "The last report is awaiting confirmation.";
-  return (
-    <>
-      Reported <LocalTimestamp ms={confirmedAtMs} />.
-    </>
-  );
-}
-
-function readUnits({ isAtProvider, standing, reading }: Meter): string {
-  if (!isAtProvider || standing === "unmetered") return "None";
-  const units = reading?.meterUnits ?? reading?.foundUnits ?? null;
-  return units === null ? "Not checked" : formatUnits(units);
-}
-
-/**
- * Returns a note with the time at which the provider's meter was last read, if the ledger's total has changed since
- * then.
- */
-function noteOf({ ledgerUnits, reading }: Meter): { note?: string } {
-  if (reading === null || reading.ledgerUnits === ledgerUnits) return {};
-  return { note: `checked ${formatInstant(reading.atMs)}` };
-}
-
-const PROVEN = { name: "Verified", tone: "good" } as const;
-const BADGES: Partial<Record<MeterSyncState, { name: string; tone: Tone }>> = {
-  proven: PROVEN,
-  repaired: { name: "Repaired", tone: "good" },
-  error: { name: "Mismatch", tone: "warn" },
-  needs_review: { name: "Mismatch", tone: "warn" },
-  accepted: { name: "Mismatch accepted", tone: "neutral" },
-  unreadable: { name: "Check failed", tone: "warn" },
-  failing: { name: "Report failed", tone: "warn" },
-  kept_here: { name: "No provider meter", tone: "neutral" },
-  unmetered: { name: "No agreement", tone: "neutral" },
-};
-
-/**
- * Returns the badge for a meter's status. A meter with new usage since its last verification shows as "Previously
- * verified". A repaired meter shows as "Verified" if the repair only sent pending usage, because nothing was wrong.
- */
-function badgeOf({ standing, reading }: Meter): { name: string; tone: Tone } {
-  if (standing === "repaired" && reading !== null && wasAwaitingReport(reading)) return PROVEN;
-  const isOlder = reading?.status === "proven" || reading?.status === "repaired_and_confirmed";
-  return BADGES[standing] ?? { name: isOlder ? "Previously verified" : "Not verified yet", tone: "accent" };
 }

@@ -18,7 +18,7 @@ import { hasBalances, usageTotalsWithGrants } from "../components/usage-totals.t
 import { useFeatures } from "../components/use-features.ts";
 import { useTextFilter } from "../components/use-filter.ts";
 import { BreakdownPanel } from "./breakdown-panel.tsx";
-import { ChargesPanel } from "./charges-panel.tsx";
+import { ChargesPanel, useCharges } from "./charges-panel.tsx";
 import { ClickUsage } from "./click-usage.tsx";
 import { GettingStartedChecklist } from "./first-steps.tsx";
 import { HoldList } from "./hold-list.tsx";
@@ -41,6 +41,7 @@ export function UsageScreen() {
   const usage = useUsage(feature);
   const byDay = useUsageByDay(usage?.cycle ?? null, feature);
   const me = useQuery(api.signIn.me, {});
+  const charges = useCharges();
   const totals = usage && usageTotalsWithGrants(usage);
   const limitUnits = totals?.limit?.limitUnits ?? null;
   return (
@@ -65,21 +66,20 @@ export function UsageScreen() {
       >
         Your charges and usage in the current billing cycle.
       </ScreenHeader>
-      {!isClicks && usage !== undefined && (
+      {isClicks && charges !== undefined ? (
+        <>
+          <ChargesPanel {...charges} />
+          <ClickUsage />
+        </>
+      ) : charges === undefined || usage === undefined || totals === undefined || byDay === undefined ? (
+        <Loading what="your usage" rows={8} />
+      ) : (
         <>
           {feature === FEATURE_TOKENS && (
             <PlanChangeNotice planKey={me ? currentPlanKey(me) : null} usage={usage} />
           )}
           <LimitNotice usage={usage} />
-        </>
-      )}
-      <ChargesPanel />
-      {isClicks ? (
-        <ClickUsage />
-      ) : usage === undefined || totals === undefined || byDay === undefined ? (
-        <Loading what="your usage" rows={8} />
-      ) : (
-        <>
+          <ChargesPanel {...charges} />
           <Panel id="usage" title="This cycle" aside={<CurrentPlan />}>
             <UsageBar usage={{ ...totals, feature }} />
             <UsageFigures

@@ -9,7 +9,7 @@ import { listEarlierCycles } from "../entries/cycles-before.ts";
 import type { PlanNameLookup } from "../plan/plans.ts";
 import { useUsage } from "../use-usage.ts";
 
-export interface Cycles {
+interface Cycles {
   /** Undefined while loading. */
   readonly current: string | undefined;
   /** Newest first. */

@@ -77,8 +77,12 @@ export function ClickChart(props: { linkId: string; createdAtMs: number; choice:
         throttled === 0
           ? ""
           : ` ${formatUnits(throttled)} exceeded the limit for a single visitor and were not billed.`;
+      const billed = hours.reduce((sum, hour) => sum + (hour.clicks["billable"] ?? 0), 0);
       const period = cycle ? `${cycleDates(cycle)} (UTC)` : `the last ${span.name}`;
-      return { data, about: `${formatUnits(total)} in ${period}, by class.${note}` };
+      return {
+        data,
+        about: `${formatUnits(total)} in ${period}, of which ${formatUnits(billed)} billed.${note}`,
+      };
     }, [over, running, startsMs, span, cycle]),
   );
   return (

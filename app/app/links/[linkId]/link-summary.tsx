@@ -43,7 +43,9 @@ export function LinkSummary({ link }: { link: LinkView }): ReactNode {
       </div>
       <div className="flex flex-col justify-end gap-3">
         <Figures>
-          <Figure name="Billed clicks">{formatUnits(billedUnits)}</Figure>
+          <Figure name="Billed clicks" note="in all cycles">
+            {formatUnits(billedUnits)}
+          </Figure>
           <Figure name="Refunded">{formatUnits(link.refundedUnits)}</Figure>
           {capUnits !== null && <Figure name="Cap">{formatUnits(capUnits)}</Figure>}
         </Figures>

@@ -4,6 +4,7 @@ import { MousePointerClick } from "lucide-react";
 import { type ReactNode, Suspense, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
 import type { EntryView } from "../../../../convex/model/statements/entryViews.ts";
+import { ArchiveNote } from "../../../components/archive-note.tsx";
 import { Button } from "../../../components/button.tsx";
 import { ListBody } from "../../../components/list-body.tsx";
 import { FilterField } from "../../../components/list-controls.tsx";
@@ -38,7 +39,7 @@ export function RecentClicks({
         what="clicks"
         loading="the recent clicks"
         noMatches={
-          <EmptyState icon={MousePointerClick} title="No clicks in this cycle">
+          <EmptyState icon={MousePointerClick} title="No recent clicks">
             {list.hasMore
               ? "The next page may have some."
               : isCurrent && "Open the link, and the click appears within a second."}
@@ -65,6 +66,7 @@ export function RecentClicks({
           </ul>
         )}
       </ListBody>
+      <ArchiveNote what="Clicks" beforeMs={list.page?.archivedBeforeMs} />
       <Suspense>
         {dialog !== null && (
           <ExplanationDialog
