@@ -2,11 +2,14 @@
 
 import { useQuery } from "convex/react";
 import type { FunctionReturnType } from "convex/server";
+import { lazy, Suspense } from "react";
 import { api } from "../../../convex/_generated/api";
 import { formatUnits } from "../../components/format.ts";
 import { Panel } from "../../components/panel.tsx";
 import { type Column, Table } from "../../components/table.tsx";
-import { EstimateChart } from "./estimate-chart.tsx";
+
+/** The chart is loaded once a job has ended, which keeps it out of the screen's initial bundle. */
+const EstimateChart = lazy(async () => ({ default: (await import("./estimate-chart.tsx")).EstimateChart }));
 
 export type JobKindEstimate = FunctionReturnType<typeof api.gate.estimates>["kinds"][number];
 
@@ -38,7 +41,9 @@ export function HoldEstimatesPanel() {
       docs="for-your-customers#jobs"
       about="The suggested hold covers 90% of past jobs."
     >
-      <EstimateChart kinds={estimates.kinds} />
+      <Suspense>
+        <EstimateChart kinds={estimates.kinds} />
+      </Suspense>
       <Table label="Estimates by kind" columns={COLUMNS} rows={estimates.kinds} keyOf={({ kind }) => kind} />
     </Panel>
   );
