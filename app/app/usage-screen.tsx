@@ -2,7 +2,7 @@
 
 import { useAction, useQuery } from "convex/react";
 import { RefreshCw } from "lucide-react";
-import { type ReactNode, useState } from "react";
+import { lazy, type ReactNode, Suspense, useState } from "react";
 import { api } from "../../convex/_generated/api";
 import { FEATURE_CLICKS, FEATURE_TOKENS } from "../../lib/rules/billing/features.ts";
 import { hasExternalProvider } from "../../lib/rules/billing/provider.ts";
@@ -17,7 +17,6 @@ import { UsageFigures } from "../components/usage-figures.tsx";
 import { hasBalances, usageTotalsWithGrants } from "../components/usage-totals.ts";
 import { useFeatures } from "../components/use-features.ts";
 import { useTextFilter } from "../components/use-filter.ts";
-import { BreakdownPanel } from "./breakdown-panel.tsx";
 import { ChargesPanel, useCharges } from "./charges-panel.tsx";
 import { ClickUsage } from "./click-usage.tsx";
 import { GettingStartedChecklist } from "./first-steps.tsx";
@@ -31,6 +30,11 @@ import { UsageChart, useUsageByDay } from "./usage-chart.tsx";
 import { useUsage } from "./use-usage.ts";
 import { CurrentPlan } from "./plan/current-plan.tsx";
 import { currentPlanKey } from "./plan/plans.ts";
+
+/** The breakdown is loaded once there is usage, which keeps it out of the screen's initial bundle. */
+const BreakdownPanel = lazy(async () => ({
+  default: (await import("./breakdown-panel.tsx")).BreakdownPanel,
+}));
 
 /** Shows a feature's used, held and free units in the current cycle, live. */
 export function UsageScreen() {
@@ -129,12 +133,14 @@ export function UsageScreen() {
             />
           )}
           {totals.usedUnits > 0 && (
-            <BreakdownPanel
-              key={feature}
-              feature={feature}
-              cycle={usage.cycle.name}
-              usedUnits={totals.usedUnits}
-            />
+            <Suspense>
+              <BreakdownPanel
+                key={feature}
+                feature={feature}
+                cycle={usage.cycle.name}
+                usedUnits={totals.usedUnits}
+              />
+            </Suspense>
           )}
           <GettingStartedChecklist />
         </>
