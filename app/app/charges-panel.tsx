@@ -14,7 +14,9 @@ import { noChargesText, StatementLines, totalText } from "./statement/statement-
 import { useCycles, usePlanNames } from "./statement/use-cycles.ts";
 
 function amountText(statement: Statement): string {
-  const isFree = isEmptyStatement(statement) || noChargesText(statement, String) !== null;
+  // Usage under no billing agreement is never invoiced.
+  const lines = statement.lines.filter(({ agreementId }) => agreementId !== null);
+  const isFree = noChargesText({ ...statement, lines }, String) !== null;
   return totalText(statement) ?? (isFree ? "No charges" : "Unknown");
 }
 
@@ -57,7 +59,7 @@ export function ChargesPanel({ statement, last, nameOfPlan }: Charges): ReactNod
       )}
       {amountText(statement) === "Unknown" && (
         <p className="text-xs text-muted">
-          Your billing provider has not given a price for some of these units. Its invoice shows the amount.
+          Your billing provider has not given every price. Its invoice shows the amount.
         </p>
       )}
     </Panel>

@@ -1,6 +1,7 @@
 import { createElement } from "react";
 import { renderToStaticMarkup } from "react-dom/server";
 import { expect, test } from "vitest";
+import { ChargesPanel } from "../../app/app/charges-panel.tsx";
 import { StatementFigures } from "../../app/app/statement/statement-figures.tsx";
 import { noChargesText, StatementLines, totalText } from "../../app/app/statement/statement-lines.tsx";
 import { KindePlans } from "../../app/components/kinde-plans.tsx";
@@ -144,4 +145,25 @@ test.each([
   const subscription = { id: "sub_1", status, periodEndMs: Date.UTC(2027, 0, 15), cancelAtMs: null };
   const html = renderToStaticMarkup(createElement(TermEndDetail, { termEndMs, subscription }));
   expect([/<dt.*?>(.*?)</.exec(html)?.[1], /\d{4}-\d\d-\d\d/.exec(html)?.[0]]).toEqual([name, day]);
+});
+
+test.each([
+  [
+    "priced clicks",
+    "2.50",
+    { total: "2.50", amount: "2.504", currency: "USD", unitPrice: "0.001" },
+    /^\$2\.50/,
+  ],
+  ["an unknown price", null, {}, /^Unknown.*2,504.*has not given every price/],
+  ["a plan without a price", "0", { reconciliation: "kept_here" }, /^No charges/],
+  ["no agreement", "0", { agreementId: null, reconciliation: "unmetered" }, /^No charges/],
+])("the home page leads with the amount for %s", (_, total, fields, amount) => {
+  const units = { units: 2504, includedUnits: 0, prepaidUnits: 0, correctionUnits: 0 };
+  const clicks = { feature: "clicks", name: "Clicks", plan: null, amount: null, unitPrice: null, ...units };
+  const lines = [line(null, null, { ...clicks, reconciliation: "proven", ...fields })];
+  const cycle = { name: "2026-10", startMs: 0, endMs: 1 };
+  const statement = { cycle, total, currency: lines[0]!.currency, lines, fees: [], adjustments: [] };
+  const panel = createElement(ChargesPanel, { statement, nameOfPlan: String } as never);
+  const markup = renderToStaticMarkup(createElement(KindePlans, { plans: [] } as never, panel));
+  expect(markup.replaceAll(/<[^>]+>/g, "").split("Estimated so far")[1]).toMatch(amount);
 });
