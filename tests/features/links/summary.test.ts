@@ -133,7 +133,8 @@ test("a repeated read starts from a checkpoint, which stays exact for more links
   for (const { _id } of [imported[0]!, imported.at(-1)!]) await click(_id, 5);
   expect(await parts()).toMatchObject({ sale: 3_099, l0: 7, l509: 7, "2026-10-10": 4_129 });
   expect(await summary("link")).toMatchObject({ otherUnits: 22, isComplete: false });
-  expect(await countDocumentsRead(() => summary("day"))).toBeLessThan(100);
+  // Naming the listed links takes 500 of these.
+  expect(await countDocumentsRead(() => summary("link"))).toBeLessThan(600);
 }, 120_000);
 
 test("the hosted page and the operator see a customer's links, and another customer does not", async () => {
