@@ -66,7 +66,8 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
           includedUnits !== admitted.includedUnits ||
           perDayOf(terms) < perDayOf(admitted.terms))),
   );
-  const [early, later] = movedAt < 0 ? [holds, []] : [holds.slice(0, movedAt), holds.slice(movedAt)];
+  const early = movedAt < 0 ? holds : holds.slice(0, movedAt);
+  const later = holds.slice(early.length);
   const laterUnits = Math.max(0, units - sumHeldUnits(early));
   const { price } = timeline.priceOf({
     ...timeline.lineOf(original, feature, admitted.atMs),
