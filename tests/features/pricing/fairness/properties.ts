@@ -53,7 +53,11 @@ async function workAfterPacks(market: MarketName, history: History): Promise<Out
 export async function bracket(market: MarketName, history: History): Promise<void> {
   const { units, during } = history;
   const instants = Array.from({ length: during.length + 2 }, (_, count) => instantOf(history, count));
-  const changes = backgroundOf(history).filter(({ kind }) => kind === "change");
+  // A pack that is bought during the job can pay for it on the new plan too.
+  const changes = backgroundOf(history).filter(
+    ({ kind, atMs }) =>
+      kind === "change" || (kind === "pack" && atMs > instants[0]! && atMs < endOf(history)),
+  );
   const [job, idle, alone, ...twins] = await playTwins(market, history, [
     twinOf(...spanningJobOf(history)),
     twinOf(),
