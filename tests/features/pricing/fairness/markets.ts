@@ -118,14 +118,11 @@ async function openStripe(): Promise<Market> {
     for (const event of shop.take()) await ok(shop.send(event));
     await shop.tick(0);
   };
-  const purchases = new Set<string>();
   const buy = async (path: string, plan: string): Promise<void> => {
-    const checkout = service(`POST ${path}/checkout-sessions`, { successUrl, plan });
-    const purchase = `${path} ${shop.backend.nowMs()}`;
-    // A repeat comes before Stripe's event is applied, and must not start a second subscription.
-    if (purchases.has(purchase)) return expect(await checkout).toMatchObject({ code: "customer_conflict" });
-    purchases.add(purchase);
-    stripe.complete((await ok(checkout)).id);
+    const checkout = () => service(`POST ${path}/checkout-sessions`, { successUrl, plan });
+    stripe.complete((await ok(checkout())).id);
+    // Stripe's event would wait for the clock's next step. A second Checkout reads the subscription at once.
+    expect(await checkout()).toMatchObject({ code: "customer_conflict" });
   };
   const change = async (id: string, { plan: key, seats }: Choice): Promise<void> => {
     const [path, plan] = [`/customers/${id}`, key && `sold-${key}`];
