@@ -4,7 +4,7 @@ import { MINUTE_MS } from "../../../../lib/shared/durations.ts";
 import { sizeForRun } from "../../../helpers/size.ts";
 import { histories, type History } from "./histories.ts";
 import type { MarketName } from "./markets.ts";
-import { bracket, LOCAL_PROPERTIES, PROPERTIES, type Property, spendingCap } from "./properties.ts";
+import { bracket, lateness, LOCAL_PROPERTIES, PROPERTIES, type Property, spendingCap } from "./properties.ts";
 
 const SEED = Number(process.env["HOLDFAST_TEST_SEED"] ?? 1);
 /** A test keeps the servers of its histories until it ends, so a long run is divided into several tests. */
@@ -53,4 +53,15 @@ test.for([
   const during: History["during"] = [{ kind: "change", plan: nextPlan }];
   const rest = { capUnits: null, before: [], after: [], renewsAfter: null, form: "settled" } as const;
   return bracket("local", { plan, during, units, ...rest });
+});
+
+// A provider's limit has no history, so the event is compared with the new plan's limit, and spends the pack.
+test.fails("at Kinde, an event that arrives after a downgrade spends no pack that it would not have spent on time", () => {
+  expect.hasAssertions();
+  const rest = { capUnits: null, after: [], renewsAfter: null, form: "settled" } as const;
+  const steps = {
+    before: [{ kind: "pack", units: 100 }],
+    during: [{ kind: "change", plan: "free" }],
+  } as const;
+  return lateness("Kinde", { plan: "flat", units: 1500, ...steps, ...rest });
 });

@@ -184,7 +184,7 @@ async function monotony(market: MarketName, history: History, pick: fc.Generator
     expect(twin.cents, "a pack or a refund").toBeLessThanOrEqual(plain.cents);
 }
 
-async function lateness(market: MarketName, given: History): Promise<void> {
+export async function lateness(market: MarketName, given: History): Promise<void> {
   // Balances are spent in the order of recording, so the event overtakes only changes.
   const history = { ...given, during: given.during.filter(({ kind }) => kind === "change") };
   const onTime = use(instantOf(history, 0), history.units, "event");
