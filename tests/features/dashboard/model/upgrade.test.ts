@@ -3,8 +3,11 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import type { Doc } from "../../../../convex/_generated/dataModel";
 import { sumByKey } from "../../../../lib/rules/dashboard/totals.ts";
+import { sumUnits } from "../../../../lib/rules/gate/audit.ts";
 import { MINUTE_MS } from "../../../../lib/shared/durations.ts";
+import { groupBy } from "../../../../lib/shared/group-by.ts";
 import { dashboardHelpers } from "../../../helpers/dashboard.ts";
 import { openProduct } from "../../../helpers/product.ts";
 
@@ -53,3 +56,18 @@ test("the data of a release is rolled up and searchable without any request", as
   );
   expect(customers).toMatchObject([{ externalId: product.customer }]);
 });
+
+test.each(["89bf7d2", "dd609f6e", "148021f2"])(
+  "the clicks of %s are split by link and day",
+  async (release) => {
+    const { backend, operator } = await openUpgraded(release);
+    const entries = await backend.readAll<Doc<"entries">>("entries");
+    const clicks = entries.filter(({ feature }) => feature === "clicks");
+    expect(sumUnits(clicks)).toBeGreaterThan(0);
+    for (const [path, rows] of groupBy(clicks, (row) => `${row.accountId}/summary?cycle=${row.cycle}`))
+      for (const by of ["link", "day"]) {
+        const { groups, totalUnits } = await operator(`GET /accounts/${path}&feature=clicks&groupBy=${by}`);
+        expect([sumUnits(groups), totalUnits]).toEqual([sumUnits(rows), sumUnits(rows)]);
+      }
+  },
+);
