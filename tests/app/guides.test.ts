@@ -5,6 +5,7 @@ import { expect, test } from "vitest";
 import { docsSections, readGuides, splitAtHeadings } from "../../app/(site)/docs/guides.ts";
 import { renderGuide } from "../../app/(site)/docs/markdown.tsx";
 import { searchDocs } from "../../app/(site)/docs/search/search-docs.ts";
+import { METER_STATUS_LABELS, VERDICT_TEXTS } from "../../app/ops/reconciliation/labels.ts";
 
 const rendered = new Map<string, string>();
 
@@ -58,6 +59,15 @@ test("the screens link to existing guides and headings", () => {
   }
 });
 
+test("the reconciliation guide names every status and verdict of the screen", () => {
+  const guide = readFileSync("docs/reconciliation.md", "utf8");
+  const names = [
+    ...Object.values(METER_STATUS_LABELS).map(({ name }) => name),
+    ...Object.keys(VERDICT_TEXTS).map((verdict) => `\`${verdict}\``),
+  ];
+  expect(names.filter((name) => !guide.includes(name))).toEqual([]);
+});
+
 test("links to guides become site URLs, and links to other repository files become text", () => {
   expect(html("[a](sdk.md#x) [b](../README.md) [c](https://example.com/a.md)")).toBe(
     '<p><a href="/docs/sdk#x">a</a> <span>b</span> <a href="https://example.com/a.md">c</a></p>',
@@ -83,6 +93,7 @@ test.each([
   ["test mode", "/docs/stripe#try-test-mode-on-a-laptop"],
   ["email", "/docs/stripe#email-customers"],
   ["refund pack", "/docs/support#refund-a-pack"],
+  ["repair failed", "/docs/reconciliation#resolve-a-problem"],
 ])("a seller's search for %j finds its task among the first two results", (query, href) => {
   expect(searchDocs(query).slice(0, 2)).toContainEqual(expect.objectContaining({ href }));
 });

@@ -24,7 +24,16 @@ const SECTIONS = {
   ],
   Price: ["price-lists", "pricing", "entitlements", "plans-as-code"],
   Sell: ["stripe", "subscriptions", "hosted-page", "credits", "auto-top-up", "support", "for-your-customers"],
-  Bill: ["statements", "invoices", "stripe-meters", "kinde", "reminders", "webhooks", "migrating"],
+  Bill: [
+    "statements",
+    "invoices",
+    "reconciliation",
+    "stripe-meters",
+    "kinde",
+    "reminders",
+    "webhooks",
+    "migrating",
+  ],
   Operate: ["deployment", "convex", "dashboard", "operations", "backups", "archive", "security"],
   Reference: ["billing-rules", "stripe-reference", "configuration", "api", "errors", "benchmarks"],
 };

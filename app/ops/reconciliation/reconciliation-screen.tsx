@@ -37,7 +37,7 @@ export function ReconciliationScreen({ hasEmulator }: { hasEmulator: boolean }) 
     <>
       <ScreenHeader
         title="Reconciliation"
-        docs="walkthrough#cause-and-repair-a-difference"
+        docs="reconciliation"
         action={hasEmulator && <ButtonLink href="/ops/faults">Cause a difference in Faults</ButtonLink>}
       >
         Compares the provider&apos;s meters with the ledger and repairs differences.
