@@ -34,6 +34,12 @@ export const gateTables = {
     refreshUsedFence: v.optional(v.number()),
     /** Whether the provider charges for each unit. */
     isPriced: v.optional(v.boolean()),
+    /** The limits and prices of the plans that the customer has left (`EarlierPlanLimit`). */
+    earlierPlans: v.optional(
+      v.array(
+        v.object({ planKey: v.string(), limitUnits: limitUnitsValidator, isPriced: v.optional(v.boolean()) }),
+      ),
+    ),
   })
     .index("by_account_feature", ["accountId", "feature"])
     .index("by_read", ["readAtMs"]),

@@ -1,6 +1,12 @@
 import { FEATURE_TOKENS, FEATURES_MAX } from "../../../lib/rules/billing/features";
 import { hasExternalProvider, NO_PLAN_REASON } from "../../../lib/rules/billing/provider";
-import { applyLimitRead, emptyLimitRow, type LimitRow } from "../../../lib/rules/gate/limit-cache";
+import {
+  applyLimitRead,
+  type EarlierPlanLimit,
+  emptyLimitRow,
+  type LimitRow,
+} from "../../../lib/rules/gate/limit-cache";
+import { agreementAt } from "../../../lib/rules/ledger/meter";
 import { type Entitlement, limitOf } from "../../../lib/rules/billing/entitlements";
 import { getOwnProperty } from "../../../lib/shared/own-value";
 import type { Doc, Id } from "../../_generated/dataModel";
@@ -45,6 +51,22 @@ export async function effectiveLimitOf(
   // A feature that the plan omits has a limit of 0, as it does at Kinde.
   const planUnits = getOwnProperty(plan.limits, feature);
   return localLimit(planUnits === undefined ? 0 : planUnits, planKey, nowMs);
+}
+
+/** Returns the provider's limit and price at `atMs`, or undefined unless another plan has replaced them since. */
+export async function earlierPlanLimitAt(
+  reader: AccountReader,
+  feature: string,
+  atMs: number,
+): Promise<EarlierPlanLimit | undefined> {
+  const row = await reader.once(cachedLimitName(feature), () =>
+    findLimit(reader.ctx, reader.account._id, feature),
+  );
+  if (row?.earlierPlans === undefined) return undefined;
+  const agreements = await reader.agreements();
+  const agreement = agreements.find(({ agreementId }) => agreementId === agreementAt(agreements, atMs));
+  if (agreement?.planKey === row.planKey) return undefined;
+  return row.earlierPlans.find(({ planKey }) => planKey === agreement?.planKey);
 }
 
 function localLimit(limitUnits: number | null, planKey: string | null, nowMs: number): LimitRow {

@@ -12,6 +12,15 @@ export const REFRESH_RETRY_MS = 5 * SECOND_MS;
 export const REFRESH_LEASE_MS = 10 * SECOND_MS;
 /** How soon a caller that is waiting for another caller's refresh should retry. */
 export const REFRESH_POLL_MS = 50;
+/** The most plans whose limits are kept after a customer has left them. */
+const EARLIER_PLANS_MAX = 10;
+
+/** The limit and price that a provider last reported for a plan that the customer has left. */
+export interface EarlierPlanLimit {
+  readonly planKey: string;
+  readonly limitUnits: number | null;
+  readonly isPriced?: boolean;
+}
 
 /** The cached limit of an account and feature, and the state of its refresh. */
 export interface LimitRow {
@@ -30,6 +39,10 @@ export interface LimitRow {
   readonly refreshFailure: string | null;
   /** Set by a plan change. The limit is stale until a request sent at or after this instant has returned. */
   readonly refreshRequiredAtMs: number | null;
+  /** Whether the provider charges for each unit. */
+  readonly isPriced?: boolean;
+  /** For late events, the plans before `planKey`, oldest first. */
+  readonly earlierPlans?: EarlierPlanLimit[];
 }
 
 export type LimitEvaluation =
@@ -163,7 +176,17 @@ export function applyLimitRead(
     refreshFailedAtMs: null,
     refreshFailure: null,
     refreshRequiredAtMs: required !== null && read.sentAtMs < required ? required : null,
+    ...earlierPlansAfter(row, read.planKey),
   };
+}
+
+function earlierPlansAfter(
+  { planKey, limitUnits, isPriced, earlierPlans = [] }: LimitRow,
+  nextPlanKey: string | null,
+): Pick<LimitRow, "earlierPlans"> {
+  if (planKey === null || planKey === nextPlanKey) return {};
+  const others = earlierPlans.filter((plan) => plan.planKey !== planKey);
+  return { earlierPlans: [...others, { planKey, limitUnits, isPriced }].slice(-EARLIER_PLANS_MAX) };
 }
 
 /** Returns the changes for a failed read. Only the holder of the lease can record a failure. */

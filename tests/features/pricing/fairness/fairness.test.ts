@@ -55,13 +55,18 @@ test.for([
   return bracket("local", { plan, during, units, ...rest });
 });
 
-// A provider's limit has no history, so the event is compared with the new plan's limit, and spends the pack.
-test.fails("at Kinde, an event that arrives after a downgrade spends no pack that it would not have spent on time", () => {
-  expect.hasAssertions();
-  const rest = { capUnits: null, after: [], renewsAfter: null, form: "settled" } as const;
-  const steps = {
-    before: [{ kind: "pack", units: 100 }],
-    during: [{ kind: "change", plan: "free" }],
-  } as const;
-  return lateness("Kinde", { plan: "flat", units: 1500, ...steps, ...rest });
-});
+test.for([
+  ["flat", "free", 1500],
+  ["free", "flat", 1500],
+  ["free", "metered", 500],
+  ["metered", "free", 500],
+] as const)(
+  "at Kinde, an event that arrives after a change from %s to %s spends a pack as it would have on time",
+  ([plan, nextPlan, units]) => {
+    expect.hasAssertions();
+    const before: History["before"] = [{ kind: "pack", units: 100 }];
+    const during: History["during"] = [{ kind: "change", plan: nextPlan }];
+    const rest = { capUnits: null, after: [], renewsAfter: null, form: "settled" } as const;
+    return lateness("Kinde", { plan, units, before, during, ...rest });
+  },
+);
