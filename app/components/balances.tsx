@@ -1,5 +1,5 @@
 import type { ReactNode } from "react";
-import { describeCap } from "../../lib/rules/gate/refusal-text.ts";
+import { describeCap } from "../../lib/rules/gate/cap-text.ts";
 import type { CapView } from "../../lib/rules/gate/types.ts";
 import { formatUnits } from "./format.ts";
 import { MeterBar } from "./meter-bar.tsx";

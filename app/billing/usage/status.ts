@@ -1,6 +1,6 @@
 import { FEATURE_CLICKS } from "../../../lib/rules/billing/features.ts";
 import { featureBlockOf, type FeatureBlock, isMemberBlock } from "../../../lib/rules/dashboard/blocks.ts";
-import { describeCap } from "../../../lib/rules/gate/refusal-text.ts";
+import { describeCap } from "../../../lib/rules/gate/cap-text.ts";
 import type { PortalUsage } from "../../../lib/server/api/subscriptions/portal-routes.ts";
 import { feeText } from "../../components/fee-text.ts";
 import { totalsText } from "../../components/payments/totals-text.ts";

@@ -12,7 +12,7 @@ import {
   usedShareOf,
 } from "../../../lib/rules/dashboard/limit-status.ts";
 import { type Amounts, sortLargestFirst } from "../../../lib/rules/dashboard/totals.ts";
-import { describeCap } from "../../../lib/rules/gate/refusal-text.ts";
+import { describeCap } from "../../../lib/rules/gate/cap-text.ts";
 import { formatAmount, unitNameForCount, unitName } from "../../../lib/shared/unit-text.ts";
 import { Badge, type Tone } from "../../components/badge.tsx";
 import { formatUnits } from "../../components/format.ts";

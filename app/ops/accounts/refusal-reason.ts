@@ -1,4 +1,4 @@
-import { describeCap } from "../../../lib/rules/gate/refusal-text.ts";
+import { describeCap } from "../../../lib/rules/gate/cap-text.ts";
 import type { Refusal } from "../../../lib/rules/gate/types.ts";
 import { formatAmount } from "../../../lib/shared/unit-text.ts";
 import { formatUnits } from "../../components/format.ts";

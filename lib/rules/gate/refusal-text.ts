@@ -1,7 +1,7 @@
 import { FEATURE_TOKENS } from "../billing/features.ts";
 import { formatAmount } from "../../shared/unit-text.ts";
 import { UNITS_MAX } from "../../shared/units.ts";
-import { capWindowHoursOf } from "./caps.ts";
+import { describeCap } from "./cap-text.ts";
 import type { CapView, LimitUnknown, Refusal, QuotaNumbers } from "./types.ts";
 
 /** A refusal as shown to a user: what happened, the numbers, and what to do next. */
@@ -101,15 +101,6 @@ export function refusalText(
         next: "Use a new key for a new job, or retry with the original values.",
       };
   }
-}
-
-/** A cap in words, such as `300 per day for member ann`. */
-export function describeCap({ units, per, by, value }: CapView): string {
-  const hours = capWindowHoursOf(per);
-  const period = hours === null ? per : hours === 1 ? "hour" : `${hours} hours`;
-  const scope =
-    by === undefined ? "" : typeof value === "string" ? ` for ${by} ${value}` : ` without a ${by}`;
-  return `${count(units)} per ${period}${scope}`;
 }
 
 function capText(

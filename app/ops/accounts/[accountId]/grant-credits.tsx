@@ -5,7 +5,7 @@ import type { FunctionReturnType } from "convex/server";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
 import { FEATURE_CLICKS, FEATURE_TOKENS } from "../../../../lib/rules/billing/features.ts";
-import { describeCap } from "../../../../lib/rules/gate/refusal-text.ts";
+import { describeCap } from "../../../../lib/rules/gate/cap-text.ts";
 import { DAY_MS } from "../../../../lib/shared/durations.ts";
 import { formatAmount } from "../../../../lib/shared/unit-text.ts";
 import { CheckboxField, SelectField, TextField } from "../../../components/field.tsx";
