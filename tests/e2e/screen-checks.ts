@@ -40,6 +40,9 @@ export function scrollWidth(page: Page): Promise<number> {
   return page.evaluate(() => document.documentElement.scrollWidth);
 }
 
+/** A page has loaded all of its scripts once it has requested none for this long. */
+const SCRIPTS_QUIET_MS = 1000;
+
 /** Loads a URL, and returns the total compressed size of its scripts in bytes. */
 export async function scriptBytes(page: Page, url: string): Promise<number> {
   const sizes = new Map<string, Promise<number>>();
@@ -54,6 +57,13 @@ export async function scriptBytes(page: Page, url: string): Promise<number> {
   await page.goto("about:blank");
   page.on("response", listen);
   await page.goto(url, { waitUntil: "networkidle" });
+  // Data arrives over a WebSocket, which `networkidle` ignores, and can then load further scripts such as a chart's.
+  await expect(page.getByText(/^Loading/)).toHaveCount(0);
+  let counted: number;
+  do {
+    counted = sizes.size;
+    await page.waitForTimeout(SCRIPTS_QUIET_MS);
+  } while (sizes.size > counted);
   page.off("response", listen);
   return (await Promise.all(sizes.values())).reduce((sum, size) => sum + size, 0);
 }
