@@ -13,10 +13,7 @@ export interface Identity {
   readonly permissions?: string[];
 }
 
-/**
- * A running deployment of `convex/` with a manual clock. Tests use this interface so that they can run on either
- * engine.
- */
+/** A running deployment of `convex/` with a manual clock. */
 export interface Backend extends Calls {
   /** Returns a client that calls as a browser signed in as that user. */
   as(identity: Identity): Calls;
@@ -29,9 +26,9 @@ export interface Backend extends Calls {
   readAll<Row extends StoredRow>(table: string): Promise<Row[]>;
   /** Patches a row directly, bypassing the product's rules, for tests of damaged rows. */
   patchRow(id: string, fields: Record<string, unknown>): Promise<void>;
-  /** Returns how many times a transaction was rerun after a conflict. Always 0 on an engine without conflicts. */
+  /** Returns how many times a transaction was rerun after a conflict. */
   conflictCount(): number;
-  /** Returns the number of function runs so far, from any caller, if the engine counts them. */
+  /** Returns the number of function runs so far, from any caller. */
   functionCalls(): number;
   close(): Promise<void>;
 }
@@ -60,32 +57,25 @@ export const BACKEND_ENV = {
 export interface BackendOptions {
   /** The clock's initial time. */
   readonly startMs?: number;
-  /** How many transactions can run at once, and therefore conflict. Local engine only. */
+  /** How many transactions can run at once, and therefore conflict. */
   readonly concurrency?: number;
-  /** Called with the table's name before each write. Throw to fail the write. Local engine only. */
+  /** Called with the table's name before each write. Throw to fail the write. */
   readonly beforeWrite?: (table: string) => void;
-  /** Called before each commit. Return true to simulate a conflict. Local engine only. */
+  /** Called before each commit. Return true to simulate a conflict. */
   readonly conflict?: () => boolean;
-  /** Returns milliseconds to add to the engine's elapsed time, to simulate a slow run. Local engine only. */
+  /** Returns milliseconds to add to the engine's elapsed time, to simulate a slow run. */
   readonly aheadMs?: () => number;
   /** Environment variables for the functions, in addition to `BACKEND_ENV`. */
   readonly env?: Record<string, string>;
-  /** The database file, for an engine that persists its rows. Opening the same file again restores them. */
+  /** The database file. Opening the same file again restores its rows. */
   readonly dataFile?: string;
 }
 
 export { START_MS };
 
-/**
- * Creates an empty deployment on the local engine, or on Convex's official mock if HOLDFAST_TEST_BACKEND is
- * "convex-test". The same tests pass on both, except for the files listed in engine-only.ts.
- */
+/** Creates an empty deployment on the local engine. */
 export async function createBackend(options: BackendOptions = {}): Promise<Backend> {
-  const open =
-    process.env["HOLDFAST_TEST_BACKEND"] === "convex-test"
-      ? (await import("./convex-test-backend.ts")).convexTestBackend
-      : holdfastBackend;
-  return await open({
+  return await holdfastBackend({
     ...options,
     startMs: options.startMs ?? START_MS,
     env: { ...BACKEND_ENV, ...options.env },

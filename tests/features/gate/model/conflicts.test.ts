@@ -8,9 +8,6 @@ import { sizeForRun } from "../../../helpers/size.ts";
 let backend: Backend | undefined;
 afterEach(() => backend?.close());
 
-/** `convex-test` runs one transaction at a time, so it never has write conflicts. */
-const hasNoConflicts = process.env["HOLDFAST_TEST_BACKEND"] === "convex-test";
-
 /**
  * Retries a call after write conflicts, as the server does. Returns null when out of attempts, which callers see as
  * `busy`.
@@ -40,18 +37,15 @@ async function admitConcurrently(tenant: Tenant, count: number): Promise<Record<
   return counts;
 }
 
-test.skipIf(hasNoConflicts)(
-  "50 concurrent admissions on one account are all decided despite conflicts, within the limit",
-  async () => {
-    backend = await createBackend({ concurrency: 8 });
-    const tenant = await createTenant(backend, { limitUnits: 300 });
-    expect(await admitConcurrently(tenant, 50)).toEqual({ admitted: 30, refused: 20 });
-    expect(backend.conflictCount()).toBeGreaterThan(0);
-    expect(await tenant.usage()).toMatchObject({ usedUnits: 0, heldUnits: 300 });
-  },
-);
+test("50 concurrent admissions on one account are all decided despite conflicts, within the limit", async () => {
+  backend = await createBackend({ concurrency: 8 });
+  const tenant = await createTenant(backend, { limitUnits: 300 });
+  expect(await admitConcurrently(tenant, 50)).toEqual({ admitted: 30, refused: 20 });
+  expect(backend.conflictCount()).toBeGreaterThan(0);
+  expect(await tenant.usage()).toMatchObject({ usedUnits: 0, heldUnits: 300 });
+});
 
-test.skipIf(hasNoConflicts)(
+test(
   "under very high concurrency every response is a decision or busy, and the limit is not exceeded",
   async () => {
     backend = await createBackend({ concurrency: 8 });

@@ -56,10 +56,7 @@ const open = async (options: BackendOptions = {}): Promise<void> => {
 };
 beforeEach(() => open());
 afterEach(() => backend.close());
-/**
- * Returns the backend typed as the embedded engine, so that a test can advance its clock during a slow step. The cast
- * is safe because engine-only.ts lists this file.
- */
+/** Returns the backend typed as the embedded engine, so that a test can advance its clock during a slow step. */
 const local = (): LocalBackend => backend as Backend & LocalBackend;
 
 const AT = new Date(START_MS).toISOString();

@@ -17,8 +17,6 @@ import { everyNth, sizeForRun } from "../../../helpers/size.ts";
  * compute.
  */
 
-/** `convex-test` cannot inject write failures. */
-const cannotFail = process.env["HOLDFAST_TEST_BACKEND"] === "convex-test";
 /** The start time of the runs. Every event is dated within seven days of its first delivery, so no event is quarantined. */
 const BEGIN_MS = Date.parse("2026-10-02T12:00:00Z");
 const TIMEOUT_MS = 5 * 60_000;
@@ -181,7 +179,7 @@ function seededRun(seed: number, events: readonly Event[]): DeliveryRun {
   return { customer, deliveries, crash: { step, kind, atWrite: below(CRASH_WRITES) } };
 }
 
-test.skipIf(cannotFail).each(POOLS)(
+test.each(POOLS)(
   "seeded orders with duplicates and a crash at a random write end in one state: %s",
   async (_, events) => {
     const count = SEEDED_RUNS / POOLS.length;

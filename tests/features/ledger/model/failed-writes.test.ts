@@ -3,9 +3,6 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { type Backend, createBackend } from "../../../helpers/backend.ts";
 import { createTenant, operatorCaller, type Tenant } from "../../../helpers/tenant.ts";
 
-/** `convex-test` cannot inject write failures. */
-const cannotFail = process.env["HOLDFAST_TEST_BACKEND"] === "convex-test";
-
 let backend: Backend;
 let tenant: Tenant;
 /** The table whose next write fails, or null for none. */
@@ -23,7 +20,7 @@ beforeEach(async () => {
 });
 afterEach(() => backend.close());
 
-describe.skipIf(cannotFail)("a failed write", () => {
+describe("a failed write", () => {
   test.each(["jobs", "budgets", "billing"])(
     "to %s after a successful limit read leaves no job and no hold",
     async (table) => {
