@@ -42,8 +42,3 @@ export function assertUnits(field: string, units: number): number {
 export function addUnits(a: number, b: number): number {
   return assertUnits(`${a} + ${b}`, a + b);
 }
-
-/** The difference of two amounts. Throws `AssertionError` when it is below zero. */
-export function subtractUnits(a: number, b: number): number {
-  return assertUnits(`${a} - ${b}`, a - b);
-}

@@ -6,7 +6,6 @@ export interface NaiveAccount {
   readonly balance: number;
 }
 
-export const INITIAL_NAIVE_ACCOUNT: NaiveAccount = { plan: "free", balance: 10 };
 /** The additional credits of Pro over Free. */
 const UPGRADE_UNITS = 490;
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 
-import { addUnits, checkUnits, subtractUnits, UNITS_MAX } from "../../../../lib/shared/units.ts";
+import { addUnits, checkUnits, UNITS_MAX } from "../../../../lib/shared/units.ts";
 
 describe("checkUnits", () => {
   test.each([0, 1, 40_000, 9_007_199_254_740_991])("%s is accepted unchanged", (units) => {
@@ -32,10 +32,5 @@ describe("sums", () => {
   test("a sum above 2^53 - 1 throws instead of rounding", () => {
     expect(addUnits(UNITS_MAX - 1, 1)).toBe(UNITS_MAX);
     expect(() => addUnits(UNITS_MAX, 1)).toThrow("not an amount");
-  });
-
-  test("a negative difference throws", () => {
-    expect(subtractUnits(5, 5)).toBe(0);
-    expect(() => subtractUnits(4, 5)).toThrow("not an amount");
   });
 });

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { applyNaively, INITIAL_NAIVE_ACCOUNT } from "../../../../lib/rules/inbox/naive.ts";
+import { applyNaively, type NaiveAccount } from "../../../../lib/rules/inbox/naive.ts";
 import {
   SCENARIO_DELIVERIES,
   distinctOrders,
@@ -43,7 +43,7 @@ const proGrants = (inbox: InboxModel): number =>
 
 describe("nine deliveries of three events", () => {
   test("the naive handler has Pro with 10 credits after two deliveries, Free after seven, and Pro with 2,950 at the end", () => {
-    let account = INITIAL_NAIVE_ACCOUNT;
+    let account: NaiveAccount = { plan: "free", balance: 10 };
     const after = stepsOf(SCENARIO_DELIVERIES).map((step) => (account = applyNaively(account, step)));
     expect(after).toEqual([
       { plan: "free", balance: 10 },
