@@ -138,7 +138,7 @@ groups:
           summary: Two daily runs of `holdfast archive` have failed or did not start. Check its timer and its log.
 
       - alert: HoldfastBackupOverdue
-        # This stays silent until the first backup. If you stop making backups, delete `last-backup` in the data directory.
+        # This stays silent until the first backup or restore. If you stop making backups, delete `last-backup` in the data directory.
         expr: time() - holdfast_last_backup_timestamp_seconds > 36 * 3600
         for: 15m
         labels: { severity: warning }

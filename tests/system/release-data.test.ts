@@ -194,8 +194,8 @@ test.each(
     });
 
     const metrics = await readMetrics(stack);
-    // Since release 148021f2, a backup leaves a marker in the data directory. The backup itself has none.
-    expect("holdfast_last_backup_timestamp_seconds" in metrics).toBe(hasBackupMarker && source !== "backup");
+    // Since release 148021f2, a backup leaves a marker in the data directory. A restore always does.
+    expect("holdfast_last_backup_timestamp_seconds" in metrics).toBe(hasBackupMarker || source === "backup");
     for (const [name, shape] of RELEASES.flatMap((release) => Object.entries(release.metrics ?? {})))
       expect.soft([name, findRemovedNames(shape.split(" "), metrics[name] ?? [])]).toEqual([name, []]);
   },

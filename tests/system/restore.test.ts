@@ -1,4 +1,4 @@
-import { spawnSync } from "node:child_process";
+import { execFileSync, spawnSync } from "node:child_process";
 import {
   existsSync,
   mkdirSync,
@@ -6,12 +6,15 @@ import {
   readdirSync,
   readFileSync,
   rmSync,
+  statSync,
   truncateSync,
+  utimesSync,
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { DAY_MS } from "../../lib/shared/durations.ts";
 import { tryAcquireLock } from "../../lib/shared/file-lock.ts";
 import { openBackupSources } from "../../scripts/backup/sources.ts";
 import {
@@ -20,6 +23,8 @@ import {
   moveStagedFilesIntoPlace,
   isRestoreIncomplete,
 } from "../../scripts/backup/replace-data.ts";
+import { hasReplicaTools } from "../helpers/replica.ts";
+import { unpack } from "../release/releases.ts";
 import { runScript } from "../scripts/run-script.ts";
 
 /** The timeout is long because the tests start real processes, which is slow on a busy machine. */
@@ -65,6 +70,7 @@ describe("a restore", () => {
       mkdirSync(join(dataDir, "lost+found"), { recursive: true });
       expect(await script("restore", `--from=${copy}`)).toMatchObject({ status: 0, stderr: "" });
       expect(readdirSync(dataDir).toSorted()).toEqual([
+        "last-backup",
         "lost+found",
         "restored-at",
         "server-secret",
@@ -105,6 +111,51 @@ describe("a restore", () => {
     },
     TIMEOUT_MS,
   );
+});
+
+describe("the time of the last backup, after a restore", { timeout: TIMEOUT_MS }, () => {
+  const MADE_AT_MS = Date.parse("2026-01-26T03:00:00Z");
+  const lastBackupMs = (): number => statSync(join(dataDir, "last-backup")).mtimeMs;
+
+  /** Leaves an empty directory for null, and otherwise an installation, with a last backup if `atMs` is a time. */
+  function prepareDirectory(atMs: number | "never" | null): void {
+    rmSync(dataDir, { recursive: true, force: true });
+    if (atMs !== null) write(dataDir, { "server-secret": "new", "convex.sqlite": "" });
+    if (typeof atMs !== "number") return;
+    write(dataDir, { "last-backup": "" });
+    utimesSync(join(dataDir, "last-backup"), new Date(atMs), new Date(atMs));
+  }
+
+  test.each([
+    ["an empty directory", null, MADE_AT_MS],
+    ["a directory that was never backed up", "never", MADE_AT_MS],
+    ["a directory with an earlier backup", MADE_AT_MS - DAY_MS, MADE_AT_MS],
+    ["a directory with a later backup", MADE_AT_MS + DAY_MS, MADE_AT_MS + DAY_MS],
+  ] as const)("of a backup into %s, is that of the newest known backup", async (_, beforeMs, expectedMs) => {
+    const copy = await backUp({ "server-secret": "old" });
+    const manifest = JSON.parse(readFileSync(join(copy, "manifest.json"), "utf8"));
+    writeFileSync(join(copy, "manifest.json"), JSON.stringify({ ...manifest, madeAt: new Date(MADE_AT_MS) }));
+    prepareDirectory(beforeMs);
+    expect(await script("restore", `--from=${copy}`, "--replace")).toMatchObject({ status: 0, stderr: "" });
+    expect(lastBackupMs()).toBe(expectedMs);
+  });
+
+  test.skipIf(!hasReplicaTools).each([
+    ["an empty directory", null],
+    ["a directory that was never backed up", "never"],
+    ["a directory with a backup", MADE_AT_MS],
+  ] as const)("of a replica into %s, is the known time or else the restore's", async (_, beforeMs) => {
+    const database = join(unpack("148021f2-data.tar.gz"), "backup/convex.sqlite");
+    const url = `file://${folder}/replica`;
+    execFileSync("litestream", ["replicate", "-once", database, url]);
+    prepareDirectory(beforeMs);
+    expect(await script("restore", `--replica-url=${url}`, "--replace")).toMatchObject({
+      status: 0,
+      stderr: "",
+    });
+    const restoredAtMs = Date.parse(readFileSync(join(dataDir, "restored-at"), "utf8").trim());
+    expect(Math.round(lastBackupMs())).toBe(typeof beforeMs === "number" ? beforeMs : restoredAtMs);
+  });
 });
 
 test("a backup or a restore is refused while another is running, because it would miss the databases", async () => {
