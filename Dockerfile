@@ -13,7 +13,7 @@ RUN npm pack --silent \
 FROM node:22-bookworm-slim
 # A cached base image may predate the fix for CVE-2026-111497, in Node's Brotli decoder.
 RUN printf '%s\n' v22.23.4 "$(node --version)" | sort -CV \
-  || { echo "The image needs Node 22.23.4 or later. Build it with --pull." >&2; exit 1; }
+  || { echo "This Node has a security flaw. Build with --pull, to get 22.23.5 or later." >&2; exit 1; }
 COPY --from=build /src/package /opt/holdfast
 RUN ln -s /opt/holdfast/scripts/holdfast.mjs /usr/local/bin/holdfast \
   && install -d -o node -g node -m 700 /data
