@@ -1,11 +1,13 @@
 import { type Infer, v } from "convex/values";
 
 import { hasExternalProvider } from "../../../lib/rules/billing/provider";
+import { agreementAt } from "../../../lib/rules/ledger/meter";
 import { meterOpenTimeMs, type ReportDestination } from "../../../lib/rules/metering/report";
 import { HIDDEN_TRIAL_MS_MAX } from "../../../lib/rules/metering/provider-period";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { providerValidator } from "../../../lib/rules/gate/validators";
+import { agreementsOf } from "../../lib/lookups";
 import { meterClosesAtMs, findAgreement, reportStateOf } from "../ledger/meterState";
 import { providerOfMeter } from "./meters";
 
@@ -22,6 +24,7 @@ export const meterReportingContextValidator = v.object({
   closesAtMs: v.number(),
   hasBegun: v.boolean(),
   mayBeInTrial: v.optional(v.boolean()),
+  periodEndMs: v.optional(v.number()),
 });
 export type MeterReportingContext = Infer<typeof meterReportingContextValidator>;
 
@@ -34,9 +37,9 @@ export async function loadMeterReportingContext(
   const closesAtMs = await meterClosesAtMs(ctx, meter);
   const provider = await providerOfMeter(ctx, meter, account);
   const hasBegun = (await reportStateOf(ctx, meterId)).confirmed !== null;
-  const agreement = hasBegun || agreementId === null ? null : await findAgreement(ctx, agreementId);
+  const agreement = agreementId === null ? null : await findAgreement(ctx, agreementId);
   const { startMs = 0, endMs } = agreement?.period ?? {};
-  const mayBeInTrial = endMs === null && cycleStartMs - startMs < HIDDEN_TRIAL_MS_MAX;
+  const mayBeInTrial = !hasBegun && endMs === null && cycleStartMs - startMs < HIDDEN_TRIAL_MS_MAX;
   const span = {
     cycle,
     cycleStartMs,
@@ -44,8 +47,22 @@ export async function loadMeterReportingContext(
     closesAtMs,
     hasBegun,
     ...(mayBeInTrial && { mayBeInTrial }),
+    periodEndMs: agreement === null ? undefined : await interruptedPeriodEndMs(ctx, meter, agreement),
   };
   return { meterId, accountId, provider, agreementId, feature, ...span };
+}
+
+/** Returns the end of the provider's period, if a later agreement ended the meter's cycle within that period. */
+async function interruptedPeriodEndMs(
+  ctx: Pick<QueryCtx, "db">,
+  { accountId, cycleEndMs }: Doc<"meters">,
+  { agreementId, untilMs, period }: Doc<"agreements">,
+): Promise<number | undefined> {
+  if (untilMs === null || !period?.endMs || cycleEndMs <= period.startMs || cycleEndMs >= period.endMs)
+    return undefined;
+  // In a trial of two months, the same agreement has the next cycle too.
+  const isReplaced = agreementAt(await agreementsOf(ctx, accountId), cycleEndMs) !== agreementId;
+  return isReplaced ? period.endMs : undefined;
 }
 
 /**

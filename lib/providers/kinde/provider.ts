@@ -92,7 +92,8 @@ export function kindeProvider(client: KindeClient, { customerIdOf }: KindeProvid
     },
 
     async readClosedTotal(meter) {
-      const { agreementId, feature: featureKey, cycleStartMs: startMs, cycleEndMs: endMs } = meter;
+      const { agreementId, feature: featureKey, cycleStartMs: startMs } = meter;
+      const endMs = meter.periodEndMs ?? meter.cycleEndMs;
       if (agreementId === null) return noAgreement(meter);
       const result = await client.readMeter({ agreementId, featureKey, sinceMs: startMs, closedAtMs: endMs });
       if (result.kind === "failed") return meterFailure(result);

@@ -64,6 +64,8 @@ export interface MeterRef {
   readonly hasBegun: boolean;
   /** Set if the cycle may have begun during a trial that has no period, so that the provider's cycle has not changed. */
   readonly mayBeInTrial?: boolean;
+  /** Set if a plan change ended the cycle before the provider's period. Writes until this time count in the cycle. */
+  readonly periodEndMs?: number;
 }
 
 /** The account has no meter to write or read. This is not a failure, and it lasts until the account changes. */

@@ -286,6 +286,29 @@ test.each([
 );
 
 describe("when a plan change starts a new period", () => {
+  test("another writer's total in the instant of the change opens a review of the old meter", async () => {
+    const story = await openStory("new_cycle", "at once");
+    const { ledger, accountId, customer, emulator } = story.kinde;
+    await story.passTo(at("2026-10-10"));
+    await ledger.clicks(accountId, 3);
+    await story.passTo(at("2026-10-19"));
+    await story.passTo(at("2026-10-20"));
+    const call = await machineCaller(emulator.url);
+    await call("/api/v1/billing/meter_usage", {
+      customer_agreement_id: customer.agreementId,
+      billing_feature_code: "clicks",
+      meter_value: "23",
+      meter_type_code: "absolute",
+    });
+    await story.changePlan();
+    await story.deliver();
+    await story.passTo(at("2026-10-21"));
+    await ledger.reconcile(accountId);
+    expect(await story.invoices()).toEqual([23]);
+    expect((await ledger.evidence()).at(-1)).toMatchObject({ ledgerUnits: 3, providerUnits: 23 });
+    expect(await story.openReviews()).toMatchObject([{ kind: "closed_cycle_drift" }]);
+  });
+
   test.each(["at once", "never"] as const)(
     "a month of Pro that spans the old boundary is invoiced in full, with webhooks %s",
     async (webhooks) => {
