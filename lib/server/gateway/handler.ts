@@ -81,9 +81,9 @@ function withRequestLog(deps: ServerDeps, requestId: string, details: RequestDet
 }
 
 function unknownRoute(path: string): ApiProblem {
-  const hint = path.startsWith("/v1/")
-    ? " Anthropic clients add /v1, so their base URL ends in /api/gateway."
-    : "";
+  let hint = "";
+  if (path.startsWith("/v1/")) hint = " Anthropic clients add /v1, so their base URL ends in /api/gateway.";
+  if (path === "/responses/compact") hint = " To compact, set context_management in POST /responses.";
   return new ApiProblem("not_found", `The gateway serves only ${[...ENDPOINTS.keys()].join(", ")}.${hint}`);
 }
 
@@ -92,7 +92,10 @@ function refusalOf(error: unknown, deps: ServerDeps): PlainResponse {
     return problemToGatewayResponse({ ...(error as HoldfastApiError).problem });
   if (error instanceof UnsupportedRequest) {
     const { field: path, message } = error;
-    return problemResponse("invalid", message, { errors: [{ path, message }] });
+    // This code makes Anthropic's tool runner resend the whole conversation without a thread. Dropping the field here
+    // would not work, because a request that continues a thread has only the newest messages.
+    const extra = path === "thread" ? { details: { error_code: "thread_unsupported_request" } } : undefined;
+    return problemResponse("invalid", message, { errors: [{ path, message }], extra });
   }
   return errorResponse(error, deps, {
     method: "POST",
