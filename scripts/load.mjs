@@ -44,7 +44,7 @@ const OPTIONS = /** @type {const} */ ({
     type: "integer",
     maximum: 3600,
     default: 0,
-    help: "seconds to keep retrying after a connection error, 502, 503 or 504",
+    help: "seconds to keep retrying after a connection error, 408, 502, 503 or 504",
   },
   json: { type: "boolean", help: "print the result as JSON on the last line" },
 });

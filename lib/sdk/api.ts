@@ -185,7 +185,7 @@ export function responseBodyOrThrow(response: HttpResponse, apiUrl: string): unk
     if (status >= 200 && status < 300) return body;
     if ("code" in body && "detail" in body) throw new HoldfastApiError(body as Problem, response);
   }
-  if (status >= 500) throw new HoldfastConnectionError(`HTTP ${status}`);
+  if (status >= 500 || status === 408) throw new HoldfastConnectionError(`HTTP ${status}`);
   throw new HoldfastError(
     "unexpected_response",
     `${apiUrl} returned HTTP ${status} without a Holdfast response body. Check baseUrl.`,

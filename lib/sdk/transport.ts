@@ -38,8 +38,11 @@ export interface HttpResponse {
 
 const BACKOFF_FIRST_MS = 100;
 const BACKOFF_MAX_MS = 1_000;
-/** During a restart the web process returns 503, and a proxy in front of it 502 or 504. */
-const RESTART_STATUSES = [502, 503, 504];
+/**
+ * During a restart the web process returns 503, and a proxy in front of it 502 or 504. A request that arrives too slowly
+ * gets 408. None of these proves that a write was not executed: a proxy can also send 408 after it has forwarded one.
+ */
+const TRANSIENT_STATUSES = [408, 502, 503, 504];
 export const NEVER_CONNECTED_CODES = ["ECONNREFUSED", "ENOTFOUND", "EAI_AGAIN"];
 
 /**
@@ -62,7 +65,7 @@ export async function send<
     const hasFailed = result instanceof HoldfastConnectionError;
     const isLost = hasFailed
       ? !NEVER_CONNECTED_CODES.includes(result.reason)
-      : RESTART_STATUSES.includes(result.status);
+      : TRANSIENT_STATUSES.includes(result.status);
     const canRetry = isLost
       ? request.isIdempotent
       : hasFailed ||

@@ -15,7 +15,7 @@ import { createPool } from "./http-pool.ts";
  */
 
 /**
- * `retrySeconds` is how long a call is retried after connection errors, 502, 503 and 504. A call can override it.
+ * `retrySeconds` is how long a call is retried after connection errors, 408, 502, 503 and 504. A call can override it.
  * Only use retries for calls that are safe to send twice.
  * @param {{url: string, connections: number, timeoutMs: number, retrySeconds?: number}} options
  * @returns {ApiClient}

@@ -24,8 +24,10 @@ from ._errors import (
 
 BACKOFF_FIRST_S = 0.1
 BACKOFF_MAX_S = 1.0
-# During a restart the web process returns 503, and a proxy in front of it 502 or 504.
-RESTART_STATUSES = (502, 503, 504)
+# During a restart the web process returns 503, and a proxy in front of it 502 or 504. A request that arrives
+# too slowly gets 408. None of these proves that a write was not executed: a proxy can also send 408 after it
+# has forwarded one.
+TRANSIENT_STATUSES = (408, 502, 503, 504)
 NEVER_CONNECTED = (httpx.ConnectError, httpx.ConnectTimeout, httpx.PoolTimeout)
 # POST routes that are safe to repeat without a `key` field.
 IDEMPOTENT_POSTS = re.compile(
@@ -133,7 +135,7 @@ class Api:
                 # Following a redirect would turn a POST into a GET.
                 result = self._http.send(request, follow_redirects=False)
                 can_retry = result.status_code == 429 or (
-                    can_repeat and result.status_code in RESTART_STATUSES
+                    can_repeat and result.status_code in TRANSIENT_STATUSES
                 )
                 after_ms = retry_after_ms(result)
             except httpx.RequestError as error:
@@ -161,7 +163,7 @@ class Api:
         if isinstance(body, dict) and "code" in body and "detail" in body:
             kind = HoldfastRefusalError if status in (402, 429) else HoldfastApiError
             raise kind(body, status, response.headers.get("x-request-id"), retry_after_ms(response))
-        if status >= 500:
+        if status >= 500 or status == 408:
             raise HoldfastConnectionError(f"HTTP {status}")
         message = f"{self._url} returned HTTP {status} without a Holdfast response body. Check base_url."
         raise HoldfastError("unexpected_response", message)

@@ -45,6 +45,7 @@ def problem(status, retry_after=None):
         (httpx.ReadTimeout("slow"), True, False, "connection_failed"),
         (httpx.RemoteProtocolError("closed"), True, False, "connection_failed"),
         (httpx.Response(502, text="Bad gateway"), True, False, "connection_failed"),
+        (httpx.Response(408), True, False, "connection_failed"),
         (problem(503), True, False, "some_code"),
         (problem(504), True, False, "some_code"),
         (problem(500), False, False, "some_code"),
@@ -81,6 +82,19 @@ def test_a_write_is_repeated_only_if_that_is_safe(failure, retried_with_key, ret
 )
 def test_a_subscription_change_is_not_repeated(method, path, body, is_repeated):
     assert is_idempotent(method, path, body) == is_repeated
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_a_settlement_is_repeated_after_a_408(is_async):
+    responses = [httpx.Response(408), httpx.Response(200, json={"job": {"lateUnits": 0}})]
+    http = httpx.Client(transport=httpx.MockTransport(lambda _: responses.pop(0)))
+    client = (AsyncHoldfast if is_async else Holdfast)(**OPTIONS, http_client=http)
+
+    async def settle():
+        result = client.jobs.settle("j", outcome="completed", used_units=5)
+        return await result if is_async else result
+
+    assert asyncio.run(settle()) == {"job": {"lateUnits": 0}}
 
 
 def test_a_retry_waits_for_retry_after():

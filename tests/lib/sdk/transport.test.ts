@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { Holdfast, type HoldfastOptions } from "../../../lib/sdk/index.ts";
-import type { Fetch } from "../../../lib/sdk/transport.ts";
+import { type Fetch, sleep } from "../../../lib/sdk/transport.ts";
 
 beforeEach(() => void vi.useFakeTimers({ now: Date.UTC(2026, 0, 1) }));
 afterEach(() => void vi.useRealTimers());
@@ -57,13 +57,42 @@ test("rejects with the reason of the caller's signal", async () => {
   await expect(result).rejects.toBe("stop");
 });
 
-test("does not repeat a write that has no idempotency key", async () => {
+test.each([408, 504])("does not repeat a write that has no idempotency key after %i", async (status) => {
   const { client, fetch } = setUp();
-  fetch.mockResolvedValueOnce(new Response("Gateway Timeout", { status: 504 }));
+  fetch.mockResolvedValueOnce(new Response("Timeout", { status }));
   await expect(client.links.create({ target: "https://example.com" })).rejects.toMatchObject({
-    reason: "HTTP 504",
+    reason: `HTTP ${status}`,
   });
   expect(fetch).toHaveBeenCalledTimes(1);
+});
+
+test.each([false, true])("repeats each request of a job after a 408, with failOpen: %s", async (failOpen) => {
+  const { client, fetch } = setUp();
+  const job = { id: "j", status: "running", leaseMs: 9_000, heldUnits: 5, usedUnits: 0, overCapUnits: 0 };
+  const settled = { ...job, status: "completed", usedUnits: 5 };
+  fetch.mockImplementation(async (url) =>
+    fetch.mock.calls.length % 2 === 1
+      ? new Response(null, { status: 408 })
+      : Response.json({ job: url.endsWith("settle") ? settled : job }),
+  );
+  const result = client.run({ units: 5, failOpen }, async (running) => {
+    await sleep(4_000);
+    running.report(5);
+  });
+  await Promise.all([result, vi.runAllTimersAsync()]);
+  const steps = fetch.mock.calls.map(([url]) => url.split("/").at(-1));
+  expect(steps).toEqual(["jobs", "jobs", "heartbeat", "heartbeat", "settle", "settle"]);
+});
+
+test("queues fail-open usage while the server answers 408, and records it afterwards", async () => {
+  const { client, fetch } = setUp();
+  fetch.mockImplementation(async () => new Response(null, { status: 408 }));
+  const result = client.events.record([{ key: "k", units: 1 }], { failOpen: true });
+  await Promise.all([result, vi.advanceTimersByTimeAsync(20_000)]);
+  expect(await result).toMatchObject({ results: [{ status: "queued" }] });
+  fetch.mockReset().mockImplementation(async () => Response.json({ results: [{ status: "recorded" }] }));
+  await vi.runAllTimersAsync();
+  expect(fetch.mock.calls.map(([url]) => url)).toEqual(["http://localhost/api/v1/usage/events"]);
 });
 
 test.each([
