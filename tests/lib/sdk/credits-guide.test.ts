@@ -4,7 +4,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { Holdfast } from "../../../lib/sdk/index.ts";
 import { startHoldfast } from "../../../lib/testing/start-holdfast.ts";
 
-test("the guide to credits sells a pack, and bills an image and a ten-minute video", async () => {
+test("the guide to credits sells a pack, and bills an image and a video of 5.04 seconds that takes ten minutes", async () => {
   const holdfast = await startHoldfast({ stripe: true });
   onTestFinished(() => holdfast.close());
   const { baseUrl } = holdfast;
@@ -14,7 +14,7 @@ test("the guide to credits sells a pack, and bills an image and a ten-minute vid
     operator: new Holdfast({ baseUrl, apiKey: holdfast.operatorKey }),
     client: new Holdfast(holdfast),
     customer: "studio",
-    video: { id: "video_1", seconds: 7 },
+    video: { id: "video_1", seconds: 5.04 },
     makeImage: () => undefined,
     saveJobId: (video: object, jobId: string) => Object.assign(video, { jobId }),
     submit: () => holdfast.advanceMs(600_000),
@@ -31,8 +31,8 @@ test("the guide to credits sells a pack, and bills an image and a ten-minute vid
   await holdfast.stripe.completeCheckout(url!);
   await run(work.join(""));
   expect((await page.call("getPortalBreakdown", { feature: "credits" })).groups).toEqual([
-    { key: "Videos", units: 14, count: 1 },
+    { key: "Videos", units: 11, count: 1 },
     { key: "Images", units: 4, count: 1 },
   ]);
-  expect((await scope.client.usage.get({ customer: "studio", feature: "credits" })).remainingUnits).toBe(482);
+  expect((await scope.client.usage.get({ customer: "studio", feature: "credits" })).remainingUnits).toBe(485);
 });
