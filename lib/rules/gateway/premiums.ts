@@ -1,5 +1,5 @@
 import type { Fields } from "../../sdk/metering/cap-fields.ts";
-import type { TokenCounts } from "../../sdk/metering/usage.ts";
+import { LONG_CACHE_TTLS, type TokenCounts } from "../../sdk/metering/usage.ts";
 import { isObject, joinStringValues } from "./fields.ts";
 import type { RequestEstimate } from "./input.ts";
 
@@ -8,7 +8,7 @@ import type { RequestEstimate } from "./input.ts";
  * affordable.
  */
 export interface RequestedPremiums {
-  oneHourCache?: true;
+  longCache?: true;
   audioInput?: true;
   audioOutput?: true;
 }
@@ -21,7 +21,7 @@ export function requestedPremiumsOf(body: Fields, { hasRecording }: RequestEstim
     if (Array.isArray(value)) value.forEach(visit);
     if (!isObject(value)) return;
     const { ttl, type, role, audio } = value;
-    if (ttl === "1h") premiums.oneHourCache = true;
+    if (LONG_CACHE_TTLS.includes(ttl)) premiums.longCache = true;
     // An assistant's message can refer to the audio of an earlier answer, and a video has a sound track.
     if (/audio|video/.test(joinStringValues(type)) || (role && audio)) premiums.audioInput = true;
     Object.values(value).forEach(visit);
@@ -41,7 +41,7 @@ export function highestPrice(
 ): number {
   const { inputTokens, outputTokens, cacheReadTokens, cacheWriteTokens } = counts;
   const shares = [
-    premiums.oneHourCache && { cacheWrite1hTokens: cacheWriteTokens },
+    premiums.longCache && { cacheWrite1hTokens: cacheWriteTokens },
     premiums.audioInput && { audioInputTokens: inputTokens - cacheReadTokens - cacheWriteTokens },
     premiums.audioOutput && { audioOutputTokens: outputTokens },
   ];

@@ -26,6 +26,8 @@ const OPENAI_PATHS = {
     "cache_creation_input_tokens", // Portkey, LiteLLM
   ],
   cacheWrite1hTokens: [
+    "prompt_tokens_details.cache_write_tokens_details.ttl_12h_tokens",
+    "input_tokens_details.cache_write_tokens_details.ttl_12h_tokens",
     "prompt_tokens_details.cache_creation_token_details.ephemeral_1h_input_tokens", // LiteLLM
     "cache_creation.ephemeral_1h_input_tokens",
   ],

@@ -1,3 +1,6 @@
+/** The values of `ttl` that select long-lived cache writes: Anthropic's and OpenAI's. */
+export const LONG_CACHE_TTLS: readonly unknown[] = ["1h", "12h"];
+
 export interface TokenCounts {
   /** All input tokens, including cache reads and writes. */
   readonly inputTokens: number;
@@ -6,7 +9,7 @@ export interface TokenCounts {
   /** All output tokens, including reasoning. */
   readonly outputTokens: number;
   readonly reasoningTokens: number;
-  /** The cache writes that last an hour. This and the counts below are absent if they are 0. */
+  /** The cache writes that last an hour or longer. This and the counts below are absent if they are 0. */
   readonly cacheWrite1hTokens?: number;
   /** The part of the uncached input that is audio. */
   readonly audioInputTokens?: number;

@@ -89,6 +89,37 @@ test.each<[string, prices: object, path: string, body: object, usage: object, un
   expect(job.requestedUnits).toBeGreaterThanOrEqual(usedUnits);
 });
 
+const CACHE_WRITES = {
+  cache_write_tokens: 20,
+  cache_write_tokens_details: { ttl_30m_tokens: 5, ttl_12h_tokens: 15 },
+};
+
+test.each([
+  [
+    "/responses",
+    { input: "Hi" },
+    { input_tokens: 20, output_tokens: 1, input_tokens_details: CACHE_WRITES },
+    (usage: object) => [{ type: "response.completed", response: { usage } }],
+  ],
+  [
+    "/chat/completions",
+    { messages: GREETING_MESSAGES },
+    { prompt_tokens: 20, completion_tokens: 1, prompt_tokens_details: CACHE_WRITES },
+    (usage: object) => [{ choices: [], usage }, "[DONE]"],
+  ],
+])("cache writes for 12 hours at %s are held and billed as long-lived", async (path, body, usage, events) => {
+  const { putModel, upstream, post, billed } = await openGateway();
+  await putModel("gpt", { cost: { input: 0, output: 0, cacheWrite: 1, cacheWrite1h: 6 }, markup: 1 });
+  const call = async (ttl: string, stream: boolean) => {
+    upstream.script = stream ? streamScript(events(usage)) : jsonScript({ usage });
+    await (await post(path, { model: "gpt", ...body, stream, prompt_cache_options: { ttl } })).text();
+    return await billed();
+  };
+  const { requestedUnits } = await call("30m", false);
+  const job = { requestedUnits: 6 * requestedUnits, usedUnits: 95 };
+  expect([await call("12h", false), await call("12h", true)]).toMatchObject([job, job]);
+});
+
 test.each(["its lease expires", "the database is down"])(
   "a call's cost is recorded once when %s",
   async (fault) => {

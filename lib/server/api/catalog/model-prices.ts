@@ -23,7 +23,9 @@ function costOf<Price extends z.ZodType<string>>(price: Price) {
     output: price,
     cacheRead: price.optional().describe("Defaults to input"),
     cacheWrite: price.optional().describe("Defaults to input"),
-    cacheWrite1h: price.optional().describe("Cache writes that last an hour. Defaults to cacheWrite"),
+    cacheWrite1h: price
+      .optional()
+      .describe("Cache writes that last an hour or longer. Defaults to cacheWrite"),
     audioInput: price.optional().describe("Defaults to input"),
     audioOutput: price.optional().describe("Defaults to output"),
   });

@@ -16,7 +16,7 @@ export const tokens = z.object({
 });
 
 const pricedParts = {
-  cacheWrite1h: count.optional().describe("The part of cacheWrite that lasts an hour"),
+  cacheWrite1h: count.optional().describe("The part of cacheWrite that lasts an hour or longer"),
   audioInput: count.optional().describe("The part of input that is audio"),
   audioOutput: count.optional().describe("The part of output that is audio"),
 };

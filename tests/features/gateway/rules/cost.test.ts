@@ -74,7 +74,7 @@ const saying = (part: object) => ({ messages: [{ role: "user", content: [part] }
 
 test.each([
   [saying({ type: "text", text: 'audio with "ttl":"1h"', cache_control: { ttl: "5m" } }), {}],
-  [{ tools: [{ name: "a", cache_control: { type: "ephemeral", ttl: "1h" } }] }, { oneHourCache: true }],
+  [{ tools: [{ name: "a", cache_control: { type: "ephemeral", ttl: "1h" } }] }, { longCache: true }],
   [saying({ type: "input_audio" }), { audioInput: true }],
   [saying({ type: "file", file: { file_data: "data:audio/wav;base64,AA" } }), { audioInput: true }],
   [saying({ type: "image_url", image_url: "data:audio/wav;base64,AA" }), { audioInput: true }],
