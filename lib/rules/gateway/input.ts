@@ -1,5 +1,6 @@
 import { builtInToolTokens, encryptedTokens, TOOL_PROMPT_TOKENS } from "../../sdk/metering/added-tokens.ts";
 import type { Fields } from "../../sdk/metering/cap-fields.ts";
+import { estimateCompacted } from "../../sdk/metering/compaction.ts";
 import {
   estimateDocumentTokens,
   estimateInput,
@@ -38,6 +39,25 @@ export interface RequestEstimate extends InputEstimate {
 }
 
 export function estimateRequest(
+  api: Api,
+  body: Fields,
+  maxInputTokens?: number,
+  upstreamModel?: string,
+): RequestEstimate {
+  const estimate = (messages: unknown): RequestEstimate =>
+    estimateWholeRequest(api, { ...body, messages }, maxInputTokens, upstreamModel);
+  const { messages } = body;
+  if (api !== "messages" || !Array.isArray(messages) || !messages.every(isObject)) return estimate(messages);
+  return estimateCompacted(messages, isSummary, estimate, maxInputTokens);
+}
+
+/** A `compaction` block without text is a failed compaction, which drops nothing. */
+function isSummary(block: unknown): boolean {
+  const { type, content } = objectOf(block);
+  return type === "compaction" && typeof content === "string" && content !== "";
+}
+
+function estimateWholeRequest(
   api: Api,
   body: Fields,
   maxInputTokens?: number,

@@ -41,7 +41,7 @@ export interface InputEstimate {
   readonly high: number;
   /** With images, documents or deferred tools, the hold grows toward this count as far as the quota allows. */
   readonly ceiling?: number;
-  /** Set if documents or deferred tools raise the ceiling. Their real count can be over a hundred times `high`. */
+  /** Set if documents, deferred tools or a compacted history raise the ceiling. The real count can far exceed `high`. */
   readonly hasDocuments?: true;
 }
 

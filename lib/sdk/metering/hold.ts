@@ -215,7 +215,7 @@ function withDocumentAdvice(error: unknown, smallestUnits: number): unknown {
   if (freeUnits < (code === "limit_reached" ? smallestUnits : requestedUnits)) return error;
   const advice =
     code === "limit_reached"
-      ? "The call needs its full hold, because an earlier call with a document exceeded its hold in this billing cycle."
-      : "The call has a document, and only one such call at a time can run on less than its full hold.";
+      ? "The call needs its full hold, because an earlier call with a document or a compacted history exceeded its hold in this billing cycle."
+      : "The call has a document or a compacted history, and only one such call at a time can run on less than its full hold.";
   return new HoldfastApiError({ ...error.problem, detail: `${error.message} ${advice}` }, error);
 }
