@@ -3,6 +3,7 @@ import type { PriceList } from "../api.ts";
 import { isApiError, requireInteger } from "../errors.ts";
 import type { Fields } from "../metering/cap-fields.ts";
 import { WithheldEvents } from "../metering/cut-calls.ts";
+import { estimateCompacted } from "../metering/compaction.ts";
 import { estimateInput, type InputEstimate } from "../metering/estimate.ts";
 import { holdModelCall, type ModelRequest } from "../metering/hold.ts";
 import { type ModelCall, SETTLE_WAIT_MS } from "../metering/model-call.ts";
@@ -14,8 +15,8 @@ import { sleep } from "../transport.ts";
 import { eagerStream, watchCallerAbort } from "./caller.ts";
 import { type CutGuard, cutGuardOf, roleOfPart } from "./cut-guard.ts";
 import { planOutput } from "./output-cap.ts";
-import { withListedPrice } from "./price.ts";
-import { promptContent } from "./prompt.ts";
+import { holdCostOf, withListedPrice } from "./price.ts";
+import { isSummary, promptContent } from "./prompt.ts";
 import { fieldsOf } from "./provider-options.ts";
 import { mayBeAnthropic } from "./thinking.ts";
 import type { CallParams, FinishPart, MiddlewareOptions, Model, StreamPart } from "./types.ts";
@@ -118,7 +119,8 @@ async function begin(options: MiddlewareOptions, model: Model, params: CallParam
       `holdfastMiddleware needs AI SDK 6 or 7, but the model ${model.modelId} of ${model.provider} implements the older specification ${version}. Update ai and the provider's package.`,
     );
   const output = planOutput(options, model, params);
-  const call = await holdOrSignUp(options, {
+  const metering = { ...options, holdCost: holdCostOf(options, params) };
+  const call = await holdOrSignUp(metering, {
     modelId: model.modelId,
     input: await countInput(options, model, params),
     output,
@@ -157,10 +159,14 @@ async function holdOrSignUp(options: MiddlewareOptions, modelRequest: ModelReque
 
 async function countInput(
   { countInputTokens, maxInputTokens }: MiddlewareOptions,
-  { modelId }: Model,
+  model: Model,
   params: CallParams,
 ): Promise<InputEstimate> {
-  const estimate = estimateInput(promptContent(params), maxInputTokens, modelId);
+  const estimateOf = (prompt: CallParams["prompt"]): InputEstimate =>
+    estimateInput(promptContent({ ...params, prompt }), maxInputTokens, model.modelId);
+  const estimate = mayBeAnthropic(model)
+    ? estimateCompacted(params.prompt, isSummary, estimateOf, maxInputTokens)
+    : estimateOf(params.prompt);
   if (!countInputTokens) return estimate;
   const tokens = await countInputTokens(params);
   requireInteger("The result of countInputTokens", tokens);
@@ -173,6 +179,10 @@ async function countInput(
  */
 function reported(usage: Partial<FinishPart["usage"]> | undefined): ReportedUsage {
   const { inputTokens, outputTokens, raw } = usage ?? {};
+  const iterations = [valueAt(raw, "iterations")].flat().map(fieldsOf);
+  // Anthropic's provider package leaves out the cached tokens of a compaction, and after a fallback all of its tokens.
+  if (iterations.some(({ type }) => type === "compaction"))
+    return anthropicUsage({ ...raw, iterations: billedIterations(iterations) });
   const sent = openAiUsage(raw);
   return {
     ...sent,
@@ -182,6 +192,12 @@ function reported(usage: Partial<FinishPart["usage"]> | undefined): ReportedUsag
     outputTokens: outputTokens?.total,
     reasoningTokens: outputTokens?.reasoning || sent.reasoningTokens,
   };
+}
+
+/** Keeps the compactions and the answer. Like the provider package, it drops advisors and attempts before a fallback. */
+function billedIterations(iterations: readonly Fields[]): Fields[] {
+  const answer = iterations.some(({ type }) => type === "fallback_message") ? "fallback_message" : "message";
+  return iterations.filter(({ type }) => type === "compaction" || type === answer);
 }
 
 /** Returns the input counts of a Messages stream's events, if a later report of 0 has hidden them from the AI SDK. */

@@ -1,7 +1,10 @@
 import type { PriceList } from "../api.ts";
 import { PRICE_PATTERN, PRICE_RULE, priceFromNumber } from "../metering/decimal.ts";
+import type { MeteringOptions } from "../metering/model-call.ts";
 import { type ModelPrices, providerCostOf, unitPricing } from "../metering/unit-pricing.ts";
-import type { MiddlewareOptions } from "./types.ts";
+import { LONG_CACHE_TTLS } from "../metering/usage.ts";
+import { fieldsOf } from "./provider-options.ts";
+import type { CallParams, MiddlewareOptions } from "./types.ts";
 
 /** An entry of a price list's `models`. */
 export type ListedModel = NonNullable<PriceList["models"]>[string];
@@ -27,6 +30,19 @@ export function withListedPrice(options: MiddlewareOptions): MiddlewareOptions {
     minOutputTokens: options.minOutputTokens ?? price.minOutputTokens,
     maxInputTokens: options.maxInputTokens ?? price.maxInputTokens,
   };
+}
+
+/** Returns the function that sizes a call's hold. It covers long-lived cache writes if the call asks for them. */
+export function holdCostOf({ cost }: MiddlewareOptions, params: CallParams): MeteringOptions["holdCost"] {
+  if (!cost || !asksForLongCache([params.providerOptions, params.tools, params.prompt])) return cost;
+  return (usage) => Math.max(cost(usage), cost({ ...usage, cacheWrite1hTokens: usage.cacheWriteTokens }));
+}
+
+/** Providers read a `ttl` from the options of the call, a tool, a message, a part or a tool's result. */
+function asksForLongCache(value: unknown): boolean {
+  if (typeof value !== "object" || ArrayBuffer.isView(value)) return false;
+  const fields = fieldsOf(value);
+  return LONG_CACHE_TTLS.includes(fields.ttl) || Object.values(fields).some(asksForLongCache);
 }
 
 function readPrices({ weights = {}, cost, markup }: ListedModel): ModelPrices {

@@ -46,6 +46,14 @@ export function promptContent({ prompt, tools = [], responseFormat }: CallParams
   };
 }
 
+/** Whether the part is the summary of one of Anthropic's compactions. A failed compaction has no text. */
+export function isSummary(part: unknown): boolean {
+  const { type, text, providerOptions } = fieldsOf(part);
+  return (
+    type === "text" && text !== "" && fieldsOf(fieldsOf(providerOptions).anthropic).type === "compaction"
+  );
+}
+
 function isDeferred(tool: object): boolean {
   const options = Object.values(fieldsOf(fieldsOf(tool).providerOptions));
   return options.some((each) => fieldsOf(each).deferLoading === true);
