@@ -23,7 +23,7 @@ import {
 import { listRefundable, refundableValidator } from "./model/statements/refundable";
 import { AccountReader } from "./model/pricing/reader";
 import { customerRowValidator, listArgs, listCustomers } from "./model/dashboard/customerList";
-import { readCustomerStatus } from "./model/dashboard/figures";
+import { readCustomerStatus } from "./model/dashboard/customerStatus";
 import {
   grantArgs,
   grantValidator,

@@ -151,6 +151,7 @@ import type * as model_customers_withoutSubscription from "../model/customers/wi
 import type * as model_customers_yearlyTerm from "../model/customers/yearlyTerm.js";
 import type * as model_dashboard_changes from "../model/dashboard/changes.js";
 import type * as model_dashboard_customerList from "../model/dashboard/customerList.js";
+import type * as model_dashboard_customerStatus from "../model/dashboard/customerStatus.js";
 import type * as model_dashboard_figures from "../model/dashboard/figures.js";
 import type * as model_dashboard_modelCosts from "../model/dashboard/modelCosts.js";
 import type * as model_dashboard_months from "../model/dashboard/months.js";
@@ -637,6 +638,7 @@ declare const fullApi: ApiFromModules<{
   "model/customers/yearlyTerm": typeof model_customers_yearlyTerm;
   "model/dashboard/changes": typeof model_dashboard_changes;
   "model/dashboard/customerList": typeof model_dashboard_customerList;
+  "model/dashboard/customerStatus": typeof model_dashboard_customerStatus;
   "model/dashboard/figures": typeof model_dashboard_figures;
   "model/dashboard/modelCosts": typeof model_dashboard_modelCosts;
   "model/dashboard/months": typeof model_dashboard_months;
