@@ -64,8 +64,10 @@ export async function earlierPlanLimitAt(
   );
   if (row?.earlierPlans === undefined) return undefined;
   const agreements = await reader.agreements();
-  const agreement = agreements.find(({ agreementId }) => agreementId === agreementAt(agreements, atMs));
-  if (agreement?.planKey === row.planKey) return undefined;
+  const earlierId = agreementAt(agreements, atMs);
+  // A new plan's limit is stored before its agreement is known. Until then, recent usage would seem to be on the old plan.
+  if (earlierId === agreementAt(agreements, reader.nowMs)) return undefined;
+  const agreement = agreements.find(({ agreementId }) => agreementId === earlierId);
   return row.earlierPlans.find(({ planKey }) => planKey === agreement?.planKey);
 }
 

@@ -199,3 +199,29 @@ test.each<[string, string, (string | number)[], number, string[]]>([
   // An older release could not open a job that kept this field.
   expect(await backend.readAll("jobs")).toEqual([expect.not.objectContaining({ isUnpriced: true })]);
 });
+
+test.each([
+  [FREE, PRICED, 500],
+  [PRICED, FREE, 0],
+])(
+  "after a change from %s to %s whose agreement is not known yet, a recent event takes %i from a grant",
+  async (plan, planKey, usedUnits) => {
+    const { link, grant, grantOf, use, event, advance, backend } = await openKinde(plan);
+    const { accountId } = await link();
+    await use(1);
+    await grant("pay_1", 500);
+    await backend.mutation("limits:storeRead", {
+      accountId,
+      feature: "tokens",
+      fence: 0,
+      sentAtMs: backend.nowMs(),
+      limitUnits: 10_000,
+      planKey,
+      subscribedAtMs: null,
+      entitlements: [{ featureKey: "tokens", limitUnits: 10_000, unitCents: planKey === PRICED ? 1 : 0 }],
+    });
+    await advance(2000);
+    await event(600, { atMs: backend.nowMs() - 1000 });
+    expect(await grantOf("pay_1")).toMatchObject({ usedUnits });
+  },
+);
