@@ -49,7 +49,7 @@ const GROUPS: StepGroups = {
     { name: "push check", command: npmRun("push-check") },
   ],
   tests: [
-    { name: "tests", command: npmRun("test", "--project=stand-ins", ...reportTo("vitest")) },
+    { name: "tests", command: npmRun("test:all", "--project=stand-ins", ...reportTo("vitest")) },
     {
       name: "gate tests on the Convex library's database",
       command: ["npx", "vitest", "run", "tests/features/gate/model", "--maxWorkers=2"],

@@ -43,11 +43,11 @@ await runCommand(
     const env = { HOLDFAST_TEST_SIZE: "full" };
     const parts: StepGroups = {
       tests: [
-        { name: "tests", command: npmRun("test", "--project=stand-ins"), env },
+        { name: "tests", command: npmRun("test:all", "--project=stand-ins"), env },
         {
           name: "gate and ledger tests on the Convex library's database",
           command: npmRun(
-            "test",
+            "test:all",
             ...["gate", "ledger", "metering"].map((name) => `tests/features/${name}/model`),
           ),
           env: { ...env, HOLDFAST_TEST_BACKEND: "unpatched" },
