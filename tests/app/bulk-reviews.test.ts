@@ -89,34 +89,40 @@ test("a review of late usage and a refund at another price names both", async ()
   expect(summarizeReview(reviews[0], String)).toMatch(/100 units are late, and 50 .* refunded.*\$50\.00/);
 });
 
-test("a bulk decision that is sent twice bills once, and reports the reviews that failed", async () => {
-  const { backend, operator, record, batch } = await openLate("0.01", 25, 30);
-  const { reviews } = await batch();
-  expect(reviews).toHaveLength(25);
-  await record("even later", 5, ["c3"]);
-  const keys = { serverSecret: SERVER_SECRET, keyHash: hashApiKey(PRODUCT_OPERATOR_KEY) };
-  const lostId = reviews.find(({ account }) => account?.name === "c7")!.id;
-  const decide: Parameters<typeof decideAllReviews>[0]["decide"] = async (args) => {
-    if (args.reviewId === lostId) throw new Error("connection lost");
-    return await backend.mutation("reviews:decide", { ...keys, ...args });
-  };
-  const request = { decision: "carry_over", note: null } as const;
-  const runs = await Promise.all(
-    [1, 2].map(() =>
-      decideAllReviews({ decide, correct: () => expect.unreachable() }, reviews, request, () => undefined),
-    ),
-  );
-  for (const failures of runs)
-    expect(Object.fromEntries(failures.map(({ review, reason }) => [review.account?.name, reason]))).toEqual({
-      c3: expect.stringContaining("changed from 130 to 135"),
-      c7: expect.stringContaining("failed"),
-    });
-  const { statements } = await operator("GET /statements?cycle=2026-11&limit=100");
-  expect(statements.map(({ total }: { total: string }) => total).filter(Number)).toEqual(
-    Array(23).fill("0.30"),
-  );
-  expect((await batch()).reviews).toHaveLength(2);
-});
+test(
+  "a bulk decision that is sent twice bills once, and reports the reviews that failed",
+  { tags: ["slow"] },
+  async () => {
+    const { backend, operator, record, batch } = await openLate("0.01", 25, 30);
+    const { reviews } = await batch();
+    expect(reviews).toHaveLength(25);
+    await record("even later", 5, ["c3"]);
+    const keys = { serverSecret: SERVER_SECRET, keyHash: hashApiKey(PRODUCT_OPERATOR_KEY) };
+    const lostId = reviews.find(({ account }) => account?.name === "c7")!.id;
+    const decide: Parameters<typeof decideAllReviews>[0]["decide"] = async (args) => {
+      if (args.reviewId === lostId) throw new Error("connection lost");
+      return await backend.mutation("reviews:decide", { ...keys, ...args });
+    };
+    const request = { decision: "carry_over", note: null } as const;
+    const runs = await Promise.all(
+      [1, 2].map(() =>
+        decideAllReviews({ decide, correct: () => expect.unreachable() }, reviews, request, () => undefined),
+      ),
+    );
+    for (const failures of runs)
+      expect(
+        Object.fromEntries(failures.map(({ review, reason }) => [review.account?.name, reason])),
+      ).toEqual({
+        c3: expect.stringContaining("changed from 130 to 135"),
+        c7: expect.stringContaining("failed"),
+      });
+    const { statements } = await operator("GET /statements?cycle=2026-11&limit=100");
+    expect(statements.map(({ total }: { total: string }) => total).filter(Number)).toEqual(
+      Array(23).fill("0.30"),
+    );
+    expect((await batch()).reviews).toHaveLength(2);
+  },
+);
 
 const AT = "2026-12-11T20:38:00.000Z";
 const LOCAL_TIME = formatInstant(Date.parse(AT));

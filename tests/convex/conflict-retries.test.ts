@@ -65,7 +65,7 @@ describe("an action's transaction that conflicts on every engine retry", () => {
     expect(await statusOf("reporter")).toBe("good");
   });
 
-  test("is retried for a customer who is about to change plans", async () => {
+  test("is retried for a customer who is about to change plans", { tags: ["slow"] }, async () => {
     const ledger = ledgerHelpers(backend);
     await ledger.clicks(tenant.accountId, 5);
     await backend.patchRow(tenant.accountId, { kindeUserId: "kp_owner" });
@@ -85,34 +85,38 @@ describe("an action's transaction that conflicts on every engine retry", () => {
   });
 });
 
-describe("an action's transaction that still conflicts after the action's own retries", () => {
-  test("leaves the job to the next sweep, opens no review, and does not block other jobs", async () => {
-    for (const key of ["a", "b"]) await tenant.start({ key, units: 30, leaseMs: 10_000 });
-    await backend.advanceMs(10_001);
-    // Make the sweep conflict on every attempt to expire both jobs as a batch, and then on every attempt to expire the
-    // first job alone.
-    exhausted = { table: "budgets", times: 2 * CONFLICT_TRIES_MAX };
-    await expect(operatorCaller(backend).sweep()).rejects.toThrow(CONFLICT);
-    expect(await backend.readAll("budgets")).toMatchObject([{ heldUnits: 30 }]);
-    expect(await statusOf("sweeper")).toBe("failed");
-    expect(await backend.readAll("reviews")).toEqual([]);
-    expect(await operatorCaller(backend).sweep()).toMatchObject({ expired: 1, broken: 0 });
-    expect(await tenant.usage()).toMatchObject({ heldUnits: 0 });
-    expect(await statusOf("sweeper")).toBe("good");
-  });
-
-  test("leaves the meter to the reconciler's next try, and opens no review", async () => {
-    const ledger = ledgerHelpers(backend);
-    await ledger.clicks(tenant.accountId, 5);
-    await ledger.report();
-    exhausted = { table: "evidence", times: CONFLICT_TRIES_MAX };
-    expect(await operatorCaller(backend).action("ops:reconcile", {})).toMatchObject({
-      status: "failed",
-      counts: { errors: 1 },
+describe(
+  "an action's transaction that still conflicts after the action's own retries",
+  { tags: ["slow"] },
+  () => {
+    test("leaves the job to the next sweep, opens no review, and does not block other jobs", async () => {
+      for (const key of ["a", "b"]) await tenant.start({ key, units: 30, leaseMs: 10_000 });
+      await backend.advanceMs(10_001);
+      // Make the sweep conflict on every attempt to expire both jobs as a batch, and then on every attempt to expire the
+      // first job alone.
+      exhausted = { table: "budgets", times: 2 * CONFLICT_TRIES_MAX };
+      await expect(operatorCaller(backend).sweep()).rejects.toThrow(CONFLICT);
+      expect(await backend.readAll("budgets")).toMatchObject([{ heldUnits: 30 }]);
+      expect(await statusOf("sweeper")).toBe("failed");
+      expect(await backend.readAll("reviews")).toEqual([]);
+      expect(await operatorCaller(backend).sweep()).toMatchObject({ expired: 1, broken: 0 });
+      expect(await tenant.usage()).toMatchObject({ heldUnits: 0 });
+      expect(await statusOf("sweeper")).toBe("good");
     });
-    expect(await backend.readAll("reviews")).toEqual([]);
-    await backend.advanceMs(60_000);
-    expect(await statusOf("reconciler")).toBe("good");
-    expect(await backend.readAll("evidence")).toHaveLength(1);
-  });
-});
+
+    test("leaves the meter to the reconciler's next try, and opens no review", async () => {
+      const ledger = ledgerHelpers(backend);
+      await ledger.clicks(tenant.accountId, 5);
+      await ledger.report();
+      exhausted = { table: "evidence", times: CONFLICT_TRIES_MAX };
+      expect(await operatorCaller(backend).action("ops:reconcile", {})).toMatchObject({
+        status: "failed",
+        counts: { errors: 1 },
+      });
+      expect(await backend.readAll("reviews")).toEqual([]);
+      await backend.advanceMs(60_000);
+      expect(await statusOf("reconciler")).toBe("good");
+      expect(await backend.readAll("evidence")).toHaveLength(1);
+    });
+  },
+);

@@ -72,7 +72,7 @@ const deletedAtMs = async () =>
   (await backend.readAll<StoredRow & { deletedAtMs: number | null }>("accounts"))[0]!.deletedAtMs;
 
 describe("a customer who created and revoked tens of thousands of keys", () => {
-  test("can be deleted, and the remaining active key stops working", async () => {
+  test("can be deleted, and the remaining active key stops working", { tags: ["slow"] }, async () => {
     await makeKey(OLD_KEY);
     await insertKeys(REVOKED, backend.nowMs());
     await byOldKey();

@@ -104,156 +104,175 @@ test("dd609f6e: a closed statement keeps its amounts", async () => {
   });
 });
 
-test("99a81782: statements keep their amounts, and closed ones also after later edits", async () => {
-  const { recorded, backend, operator, service, statement, webhooks } = await upgrade("99a81782");
-  const expectUnchanged = async (statements: [string, Fields][]): Promise<void> => {
-    for (const [name, released] of statements)
-      expect
-        .soft(await statement(released.accountId, released.cycle.name), name)
-        .toMatchObject(billOf(released));
-  };
-  const statements = Object.entries<Fields>(recorded.billing.statements);
-  await expectUnchanged(statements);
-
-  for (const { key, name } of (await operator("GET /plans")).plans) {
-    const plan = {
-      name,
-      limits: { tokens: null },
-      currency: "USD",
-      prices: { tokens: "7" },
-      included: { tokens: 1 },
+test(
+  "99a81782: statements keep their amounts, and closed ones also after later edits",
+  { tags: ["slow"] },
+  async () => {
+    const { recorded, backend, operator, service, statement, webhooks } = await upgrade("99a81782");
+    const expectUnchanged = async (statements: [string, Fields][]): Promise<void> => {
+      for (const [name, released] of statements)
+        expect
+          .soft(await statement(released.accountId, released.cycle.name), name)
+          .toMatchObject(billOf(released));
     };
-    expect(await operator(`PUT /plans/${key}`, plan)).toMatchObject({ status: 200 });
-  }
-  for (const customer of ["backdated", "repriced", "stripped", "carried", "stripe"])
-    expect(await service(`PUT /customers/${customer}`, { plan: "free" })).toMatchObject({ status: 200 });
-  await backend.advanceMs(3 * MINUTE_MS);
-  const closed = statements.filter(([, { isOpen }]) => !isOpen);
-  expect(closed).toHaveLength(17);
-  await expectUnchanged(closed);
-  expect(webhooks).toEqual([]);
-});
+    const statements = Object.entries<Fields>(recorded.billing.statements);
+    await expectUnchanged(statements);
 
-test("99a81782: its records are read intact, and its job, review and Stripe event complete", async () => {
-  const { recorded, backend, operator, service, as, stripe, webhooks } = await upgrade("99a81782");
-  const { operatorResponses, serviceResponses, teamUsage, heldJobId } = recorded.billing;
-  for (const [path, response] of Object.entries<Fields>(operatorResponses))
-    expect(await operator(`GET ${path}`)).toMatchObject(response);
-  for (const [path, response] of Object.entries<Fields>(serviceResponses))
-    expect(await service(`GET ${path}`)).toMatchObject(response);
-  const team = as("team");
-  expect(await team("GET /usage")).toMatchObject(teamUsage);
-
-  // The job holds the last 100 included units, a grant of 500 and 200 billable units, in two cap windows.
-  await team(`POST /jobs/${heldJobId}/settle`, { outcome: "completed", usedUnits: 700, fence: 1 });
-  expect(await team("GET /usage/statement")).toMatchObject({
-    amount: "1",
-    lines: [{ units: 100, includedUnits: 1000, prepaidUnits: 500 }],
-  });
-  expect(await team("GET /usage")).toMatchObject({
-    heldUnits: 0,
-    prepaidUnits: 0,
-    caps: [
-      { key: "daily", usedUnits: 1600, heldUnits: 0 },
-      { key: "seat", value: null, usedUnits: 0 },
-      { key: "seat", value: "ann", usedUnits: 1100, heldUnits: 0 },
-    ],
-  });
-
-  const { reviews } = await operator("GET /ops/reviews?status=open");
-  const { id } = reviews.find(({ externalId }: Fields) => externalId === "undecided");
-  await operator(`POST /ops/reviews/${id}/decide`, { decision: "write_off" });
-  expect(await team("POST /usage/refunds", { eventKey: "refunded" })).toMatchObject({ replayed: true });
-  await as("backdated")("POST /usage/refunds", { eventKey: "on-metered" });
-  // Before the upgrade, Stripe recorded the last 50 units, but its response was lost. They must not be counted twice.
-  await as("stripe")("POST /usage/events", { events: [{ key: "upgraded", units: 7 }] });
-  await backend.advanceMs(5 * MINUTE_MS);
-  expect(stripe.total("cus_released", Date.UTC(2026, 11))).toBe(457);
-  const corrections = webhooks.map(({ data }) => [
-    data.customer,
-    data.revision,
-    data.amount,
-    data.difference.amount,
-  ]);
-  expect(corrections.toSorted((a, b) => a[0].localeCompare(b[0]))).toEqual([
-    ["backdated", 2, "5", "-5"],
-    ["undecided", 3, "2", "-3"],
-  ]);
-});
-
-test("5cf0195e: closed statements keep their fees and totals, also after later edits", async () => {
-  const { recorded, backend, operator, service, statement, webhooks } = await upgrade("5cf0195e");
-  await operator("POST /webhook-endpoints", {
-    url: "http://127.0.0.1:9/hook",
-    events: ["statement.closed", "statement.corrected"],
-  });
-  const closed = Object.entries<Fields>(recorded.billing.statements).filter(([, { isOpen }]) => !isOpen);
-  expect(closed).toHaveLength(29);
-  const expectUnchanged = async (): Promise<void> => {
-    for (const [name, released] of closed) {
-      const { accountId, cycle, total, fees, lines } = released;
-      // A total that was unknown in the release may now be known, but line amounts that were already known must not
-      // change.
-      const known = lines.map(({ units, amount }: Fields) => ({ units, ...(amount !== null && { amount }) }));
-      expect
-        .soft(await statement(accountId, cycle.name), name)
-        .toMatchObject(total === null ? { fees, lines: known } : { ...billOf(released), fees, total });
+    for (const { key, name } of (await operator("GET /plans")).plans) {
+      const plan = {
+        name,
+        limits: { tokens: null },
+        currency: "USD",
+        prices: { tokens: "7" },
+        included: { tokens: 1 },
+      };
+      expect(await operator(`PUT /plans/${key}`, plan)).toMatchObject({ status: 200 });
     }
-  };
-  await expectUnchanged();
-
-  const edit = { fee: { amount: "7" }, prices: { tokens: "7" }, included: { tokens: 1 } };
-  for (const key of ["starter", "big", "team", "raised", "images"])
-    expect(await operator(`PATCH /plans/${key}`, edit)).toMatchObject({ status: 200 });
-  for (const customer of ["downgraded", "deferred", "tiered", "one-by-one"])
-    expect(await service(`PUT /customers/${customer}`, { plan: "free", seats: 1 })).toMatchObject({
-      status: 200,
-    });
-  await backend.advanceMs(3 * MINUTE_MS);
-  await expectUnchanged();
-  expect(webhooks).toEqual([]);
-});
-
-test("5cf0195e: its job, deferred edit, scheduled downgrade and subscription continue", async () => {
-  const { recorded, backend, operator, service, as, stripe } = await upgrade("5cf0195e");
-  const { operatorResponses, serviceResponses, heldJobId } = recorded.billing;
-  expect(await operator("GET /plans")).toMatchObject(operatorResponses["/plans"]);
-  for (const [path, response] of Object.entries<Fields>(serviceResponses))
-    expect(await service(`GET ${path}`)).toMatchObject(response);
-  const totalsAfterUse = async (key: string): Promise<Fields> => {
-    const totals: Fields = {};
-    for (const customer of ["seats", "deferred", "leaving", "subscriber"]) {
-      await as(customer)("POST /usage/events", { events: [{ key, units: 100 }] });
-      totals[customer] = (await as(customer)("GET /usage/statement")).total;
-    }
+    for (const customer of ["backdated", "repriced", "stripped", "carried", "stripe"])
+      expect(await service(`PUT /customers/${customer}`, { plan: "free" })).toMatchObject({ status: 200 });
     await backend.advanceMs(3 * MINUTE_MS);
-    return totals;
-  };
+    const closed = statements.filter(([, { isOpen }]) => !isOpen);
+    expect(closed).toHaveLength(17);
+    await expectUnchanged(closed);
+    expect(webhooks).toEqual([]);
+  },
+);
 
-  // Six seats at $9.99 include 600 units.
-  await as("seats")(`POST /jobs/${heldJobId}/settle`, { outcome: "completed", usedUnits: 900, fence: 1 });
-  expect(await totalsAfterUse("december")).toEqual({
-    seats: "63.94",
-    deferred: "46.00",
-    leaving: "200.00",
-    subscriber: "24.00",
-  });
-  expect(stripe.events.map(({ units }) => units)).toEqual([4000, 4000, 300, 100]);
-  expect(await service("DELETE /customers/subscriber/subscription")).toMatchObject({
-    customer: { plan: "pro", nextPlan: { plan: "free" } },
-  });
+test(
+  "99a81782: its records are read intact, and its job, review and Stripe event complete",
+  { tags: ["slow"] },
+  async () => {
+    const { recorded, backend, operator, service, as, stripe, webhooks } = await upgrade("99a81782");
+    const { operatorResponses, serviceResponses, teamUsage, heldJobId } = recorded.billing;
+    for (const [path, response] of Object.entries<Fields>(operatorResponses))
+      expect(await operator(`GET ${path}`)).toMatchObject(response);
+    for (const [path, response] of Object.entries<Fields>(serviceResponses))
+      expect(await service(`GET ${path}`)).toMatchObject(response);
+    const team = as("team");
+    expect(await team("GET /usage")).toMatchObject(teamUsage);
 
-  backend.clock.advanceMs(31 * DAY_MS);
-  stripe.catchUp();
-  await backend.advanceMs(3 * MINUTE_MS);
-  expect(await totalsAfterUse("january")).toEqual({
-    seats: "59.94",
-    deferred: "54.00",
-    leaving: "20.00",
-    subscriber: "0",
-  });
-  expect(await operator("POST /ops/audit")).toMatchObject({ repaired: 0 });
-});
+    // The job holds the last 100 included units, a grant of 500 and 200 billable units, in two cap windows.
+    await team(`POST /jobs/${heldJobId}/settle`, { outcome: "completed", usedUnits: 700, fence: 1 });
+    expect(await team("GET /usage/statement")).toMatchObject({
+      amount: "1",
+      lines: [{ units: 100, includedUnits: 1000, prepaidUnits: 500 }],
+    });
+    expect(await team("GET /usage")).toMatchObject({
+      heldUnits: 0,
+      prepaidUnits: 0,
+      caps: [
+        { key: "daily", usedUnits: 1600, heldUnits: 0 },
+        { key: "seat", value: null, usedUnits: 0 },
+        { key: "seat", value: "ann", usedUnits: 1100, heldUnits: 0 },
+      ],
+    });
+
+    const { reviews } = await operator("GET /ops/reviews?status=open");
+    const { id } = reviews.find(({ externalId }: Fields) => externalId === "undecided");
+    await operator(`POST /ops/reviews/${id}/decide`, { decision: "write_off" });
+    expect(await team("POST /usage/refunds", { eventKey: "refunded" })).toMatchObject({ replayed: true });
+    await as("backdated")("POST /usage/refunds", { eventKey: "on-metered" });
+    // Before the upgrade, Stripe recorded the last 50 units, but its response was lost. They must not be counted twice.
+    await as("stripe")("POST /usage/events", { events: [{ key: "upgraded", units: 7 }] });
+    await backend.advanceMs(5 * MINUTE_MS);
+    expect(stripe.total("cus_released", Date.UTC(2026, 11))).toBe(457);
+    const corrections = webhooks.map(({ data }) => [
+      data.customer,
+      data.revision,
+      data.amount,
+      data.difference.amount,
+    ]);
+    expect(corrections.toSorted((a, b) => a[0].localeCompare(b[0]))).toEqual([
+      ["backdated", 2, "5", "-5"],
+      ["undecided", 3, "2", "-3"],
+    ]);
+  },
+);
+
+test(
+  "5cf0195e: closed statements keep their fees and totals, also after later edits",
+  { tags: ["slow"] },
+  async () => {
+    const { recorded, backend, operator, service, statement, webhooks } = await upgrade("5cf0195e");
+    await operator("POST /webhook-endpoints", {
+      url: "http://127.0.0.1:9/hook",
+      events: ["statement.closed", "statement.corrected"],
+    });
+    const closed = Object.entries<Fields>(recorded.billing.statements).filter(([, { isOpen }]) => !isOpen);
+    expect(closed).toHaveLength(29);
+    const expectUnchanged = async (): Promise<void> => {
+      for (const [name, released] of closed) {
+        const { accountId, cycle, total, fees, lines } = released;
+        // A total that was unknown in the release may now be known, but line amounts that were already known must not
+        // change.
+        const known = lines.map(({ units, amount }: Fields) => ({
+          units,
+          ...(amount !== null && { amount }),
+        }));
+        expect
+          .soft(await statement(accountId, cycle.name), name)
+          .toMatchObject(total === null ? { fees, lines: known } : { ...billOf(released), fees, total });
+      }
+    };
+    await expectUnchanged();
+
+    const edit = { fee: { amount: "7" }, prices: { tokens: "7" }, included: { tokens: 1 } };
+    for (const key of ["starter", "big", "team", "raised", "images"])
+      expect(await operator(`PATCH /plans/${key}`, edit)).toMatchObject({ status: 200 });
+    for (const customer of ["downgraded", "deferred", "tiered", "one-by-one"])
+      expect(await service(`PUT /customers/${customer}`, { plan: "free", seats: 1 })).toMatchObject({
+        status: 200,
+      });
+    await backend.advanceMs(3 * MINUTE_MS);
+    await expectUnchanged();
+    expect(webhooks).toEqual([]);
+  },
+);
+
+test(
+  "5cf0195e: its job, deferred edit, scheduled downgrade and subscription continue",
+  { tags: ["slow"] },
+  async () => {
+    const { recorded, backend, operator, service, as, stripe } = await upgrade("5cf0195e");
+    const { operatorResponses, serviceResponses, heldJobId } = recorded.billing;
+    expect(await operator("GET /plans")).toMatchObject(operatorResponses["/plans"]);
+    for (const [path, response] of Object.entries<Fields>(serviceResponses))
+      expect(await service(`GET ${path}`)).toMatchObject(response);
+    const totalsAfterUse = async (key: string): Promise<Fields> => {
+      const totals: Fields = {};
+      for (const customer of ["seats", "deferred", "leaving", "subscriber"]) {
+        await as(customer)("POST /usage/events", { events: [{ key, units: 100 }] });
+        totals[customer] = (await as(customer)("GET /usage/statement")).total;
+      }
+      await backend.advanceMs(3 * MINUTE_MS);
+      return totals;
+    };
+
+    // Six seats at $9.99 include 600 units.
+    await as("seats")(`POST /jobs/${heldJobId}/settle`, { outcome: "completed", usedUnits: 900, fence: 1 });
+    expect(await totalsAfterUse("december")).toEqual({
+      seats: "63.94",
+      deferred: "46.00",
+      leaving: "200.00",
+      subscriber: "24.00",
+    });
+    expect(stripe.events.map(({ units }) => units)).toEqual([4000, 4000, 300, 100]);
+    expect(await service("DELETE /customers/subscriber/subscription")).toMatchObject({
+      customer: { plan: "pro", nextPlan: { plan: "free" } },
+    });
+
+    backend.clock.advanceMs(31 * DAY_MS);
+    stripe.catchUp();
+    await backend.advanceMs(3 * MINUTE_MS);
+    expect(await totalsAfterUse("january")).toEqual({
+      seats: "59.94",
+      deferred: "54.00",
+      leaving: "20.00",
+      subscriber: "0",
+    });
+    expect(await operator("POST /ops/audit")).toMatchObject({ repaired: 0 });
+  },
+);
 
 /**
  * Each customer's totals for October, November and December, which is still open. The `-corrected` customers had a
@@ -294,6 +313,7 @@ const SINCE_6B028155 = Object.keys(TOTALS);
 
 test.each(SINCE_6B028155)(
   "%s: statements keep their corrections and adjustments, and closed ones also after later edits",
+  { tags: ["slow"] },
   async (commit) => {
     const { recorded, backend, operator, service, statement, webhooks } = await upgrade(commit);
     await operator("POST /webhook-endpoints", {
@@ -335,6 +355,7 @@ test.each(SINCE_6B028155)(
 
 test.each(SINCE_6B028155)(
   "%s: its job, rollover, scheduled downgrade and invoice checks continue",
+  { tags: ["slow"] },
   async (commit) => {
     const { recorded, backend, operator, service, as, stripe } = await upgrade(commit);
     const { operatorResponses, serviceResponses, heldJobId } = recorded.billing;
@@ -386,6 +407,7 @@ test.each(SINCE_6B028155)(
 
 test.each(SINCE_6B028155)(
   "%s: its archive files verify, and a later run continues after them",
+  { tags: ["slow"] },
   async (commit) => {
     const { folder, recorded, backend, operator, as } = await upgrade(commit, 10 * DAY_MS);
     const files = new ArchiveFolder(join(folder, "archive"));
@@ -443,51 +465,59 @@ test("ff699ed6: its yearly term, daily units and corrections continue", async ()
   expect(await total("annual")).toBe("200.00");
 });
 
-test("ff699ed6: its top-up rule buys one pack, and each waiting item is invoiced once", async () => {
-  // Start a day after the release stopped. Stripe answered the request for the unsent invoice item with a 503, and
-  // repeats that response to retries for a day.
-  const { recorded, backend, service, as, stripe } = await upgrade("ff699ed6", DAY_MS);
-  const { items } = recorded.billing.serviceResponses["/customers/credited/invoices"];
-  expect(resultStatuses({ results: items })).toEqual(["unsent", "pending"]);
+test(
+  "ff699ed6: its top-up rule buys one pack, and each waiting item is invoiced once",
+  { tags: ["slow"] },
+  async () => {
+    // Start a day after the release stopped. Stripe answered the request for the unsent invoice item with a 503, and
+    // repeats that response to retries for a day.
+    const { recorded, backend, service, as, stripe } = await upgrade("ff699ed6", DAY_MS);
+    const { items } = recorded.billing.serviceResponses["/customers/credited/invoices"];
+    expect(resultStatuses({ results: items })).toEqual(["unsent", "pending"]);
 
-  // The customer has 550 prepaid units. One of the month's two automatic top-ups was bought before the upgrade.
-  for (const [key, prepaidUnits] of [
-    ["buys", 550],
-    ["over the maximum", 50],
-  ] as const) {
-    await as("topped-up")("POST /usage/events", { events: [{ key, units: 500 }] });
-    await backend.advanceMs(2 * MINUTE_MS);
-    expect(await as("topped-up")("GET /usage")).toMatchObject({ prepaidUnits });
-  }
-  expect(stripe.invoices.filter(({ metadata }) => metadata["holdfast_top_up"])).toMatchObject([
-    { status: "paid", total: 1000 },
-    { status: "paid", total: 1000 },
-  ]);
+    // The customer has 550 prepaid units. One of the month's two automatic top-ups was bought before the upgrade.
+    for (const [key, prepaidUnits] of [
+      ["buys", 550],
+      ["over the maximum", 50],
+    ] as const) {
+      await as("topped-up")("POST /usage/events", { events: [{ key, units: 500 }] });
+      await backend.advanceMs(2 * MINUTE_MS);
+      expect(await as("topped-up")("GET /usage")).toMatchObject({ prepaidUnits });
+    }
+    expect(stripe.invoices.filter(({ metadata }) => metadata["holdfast_top_up"])).toMatchObject([
+      { status: "paid", total: 1000 },
+      { status: "paid", total: 1000 },
+    ]);
 
-  backend.clock.advanceMs(27 * DAY_MS);
-  stripe.catchUp();
-  await backend.advanceMs(3 * MINUTE_MS);
-  const sent = stripe.invoiceItems.filter(({ metadata }) => metadata["holdfast_item"]);
-  expect(sent).toMatchObject([{ amount: 750 }, { amount: -500 }]);
-  const renewal = stripe.invoicesOf(sent[0]!.customer).at(-1)!;
-  expect(renewal.total).toBe(2250);
-  expect(await service("GET /customers/credited/invoices")).toMatchObject({
-    items: items.map(({ key }: Fields) => ({ key, status: "invoiced", invoiceId: renewal.id })),
-  });
-});
+    backend.clock.advanceMs(27 * DAY_MS);
+    stripe.catchUp();
+    await backend.advanceMs(3 * MINUTE_MS);
+    const sent = stripe.invoiceItems.filter(({ metadata }) => metadata["holdfast_item"]);
+    expect(sent).toMatchObject([{ amount: 750 }, { amount: -500 }]);
+    const renewal = stripe.invoicesOf(sent[0]!.customer).at(-1)!;
+    expect(renewal.total).toBe(2250);
+    expect(await service("GET /customers/credited/invoices")).toMatchObject({
+      items: items.map(({ key }: Fields) => ({ key, status: "invoiced", invoiceId: renewal.id })),
+    });
+  },
+);
 
-test("ff699ed6: the first daily search reads the balances that it did not store, once", async () => {
-  const { backend, service, stripe } = await upgrade("ff699ed6", DAY_MS);
-  const { stripeCustomerId } = (await service("GET /customers/topped-up")).customer;
-  const credits = [];
-  for (let day = 0; day < 2; day++) {
-    stripe.addToBalance(stripeCustomerId, -700);
-    await backend.action("billing/stripeEvents:compareLinks", { cursor: null });
-    await backend.advanceMs(2 * MINUTE_MS);
-    credits.push((await service("GET /customers/topped-up/payments")).creditBalance?.amount);
-  }
-  expect(credits).toEqual(["7.00", "7.00"]);
-});
+test(
+  "ff699ed6: the first daily search reads the balances that it did not store, once",
+  { tags: ["slow"] },
+  async () => {
+    const { backend, service, stripe } = await upgrade("ff699ed6", DAY_MS);
+    const { stripeCustomerId } = (await service("GET /customers/topped-up")).customer;
+    const credits = [];
+    for (let day = 0; day < 2; day++) {
+      stripe.addToBalance(stripeCustomerId, -700);
+      await backend.action("billing/stripeEvents:compareLinks", { cursor: null });
+      await backend.advanceMs(2 * MINUTE_MS);
+      credits.push((await service("GET /customers/topped-up/payments")).creditBalance?.amount);
+    }
+    expect(credits).toEqual(["7.00", "7.00"]);
+  },
+);
 
 test("ff699ed6: its spooled usage is billed once, even after the job has expired", async () => {
   const { folder, recorded, backend, deps, client } = await upgrade("ff699ed6", DAY_MS);

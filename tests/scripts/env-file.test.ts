@@ -20,14 +20,18 @@ test("an empty variable is ignored, and a missing file or a variable with two va
   }
 });
 
-test("a missing env file is reported by the command, although Node also has an --env-file option", () => {
-  const argv = ["run", "-s", "doctor", "--", "--env-file", "nowhere.env"];
-  const { status, stderr } = spawnSync("npm", argv, { encoding: "utf8" });
-  expect({ status, stderr }).toEqual({
-    status: 1,
-    stderr: expect.stringMatching(/^doctor: .*nowhere\.env.*\n$/),
-  });
-});
+test(
+  "a missing env file is reported by the command, although Node also has an --env-file option",
+  { tags: ["slow"] },
+  () => {
+    const argv = ["run", "-s", "doctor", "--", "--env-file", "nowhere.env"];
+    const { status, stderr } = spawnSync("npm", argv, { encoding: "utf8" });
+    expect({ status, stderr }).toEqual({
+      status: 1,
+      stderr: expect.stringMatching(/^doctor: .*nowhere\.env.*\n$/),
+    });
+  },
+);
 
 function read(content: string | Buffer): Record<string, string> {
   const folder = mkdtempSync(join(tmpdir(), "holdfast-env-"));

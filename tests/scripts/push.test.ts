@@ -29,45 +29,60 @@ const push = (...args: string[]) =>
     HOLDFAST_OPERATOR_KEY: holdfast.operatorKey,
   });
 
-test("the guide's file is pushed, and the dry run of its edit prints what the guide shows", async () => {
-  const guide = readFileSync(join(ROOT, "docs/plans-as-code.md"), "utf8");
-  const block = (language: string) => guide.split(`\`\`\`${language}\n`)[1]!.split("```")[0]!;
-  // The folder has no package.json, so Node loads the pricing file as CommonJS.
-  const pushed = await push(write("pricing.ts", block("ts")));
-  expect(pushed).toMatchObject({ status: 0, stderr: "", stdout: expect.stringContaining("5 created") });
-  expect(pushed.stdout).not.toContain("Warning");
-  expect(await push("--dry-run", write("pricing.ts", block("ts").replace('"0.04"', '"0.05"')))).toEqual({
-    status: 0,
-    stderr: "",
-    stdout: block("text").replace("http://localhost:3000", holdfast.baseUrl),
-  });
-  const deferred = JSON.parse((await push(join(folder, "pricing.ts"), "--next-cycle", "--json")).stdout);
-  expect(deferred.changes.at(-2).fields).toEqual([
-    { path: ["prices", "images"], before: "0.04", after: "0.05", reprices: false },
-  ]);
-}, 60_000);
+test(
+  "the guide's file is pushed, and the dry run of its edit prints what the guide shows",
+  { tags: ["slow"], timeout: 60_000 },
+  async () => {
+    const guide = readFileSync(join(ROOT, "docs/plans-as-code.md"), "utf8");
+    const block = (language: string) => guide.split(`\`\`\`${language}\n`)[1]!.split("```")[0]!;
+    // The folder has no package.json, so Node loads the pricing file as CommonJS.
+    const pushed = await push(write("pricing.ts", block("ts")));
+    expect(pushed).toMatchObject({ status: 0, stderr: "", stdout: expect.stringContaining("5 created") });
+    expect(pushed.stdout).not.toContain("Warning");
+    expect(await push("--dry-run", write("pricing.ts", block("ts").replace('"0.04"', '"0.05"')))).toEqual({
+      status: 0,
+      stderr: "",
+      stdout: block("text").replace("http://localhost:3000", holdfast.baseUrl),
+    });
+    const deferred = JSON.parse((await push(join(folder, "pricing.ts"), "--next-cycle", "--json")).stdout);
+    expect(deferred.changes.at(-2).fields).toEqual([
+      { path: ["prices", "images"], before: "0.04", after: "0.05", reprices: false },
+    ]);
+  },
+);
 
-test("the preview of an ES module with imports shows the plans' warnings and the unlisted items", async () => {
-  await push(write("other.json", '{"plans":{"other":{"name":"Other","limits":{}}}}'));
-  write("esm/package.json", '{"type":"module"}');
-  write(
-    "esm/basic.ts",
-    'export const basic: object = { name: "Basic", limits: {}, included: { tokens: 5 } };',
-  );
-  const file = write("esm/list.ts", 'import { basic } from "./basic";\nexport default { plans: { basic } };');
-  const dataDir = dirname(write("data/operator-key", `${holdfast.operatorKey}\n`));
-  const { stdout } = await push(file, "--dry-run", "--data-dir", dataDir);
-  expect(stdout).toMatch(/^\+ plan basic\n.*Not in the file.*other.*Warning: plan basic: tokens/s);
-}, 60_000);
+test(
+  "the preview of an ES module with imports shows the plans' warnings and the unlisted items",
+  { tags: ["slow"], timeout: 60_000 },
+  async () => {
+    await push(write("other.json", '{"plans":{"other":{"name":"Other","limits":{}}}}'));
+    write("esm/package.json", '{"type":"module"}');
+    write(
+      "esm/basic.ts",
+      'export const basic: object = { name: "Basic", limits: {}, included: { tokens: 5 } };',
+    );
+    const file = write(
+      "esm/list.ts",
+      'import { basic } from "./basic";\nexport default { plans: { basic } };',
+    );
+    const dataDir = dirname(write("data/operator-key", `${holdfast.operatorKey}\n`));
+    const { stdout } = await push(file, "--dry-run", "--data-dir", dataDir);
+    expect(stdout).toMatch(/^\+ plan basic\n.*Not in the file.*other.*Warning: plan basic: tokens/s);
+  },
+);
 
-test("a list that the server refuses exits with 1 and names each field", async () => {
-  const file = write("bad.json", '{"plans":{"a":{"limits":{}},"b":{"name":"B","limits":{"tokens":-1}}}}');
-  expect(await push(file)).toEqual({
-    status: 1,
-    stdout: "",
-    stderr: expect.stringMatching(/\n {2}plans\.a\.name: .*\n {2}plans\.b\.limits\.tokens: /),
-  });
-}, 60_000);
+test(
+  "a list that the server refuses exits with 1 and names each field",
+  { tags: ["slow"], timeout: 60_000 },
+  async () => {
+    const file = write("bad.json", '{"plans":{"a":{"limits":{}},"b":{"name":"B","limits":{"tokens":-1}}}}');
+    expect(await push(file)).toEqual({
+      status: 1,
+      stdout: "",
+      stderr: expect.stringMatching(/\n {2}plans\.a\.name: .*\n {2}plans\.b\.limits\.tokens: /),
+    });
+  },
+);
 
 const operator = new Holdfast({ baseUrl: holdfast.baseUrl, apiKey: holdfast.operatorKey });
 const service = new Holdfast({ baseUrl: holdfast.baseUrl, apiKey: holdfast.apiKey });
@@ -97,16 +112,20 @@ test("a push is not applied if a plan was edited during the prompt", async () =>
   await operator.call("pushPriceList", tariff("0.05"));
 });
 
-test("without a terminal a push does not prompt, and --correct replaces the pushed price", async () => {
-  const pushPrice = (price: string, ...more: string[]) =>
-    push(write("tariff.json", JSON.stringify(tariff(price))), ...more);
-  expect(await pushPrice("5")).toMatchObject({ status: 0, stdout: expect.stringContaining("Warning") });
-  expect(await pushPrice("0.5", "--correct", "tarif")).toMatchObject({
-    status: 2,
-    stderr: expect.stringContaining("--correct: "),
-  });
-  expect((await pushPrice("0.5", "--correct", "tariff")).stdout).toMatch(/Replaces.*0\.05 each to 5 each/);
-}, 60_000);
+test(
+  "without a terminal a push does not prompt, and --correct replaces the pushed price",
+  { tags: ["slow"], timeout: 60_000 },
+  async () => {
+    const pushPrice = (price: string, ...more: string[]) =>
+      push(write("tariff.json", JSON.stringify(tariff(price))), ...more);
+    expect(await pushPrice("5")).toMatchObject({ status: 0, stdout: expect.stringContaining("Warning") });
+    expect(await pushPrice("0.5", "--correct", "tarif")).toMatchObject({
+      status: 2,
+      stderr: expect.stringContaining("--correct: "),
+    });
+    expect((await pushPrice("0.5", "--correct", "tariff")).stdout).toMatch(/Replaces.*0\.05 each to 5 each/);
+  },
+);
 
 const JSON_LIST = '{\r\n"features": {"a": {"name": "Café"}}}';
 
@@ -139,7 +158,7 @@ test.each([
   });
 });
 
-test("--correct-fee takes several plans, repeated or separated by commas", async () => {
+test("--correct-fee takes several plans, repeated or separated by commas", { tags: ["slow"] }, async () => {
   const plans = Object.fromEntries(["a", "b", "c", "d"].map((name) => [name, { name, limits: {} }]));
   const file = write("fees.json", JSON.stringify({ plans }));
   const { stdout } = await push(file, "--correct-fee", "a, b", "--correct-fee", "d", "--dry-run", "--json");

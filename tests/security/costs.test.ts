@@ -177,7 +177,7 @@ const VALUES: Record<string, unknown> = {
 
 test(
   "only the gateway's own lookup shows a cost to a call for a customer, and never to a session",
-  { timeout: 120_000 },
+  { tags: ["slow"], timeout: 120_000 },
   async () => {
     const shared = await customerWithCosts();
     const shown: string[] = [];

@@ -277,28 +277,32 @@ describe("internal functions", () => {
     expect(internalFunctions.filter(({ path }) => known.has(path))).toEqual([]);
   });
 
-  test("cannot be called over HTTP with no token, a customer's or operator's token, or the server secret", async () => {
-    for (const { path, kind } of internalFunctions) {
-      const [file, name] = path.split(":");
-      const spellings = [path, canonicalPath(path), `${file}.js:${name}`];
-      for (const token of [undefined, customer.token, operatorToken]) {
-        for (const spelling of spellings) {
-          const { body } = await world.call(kind, spelling, { serverSecret: SERVER_SECRET }, token);
-          expect(body.errorMessage).toContain("Could not find public function");
+  test(
+    "cannot be called over HTTP with no token, a customer's or operator's token, or the server secret",
+    { tags: ["slow"] },
+    async () => {
+      for (const { path, kind } of internalFunctions) {
+        const [file, name] = path.split(":");
+        const spellings = [path, canonicalPath(path), `${file}.js:${name}`];
+        for (const token of [undefined, customer.token, operatorToken]) {
+          for (const spelling of spellings) {
+            const { body } = await world.call(kind, spelling, { serverSecret: SERVER_SECRET }, token);
+            expect(body.errorMessage).toContain("Could not find public function");
+          }
         }
+        const run = await fetch(`${world.url}/api/run/${file}/${name}`, {
+          method: "POST",
+          body: '{"args":{}}',
+        });
+        expect(await run.text()).toContain("Could not find public function");
+        const any = await fetch(`${world.url}/api/function`, {
+          method: "POST",
+          body: JSON.stringify({ path }),
+        });
+        expect(await any.text()).toContain("Could not find public function");
       }
-      const run = await fetch(`${world.url}/api/run/${file}/${name}`, {
-        method: "POST",
-        body: '{"args":{}}',
-      });
-      expect(await run.text()).toContain("Could not find public function");
-      const any = await fetch(`${world.url}/api/function`, {
-        method: "POST",
-        body: JSON.stringify({ path }),
-      });
-      expect(await any.text()).toContain("Could not find public function");
-    }
-  });
+    },
+  );
 
   test("cannot be subscribed to or called over the WebSocket", async () => {
     const client = await openWireClient(world.url);

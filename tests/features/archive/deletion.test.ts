@@ -42,32 +42,36 @@ async function openOld(events = 2) {
   };
 }
 
-test("a run that is killed before and after each request loses nothing, and the next continues", async () => {
-  const { archive, server, expectWhole, live, filed, path } = await openOld(250);
-  const before = await live();
-  const seen = new Set<string>();
-  const dying =
-    <Input, Output>(step: (input: Input) => Promise<Output>) =>
-    async (input: Input) => {
-      const dieOnce = async (when: string) => {
-        const name = `${when} ${JSON.stringify(input)}`;
-        if (seen.size < seen.add(name).size) await kill();
+test(
+  "a run that is killed before and after each request loses nothing, and the next continues",
+  { tags: ["slow"] },
+  async () => {
+    const { archive, server, expectWhole, live, filed, path } = await openOld(250);
+    const before = await live();
+    const seen = new Set<string>();
+    const dying =
+      <Input, Output>(step: (input: Input) => Promise<Output>) =>
+      async (input: Input) => {
+        const dieOnce = async (when: string) => {
+          const name = `${when} ${JSON.stringify(input)}`;
+          if (seen.size < seen.add(name).size) await kill();
+        };
+        await dieOnce("before");
+        const output = await step(input);
+        await dieOnce("after");
+        return output;
       };
-      await dieOnce("before");
-      const output = await step(input);
-      await dieOnce("after");
-      return output;
-    };
-  const steps = { page: dying(server.page), record: dying(server.record), remove: dying(server.remove) };
-  let outcome: unknown;
-  do {
-    outcome = await archive({}, steps).catch((error: Error) => error.message);
-    await expectWhole();
-  } while (outcome === "killed");
-  expect(seen.size).toBeGreaterThanOrEqual(16);
-  expect([outcome, await live(), readdirSync(path)]).toEqual([[], [], [FILE]]);
-  expect(filed().map(({ entry }) => entry)).toEqual(before);
-});
+    const steps = { page: dying(server.page), record: dying(server.record), remove: dying(server.remove) };
+    let outcome: unknown;
+    do {
+      outcome = await archive({}, steps).catch((error: Error) => error.message);
+      await expectWhole();
+    } while (outcome === "killed");
+    expect(seen.size).toBeGreaterThanOrEqual(16);
+    expect([outcome, await live(), readdirSync(path)]).toEqual([[], [], [FILE]]);
+    expect(filed().map(({ entry }) => entry)).toEqual(before);
+  },
+);
 
 test("a dry run, a longer window and a wrong clock change nothing, and the server enforces 40 days", async () => {
   const { archive, live, path, backend, use, passDays } = await openOld();
@@ -243,39 +247,48 @@ test("one run reports every wrong total, and a resolved review covers only the d
   expect(await backend.readAll("grants")).toMatchObject([{ usedUnits: 150 }]);
 });
 
-test("the checkpoint of a grant that gains over 2,000 draws a minute is ready in one attempt", async () => {
-  const { backend, grant, use, events, passDays } = await openArchive();
-  await grant("pack", 1_000_000);
-  await use(200);
-  await passDays(41);
-  const traffic = () => events(100).then(() => backend.advanceMs(2_500));
-  for (let count = 0; count < 25; count += 1) await traffic();
-  const {
-    _id: balanceId,
-    accountId,
-    _creationTime: time,
-  } = (await backend.readAll<Doc<"grants">>("grants"))[0]!;
-  const ctx = {
-    runQuery: (query: FunctionReference<"query">, args: never) => backend.query(getFunctionName(query), args),
-    runMutation: (mutation: FunctionReference<"mutation">, args: never) =>
-      traffic().then(() => backend.mutation(getFunctionName(mutation), args)),
-  } as unknown as ActionCtx;
-  const need = { target: { kind: "balance" as const, balanceId }, accountId, time };
-  expect(await advanceCheckpoints(ctx, [need])).toBe(true);
-}, 120_000);
+test(
+  "the checkpoint of a grant that gains over 2,000 draws a minute is ready in one attempt",
+  { tags: ["slow"], timeout: 120_000 },
+  async () => {
+    const { backend, grant, use, events, passDays } = await openArchive();
+    await grant("pack", 1_000_000);
+    await use(200);
+    await passDays(41);
+    const traffic = () => events(100).then(() => backend.advanceMs(2_500));
+    for (let count = 0; count < 25; count += 1) await traffic();
+    const {
+      _id: balanceId,
+      accountId,
+      _creationTime: time,
+    } = (await backend.readAll<Doc<"grants">>("grants"))[0]!;
+    const ctx = {
+      runQuery: (query: FunctionReference<"query">, args: never) =>
+        backend.query(getFunctionName(query), args),
+      runMutation: (mutation: FunctionReference<"mutation">, args: never) =>
+        traffic().then(() => backend.mutation(getFunctionName(mutation), args)),
+    } as unknown as ActionCtx;
+    const need = { target: { kind: "balance" as const, balanceId }, accountId, time };
+    expect(await advanceCheckpoints(ctx, [need])).toBe(true);
+  },
+);
 
-test("over a year, the database keeps only the window's detail", async () => {
-  const { use, events, passDays, archive, backend, expectWhole, filed } = await openArchive();
-  const counts: number[][] = [];
-  for (let week = 0; week < 52; week += 1) {
-    await use(50);
-    await events(10);
-    await passDays(7);
-    await archive();
-    const tables = ["entries", "jobs", "draws", "capWindows"].map((table) => backend.readAll(table));
-    counts.push((await Promise.all(tables)).map((rows) => rows.length));
-  }
-  expect(new Set(counts.slice(16).map(String))).toEqual(new Set(["55,5,55,15"]));
-  expect(filed().filter(({ entry }) => entry)).toHaveLength(47 * 11);
-  await expectWhole();
-}, 120_000);
+test(
+  "over a year, the database keeps only the window's detail",
+  { tags: ["slow"], timeout: 120_000 },
+  async () => {
+    const { use, events, passDays, archive, backend, expectWhole, filed } = await openArchive();
+    const counts: number[][] = [];
+    for (let week = 0; week < 52; week += 1) {
+      await use(50);
+      await events(10);
+      await passDays(7);
+      await archive();
+      const tables = ["entries", "jobs", "draws", "capWindows"].map((table) => backend.readAll(table));
+      counts.push((await Promise.all(tables)).map((rows) => rows.length));
+    }
+    expect(new Set(counts.slice(16).map(String))).toEqual(new Set(["55,5,55,15"]));
+    expect(filed().filter(({ entry }) => entry)).toHaveLength(47 * 11);
+    await expectWhole();
+  },
+);

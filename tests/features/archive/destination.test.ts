@@ -1,3 +1,4 @@
+/** @module-tag slow */
 import { appendFileSync, existsSync, mkdtempSync, symlinkSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";

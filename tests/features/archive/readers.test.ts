@@ -139,26 +139,30 @@ test.each([
   },
 );
 
-test("summaries that were counted from entries keep their totals, and say that they are incomplete", async () => {
-  const { acme, events, passDays, archive, live, expectWhole } = await openArchive();
-  await events(2_100, (index) => ({ metadata: { member: `m${index % 600}`, [`key${index % 40}`]: "x" } }));
-  await passDays(41);
-  await archive();
-  expect(await live()).toEqual([]);
-  for (const [by, isComplete, groups] of [
-    ["key0", true, 1],
-    ["member", false, 500],
-    ["key39", false, 0],
-  ] as const) {
-    const summary = await acme(`GET /usage/summary?cycle=2026-10&groupBy=metadata.${by}`);
-    expect([summary.totalUnits, summary.isComplete, summary.groups.length]).toEqual([
-      6_300,
-      isComplete,
-      groups,
-    ]);
-  }
-  await expectWhole();
-}, 120_000);
+test(
+  "summaries that were counted from entries keep their totals, and say that they are incomplete",
+  { tags: ["slow"], timeout: 120_000 },
+  async () => {
+    const { acme, events, passDays, archive, live, expectWhole } = await openArchive();
+    await events(2_100, (index) => ({ metadata: { member: `m${index % 600}`, [`key${index % 40}`]: "x" } }));
+    await passDays(41);
+    await archive();
+    expect(await live()).toEqual([]);
+    for (const [by, isComplete, groups] of [
+      ["key0", true, 1],
+      ["member", false, 500],
+      ["key39", false, 0],
+    ] as const) {
+      const summary = await acme(`GET /usage/summary?cycle=2026-10&groupBy=metadata.${by}`);
+      expect([summary.totalUnits, summary.isComplete, summary.groups.length]).toEqual([
+        6_300,
+        isComplete,
+        groups,
+      ]);
+    }
+    await expectWhole();
+  },
+);
 
 test("a deleted customer's labels reach no new file or summary", async () => {
   const { service, use, event, passDays, archive, filed, backend, live } = await openArchive();
@@ -265,6 +269,10 @@ async function amountsOverMonths(archives: boolean): Promise<unknown[]> {
   return amounts;
 }
 
-test("a customer's amounts are the same with and without archive runs between its requests", async () => {
-  expect(await amountsOverMonths(true)).toEqual(await amountsOverMonths(false));
-}, 120_000);
+test(
+  "a customer's amounts are the same with and without archive runs between its requests",
+  { tags: ["slow"], timeout: 120_000 },
+  async () => {
+    expect(await amountsOverMonths(true)).toEqual(await amountsOverMonths(false));
+  },
+);

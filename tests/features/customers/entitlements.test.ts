@@ -164,20 +164,24 @@ test("a quantity feature is not a metered feature, and neither can be changed in
   });
 });
 
-test("200 concurrent calls fill exactly the free slots, and deleting the customer erases the items", async () => {
-  const { add, domains, service, backend } = await openDomains(10);
-  for (const id of ["a", "b", "c"]) await add(id);
-  const race = () => Promise.all(Array.from({ length: 200 }, (_, index) => add(`site ${index}`)));
-  const responses = await race();
-  expect([countOf(responses, 201), countOf(responses, 402)]).toEqual([7, 193]);
-  expect(await domains()).toEqual({ count: 10, limit: 10 });
-  await service("PUT /customers/acme", { limits: { domains: null } });
-  await race();
-  expect(await backend.readAll("quantityItems")).toHaveLength(203);
-  await service("DELETE /customers/acme");
-  await backend.advanceMs(0);
-  expect([await backend.readAll("quantityItems"), await backend.readAll("quantities")]).toEqual([[], []]);
-});
+test(
+  "200 concurrent calls fill exactly the free slots, and deleting the customer erases the items",
+  { tags: ["slow"] },
+  async () => {
+    const { add, domains, service, backend } = await openDomains(10);
+    for (const id of ["a", "b", "c"]) await add(id);
+    const race = () => Promise.all(Array.from({ length: 200 }, (_, index) => add(`site ${index}`)));
+    const responses = await race();
+    expect([countOf(responses, 201), countOf(responses, 402)]).toEqual([7, 193]);
+    expect(await domains()).toEqual({ count: 10, limit: 10 });
+    await service("PUT /customers/acme", { limits: { domains: null } });
+    await race();
+    expect(await backend.readAll("quantityItems")).toHaveLength(203);
+    await service("DELETE /customers/acme");
+    await backend.advanceMs(0);
+    expect([await backend.readAll("quantityItems"), await backend.readAll("quantities")]).toEqual([[], []]);
+  },
+);
 
 test("a customer keeps its items and flags when linked to Kinde, which then sets the limit", async () => {
   const catalogue = readCatalogue(DEFAULT_CATALOGUE_FILE);

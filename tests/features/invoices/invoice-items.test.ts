@@ -237,44 +237,52 @@ async function openInvoiced(before?: (s: Subscriber) => unknown) {
 type Invoiced = Awaited<ReturnType<typeof openInvoiced>>;
 
 describe("correct", () => {
-  test("credits a refund on the next invoice, after which the cycle matches", async () => {
-    const s = await openInvoiced();
-    expect((await s.refund()).warnings).toMatchObject([
-      { code: "billed_by_stripe", amount: "10.00", currency: "USD" },
-    ]);
-    const [review] = await s.reviews();
-    expect(review).toMatchObject({
-      kind: "late_usage",
-      detail: expect.stringContaining('"big"'),
-      correction: { amount: "-10.00" },
-    });
-    expect(await correct(s, "10.00")).toMatchObject({ code: "review_conflict", reason: "numbers_changed" });
-    for (const amount of ["-10.00", "-10"])
-      expect(await correct(s, amount, review.id)).toMatchObject({ review: { decision: "correct" } });
-    for (const body of [{ decision: "correct", amount: "-9" }, { decision: "carry_over" }])
-      expect(await decide(s, body, review.id)).toMatchObject({ reason: "decided_otherwise" });
-    expect(await s.statement()).toMatchObject({ total: "70.00", invoicing: { status: "pending" } });
-    await s.renew();
-    expect([lastInvoice(s).total, sentAmounts(s), await s.kinds()]).toEqual([1000, [-1000], []]);
-    expect(await s.statement()).toMatchObject({ total: "70.00", ...matchingInvoiceFields("50.00") });
-  });
-
-  test("charges the usage of a voided renewal, and again if that invoice is voided too", async () => {
-    const s = await openInvoiced((each) => each.decline());
-    for (const attempt of [1, 2]) {
-      s.stripe.voidInvoice(lastInvoice(s));
-      await s.deliver();
-      const review = (await s.reviews()).find(
-        ({ kind }: { kind: string }) => kind === "stripe_invoice_differs",
-      );
-      expect(review.detail.includes("The correction of $60.00 failed")).toBe(attempt === 2);
-      expect(await correct(s, "60.00", review.id)).toMatchObject({ status: 200 });
+  test(
+    "credits a refund on the next invoice, after which the cycle matches",
+    { tags: ["slow"] },
+    async () => {
+      const s = await openInvoiced();
+      expect((await s.refund()).warnings).toMatchObject([
+        { code: "billed_by_stripe", amount: "10.00", currency: "USD" },
+      ]);
+      const [review] = await s.reviews();
+      expect(review).toMatchObject({
+        kind: "late_usage",
+        detail: expect.stringContaining('"big"'),
+        correction: { amount: "-10.00" },
+      });
+      expect(await correct(s, "10.00")).toMatchObject({ code: "review_conflict", reason: "numbers_changed" });
+      for (const amount of ["-10.00", "-10"])
+        expect(await correct(s, amount, review.id)).toMatchObject({ review: { decision: "correct" } });
+      for (const body of [{ decision: "correct", amount: "-9" }, { decision: "carry_over" }])
+        expect(await decide(s, body, review.id)).toMatchObject({ reason: "decided_otherwise" });
+      expect(await s.statement()).toMatchObject({ total: "70.00", invoicing: { status: "pending" } });
       await s.renew();
-    }
-    expect(await s.statement()).toMatchObject(matchingInvoiceFields("60.00"));
-  });
+      expect([lastInvoice(s).total, sentAmounts(s), await s.kinds()]).toEqual([1000, [-1000], []]);
+      expect(await s.statement()).toMatchObject({ total: "70.00", ...matchingInvoiceFields("50.00") });
+    },
+  );
 
-  test("takes further late usage while the first correction waits", async () => {
+  test(
+    "charges the usage of a voided renewal, and again if that invoice is voided too",
+    { tags: ["slow"] },
+    async () => {
+      const s = await openInvoiced((each) => each.decline());
+      for (const attempt of [1, 2]) {
+        s.stripe.voidInvoice(lastInvoice(s));
+        await s.deliver();
+        const review = (await s.reviews()).find(
+          ({ kind }: { kind: string }) => kind === "stripe_invoice_differs",
+        );
+        expect(review.detail.includes("The correction of $60.00 failed")).toBe(attempt === 2);
+        expect(await correct(s, "60.00", review.id)).toMatchObject({ status: 200 });
+        await s.renew();
+      }
+      expect(await s.statement()).toMatchObject(matchingInvoiceFields("60.00"));
+    },
+  );
+
+  test("takes further late usage while the first correction waits", { tags: ["slow"] }, async () => {
     const s = await openInvoiced();
     for (const [units, amount] of [
       [1000, "10.00"],
@@ -351,6 +359,7 @@ describe("correct", () => {
 
 test.each(["renewal", "correction"])(
   "a %s that is voided after five months gets a review",
+  { tags: ["slow"] },
   async (voided) => {
     const s = await openInvoiced((each) => voided === "renewal" && each.decline());
     if (voided === "correction") {
@@ -410,7 +419,7 @@ describe("late usage", () => {
     expect([await s.reviews(), await totals()]).toMatchObject([[{ correction: { amount: "0.50" } }], []]);
   });
 
-  test("of two features counts together", async () => {
+  test("of two features counts together", { tags: ["slow"] }, async () => {
     const s = await openSubscriber(async (shop) => {
       await shop.ok(
         shop.operator("PATCH /plans/pro", { limits: { images: null }, prices: { images: "0.3" } }),

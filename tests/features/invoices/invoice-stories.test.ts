@@ -1,3 +1,4 @@
+/** @module-tag slow */
 import { expect, test } from "vitest";
 import type { Doc } from "../../../convex/_generated/dataModel";
 import { cyclesBetween } from "../../../lib/rules/dashboard/months.ts";

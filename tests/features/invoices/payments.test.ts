@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { paymentAmountsOf } from "../../../lib/providers/stripe/next-payment.ts";
 import { DAY_MS, HOUR_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
 import { openStripeShop, PLANS, type StripeShop } from "../../helpers/stripe-shop.ts";
+import { sampleIfQuick } from "../../helpers/slow.ts";
 import { addStripePriceToPlan, openSubscriber, type Subscriber } from "../subscriptions/subscriber.ts";
 
 const paymentsOf = ({ service }: Pick<StripeShop, "service">) => service("GET /customers/acme/payments");
@@ -36,149 +37,157 @@ type Row = [string, () => Promise<Subscriber>, (s: Subscriber) => Promise<unknow
 const pro = () => openSubscriber();
 const team = () => openSubscriber("team", { seats: 5 });
 
-test.each<Row>([
-  ["a monthly fee", pro, (s) => s.use(3500), ["fee 20.00", "usage 25.00"], "45.00"],
-  ["a yearly fee", () => openOn(YEARLY), (s) => s.use(3500), ["usage 25.00"], "25.00"],
-  ["a yearly fee without usage", () => openOn(YEARLY), async () => {}, ["usage 0.00"], "0.00"],
-  [
-    "a year's last month",
-    () => openOn(YEARLY),
-    async (s) => {
-      for (let month = 0; month < 11; month++) await s.renew();
-    },
-    ["fee 240.00", "usage 0.00"],
-    "240.00",
-  ],
-  ["a trial", () => openSubscriber("pro", { trialDays: 14 }), (s) => s.use(900), ["fee 20.00"], "20.00"],
-  [
-    "fewer seats",
-    team,
-    (s) => s.acme.change({ plan: "team", seats: 2 }),
-    ["fee 20.00", "usage 0.00"],
-    "20.00",
-  ],
-  [
-    "a downgrade",
-    () => openSubscriber("max"),
-    async (s) => [await s.use(51_000), await s.acme.change({ plan: "pro" })],
-    ["fee 20.00", "usage 5.00"],
-    "25.00",
-  ],
-  [
-    "a change to a yearly fee",
-    pro,
-    async (s) => [await addPlan(s, "other", YEARLY), await s.acme.change({ plan: "other" })],
-    ["fee 240.00", "usage 0.00"],
-    "240.00",
-  ],
-  [
-    "a new list price",
-    pro,
-    (s) => s.edit("pro", { fee: { amount: "30" } }),
-    ["fee 20.00", "usage 0.00"],
-    "20.00",
-  ],
-  [
-    "a price move",
-    pro,
-    async (s) => [
-      await s.edit("pro", { fee: { amount: "30" } }),
-      await s.operator("POST /plans/pro/move-subscribers"),
+test.each(
+  sampleIfQuick<Row>(5, [
+    ["a monthly fee", pro, (s) => s.use(3500), ["fee 20.00", "usage 25.00"], "45.00"],
+    ["a yearly fee", () => openOn(YEARLY), (s) => s.use(3500), ["usage 25.00"], "25.00"],
+    ["a yearly fee without usage", () => openOn(YEARLY), async () => {}, ["usage 0.00"], "0.00"],
+    [
+      "a year's last month",
+      () => openOn(YEARLY),
+      async (s) => {
+        for (let month = 0; month < 11; month++) await s.renew();
+      },
+      ["fee 240.00", "usage 0.00"],
+      "240.00",
     ],
-    ["fee 30.00", "usage 0.00"],
-    "30.00",
-  ],
-  ["a cancellation", pro, async (s) => [await s.use(3500), await s.acme.cancel()], ["usage 25.00"], "25.00"],
-  [
-    "a refund of usage that Stripe already has",
-    pro,
-    async (s) => [
-      await s.use(3500, { key: "e" }),
-      await s.ok(s.acme.own("POST /usage/refunds", { eventKey: "e" })),
+    ["a trial", () => openSubscriber("pro", { trialDays: 14 }), (s) => s.use(900), ["fee 20.00"], "20.00"],
+    [
+      "fewer seats",
+      team,
+      (s) => s.acme.change({ plan: "team", seats: 2 }),
+      ["fee 20.00", "usage 0.00"],
+      "20.00",
     ],
-    ["fee 20.00", "usage 25.00"],
-    "45.00",
-  ],
-  ["an adjustment", pro, (s) => adjust(s, "-5"), ["fee 20.00", "usage 0.00", "adjustment -5.00"], "15.00"],
-  [
-    "a credit balance",
-    pro,
-    async (s) => [await adjust(s, "-32"), await s.renew()],
-    ["fee 20.00", "usage 0.00"],
-    "8.00",
-  ],
-  [
-    "a plan that an unpaid year has ended",
-    () => openOn(YEARLY),
-    async (s) => {
-      s.decline();
-      for (let month = 0; month < 12; month++) await s.renew();
-      await s.use(3500);
-      await adjust(s, "3");
-      await s.acme.cancel();
-      expect((await s.acme.get()).plan).toBe("free");
-    },
-    ["usage 25.00", "adjustment 3.00"],
-    "28.00",
-  ],
-  ["too little to charge", () => openOn(YEARLY), (s) => s.use(1020), ["usage 0.20"], "0.00"],
-  [
-    "an amount that Stripe carried",
-    () => openOn(YEARLY),
-    async (s) => [await s.use(1020), await s.renew(), await s.use(1100)],
-    ["usage 1.00"],
-    "1.20",
-  ],
-  [
-    "usage on a voided upgrade",
-    pro,
-    async (s) => {
-      s.stripe.readings.feeUpdateBillsUsage = true;
-      await s.use(3500);
-      await s.days(0.1);
-      s.decline();
-      await s.acme.change({ plan: "max" });
-      await s.days(1);
-    },
-    ["fee 20.00", "usage 0.00"],
-    "20.00",
-  ],
-  [
-    "usage that no item bills",
-    () => openOn({ prices: undefined, included: undefined }),
-    async (s) => {
-      await s.edit("other", { prices: { tokens: "0.01" } });
-      await s.use(1000);
-      const { quote } = await s.service("POST /customers/acme/subscription/end", { dryRun: true });
-      expect([(await s.acme.statement()).invoicing.expectedAmount, quote.unbilledUsage]).toEqual([
-        "10.00",
-        "0.00",
-      ]);
-    },
-    ["fee 20.00"],
-    "20.00",
-  ],
-  [
-    "yen",
-    () => openOn({ currency: "JPY", fee: { amount: "3000" }, prices: { tokens: "0.5" } }),
-    (s) => s.use(1101),
-    ["fee 3000", "usage 51"],
-    "3051",
-  ],
-  [
-    "a second licensed item",
-    () =>
-      openSubscriber(async (shop, customer) => {
-        const recurring = { interval: "month" } as const;
-        const price = await addStripePriceToPlan(shop, "pro", { unit_amount: 2000, recurring });
-        const extra = shop.stripe.addPrice({ currency: "usd", unit_amount: 300, recurring });
-        return shop.stripe.subscribe(customer, [{ price }, { price: extra.id, quantity: 2 }]);
-      }),
-    async () => {},
-    ["fee 20.00", "fee 6.00"],
-    "26.00",
-  ],
-])("with %s, the next payment is what Stripe then charges", async (_title, open, act, lines, amountDue) => {
+    [
+      "a downgrade",
+      () => openSubscriber("max"),
+      async (s) => [await s.use(51_000), await s.acme.change({ plan: "pro" })],
+      ["fee 20.00", "usage 5.00"],
+      "25.00",
+    ],
+    [
+      "a change to a yearly fee",
+      pro,
+      async (s) => [await addPlan(s, "other", YEARLY), await s.acme.change({ plan: "other" })],
+      ["fee 240.00", "usage 0.00"],
+      "240.00",
+    ],
+    [
+      "a new list price",
+      pro,
+      (s) => s.edit("pro", { fee: { amount: "30" } }),
+      ["fee 20.00", "usage 0.00"],
+      "20.00",
+    ],
+    [
+      "a price move",
+      pro,
+      async (s) => [
+        await s.edit("pro", { fee: { amount: "30" } }),
+        await s.operator("POST /plans/pro/move-subscribers"),
+      ],
+      ["fee 30.00", "usage 0.00"],
+      "30.00",
+    ],
+    [
+      "a cancellation",
+      pro,
+      async (s) => [await s.use(3500), await s.acme.cancel()],
+      ["usage 25.00"],
+      "25.00",
+    ],
+    [
+      "a refund of usage that Stripe already has",
+      pro,
+      async (s) => [
+        await s.use(3500, { key: "e" }),
+        await s.ok(s.acme.own("POST /usage/refunds", { eventKey: "e" })),
+      ],
+      ["fee 20.00", "usage 25.00"],
+      "45.00",
+    ],
+    ["an adjustment", pro, (s) => adjust(s, "-5"), ["fee 20.00", "usage 0.00", "adjustment -5.00"], "15.00"],
+    [
+      "a credit balance",
+      pro,
+      async (s) => [await adjust(s, "-32"), await s.renew()],
+      ["fee 20.00", "usage 0.00"],
+      "8.00",
+    ],
+    [
+      "a plan that an unpaid year has ended",
+      () => openOn(YEARLY),
+      async (s) => {
+        s.decline();
+        for (let month = 0; month < 12; month++) await s.renew();
+        await s.use(3500);
+        await adjust(s, "3");
+        await s.acme.cancel();
+        expect((await s.acme.get()).plan).toBe("free");
+      },
+      ["usage 25.00", "adjustment 3.00"],
+      "28.00",
+    ],
+    ["too little to charge", () => openOn(YEARLY), (s) => s.use(1020), ["usage 0.20"], "0.00"],
+    [
+      "an amount that Stripe carried",
+      () => openOn(YEARLY),
+      async (s) => [await s.use(1020), await s.renew(), await s.use(1100)],
+      ["usage 1.00"],
+      "1.20",
+    ],
+    [
+      "usage on a voided upgrade",
+      pro,
+      async (s) => {
+        s.stripe.readings.feeUpdateBillsUsage = true;
+        await s.use(3500);
+        await s.days(0.1);
+        s.decline();
+        await s.acme.change({ plan: "max" });
+        await s.days(1);
+      },
+      ["fee 20.00", "usage 0.00"],
+      "20.00",
+    ],
+    [
+      "usage that no item bills",
+      () => openOn({ prices: undefined, included: undefined }),
+      async (s) => {
+        await s.edit("other", { prices: { tokens: "0.01" } });
+        await s.use(1000);
+        const { quote } = await s.service("POST /customers/acme/subscription/end", { dryRun: true });
+        expect([(await s.acme.statement()).invoicing.expectedAmount, quote.unbilledUsage]).toEqual([
+          "10.00",
+          "0.00",
+        ]);
+      },
+      ["fee 20.00"],
+      "20.00",
+    ],
+    [
+      "yen",
+      () => openOn({ currency: "JPY", fee: { amount: "3000" }, prices: { tokens: "0.5" } }),
+      (s) => s.use(1101),
+      ["fee 3000", "usage 51"],
+      "3051",
+    ],
+    [
+      "a second licensed item",
+      () =>
+        openSubscriber(async (shop, customer) => {
+          const recurring = { interval: "month" } as const;
+          const price = await addStripePriceToPlan(shop, "pro", { unit_amount: 2000, recurring });
+          const extra = shop.stripe.addPrice({ currency: "usd", unit_amount: 300, recurring });
+          return shop.stripe.subscribe(customer, [{ price }, { price: extra.id, quantity: 2 }]);
+        }),
+      async () => {},
+      ["fee 20.00", "fee 6.00"],
+      "26.00",
+    ],
+  ]),
+)("with %s, the next payment is what Stripe then charges", async (_title, open, act, lines, amountDue) => {
   const s = await open();
   await act(s);
   await s.deliver();
@@ -228,43 +237,47 @@ test("a draft is the next payment until it is final, also after the subscription
   expect(await paymentsOf(s)).toMatchObject({ nextPayment: null, renewal: null });
 });
 
-test("the credit balance follows the invoices that use it, and a former subscriber keeps the rest", async () => {
-  const s = await openSubscriber();
-  await adjust(s, "-72");
-  const balances = [];
-  for (let month = 0; month < 4; month++) {
-    await s.renew();
-    balances.push((await paymentsOf(s)).creditBalance?.amount);
-  }
-  expect(balances).toEqual(["52.00", "32.00", "12.00", undefined]);
-  const { invoices } = await s.service("GET /customers/acme/invoices");
-  expect(
-    invoices.map((each: Record<string, string>) => [
-      each["total"],
-      each["amountPaid"],
-      each["creditApplied"],
-    ]),
-  ).toEqual([
-    ["20.00", "8.00", "12.00"],
-    ["20.00", "0.00", "20.00"],
-    ["20.00", "0.00", "20.00"],
-    ["-52.00", undefined, undefined],
-    ["20.00", undefined, undefined],
-  ]);
+test(
+  "the credit balance follows the invoices that use it, and a former subscriber keeps the rest",
+  { tags: ["slow"] },
+  async () => {
+    const s = await openSubscriber();
+    await adjust(s, "-72");
+    const balances = [];
+    for (let month = 0; month < 4; month++) {
+      await s.renew();
+      balances.push((await paymentsOf(s)).creditBalance?.amount);
+    }
+    expect(balances).toEqual(["52.00", "32.00", "12.00", undefined]);
+    const { invoices } = await s.service("GET /customers/acme/invoices");
+    expect(
+      invoices.map((each: Record<string, string>) => [
+        each["total"],
+        each["amountPaid"],
+        each["creditApplied"],
+      ]),
+    ).toEqual([
+      ["20.00", "8.00", "12.00"],
+      ["20.00", "0.00", "20.00"],
+      ["20.00", "0.00", "20.00"],
+      ["-52.00", undefined, undefined],
+      ["20.00", undefined, undefined],
+    ]);
 
-  s.stripe.addToBalance(s.subscription.customer, -700);
-  s.stripe.cancel(s.subscription);
-  await s.deliver();
-  expect(await paymentsOf(s)).toMatchObject({ nextPayment: null, creditBalance: { amount: "7.00" } });
-  // The seller pays part of it out, long after the last invoice.
-  await s.days(200);
-  await s.checkAgain();
-  s.stripe.addToBalance(s.subscription.customer, 500);
-  await s.checkAgain();
-  expect((await paymentsOf(s)).creditBalance).toEqual({ amount: "2.00", currency: "USD" });
-  await s.ok(s.acme.put({ stripeCustomerId: null }));
-  expect((await paymentsOf(s)).creditBalance).toBeNull();
-});
+    s.stripe.addToBalance(s.subscription.customer, -700);
+    s.stripe.cancel(s.subscription);
+    await s.deliver();
+    expect(await paymentsOf(s)).toMatchObject({ nextPayment: null, creditBalance: { amount: "7.00" } });
+    // The seller pays part of it out, long after the last invoice.
+    await s.days(200);
+    await s.checkAgain();
+    s.stripe.addToBalance(s.subscription.customer, 500);
+    await s.checkAgain();
+    expect((await paymentsOf(s)).creditBalance).toEqual({ amount: "2.00", currency: "USD" });
+    await s.ok(s.acme.put({ stripeCustomerId: null }));
+    expect((await paymentsOf(s)).creditBalance).toBeNull();
+  },
+);
 
 test("a debtor sees each overdue invoice, and only a link that allows billing can open them", async () => {
   const s = await openSubscriber();

@@ -53,7 +53,7 @@ function drawSvg(svg: string, scale: number): Picture {
 }
 
 describe.each(LEVELS)("error correction level %s", (level) => {
-  test("codes of every length decode to the short URL, as PNG and as SVG", () => {
+  test("codes of every length decode to the short URL, as PNG and as SVG", { tags: ["slow"] }, () => {
     for (let length = 1; length <= CODE_CHARS_MAX; length++) {
       const url = shortUrl(BASE, codeOf(length));
       const drawn = drawSvg(qrSvg(url, { ...QR_DEFAULTS, level }), 3);
@@ -85,7 +85,7 @@ describe.each(LEVELS)("error correction level %s", (level) => {
   });
 });
 
-test("the largest image decodes", () => {
+test("the largest image decodes", { tags: ["slow"] }, () => {
   const url = shortUrl(BASE, "x".repeat(CODE_CHARS_MAX));
   const png = pngOf(url, { sizePx: 2048 });
   expect([png.width, decode(png)]).toEqual([2048, url]);

@@ -84,26 +84,30 @@ test.each([
   [{ fromMs: START_MS + 1, toMs: START_MS + 2 * HOUR_MS }, 120],
   [{ toMs: START_MS }, 0],
   [{ fromMs: 0, toMs: START_MS + DAY_MS }, 123],
-])("the period %j counts and refunds %i billed clicks of one link", async (period, units) => {
-  const { acme, backend, click, count, refund, total } = await setUp();
-  const other = (await acme("POST /links", { target })).link.id;
-  for (const [hour, clicks] of [1, 120, 2].entries()) {
-    backend.clock.setMs(START_MS + hour * HOUR_MS);
-    await recordClicks(backend, other, 200);
-    await click(1, { class: "bot" });
-    await click(clicks);
-  }
-  expect(await count(period)).toBe(units);
-  expect(await refund(period)).toMatchObject(refunded(units));
-  expect([await count(period), await total()]).toEqual([0, `${723 - units}.00`]);
-  expect(await refund()).toMatchObject(refunded(123, 123 - units));
-});
+])(
+  "the period %j counts and refunds %i billed clicks of one link",
+  { tags: ["slow"] },
+  async (period, units) => {
+    const { acme, backend, click, count, refund, total } = await setUp();
+    const other = (await acme("POST /links", { target })).link.id;
+    for (const [hour, clicks] of [1, 120, 2].entries()) {
+      backend.clock.setMs(START_MS + hour * HOUR_MS);
+      await recordClicks(backend, other, 200);
+      await click(1, { class: "bot" });
+      await click(clicks);
+    }
+    expect(await count(period)).toBe(units);
+    expect(await refund(period)).toMatchObject(refunded(units));
+    expect([await count(period), await total()]).toEqual([0, `${723 - units}.00`]);
+    expect(await refund()).toMatchObject(refunded(123, 123 - units));
+  },
+);
 
 test.each([
   ["a new link, right after them", 0, "before"],
   ["an older link, in an hour after them", HOUR_MS, "before"],
   ["an older link, in an hour before them", HOUR_MS, "after"],
-])("a refund does not read 2,000 other clicks for %s", async (_title, gapMs, others) => {
+])("a refund does not read 2,000 other clicks for %s", { tags: ["slow"] }, async (_title, gapMs, others) => {
   const { acme, backend, click, count, linkId: busyId } = await setUp();
   const addLink = async () => (await acme("POST /links", { target })).link.id;
   const olderId = await addLink();
@@ -222,7 +226,7 @@ describe("in a closed cycle", () => {
   test.each([
     ["carry_over", "122.00"],
     ["write_off", "2.00"],
-  ])("a refund reverses the decision %s", async (decision, november) => {
+  ])("a refund reverses the decision %s", { tags: ["slow"] }, async (decision, november) => {
     const { click, refund, total, jumpTo, reviews, operator } = await setUp();
     await click(1);
     await jumpTo("2026-11-12T00:00Z");
@@ -317,7 +321,7 @@ test("clicks from before a merge are refunded in the surviving account", async (
 
 test(
   "a large refund continues in the background, and leaves out newer clicks",
-  { timeout: 600_000 },
+  { tags: ["slow"], timeout: 600_000 },
   async () => {
     const { backend, deps, service, operator, click, refund, link, total, reviews } = await setUp();
     Object.assign(deps, { sleep: () => backend.engine.settled() });

@@ -118,24 +118,28 @@ test.each([
   expect(await parts()).toEqual(expected);
 });
 
-test("a repeated read starts from a checkpoint, which stays exact for more links than are listed", async () => {
-  const { acme, backend, sale, click, parts, summary } = await setUp();
-  const links = Array.from({ length: 510 }, (_, index) => `l${index},${target}`);
-  await acme("POST /links/import", Buffer.from(["code,target", ...links].join("\n")));
-  const imported = (await backend.readAll<Doc<"links">>("links")).slice(2);
-  for (const { _id } of imported) await click(_id, 2);
-  const [eventKey] = await click(sale, 3_100);
-  expect(await parts()).toMatchObject({ sale: 3_100, "2026-10-10": 4_120 });
-  expect(await backend.readAll("usageSummaries")).toEqual([]);
-  await backend.advanceMs(2 * MINUTE_MS);
-  expect(await parts()).toMatchObject({ sale: 3_100 });
-  await acme("POST /usage/refunds", { eventKey });
-  for (const { _id } of [imported[0]!, imported.at(-1)!]) await click(_id, 5);
-  expect(await parts()).toMatchObject({ sale: 3_099, l0: 7, l509: 7, "2026-10-10": 4_129 });
-  expect(await summary("link")).toMatchObject({ otherUnits: 22, isComplete: false });
-  // Naming the listed links takes 500 of these.
-  expect(await countDocumentsRead(() => summary("link"))).toBeLessThan(600);
-}, 120_000);
+test(
+  "a repeated read starts from a checkpoint, which stays exact for more links than are listed",
+  { tags: ["slow"], timeout: 120_000 },
+  async () => {
+    const { acme, backend, sale, click, parts, summary } = await setUp();
+    const links = Array.from({ length: 510 }, (_, index) => `l${index},${target}`);
+    await acme("POST /links/import", Buffer.from(["code,target", ...links].join("\n")));
+    const imported = (await backend.readAll<Doc<"links">>("links")).slice(2);
+    for (const { _id } of imported) await click(_id, 2);
+    const [eventKey] = await click(sale, 3_100);
+    expect(await parts()).toMatchObject({ sale: 3_100, "2026-10-10": 4_120 });
+    expect(await backend.readAll("usageSummaries")).toEqual([]);
+    await backend.advanceMs(2 * MINUTE_MS);
+    expect(await parts()).toMatchObject({ sale: 3_100 });
+    await acme("POST /usage/refunds", { eventKey });
+    for (const { _id } of [imported[0]!, imported.at(-1)!]) await click(_id, 5);
+    expect(await parts()).toMatchObject({ sale: 3_099, l0: 7, l509: 7, "2026-10-10": 4_129 });
+    expect(await summary("link")).toMatchObject({ otherUnits: 22, isComplete: false });
+    // Naming the listed links takes 500 of these.
+    expect(await countDocumentsRead(() => summary("link"))).toBeLessThan(600);
+  },
+);
 
 test("the hosted page and the operator see a customer's links, and another customer does not", async () => {
   const { acme, customer, service, operator, client, sale, click, summary } = await setUp();
@@ -162,16 +166,22 @@ test.each([
   expect(await acme(`GET /usage/summary?${query}`)).toMatchObject({ status: 400, errors: [{ path }] });
 });
 
-test("a cycle with too many meters has no summary, and does not stop the archive", async () => {
-  const world = await openArchive();
-  const { backend, sale, click, summary } = await setUp(() => Promise.resolve(world));
-  for (let count = 0; count < 65; count += 1) {
-    await click(sale, 1);
-    await backend.patchRow((await backend.readAll("meters")).at(-1)!._id, { agreementId: `fixed:${count}` });
-  }
-  expect(await summary("link")).toMatchObject({ status: 400, errors: [{ path: "cycle" }] });
-  await world.passDays(45);
-  await backend.advanceMs(5 * MINUTE_MS);
-  await world.archive();
-  expect(await world.live()).toEqual([]);
-});
+test(
+  "a cycle with too many meters has no summary, and does not stop the archive",
+  { tags: ["slow"] },
+  async () => {
+    const world = await openArchive();
+    const { backend, sale, click, summary } = await setUp(() => Promise.resolve(world));
+    for (let count = 0; count < 65; count += 1) {
+      await click(sale, 1);
+      await backend.patchRow((await backend.readAll("meters")).at(-1)!._id, {
+        agreementId: `fixed:${count}`,
+      });
+    }
+    expect(await summary("link")).toMatchObject({ status: 400, errors: [{ path: "cycle" }] });
+    await world.passDays(45);
+    await backend.advanceMs(5 * MINUTE_MS);
+    await world.archive();
+    expect(await world.live()).toEqual([]);
+  },
+);

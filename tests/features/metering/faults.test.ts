@@ -1,3 +1,4 @@
+/** @module-tag slow */
 import { expect, test, vi } from "vitest";
 import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from "../../../lib/shared/durations.ts";
 import { createMeterEvent, connectStripe } from "../../../lib/providers/stripe/client.ts";

@@ -193,7 +193,7 @@ describe("a local meter total that is behind the ledger", () => {
   });
 });
 
-test("a requested report updates more local totals than fit in one round", async () => {
+test("a requested report updates more local totals than fit in one round", { tags: ["slow"] }, async () => {
   const shop = await openBehind();
   const ids = Array.from({ length: 120 }, (_, index) => `c${index}`);
   for (const id of ids) {

@@ -115,7 +115,7 @@ test("a run counts under-billed meters, lists them first and prices their review
   expect([stripe.total("cus_beta"), stripe.total("cus_acme"), await differing()]).toEqual([194, 0, []]);
 });
 
-test("accepted differences do not hide a new one", async () => {
+test("accepted differences do not hide a new one", { tags: ["slow"] }, async () => {
   const { stripe, operator, backend, link, use, report, pass, reviews, decide } = await openReported();
   const lose = async (ids: string[]) => {
     for (const id of ids) await link(id).then(() => use(id, 1));

@@ -111,26 +111,30 @@ test("delivered in order, Stripe's meter has each period's billable units", asyn
   expect([await shop.reviews(), shop.logged]).toEqual([[], []]);
 });
 
-test("shuffles with duplicates, lost events and slow reads end in the same state", async () => {
-  const shop = await openStripeShop();
-  const random = seededRandom(7);
-  shop.stripe.delay = (method) => (method === "GET" && random() < 0.1 ? sleep(random() * 20) : undefined);
-  let waiting: Event[] = [];
-  await runStory(shop, sizeForRun(12, 200), async (events) => {
-    const copies = events.flatMap((event) =>
-      Array.from({ length: [0, 1, 1, 1, 2][Math.floor(random() * 5)]! }, () => event),
-    );
-    const shuffled = [...waiting, ...copies]
-      .map((event) => ({ event, place: random() }))
-      .toSorted((one, other) => one.place - other.place);
-    waiting = shuffled.filter(({ place }) => place > 0.6).map(({ event }) => event);
-    for (const { event, place } of shuffled) if (place <= 0.6) await shop.send(event);
-    // Run several workers, so that reads of one customer overlap.
-    await Promise.all([
-      shop.tick(2000),
-      shop.backend.action("inboxWorker:kick"),
-      shop.backend.action("inboxWorker:kick"),
-    ]);
-  });
-  expect([await shop.reviews(), shop.logged]).toEqual([[], []]);
-}, 600_000);
+test(
+  "shuffles with duplicates, lost events and slow reads end in the same state",
+  { tags: ["slow"], timeout: 600_000 },
+  async () => {
+    const shop = await openStripeShop();
+    const random = seededRandom(7);
+    shop.stripe.delay = (method) => (method === "GET" && random() < 0.1 ? sleep(random() * 20) : undefined);
+    let waiting: Event[] = [];
+    await runStory(shop, sizeForRun(12, 200), async (events) => {
+      const copies = events.flatMap((event) =>
+        Array.from({ length: [0, 1, 1, 1, 2][Math.floor(random() * 5)]! }, () => event),
+      );
+      const shuffled = [...waiting, ...copies]
+        .map((event) => ({ event, place: random() }))
+        .toSorted((one, other) => one.place - other.place);
+      waiting = shuffled.filter(({ place }) => place > 0.6).map(({ event }) => event);
+      for (const { event, place } of shuffled) if (place <= 0.6) await shop.send(event);
+      // Run several workers, so that reads of one customer overlap.
+      await Promise.all([
+        shop.tick(2000),
+        shop.backend.action("inboxWorker:kick"),
+        shop.backend.action("inboxWorker:kick"),
+      ]);
+    });
+    expect([await shop.reviews(), shop.logged]).toEqual([[], []]);
+  },
+);

@@ -103,7 +103,7 @@ describe("a feature that is priced after a customer has subscribed", () => {
     expect(await s.kinds()).toEqual(["stripe_invoice_differs"]);
   });
 
-  test("is not billed at the price of a later plan", async () => {
+  test("is not billed at the price of a later plan", { tags: ["slow"] }, async () => {
     const s = await openWithImages();
     await s.edit("max", { limits: { images: null }, prices: { images: "10" } });
     await s.use(40, { feature: "images" });
@@ -126,23 +126,27 @@ describe("a feature that is priced after a customer has subscribed", () => {
     expect([await s.renew(), await s.kinds()]).toMatchObject([matchingInvoiceFields("40.00"), []]);
   });
 
-  test("is reviewed for a whole page of subscribers within the read limit", async () => {
-    const s = await openWithImages();
-    const buyers = [s.acme];
-    while (buyers.length < 100) {
-      buyers.push(await s.signUp(`c${buyers.length}`));
-      const { id } = await s.ok(buyers.at(-1)!.checkout({ plan: "max" }));
-      s.stripe.complete(id);
-    }
-    await s.deliver();
-    await s.edit("max", { limits: { images: null }, prices: { images: "1" } });
-    for (const buyer of buyers) {
-      await buyer.use(1);
-      await buyer.use(5, { feature: "images" });
-    }
-    await s.days(1);
-    expect([s.logged, (await s.backend.readAll("reviews")).length]).toEqual([[], 100]);
-  }, 120_000);
+  test(
+    "is reviewed for a whole page of subscribers within the read limit",
+    { tags: ["slow"], timeout: 120_000 },
+    async () => {
+      const s = await openWithImages();
+      const buyers = [s.acme];
+      while (buyers.length < 100) {
+        buyers.push(await s.signUp(`c${buyers.length}`));
+        const { id } = await s.ok(buyers.at(-1)!.checkout({ plan: "max" }));
+        s.stripe.complete(id);
+      }
+      await s.deliver();
+      await s.edit("max", { limits: { images: null }, prices: { images: "1" } });
+      for (const buyer of buyers) {
+        await buyer.use(1);
+        await buyer.use(5, { feature: "images" });
+      }
+      await s.days(1);
+      expect([s.logged, (await s.backend.readAll("reviews")).length]).toEqual([[], 100]);
+    },
+  );
 
   test("is invoiced after an upgrade that brings its item", async () => {
     const s = await openSubscriber();
@@ -167,6 +171,7 @@ test.each<[string, string, object, object | null, object]>([
   ["a trial and a deferred price", "pro", { trialDays: 14 }, null, { effective: "next_cycle" }],
 ])(
   "a move gives the next period a new feature's item, for a subscriber with %s",
+  { tags: ["slow"] },
   async (_, plan, fields, change, timing) => {
     const s = await openSubscriber(plan, fields);
     if (change !== null) await s.ok(s.acme.change(change));

@@ -39,7 +39,7 @@ test("a fee that was deferred under version 0.3 is announced after the upgrade",
   expect(await announced()).toMatchObject([{ cycle: "2026-11", total: "20.00" }]);
 });
 
-test("an added fee reaches more customers than fit on one page", async () => {
+test("an added fee reaches more customers than fit on one page", { tags: ["slow"] }, async () => {
   const shop = await openShop({ plan: "metered" });
   for (let index = 0; index < 100; index += 1)
     await shop.service(`PUT /customers/c${index}`, { plan: "metered" });

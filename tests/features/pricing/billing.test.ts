@@ -187,7 +187,7 @@ test("summaries and statements explain a job that ends in the next cycle", async
   expect(await statement()).toMatchObject({ cycleDifferences: [] });
 });
 
-test("all statements of a cycle are paged, or streamed as CSV", async () => {
+test("all statements of a cycle are paged, or streamed as CSV", { tags: ["slow"] }, async () => {
   const { service, operator, customer, jumpTo } = await openBilled(priced("0.5"));
   const ids = Array.from({ length: 60 }, (_, index) => `=c${index}`);
   await Promise.all(ids.map((id) => customer(id, { plan: "pro" })));
@@ -212,39 +212,43 @@ test("all statements of a cycle are paged, or streamed as CSV", async () => {
   );
 });
 
-test("a statement is announced once, and each later change with its difference", async () => {
-  const plan = priced("0.01", {
-    limits: { tokens: null, images: null },
-    prices: { tokens: "0.01", images: "1" },
-  });
-  const { event, acme, customer, closeCycle, listen, backend, service } = await openBilled(plan);
-  const [closed, corrected] = [await listen("statement.closed"), await listen("statement.corrected")];
-  await customer("idle", { plan: "pro" });
-  const atMs = backend.nowMs();
-  await event(500, { key: "a" });
-  await event(2, { key: "b", feature: "images" });
-  await closeCycle();
-  expect(await closed()).toMatchObject([
-    { customer: "acme", cycle: "2026-10", revision: 1, currency: "USD", amount: "7" },
-  ]);
+test(
+  "a statement is announced once, and each later change with its difference",
+  { tags: ["slow"] },
+  async () => {
+    const plan = priced("0.01", {
+      limits: { tokens: null, images: null },
+      prices: { tokens: "0.01", images: "1" },
+    });
+    const { event, acme, customer, closeCycle, listen, backend, service } = await openBilled(plan);
+    const [closed, corrected] = [await listen("statement.closed"), await listen("statement.corrected")];
+    await customer("idle", { plan: "pro" });
+    const atMs = backend.nowMs();
+    await event(500, { key: "a" });
+    await event(2, { key: "b", feature: "images" });
+    await closeCycle();
+    expect(await closed()).toMatchObject([
+      { customer: "acme", cycle: "2026-10", revision: 1, currency: "USD", amount: "7" },
+    ]);
 
-  await event(100, { key: "c", atMs });
-  await backend.advanceMs(2 * MINUTE_MS);
-  for (const eventKey of ["a", "b", "c"]) await acme("POST /usage/refunds", { eventKey });
-  await service("DELETE /customers/acme");
-  await backend.advanceMs(5 * MINUTE_MS);
-  expect(await closed()).toHaveLength(1);
-  expect(await corrected()).toMatchObject([
-    {
-      revision: 2,
-      amount: "8",
-      difference: { amount: "1", lines: [{ feature: "tokens", units: 100, amount: "1" }] },
-    },
-    {
-      accountId: acme.accountId,
-      revision: 3,
-      amount: "0",
-      difference: { amount: "-8", lines: [{ units: -2 }, { units: -600 }] },
-    },
-  ]);
-});
+    await event(100, { key: "c", atMs });
+    await backend.advanceMs(2 * MINUTE_MS);
+    for (const eventKey of ["a", "b", "c"]) await acme("POST /usage/refunds", { eventKey });
+    await service("DELETE /customers/acme");
+    await backend.advanceMs(5 * MINUTE_MS);
+    expect(await closed()).toHaveLength(1);
+    expect(await corrected()).toMatchObject([
+      {
+        revision: 2,
+        amount: "8",
+        difference: { amount: "1", lines: [{ feature: "tokens", units: 100, amount: "1" }] },
+      },
+      {
+        accountId: acme.accountId,
+        revision: 3,
+        amount: "0",
+        difference: { amount: "-8", lines: [{ units: -2 }, { units: -600 }] },
+      },
+    ]);
+  },
+);

@@ -2,6 +2,7 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { CUSTOMER_FIELDS, FIELD_NAMES, type FieldName } from "../../../lib/rules/pricing/fields.ts";
 import { sizeForRun } from "../../helpers/size.ts";
+import { sampleIfQuick } from "../../helpers/slow.ts";
 import {
   updateCustomer,
   day,
@@ -93,7 +94,7 @@ const cases = Object.entries(subjects).flatMap(([subject, { fields, send, extra,
   }),
 );
 
-test.each(cases)(
+test.each(sampleIfQuick(4, cases))(
   "$subject $field $run: a mistake and its correction leave the open cycle as the right change alone would",
   async ({ field, other, isSwapped, extras, usedUnits, steps, correctedOnDay, send, between }) => {
     const wrong = { ...VALUES[field][Number(isSwapped)], ...extras[0] };

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { sizeForRun } from "../../helpers/size.ts";
+import { sampleIfQuick } from "../../helpers/slow.ts";
 import {
   CORRECT_FEE,
   CORRECT_MISTAKE,
@@ -73,12 +74,16 @@ const CASES = Object.entries(PLANS).flatMap(([interval, plans]) =>
   ),
 );
 
-test.each(CASES)("%s on a %s plan: %s", async (_title, _interval, history, plans, wrong, right) => {
-  expect(await totalAfter(history, plans, wrong, right)).toBe(await totalAfter(history, plans, right));
-});
+test.each(sampleIfQuick(5, CASES))(
+  "%s on a %s plan: %s",
+  async (_title, _interval, history, plans, wrong, right) => {
+    expect(await totalAfter(history, plans, wrong, right)).toBe(await totalAfter(history, plans, right));
+  },
+);
 
 test.each(["edit leave return", "edit month"])(
   "a wrong limit becomes a deferred price: %s",
+  { tags: ["slow"] },
   async (history) => {
     const wrong = { limits: forTokensFeature(99_999) };
     expect(await totalAfter(history, PLANS.monthly, wrong, RIGHT)).toBe(

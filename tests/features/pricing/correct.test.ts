@@ -752,17 +752,21 @@ test("a subscriber's own settings can be corrected, but not its plan", async () 
   });
 });
 
-test("beyond 25 closed statements, the rest are counted without a comparison", async () => {
-  const story = await openStory(starter);
-  for (let index = 0; index < 26; index += 1) await story.shop.service(`PUT /customers/c${index}`, starter);
-  for (const step of [day(1), patchPlan("starter", fee("2000")), day(31)]) await step(story);
-  const { correction } = await story.shop.operator("PATCH /plans/starter", CORRECT_MISTAKE);
-  expect(correction).toMatchObject({
-    statementsToAdjust: 27,
-    isCountExact: false,
-    statements: { length: 25 },
-  });
-});
+test(
+  "beyond 25 closed statements, the rest are counted without a comparison",
+  { tags: ["slow"] },
+  async () => {
+    const story = await openStory(starter);
+    for (let index = 0; index < 26; index += 1) await story.shop.service(`PUT /customers/c${index}`, starter);
+    for (const step of [day(1), patchPlan("starter", fee("2000")), day(31)]) await step(story);
+    const { correction } = await story.shop.operator("PATCH /plans/starter", CORRECT_MISTAKE);
+    expect(correction).toMatchObject({
+      statementsToAdjust: 27,
+      isCountExact: false,
+      statements: { length: 25 },
+    });
+  },
+);
 
 test("a correction is audited once, and a deletion erases the values that it could restore", async () => {
   const story = await openStory({ ...starter, flags: { a: true } });

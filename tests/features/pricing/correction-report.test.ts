@@ -43,40 +43,48 @@ async function listOverage(
 test.each([
   ["all 60", 0, 25, /Credit each of 25 customers.*\. 35 customers were not checked.*overage\?sinceMs=\d/],
   ["only the last 35", 25, 0, /^35 customers were not checked.*overage\?sinceMs=\d/],
-])("if %s customers have overage, a correction counts the unchecked ones", async (_, first, listed, text) => {
-  const { operator, customer, acme } = await openPricedProduct(planWith(100));
-  const customers = [acme];
-  while (customers.length < 60) customers.push(await customer(`c${customers.length}`, { plan: "pro" }));
-  for (const each of customers.slice(first)) await each("POST /usage/events", events(1, 500));
-  const push = (dryRun: boolean) =>
-    operator("PUT /price-list", { plans: { pro: planWith(1000) }, correct: ["pro"], dryRun });
-  expect(overageWarning(await operator("PUT /plans/pro", { ...RIGHT, dryRun: true }))).toMatch(text);
-  for (const dryRun of [true, false])
-    expect(
-      formatPushReport(await push(dryRun), "url")
-        .split("plan pro: ")
-        .at(-1),
-    ).toMatch(text);
-  const retried = await operator("PATCH /plans/pro", { included: RIGHT.included, correct: true });
-  expect(overageWarning(retried)).toMatch(text);
-  expect(retried.correction).toMatchObject({ statementsToAdjust: listed, isCountExact: false });
-  const owed = await listOverage(operator, retried);
-  expect(owed.map(({ amount }) => amount)).toEqual(Array(60 - first).fill("-400.00"));
-});
+])(
+  "if %s customers have overage, a correction counts the unchecked ones",
+  { tags: ["slow"] },
+  async (_, first, listed, text) => {
+    const { operator, customer, acme } = await openPricedProduct(planWith(100));
+    const customers = [acme];
+    while (customers.length < 60) customers.push(await customer(`c${customers.length}`, { plan: "pro" }));
+    for (const each of customers.slice(first)) await each("POST /usage/events", events(1, 500));
+    const push = (dryRun: boolean) =>
+      operator("PUT /price-list", { plans: { pro: planWith(1000) }, correct: ["pro"], dryRun });
+    expect(overageWarning(await operator("PUT /plans/pro", { ...RIGHT, dryRun: true }))).toMatch(text);
+    for (const dryRun of [true, false])
+      expect(
+        formatPushReport(await push(dryRun), "url")
+          .split("plan pro: ")
+          .at(-1),
+      ).toMatch(text);
+    const retried = await operator("PATCH /plans/pro", { included: RIGHT.included, correct: true });
+    expect(overageWarning(retried)).toMatch(text);
+    expect(retried.correction).toMatchObject({ statementsToAdjust: listed, isCountExact: false });
+    const owed = await listOverage(operator, retried);
+    expect(owed.map(({ amount }) => amount)).toEqual(Array(60 - first).fill("-400.00"));
+  },
+);
 
-test("the pages of overage list each customer once, including those that leave, until it is credited", async () => {
-  const { operator, service, customer, acme } = await openPricedProduct(planWith(100));
-  const customers = [acme];
-  while (customers.length < 30) customers.push(await customer(`c${customers.length}`, { plan: "pro" }));
-  for (const each of customers) await each("POST /usage/events", events(1, 500));
-  await service("DELETE /customers/c28");
-  const corrected = await operator("PUT /plans/pro", RIGHT);
-  const owed = await listOverage(service, corrected, () => service("PUT /customers/c1", { plan: null }));
-  expect(owed.map(({ accountId }) => accountId)).toEqual(customers.map(({ accountId }) => accountId));
-  for (const { accountId, key, ...adjustment } of overageAdjustmentsOf({ statements: owed.slice(1) }))
-    await service(`PUT /accounts/${accountId}/adjustments/${key}`, adjustment);
-  expect(await listOverage(service, corrected)).toEqual([owed[0]]);
-});
+test(
+  "the pages of overage list each customer once, including those that leave, until it is credited",
+  { tags: ["slow"] },
+  async () => {
+    const { operator, service, customer, acme } = await openPricedProduct(planWith(100));
+    const customers = [acme];
+    while (customers.length < 30) customers.push(await customer(`c${customers.length}`, { plan: "pro" }));
+    for (const each of customers) await each("POST /usage/events", events(1, 500));
+    await service("DELETE /customers/c28");
+    const corrected = await operator("PUT /plans/pro", RIGHT);
+    const owed = await listOverage(service, corrected, () => service("PUT /customers/c1", { plan: null }));
+    expect(owed.map(({ accountId }) => accountId)).toEqual(customers.map(({ accountId }) => accountId));
+    for (const { accountId, key, ...adjustment } of overageAdjustmentsOf({ statements: owed.slice(1) }))
+      await service(`PUT /accounts/${accountId}/adjustments/${key}`, adjustment);
+    expect(await listOverage(service, corrected)).toEqual([owed[0]]);
+  },
+);
 
 test("a list of overage needs the time of the latest edit", async () => {
   const { operator, ownKey, acme, backend } = await openPricedProduct(planWith(100));
@@ -96,29 +104,37 @@ test("a list of overage needs the time of the latest edit", async () => {
   expect(await operator(line)).toMatchObject({ status: 400, errors: [{ path: "sinceMs" }] });
 });
 
-test("a customer is unchecked if earlier ones have used up the entries that may be read", async () => {
-  const { operator, customer, acme, backend } = await openPricedProduct(planWith(5000));
-  const [second] = [await customer("second", { plan: "pro" }), await customer("idle", { plan: "pro" })];
-  await backend.advanceMs(1);
-  await operator("PUT /plans/pro", planWith(0));
-  for (let batch = 0; batch < 21; batch += 1) await acme("POST /usage/events", events(100, 1, `${batch}-`));
-  await second("POST /usage/events", events(1, 7));
-  const corrected = await operator("PUT /plans/pro", { ...planWith(5000), correct: true });
-  expect(corrected.correction.statements).toMatchObject([{ name: "acme", amount: null }]);
-  expect(overageWarning(corrected)).toContain(". 2 customers were not checked");
-  expect(await listOverage(operator, corrected)).toMatchObject([{ amount: null }, { amount: "-7.00" }]);
-});
+test(
+  "a customer is unchecked if earlier ones have used up the entries that may be read",
+  { tags: ["slow"] },
+  async () => {
+    const { operator, customer, acme, backend } = await openPricedProduct(planWith(5000));
+    const [second] = [await customer("second", { plan: "pro" }), await customer("idle", { plan: "pro" })];
+    await backend.advanceMs(1);
+    await operator("PUT /plans/pro", planWith(0));
+    for (let batch = 0; batch < 21; batch += 1) await acme("POST /usage/events", events(100, 1, `${batch}-`));
+    await second("POST /usage/events", events(1, 7));
+    const corrected = await operator("PUT /plans/pro", { ...planWith(5000), correct: true });
+    expect(corrected.correction.statements).toMatchObject([{ name: "acme", amount: null }]);
+    expect(overageWarning(corrected)).toContain(". 2 customers were not checked");
+    expect(await listOverage(operator, corrected)).toMatchObject([{ amount: null }, { amount: "-7.00" }]);
+  },
+);
 
-test("a correction warns if later changes of other customers can hide a former customer", async () => {
-  const { operator, service, customer, event, backend } = await openPricedProduct(planWith(1000));
-  await operator("PUT /plans/other", planWith(0));
-  await backend.advanceMs(1000);
-  await operator("PUT /plans/pro", planWith(100));
-  await event(500);
-  for (let index = 0; index < 200; index += 1) await customer(`c${index}`, { plan: "other" });
-  await service("PUT /customers/acme", { plan: "other" });
-  expect(overageWarning(await operator("PUT /plans/pro", RIGHT))).toMatch(/^Some customers.* not checked/);
-});
+test(
+  "a correction warns if later changes of other customers can hide a former customer",
+  { tags: ["slow"] },
+  async () => {
+    const { operator, service, customer, event, backend } = await openPricedProduct(planWith(1000));
+    await operator("PUT /plans/other", planWith(0));
+    await backend.advanceMs(1000);
+    await operator("PUT /plans/pro", planWith(100));
+    await event(500);
+    for (let index = 0; index < 200; index += 1) await customer(`c${index}`, { plan: "other" });
+    await service("PUT /customers/acme", { plan: "other" });
+    expect(overageWarning(await operator("PUT /plans/pro", RIGHT))).toMatch(/^Some customers.* not checked/);
+  },
+);
 
 const REQUESTS = [
   ["operator", "PUT /plans/pro", RIGHT],

@@ -1,3 +1,4 @@
+/** @module-tag slow */
 import { expect, test } from "vitest";
 import { DAY_MS } from "../../../lib/shared/durations.ts";
 import { openProduct } from "../../helpers/product.ts";

@@ -81,17 +81,21 @@ test.for(OPTIONS)("%s counts no Stripe subscriber, because it keeps its fee", as
   expect((await operator("PATCH /plans/pro", edit)).feeReduction).toEqual(less(1, "18.00"));
 });
 
-test("with more customers than one request compares, the reduction is a lower bound", async () => {
-  const { operator, service } = await openPricedProduct(plan({ amount: "21" }));
-  for (let index = 0; index < 100; index += 1) await service(`PUT /customers/c${index}`, { plan: "pro" });
-  const edit = plan({ amount: "20" }, { correctFee: true, dryRun: true });
-  expect((await operator("PUT /plans/pro", edit)).feeReduction).toEqual({
-    ...less(100, "100.00"),
-    isExact: false,
-  });
-});
+test(
+  "with more customers than one request compares, the reduction is a lower bound",
+  { tags: ["slow"] },
+  async () => {
+    const { operator, service } = await openPricedProduct(plan({ amount: "21" }));
+    for (let index = 0; index < 100; index += 1) await service(`PUT /customers/c${index}`, { plan: "pro" });
+    const edit = plan({ amount: "20" }, { correctFee: true, dryRun: true });
+    expect((await operator("PUT /plans/pro", edit)).feeReduction).toEqual({
+      ...less(100, "100.00"),
+      isExact: false,
+    });
+  },
+);
 
-test("subscribers do not take the place of customers that can owe less", async () => {
+test("subscribers do not take the place of customers that can owe less", { tags: ["slow"] }, async () => {
   const { operator, service, renew } = await openSubscriber();
   for (let index = 0; index < 100; index += 1) await service(`PUT /customers/c${index}`, { plan: "pro" });
   const preview = async (more = {}) => {
@@ -121,31 +125,39 @@ test("correct counts a subscriber's usage of a feature that its subscription has
   expect(usageReduction).toEqual(less(1, "396.00"));
 });
 
-test("if customers that left the plan may have been missed, the reduction is a lower bound", async () => {
-  const { operator, service } = await openPricedProduct(plan({ amount: "21" }));
-  await operator("PUT /plans/other", plan({ amount: "5" }));
-  for (let index = 0; index < 200; index += 1) await service(`PUT /customers/c${index}`, { plan: "other" });
-  const edit = plan({ amount: "20" }, { correctFee: true, dryRun: true });
-  expect((await operator("PUT /plans/pro", edit)).feeReduction).toEqual({
-    ...less(1, "1.00"),
-    isExact: false,
-  });
-});
+test(
+  "if customers that left the plan may have been missed, the reduction is a lower bound",
+  { tags: ["slow"] },
+  async () => {
+    const { operator, service } = await openPricedProduct(plan({ amount: "21" }));
+    await operator("PUT /plans/other", plan({ amount: "5" }));
+    for (let index = 0; index < 200; index += 1) await service(`PUT /customers/c${index}`, { plan: "other" });
+    const edit = plan({ amount: "20" }, { correctFee: true, dryRun: true });
+    expect((await operator("PUT /plans/pro", edit)).feeReduction).toEqual({
+      ...less(1, "1.00"),
+      isExact: false,
+    });
+  },
+);
 
-test("a push that corrects many plans of a busy installation stays within the read limits", async () => {
-  const { operator, service } = await openPricedProduct(plan({ amount: "21" }));
-  const keys = Array.from({ length: 30 }, (_, index) => `plan${index}`);
-  for (const key of keys) await operator(`PUT /plans/${key}`, plan({ amount: "21" }));
-  for (let index = 0; index < 200; index += 1) await service(`PUT /customers/c${index}`, { plan: "pro" });
-  const result = await operator("PUT /price-list", {
-    features: { images: { name: "Images" } },
-    plans: Object.fromEntries(keys.map((key) => [key, plan({ amount: "20" })])),
-    correctFee: keys,
-    dryRun: true,
-  });
-  expect(result).toMatchObject({ status: 200 });
-  expect(result.changes.at(-1).feeReduction).toEqual({ ...less(0), isExact: false });
-});
+test(
+  "a push that corrects many plans of a busy installation stays within the read limits",
+  { tags: ["slow"] },
+  async () => {
+    const { operator, service } = await openPricedProduct(plan({ amount: "21" }));
+    const keys = Array.from({ length: 30 }, (_, index) => `plan${index}`);
+    for (const key of keys) await operator(`PUT /plans/${key}`, plan({ amount: "21" }));
+    for (let index = 0; index < 200; index += 1) await service(`PUT /customers/c${index}`, { plan: "pro" });
+    const result = await operator("PUT /price-list", {
+      features: { images: { name: "Images" } },
+      plans: Object.fromEntries(keys.map((key) => [key, plan({ amount: "20" })])),
+      correctFee: keys,
+      dryRun: true,
+    });
+    expect(result).toMatchObject({ status: 200 });
+    expect(result.changes.at(-1).feeReduction).toEqual({ ...less(0), isExact: false });
+  },
+);
 
 test.for(OPTIONS)("%s subtracts the fee of the plan that a customer has moved to", async (option) => {
   const product = await openPricedProduct(plan({ amount: "2000" }));

@@ -1,3 +1,4 @@
+/** @module-tag slow */
 import { test } from "vitest";
 import { updateCustomer, day, fee, runStory, type Story, toTestRows, expectTotal } from "./story.ts";
 

@@ -268,7 +268,7 @@ test("a retry of a plan's correction offers only the credits that are still miss
   expect(await offered()).toEqual([second]);
 });
 
-test("overage in more than 2,000 entries is listed without an amount", async () => {
+test("overage in more than 2,000 entries is listed without an amount", { tags: ["slow"] }, async () => {
   const story = await openStory({ plan: "starter" });
   for (const step of [day(1), updateCustomer(included(0)), day(2)]) await step(story);
   for (let batch = 0; batch < 21; batch += 1) {

@@ -38,6 +38,7 @@ const change = fc.record({
 
 test.each(samples(change, 8))(
   "history %#: each preview equals its result, has a total, and needs no cached allowance",
+  { tags: ["slow"] },
   async ({ steps }) => {
     const story = await openStory({ plan: "starter" });
     const { shop, own, accountId } = story;

@@ -852,7 +852,7 @@ test("a scheduled year that is due shows its term before it is written", async (
 test("term_end needs a yearly fee", () =>
   runStory(["", { plan: "starter" }, [updateCustomer(next(null), refusalMatching(/cycle_end/))], plans]));
 
-test("the renewal is announced after eleven empty statements", () =>
+test("the renewal is announced after eleven empty statements", { tags: ["slow"] }, () =>
   runStory([
     "",
     YEAR,
@@ -872,7 +872,8 @@ test("the renewal is announced after eleven empty statements", () =>
       },
     ],
     plans,
-  ]));
+  ]),
+);
 
 test("the CSV marks a yearly fee", () => {
   const csv: Step = async ({ own }) =>

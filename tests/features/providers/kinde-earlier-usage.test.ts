@@ -85,53 +85,65 @@ test("the entry says what it is, and neither a grant nor included units pay for 
   expect(await seller.api("GET /usage")).toMatchObject({ prepaidUnits: 500 });
 });
 
-test.each(["status_500", "forbidden"])("while reads fail with %s, the first write waits", async (fault) => {
-  const seller = await openSwitch();
-  await seller.breakMeterReads(fault);
-  await seller.link();
-  await seller.use(1000);
-  await seller.report();
-  await seller.reconcile();
-  expect(await seller.rows("reports")).toMatchObject([
-    { state: { error: expect.stringContaining("read:meter_usage") } },
-  ]);
-  await seller.endFaults();
-  expect(await seller.totals()).toEqual([60_000]);
-  await seller.wait(15 * MINUTE_MS);
-  await seller.report();
-  expect([await seller.totals(), await usedUnits(seller)]).toEqual([[60_000, 61_000], 61_000]);
-});
+test.each(["status_500", "forbidden"])(
+  "while reads fail with %s, the first write waits",
+  { tags: ["slow"] },
+  async (fault) => {
+    const seller = await openSwitch();
+    await seller.breakMeterReads(fault);
+    await seller.link();
+    await seller.use(1000);
+    await seller.report();
+    await seller.reconcile();
+    expect(await seller.rows("reports")).toMatchObject([
+      { state: { error: expect.stringContaining("read:meter_usage") } },
+    ]);
+    await seller.endFaults();
+    expect(await seller.totals()).toEqual([60_000]);
+    await seller.wait(15 * MINUTE_MS);
+    await seller.report();
+    expect([await seller.totals(), await usedUnits(seller)]).toEqual([[60_000, 61_000], 61_000]);
+  },
+);
 
-test("the drift check reads a meter that failed, so that its usage counts before any job", async () => {
-  const seller = await openSwitch();
-  await seller.breakMeterReads();
-  await seller.link();
-  // The first checks repair the plan, which also reads the meters.
-  for (let check = 0; check < 3; check += 1) await seller.wait(HOUR_MS);
-  await seller.endFaults();
-  await seller.checkDrift();
-  expect(await usedUnits(seller)).toBe(60_000);
-});
+test(
+  "the drift check reads a meter that failed, so that its usage counts before any job",
+  { tags: ["slow"] },
+  async () => {
+    const seller = await openSwitch();
+    await seller.breakMeterReads();
+    await seller.link();
+    // The first checks repair the plan, which also reads the meters.
+    for (let check = 0; check < 3; check += 1) await seller.wait(HOUR_MS);
+    await seller.endFaults();
+    await seller.checkDrift();
+    expect(await usedUnits(seller)).toBe(60_000);
+  },
+);
 
-test("a reading of a meter whose total is not recorded yet starts no repair", async () => {
-  const seller = await openSwitch();
-  await seller.breakMeterReads();
-  await seller.link();
-  await seller.use(1000);
-  const { backend } = seller.product();
-  const meterId = (await seller.rows("meters"))[0]!._id;
-  const [report] = await seller.rows<{ state: { version: number } }>("reports");
-  const compared = await backend.mutation("model/metering/reconcile:compare", {
-    meterId,
-    version: report?.state.version ?? 0,
-    wasClosed: false,
-    rebuiltUnits: 0,
-    reading: { kind: "read", totalUnits: 60_000 },
-  });
-  expect(compared).toMatchObject({ kind: "recorded", result: { verdict: "unreadable" } });
-});
+test(
+  "a reading of a meter whose total is not recorded yet starts no repair",
+  { tags: ["slow"] },
+  async () => {
+    const seller = await openSwitch();
+    await seller.breakMeterReads();
+    await seller.link();
+    await seller.use(1000);
+    const { backend } = seller.product();
+    const meterId = (await seller.rows("meters"))[0]!._id;
+    const [report] = await seller.rows<{ state: { version: number } }>("reports");
+    const compared = await backend.mutation("model/metering/reconcile:compare", {
+      meterId,
+      version: report?.state.version ?? 0,
+      wasClosed: false,
+      rebuiltUnits: 0,
+      reading: { kind: "read", totalUnits: 60_000 },
+    });
+    expect(compared).toMatchObject({ kind: "recorded", result: { verdict: "unreadable" } });
+  },
+);
 
-test("the reconciler repairs no meter whose total it could not record", async () => {
+test("the reconciler repairs no meter whose total it could not record", { tags: ["slow"] }, async () => {
   const seller = await openSwitch();
   await seller.breakMeterReads();
   await seller.link();
@@ -187,17 +199,21 @@ test("an event that gives the agreement a later start leaves the earlier usage o
   expect([await seller.totals(), await seller.openReviews()]).toEqual([[60_000, 61_000], []]);
 });
 
-test("a period that began after Holdfast knew the customer is Holdfast's alone", async () => {
-  const seller = await openSwitch();
-  await seller.breakMeterReads();
-  await seller.link();
-  await seller.jumpTo(at("2026-11-10"));
-  await seller.endFaults();
-  await seller.reportItself("tokens", 500);
-  await seller.use(1000);
-  await seller.report();
-  expect(await seller.totals()).toEqual([60_000, 500, 1000]);
-});
+test(
+  "a period that began after Holdfast knew the customer is Holdfast's alone",
+  { tags: ["slow"] },
+  async () => {
+    const seller = await openSwitch();
+    await seller.breakMeterReads();
+    await seller.link();
+    await seller.jumpTo(at("2026-11-10"));
+    await seller.endFaults();
+    await seller.reportItself("tokens", 500);
+    await seller.use(1000);
+    await seller.report();
+    expect(await seller.totals()).toEqual([60_000, 500, 1000]);
+  },
+);
 
 test.each<[string, (seller: Seller) => Promise<void>]>([
   ["its cycle", (seller) => seller.jumpTo(at("2026-11-06"))],
@@ -271,6 +287,7 @@ describe("usage that the seller also imports", async () => {
     ["before", 20_000, 23_400],
   ])(
     "%s the meter's 23,000 are read, an import of %i and a job of 400 bill %i",
+    { tags: ["slow"] },
     async (order, units, total) => {
       const seller = await openSwitch(23_000);
       if (order === "before") await seller.breakMeterReads();
@@ -330,19 +347,23 @@ describe("usage that the seller also imports", async () => {
     expect(await usedUnits(seller)).toBe(1200);
   });
 
-  test("after a restore that predates the customer, its usage and its replayed events count once", async () => {
-    const seller = await openSwitch(23_000);
-    const events = [{ key: "a", units: 400, atMs: seller.nowMs() + MINUTE_MS }];
-    for (const isRestored of [false, true]) {
-      if (isRestored) await seller.restore();
-      await seller.link();
-      await runImport(seller, 23_000);
-      await seller.wait(MINUTE_MS);
-      await seller.api("POST /usage/events", { events });
+  test(
+    "after a restore that predates the customer, its usage and its replayed events count once",
+    { tags: ["slow"] },
+    async () => {
+      const seller = await openSwitch(23_000);
+      const events = [{ key: "a", units: 400, atMs: seller.nowMs() + MINUTE_MS }];
+      for (const isRestored of [false, true]) {
+        if (isRestored) await seller.restore();
+        await seller.link();
+        await runImport(seller, 23_000);
+        await seller.wait(MINUTE_MS);
+        await seller.api("POST /usage/events", { events });
+        await seller.report();
+      }
+      await seller.use(50);
       await seller.report();
-    }
-    await seller.use(50);
-    await seller.report();
-    expect(await seller.totals()).toEqual([23_000, 23_400, 23_450]);
-  });
+      expect(await seller.totals()).toEqual([23_000, 23_400, 23_450]);
+    },
+  );
 });

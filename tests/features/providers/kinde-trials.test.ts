@@ -2,6 +2,7 @@ import { describe, expect, test } from "vitest";
 import { cycleAt } from "../../../lib/rules/billing/cycle.ts";
 import { DAY_MS, HOUR_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
 import { FREE, PRO } from "../../helpers/inbox.ts";
+import { sampleIfQuick } from "../../helpers/slow.ts";
 import { at, openSeller, type Seller } from "./kinde-seller.ts";
 
 /** Uses 40,000 in the trial, then 5,000 and 7,000 in the next two months, and returns those months' invoices. */
@@ -26,13 +27,15 @@ async function runTrial(seller: Seller, endMs: number, feature = "tokens"): Prom
 describe.each(["trial", "month", "none"])("if Kinde shows a trial's period as %s", (shown) => {
   const env = { KINDE_EMULATOR_TRIAL_PERIOD: shown };
 
-  test.each([
-    [14, "2026-10-05", "tokens", false],
-    [14, "2026-10-05", "clicks", true],
-    [30, "2026-10-05", "images", false],
-    [30, "2026-11-05", "tokens", true],
-    [30, "2026-10-31", "tokens", false],
-  ])("a trial of %i days from %s bills none of its %s", async (trialDays, signUp, feature, isTeam) => {
+  test.each(
+    sampleIfQuick(5, [
+      [14, "2026-10-05", "tokens", false],
+      [14, "2026-10-05", "clicks", true],
+      [30, "2026-10-05", "images", false],
+      [30, "2026-11-05", "tokens", true],
+      [30, "2026-10-31", "tokens", false],
+    ]),
+  )("a trial of %i days from %s bills none of its %s", async (trialDays, signUp, feature, isTeam) => {
     const seller = await openSeller({ trialDays, signUp, isTeam, env });
     await seller.link();
     expect(await runTrial(seller, at(signUp, trialDays * DAY_MS), feature)).toEqual([5000, 7000]);
@@ -41,6 +44,7 @@ describe.each(["trial", "month", "none"])("if Kinde shows a trial's period as %s
 
   test.each(["same_cycle", "new_cycle"])(
     "a trial that starts with an upgrade is free, with %s",
+    { tags: ["slow"] },
     async (reading) => {
       const seller = await openSeller({
         trialDays: 14,
@@ -55,18 +59,22 @@ describe.each(["trial", "month", "none"])("if Kinde shows a trial's period as %s
     },
   );
 
-  test("a seller switches during a trial, whose usage counts toward the trial's limit only", async () => {
-    const seller = await openSeller({ trialDays: 14, env });
-    await seller.reportItself("tokens", 25_000);
-    await seller.jumpTo(at("2026-10-12"));
-    await seller.link();
-    expect(await seller.api("GET /usage")).toMatchObject({ freeUnits: 75_000 });
-    expect(await runTrial(seller, at("2026-10-19"))).toEqual([5000, 7000]);
-    expect(await seller.api("GET /usage")).toMatchObject({
-      cycle: { startMs: at("2026-11-19") },
-      freeUnits: 93_000,
-    });
-  });
+  test(
+    "a seller switches during a trial, whose usage counts toward the trial's limit only",
+    { tags: ["slow"] },
+    async () => {
+      const seller = await openSeller({ trialDays: 14, env });
+      await seller.reportItself("tokens", 25_000);
+      await seller.jumpTo(at("2026-10-12"));
+      await seller.link();
+      expect(await seller.api("GET /usage")).toMatchObject({ freeUnits: 75_000 });
+      expect(await runTrial(seller, at("2026-10-19"))).toEqual([5000, 7000]);
+      expect(await seller.api("GET /usage")).toMatchObject({
+        cycle: { startMs: at("2026-11-19") },
+        freeUnits: 93_000,
+      });
+    },
+  );
 
   test("the trial's statement charges nothing, and the next one has the price", async () => {
     const seller = await openSeller({ trialDays: 14, env });
@@ -104,13 +112,17 @@ describe.each(["trial", "month", "none"])("if Kinde shows a trial's period as %s
   test.each([
     [30, "2027-02-05"],
     [60, "2026-10-05"],
-  ])("a trial of %i days from %s outlasts a cycle, and is still free", async (trialDays, signUp) => {
-    const seller = await openSeller({ trialDays, signUp, env });
-    await seller.link();
-    expect(await runTrial(seller, at(signUp, trialDays * DAY_MS))).toEqual([5000, 7000]);
-    // Without the trial's dates, its second cycle cannot be told from a late renewal, so an operator decides.
-    expect(await seller.openReviews()).toEqual(shown === "trial" ? [] : ["late_usage"]);
-  });
+  ])(
+    "a trial of %i days from %s outlasts a cycle, and is still free",
+    { tags: ["slow"] },
+    async (trialDays, signUp) => {
+      const seller = await openSeller({ trialDays, signUp, env });
+      await seller.link();
+      expect(await runTrial(seller, at(signUp, trialDays * DAY_MS))).toEqual([5000, 7000]);
+      // Without the trial's dates, its second cycle cannot be told from a late renewal, so an operator decides.
+      expect(await seller.openReviews()).toEqual(shown === "trial" ? [] : ["late_usage"]);
+    },
+  );
 });
 
 test("a trial's usage that a plan change left unreported cannot be carried over to a paid meter", async () => {
@@ -152,27 +164,31 @@ test.each(["2026-10-25", "2026-11-10", "2027-01-10"])(
 test.each([
   [0, 1],
   [5000, 5000],
-])("a hidden trial's total that is sent late is replaced, if %i follow, by %i", async (units, invoiced) => {
-  const seller = await openSeller({ trialDays: 14, env: { KINDE_EMULATOR_TRIAL_PERIOD: "month" } });
-  await seller.link();
-  await seller.jumpTo(at("2026-10-19", -10 * MINUTE_MS));
-  await seller.use(40_000);
-  await seller.report();
-  await seller.control("/control/faults", {
-    fault: "status_500",
-    endpoint: "GET /api/v1/billing/agreements",
-  });
-  await seller.jumpTo(at("2026-10-19", 2 * MINUTE_MS));
-  if (units > 0) await seller.use(units);
-  await seller.reconcile();
-  expect(await seller.totals()).toEqual([40_000, 40_000 + units]);
-  await seller.endFaults();
-  await seller.checkDrift();
-  await seller.report();
-  await seller.report();
-  expect(await seller.reconcile()).toMatchObject({ status: "good" });
-  expect([(await seller.totals()).at(-1), await seller.openReviews()]).toEqual([invoiced, []]);
-});
+])(
+  "a hidden trial's total that is sent late is replaced, if %i follow, by %i",
+  { tags: ["slow"] },
+  async (units, invoiced) => {
+    const seller = await openSeller({ trialDays: 14, env: { KINDE_EMULATOR_TRIAL_PERIOD: "month" } });
+    await seller.link();
+    await seller.jumpTo(at("2026-10-19", -10 * MINUTE_MS));
+    await seller.use(40_000);
+    await seller.report();
+    await seller.control("/control/faults", {
+      fault: "status_500",
+      endpoint: "GET /api/v1/billing/agreements",
+    });
+    await seller.jumpTo(at("2026-10-19", 2 * MINUTE_MS));
+    if (units > 0) await seller.use(units);
+    await seller.reconcile();
+    expect(await seller.totals()).toEqual([40_000, 40_000 + units]);
+    await seller.endFaults();
+    await seller.checkDrift();
+    await seller.report();
+    await seller.report();
+    expect(await seller.reconcile()).toMatchObject({ status: "good" });
+    expect([(await seller.totals()).at(-1), await seller.openReviews()]).toEqual([invoiced, []]);
+  },
+);
 
 test("a stale list does not move the cycles to a trial that a plan change has ended", async () => {
   const seller = await openSeller({ trialDays: 14, env: { KINDE_EMULATOR_TRIAL_PERIOD: "none" } });

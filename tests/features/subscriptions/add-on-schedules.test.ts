@@ -2,6 +2,7 @@ import { expect, test } from "vitest";
 import { updateSubscription } from "../../../lib/emulators/stripe/subscriptions.ts";
 import { DAY_MS, HOUR_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
 import { type AddOnSubscriber, openAddOnSubscriber } from "./add-on-subscriber.ts";
+import { sampleIfQuick } from "../../helpers/slow.ts";
 
 /* Each subscriber starts with 4 seats at $10, SSO at $300 and 5 domains at $2, which renew at $350. */
 
@@ -45,54 +46,56 @@ const STEPS = {
   },
 } satisfies Record<string, (s: AddOnSubscriber) => Promise<unknown>>;
 
-test.each<[(keyof typeof STEPS)[], string, object | undefined, number]>([
-  [["remove SSO"], "team", DOMAINS, 50],
-  [["remove SSO", "keep SSO"], "team", ALL, 350],
-  [["remove SSO", "resume"], "team", DOMAINS, 50],
-  [["remove SSO", "add a domain"], "team", { ...ALL, domain: 6 }, 352],
-  [["remove SSO", "downgrade"], "pro", DOMAINS, 30],
-  [["remove SSO", "downgrade", "resume"], "team", DOMAINS, 50],
-  [["downgrade"], "pro", ALL, 330],
-  [["downgrade", "downgrade without SSO"], "pro", DOMAINS, 30],
-  [["downgrade", "remove SSO"], "pro", DOMAINS, 30],
-  [["downgrade", "remove SSO and a seat"], "team", DOMAINS, 40],
-  [["add a domain", "downgrade", "correct the domain"], "team", ALL, 350],
-  [["drop the fee", "cancel", "remove SSO", "resume"], "team", DOMAINS, 50],
-  [["downgrade", "cancel", "remove SSO", "resume"], "pro", DOMAINS, 30],
-  [["remove a seat", "cancel", "remove SSO", "resume"], "team", DOMAINS, 40],
-  [["remove SSO", "cancel", "keep SSO"], "team", ALL, 350],
-  [["drop the fee", "resume"], "team", ALL, 350],
-  [["remove SSO", "remove a seat"], "team", DOMAINS, 40],
-  [["remove a seat", "remove SSO"], "team", DOMAINS, 40],
-  [["remove SSO", "add a seat"], "team", DOMAINS, 60],
-  [["add a seat", "remove SSO", "correct the seat"], "team", DOMAINS, 50],
-  [["remove SSO", "upgrade"], "big", DOMAINS, 409],
-  [["remove SSO", "decline", "upgrade", "pay"], "big", DOMAINS, 409],
-  [["remove SSO", "decline", "upgrade", "let it expire"], "team", DOMAINS, 50],
-  [["remove SSO", "decline", "upgrade", "add a seat", "pay"], "team", DOMAINS, 60],
-  [["move prices", "remove SSO"], "team", DOMAINS, 58],
-  [["remove SSO", "move prices"], "team", DOMAINS, 58],
-  [["remove SSO", "move prices", "move prices", "keep SSO"], "team", ALL, 358],
-  [["move prices", "remove SSO", "add a seat"], "team", DOMAINS, 70],
-  [["move prices", "add a domain"], "team", { ...ALL, domain: 6 }, 360],
-  [["downgrade without SSO", "reprice the next plan"], "pro", DOMAINS, 35],
-  [["remove SSO", "decline", "upgrade", "cancel", "resume", "let it expire"], "team", DOMAINS, 50],
-  [["remove SSO", "cancel"], "free", undefined, 0],
-  [["remove SSO", "cancel", "resume"], "team", DOMAINS, 50],
-  [["remove SSO", "cancel", "resume in Stripe"], "team", DOMAINS, 50],
-  [["remove SSO", "cancel", "upgrade"], "big", DOMAINS, 409],
-  [["remove SSO", "cancel", "remove a seat", "resume"], "team", DOMAINS, 40],
-  [["cancel", "remove SSO"], "free", undefined, 0],
-  [["cancel", "remove SSO", "resume"], "team", DOMAINS, 50],
-  [["downgrade without SSO", "cancel", "resume"], "pro", DOMAINS, 30],
-  [["move prices", "remove SSO", "cancel", "resume"], "team", DOMAINS, 58],
-  [["go yearly"], "yearly", { "domain-yearly": 3 }, 2050],
-  [["go yearly", "repeat the yearly plan"], "yearly", { "domain-yearly": 3 }, 2050],
-  [["go yearly", "reprice the next plan"], "yearly", { "domain-yearly": 3 }, 2060],
-  [["go yearly", "cancel", "resume"], "yearly", { "domain-yearly": 3 }, 2050],
-  [["go yearly", "resume"], "team", ALL, 350],
-  [["go yearly", "cancel", "add a seat"], "team", ALL, 360],
-])("%j renews on %s with %j for $%d", async (steps, plan, addOns, total) => {
+test.each(
+  sampleIfQuick<[(keyof typeof STEPS)[], string, object | undefined, number]>(6, [
+    [["remove SSO"], "team", DOMAINS, 50],
+    [["remove SSO", "keep SSO"], "team", ALL, 350],
+    [["remove SSO", "resume"], "team", DOMAINS, 50],
+    [["remove SSO", "add a domain"], "team", { ...ALL, domain: 6 }, 352],
+    [["remove SSO", "downgrade"], "pro", DOMAINS, 30],
+    [["remove SSO", "downgrade", "resume"], "team", DOMAINS, 50],
+    [["downgrade"], "pro", ALL, 330],
+    [["downgrade", "downgrade without SSO"], "pro", DOMAINS, 30],
+    [["downgrade", "remove SSO"], "pro", DOMAINS, 30],
+    [["downgrade", "remove SSO and a seat"], "team", DOMAINS, 40],
+    [["add a domain", "downgrade", "correct the domain"], "team", ALL, 350],
+    [["drop the fee", "cancel", "remove SSO", "resume"], "team", DOMAINS, 50],
+    [["downgrade", "cancel", "remove SSO", "resume"], "pro", DOMAINS, 30],
+    [["remove a seat", "cancel", "remove SSO", "resume"], "team", DOMAINS, 40],
+    [["remove SSO", "cancel", "keep SSO"], "team", ALL, 350],
+    [["drop the fee", "resume"], "team", ALL, 350],
+    [["remove SSO", "remove a seat"], "team", DOMAINS, 40],
+    [["remove a seat", "remove SSO"], "team", DOMAINS, 40],
+    [["remove SSO", "add a seat"], "team", DOMAINS, 60],
+    [["add a seat", "remove SSO", "correct the seat"], "team", DOMAINS, 50],
+    [["remove SSO", "upgrade"], "big", DOMAINS, 409],
+    [["remove SSO", "decline", "upgrade", "pay"], "big", DOMAINS, 409],
+    [["remove SSO", "decline", "upgrade", "let it expire"], "team", DOMAINS, 50],
+    [["remove SSO", "decline", "upgrade", "add a seat", "pay"], "team", DOMAINS, 60],
+    [["move prices", "remove SSO"], "team", DOMAINS, 58],
+    [["remove SSO", "move prices"], "team", DOMAINS, 58],
+    [["remove SSO", "move prices", "move prices", "keep SSO"], "team", ALL, 358],
+    [["move prices", "remove SSO", "add a seat"], "team", DOMAINS, 70],
+    [["move prices", "add a domain"], "team", { ...ALL, domain: 6 }, 360],
+    [["downgrade without SSO", "reprice the next plan"], "pro", DOMAINS, 35],
+    [["remove SSO", "decline", "upgrade", "cancel", "resume", "let it expire"], "team", DOMAINS, 50],
+    [["remove SSO", "cancel"], "free", undefined, 0],
+    [["remove SSO", "cancel", "resume"], "team", DOMAINS, 50],
+    [["remove SSO", "cancel", "resume in Stripe"], "team", DOMAINS, 50],
+    [["remove SSO", "cancel", "upgrade"], "big", DOMAINS, 409],
+    [["remove SSO", "cancel", "remove a seat", "resume"], "team", DOMAINS, 40],
+    [["cancel", "remove SSO"], "free", undefined, 0],
+    [["cancel", "remove SSO", "resume"], "team", DOMAINS, 50],
+    [["downgrade without SSO", "cancel", "resume"], "pro", DOMAINS, 30],
+    [["move prices", "remove SSO", "cancel", "resume"], "team", DOMAINS, 58],
+    [["go yearly"], "yearly", { "domain-yearly": 3 }, 2050],
+    [["go yearly", "repeat the yearly plan"], "yearly", { "domain-yearly": 3 }, 2050],
+    [["go yearly", "reprice the next plan"], "yearly", { "domain-yearly": 3 }, 2060],
+    [["go yearly", "cancel", "resume"], "yearly", { "domain-yearly": 3 }, 2050],
+    [["go yearly", "resume"], "team", ALL, 350],
+    [["go yearly", "cancel", "add a seat"], "team", ALL, 360],
+  ]),
+)("%j renews on %s with %j for $%d", async (steps, plan, addOns, total) => {
   const s = await openAddOnSubscriber(SALE);
   await s.toDay(15);
   for (const step of steps) {
@@ -113,17 +116,21 @@ test("an upgrade does not bring back an add-on that only the schedule still has"
   expect(await s.acme.get()).toMatchObject({ nextPlan: null });
 });
 
-test("a yearly plan with add-ons moves to a monthly one with others when its year ends", async () => {
-  const s = await openAddOnSubscriber({ plan: "yearly", addOns: { "sso-yearly": 1 } });
-  await s.toDay(100);
-  expect((await s.change({ plan: "base", addOns: { premium: 2 } })).quote).toMatchObject({
-    previousYearlyAmount: "4990",
-    monthlyAmount: "277",
-    estimatedCharge: "0.00",
-    startsAt: "2027-11-01T00:00:00.000Z",
-  });
-  expect([await s.renew(), s.invoiced(), await s.includedUnits()]).toEqual([277, [4990, 277], 8800]);
-});
+test(
+  "a yearly plan with add-ons moves to a monthly one with others when its year ends",
+  { tags: ["slow"] },
+  async () => {
+    const s = await openAddOnSubscriber({ plan: "yearly", addOns: { "sso-yearly": 1 } });
+    await s.toDay(100);
+    expect((await s.change({ plan: "base", addOns: { premium: 2 } })).quote).toMatchObject({
+      previousYearlyAmount: "4990",
+      monthlyAmount: "277",
+      estimatedCharge: "0.00",
+      startsAt: "2027-11-01T00:00:00.000Z",
+    });
+    expect([await s.renew(), s.invoiced(), await s.includedUnits()]).toEqual([277, [4990, 277], 8800]);
+  },
+);
 
 test("a quote says whether the change replaces what is scheduled", async () => {
   const s = await openAddOnSubscriber(SALE);

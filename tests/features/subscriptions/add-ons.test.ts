@@ -105,6 +105,7 @@ test.each<[string, object, object[], { invoiced: number[]; total: string; units:
 
 test.each([false, true])(
   "a yearly add-on is charged to the year's end, and corrected months later (its item starts with the year: %s)",
+  { tags: ["slow"] },
   async (addedItemStartsWithPeriod) => {
     const s = await openAddOnSubscriber({ plan: "yearly" });
     Object.assign(s.stripe.readings, { addedItemStartsWithPeriod });
@@ -160,7 +161,7 @@ test("attach sells, adds, removes and restores add-ons, and each request can be 
   ]);
 });
 
-test("a subscriber keeps an add-on's price until the add-on has ended", async () => {
+test("a subscriber keeps an add-on's price until the add-on has ended", { tags: ["slow"] }, async () => {
   const s = await openAddOnSubscriber(premium(1));
   await s.reprice("premium", { amount: "50" });
   await s.toDay(15);
@@ -333,30 +334,34 @@ test("Checkout keeps the add-ons that were billed on statements, so it gives the
   expect([(await acme.get()).addOns, shop.stripe.invoices[0]!.total]).toEqual([SSO.addOns, 49_900]);
 });
 
-test("the hosted page and recurring revenue have the subscriber's own add-on fees, and an upgrade there keeps a removal", async () => {
-  const s = await openAddOnSubscriber({ addOns: { sso: 1, premium: 2 } });
-  const { sell, overview } = dashboardHelpers(s.backend);
-  await sell({ plans: ["big", "yearly"], packs: [] });
-  await s.reprice("premium", { amount: "50" });
-  const link = await s.service("POST /customers/acme/portal-sessions", {
-    allowPurchases: true,
-    allowBilling: true,
-  });
-  const page = s.client(new URL(link.url).hash.slice(1));
-  expect(JSON.stringify(await page("GET /portal/usage"))).toContain('"amount":"577.00"');
-  expect((await page("GET /portal/usage")).addOns).toMatchObject([
-    { name: "Premium seat", count: 2, fee: { amount: "39", months: 1 } },
-    { name: "SSO", count: 1, fee: { amount: "300", months: 1 } },
-  ]);
-  expect(revenueByPlan(await overview())).toMatchObject([{ planKey: "base", monthly: { USD: "577" } }]);
-  await s.change(premium(2));
-  const { plans } = await page("GET /portal/offers");
-  expect(plans).toMatchObject([{ plan: { key: "big" }, estimatedCharge: "200.00" }]);
-  expect(await page("POST /portal/purchases", { offerId: plans[0].id, key: "k" })).toMatchObject({
-    outcome: "changed",
-  });
-  expect(await s.renew()).toBe(477);
-});
+test(
+  "the hosted page and recurring revenue have the subscriber's own add-on fees, and an upgrade there keeps a removal",
+  { tags: ["slow"] },
+  async () => {
+    const s = await openAddOnSubscriber({ addOns: { sso: 1, premium: 2 } });
+    const { sell, overview } = dashboardHelpers(s.backend);
+    await sell({ plans: ["big", "yearly"], packs: [] });
+    await s.reprice("premium", { amount: "50" });
+    const link = await s.service("POST /customers/acme/portal-sessions", {
+      allowPurchases: true,
+      allowBilling: true,
+    });
+    const page = s.client(new URL(link.url).hash.slice(1));
+    expect(JSON.stringify(await page("GET /portal/usage"))).toContain('"amount":"577.00"');
+    expect((await page("GET /portal/usage")).addOns).toMatchObject([
+      { name: "Premium seat", count: 2, fee: { amount: "39", months: 1 } },
+      { name: "SSO", count: 1, fee: { amount: "300", months: 1 } },
+    ]);
+    expect(revenueByPlan(await overview())).toMatchObject([{ planKey: "base", monthly: { USD: "577" } }]);
+    await s.change(premium(2));
+    const { plans } = await page("GET /portal/offers");
+    expect(plans).toMatchObject([{ plan: { key: "big" }, estimatedCharge: "200.00" }]);
+    expect(await page("POST /portal/purchases", { offerId: plans[0].id, key: "k" })).toMatchObject({
+      outcome: "changed",
+    });
+    expect(await s.renew()).toBe(477);
+  },
+);
 
 test("a later add-on does not hide that the year's first debit has failed", async () => {
   const shop = await openAddOnShop();

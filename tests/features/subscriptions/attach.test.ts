@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { type Buyer, openStripeShop, PLANS } from "../../helpers/stripe-shop.ts";
+import { sampleIfQuick } from "../../helpers/slow.ts";
 
 const sessionOf = ({ url }: { url: string }) => url.split("/").at(-1)!;
 
@@ -23,53 +24,55 @@ const withStatus =
 // Team costs $10 a seat, Pro $20 and Max $80.
 const CHOICES = [{ plan: "free" }, { plan: "team" }, { plan: "pro" }, { plan: "max" }, { pack: "small" }];
 
-test.for<[string, Prepare, string]>([
-  ["no plan", (buyer) => buyer.put({ plan: null }), "changed checkout checkout checkout checkout"],
-  ["the free plan", (buyer) => buyer.get(), "unchanged checkout checkout checkout checkout"],
-  [
-    "an own limit",
-    (buyer) => buyer.put({ limits: { tokens: 5 } }),
-    "unchanged custom_terms custom_terms custom_terms checkout",
-  ],
-  ["a pause", (buyer) => buyer.put({ jobsPerMinute: 0 }), "unchanged paused paused paused paused"],
-  [
-    "Pro by contract",
-    (buyer) => buyer.put({ plan: "pro" }),
-    "custom_terms custom_terms unchanged custom_terms checkout",
-  ],
-  ["Pro", (buyer) => buyer.subscribe("pro"), "scheduled scheduled unchanged changed checkout"],
-  [
-    "three seats",
-    (buyer) => buyer.subscribe("team", { seats: 3 }),
-    "scheduled unchanged scheduled changed checkout",
-  ],
-  [
-    "a trial",
-    (buyer) => buyer.subscribe("pro", { trialDays: 7 }),
-    "scheduled on_trial unchanged on_trial checkout",
-  ],
-  [
-    "a cancellation",
-    (buyer) => buyer.subscribe("pro").then(buyer.cancel),
-    "scheduled scheduled changed change_scheduled checkout",
-  ],
-  [
-    "a downgrade",
-    (buyer) => buyer.subscribe("pro").then(() => buyer.change({ plan: "team" })),
-    "scheduled scheduled changed change_scheduled checkout",
-  ],
-  [
-    "a declined card",
-    async (buyer, { stripe }) => stripe.declining.add((await buyer.subscribe("pro")).customer),
-    "scheduled scheduled unchanged payment_required checkout",
-  ],
-  ["a debt", withStatus("past_due"), "scheduled scheduled unchanged payment_overdue payment_overdue"],
-  [
-    "an unpaid subscription",
-    withStatus("unpaid"),
-    "unchanged payment_overdue payment_overdue payment_overdue checkout",
-  ],
-])("with %s, every choice does what its offer says, once", async ([, prepare, expected]) => {
+test.for(
+  sampleIfQuick<[string, Prepare, string]>(4, [
+    ["no plan", (buyer) => buyer.put({ plan: null }), "changed checkout checkout checkout checkout"],
+    ["the free plan", (buyer) => buyer.get(), "unchanged checkout checkout checkout checkout"],
+    [
+      "an own limit",
+      (buyer) => buyer.put({ limits: { tokens: 5 } }),
+      "unchanged custom_terms custom_terms custom_terms checkout",
+    ],
+    ["a pause", (buyer) => buyer.put({ jobsPerMinute: 0 }), "unchanged paused paused paused paused"],
+    [
+      "Pro by contract",
+      (buyer) => buyer.put({ plan: "pro" }),
+      "custom_terms custom_terms unchanged custom_terms checkout",
+    ],
+    ["Pro", (buyer) => buyer.subscribe("pro"), "scheduled scheduled unchanged changed checkout"],
+    [
+      "three seats",
+      (buyer) => buyer.subscribe("team", { seats: 3 }),
+      "scheduled unchanged scheduled changed checkout",
+    ],
+    [
+      "a trial",
+      (buyer) => buyer.subscribe("pro", { trialDays: 7 }),
+      "scheduled on_trial unchanged on_trial checkout",
+    ],
+    [
+      "a cancellation",
+      (buyer) => buyer.subscribe("pro").then(buyer.cancel),
+      "scheduled scheduled changed change_scheduled checkout",
+    ],
+    [
+      "a downgrade",
+      (buyer) => buyer.subscribe("pro").then(() => buyer.change({ plan: "team" })),
+      "scheduled scheduled changed change_scheduled checkout",
+    ],
+    [
+      "a declined card",
+      async (buyer, { stripe }) => stripe.declining.add((await buyer.subscribe("pro")).customer),
+      "scheduled scheduled unchanged payment_required checkout",
+    ],
+    ["a debt", withStatus("past_due"), "scheduled scheduled unchanged payment_overdue payment_overdue"],
+    [
+      "an unpaid subscription",
+      withStatus("unpaid"),
+      "unchanged payment_overdue payment_overdue payment_overdue checkout",
+    ],
+  ]),
+)("with %s, every choice does what its offer says, once", async ([, prepare, expected]) => {
   const shop = await openStripeShop();
   const outcomes = [];
   for (const [index, choice] of CHOICES.entries()) {

@@ -381,28 +381,32 @@ describe("the invoice", () => {
     expect(await s.reviews()).toMatchObject([{ kind: "stripe_top_up_failed" }]);
   });
 
-  test("counts as neither usage nor debt for a subscriber, and an overdue subscriber gets no top-up", async () => {
-    const s = await openSubscriber();
-    await s.acme.agree();
-    await s.deliver();
-    const topUps = () => s.stripe.invoices.filter(({ metadata }) => metadata["holdfast_top_up"]);
-    await s.use(1450);
-    await s.tick(0);
-    s.decline();
-    await s.use(800);
-    await s.tick(0);
-    await s.days(3);
-    expect([topUps().map(({ status }) => status), await s.isBlocked()]).toEqual([["paid", "open"], false]);
-    s.stripe.declining.clear();
-    expect([await s.renew(), await s.kinds()]).toMatchObject([matchingInvoiceFields("2.50"), []]);
+  test(
+    "counts as neither usage nor debt for a subscriber, and an overdue subscriber gets no top-up",
+    { tags: ["slow"] },
+    async () => {
+      const s = await openSubscriber();
+      await s.acme.agree();
+      await s.deliver();
+      const topUps = () => s.stripe.invoices.filter(({ metadata }) => metadata["holdfast_top_up"]);
+      await s.use(1450);
+      await s.tick(0);
+      s.decline();
+      await s.use(800);
+      await s.tick(0);
+      await s.days(3);
+      expect([topUps().map(({ status }) => status), await s.isBlocked()]).toEqual([["paid", "open"], false]);
+      s.stripe.declining.clear();
+      expect([await s.renew(), await s.kinds()]).toMatchObject([matchingInvoiceFields("2.50"), []]);
 
-    s.stripe.pay(topUps()[1]!);
-    s.decline();
-    await s.renew();
-    await s.use(1450);
-    await s.tick(0);
-    expect([await s.isBlocked(), topUps().length]).toEqual([true, 2]);
-  });
+      s.stripe.pay(topUps()[1]!);
+      s.decline();
+      await s.renew();
+      await s.use(1450);
+      await s.tick(0);
+      expect([await s.isBlocked(), topUps().length]).toEqual([true, 2]);
+    },
+  );
 });
 
 describe("a failed payment", () => {

@@ -50,6 +50,7 @@ test.each([
 
 test.each(["/meter_events", "/subscriptions/"])(
   "an upgrade gives its plan while %s fails, and is finished later",
+  { tags: ["slow"] },
   async (failing) => {
     const { stripe, subscription, acme, decline, days, tick, use, kinds, renew, prices } =
       await openSubscriber();

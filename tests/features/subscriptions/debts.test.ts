@@ -217,15 +217,19 @@ test("an unpaid subscription that is paid within its period resumes without a re
   expect([(await shop.acme.get()).plan, await shop.blocked()]).toEqual(["team", []]);
 });
 
-test("an accepted review of an unpaid subscription does not return with its next draft", async () => {
-  const shop = await openUnpaid(1);
-  await pay(shop);
-  await shop.deliver();
-  const [{ id }] = await shop.blocked();
-  await shop.ok(shop.operator(`POST /ops/reviews/${id}/decide`, { decision: "accept", note: "Left" }));
-  await shop.days(31);
-  expect(await shop.blocked()).toEqual([]);
-});
+test(
+  "an accepted review of an unpaid subscription does not return with its next draft",
+  { tags: ["slow"] },
+  async () => {
+    const shop = await openUnpaid(1);
+    await pay(shop);
+    await shop.deliver();
+    const [{ id }] = await shop.blocked();
+    await shop.ok(shop.operator(`POST /ops/reviews/${id}/decide`, { decision: "accept", note: "Left" }));
+    await shop.days(31);
+    expect(await shop.blocked()).toEqual([]);
+  },
+);
 
 test("a renewal that waits for 3-D Secure is a debt, although Stripe has counted no attempt", async () => {
   const shop = await openSubscriber();

@@ -100,7 +100,7 @@ test.each<[string, (s: Subscriber) => Promise<unknown>, object, number[]]>([
   expect([s.subscription.status, paid(s)]).toEqual(["canceled", amounts]);
 });
 
-test("a trial ends without a charge or an unused fee", async () => {
+test("a trial ends without a charge or an unused fee", { tags: ["slow"] }, async () => {
   const s = await openSubscriber("pro", { trialDays: 7 });
   await s.use(500);
   expect((await confirm(s)).quote).toMatchObject({ unbilledUsage: "0.00", unusedFee: "0.00" });

@@ -28,35 +28,39 @@ test.each<[string, (s: Subscriber) => Promise<unknown>]>([
   expect([await standing(s), await s.kinds()]).toEqual([["free", "unlinked"], []]);
 });
 
-test("a test subscriber's debt, usage and reviews do not reach live mode, where it subscribes again", async () => {
-  const s = await openSubscriber();
-  await s.use(6000);
-  const atMs = s.backend.nowMs();
-  s.decline();
-  await s.renew();
-  await s.use(1000, { atMs });
-  await s.use(3000);
-  await s.acme.use(2000);
-  const { cycle } = await s.acme.statement();
-  expect([await s.isBlocked(), await s.kinds()]).toEqual([true, ["late_usage"]]);
+test(
+  "a test subscriber's debt, usage and reviews do not reach live mode, where it subscribes again",
+  { tags: ["slow"] },
+  async () => {
+    const s = await openSubscriber();
+    await s.use(6000);
+    const atMs = s.backend.nowMs();
+    s.decline();
+    await s.renew();
+    await s.use(1000, { atMs });
+    await s.use(3000);
+    await s.acme.use(2000);
+    const { cycle } = await s.acme.statement();
+    expect([await s.isBlocked(), await s.kinds()]).toEqual([true, ["late_usage"]]);
 
-  s.switchMode();
-  await s.report();
-  await sync(s);
-  expect([await s.isBlocked(), await s.kinds()]).toEqual([false, []]);
-  const { customer } = await s.acme.subscribe("pro");
-  await s.deliver();
-  await s.days(1);
-  await s.use(1500);
-  expect(await s.renew()).toMatchObject(matchingInvoiceFields("5.00"));
-  for (let day = 0; day < 5; day++) await s.days(1).then(s.report);
-  expect(s.stripe.total(customer)).toBe(500);
-  expect(s.stripe.invoices.map(({ total }) => total)).toEqual([2000, 2500]);
-  expect([await s.kinds(), (await s.acme.statement(cycle.name)).invoicing]).toEqual([[], undefined]);
-  const { invoices } = await s.service("GET /customers/acme/invoices");
-  expect(invoices).toHaveLength(2);
-  expect((await s.events()).filter(({ status }: { status: string }) => status === "dead")).toEqual([]);
-});
+    s.switchMode();
+    await s.report();
+    await sync(s);
+    expect([await s.isBlocked(), await s.kinds()]).toEqual([false, []]);
+    const { customer } = await s.acme.subscribe("pro");
+    await s.deliver();
+    await s.days(1);
+    await s.use(1500);
+    expect(await s.renew()).toMatchObject(matchingInvoiceFields("5.00"));
+    for (let day = 0; day < 5; day++) await s.days(1).then(s.report);
+    expect(s.stripe.total(customer)).toBe(500);
+    expect(s.stripe.invoices.map(({ total }) => total)).toEqual([2000, 2500]);
+    expect([await s.kinds(), (await s.acme.statement(cycle.name)).invoicing]).toEqual([[], undefined]);
+    const { invoices } = await s.service("GET /customers/acme/invoices");
+    expect(invoices).toHaveLength(2);
+    expect((await s.events()).filter(({ status }: { status: string }) => status === "dead")).toEqual([]);
+  },
+);
 
 test("a test trial does not use up the live one, and a test adjustment is not sent", async () => {
   const s = await openSubscriber("pro", { trialDays: 7 });
@@ -115,30 +119,34 @@ test("a live customer that was linked under the test key stays linked", async ()
   expect(await standing({ acme })).toEqual(["free", "linked"]);
 });
 
-test("going live revokes test packs and top-ups, but no gift and no live purchase", async () => {
-  const shop = await openStripeShop();
-  const acme = await shop.signUp();
-  const balance = async () => (await acme.own("GET /usage")).prepaidUnits;
-  await acme.agree();
-  await shop.deliver();
-  await acme.use(550);
-  await acme.buy();
-  await shop.ok(shop.service("PUT /customers/acme/grants/gift", { units: 7 }));
-  // Version 0.3 stored a pack without its price.
-  await shop.ok(shop.service("PUT /customers/acme/grants/cs_test_old", { units: 20 }));
-  await shop.deliver();
-  const balances = [await balance()];
-  // The second round buys in test mode again, under a new link, after a live purchase.
-  for (let round = 0; round < 2; round++) {
-    shop.switchMode();
-    await sync(shop);
-    balances.push(await balance());
-    await acme.buy();
+test(
+  "going live revokes test packs and top-ups, but no gift and no live purchase",
+  { tags: ["slow"] },
+  async () => {
+    const shop = await openStripeShop();
+    const acme = await shop.signUp();
+    const balance = async () => (await acme.own("GET /usage")).prepaidUnits;
+    await acme.agree();
     await shop.deliver();
-    await shop.ok(acme.put({ stripeCustomerId: null }));
-    shop.switchMode();
+    await acme.use(550);
     await acme.buy();
+    await shop.ok(shop.service("PUT /customers/acme/grants/gift", { units: 7 }));
+    // Version 0.3 stored a pack without its price.
+    await shop.ok(shop.service("PUT /customers/acme/grants/cs_test_old", { units: 20 }));
     await shop.deliver();
-  }
-  expect(balances).toEqual([1077, 7, 507]);
-});
+    const balances = [await balance()];
+    // The second round buys in test mode again, under a new link, after a live purchase.
+    for (let round = 0; round < 2; round++) {
+      shop.switchMode();
+      await sync(shop);
+      balances.push(await balance());
+      await acme.buy();
+      await shop.deliver();
+      await shop.ok(acme.put({ stripeCustomerId: null }));
+      shop.switchMode();
+      await acme.buy();
+      await shop.deliver();
+    }
+    expect(balances).toEqual([1077, 7, 507]);
+  },
+);

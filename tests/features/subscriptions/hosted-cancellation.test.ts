@@ -36,27 +36,31 @@ test.each([null, "lost", "503"] as const)(
   },
 );
 
-test("a stranger costs Stripe a bounded number of requests a day, and cannot block a cancellation", async () => {
-  const { page, link, tick, deliver, days, requests, backend, ok } = await open();
-  await dashboardHelpers(backend).sell({ plans: [], packs: ["small"] });
-  const [before, statuses] = [requests(), [] as number[]];
-  for (let round = 0; round < 5; round += 1) {
-    for (const line of [CANCEL, RESUME]) statuses.push((await (await link())(line)).status);
-    await deliver();
-    await tick(MINUTE_MS);
-  }
-  expect(statuses).toEqual([200, 200, 200, 200, 200, 200, 200, 429, 200, 429]);
-  expect(requests() - before).toBeLessThan(100);
-  // A purchase rewrites the row that holds the count.
-  await ok(
-    page("POST /portal/purchases", { offerId: (await page("GET /portal/offers")).packs[0].id, key: "a" }),
-  );
-  const spent = requests();
-  expect([await page(CANCEL), await page(RESUME)]).toMatchObject([{ status: 200 }, { status: 429 }]);
-  expect(requests()).toBe(spent);
-  await days(1);
-  expect(await (await link())(RESUME)).toMatchObject({ status: 200, cancelAtMs: null });
-});
+test(
+  "a stranger costs Stripe a bounded number of requests a day, and cannot block a cancellation",
+  { tags: ["slow"] },
+  async () => {
+    const { page, link, tick, deliver, days, requests, backend, ok } = await open();
+    await dashboardHelpers(backend).sell({ plans: [], packs: ["small"] });
+    const [before, statuses] = [requests(), [] as number[]];
+    for (let round = 0; round < 5; round += 1) {
+      for (const line of [CANCEL, RESUME]) statuses.push((await (await link())(line)).status);
+      await deliver();
+      await tick(MINUTE_MS);
+    }
+    expect(statuses).toEqual([200, 200, 200, 200, 200, 200, 200, 429, 200, 429]);
+    expect(requests() - before).toBeLessThan(100);
+    // A purchase rewrites the row that holds the count.
+    await ok(
+      page("POST /portal/purchases", { offerId: (await page("GET /portal/offers")).packs[0].id, key: "a" }),
+    );
+    const spent = requests();
+    expect([await page(CANCEL), await page(RESUME)]).toMatchObject([{ status: 200 }, { status: 429 }]);
+    expect(requests()).toBe(spent);
+    await days(1);
+    expect(await (await link())(RESUME)).toMatchObject({ status: 200, cancelAtMs: null });
+  },
+);
 
 test("a schedule that the seller made in Stripe is kept, and refused attempts count", async () => {
   const s = await open();

@@ -174,18 +174,22 @@ test("an upgrade is refused if the subscription's fee was lowered after its esti
   expect([await buy(shown.id), upgrades()]).toMatchObject([{ status: 409 }, 0]);
 });
 
-test("no upgrade is estimated from a cycle that is not the subscription's period", async () => {
-  const { offers, tick, deliver, stripe, subscription, backend } = await open("pro");
-  const offered = [];
-  // A month can have only a limited number of billing cycles. The last few changes of the billing date therefore start
-  // no new cycle.
-  for (let count = 0; count < 9; count += 1) {
-    await tick(MINUTE_MS);
-    await deliver([stripe.update(subscription, { billing_cycle_anchor: backend.nowMs() / 1000 })]);
-    offered.push(Object.keys(await offers()));
-  }
-  expect([offered[0], offered[8]]).toEqual([["max", "small"], ["small"]]);
-});
+test(
+  "no upgrade is estimated from a cycle that is not the subscription's period",
+  { tags: ["slow"] },
+  async () => {
+    const { offers, tick, deliver, stripe, subscription, backend } = await open("pro");
+    const offered = [];
+    // A month can have only a limited number of billing cycles. The last few changes of the billing date therefore start
+    // no new cycle.
+    for (let count = 0; count < 9; count += 1) {
+      await tick(MINUTE_MS);
+      await deliver([stripe.update(subscription, { billing_cycle_anchor: backend.nowMs() / 1000 })]);
+      offered.push(Object.keys(await offers()));
+    }
+    expect([offered[0], offered[8]]).toEqual([["max", "small"], ["small"]]);
+  },
+);
 
 test("deleting a customer erases the address of its last payment", async () => {
   const { ids, buy, service, backend } = await open();

@@ -24,6 +24,7 @@ test.each<[string, (s: Subscriber) => Promise<unknown>, (s: Subscriber) => Promi
   ["a top-up", failTopUp, async (s) => (await s.acme.get()).autoTopUp.paymentUrl],
 ])(
   "the link to pay %s still opens after months, and no expired link is listed",
+  { tags: ["slow"] },
   async (_title, fail, urlOf) => {
     const s = await openSubscriber();
     await fail(s);

@@ -22,34 +22,38 @@ const ROUTES: [permission: string, call: (s: Subscriber) => Promise<{ detail: st
   ["invoices_read", correct],
 ];
 
-test("every route that calls Stripe reports a missing permission or an invalid key as not worth a retry", async () => {
-  const s = await openSubscriber();
-  await s.use(1000);
-  const atMs = s.backend.nowMs();
-  await s.renew();
-  await s.use(1000, { atMs });
-  await s.days(1);
-  await s.report();
-  for (const [permission, call] of ROUTES) {
-    s.stripe.deniedPermissions.add(permission);
-    const response = await call(s);
-    expect(response).toMatchObject({
-      status: 400,
-      code: "invalid",
-      detail: expect.stringContaining(permission),
-    });
-    expect(response.detail).not.toContain(s.env.HOLDFAST_STRIPE_KEY);
-    s.stripe.deniedPermissions.clear();
-  }
-  for (const [fault, status] of [
-    ["401", 400],
-    ["429", 503],
-    ["503", 503],
-  ] as const) {
-    s.stripe.fault = () => fault;
-    for (const [, call] of ROUTES) expect(await call(s)).toMatchObject({ status });
-  }
-});
+test(
+  "every route that calls Stripe reports a missing permission or an invalid key as not worth a retry",
+  { tags: ["slow"] },
+  async () => {
+    const s = await openSubscriber();
+    await s.use(1000);
+    const atMs = s.backend.nowMs();
+    await s.renew();
+    await s.use(1000, { atMs });
+    await s.days(1);
+    await s.report();
+    for (const [permission, call] of ROUTES) {
+      s.stripe.deniedPermissions.add(permission);
+      const response = await call(s);
+      expect(response).toMatchObject({
+        status: 400,
+        code: "invalid",
+        detail: expect.stringContaining(permission),
+      });
+      expect(response.detail).not.toContain(s.env.HOLDFAST_STRIPE_KEY);
+      s.stripe.deniedPermissions.clear();
+    }
+    for (const [fault, status] of [
+      ["401", 400],
+      ["429", 503],
+      ["503", 503],
+    ] as const) {
+      s.stripe.fault = () => fault;
+      for (const [, call] of ROUTES) expect(await call(s)).toMatchObject({ status });
+    }
+  },
+);
 
 test("a change that must report usage first names the permission for meter events", async () => {
   const s = await openSubscriber();

@@ -64,21 +64,28 @@ test("with trialDays, an upgrade during a trial is available and free", async ()
   expect(await service("GET /offers?trialDays=0")).toMatchObject({ status: 400 });
 });
 
-test("an upgrade is estimated by the subscription's period when the cycle differs", async () => {
-  const { acme, offer, stripe, subscription, backend, tick, deliver, days, reviews } = await open();
-  // The month reaches its maximum number of billing cycles, so the last change of the billing date starts no new cycle.
-  for (let count = 0; count < 9; count += 1) {
-    await (count < 8 ? tick(MINUTE_MS) : days(5));
-    const start = backend.nowMs() / 1000;
-    for (const item of subscription.items.data)
-      Object.assign(item, { current_period_start: start, current_period_end: start + (31 * DAY_MS) / 1000 });
-    await deliver([stripe.update(subscription, { billing_cycle_anchor: start })]);
-  }
-  await days(10);
-  expect(await reviews()).toMatchObject([{ kind: "cycle_differs" }]);
-  const { estimatedCharge } = await offer("plans=max&externalId=acme");
-  await acme.attach({ plan: "max" });
-  expect(Number(estimatedCharge)).toBeCloseTo(stripe.invoices.at(-1)!.total / 100, 1);
-  // The upgrade costs $60 more a month, prorated for the remaining 21 of 31 days.
-  expect(Number(estimatedCharge)).toBeCloseTo((60 * 21) / 31, 1);
-});
+test(
+  "an upgrade is estimated by the subscription's period when the cycle differs",
+  { tags: ["slow"] },
+  async () => {
+    const { acme, offer, stripe, subscription, backend, tick, deliver, days, reviews } = await open();
+    // The month reaches its maximum number of billing cycles, so the last change of the billing date starts no new cycle.
+    for (let count = 0; count < 9; count += 1) {
+      await (count < 8 ? tick(MINUTE_MS) : days(5));
+      const start = backend.nowMs() / 1000;
+      for (const item of subscription.items.data)
+        Object.assign(item, {
+          current_period_start: start,
+          current_period_end: start + (31 * DAY_MS) / 1000,
+        });
+      await deliver([stripe.update(subscription, { billing_cycle_anchor: start })]);
+    }
+    await days(10);
+    expect(await reviews()).toMatchObject([{ kind: "cycle_differs" }]);
+    const { estimatedCharge } = await offer("plans=max&externalId=acme");
+    await acme.attach({ plan: "max" });
+    expect(Number(estimatedCharge)).toBeCloseTo(stripe.invoices.at(-1)!.total / 100, 1);
+    // The upgrade costs $60 more a month, prorated for the remaining 21 of 31 days.
+    expect(Number(estimatedCharge)).toBeCloseTo((60 * 21) / 31, 1);
+  },
+);

@@ -269,42 +269,50 @@ test.for<[string, (shop: Subscriber) => Promise<unknown>, number, RegExp]>([
   expect([(await shop.acme.get()).seats, shop.stripe.invoices.length]).toEqual([900, invoiceCount]);
 });
 
-test("a mistaken increase with usage before and after it, and a card refund, leaves matching invoices and no review", async () => {
-  const shop = await openTeam();
-  const { acme, stripe, subscription, use, days } = shop;
-  await use(900);
-  await days(0.1);
-  await addSeatsByMistake(shop);
-  const { amount, latest_charge: charge, id } = stripe.invoicePayments.at(-1)!.payment.payment_intent;
-  await use(300);
-  await days(1);
-  await acme.change({ plan: "team", seats: 8, correctFee: true });
-  stripe.emit("charge.refunded", { ...charge, amount_refunded: amount, payment_intent: id });
-  stripe.addToBalance(subscription.customer, amount);
-  await use(200);
-  await days(1);
-  // The 300 tokens used between the mistake and its correction are not billed, because the extra seats included them at
-  // the time.
-  expect(await shop.renew()).toMatchObject({ total: "83.00", ...matchingInvoiceFields("3.00") });
-  expect([stripe.balances.get(subscription.customer), await shop.kinds()]).toEqual([0, []]);
-});
+test(
+  "a mistaken increase with usage before and after it, and a card refund, leaves matching invoices and no review",
+  { tags: ["slow"] },
+  async () => {
+    const shop = await openTeam();
+    const { acme, stripe, subscription, use, days } = shop;
+    await use(900);
+    await days(0.1);
+    await addSeatsByMistake(shop);
+    const { amount, latest_charge: charge, id } = stripe.invoicePayments.at(-1)!.payment.payment_intent;
+    await use(300);
+    await days(1);
+    await acme.change({ plan: "team", seats: 8, correctFee: true });
+    stripe.emit("charge.refunded", { ...charge, amount_refunded: amount, payment_intent: id });
+    stripe.addToBalance(subscription.customer, amount);
+    await use(200);
+    await days(1);
+    // The 300 tokens used between the mistake and its correction are not billed, because the extra seats included them at
+    // the time.
+    expect(await shop.renew()).toMatchObject({ total: "83.00", ...matchingInvoiceFields("3.00") });
+    expect([stripe.balances.get(subscription.customer), await shop.kinds()]).toEqual([0, []]);
+  },
+);
 
-test("correctFee returns a subscriber to the prices that it had before its plan became dearer", async () => {
-  const shop = await openSubscriber();
-  const { acme, stripe, subscription, days, use } = shop;
-  await shop.edit("pro", { fee: { amount: "30" }, prices: { tokens: "0.02" } });
-  await days(1);
-  await acme.change({ plan: "max" });
-  const charged = stripe.invoices.at(-1)!.total;
-  await days(2);
-  expect(await acme.change({ plan: "pro", correctFee: true })).toMatchObject({
-    quote: { monthlyAmount: "20" },
-  });
-  await days(1);
-  expect([shop.prices(), stripe.balances.get(subscription.customer)]).toEqual([["1", "2000"], -charged]);
-  await use(1_500);
-  expect(await shop.renew()).toMatchObject({ total: "25.00", ...matchingInvoiceFields("5.00") });
-});
+test(
+  "correctFee returns a subscriber to the prices that it had before its plan became dearer",
+  { tags: ["slow"] },
+  async () => {
+    const shop = await openSubscriber();
+    const { acme, stripe, subscription, days, use } = shop;
+    await shop.edit("pro", { fee: { amount: "30" }, prices: { tokens: "0.02" } });
+    await days(1);
+    await acme.change({ plan: "max" });
+    const charged = stripe.invoices.at(-1)!.total;
+    await days(2);
+    expect(await acme.change({ plan: "pro", correctFee: true })).toMatchObject({
+      quote: { monthlyAmount: "20" },
+    });
+    await days(1);
+    expect([shop.prices(), stripe.balances.get(subscription.customer)]).toEqual([["1", "2000"], -charged]);
+    await use(1_500);
+    expect(await shop.renew()).toMatchObject({ total: "25.00", ...matchingInvoiceFields("5.00") });
+  },
+);
 
 test("a quote names the adjustments that wait for the next invoice", async () => {
   const { acme, service } = await openSubscriber();

@@ -1,3 +1,4 @@
+/** @module-tag slow */
 import { expect, test } from "vitest";
 import { MINUTE_MS } from "../../../lib/shared/durations.ts";
 import { RandomValues, seededRandom } from "../../helpers/random-values.ts";

@@ -360,13 +360,20 @@ test("a newly priced feature keeps its item at a renewal with fewer seats", asyn
   expect([await s.renew(), s.subscription.items.data.length]).toEqual([90, 3]);
 });
 
-test("an upgrade to a plan without usage prices does not bring the old item back at the renewal", async () => {
-  const s = await run([patch({ seats: 1 }), removeSso, patch({ plan: "flat" })], {
-    seats: 2,
-    addOns: EXTRAS,
-  });
-  expect([await s.renew(), s.subscription.items.data.map(({ quantity }) => quantity)]).toEqual([65, [1, 4]]);
-});
+test(
+  "an upgrade to a plan without usage prices does not bring the old item back at the renewal",
+  { tags: ["slow"] },
+  async () => {
+    const s = await run([patch({ seats: 1 }), removeSso, patch({ plan: "flat" })], {
+      seats: 2,
+      addOns: EXTRAS,
+    });
+    expect([await s.renew(), s.subscription.items.data.map(({ quantity }) => quantity)]).toEqual([
+      65,
+      [1, 4],
+    ]);
+  },
+);
 
 test("the renewal has a paid upgrade while its metered items wait", async () => {
   const s = await run([patch({ seats: 4 })]);
@@ -380,16 +387,20 @@ test("the renewal has a paid upgrade while its metered items wait", async () => 
   expect(next?.toSorted()).toEqual((await s.priceIds("business")).toSorted());
 });
 
-test("a next phase that a paid increase has made stale is neither shown nor taken for the seller's", async () => {
-  const s = await run([moveTo("12"), extras, removeSso]);
-  await failing("503", SCHEDULE, async () => {
-    const { customer } = await s.ok(s.acme.edit({ plan: "business" }));
-    expect(customer.nextPlan).toMatchObject({ plan: "business", addOns: { boost: 4 } });
-  })(s);
-  await s.days(0.1);
-  await patch({ seats: 11 })(s);
-  expect(await s.renew()).toBe(350);
-});
+test(
+  "a next phase that a paid increase has made stale is neither shown nor taken for the seller's",
+  { tags: ["slow"] },
+  async () => {
+    const s = await run([moveTo("12"), extras, removeSso]);
+    await failing("503", SCHEDULE, async () => {
+      const { customer } = await s.ok(s.acme.edit({ plan: "business" }));
+      expect(customer.nextPlan).toMatchObject({ plan: "business", addOns: { boost: 4 } });
+    })(s);
+    await s.days(0.1);
+    await patch({ seats: 11 })(s);
+    expect(await s.renew()).toBe(350);
+  },
+);
 
 test("a paid increase renews, with a review, if Stripe keeps refusing the scheduled plan", async () => {
   const s = await run([patch({ plan: "lite" })]);
@@ -444,7 +455,7 @@ test.each<[string, Step[], object, object | null]>([
   expect((await (await run(steps)).acme.edit({ ...body, dryRun: true })).quote).toMatchObject({ renewal });
 });
 
-test("the daily search writes a renewal whose retries have run out", async () => {
+test("the daily search writes a renewal whose retries have run out", { tags: ["slow"] }, async () => {
   const s = await run([extras, removeSso]);
   await failing("503", SCHEDULE, async () => {
     await patch({ seats: 11 })(s);
@@ -504,6 +515,7 @@ test.each<[string, object, number, number[]]>([
   ["a decrease", { seats: 4 }, 60, []],
 ])(
   "%s that crashes after its first write is completed, and charged once",
+  { tags: ["slow"] },
   async (_title, body, total, charges) => {
     const s = await run([removeSso], { addOns: EXTRAS });
     let crash: string | undefined;

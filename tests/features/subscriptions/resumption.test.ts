@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { PLANS } from "../../helpers/stripe-shop.ts";
+import { sampleIfQuick } from "../../helpers/slow.ts";
 import { openSubscriber, type Subscriber } from "./subscriber.ts";
 
 /* The subscriber has 50 seats at $10 a month. */
@@ -49,12 +50,14 @@ describe.each<[string, Step[]]>([
   ["in the API", [cancel, cancel, resume]],
   ["in Stripe", [cancel, resumeInStripe]],
 ])("a cancellation that is taken back %s", (_where, steps) => {
-  test.each<[string, Step[], number[]]>([
-    ["fewer seats", [change("team", 2)], [20, 20]],
-    ["fewer seats at new prices", [moveTeam, change("team", 2)], [24, 24]],
-    ["a downgrade at its scheduled price", [change("pro"), raisePro], [20, 20]],
-    ["a change to a yearly plan", [addYear, change("year")], [240, 0]],
-  ])("restores %s", async (_title, before, totals) => {
+  test.each(
+    sampleIfQuick<[string, Step[], number[]]>(5, [
+      ["fewer seats", [change("team", 2)], [20, 20]],
+      ["fewer seats at new prices", [moveTeam, change("team", 2)], [24, 24]],
+      ["a downgrade at its scheduled price", [change("pro"), raisePro], [20, 20]],
+      ["a change to a yearly plan", [addYear, change("year")], [240, 0]],
+    ]),
+  )("restores %s", async (_title, before, totals) => {
     expect(await renewalsAfter([...before, ...steps])).toEqual(totals);
   });
 });
@@ -65,11 +68,11 @@ test.each<[string, Step[], number]>([
   ["is replaced by an increase", [cancel, change("team", 51)], 510],
   ["is replaced by a downgrade that is undone", [cancel, change("pro"), resume], 500],
   ["is replaced while the subscription is set to end", [cancel, change("team", 3), resume], 30],
-])("a scheduled decrease that %s does not return", async (_title, steps, total) => {
+])("a scheduled decrease that %s does not return", { tags: ["slow"] }, async (_title, steps, total) => {
   expect(await renewalsAfter([change("team", 2), ...steps])).toEqual([total, total]);
 });
 
-test("a declined increase leaves a scheduled decrease for the resumption", async () => {
+test("a declined increase leaves a scheduled decrease for the resumption", { tags: ["slow"] }, async () => {
   const decline: Step = async (s) => {
     s.decline();
     await change("team", 51)(s);
@@ -79,14 +82,18 @@ test("a declined increase leaves a scheduled decrease for the resumption", async
   expect(await renewalsAfter([change("team", 2), cancel, decline, resume])).toEqual([20, 20]);
 });
 
-test("a cancellation that fails halfway is completed, and keeps the scheduled decrease", async () => {
-  const fail: Step = async (s) => {
-    s.stripe.fault = (_, method, path) =>
-      method === "POST" && path.startsWith("/v1/subscriptions/") ? "503" : null;
-    expect(await s.acme.cancel()).toMatchObject({ status: 503 });
-    s.stripe.fault = () => null;
-    await s.days(0.1);
-    expect(s.subscription.cancel_at).not.toBeNull();
-  };
-  expect(await renewalsAfter([change("team", 2), fail, resume])).toEqual([20, 20]);
-});
+test(
+  "a cancellation that fails halfway is completed, and keeps the scheduled decrease",
+  { tags: ["slow"] },
+  async () => {
+    const fail: Step = async (s) => {
+      s.stripe.fault = (_, method, path) =>
+        method === "POST" && path.startsWith("/v1/subscriptions/") ? "503" : null;
+      expect(await s.acme.cancel()).toMatchObject({ status: 503 });
+      s.stripe.fault = () => null;
+      await s.days(0.1);
+      expect(s.subscription.cancel_at).not.toBeNull();
+    };
+    expect(await renewalsAfter([change("team", 2), fail, resume])).toEqual([20, 20]);
+  },
+);

@@ -32,40 +32,44 @@ test("packs count in the cycle of their purchase, less refunds and disputes at a
   expect(await packs()).toEqual([undefined, "37.5"]);
 });
 
-test("recurring revenue has each customer's own fee, and none for a trial or an ended subscription", async () => {
-  const { signUp, deliver, days, operator, ok, service, backend } = await openStripeShop();
-  const { overview } = dashboardHelpers(backend);
-  const acme = await signUp();
-  await acme.subscribe("pro");
-  await (await signUp("trial")).subscribe("team", { seats: 3, trialDays: 7 });
-  await deliver();
-  await ok(operator("PATCH /plans/pro", { fee: { amount: "30" } }));
-  await ok(service("PUT /customers/local", { plan: "pro" }));
-  await acme.use(1500);
-  const plans = async () =>
-    revenueByPlan(await overview()).map(({ planKey, customers, trials, monthly }) => [
-      planKey,
-      customers,
-      trials,
-      monthly["USD"],
+test(
+  "recurring revenue has each customer's own fee, and none for a trial or an ended subscription",
+  { tags: ["slow"] },
+  async () => {
+    const { signUp, deliver, days, operator, ok, service, backend } = await openStripeShop();
+    const { overview } = dashboardHelpers(backend);
+    const acme = await signUp();
+    await acme.subscribe("pro");
+    await (await signUp("trial")).subscribe("team", { seats: 3, trialDays: 7 });
+    await deliver();
+    await ok(operator("PATCH /plans/pro", { fee: { amount: "30" } }));
+    await ok(service("PUT /customers/local", { plan: "pro" }));
+    await acme.use(1500);
+    const plans = async () =>
+      revenueByPlan(await overview()).map(({ planKey, customers, trials, monthly }) => [
+        planKey,
+        customers,
+        trials,
+        monthly["USD"],
+      ]);
+    expect(revenueOf(await overview())).toMatchObject({
+      fees: { USD: "50" },
+      usage: { USD: "5" },
+      total: { USD: "55" },
+    });
+    expect(await plans()).toEqual([
+      ["pro", 2, 0, "50"],
+      ["team", 1, 1, undefined],
     ]);
-  expect(revenueOf(await overview())).toMatchObject({
-    fees: { USD: "50" },
-    usage: { USD: "5" },
-    total: { USD: "55" },
-  });
-  expect(await plans()).toEqual([
-    ["pro", 2, 0, "50"],
-    ["team", 1, 1, undefined],
-  ]);
-  await ok(acme.cancel());
-  await service("DELETE /customers/local");
-  await days(32);
-  expect(await plans()).toEqual([
-    ["free", 1, 0, undefined],
-    ["team", 1, 0, "30"],
-  ]);
-});
+    await ok(acme.cancel());
+    await service("DELETE /customers/local");
+    await days(32);
+    expect(await plans()).toEqual([
+      ["free", 1, 0, undefined],
+      ["team", 1, 0, "30"],
+    ]);
+  },
+);
 
 test.each([
   ["tax", "USD", 1100, 100, 0, "10", "10"],

@@ -29,7 +29,7 @@ test.each([
     "54.00",
     "34.00",
   ],
-])("%s reaches a subscriber only after it is moved", async (_, change, total, usage) => {
+])("%s reaches a subscriber only after it is moved", { tags: ["slow"] }, async (_, change, total, usage) => {
   const { edit, use, renew, acme, ok, kinds } = await openSubscriber();
   await edit("pro", change);
   await use(6000);
@@ -44,18 +44,22 @@ test.each([
 test.each([
   ["a new price", "0.02", "30.00"],
   ["a new package", { price: "10", perUnits: 5000 }, "20.00"],
-])("a subscriber that returns to a plan within a cycle starts %s", async (_, tokens, amount) => {
-  const { edit, use, acme, ok, renew, days } = await openSubscriber("team");
-  await edit("pro", { prices: { tokens: { price: "10", perUnits: 5000 } } });
-  await ok(acme.change({ plan: "pro" }));
-  await use(2000);
-  await days(1);
-  await ok(acme.change({ plan: "team", seats: 2 }));
-  await edit("pro", { prices: { tokens } });
-  await ok(acme.change({ plan: "pro" }));
-  await use(1000);
-  expect(await renew()).toMatchObject(matchingInvoiceFields(amount));
-});
+])(
+  "a subscriber that returns to a plan within a cycle starts %s",
+  { tags: ["slow"] },
+  async (_, tokens, amount) => {
+    const { edit, use, acme, ok, renew, days } = await openSubscriber("team");
+    await edit("pro", { prices: { tokens: { price: "10", perUnits: 5000 } } });
+    await ok(acme.change({ plan: "pro" }));
+    await use(2000);
+    await days(1);
+    await ok(acme.change({ plan: "team", seats: 2 }));
+    await edit("pro", { prices: { tokens } });
+    await ok(acme.change({ plan: "pro" }));
+    await use(1000);
+    expect(await renew()).toMatchObject(matchingInvoiceFields(amount));
+  },
+);
 
 test("a customer that is unlinked has its plan's prices again", async () => {
   const { edit, acme, renew } = await openSubscriber();
@@ -185,15 +189,19 @@ test("a seat change is refused if it would delete a schedule that cannot be rest
   ]);
 });
 
-test("a move that only removes a price survives a cancellation that is undone", async () => {
-  const shop = await openSubscriber();
-  await shop.edit("pro", { fee: { amount: "0" } });
-  await move(shop);
-  await shop.acme.cancel();
-  await shop.acme.change({ plan: "pro" });
-  await shop.renew();
-  expect(shop.prices()).toEqual(["1"]);
-});
+test(
+  "a move that only removes a price survives a cancellation that is undone",
+  { tags: ["slow"] },
+  async () => {
+    const shop = await openSubscriber();
+    await shop.edit("pro", { fee: { amount: "0" } });
+    await move(shop);
+    await shop.acme.cancel();
+    await shop.acme.change({ plan: "pro" });
+    await shop.renew();
+    expect(shop.prices()).toEqual(["1"]);
+  },
+);
 
 test("a move that was corrected during a cancellation does not return with the subscriber", async () => {
   const shop = await openSubscriber();

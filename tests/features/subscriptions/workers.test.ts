@@ -31,15 +31,19 @@ test.each(["/v1/events", "/v1/subscriptions"])(
   },
 );
 
-test("a search that keeps failing is attempted once an hour, on the second day too", async () => {
-  const { stripe, tick } = await openStripeShop();
-  let attempts = 0;
-  stripe.fault = () => (++attempts, "403");
-  for (let hour = 0; hour < 48; hour++) await tick(HOUR_MS);
-  attempts = 0;
-  for (let hour = 0; hour < 5; hour++) await tick(HOUR_MS);
-  expect(attempts).toBe(5);
-});
+test(
+  "a search that keeps failing is attempted once an hour, on the second day too",
+  { tags: ["slow"] },
+  async () => {
+    const { stripe, tick } = await openStripeShop();
+    let attempts = 0;
+    stripe.fault = () => (++attempts, "403");
+    for (let hour = 0; hour < 48; hour++) await tick(HOUR_MS);
+    attempts = 0;
+    for (let hour = 0; hour < 5; hour++) await tick(HOUR_MS);
+    expect(attempts).toBe(5);
+  },
+);
 
 test("a failed read of invoices shows in health until a read succeeds", async () => {
   const { backend, stripe, tick, checkAgain } = await openSubscriber();

@@ -85,7 +85,7 @@ test("a year is charged once, and overage each month", async () => {
   });
 });
 
-test("usage from before the monthly item exists is invoiced", async () => {
+test("usage from before the monthly item exists is invoiced", { tags: ["slow"] }, async () => {
   const { ok, operator, signUp, stripe, deliver, report, days } = await openStripeShop();
   await ok(operator("PUT /plans/pro-yearly", YEARLY["pro-yearly"]));
   await ok(operator("POST /plans/pro-yearly/stripe-sync"));
@@ -108,23 +108,27 @@ test("usage from before the monthly item exists is invoiced", async () => {
 test.each([
   ["a third seat", "team-yearly", 2, { plan: "team-yearly", seats: 3 }, "360", [240, 60]],
   ["a higher yearly fee", "pro-yearly", 1, { plan: "max-yearly" }, "930", [200, 365]],
-])("%s is prorated over the year", async (_title, plan, seats, change, yearlyAmount, amounts) => {
-  const { acme, until, invoiced, deliver } = await open(plan, { seats });
-  await until("2027-04-11T00:00Z");
-  expect(await acme.change(change)).toMatchObject({
-    quote: { estimatedCharge: `${amounts[1]}.00`, yearlyAmount, startsAt: null },
-    customer: change,
-  });
-  await deliver();
-  expect(charged(invoiced())).toEqual(amounts);
-});
+])(
+  "%s is prorated over the year",
+  { tags: ["slow"] },
+  async (_title, plan, seats, change, yearlyAmount, amounts) => {
+    const { acme, until, invoiced, deliver } = await open(plan, { seats });
+    await until("2027-04-11T00:00Z");
+    expect(await acme.change(change)).toMatchObject({
+      quote: { estimatedCharge: `${amounts[1]}.00`, yearlyAmount, startsAt: null },
+      customer: change,
+    });
+    await deliver();
+    expect(charged(invoiced())).toEqual(amounts);
+  },
+);
 
 test.each([
   ["a lower yearly fee", "max-yearly", { plan: "pro-yearly" }, [930, 200]],
   ["fewer seats", "team-yearly", { plan: "team-yearly", seats: 1 }, [240, 120]],
   ["a monthly plan with a higher fee", "pro-yearly", { plan: "max" }, [200, 80, 80]],
   ["the free plan", "pro-yearly", { plan: "free" }, [200]],
-])("%s waits for the end of the year", async (_title, plan, change, amounts) => {
+])("%s waits for the end of the year", { tags: ["slow"] }, async (_title, plan, change, amounts) => {
   const shop = await open(plan, plan === "team-yearly" ? { seats: 2 } : {});
   const { acme, renew, subscription } = shop;
   const at = "2027-10-10T12:00:00.000Z";
@@ -145,6 +149,7 @@ test.each([
   ["2027-01-31T12:00Z", "2027-02-28T12:00:00.000Z", "2027-03-28T12:00Z"],
 ])(
   "a monthly subscriber from %s gets a whole year at its renewal, and one allowance",
+  { tags: ["slow"] },
   async (from, at, end) => {
     const { acme, use, renew, invoiced, offer, reviews, stripe, tick, backend, deliver } = await open(
       "pro",
@@ -178,7 +183,7 @@ test.each([
   },
 );
 
-test("the emulator charges no year to a phase that keeps the anchor", async () => {
+test("the emulator charges no year to a phase that keeps the anchor", { tags: ["slow"] }, async () => {
   const { acme, subscription, renew, invoiced } = await open("pro");
   await acme.change({ plan: "pro-yearly" });
   delete subscription.schedule!.phases[1]!.billing_cycle_anchor;
@@ -186,15 +191,19 @@ test("the emulator charges no year to a phase that keeps the anchor", async () =
   expect(invoiced()).toEqual([20, 0]);
 });
 
-test("attach cancels while a change is scheduled, and the current plan undoes one", async () => {
-  const { acme, renew, invoiced } = await open("pro");
-  await acme.attach({ plan: "pro-yearly" });
-  expect(await acme.attach({ plan: "pro" })).toMatchObject({ customer: { nextPlan: null } });
-  await acme.attach({ plan: "pro-yearly" });
-  expect(await acme.attach({ plan: "free" })).toMatchObject({ customer: { nextPlan: { plan: "free" } } });
-  await renew();
-  expect(charged(invoiced())).toEqual([20]);
-});
+test(
+  "attach cancels while a change is scheduled, and the current plan undoes one",
+  { tags: ["slow"] },
+  async () => {
+    const { acme, renew, invoiced } = await open("pro");
+    await acme.attach({ plan: "pro-yearly" });
+    expect(await acme.attach({ plan: "pro" })).toMatchObject({ customer: { nextPlan: null } });
+    await acme.attach({ plan: "pro-yearly" });
+    expect(await acme.attach({ plan: "free" })).toMatchObject({ customer: { nextPlan: { plan: "free" } } });
+    await renew();
+    expect(charged(invoiced())).toEqual([20]);
+  },
+);
 
 test("a year that starts on the last day of February ends its schedule at its own renewal", async () => {
   const { acme, subscription } = await open("pro", {}, "2027-01-31T12:00Z");
@@ -220,34 +229,42 @@ test("a trial of a yearly plan ends with the year's fee, and cannot become month
 test.each([
   ["keeps its price", false, 200, 1000],
   ["is moved to the new price", true, 150, 400],
-])("after a deferred edit, a trial that %s pays for that version's units", async (_, isMoved, fee, units) => {
-  const { acme, ok, operator, days, deliver, invoiced } = await open("pro-yearly", { trialDays: 7 });
-  const edit = { fee: { amount: "150" }, included: { tokens: 400 }, effective: "next_cycle" };
-  await ok(operator("PATCH /plans/pro-yearly", edit));
-  await ok(operator("POST /plans/pro-yearly/stripe-sync"));
-  if (isMoved) await ok(acme.change({ plan: "pro-yearly", prices: "current" }));
-  await deliver();
-  const unitsAfter = async (...steps: number[]) => {
-    for (const step of steps) await days(step);
-    return (await acme.own("GET /usage")).included.units;
-  };
-  expect([await unitsAfter(6, 1), charged(invoiced())]).toEqual([units, [fee]]);
-  expect([await unitsAfter(363), await unitsAfter(2)]).toEqual([units, 400]);
-});
+])(
+  "after a deferred edit, a trial that %s pays for that version's units",
+  { tags: ["slow"] },
+  async (_, isMoved, fee, units) => {
+    const { acme, ok, operator, days, deliver, invoiced } = await open("pro-yearly", { trialDays: 7 });
+    const edit = { fee: { amount: "150" }, included: { tokens: 400 }, effective: "next_cycle" };
+    await ok(operator("PATCH /plans/pro-yearly", edit));
+    await ok(operator("POST /plans/pro-yearly/stripe-sync"));
+    if (isMoved) await ok(acme.change({ plan: "pro-yearly", prices: "current" }));
+    await deliver();
+    const unitsAfter = async (...steps: number[]) => {
+      for (const step of steps) await days(step);
+      return (await acme.own("GET /usage")).included.units;
+    };
+    expect([await unitsAfter(6, 1), charged(invoiced())]).toEqual([units, [fee]]);
+    expect([await unitsAfter(363), await unitsAfter(2)]).toEqual([units, 400]);
+  },
+);
 
-test("an immediate edit warns about a deferred one until the year after a trial has ended", async () => {
-  const { ok, operator, days } = await open("pro-yearly", { trialDays: 30 });
-  await ok(operator("PATCH /plans/pro-yearly", { included: { tokens: 400 }, effective: "next_cycle" }));
-  const isWarnedAfter = async (...steps: number[]) => {
-    for (const step of steps) await days(step);
-    const { warnings } = await operator("PATCH /plans/pro-yearly", {
-      included: { tokens: 500 },
-      dryRun: true,
-    });
-    return warnings.some(({ code }: { code: string }) => code === "deferred_edit_replaced");
-  };
-  expect([await isWarnedAfter(29, 1, 350), await isWarnedAfter(16)]).toEqual([true, false]);
-});
+test(
+  "an immediate edit warns about a deferred one until the year after a trial has ended",
+  { tags: ["slow"] },
+  async () => {
+    const { ok, operator, days } = await open("pro-yearly", { trialDays: 30 });
+    await ok(operator("PATCH /plans/pro-yearly", { included: { tokens: 400 }, effective: "next_cycle" }));
+    const isWarnedAfter = async (...steps: number[]) => {
+      for (const step of steps) await days(step);
+      const { warnings } = await operator("PATCH /plans/pro-yearly", {
+        included: { tokens: 500 },
+        dryRun: true,
+      });
+      return warnings.some(({ code }: { code: string }) => code === "deferred_edit_replaced");
+    };
+    expect([await isWarnedAfter(29, 1, 350), await isWarnedAfter(16)]).toEqual([true, false]);
+  },
+);
 
 test("a yearly trial that is canceled has no unused year", async () => {
   const { acme, days, reviews } = await open("pro-yearly", { trialDays: 7 });
@@ -265,7 +282,7 @@ test("classic mode cannot change its interval", async () => {
   });
 });
 
-test("correctFee credits mistaken seats, but changes no interval", async () => {
+test("correctFee credits mistaken seats, but changes no interval", { tags: ["slow"] }, async () => {
   const { acme, until, deliver, stripe, subscription } = await open("team-yearly", { seats: 2 });
   await until("2027-04-11T00:00Z");
   await acme.change({ plan: "team-yearly", seats: 30 });
@@ -278,7 +295,7 @@ test("correctFee credits mistaken seats, but changes no interval", async () => {
   expect(stripe.balances.get(subscription.customer)).toBe(-162_000);
 });
 
-test("new prices reach a yearly subscriber at its renewal", async () => {
+test("new prices reach a yearly subscriber at its renewal", { tags: ["slow"] }, async () => {
   const { ok, operator, renew, invoiced } = await open("pro-yearly");
   await ok(operator("PATCH /plans/pro-yearly", { fee: { amount: "220" } }));
   await ok(operator("POST /plans/pro-yearly/stripe-sync"));
@@ -544,14 +561,18 @@ test("a year that is cancelled before it has its monthly items lasts until its e
   expect(subscription).toMatchObject({ status: "active", items: { data: [{}, {}] } });
 });
 
-test("a long last phase that was scheduled by hand for a monthly plan is not released", async () => {
-  const { acme, subscription, renew } = await open("max");
-  await acme.change({ plan: "pro" });
-  subscription.schedule!.phases[1]!.end_date += (180 * DAY_MS) / 1000;
-  await renew();
-  expect(await acme.get()).toMatchObject({ plan: "pro" });
-  expect(subscription.schedule).not.toBeNull();
-});
+test(
+  "a long last phase that was scheduled by hand for a monthly plan is not released",
+  { tags: ["slow"] },
+  async () => {
+    const { acme, subscription, renew } = await open("max");
+    await acme.change({ plan: "pro" });
+    subscription.schedule!.phases[1]!.end_date += (180 * DAY_MS) / 1000;
+    await renew();
+    expect(await acme.get()).toMatchObject({ plan: "pro" });
+    expect(subscription.schedule).not.toBeNull();
+  },
+);
 
 test("a change of interval withdraws an unpaid upgrade", async () => {
   const { acme, stripe, subscription, renew, invoiced } = await open("pro");
@@ -696,6 +717,7 @@ test.each([
   { steps: ["end after the next year"], plan: "pro-yearly", hasEnded: false },
 ] as const)(
   "a year whose fee was declined has the plan $plan after $steps",
+  { tags: ["slow"] },
   async ({ steps, plan, hasEnded }) => {
     const { acme, stripe, subscription, until, days, ok } = await open("pro-yearly");
     await until("2027-10-09");
@@ -728,6 +750,7 @@ test.each([
   { rises: false, change: { plan: "pro" }, presses: ["POST", "DELETE"], fees: [360, 20] },
 ])(
   "the hosted page cancels a year whatever is scheduled, and avoids no price rise: %j",
+  { tags: ["slow"] },
   async ({ rises, change, presses, fees }) => {
     const { acme, ok, operator, service, client, until, days, invoiced } = await open("team-yearly", {
       seats: 3,

@@ -128,7 +128,7 @@ test("an event's model is part of what its key identifies, and is exported", asy
 
 test(
   "costs add up exactly across checkpoints, including one from before models",
-  { timeout: 120_000 },
+  { tags: ["slow"], timeout: 120_000 },
   async () => {
     const { acme, backend } = await setUp();
     const record = (batch: number, fields: (index: number) => object) =>

@@ -75,55 +75,59 @@ test("an event of a closed cycle opens a late-usage review and spares the curren
   expect(await acme("GET /usage")).toMatchObject({ usedUnits: 2 });
 });
 
-test("summaries are the same before and after a checkpoint", { timeout: 120_000 }, async () => {
-  const { customer, backend } = await openProduct();
-  const acme = await customer("acme", { limits: { tokens: null } });
-  const { job } = await acme("POST /jobs", {
-    key: "j",
-    kind: "chat",
-    units: 9,
-    metadata: { model: "large" },
-  });
-  await acme(`POST /jobs/${job.id}/settle`, { outcome: "completed", usedUnits: 9 });
-  for (let batch = 0; batch < 5; batch += 1) {
-    const events = Array.from({ length: 500 }, (_, index) => ({
-      key: `${batch}-${index}`.padEnd(150, "x"),
-      units: 2,
-      metadata: { model: index < 100 ? "large" : "small", member: `m${(batch * 500 + index) % 625}` },
-    }));
-    await acme("POST /usage/events", { events });
-  }
-  const read = () =>
-    Promise.all(
-      ["day", "kind", "metadata.model", "metadata.member", "metadata.none"].map((by) =>
-        acme(`GET /usage/summary?groupBy=${by}`),
-      ),
+test(
+  "summaries are the same before and after a checkpoint",
+  { tags: ["slow"], timeout: 120_000 },
+  async () => {
+    const { customer, backend } = await openProduct();
+    const acme = await customer("acme", { limits: { tokens: null } });
+    const { job } = await acme("POST /jobs", {
+      key: "j",
+      kind: "chat",
+      units: 9,
+      metadata: { model: "large" },
+    });
+    await acme(`POST /jobs/${job.id}/settle`, { outcome: "completed", usedUnits: 9 });
+    for (let batch = 0; batch < 5; batch += 1) {
+      const events = Array.from({ length: 500 }, (_, index) => ({
+        key: `${batch}-${index}`.padEnd(150, "x"),
+        units: 2,
+        metadata: { model: index < 100 ? "large" : "small", member: `m${(batch * 500 + index) % 625}` },
+      }));
+      await acme("POST /usage/events", { events });
+    }
+    const read = () =>
+      Promise.all(
+        ["day", "kind", "metadata.model", "metadata.member", "metadata.none"].map((by) =>
+          acme(`GET /usage/summary?groupBy=${by}`),
+        ),
+      );
+    const before = await read();
+    expect(before).toMatchObject([
+      { totalUnits: 5_009, groups: [{ key: "2026-10-10", units: 5_009, count: 2_501 }] },
+      { groups: [{ key: "chat", units: 9 }], ungroupedUnits: 5_000 },
+      {
+        groups: [
+          { key: "small", units: 4_000 },
+          { key: "large", units: 1_009 },
+        ],
+      },
+      { otherUnits: 1_000, ungroupedUnits: 9, isComplete: false },
+      { groups: [], ungroupedUnits: 5_009, isComplete: true },
+    ]);
+    await backend.advanceMs(65_000);
+    expect(await backend.readAll("usageSummaries")).toMatchObject(
+      Array.from({ length: 5 }, () => ({ totalUnits: 5_009 })),
     );
-  const before = await read();
-  expect(before).toMatchObject([
-    { totalUnits: 5_009, groups: [{ key: "2026-10-10", units: 5_009, count: 2_501 }] },
-    { groups: [{ key: "chat", units: 9 }], ungroupedUnits: 5_000 },
-    {
-      groups: [
-        { key: "small", units: 4_000 },
-        { key: "large", units: 1_009 },
-      ],
-    },
-    { otherUnits: 1_000, ungroupedUnits: 9, isComplete: false },
-    { groups: [], ungroupedUnits: 5_009, isComplete: true },
-  ]);
-  await backend.advanceMs(65_000);
-  expect(await backend.readAll("usageSummaries")).toMatchObject(
-    Array.from({ length: 5 }, () => ({ totalUnits: 5_009 })),
-  );
-  expect(await read()).toEqual(before);
-  await acme("POST /usage/events", { events: [{ key: "new", units: 1, metadata: { none: "now" } }] });
-  expect((await read())[4]).toMatchObject({ totalUnits: 5_010, groups: [{ key: "now", units: 1 }] });
-});
+    expect(await read()).toEqual(before);
+    await acme("POST /usage/events", { events: [{ key: "new", units: 1, metadata: { none: "now" } }] });
+    expect((await read())[4]).toMatchObject({ totalUnits: 5_010, groups: [{ key: "now", units: 1 }] });
+  },
+);
 
 test(
   "the largest values are listed, also from a checkpoint of version 0.1",
-  { timeout: 120_000 },
+  { tags: ["slow"], timeout: 120_000 },
   async () => {
     const { customer, backend } = await openProduct();
     const acme = await customer("acme", { limits: { tokens: null } });

@@ -112,7 +112,7 @@ test("a delivery is retried, listed and replayed under one id, until its endpoin
   expect(await operator("POST /webhook-endpoints", { url: "not a url" })).toMatchObject({ status: 400 });
 });
 
-test("a receiver that is down for two hours still gets the event", async () => {
+test("a receiver that is down for two hours still gets the event", { tags: ["slow"] }, async () => {
   const { use, receiver, list, backend } = await subscribe({ thresholds: [50] });
   receiver.state.status = 503;
   await use(50);

@@ -316,7 +316,7 @@ describe("the test customer", () => {
   });
 });
 
-describe("the command", { timeout: MINUTE_MS }, () => {
+describe("the command", { tags: ["slow"], timeout: MINUTE_MS }, () => {
   const SECRET = EMULATOR_ENV["KINDE_M2M_CLIENT_SECRET"]!;
   async function runCommand(args: readonly string[], env: Record<string, string> = {}) {
     // The command uses the wall clock, so the tenant's clock follows it.

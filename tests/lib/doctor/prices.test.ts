@@ -1,3 +1,4 @@
+/** @module-tag slow */
 import { expect, onTestFinished, test } from "vitest";
 import { runDeploymentChecks } from "../../../scripts/support/deployment-doctor.ts";
 import { openSecurityTestBackend, OPERATOR_KEY, OPERATOR_KEYS } from "../../security/world.ts";

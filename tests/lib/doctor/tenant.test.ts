@@ -41,28 +41,32 @@ const failedWith = (fault: string) =>
   expect.objectContaining({ kind: "failed", fault, next: expect.any(String) });
 
 describe("a correctly configured tenant", () => {
-  test("every step passes, except that the unconfigured Convex and billing policy steps are skipped", async () => {
-    const { emulator, settings } = await tenant();
-    await addCustomer(emulator.url, "grace@example.com");
-    const { status, stdout } = await runDoctorCommand(settings, ["--json", "--data-dir", "/nowhere"]);
-    expect(status).toBe(0);
-    const { steps, failed } = JSON.parse(stdout) as { steps: DoctorStep[]; failed: number };
-    expect(failed).toBe(0);
-    expect(steps.map(({ name, kind }) => `${name}: ${kind}`)).toEqual([
-      "Kinde variables: ok",
-      "CONVEX_URL: skipped",
-      "issuer: ok",
-      "keys of the issuer: ok",
-      "web application: ok",
-      "sign-in: ok",
-      "machine token: ok",
-      "scopes: ok",
-      "webhook: ok",
-      "plans and features: ok",
-      "billing policy: skipped",
-      "site: ok",
-    ]);
-  });
+  test(
+    "every step passes, except that the unconfigured Convex and billing policy steps are skipped",
+    { tags: ["slow"] },
+    async () => {
+      const { emulator, settings } = await tenant();
+      await addCustomer(emulator.url, "grace@example.com");
+      const { status, stdout } = await runDoctorCommand(settings, ["--json", "--data-dir", "/nowhere"]);
+      expect(status).toBe(0);
+      const { steps, failed } = JSON.parse(stdout) as { steps: DoctorStep[]; failed: number };
+      expect(failed).toBe(0);
+      expect(steps.map(({ name, kind }) => `${name}: ${kind}`)).toEqual([
+        "Kinde variables: ok",
+        "CONVEX_URL: skipped",
+        "issuer: ok",
+        "keys of the issuer: ok",
+        "web application: ok",
+        "sign-in: ok",
+        "machine token: ok",
+        "scopes: ok",
+        "webhook: ok",
+        "plans and features: ok",
+        "billing policy: skipped",
+        "site: ok",
+      ]);
+    },
+  );
 
   test("before the first customer exists, the plans step is skipped with a hint and nothing fails", async () => {
     const { settings } = await tenant();
@@ -74,23 +78,27 @@ describe("a correctly configured tenant", () => {
     expect(steps.filter(({ kind }) => kind === "failed")).toEqual([]);
   });
 
-  test("without --json, each step prints as a line, and variables can come from a file", async () => {
-    const { settings } = await tenant();
-    await withTempFolder(async (folder) => {
-      const file = join(folder, "tenant.env");
-      const lines = Object.entries({ ...settings, KINDE_CLIENT_SECRET: "short", KINDE_CLIENT_ID: "" });
-      writeFileSync(file, lines.map(([name, value]) => `${name}=${value}`).join("\n"));
-      const { status, stdout } = await runDoctorCommand({}, ["--env-file", file, "--data-dir", folder]);
-      expect(status).toBe(1);
-      expect(stdout).toMatch(/^failed +KINDE_CLIENT_SECRET +must be 40 to 60 letters and digits/m);
-      expect(stdout).toMatch(/^ok +issuer +http/m);
-      expect(stdout).toMatch(/^ +next: /m);
-      expect(stdout).toMatch(/\d+ ok, \d+ failed, \d+ skipped\n$/);
-    });
-  });
+  test(
+    "without --json, each step prints as a line, and variables can come from a file",
+    { tags: ["slow"] },
+    async () => {
+      const { settings } = await tenant();
+      await withTempFolder(async (folder) => {
+        const file = join(folder, "tenant.env");
+        const lines = Object.entries({ ...settings, KINDE_CLIENT_SECRET: "short", KINDE_CLIENT_ID: "" });
+        writeFileSync(file, lines.map(([name, value]) => `${name}=${value}`).join("\n"));
+        const { status, stdout } = await runDoctorCommand({}, ["--env-file", file, "--data-dir", folder]);
+        expect(status).toBe(1);
+        expect(stdout).toMatch(/^failed +KINDE_CLIENT_SECRET +must be 40 to 60 letters and digits/m);
+        expect(stdout).toMatch(/^ok +issuer +http/m);
+        expect(stdout).toMatch(/^ +next: /m);
+        expect(stdout).toMatch(/\d+ ok, \d+ failed, \d+ skipped\n$/);
+      });
+    },
+  );
 });
 
-describe("a local installation", () => {
+describe("a local installation", { tags: ["slow"] }, () => {
   const args = ["--data-dir", "/nowhere"];
   const noTenant = Object.fromEntries(Object.keys(EMULATOR_ENV).map((name) => [name, ""]));
 

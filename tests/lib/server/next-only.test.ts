@@ -56,7 +56,7 @@ test.each([
   [{}, 503],
   [{ VERCEL: "1", HOLDFAST_SPOOL_DIR: ".holdfast-unused" }, 503],
   [{ HOLDFAST_ALLOW_CLICK_LOSS: "1" }, 302],
-])("with %j, a click that cannot be recorded gets %i", async (env, status) => {
+])("with %j, a click that cannot be recorded gets %i", { tags: ["slow"] }, async (env, status) => {
   const link = {
     linkId: "link",
     accountId: "account",

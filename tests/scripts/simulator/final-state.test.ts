@@ -1,3 +1,4 @@
+/** @module-tag slow */
 import { beforeAll, expect, test } from "vitest";
 
 import { MINUTE_MS, SECOND_MS } from "../../../lib/shared/durations.ts";

@@ -129,7 +129,7 @@ test("ended grants and cap windows are exported, and only to their customer", as
   expect((await readAll("capWindows"))[0]).toMatchObject({ value: "ann", usedUnits: 3 });
 });
 
-test("each fact of a long history is exported once", async () => {
+test("each fact of a long history is exported once", { tags: ["slow"] }, async () => {
   const fact = { accountId, eventId: "event_1", atNs: 1n, storedAtMs: 1 };
   const rows = {
     planChanges: { ...fact, kind: "plan_changed", planKey: PRO, agreementId: null },

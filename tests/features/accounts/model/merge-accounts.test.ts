@@ -91,13 +91,17 @@ test.each(MERGES)(
   },
 );
 
-test("an agreement that is discovered after the merge receives the usage of both accounts", async () => {
-  await createTwoAccounts("plan_changed", { agreement_id: undefined });
-  await kinde.ledger.clicks(byCustomer, 100);
-  await kinde.ledger.clicks(byUser, 5);
-  await signIn(customer.customerId);
-  expect(await reported()).toBe(105);
-});
+test(
+  "an agreement that is discovered after the merge receives the usage of both accounts",
+  { tags: ["slow"] },
+  async () => {
+    await createTwoAccounts("plan_changed", { agreement_id: undefined });
+    await kinde.ledger.clicks(byCustomer, 100);
+    await kinde.ledger.clicks(byUser, 5);
+    await signIn(customer.customerId);
+    expect(await reported()).toBe(105);
+  },
+);
 
 test("resources created in the merged account are available in the surviving account", async () => {
   await kinde.ledger.clicks(byCustomer, 100);

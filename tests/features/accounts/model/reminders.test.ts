@@ -117,6 +117,7 @@ describe("monthly credits", () => {
     [PRO, 500],
   ])(
     "%s has %i credits, and one more reminder is refused with the balance and allowance",
+    { tags: ["slow"] },
     async (planKey, units) => {
       await deliverToInbox(backend, changed("event_1", 0, planKey));
       await runDueFunctions(backend);
@@ -303,7 +304,7 @@ describe("delivery", () => {
 });
 
 describe("cancelling", () => {
-  test("refunds the credit once and cancels the scheduled function", async () => {
+  test("refunds the credit once and cancels the scheduled function", { tags: ["slow"] }, async () => {
     const { id } = await mustCreate("k");
     const [row] = await reminders();
     const cancelledAtMs = backend.nowMs();
@@ -372,27 +373,31 @@ describe("cancelling", () => {
     expect(await balance()).toMatchObject({ takenUnits: 5, returnedUnits: cancelled });
   });
 
-  test("applies to all pending reminders of a deleted customer, and none is delivered", async () => {
-    await deliverToInbox(backend, changed("event_1", 0, PRO));
-    await runDueFunctions(backend);
-    await spend(230);
-    await mustCreate("soon", SECOND_MS);
-    await backend.advanceMs(SECOND_MS);
-    const at = AT(1_000);
-    const data = { user: { id: "kp_a" } };
-    await deliverToInbox(backend, {
-      type: "user.deleted",
-      event_id: "event_2",
-      timestamp: at,
-      event_timestamp: at,
-      data,
-    });
-    await runDueFunctions(backend);
-    const rows = await reminders();
-    expect(rows.filter(({ status }) => status === "cancelled")).toHaveLength(230);
-    expect(rows.filter(({ status }) => status === "delivered")).toHaveLength(1);
-    await expect(balance()).rejects.toMatchObject({ data: { code: "forbidden" } });
-  });
+  test(
+    "applies to all pending reminders of a deleted customer, and none is delivered",
+    { tags: ["slow"] },
+    async () => {
+      await deliverToInbox(backend, changed("event_1", 0, PRO));
+      await runDueFunctions(backend);
+      await spend(230);
+      await mustCreate("soon", SECOND_MS);
+      await backend.advanceMs(SECOND_MS);
+      const at = AT(1_000);
+      const data = { user: { id: "kp_a" } };
+      await deliverToInbox(backend, {
+        type: "user.deleted",
+        event_id: "event_2",
+        timestamp: at,
+        event_timestamp: at,
+        data,
+      });
+      await runDueFunctions(backend);
+      const rows = await reminders();
+      expect(rows.filter(({ status }) => status === "cancelled")).toHaveLength(230);
+      expect(rows.filter(({ status }) => status === "delivered")).toHaveLength(1);
+      await expect(balance()).rejects.toMatchObject({ data: { code: "forbidden" } });
+    },
+  );
 
   test("applies to a deleted customer's reminder that falls due before the cleanup batch reaches it", async () => {
     const { id } = await mustCreate("k");

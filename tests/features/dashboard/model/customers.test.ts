@@ -87,7 +87,7 @@ test("reconciliation finds the oldest of 60 customers on its first page", async 
   expect(found).toMatchObject({ accounts: [{ name: "The oldest company" }], cursor: null });
 });
 
-test("the list sorts and filters across pages", async () => {
+test("the list sorts and filters across pages", { tags: ["slow"] }, async () => {
   const { operator, customer, list, refresh, backend } = await open();
   await operator("PUT /plans/big", { ...PRO, name: "Big", limits: { tokens: 1_000 } });
   const ids = Array.from({ length: 24 }, (_, index) => `c${10 + index}`);

@@ -103,23 +103,27 @@ test("an expired call has an unknown cost until it is reported, and a refund kee
   expect(await all()).toMatchObject({ calls: 1, cost: "3", margin: { amount: "18" } });
 });
 
-test("many calls are each counted once over several steps, and drop out when their cycle ends", async () => {
-  const { join, all, backend } = await openBusiness();
-  const acme = await join("acme");
-  await all();
-  for (let batch = 0; batch < 5; batch++) await acme.use({ units: 0, model: use("0.01") }, 90);
-  await acme.use({ feature: "images", units: 0, model: use("1") });
-  await backend.advanceMs(2 * MINUTE_MS);
-  await acme.use({ units: 0, model: use("0.5") });
-  const expected = { calls: 452, cost: "6", margin: { amount: "14" }, excluded: [] };
-  for (let run = 0; run < 2; run++) {
-    expect(await all()).toMatchObject(expected);
-    expect(await acme.margin()).toMatchObject(expected);
+test(
+  "many calls are each counted once over several steps, and drop out when their cycle ends",
+  { tags: ["slow"] },
+  async () => {
+    const { join, all, backend } = await openBusiness();
+    const acme = await join("acme");
+    await all();
+    for (let batch = 0; batch < 5; batch++) await acme.use({ units: 0, model: use("0.01") }, 90);
+    await acme.use({ feature: "images", units: 0, model: use("1") });
     await backend.advanceMs(2 * MINUTE_MS);
-  }
-  backend.clock.setMs(backend.nowMs() + 32 * DAY_MS);
-  expect(await all()).toMatchObject({ calls: 0, cost: "0", margin: null });
-});
+    await acme.use({ units: 0, model: use("0.5") });
+    const expected = { calls: 452, cost: "6", margin: { amount: "14" }, excluded: [] };
+    for (let run = 0; run < 2; run++) {
+      expect(await all()).toMatchObject(expected);
+      expect(await acme.margin()).toMatchObject(expected);
+      await backend.advanceMs(2 * MINUTE_MS);
+    }
+    backend.clock.setMs(backend.nowMs() + 32 * DAY_MS);
+    expect(await all()).toMatchObject({ calls: 0, cost: "0", margin: null });
+  },
+);
 
 test("after an upgrade there are no figures until earlier calls are counted", async () => {
   const { join, all, query, backend } = await openBusiness();

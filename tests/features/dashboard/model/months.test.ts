@@ -82,7 +82,7 @@ test("moving the anchor of a new customer moves its fee between months", async (
 
 test.each(sizeForRun([3], [3, 11]))(
   "months equal their statements throughout history %i",
-  { timeout: 120_000 },
+  { tags: ["slow"], timeout: 120_000 },
   async (start) => {
     const product = await open(PRO, { concurrency: 4 });
     const { backend, operator, service, customer, refresh } = product;
@@ -185,23 +185,27 @@ test("an installation whose rollups predate monthly totals gets all of its past 
   expect(await query("dashboard/statements:months")).toEqual(expected);
 });
 
-test("a month lists the largest first, in pages, and finds customers by name or, once deleted, by id", async () => {
-  const { service, months, listed, query } = await open();
-  const ids = Array.from({ length: 30 }, (_, index) => `c${index + 1}`);
-  for (const id of ids) await service(`PUT /customers/${id}`, { plan: "pro" });
-  const events = ids.map((id, index) => ({ key: id, customer: id, units: 100 * (index + 1) }));
-  await service("POST /usage/events", { events });
-  expect(await months()).toMatchObject([{ charges: { USD: "465" }, statements: 30 }]);
-  expect((await listed("2026-10")).map(({ account }) => account.externalId)).toEqual(ids.toReversed());
-  const [{ account }] = await listed("2026-10", "C17");
-  await service("DELETE /customers/c17");
-  expect(await listed("2026-10", account.id)).toMatchObject([
-    { charges: { USD: "17" }, account: { externalId: null } },
-  ]);
-  await expect(query("dashboard/statements:ofMonth", { month: "2026-13", cursor: null })).rejects.toThrow(
-    /a month/,
-  );
-});
+test(
+  "a month lists the largest first, in pages, and finds customers by name or, once deleted, by id",
+  { tags: ["slow"] },
+  async () => {
+    const { service, months, listed, query } = await open();
+    const ids = Array.from({ length: 30 }, (_, index) => `c${index + 1}`);
+    for (const id of ids) await service(`PUT /customers/${id}`, { plan: "pro" });
+    const events = ids.map((id, index) => ({ key: id, customer: id, units: 100 * (index + 1) }));
+    await service("POST /usage/events", { events });
+    expect(await months()).toMatchObject([{ charges: { USD: "465" }, statements: 30 }]);
+    expect((await listed("2026-10")).map(({ account }) => account.externalId)).toEqual(ids.toReversed());
+    const [{ account }] = await listed("2026-10", "C17");
+    await service("DELETE /customers/c17");
+    expect(await listed("2026-10", account.id)).toMatchObject([
+      { charges: { USD: "17" }, account: { externalId: null } },
+    ]);
+    await expect(query("dashboard/statements:ofMonth", { month: "2026-13", cursor: null })).rejects.toThrow(
+      /a month/,
+    );
+  },
+);
 
 test("usage without a price adds nothing to the total", async () => {
   const { event, months, listed } = await open({ ...PRO, limits: { tokens: null, images: null } });

@@ -68,20 +68,24 @@ test("refusals are listed newest first, each once across pages", async () => {
   expect(sizes).toEqual([PAGE, PAGE, 3]);
 });
 
-test("a flood is stored as 21 rows a minute, and the last row counts the overflow and shows the latest refusal", async () => {
-  await backend.advanceMs(60_000 - (backend.nowMs() % 60_000));
-  for (let index = 1; index <= 300; index += 1) await refuse(`k${index}`, { units: 5_000 + index });
-  const rows = await backend.readAll<StoredRow & { times: number }>("refusals");
-  expect(rows).toHaveLength(REFUSALS_PER_MINUTE_MAX + 1);
-  expect(rows.reduce((sum, { times }) => sum + times, 0)).toBe(300);
-  expect((await read(null)).refused.slice(0, 2)).toMatchObject([
-    { key: "k300", requestedUnits: 5_300, times: 280 },
-    { key: "k20", requestedUnits: 5_020, times: 1 },
-  ]);
-  await backend.advanceMs(60_000);
-  await refuse("next");
-  expect((await read(null)).refused[0]).toMatchObject({ key: "next", times: 1 });
-}, 60_000);
+test(
+  "a flood is stored as 21 rows a minute, and the last row counts the overflow and shows the latest refusal",
+  { tags: ["slow"], timeout: 60_000 },
+  async () => {
+    await backend.advanceMs(60_000 - (backend.nowMs() % 60_000));
+    for (let index = 1; index <= 300; index += 1) await refuse(`k${index}`, { units: 5_000 + index });
+    const rows = await backend.readAll<StoredRow & { times: number }>("refusals");
+    expect(rows).toHaveLength(REFUSALS_PER_MINUTE_MAX + 1);
+    expect(rows.reduce((sum, { times }) => sum + times, 0)).toBe(300);
+    expect((await read(null)).refused.slice(0, 2)).toMatchObject([
+      { key: "k300", requestedUnits: 5_300, times: 280 },
+      { key: "k20", requestedUnits: 5_020, times: 1 },
+    ]);
+    await backend.advanceMs(60_000);
+    await refuse("next");
+    expect((await read(null)).refused[0]).toMatchObject({ key: "next", times: 1 });
+  },
+);
 
 test("one account's flood of refusals does not use up another account's rows", async () => {
   for (let index = 0; index < 25; index += 1) await refuse(`k${index}`);

@@ -39,7 +39,7 @@ test("the cron rolls usage up within five minutes, and counts it once", async ()
 
 test(
   "charges equal the statements after every step of a seeded history, with overlapping runs",
-  { timeout: 120_000 },
+  { tags: ["slow"], timeout: 120_000 },
   async () => {
     const { backend, operator, service, customer, overview, refresh } = await open(PRO, { concurrency: 4 });
     let seed = 7;
@@ -109,7 +109,7 @@ test(
   },
 );
 
-test("time alone ends a cap's window, a grant and the cycle", async () => {
+test("time alone ends a cap's window, a grant and the cycle", { tags: ["slow"] }, async () => {
   const caps = [{ key: "daily", units: 100, per: "day" }];
   const { backend, use, grant, jumpTo, overview } = await open({ ...PRO, caps });
   await use(100);
@@ -139,7 +139,7 @@ async function recordEvents({ service }: Awaited<ReturnType<typeof open>>, custo
   }
 }
 
-test("after the clock jumps an hour ahead and back, the figures catch up", async () => {
+test("after the clock jumps an hour ahead and back, the figures catch up", { tags: ["slow"] }, async () => {
   const product = await open({ ...PRO, limits: { tokens: null } });
   const { backend, customer, grant, query } = product;
   const realMs = backend.nowMs() + MINUTE_MS;
@@ -247,7 +247,7 @@ test("a customer with damaged counters keeps its figures, is reported and does n
   expect((await overview()).counts).toEqual({ active: "2" });
 });
 
-test("more entries and customers than one page holds are all counted", async () => {
+test("more entries and customers than one page holds are all counted", { tags: ["slow"] }, async () => {
   const { backend, operator, service, overview } = await open();
   for (let index = 0; index < 120; index += 1) await service(`PUT /customers/c${index}`, { plan: "pro" });
   for (let batch = 0; batch < 4; batch += 1) {
@@ -264,49 +264,53 @@ test("more entries and customers than one page holds are all counted", async () 
   expect((await overview()).charges).toEqual({ USD: "960" });
 });
 
-test("with more changed customers than one run computes, the figures state their age and the worker stays healthy", async () => {
-  const { backend, operator, service, query, overview } = await open();
-  const count = 40;
-  const run = async () => {
-    await backend.action("rollups:run", { customersMax: 25 });
-    const { runs } = await query("health:forOperators");
-    return {
-      dollars: Number((await query("screensOverview:business")).charges.USD ?? 0),
-      asOfMs: await query("screensOverview:asOf"),
-      goodAtMs: runs.find(({ name }: { name: string }) => name === "rollup").lastGoodAtMs,
+test(
+  "with more changed customers than one run computes, the figures state their age and the worker stays healthy",
+  { tags: ["slow"] },
+  async () => {
+    const { backend, operator, service, query, overview } = await open();
+    const count = 40;
+    const run = async () => {
+      await backend.action("rollups:run", { customersMax: 25 });
+      const { runs } = await query("health:forOperators");
+      return {
+        dollars: Number((await query("screensOverview:business")).charges.USD ?? 0),
+        asOfMs: await query("screensOverview:asOf"),
+        goodAtMs: runs.find(({ name }: { name: string }) => name === "rollup").lastGoodAtMs,
+      };
     };
-  };
-  const passMinutes = (minutes: number) => (
-    backend.clock.setMs(backend.nowMs() + minutes * MINUTE_MS),
-    backend.nowMs()
-  );
-  for (let index = 0; index < count; index += 1) await service(`PUT /customers/c${index}`, { plan: "pro" });
-  backend.engine.runtime.crons.stop();
-  passMinutes(2);
-  await overview();
+    const passMinutes = (minutes: number) => (
+      backend.clock.setMs(backend.nowMs() + minutes * MINUTE_MS),
+      backend.nowMs()
+    );
+    for (let index = 0; index < count; index += 1) await service(`PUT /customers/c${index}`, { plan: "pro" });
+    backend.engine.runtime.crons.stop();
+    passMinutes(2);
+    await overview();
 
-  const usedAtMs = passMinutes(2);
-  for (let from = 0; from < count; from += 20) {
-    const events = Array.from({ length: 20 }, (_, index) => ({
-      key: "e",
-      customer: `c${from + index}`,
-      units: 100,
-    }));
-    await service("POST /usage/events", { events });
-  }
-  let nowMs = passMinutes(20);
-  // A run computes customers in whole batches of ten, so with a maximum of 25 it stops after 30.
-  expect(await run()).toEqual({ dollars: 30, asOfMs: usedAtMs, goodAtMs: nowMs });
-  expect(await run()).toEqual({ dollars: count, asOfMs: nowMs, goodAtMs: nowMs });
+    const usedAtMs = passMinutes(2);
+    for (let from = 0; from < count; from += 20) {
+      const events = Array.from({ length: 20 }, (_, index) => ({
+        key: "e",
+        customer: `c${from + index}`,
+        units: 100,
+      }));
+      await service("POST /usage/events", { events });
+    }
+    let nowMs = passMinutes(20);
+    // A run computes customers in whole batches of ten, so with a maximum of 25 it stops after 30.
+    expect(await run()).toEqual({ dollars: 30, asOfMs: usedAtMs, goodAtMs: nowMs });
+    expect(await run()).toEqual({ dollars: count, asOfMs: nowMs, goodAtMs: nowMs });
 
-  // After a plan is edited, a sweep recomputes the figures of the plan's customers.
-  const beforeEditMs = nowMs;
-  passMinutes(1);
-  await operator("PUT /plans/pro", { ...PRO, name: "Pro", prices: { tokens: "0.005" } });
-  nowMs = passMinutes(2);
-  expect(await run()).toMatchObject({ asOfMs: beforeEditMs, goodAtMs: nowMs });
+    // After a plan is edited, a sweep recomputes the figures of the plan's customers.
+    const beforeEditMs = nowMs;
+    passMinutes(1);
+    await operator("PUT /plans/pro", { ...PRO, name: "Pro", prices: { tokens: "0.005" } });
+    nowMs = passMinutes(2);
+    expect(await run()).toMatchObject({ asOfMs: beforeEditMs, goodAtMs: nowMs });
 
-  // The first run after an upgrade has no limit on the number of customers.
-  await backend.patchRow((await backend.readAll("rollupState"))[0]!._id, { rulesVersion: 1 });
-  expect(await run()).toEqual({ dollars: count / 2, asOfMs: nowMs, goodAtMs: nowMs });
-});
+    // The first run after an upgrade has no limit on the number of customers.
+    await backend.patchRow((await backend.readAll("rollupState"))[0]!._id, { rulesVersion: 1 });
+    expect(await run()).toEqual({ dollars: count / 2, asOfMs: nowMs, goodAtMs: nowMs });
+  },
+);

@@ -1,3 +1,4 @@
+/** @module-tag slow */
 // Simulates Convex's optimistic concurrency in virtual time, so that the result does not depend on the machine's speed.
 import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";

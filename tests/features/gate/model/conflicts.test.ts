@@ -47,6 +47,7 @@ test("50 concurrent admissions on one account are all decided despite conflicts,
 
 test(
   "under very high concurrency every response is a decision or busy, and the limit is not exceeded",
+  { tags: ["slow"], timeout: 120_000 },
   async () => {
     backend = await createBackend({ concurrency: 8 });
     const count = sizeForRun(100, 500);
@@ -57,8 +58,6 @@ test(
     expect(admitted).toBeLessThanOrEqual(fitting);
     expect(await tenant.usage()).toMatchObject({ heldUnits: admitted * 10 });
   },
-  // The timeout is long because hundreds of conflicts on one row can take a long time on a busy machine.
-  120_000,
 );
 
 test("a caller makes at most CONFLICT_TRIES_MAX attempts", () => {

@@ -229,6 +229,7 @@ describe("a batch", () => {
 
 test.each([1, 2, 3, 4])(
   "gives the same results for random calls as running them one by one (seed %i)",
+  { tags: ["slow"] },
   async (seed) => {
     const [together, alone] = [
       await createReadyTenant({ limitUnits: 600, jobsPerMinute: 60 }),

@@ -373,7 +373,7 @@ describe("an unconfirmed sighting is deleted", () => {
   });
 });
 
-test("all customers are checked, even if they exceed one page", async () => {
+test("all customers are checked, even if they exceed one page", { tags: ["slow"] }, async () => {
   for (let customer = 0; customer < 60; customer += 1) await signUp(`user${customer}@example.com`);
   expect(await check()).toMatchObject({ status: "good", counts: { accounts: 61, same: 61 } });
 });

@@ -129,36 +129,40 @@ describe("attempts and backoff", () => {
     expect(await onlyEvent()).toMatchObject({ status: "applied", attempts: 2 });
   });
 
-  test("an event is retried after 5 s, 30 s, 2 min, 10 min and 1 h, then marked dead with a review", async () => {
-    failing = { table: "credits", skip: 0, always: true };
-    await deliverToInbox(backend, toPro());
-    await runDueFunctions(backend);
-    const waits: number[] = [];
-    for (let attempt = 1; attempt <= 5; attempt += 1) {
-      const { status, attempts, nextAttemptAtMs } = await onlyEvent();
-      expect({ status, attempts }).toEqual({ status: "failed", attempts: attempt });
-      const waitMs = nextAttemptAtMs! - backend.nowMs();
-      waits.push(waitMs);
-      await backend.advanceMs(waitMs - 1);
-      expect((await onlyEvent()).attempts).toBe(attempt);
-      await backend.advanceMs(1);
-    }
-    expect(waits).toEqual([5 * SECOND_MS, 30 * SECOND_MS, 2 * MINUTE_MS, 10 * MINUTE_MS, HOUR_MS]);
-    expect(waits).toEqual([...RETRY_WAITS_MS]);
-    expect(await onlyEvent()).toMatchObject({ status: "dead", attempts: 6, nextAttemptAtMs: null });
-    expect(await backend.readAll("reviews")).toMatchObject([
-      { kind: "dead_event", subject: "event:event_a", status: "open" },
-    ]);
-    expect(await effects()).toEqual(NONE);
+  test(
+    "an event is retried after 5 s, 30 s, 2 min, 10 min and 1 h, then marked dead with a review",
+    { tags: ["slow"] },
+    async () => {
+      failing = { table: "credits", skip: 0, always: true };
+      await deliverToInbox(backend, toPro());
+      await runDueFunctions(backend);
+      const waits: number[] = [];
+      for (let attempt = 1; attempt <= 5; attempt += 1) {
+        const { status, attempts, nextAttemptAtMs } = await onlyEvent();
+        expect({ status, attempts }).toEqual({ status: "failed", attempts: attempt });
+        const waitMs = nextAttemptAtMs! - backend.nowMs();
+        waits.push(waitMs);
+        await backend.advanceMs(waitMs - 1);
+        expect((await onlyEvent()).attempts).toBe(attempt);
+        await backend.advanceMs(1);
+      }
+      expect(waits).toEqual([5 * SECOND_MS, 30 * SECOND_MS, 2 * MINUTE_MS, 10 * MINUTE_MS, HOUR_MS]);
+      expect(waits).toEqual([...RETRY_WAITS_MS]);
+      expect(await onlyEvent()).toMatchObject({ status: "dead", attempts: 6, nextAttemptAtMs: null });
+      expect(await backend.readAll("reviews")).toMatchObject([
+        { kind: "dead_event", subject: "event:event_a", status: "open" },
+      ]);
+      expect(await effects()).toEqual(NONE);
 
-    failing = null;
-    await backend.advanceMs(HOUR_MS);
-    expect(await onlyEvent()).toMatchObject({ status: "dead", attempts: 6 });
-    await operatorCaller(backend).mutation("inboxEvents:replayAny", { id: (await onlyEvent())._id });
-    await runDueFunctions(backend);
-    expect(await onlyEvent()).toMatchObject({ status: "applied", attempts: 1 });
-    expect(await effects()).toEqual(ALL);
-  });
+      failing = null;
+      await backend.advanceMs(HOUR_MS);
+      expect(await onlyEvent()).toMatchObject({ status: "dead", attempts: 6 });
+      await operatorCaller(backend).mutation("inboxEvents:replayAny", { id: (await onlyEvent())._id });
+      await runDueFunctions(backend);
+      expect(await onlyEvent()).toMatchObject({ status: "applied", attempts: 1 });
+      expect(await effects()).toEqual(ALL);
+    },
+  );
 
   test("attempts in which the worker dies count like failed attempts", async () => {
     failing = { table: "credits", skip: 0, always: true, dies: true };
@@ -183,28 +187,32 @@ describe("attempts and backoff", () => {
 });
 
 describe("poison events", () => {
-  test("thirty events that can never be applied do not block the others, and are each marked dead", async () => {
-    await deliverToInbox(backend, toPro("owner"));
-    await runDueFunctions(backend);
-    for (let count = 0; count < 30; count += 1) {
-      // This event names another customer's billing agreement, so every attempt fails.
-      const poisoned = toPro(`p${count}`);
-      const data = { ...(poisoned["data"] as object), agreement_id: "agreement_owner" };
-      await deliverToInbox(backend, { ...poisoned, data });
-      await deliverToInbox(backend, toPro(`good${count}`));
-    }
-    await runDueFunctions(backend);
-    const good = (await accounts()).filter(({ kindeUserId }) => kindeUserId?.startsWith("kp_good"));
-    expect(good).toHaveLength(30);
-    expect(good.every(({ planKey }) => planKey === PRO)).toBe(true);
-    const failed = (await events()).filter(({ status }) => status === "failed");
-    expect(failed).toHaveLength(30);
-    await backend.advanceMs(2 * HOUR_MS);
-    const dead = (await events()).filter(({ status }) => status === "dead");
-    expect(dead.map(({ attempts }) => attempts)).toEqual(Array.from({ length: 30 }, () => 6));
-    expect(await accounts()).toHaveLength(31);
-    expect(await backend.readAll("reviews")).toHaveLength(30);
-  });
+  test(
+    "thirty events that can never be applied do not block the others, and are each marked dead",
+    { tags: ["slow"] },
+    async () => {
+      await deliverToInbox(backend, toPro("owner"));
+      await runDueFunctions(backend);
+      for (let count = 0; count < 30; count += 1) {
+        // This event names another customer's billing agreement, so every attempt fails.
+        const poisoned = toPro(`p${count}`);
+        const data = { ...(poisoned["data"] as object), agreement_id: "agreement_owner" };
+        await deliverToInbox(backend, { ...poisoned, data });
+        await deliverToInbox(backend, toPro(`good${count}`));
+      }
+      await runDueFunctions(backend);
+      const good = (await accounts()).filter(({ kindeUserId }) => kindeUserId?.startsWith("kp_good"));
+      expect(good).toHaveLength(30);
+      expect(good.every(({ planKey }) => planKey === PRO)).toBe(true);
+      const failed = (await events()).filter(({ status }) => status === "failed");
+      expect(failed).toHaveLength(30);
+      await backend.advanceMs(2 * HOUR_MS);
+      const dead = (await events()).filter(({ status }) => status === "dead");
+      expect(dead.map(({ attempts }) => attempts)).toEqual(Array.from({ length: 30 }, () => 6));
+      expect(await accounts()).toHaveLength(31);
+      expect(await backend.readAll("reviews")).toHaveLength(30);
+    },
+  );
 });
 
 describe("an event whose last worker died", () => {

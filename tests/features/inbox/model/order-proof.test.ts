@@ -1,3 +1,4 @@
+/** @module-tag slow */
 import { afterEach, beforeEach, expect, test } from "vitest";
 
 import { compareText } from "../../../../lib/rules/inbox/facts.ts";

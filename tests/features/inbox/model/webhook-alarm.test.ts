@@ -96,7 +96,7 @@ describe("Holdfast's webhook endpoint at the provider", () => {
 describe("a period without webhooks", () => {
   const startMs = (): number => backend.nowMs();
 
-  test("raises an alert if a customer subscribed during it", async () => {
+  test("raises an alert if a customer subscribed during it", { tags: ["slow"] }, async () => {
     const beginMs = startMs();
     subscribedAt(beginMs);
     await signIn();
@@ -111,25 +111,29 @@ describe("a period without webhooks", () => {
     ]);
   });
 
-  test("raises a second alert after an accepted one only when it has lasted as long again", async () => {
-    const beginMs = startMs();
-    subscribedAt(beginMs);
-    await signIn();
-    subscribedAt(beginMs + 1.1 * HOUR_MS);
-    await backend.advanceMs(2.2 * HOUR_MS);
-    await check();
-    const [alarm] = await alarms();
-    const decision = { reviewId: alarm!._id, decision: "accept", note: "mended" };
-    await operatorCaller(backend).mutation("reviews:decide", decision);
-    await check();
-    expect(await alarms()).toHaveLength(1);
-    subscribedAt(beginMs + 3.3 * HOUR_MS);
-    await backend.advanceMs(2.2 * HOUR_MS);
-    await check();
-    expect(await alarms()).toHaveLength(2);
-  });
+  test(
+    "raises a second alert after an accepted one only when it has lasted as long again",
+    { tags: ["slow"] },
+    async () => {
+      const beginMs = startMs();
+      subscribedAt(beginMs);
+      await signIn();
+      subscribedAt(beginMs + 1.1 * HOUR_MS);
+      await backend.advanceMs(2.2 * HOUR_MS);
+      await check();
+      const [alarm] = await alarms();
+      const decision = { reviewId: alarm!._id, decision: "accept", note: "mended" };
+      await operatorCaller(backend).mutation("reviews:decide", decision);
+      await check();
+      expect(await alarms()).toHaveLength(1);
+      subscribedAt(beginMs + 3.3 * HOUR_MS);
+      await backend.advanceMs(2.2 * HOUR_MS);
+      await check();
+      expect(await alarms()).toHaveLength(2);
+    },
+  );
 
-  test("raises no alert if nothing happened at the provider", async () => {
+  test("raises no alert if nothing happened at the provider", { tags: ["slow"] }, async () => {
     subscribedAt(startMs());
     await signIn();
     await backend.advanceMs(2.5 * HOUR_MS);
@@ -137,7 +141,7 @@ describe("a period without webhooks", () => {
     expect(await alarms()).toEqual([]);
   });
 
-  test("is measured from the last delivery", async () => {
+  test("is measured from the last delivery", { tags: ["slow"] }, async () => {
     const beginMs = startMs();
     subscribedAt(beginMs);
     await signIn();

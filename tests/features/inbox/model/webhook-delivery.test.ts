@@ -196,6 +196,7 @@ test("an account created by an event has its limit after the first sign-in", asy
 describe("every account reaches the right state despite delivery faults", () => {
   test.each(sizeForRun([1], [1, 2, 3]))(
     "duplicates, reordering, delays, a 36-hour outage and a key rotation, seed %i",
+    { tags: ["slow"], timeout: 60_000 },
     async (seed) => {
       const customers: Customer[] = [];
       for (let index = 0; index < 6; index += 1) {
@@ -243,7 +244,6 @@ describe("every account reaches the right state despite delivery faults", () => 
         });
       }
     },
-    60_000,
   );
 
   test("a webhook with another signer, another tenant or an unknown key is never stored", async () => {

@@ -1,3 +1,4 @@
+/** @module-tag slow */
 import { expect, test } from "vitest";
 import { UNKNOWN_CUSTOMER, type CustomerState } from "../../../../lib/rules/inbox/effects.ts";
 import { apply, event, FREE, PRO, comparableState, STARTER } from "./model.ts";

@@ -92,21 +92,25 @@ describe("nine deliveries of three events", () => {
 });
 
 describe("every delivery order", () => {
-  test("all 504 distinct orders end with Pro, 500 credits and one Pro grant, and ignore the cancellation", () => {
-    const orders = new Set<string>();
-    for (const order of distinctOrders(SCENARIO_DELIVERIES)) {
-      orders.add(order.join());
-      const inbox = runPipeline(order, orders.size % 2 === 0 ? "throws" : "crashes");
-      // If the interrupted change came last, no duplicate follows, so the worker's retry timer completes it.
-      inbox.work(CHANGED_MS + 20 * MINUTE_MS);
-      expect(inbox.state.account?.planKey).toBe(PRO);
-      expect(creditsOf(inbox.state)).toEqual({ "2026-10": 500 });
-      expect(proGrants(inbox)).toBe(1);
-      expect([inbox.receipts.length, inbox.events.size]).toEqual([9, 3]);
-      expect(inbox.events.get(ID("cancellation"))!.progress.status).toBe("ignored");
-    }
-    expect(orders.size).toBe(504);
-  });
+  test(
+    "all 504 distinct orders end with Pro, 500 credits and one Pro grant, and ignore the cancellation",
+    { tags: ["slow"] },
+    () => {
+      const orders = new Set<string>();
+      for (const order of distinctOrders(SCENARIO_DELIVERIES)) {
+        orders.add(order.join());
+        const inbox = runPipeline(order, orders.size % 2 === 0 ? "throws" : "crashes");
+        // If the interrupted change came last, no duplicate follows, so the worker's retry timer completes it.
+        inbox.work(CHANGED_MS + 20 * MINUTE_MS);
+        expect(inbox.state.account?.planKey).toBe(PRO);
+        expect(creditsOf(inbox.state)).toEqual({ "2026-10": 500 });
+        expect(proGrants(inbox)).toBe(1);
+        expect([inbox.receipts.length, inbox.events.size]).toEqual([9, 3]);
+        expect(inbox.events.get(ID("cancellation"))!.progress.status).toBe("ignored");
+      }
+      expect(orders.size).toBe(504);
+    },
+  );
 
   test("a seed determines the order, and different seeds shuffle the same deliveries differently", () => {
     const orders = new Set(

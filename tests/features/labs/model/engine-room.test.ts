@@ -191,6 +191,7 @@ describe("the nine-delivery scenario on the engine", () => {
 describe("many delivery orders on the engine", () => {
   test(
     "with the first change interrupted, each order ends with Pro, 500 credits, one Pro grant and the cancellation ignored",
+    { tags: ["slow"], timeout: 3 * 60_000 },
     async () => {
       await backend.close();
       const crash = new InboxCrash();
@@ -225,7 +226,6 @@ describe("many delivery orders on the engine", () => {
       expect(credits.filter(({ planKey }) => planKey === PRO)).toHaveLength(runs.length);
       console.log(`order proof on the engine: ${runs.length} orders of nine deliveries, each stopped once`);
     },
-    3 * 60_000,
   );
 });
 
@@ -246,40 +246,48 @@ describe("the temporary account", () => {
     expect(accountIds).toEqual([]);
   });
 
-  test("fifty runs are kept, and an older run is deleted with all of its rows", async () => {
-    const first = await start();
-    await runDueFunctions(backend);
-    for (let count = 0; count < 50; count += 1) await start();
-    await runDueFunctions(backend);
-    expect(await get(first.runId)).toBeNull();
-    const count = async (table: string) => (await backend.readAll(table)).length;
-    expect(await count("engineRoomRuns")).toBe(50);
-    expect(await count("accounts")).toBe(50);
-    expect(await count("billing")).toBe(50);
-    expect(await count("inboxEvents")).toBe(150);
-    expect(await count("inboxPayloads")).toBe(150);
-    expect(await count("receipts")).toBe(450);
-    expect(await count("planChanges")).toBe(100);
-    expect(await count("payments")).toBe(50);
-    expect(await count("credits")).toBe(100);
-    expect(await operatorCaller(backend).query<DeliveryRun>("engineRoom:latest", {})).toMatchObject({
-      status: "finished",
-      pipeline: END,
-    });
-  });
+  test(
+    "fifty runs are kept, and an older run is deleted with all of its rows",
+    { tags: ["slow"] },
+    async () => {
+      const first = await start();
+      await runDueFunctions(backend);
+      for (let count = 0; count < 50; count += 1) await start();
+      await runDueFunctions(backend);
+      expect(await get(first.runId)).toBeNull();
+      const count = async (table: string) => (await backend.readAll(table)).length;
+      expect(await count("engineRoomRuns")).toBe(50);
+      expect(await count("accounts")).toBe(50);
+      expect(await count("billing")).toBe(50);
+      expect(await count("inboxEvents")).toBe(150);
+      expect(await count("inboxPayloads")).toBe(150);
+      expect(await count("receipts")).toBe(450);
+      expect(await count("planChanges")).toBe(100);
+      expect(await count("payments")).toBe(50);
+      expect(await count("credits")).toBe(100);
+      expect(await operatorCaller(backend).query<DeliveryRun>("engineRoom:latest", {})).toMatchObject({
+        status: "finished",
+        pipeline: END,
+      });
+    },
+  );
 
-  test("a deleted run delivers no more events, which would otherwise create a real customer", async () => {
-    const { runId } = await start();
-    await runDueFunctions(backend);
-    const [delivery] = await backend.readAll<StoredRow & { text: string }>("inboxPayloads");
-    for (let count = 0; count < 50; count += 1) await start();
-    await runDueFunctions(backend);
-    const payload = delivery!.text;
-    const late = { runId, payload, payloadHash: createHash("sha256").update(payload).digest("hex") };
-    await expect(backend.mutation("engineRoomSteps:deliver", late)).rejects.toThrow("is gone");
-    await runDueFunctions(backend);
-    expect(await accounts()).toHaveLength(50);
-  });
+  test(
+    "a deleted run delivers no more events, which would otherwise create a real customer",
+    { tags: ["slow"] },
+    async () => {
+      const { runId } = await start();
+      await runDueFunctions(backend);
+      const [delivery] = await backend.readAll<StoredRow & { text: string }>("inboxPayloads");
+      for (let count = 0; count < 50; count += 1) await start();
+      await runDueFunctions(backend);
+      const payload = delivery!.text;
+      const late = { runId, payload, payloadHash: createHash("sha256").update(payload).digest("hex") };
+      await expect(backend.mutation("engineRoomSteps:deliver", late)).rejects.toThrow("is gone");
+      await runDueFunctions(backend);
+      expect(await accounts()).toHaveLength(50);
+    },
+  );
 
   test("customers and non-operator keys are refused", async () => {
     const calls = backend.as({ subject: "kp_a" });

@@ -76,7 +76,7 @@ describe("purging lab runs", () => {
     expect((await runs("labRuns")).filter(({ _id }) => added.some((run) => run._id === _id))).toHaveLength(2);
   });
 
-  test("Engine Room runs are deleted with their events", async () => {
+  test("Engine Room runs are deleted with their events", { tags: ["slow"] }, async () => {
     await createTenant(backend);
     const before = await counts();
     for (let run = 0; run < 21; run += 1) {
@@ -102,7 +102,7 @@ describe("purging lab runs", () => {
     expect(await counts()).toEqual(before);
   });
 
-  test("a run with too many rows for one transaction is deleted in several", async () => {
+  test("a run with too many rows for one transaction is deleted in several", { tags: ["slow"] }, async () => {
     await startLabs(1);
     const before = await counts();
     const large = { jobs: 50, units: 10, limitUnits: 500, steps: 10, stepMs: 20 };

@@ -81,25 +81,29 @@ test("usage from when the provider listed no agreement is not billed under the f
   expect(await kinde.total(agreementId)).toBe(5);
 });
 
-test("a lost write whose agreement is missing from one list is sent once the agreement is listed again", async () => {
-  await kinde.signIn();
-  await click(7);
-  await kinde.fault("status_503");
-  expect(await kinde.ledger.report()).toMatchObject({ unknown: 1 });
-  await kinde.advance(1_000);
-  await list();
-  // Make the provider's list of billing agreements unreadable. Otherwise the reporter would read it instead of opening
-  // a review.
-  await kinde.fault("status_503", { endpoint: "GET /api/v1/billing/agreements", count: 1_000 });
-  await kinde.advance(60_000);
-  await kinde.endFaults();
-  expect(await kinde.ledger.reviews()).toMatchObject([{ kind: "late_usage", status: "open" }]);
-  // An ended billing agreement has no next cycle, so the write that failed cannot have been applied to a later meter.
-  expect(await unitsByAgreement()).toEqual([[kinde.customer.agreementId, 7]]);
-  await list([kinde.customer.agreementId, null]);
-  await kinde.advance(2 * 60_000);
-  expect(await kinde.total()).toBe(7);
-});
+test(
+  "a lost write whose agreement is missing from one list is sent once the agreement is listed again",
+  { tags: ["slow"] },
+  async () => {
+    await kinde.signIn();
+    await click(7);
+    await kinde.fault("status_503");
+    expect(await kinde.ledger.report()).toMatchObject({ unknown: 1 });
+    await kinde.advance(1_000);
+    await list();
+    // Make the provider's list of billing agreements unreadable. Otherwise the reporter would read it instead of opening
+    // a review.
+    await kinde.fault("status_503", { endpoint: "GET /api/v1/billing/agreements", count: 1_000 });
+    await kinde.advance(60_000);
+    await kinde.endFaults();
+    expect(await kinde.ledger.reviews()).toMatchObject([{ kind: "late_usage", status: "open" }]);
+    // An ended billing agreement has no next cycle, so the write that failed cannot have been applied to a later meter.
+    expect(await unitsByAgreement()).toEqual([[kinde.customer.agreementId, 7]]);
+    await list([kinde.customer.agreementId, null]);
+    await kinde.advance(2 * 60_000);
+    expect(await kinde.total()).toBe(7);
+  },
+);
 
 test("a job that ends after its agreement opens a review, whenever the agreement's end is discovered", async () => {
   const { backend, accountId, ledger } = kinde;
@@ -122,57 +126,65 @@ test("a job that ends after its agreement opens a review, whenever the agreement
   expect(await ledger.reviews()).toMatchObject([{ kind: "late_usage", status: "open" }]);
 });
 
-test("a job that spans the end of a cycle moves to an agreement that is discovered afterwards", async () => {
-  await kinde.close();
-  kinde = await openKindeLedger({ aheadMs: 31 * 86_400_000 - 20 * 60_000 });
-  const { backend, customer } = kinde;
-  await kinde.advance(19.25 * 60_000);
-  await kinde.signIn();
-  const user = backend.as({ subject: customer.userId });
-  const { job } = await user.mutation<{ job: { id: string } }>("gate:admit", {
-    key: "k",
-    units: 900,
-    leaseMs: 120_000,
-  });
-  const { endMs } = (await user.query<{ cycle: { endMs: number } }>("gate:usage", {})).cycle;
-  await kinde.advance(115_000);
-  await list([customer.agreementId, endMs]);
-  await user.mutation("gate:settle", { jobId: job.id, usedUnits: 900, outcome: "completed" });
-  expect(await unitsByAgreement()).toEqual([[customer.agreementId, 900]]);
-  const at = new Date(endMs + 65_000).toISOString();
-  const { userId, customerId } = customer;
-  const data = { user_id: userId, customer_id: customerId, agreement_id: "next", plan: { key: PRO } };
-  await deliverToInbox(backend, customerEvent("agreement_created", "event_next", at, data));
-  await backend.advanceMs(0);
-  expect(await unitsByAgreement()).toEqual([
-    ["next", 900],
-    [customer.agreementId, 0],
-  ]);
-});
+test(
+  "a job that spans the end of a cycle moves to an agreement that is discovered afterwards",
+  { tags: ["slow"] },
+  async () => {
+    await kinde.close();
+    kinde = await openKindeLedger({ aheadMs: 31 * 86_400_000 - 20 * 60_000 });
+    const { backend, customer } = kinde;
+    await kinde.advance(19.25 * 60_000);
+    await kinde.signIn();
+    const user = backend.as({ subject: customer.userId });
+    const { job } = await user.mutation<{ job: { id: string } }>("gate:admit", {
+      key: "k",
+      units: 900,
+      leaseMs: 120_000,
+    });
+    const { endMs } = (await user.query<{ cycle: { endMs: number } }>("gate:usage", {})).cycle;
+    await kinde.advance(115_000);
+    await list([customer.agreementId, endMs]);
+    await user.mutation("gate:settle", { jobId: job.id, usedUnits: 900, outcome: "completed" });
+    expect(await unitsByAgreement()).toEqual([[customer.agreementId, 900]]);
+    const at = new Date(endMs + 65_000).toISOString();
+    const { userId, customerId } = customer;
+    const data = { user_id: userId, customer_id: customerId, agreement_id: "next", plan: { key: PRO } };
+    await deliverToInbox(backend, customerEvent("agreement_created", "event_next", at, data));
+    await backend.advanceMs(0);
+    expect(await unitsByAgreement()).toEqual([
+      ["next", 900],
+      [customer.agreementId, 0],
+    ]);
+  },
+);
 
-test("a job that ends under an agreement known only to the provider is counted there, without a review", async () => {
-  const { backend, accountId, customer, ledger } = kinde;
-  await kinde.signIn();
-  const user = backend.as({ subject: customer.userId });
-  const { job } = await user.mutation<{ job: { id: string } }>("gate:admit", { key: "k", units: 900 });
-  await kinde.advance(30_000);
-  await kinde.changePlan(PRO);
-  const { userId, customerId, agreementId } = customer;
-  const data = { user_id: userId, customer_id: customerId, agreement_id: agreementId };
-  const at = new Date(backend.nowMs()).toISOString();
-  // The limit read that follows a cancellation would find the new agreement.
-  await kinde.fault("status_503", { endpoint: "GET /api/v1/billing/entitlements", count: 1_000 });
-  await deliverToInbox(backend, customerEvent("agreement_cancelled", "event_end", at, data));
-  await kinde.advance(1_000);
-  await user.mutation("gate:settle", { jobId: job.id, usedUnits: 900, outcome: "completed" });
-  await ledger.report(accountId);
-  const [, next] = await kinde.agreementIds();
-  expect(await unitsByAgreement()).toEqual([
-    [next, 900],
-    [agreementId, 0],
-  ]);
-  expect(await ledger.reviews()).toEqual([]);
-});
+test(
+  "a job that ends under an agreement known only to the provider is counted there, without a review",
+  { tags: ["slow"] },
+  async () => {
+    const { backend, accountId, customer, ledger } = kinde;
+    await kinde.signIn();
+    const user = backend.as({ subject: customer.userId });
+    const { job } = await user.mutation<{ job: { id: string } }>("gate:admit", { key: "k", units: 900 });
+    await kinde.advance(30_000);
+    await kinde.changePlan(PRO);
+    const { userId, customerId, agreementId } = customer;
+    const data = { user_id: userId, customer_id: customerId, agreement_id: agreementId };
+    const at = new Date(backend.nowMs()).toISOString();
+    // The limit read that follows a cancellation would find the new agreement.
+    await kinde.fault("status_503", { endpoint: "GET /api/v1/billing/entitlements", count: 1_000 });
+    await deliverToInbox(backend, customerEvent("agreement_cancelled", "event_end", at, data));
+    await kinde.advance(1_000);
+    await user.mutation("gate:settle", { jobId: job.id, usedUnits: 900, outcome: "completed" });
+    await ledger.report(accountId);
+    const [, next] = await kinde.agreementIds();
+    expect(await unitsByAgreement()).toEqual([
+      [next, 900],
+      [agreementId, 0],
+    ]);
+    expect(await ledger.reviews()).toEqual([]);
+  },
+);
 
 async function announce(type: string, agreementId: string, atMs: number): Promise<void> {
   const { userId, customerId } = kinde.customer;

@@ -81,7 +81,7 @@ test("the cycle anchor is read from the provider before any usage is counted", a
   });
 });
 
-describe("while the provider cannot be read", () => {
+describe("while the provider cannot be read", { tags: ["slow"] }, () => {
   beforeEach(() => kinde.fault("status_503", { endpoint: ENTITLEMENTS, count: 1_000 }));
 
   test("the event's time becomes the anchor, and the limit's refresh lease is released", async () => {
@@ -123,7 +123,7 @@ describe("while the provider cannot be read", () => {
   });
 });
 
-describe("an agreement that an event names but the provider does not list", () => {
+describe("an agreement that an event names but the provider does not list", { tags: ["slow"] }, () => {
   let unlisted: (agreement: { expires_on: string | null }) => boolean;
   beforeEach(async () => {
     changeAgreements((agreements) => agreements.filter((each) => !unlisted(each)));
@@ -161,67 +161,75 @@ describe("an agreement that an event names but the provider does not list", () =
   });
 });
 
-describe("a customer who subscribed at the provider long before its account existed", () => {
-  test("gets the provider's cycles, even if its first event is a plan change and clicks follow immediately", async () => {
-    await kinde.advance(40 * 60_000);
-    const changed = await controlCaller(kinde.emulator.url)(`/control/users/${customer.userId}/plan`, {
-      planKey: PRO,
+describe(
+  "a customer who subscribed at the provider long before its account existed",
+  { tags: ["slow"] },
+  () => {
+    test("gets the provider's cycles, even if its first event is a plan change and clicks follow immediately", async () => {
+      await kinde.advance(40 * 60_000);
+      const changed = await controlCaller(kinde.emulator.url)(`/control/users/${customer.userId}/plan`, {
+        planKey: PRO,
+      });
+      const agreementId = changed.json.agreement.id as string;
+      await kinde.fault("status_503", { endpoint: ENTITLEMENTS, count: 1_000 });
+      await deliverEvent("agreement_created", agreementId, PRO, kinde.emulator.nowMs());
+      await click(5);
+      expect(await account()).toMatchObject({ cycleAnchorSource: "agreement" });
+      await kinde.ledger.report();
+      expect(await account()).toMatchObject({
+        cycleAnchorMs: subscribedAtMs,
+        cycleAnchorSource: "subscription",
+      });
+      const { meters } = await kinde.ledger.reconcile((await account())._id);
+      const sent = meters.filter((meter) => meter.agreementId !== null);
+      expect(sent).toMatchObject([{ agreementId, ledgerUnits: 5, meterUnits: 5, verdict: "match" }]);
     });
-    const agreementId = changed.json.agreement.id as string;
-    await kinde.fault("status_503", { endpoint: ENTITLEMENTS, count: 1_000 });
-    await deliverEvent("agreement_created", agreementId, PRO, kinde.emulator.nowMs());
-    await click(5);
-    expect(await account()).toMatchObject({ cycleAnchorSource: "agreement" });
-    await kinde.ledger.report();
-    expect(await account()).toMatchObject({
-      cycleAnchorMs: subscribedAtMs,
-      cycleAnchorSource: "subscription",
-    });
-    const { meters } = await kinde.ledger.reconcile((await account())._id);
-    const sent = meters.filter((meter) => meter.agreementId !== null);
-    expect(sent).toMatchObject([{ agreementId, ledgerUnits: 5, meterUnits: 5, verdict: "match" }]);
-  });
 
-  test("gets the provider's cycles, even if the limit cannot be read before the first clicks", async () => {
-    await kinde.close();
-    kinde = await openKindeLedger({ aheadMs: 31 * 86_400_000 - 20 * 60_000 });
+    test("gets the provider's cycles, even if the limit cannot be read before the first clicks", async () => {
+      await kinde.close();
+      kinde = await openKindeLedger({ aheadMs: 31 * 86_400_000 - 20 * 60_000 });
+      const { accountId } = kinde;
+      const anchor = async () => (await kinde.backend.readAll<AccountRow>("accounts"))[0]!;
+      await kinde.fault("status_503", { endpoint: ENTITLEMENTS, count: 1_000 });
+      await kinde.fault("status_503", { endpoint: AGREEMENTS, count: 1_000 });
+      await kinde.ledger.clicks(accountId, 100);
+      await kinde.ledger.report();
+      expect(await anchor()).toMatchObject({ cycleAnchorSource: "creation" });
+      await kinde.endFaults();
+      await kinde.fault("status_503", { endpoint: ENTITLEMENTS, count: 1_000 });
+      await kinde.advance(6 * 60_000);
+      expect(await anchor()).toMatchObject({
+        cycleAnchorMs: subscribedAtMs,
+        cycleAnchorSource: "subscription",
+      });
+      const { meters } = await kinde.ledger.reconcile(accountId);
+      const sent = meters.filter(({ agreementId }) => agreementId === kinde.customer.agreementId);
+      expect(sent).toMatchObject([{ cycle: "2026-10", ledgerUnits: 100, meterUnits: 100 }]);
+    });
+  },
+);
+
+test(
+  "if a short month hides the anchor day, the anchor is set as soon as the subscription can be read",
+  { tags: ["slow"] },
+  async () => {
     const { accountId } = kinde;
-    const anchor = async () => (await kinde.backend.readAll<AccountRow>("accounts"))[0]!;
+    // Simulate a billing period whose start does not reveal the monthly renewal day. For example, cycles that renew on
+    // the 31st have a period that starts on 28 February.
+    changeAgreements((agreements) => agreements.map((one) => ({ ...one, current_period_start: null })));
     await kinde.fault("status_503", { endpoint: ENTITLEMENTS, count: 1_000 });
-    await kinde.fault("status_503", { endpoint: AGREEMENTS, count: 1_000 });
-    await kinde.ledger.clicks(accountId, 100);
+    await kinde.ledger.clicks(accountId, 7);
     await kinde.ledger.report();
-    expect(await anchor()).toMatchObject({ cycleAnchorSource: "creation" });
+    const anchor = async () =>
+      (await kinde.backend.readAll<AccountRow>("accounts")).find(({ _id: id }) => id === accountId)!;
+    expect(await anchor()).toMatchObject({ cycleAnchorSource: "creation", cycleAnchorFrozenAtMs: null });
+    expect(await kinde.total()).toBe(0);
     await kinde.endFaults();
-    await kinde.fault("status_503", { endpoint: ENTITLEMENTS, count: 1_000 });
     await kinde.advance(6 * 60_000);
-    expect(await anchor()).toMatchObject({
-      cycleAnchorMs: subscribedAtMs,
-      cycleAnchorSource: "subscription",
-    });
-    const { meters } = await kinde.ledger.reconcile(accountId);
-    const sent = meters.filter(({ agreementId }) => agreementId === kinde.customer.agreementId);
-    expect(sent).toMatchObject([{ cycle: "2026-10", ledgerUnits: 100, meterUnits: 100 }]);
-  });
-});
-
-test("if a short month hides the anchor day, the anchor is set as soon as the subscription can be read", async () => {
-  const { accountId } = kinde;
-  // Simulate a billing period whose start does not reveal the monthly renewal day. For example, cycles that renew on
-  // the 31st have a period that starts on 28 February.
-  changeAgreements((agreements) => agreements.map((one) => ({ ...one, current_period_start: null })));
-  await kinde.fault("status_503", { endpoint: ENTITLEMENTS, count: 1_000 });
-  await kinde.ledger.clicks(accountId, 7);
-  await kinde.ledger.report();
-  const anchor = async () =>
-    (await kinde.backend.readAll<AccountRow>("accounts")).find(({ _id: id }) => id === accountId)!;
-  expect(await anchor()).toMatchObject({ cycleAnchorSource: "creation", cycleAnchorFrozenAtMs: null });
-  expect(await kinde.total()).toBe(0);
-  await kinde.endFaults();
-  await kinde.advance(6 * 60_000);
-  expect(await anchor()).toMatchObject({ cycleAnchorSource: "subscription" });
-  expect(await kinde.total()).toBe(7);
-});
+    expect(await anchor()).toMatchObject({ cycleAnchorSource: "subscription" });
+    expect(await kinde.total()).toBe(7);
+  },
+);
 
 test.each([
   ["began on another day, as with weekly billing,", 5],

@@ -29,17 +29,21 @@ test.each([0, 1, 2, 3, 4, 5, 6, 7, 8, 9])("a cycle closes with its exact total (
   expect(await kinde.ledger.reviews()).toEqual([]);
 });
 
-test("a verified closed meter is read again only on request or after its ledger changes", async () => {
-  const kinde = await nearCycleEnd(2 * MINUTE_MS);
-  const { ledger, accountId } = kinde;
-  const atMs = kinde.backend.nowMs();
-  await ledger.clicks(accountId, 7);
-  await ledger.report();
-  await kinde.advance(63 * MINUTE_MS);
-  await ledger.reconcile();
-  await kinde.fault("forbidden", { endpoint: METER_READ, count: 100 });
-  expect(await ledger.reconcile()).toMatchObject({ status: "good", counts: { match: 1, unread: 0 } });
-  expect(await ledger.reconcile(accountId)).toMatchObject({ counts: { unread: 1 } });
-  await ledger.clicks(accountId, 1, { atMs });
-  expect(await ledger.reconcile()).toMatchObject({ counts: { unread: 1 } });
-});
+test(
+  "a verified closed meter is read again only on request or after its ledger changes",
+  { tags: ["slow"] },
+  async () => {
+    const kinde = await nearCycleEnd(2 * MINUTE_MS);
+    const { ledger, accountId } = kinde;
+    const atMs = kinde.backend.nowMs();
+    await ledger.clicks(accountId, 7);
+    await ledger.report();
+    await kinde.advance(63 * MINUTE_MS);
+    await ledger.reconcile();
+    await kinde.fault("forbidden", { endpoint: METER_READ, count: 100 });
+    expect(await ledger.reconcile()).toMatchObject({ status: "good", counts: { match: 1, unread: 0 } });
+    expect(await ledger.reconcile(accountId)).toMatchObject({ counts: { unread: 1 } });
+    await ledger.clicks(accountId, 1, { atMs });
+    expect(await ledger.reconcile()).toMatchObject({ counts: { unread: 1 } });
+  },
+);

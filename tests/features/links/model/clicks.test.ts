@@ -207,25 +207,29 @@ describe("a failed write", () => {
 });
 
 describe("the state of the link", () => {
-  test.each([1, 8])("concurrent batches bill exactly the cap, at a concurrency of %i", async (lanes) => {
-    await backend.close();
-    await open({ concurrency: lanes });
-    link = await make({ capUnits: 70 });
-    const batches = Array.from({ length: 20 }, () => clicks(10));
-    await Promise.all(
-      batches.map(async (batch) => {
-        for (;;) {
-          try {
-            return await record(batch);
-          } catch (error) {
-            if (!(error as Error).message.includes("changed while this mutation")) throw error;
+  test.each([1, 8])(
+    "concurrent batches bill exactly the cap, at a concurrency of %i",
+    { tags: ["slow"] },
+    async (lanes) => {
+      await backend.close();
+      await open({ concurrency: lanes });
+      link = await make({ capUnits: 70 });
+      const batches = Array.from({ length: 20 }, () => clicks(10));
+      await Promise.all(
+        batches.map(async (batch) => {
+          for (;;) {
+            try {
+              return await record(batch);
+            } catch (error) {
+              if (!(error as Error).message.includes("changed while this mutation")) throw error;
+            }
           }
-        }
-      }),
-    );
-    expect([(await entries()).length, await counterSum(), await billed()]).toEqual([200, 70, 70]);
-    expect(await statsOf()).toEqual({ billable: 70, over_cap: 130 });
-  });
+        }),
+      );
+      expect([(await entries()).length, await counterSum(), await billed()]).toEqual([200, 70, 70]);
+      expect(await statsOf()).toEqual({ billable: 70, over_cap: 130 });
+    },
+  );
 
   test("the redirect sees the link as over its cap once the cap is billed, until the cap is raised", async () => {
     link = await make({ capUnits: 2, overCapTarget: "https://example.org/over" });
@@ -332,16 +336,20 @@ describe("stats", () => {
 });
 
 describe("a capped link", () => {
-  test("bills exactly its cap while shards hold parts of it, even after the cap is lowered", async () => {
-    link = await make({ capUnits: 10_000 });
-    for (let batch = 0; batch < 30; batch++) await record(clicks(1));
-    await tenant.mutation("links:update", { linkId: link.id, capUnits: 200 });
-    for (let batch = 1; batch <= 65; batch++) {
-      await record(clicks(3));
-      expect(await billed()).toBe(Math.min(200, 30 + batch * 3));
-    }
-    expect(await counterSum()).toBe(200);
-  });
+  test(
+    "bills exactly its cap while shards hold parts of it, even after the cap is lowered",
+    { tags: ["slow"] },
+    async () => {
+      link = await make({ capUnits: 10_000 });
+      for (let batch = 0; batch < 30; batch++) await record(clicks(1));
+      await tenant.mutation("links:update", { linkId: link.id, capUnits: 200 });
+      for (let batch = 1; batch <= 65; batch++) {
+        await record(clicks(3));
+        expect(await billed()).toBe(Math.min(200, 30 + batch * 3));
+      }
+      expect(await counterSum()).toBe(200);
+    },
+  );
 });
 
 test("a click at or after the expiry is not billed", async () => {

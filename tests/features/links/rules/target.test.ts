@@ -243,34 +243,38 @@ describe("any text", () => {
     "..",
   ];
 
-  test("an accepted target is ASCII, is unchanged when checked again, and agrees with the URL parser", () => {
-    const random = seededRandom(4_010);
-    const counts = { ok: 0, refused: 0 };
-    for (let round = 0; round < 30_000; round++) {
-      const pieces = Array.from(
-        { length: Math.floor(random() * 8) },
-        () => PIECES[Math.floor(random() * PIECES.length)],
-      );
-      const typed = (random() < 0.7 ? "https://" : "") + pieces.join("");
-      const checked = checkTarget(typed, OWN);
-      counts[checked.kind]++;
-      if (checked.kind === "refused") continue;
-      const { location, asciiHost, displayHost } = checked.target;
-      expect(location).toMatch(/^https?:\/\/[!-~]+$/);
-      expect(checkTarget(location, OWN)).toEqual({
-        kind: "ok",
-        target: { location, asciiHost, displayHost: asciiHost },
-      });
-      const url = new URL(typed);
-      expect(new URL(location).href).toBe(url.href);
-      expect([url.protocol, url.username, url.password]).toEqual([
-        expect.stringMatching(/^https?:$/),
-        "",
-        "",
-      ]);
-      expect(new URL(`http://${displayHost}`).hostname).toBe(asciiHost);
-      expect(asciiHost.replace(/\.+$/, "")).not.toBe("go.example.org");
-    }
-    expect(Math.min(counts.ok, counts.refused)).toBeGreaterThan(3_000);
-  });
+  test(
+    "an accepted target is ASCII, is unchanged when checked again, and agrees with the URL parser",
+    { tags: ["slow"] },
+    () => {
+      const random = seededRandom(4_010);
+      const counts = { ok: 0, refused: 0 };
+      for (let round = 0; round < 30_000; round++) {
+        const pieces = Array.from(
+          { length: Math.floor(random() * 8) },
+          () => PIECES[Math.floor(random() * PIECES.length)],
+        );
+        const typed = (random() < 0.7 ? "https://" : "") + pieces.join("");
+        const checked = checkTarget(typed, OWN);
+        counts[checked.kind]++;
+        if (checked.kind === "refused") continue;
+        const { location, asciiHost, displayHost } = checked.target;
+        expect(location).toMatch(/^https?:\/\/[!-~]+$/);
+        expect(checkTarget(location, OWN)).toEqual({
+          kind: "ok",
+          target: { location, asciiHost, displayHost: asciiHost },
+        });
+        const url = new URL(typed);
+        expect(new URL(location).href).toBe(url.href);
+        expect([url.protocol, url.username, url.password]).toEqual([
+          expect.stringMatching(/^https?:$/),
+          "",
+          "",
+        ]);
+        expect(new URL(`http://${displayHost}`).hostname).toBe(asciiHost);
+        expect(asciiHost.replace(/\.+$/, "")).not.toBe("go.example.org");
+      }
+      expect(Math.min(counts.ok, counts.refused)).toBeGreaterThan(3_000);
+    },
+  );
 });

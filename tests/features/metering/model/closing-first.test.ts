@@ -56,28 +56,32 @@ describe.each(RUNS)("%s", (run) => {
     expect((await claimOrder(backend))[0] === closing[0]!._id).toBe(isFirst);
   });
 
-  test.each(["cycle", "agreement"])("first sends a Kinde meter whose %s is ending", async (ending) => {
-    const kinde = await openKindeLedger();
-    onTestFinished(() => kinde.close());
-    const { backend, ledger } = kinde;
-    for (let index = 0; index < BACKLOG; index += 1) {
-      const { userId, customerId } = await addCustomer(kinde.emulator.url, `busy${index}@example.com`);
-      const link = { kindeUserId: userId, customerId, email: null };
-      const accountId = await backend.mutation<string>("signIn:link", link);
-      await backend.as({ subject: userId }).action("limits:refreshNow", {});
-      await ledger.clicks(accountId, 1);
-    }
-    await kinde.signIn();
-    await ledger.clicks(kinde.accountId, 7);
-    const meter = (await ledger.meters()).at(-1)!;
-    const endMs = backend.nowMs() + 90 * SECOND_MS;
-    if (ending === "cycle") await backend.patchRow(meter._id, { cycleEndMs: endMs });
-    else await backend.patchRow((await backend.readAll("agreements")).at(-1)!._id, { untilMs: endMs });
-    await backend.action(run, {});
-    const claimed = await claimOrder(backend);
-    expect([claimed.length, claimed[0]]).toEqual([BACKLOG + 1, meter._id]);
-    expect(await kinde.total()).toBe(7);
-  });
+  test.each(["cycle", "agreement"])(
+    "first sends a Kinde meter whose %s is ending",
+    { tags: ["slow"] },
+    async (ending) => {
+      const kinde = await openKindeLedger();
+      onTestFinished(() => kinde.close());
+      const { backend, ledger } = kinde;
+      for (let index = 0; index < BACKLOG; index += 1) {
+        const { userId, customerId } = await addCustomer(kinde.emulator.url, `busy${index}@example.com`);
+        const link = { kindeUserId: userId, customerId, email: null };
+        const accountId = await backend.mutation<string>("signIn:link", link);
+        await backend.as({ subject: userId }).action("limits:refreshNow", {});
+        await ledger.clicks(accountId, 1);
+      }
+      await kinde.signIn();
+      await ledger.clicks(kinde.accountId, 7);
+      const meter = (await ledger.meters()).at(-1)!;
+      const endMs = backend.nowMs() + 90 * SECOND_MS;
+      if (ending === "cycle") await backend.patchRow(meter._id, { cycleEndMs: endMs });
+      else await backend.patchRow((await backend.readAll("agreements")).at(-1)!._id, { untilMs: endMs });
+      await backend.action(run, {});
+      const claimed = await claimOrder(backend);
+      expect([claimed.length, claimed[0]]).toEqual([BACKLOG + 1, meter._id]);
+      expect(await kinde.total()).toBe(7);
+    },
+  );
 });
 
 test("a closing meter that is backing off is not retried early, and the others are sent", async () => {
@@ -99,19 +103,23 @@ test("closing meters go by their deadline, and then by the time that they have w
   expect((await claimOrder(backend)).slice(0, 3)).toEqual([c, b, a]);
 });
 
-test("a due meter is found behind more idle meters with the same end than one transaction can read", async () => {
-  const { backend, closing } = await openBacklog({ last: MINUTE_MS });
-  const { _id, _creationTime, ...meter } = closing[0]!;
-  const cycleEndMs = backend.nowMs() + MINUTE_MS - 1;
-  const row = { ...meter, feature: "idle", cycleEndMs };
-  for (let batch = 0; batch < 5; batch += 1)
-    await backend.mutation("testRows:insert", { table: "meters", row, times: 1_000 });
-  // The search has a time limit, which must not depend on the machine here.
-  const stoppedAtMs = performance.now();
-  setElapsedTime(() => stoppedAtMs);
-  await backend.action("reporter:flush");
-  expect((await claimOrder(backend))[0]).toBe(closing[0]!._id);
-});
+test(
+  "a due meter is found behind more idle meters with the same end than one transaction can read",
+  { tags: ["slow"] },
+  async () => {
+    const { backend, closing } = await openBacklog({ last: MINUTE_MS });
+    const { _id, _creationTime, ...meter } = closing[0]!;
+    const cycleEndMs = backend.nowMs() + MINUTE_MS - 1;
+    const row = { ...meter, feature: "idle", cycleEndMs };
+    for (let batch = 0; batch < 5; batch += 1)
+      await backend.mutation("testRows:insert", { table: "meters", row, times: 1_000 });
+    // The search has a time limit, which must not depend on the machine here.
+    const stoppedAtMs = performance.now();
+    setElapsedTime(() => stoppedAtMs);
+    await backend.action("reporter:flush");
+    expect((await claimOrder(backend))[0]).toBe(closing[0]!._id);
+  },
+);
 
 test("a slow search leaves most of the run for reporting, and returns what it has found", async () => {
   let elapsedMs = 0;

@@ -5,6 +5,7 @@ import type { StoredRow } from "../../../helpers/backend.ts";
 import { customerEvent, deliverToInbox, FREE, PRO } from "../../../helpers/inbox.ts";
 import { openKindeLedger } from "../../../helpers/kinde-ledger.ts";
 import { sizeForRun } from "../../../helpers/size.ts";
+import { sampleIfQuick } from "../../../helpers/slow.ts";
 import { machineCaller } from "../../../lib/emulators/kinde/calls.ts";
 
 /*
@@ -189,7 +190,7 @@ describe.each([
   ["starts a new period", "new_cycle", false],
   ["starts a new period, and an operator has set the anchor", "new_cycle", true],
 ] as const)("if a plan change at Kinde %s", (_title, reading, isAnchorFixed) => {
-  test.each(CASES)(
+  test.each(sampleIfQuick(5, CASES))(
     "%s, with webhooks %s, is billed once or reviewed",
     async (_name, webhooks, { steps, unbilled }) => {
       const story = await openStory(reading, webhooks, { isAnchorFixed });
@@ -235,32 +236,36 @@ describe.each([
   });
 });
 
-test("if a total was sent before the cycles could follow, later totals wait for Kinde's next period", async () => {
-  const story = await openStory("new_cycle", "at once", { isAnchorFixed: true });
-  const { kinde } = story;
-  const { ledger, accountId } = kinde;
-  await story.passTo(at("2026-10-20"));
-  await story.changePlan();
-  await story.deliver();
-  await ledger.clicks(accountId, 3);
-  await ledger.report();
-  await kinde.backend.patchRow(accountId, { cycleAnchorSource: "subscription" });
-  await story.readAgreements();
-  await story.passTo(at("2026-11-20", -HOUR_MS / 2));
-  await ledger.clicks(accountId, 5);
-  expect(await ledger.report()).toMatchObject({ waiting: 1, sent: 0, failed: 0 });
-  expect(await ledger.marks()).toMatchObject([{ dueAtMs: at("2026-11-20") }]);
-  expect(await ledger.states()).toMatchObject([{ attempts: 0 }, { attempts: 0, error: null }]);
-  expect(await ledger.reconcile(accountId)).toMatchObject({
-    status: "good",
-    counts: { deferred: 1 },
-    meters: [{ cycle: "2026-10", verdict: "match" }],
-  });
-  expect(await story.invoices()).toEqual([3]);
-  await kinde.advance(HOUR_MS / 2 + 2 * MINUTE_MS);
-  expect(await story.invoices()).toEqual([3, 5]);
-  expect(await story.openReviews()).toMatchObject([{ kind: "cycle_differs" }]);
-});
+test(
+  "if a total was sent before the cycles could follow, later totals wait for Kinde's next period",
+  { tags: ["slow"] },
+  async () => {
+    const story = await openStory("new_cycle", "at once", { isAnchorFixed: true });
+    const { kinde } = story;
+    const { ledger, accountId } = kinde;
+    await story.passTo(at("2026-10-20"));
+    await story.changePlan();
+    await story.deliver();
+    await ledger.clicks(accountId, 3);
+    await ledger.report();
+    await kinde.backend.patchRow(accountId, { cycleAnchorSource: "subscription" });
+    await story.readAgreements();
+    await story.passTo(at("2026-11-20", -HOUR_MS / 2));
+    await ledger.clicks(accountId, 5);
+    expect(await ledger.report()).toMatchObject({ waiting: 1, sent: 0, failed: 0 });
+    expect(await ledger.marks()).toMatchObject([{ dueAtMs: at("2026-11-20") }]);
+    expect(await ledger.states()).toMatchObject([{ attempts: 0 }, { attempts: 0, error: null }]);
+    expect(await ledger.reconcile(accountId)).toMatchObject({
+      status: "good",
+      counts: { deferred: 1 },
+      meters: [{ cycle: "2026-10", verdict: "match" }],
+    });
+    expect(await story.invoices()).toEqual([3]);
+    await kinde.advance(HOUR_MS / 2 + 2 * MINUTE_MS);
+    expect(await story.invoices()).toEqual([3, 5]);
+    expect(await story.openReviews()).toMatchObject([{ kind: "cycle_differs" }]);
+  },
+);
 
 test.each([
   ["nine hours after", -9 * HOUR_MS, []],
@@ -270,6 +275,7 @@ test.each([
   ["nine hours before", 9 * HOUR_MS, ["cycle_differs"]],
 ])(
   "if Kinde's periods end %s the cycles, usage is billed once, and a review explains a long wait",
+  { tags: ["slow"] },
   async (_name, offsetMs, reviews) => {
     const story = await openStory("same_cycle", "never");
     const { accountId, backend, ledger } = story.kinde;
@@ -311,6 +317,7 @@ describe("when a plan change starts a new period", () => {
 
   test.each(["at once", "never"] as const)(
     "a month of Pro that spans the old boundary is invoiced in full, with webhooks %s",
+    { tags: ["slow"] },
     async (webhooks) => {
       const story = await openStory("new_cycle", webhooks);
       const { ledger, accountId } = story.kinde;
@@ -332,22 +339,26 @@ describe("when a plan change starts a new period", () => {
     },
   );
 
-  test("a change on the morning after a cycle began on the 30th loses no month", async () => {
-    const story = await openStory("new_cycle", "at once");
-    const { ledger, accountId } = story.kinde;
-    for (const atMs of [at("2026-10-30", 11 * HOUR_MS), at("2026-10-31")]) {
-      await story.passTo(atMs);
-      await story.changePlan();
-      await story.deliver();
-    }
-    for (const [index, date] of ["2026-11-10", "2026-12-10"].entries()) {
-      await story.passTo(at(date));
-      await ledger.clicks(accountId, 3 + index);
-      await ledger.report();
-    }
-    await story.passTo(at("2027-01-10"));
-    expect([await story.invoices(), await story.openReviews()]).toEqual([[3, 4], []]);
-  });
+  test(
+    "a change on the morning after a cycle began on the 30th loses no month",
+    { tags: ["slow"] },
+    async () => {
+      const story = await openStory("new_cycle", "at once");
+      const { ledger, accountId } = story.kinde;
+      for (const atMs of [at("2026-10-30", 11 * HOUR_MS), at("2026-10-31")]) {
+        await story.passTo(atMs);
+        await story.changePlan();
+        await story.deliver();
+      }
+      for (const [index, date] of ["2026-11-10", "2026-12-10"].entries()) {
+        await story.passTo(at(date));
+        await ledger.clicks(accountId, 3 + index);
+        await ledger.report();
+      }
+      await story.passTo(at("2027-01-10"));
+      expect([await story.invoices(), await story.openReviews()]).toEqual([[3, 4], []]);
+    },
+  );
 
   test("its event restarts the cycle, and a job that spans the change is invoiced once", async () => {
     const story = await openStory("new_cycle", "at once");
@@ -369,6 +380,7 @@ describe("when a plan change starts a new period", () => {
 
   test.each(["reporter", "reconciler"])(
     "the %s sends no total until Kinde lists the agreement",
+    { tags: ["slow"] },
     async (worker) => {
       const story = await openStory("new_cycle", "at once");
       const { kinde } = story;
@@ -409,23 +421,27 @@ describe("when a plan change starts a new period", () => {
   test.each([
     ["hour", HOUR_MS, 1],
     ["26 hours", 26 * HOUR_MS, 9],
-  ])("leaving Free and returning every %s gives a bounded allowance", async (_name, gapMs, allowances) => {
-    const story = await openStory("new_cycle", "at once");
-    const { backend, ledger, accountId } = story.kinde;
-    let usedUnits = 0;
-    for (let round = 1; round <= 11; round++) {
-      await backend.action("limits:readInBackground", { accountId });
-      const { freeUnits } = await story.usage();
-      if (freeUnits > 0) await (await story.startJob(freeUnits))();
-      usedUnits += freeUnits;
-      await ledger.report();
-      for (const offsetMs of [0, MINUTE_MS]) {
-        await story.passTo(at("2026-10-05", round * gapMs + offsetMs));
-        await story.changePlan();
-        await story.deliver();
+  ])(
+    "leaving Free and returning every %s gives a bounded allowance",
+    { tags: ["slow"] },
+    async (_name, gapMs, allowances) => {
+      const story = await openStory("new_cycle", "at once");
+      const { backend, ledger, accountId } = story.kinde;
+      let usedUnits = 0;
+      for (let round = 1; round <= 11; round++) {
+        await backend.action("limits:readInBackground", { accountId });
+        const { freeUnits } = await story.usage();
+        if (freeUnits > 0) await (await story.startJob(freeUnits))();
+        usedUnits += freeUnits;
+        await ledger.report();
+        for (const offsetMs of [0, MINUTE_MS]) {
+          await story.passTo(at("2026-10-05", round * gapMs + offsetMs));
+          await story.changePlan();
+          await story.deliver();
+        }
       }
-    }
-    expect(usedUnits).toBe(allowances * 10_000);
-    expect(sum(await story.invoices("tokens"))).toBe(usedUnits);
-  });
+      expect(usedUnits).toBe(allowances * 10_000);
+      expect(sum(await story.invoices("tokens"))).toBe(usedUnits);
+    },
+  );
 });

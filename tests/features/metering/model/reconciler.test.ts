@@ -157,23 +157,27 @@ describe("counters", () => {
     expect(await backend.readAll("shards")).toMatchObject([{ units: 40 }]);
   });
 
-  test("a shard with more rows than one function can read is summed in pages, each row once", async () => {
-    await ledger.clicks(tenant.accountId, 1);
-    const [entry] = await backend.readAll<StoredRow & { meterId: string; shard: number }>("entries");
-    const [shard] = await backend.readAll<StoredRow & { units: number }>("shards");
-    const { meterId, shard: number } = entry!;
-    const from = { accountId: tenant.accountId, meterId, shard: number };
-    for (let batch = 0; batch < 6; batch += 1) {
-      await backend.mutation("testLedger:fill", { ...from, prefix: `fill-${batch}`, count: 1_500 });
-    }
-    await backend.advanceMs(5 * 60_000);
-    await backend.mutation("testLedger:fill", { ...from, prefix: "tail", count: 10 });
-    expect((await ledger.reconcile()).counts).toMatchObject({ rows: 9_011, rebuilt: 1 });
-    expect(await backend.readAll("shards")).toMatchObject([{ _id: shard!._id, units: 9_011 }]);
-    const again = await ledger.reconcile();
-    expect(again.counts).toMatchObject({ rebuilt: 0, kept_here: 1 });
-    expect(again.counts["rows"]).toBeLessThan(2_100);
-  });
+  test(
+    "a shard with more rows than one function can read is summed in pages, each row once",
+    { tags: ["slow"] },
+    async () => {
+      await ledger.clicks(tenant.accountId, 1);
+      const [entry] = await backend.readAll<StoredRow & { meterId: string; shard: number }>("entries");
+      const [shard] = await backend.readAll<StoredRow & { units: number }>("shards");
+      const { meterId, shard: number } = entry!;
+      const from = { accountId: tenant.accountId, meterId, shard: number };
+      for (let batch = 0; batch < 6; batch += 1) {
+        await backend.mutation("testLedger:fill", { ...from, prefix: `fill-${batch}`, count: 1_500 });
+      }
+      await backend.advanceMs(5 * 60_000);
+      await backend.mutation("testLedger:fill", { ...from, prefix: "tail", count: 10 });
+      expect((await ledger.reconcile()).counts).toMatchObject({ rows: 9_011, rebuilt: 1 });
+      expect(await backend.readAll("shards")).toMatchObject([{ _id: shard!._id, units: 9_011 }]);
+      const again = await ledger.reconcile();
+      expect(again.counts).toMatchObject({ rebuilt: 0, kept_here: 1 });
+      expect(again.counts["rows"]).toBeLessThan(2_100);
+    },
+  );
 
   test("a shard with more rows in one minute than a function can read opens a review and blocks nothing else", async () => {
     await ledger.clicks(tenant.accountId, 1);
@@ -194,7 +198,7 @@ test("temporary lab accounts are not reconciled", async () => {
   expect((await ledger.reconcile()).counts).toMatchObject({ accounts: 0, meters: 0 });
 });
 
-test("60 accounts are reconciled in pages, and the run records the counts", async () => {
+test("60 accounts are reconciled in pages, and the run records the counts", { tags: ["slow"] }, async () => {
   const tenants: Tenant[] = [];
   for (let index = 0; index < 60; index += 1) tenants.push(await createTenant(backend));
   for (const { accountId } of tenants) await ledger.clicks(accountId, 2);

@@ -169,35 +169,43 @@ describe("a write with an unknown outcome", () => {
     ["lost_reply", 7],
     ["malformed_json", 7],
     ["timeout", 0],
-  ])("%s: the meter is read back, and the total is sent again if it is missing", async (fault, there) => {
-    await clicks(7);
-    await kinde.fault(fault);
-    expect(await kinde.ledger.report()).toMatchObject({ unknown: 1 });
-    expect(await kinde.total()).toBe(there);
-    await kinde.advance(3 * 60_000);
-    expect(await kinde.total()).toBe(7);
-    expect(await kinde.ledger.states()).toMatchObject([{ unsure: null, lastOutcome: "confirmed" }]);
-    expect(await kinde.ledger.marks()).toEqual([]);
-    await kinde.ledger.reconcile();
-    await expectProven(7);
-  });
+  ])(
+    "%s: the meter is read back, and the total is sent again if it is missing",
+    { tags: ["slow"] },
+    async (fault, there) => {
+      await clicks(7);
+      await kinde.fault(fault);
+      expect(await kinde.ledger.report()).toMatchObject({ unknown: 1 });
+      expect(await kinde.total()).toBe(there);
+      await kinde.advance(3 * 60_000);
+      expect(await kinde.total()).toBe(7);
+      expect(await kinde.ledger.states()).toMatchObject([{ unsure: null, lastOutcome: "confirmed" }]);
+      expect(await kinde.ledger.marks()).toEqual([]);
+      await kinde.ledger.reconcile();
+      await expectProven(7);
+    },
+  );
 
-  test("a write that lands after a newer total is found by read-back and overwritten", async () => {
-    await clicks(5);
-    await kinde.fault("late_write", { lateMs: 1_500 });
-    await kinde.ledger.report();
-    await clicks(3);
-    kinde.emulator.advance(5_000);
-    await kinde.backend.advanceMs(5_000);
-    await kinde.ledger.report();
-    await expect.poll(() => kinde.records(), { timeout: 5_000 }).toEqual(["8", "5"]);
-    expect(await kinde.total()).toBe(5);
-    await kinde.advance(3 * 60_000);
-    expect(await kinde.records()).toEqual(["8", "5", "8"]);
-    expect(await kinde.ledger.states()).toMatchObject([{ unsure: null }]);
-    await kinde.ledger.reconcile();
-    await expectProven(8);
-  });
+  test(
+    "a write that lands after a newer total is found by read-back and overwritten",
+    { tags: ["slow"] },
+    async () => {
+      await clicks(5);
+      await kinde.fault("late_write", { lateMs: 1_500 });
+      await kinde.ledger.report();
+      await clicks(3);
+      kinde.emulator.advance(5_000);
+      await kinde.backend.advanceMs(5_000);
+      await kinde.ledger.report();
+      await expect.poll(() => kinde.records(), { timeout: 5_000 }).toEqual(["8", "5"]);
+      expect(await kinde.total()).toBe(5);
+      await kinde.advance(3 * 60_000);
+      expect(await kinde.records()).toEqual(["8", "5", "8"]);
+      expect(await kinde.ledger.states()).toMatchObject([{ unsure: null }]);
+      await kinde.ledger.reconcile();
+      await expectProven(8);
+    },
+  );
 
   test("if a sender dies before the response, another takes over after its lease expires", async () => {
     await kinde.signIn();
@@ -333,36 +341,44 @@ describe("a meter that differs from the ledger", () => {
     });
   });
 
-  test("and cannot be read is reported as unreadable, and nothing is written", async () => {
-    await clicks(10);
-    await kinde.ledger.report();
-    await kinde.fault("status_503", { endpoint: METER_READ, count: 100 });
-    expect(await reconcileOnlyMeter()).toMatchObject({
-      verdict: "unreadable",
-      status: "unreadable",
-      meterUnits: null,
-    });
-    await kinde.endFaults();
-    expect(await kinde.records()).toEqual(["10"]);
-    await kinde.ledger.reconcile();
-    await expectProven(10);
-  });
+  test(
+    "and cannot be read is reported as unreadable, and nothing is written",
+    { tags: ["slow"] },
+    async () => {
+      await clicks(10);
+      await kinde.ledger.report();
+      await kinde.fault("status_503", { endpoint: METER_READ, count: 100 });
+      expect(await reconcileOnlyMeter()).toMatchObject({
+        verdict: "unreadable",
+        status: "unreadable",
+        meterUnits: null,
+      });
+      await kinde.endFaults();
+      expect(await kinde.records()).toEqual(["10"]);
+      await kinde.ledger.reconcile();
+      await expectProven(10);
+    },
+  );
 });
 
-test("a meter that was proven after closing stays proven when the provider no longer returns its records", async () => {
-  await kinde.close();
-  kinde = await openKindeLedger({ aheadMs: 31 * 86_400_000 - 20 * 60_000 });
-  await kinde.signIn();
-  await clicks(10);
-  await kinde.ledger.report();
-  await kinde.advance(30 * 60_000);
-  expect(await reconcileOnlyMeter()).toMatchObject({ verdict: "match", meterUnits: 10 });
-  const proofs = await kinde.ledger.evidence();
-  await kinde.fault("status_503", { endpoint: METER_READ, count: 100 });
-  expect(await reconcileOnlyMeter()).toMatchObject({ verdict: "unreadable" });
-  expect(await kinde.ledger.evidence()).toEqual(proofs);
-  await kinde.endFaults();
-});
+test(
+  "a meter that was proven after closing stays proven when the provider no longer returns its records",
+  { tags: ["slow"] },
+  async () => {
+    await kinde.close();
+    kinde = await openKindeLedger({ aheadMs: 31 * 86_400_000 - 20 * 60_000 });
+    await kinde.signIn();
+    await clicks(10);
+    await kinde.ledger.report();
+    await kinde.advance(30 * 60_000);
+    expect(await reconcileOnlyMeter()).toMatchObject({ verdict: "match", meterUnits: 10 });
+    const proofs = await kinde.ledger.evidence();
+    await kinde.fault("status_503", { endpoint: METER_READ, count: 100 });
+    expect(await reconcileOnlyMeter()).toMatchObject({ verdict: "unreadable" });
+    expect(await kinde.ledger.evidence()).toEqual(proofs);
+    await kinde.endFaults();
+  },
+);
 
 test("a meter for a future cycle is not compared with the provider's current one", async () => {
   await clicks(10);
@@ -500,7 +516,7 @@ describe("a plan change", () => {
     expect(await kinde.ledger.reviews()).toMatchObject([{ status: "decided" }]);
   });
 
-  test("more entries than fit in one batch are moved in several", async () => {
+  test("more entries than fit in one batch are moved in several", { tags: ["slow"] }, async () => {
     await clicks(10);
     await kinde.ledger.report();
     await kinde.advance(1_000);
@@ -568,16 +584,20 @@ describe("the end of a cycle", () => {
     expect(await kinde.ledger.reviews()).toHaveLength(1);
   });
 
-  test("usage in a cycle's last minute is sent before the end, even after an idle hour", async () => {
-    await kinde.close();
-    kinde = await openKindeLedger({ aheadMs: 31 * 86_400_000 - 3_600_000 });
-    await kinde.signIn();
-    await clicks(1);
-    await kinde.advance(3_600_000 - 50_000);
-    await clicks(2);
-    await kinde.advance(48_500);
-    expect(await kinde.total()).toBe(3);
-  });
+  test(
+    "usage in a cycle's last minute is sent before the end, even after an idle hour",
+    { tags: ["slow"] },
+    async () => {
+      await kinde.close();
+      kinde = await openKindeLedger({ aheadMs: 31 * 86_400_000 - 3_600_000 });
+      await kinde.signIn();
+      await clicks(1);
+      await kinde.advance(3_600_000 - 50_000);
+      await clicks(2);
+      await kinde.advance(48_500);
+      expect(await kinde.total()).toBe(3);
+    },
+  );
 
   test.each([
     ["long before the end", 0],
@@ -660,29 +680,33 @@ describe("the end of a cycle", () => {
     expect(await kinde.ledger.reviews()).toMatchObject([withdrawn]);
   });
 
-  test("a report that is still in flight when the cycle ends leaves nothing in the next cycle", async () => {
-    await kinde.advance(118_500);
-    await clicks(6);
-    await kinde.fault("late_write", { lateMs: 2_000 });
-    await kinde.ledger.report();
-    kinde.emulator.advance(2_000);
-    await expect.poll(() => kinde.total(), { timeout: 20_000 }).toBe(7);
-    await kinde.backend.advanceMs(2_000);
-    await kinde.advance(4 * 60_000);
-    expect(await kinde.total()).toBe(1);
-    expect(await kinde.ledger.reviews()).toMatchObject([
-      { kind: "late_usage", late: { ledgerUnits: 7, maybeSentUnits: 7 } },
-    ]);
-    // Once the closed meter has been read, the review shows the meter's total, which does not include the late write.
-    const shown = async () =>
-      (
-        await kinde.ledger.operator.query<{ reviews: { read: unknown }[] }>("screensOperators:reviews", {
-          status: "open",
-          cursor: null,
-        })
-      ).reviews.map(({ read }) => read);
-    expect(await shown()).toEqual([null]);
-    await kinde.ledger.reconcile(kinde.accountId);
-    expect(await shown()).toEqual([{ totalUnits: 1, atMs: kinde.backend.nowMs() }]);
-  });
+  test(
+    "a report that is still in flight when the cycle ends leaves nothing in the next cycle",
+    { tags: ["slow"] },
+    async () => {
+      await kinde.advance(118_500);
+      await clicks(6);
+      await kinde.fault("late_write", { lateMs: 2_000 });
+      await kinde.ledger.report();
+      kinde.emulator.advance(2_000);
+      await expect.poll(() => kinde.total(), { timeout: 20_000 }).toBe(7);
+      await kinde.backend.advanceMs(2_000);
+      await kinde.advance(4 * 60_000);
+      expect(await kinde.total()).toBe(1);
+      expect(await kinde.ledger.reviews()).toMatchObject([
+        { kind: "late_usage", late: { ledgerUnits: 7, maybeSentUnits: 7 } },
+      ]);
+      // Once the closed meter has been read, the review shows the meter's total, which does not include the late write.
+      const shown = async () =>
+        (
+          await kinde.ledger.operator.query<{ reviews: { read: unknown }[] }>("screensOperators:reviews", {
+            status: "open",
+            cursor: null,
+          })
+        ).reviews.map(({ read }) => read);
+      expect(await shown()).toEqual([null]);
+      await kinde.ledger.reconcile(kinde.accountId);
+      expect(await shown()).toEqual([{ totalUnits: 1, atMs: kinde.backend.nowMs() }]);
+    },
+  );
 });

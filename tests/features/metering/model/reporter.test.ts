@@ -221,7 +221,7 @@ describe("a marked meter", () => {
   });
 });
 
-test("1,000 accounts marked at once are all sent in one run, oldest first", async () => {
+test("1,000 accounts marked at once are all sent in one run, oldest first", { tags: ["slow"] }, async () => {
   const ledger = ledgerHelpers(backend);
   await backend.mutation("testLedger:manyMeters", { accountId: tenant.accountId, count: 1_000 });
   expect(await ledger.report()).toMatchObject({ meters: 1_000, keptHere: 1_000 });

@@ -80,48 +80,52 @@ test("an alert whose retry was scheduled before the clock was set back is sent b
   expect(await alerts()).toMatchObject([{ status: "sent", attempts: 2 }]);
 });
 
-test("an alert is retried with the same id after each wait, and is shown as failed after six attempts", async () => {
-  const answers = [
-    json(500, {}),
-    dropConnection,
-    json(410, {}),
-    json(302, {}, { location: "/else" }),
-    json(429, {}),
-    json(503, {}),
-  ];
-  server.script(PATH, ...answers);
-  await deliverMalformed("a");
-  const errors = [(await alerts())[0]!.error];
-  for (const waitMs of [5 * SECOND_MS, 30 * SECOND_MS, 2 * MINUTE_MS, 10 * MINUTE_MS, 60 * MINUTE_MS]) {
-    const sent = server.seen.length;
-    await backend.advanceMs(waitMs - 1);
-    expect(server.seen).toHaveLength(sent);
-    await backend.advanceMs(1);
-    expect(server.seen).toHaveLength(sent + 1);
-    errors.push((await alerts())[0]!.error);
-  }
-  expect(errors).toEqual([
-    expect.stringContaining("HTTP 500"),
-    "the connection was lost",
-    expect.stringContaining("HTTP 410"),
-    expect.stringContaining("HTTP 302"),
-    expect.stringContaining("HTTP 429"),
-    expect.stringContaining("HTTP 503"),
-  ]);
-  expect(new Set(server.seen.map(({ headers }) => headers["webhook-id"])).size).toBe(1);
-  const stamps = server.seen.map(({ headers }) => headers["webhook-timestamp"]);
-  expect(new Set(stamps).size).toBe(6);
-  const shown = await operatorCaller(backend).query("alerts:list", {
-    status: "given_up",
-    cursor: null,
-    limit: 10,
-  });
-  expect(shown).toMatchObject({ isConfigured: true, alerts: [{ status: "given_up", attempts: 6 }] });
-  await backend.advanceMs(5 * MINUTE_MS);
-  expect(server.seen).toHaveLength(6);
-  // Neither the URL nor the secret is stored.
-  expect(JSON.stringify([shown, await alerts()])).not.toMatch(/canary|whsec_/);
-});
+test(
+  "an alert is retried with the same id after each wait, and is shown as failed after six attempts",
+  { tags: ["slow"] },
+  async () => {
+    const answers = [
+      json(500, {}),
+      dropConnection,
+      json(410, {}),
+      json(302, {}, { location: "/else" }),
+      json(429, {}),
+      json(503, {}),
+    ];
+    server.script(PATH, ...answers);
+    await deliverMalformed("a");
+    const errors = [(await alerts())[0]!.error];
+    for (const waitMs of [5 * SECOND_MS, 30 * SECOND_MS, 2 * MINUTE_MS, 10 * MINUTE_MS, 60 * MINUTE_MS]) {
+      const sent = server.seen.length;
+      await backend.advanceMs(waitMs - 1);
+      expect(server.seen).toHaveLength(sent);
+      await backend.advanceMs(1);
+      expect(server.seen).toHaveLength(sent + 1);
+      errors.push((await alerts())[0]!.error);
+    }
+    expect(errors).toEqual([
+      expect.stringContaining("HTTP 500"),
+      "the connection was lost",
+      expect.stringContaining("HTTP 410"),
+      expect.stringContaining("HTTP 302"),
+      expect.stringContaining("HTTP 429"),
+      expect.stringContaining("HTTP 503"),
+    ]);
+    expect(new Set(server.seen.map(({ headers }) => headers["webhook-id"])).size).toBe(1);
+    const stamps = server.seen.map(({ headers }) => headers["webhook-timestamp"]);
+    expect(new Set(stamps).size).toBe(6);
+    const shown = await operatorCaller(backend).query("alerts:list", {
+      status: "given_up",
+      cursor: null,
+      limit: 10,
+    });
+    expect(shown).toMatchObject({ isConfigured: true, alerts: [{ status: "given_up", attempts: 6 }] });
+    await backend.advanceMs(5 * MINUTE_MS);
+    expect(server.seen).toHaveLength(6);
+    // Neither the URL nor the secret is stored.
+    expect(JSON.stringify([shown, await alerts()])).not.toMatch(/canary|whsec_/);
+  },
+);
 
 test("the worker's run fails while the endpoint rejects alerts, until the pending ones are delivered", async () => {
   const health = async () => {

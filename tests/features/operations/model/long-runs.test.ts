@@ -94,17 +94,21 @@ describe("a reconciliation that exceeds an action's time limit", () => {
     expect(await partsOf(onwards)).toBeGreaterThan(2);
   });
 
-  test("continues in a new action from the middle of a counter, and sums no row twice", async () => {
-    await ledger.clicks(tenant.accountId, 1);
-    await addEntries();
-    slow = { table: "entrySums", ms: 6 * MINUTE_MS };
-    expect(await ledger.reconcile()).toMatchObject({ status: "running" });
-    await backend.advanceMs(0);
-    const counts = { accounts: 1, meters: 1, rows: 9_001, rebuilt: 1 };
-    expect(await lastRun("reconciler")).toMatchObject({ status: "good", counts });
-    expect(await partsOf(onwards)).toBe(4);
-    expect(await ledger.fixedTotals()).toEqual([9_001]);
-  });
+  test(
+    "continues in a new action from the middle of a counter, and sums no row twice",
+    { tags: ["slow"] },
+    async () => {
+      await ledger.clicks(tenant.accountId, 1);
+      await addEntries();
+      slow = { table: "entrySums", ms: 6 * MINUTE_MS };
+      expect(await ledger.reconcile()).toMatchObject({ status: "running" });
+      await backend.advanceMs(0);
+      const counts = { accounts: 1, meters: 1, rows: 9_001, rebuilt: 1 };
+      expect(await lastRun("reconciler")).toMatchObject({ status: "good", counts });
+      expect(await partsOf(onwards)).toBe(4);
+      expect(await ledger.fixedTotals()).toEqual([9_001]);
+    },
+  );
 });
 
 describe("an audit that exceeds a run's time limit", () => {
@@ -144,7 +148,7 @@ describe("an audit that exceeds a run's time limit", () => {
     expect(await operator.audit()).toEqual({ budgets: 2, repaired: 1, isWhole: true });
   });
 
-  test("sums a budget with many entries over as many runs as needed", async () => {
+  test("sums a budget with many entries over as many runs as needed", { tags: ["slow"] }, async () => {
     tenant = await createTenant(backend, { limitUnits: 100 });
     const job = await tenant.start({ key: "k", units: 1 });
     await tenant.settle({ jobId: job.id, outcome: "completed", usedUnits: 1 });

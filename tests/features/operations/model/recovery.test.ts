@@ -124,22 +124,26 @@ test.each([
   ["soon", 1_000, {}],
   ["long after it was scheduled", HOUR_MS + 1_000, {}],
   ["while recovery and its wake-up time out too", 1_000, { "recovery:run": 2, "wake:run": 6 }],
-])("a plan change that times out %s is announced within minutes, once", async (_, inMs, others) => {
-  const timeouts: Record<string, number> = { [PLAN_CHANGE]: 1 };
-  const { backend, listen, changePlanIn, statesOf, reviews, unfinished } = await open(timeouts);
-  const delivered = await listen("plan.changed");
-  await changePlanIn(inMs);
-  await backend.advanceMs(inMs);
-  Object.assign(timeouts, others);
-  expect(await delivered()).toEqual([]);
-  expect(unfinished()).toEqual([PLAN_CHANGE]);
-  await backend.advanceMs(5 * MINUTE_MS);
-  expect(await delivered()).toMatchObject([{ plan: "free", previousPlan: "pro" }]);
-  await backend.advanceMs(HOUR_MS);
-  expect(await delivered()).toHaveLength(1);
-  expect(await statesOf(PLAN_CHANGE)).toEqual(["failed", "success"]);
-  expect([await reviews(), await backend.readAll("watchedCalls"), unfinished()]).toEqual([[], [], []]);
-});
+])(
+  "a plan change that times out %s is announced within minutes, once",
+  { tags: ["slow"] },
+  async (_, inMs, others) => {
+    const timeouts: Record<string, number> = { [PLAN_CHANGE]: 1 };
+    const { backend, listen, changePlanIn, statesOf, reviews, unfinished } = await open(timeouts);
+    const delivered = await listen("plan.changed");
+    await changePlanIn(inMs);
+    await backend.advanceMs(inMs);
+    Object.assign(timeouts, others);
+    expect(await delivered()).toEqual([]);
+    expect(unfinished()).toEqual([PLAN_CHANGE]);
+    await backend.advanceMs(5 * MINUTE_MS);
+    expect(await delivered()).toMatchObject([{ plan: "free", previousPlan: "pro" }]);
+    await backend.advanceMs(HOUR_MS);
+    expect(await delivered()).toHaveLength(1);
+    expect(await statesOf(PLAN_CHANGE)).toEqual(["failed", "success"]);
+    expect([await reviews(), await backend.readAll("watchedCalls"), unfinished()]).toEqual([[], [], []]);
+  },
+);
 
 test("the retry of a plan change that was replaced meanwhile changes nothing", async () => {
   const { backend, acme, service, changePlanIn, addCalls, statesOf } = await open();
@@ -312,19 +316,23 @@ test.each(
   expect(await statesOf(worker.path)).toEqual([[], ["success"], ["failed", "success"]][worker.failures]);
 });
 
-test("a daily run is not added in a new deployment, or while its cron can still start it", async () => {
-  const timeouts: Record<string, number> = {};
-  const { backend, statesOf } = await open(timeouts);
-  await backend.advanceMs(HOUR_MS);
-  expect(await statesOf("reconciler:run")).toEqual([]);
-  // After downtime, two things are due at once: the daily cron, and the check that starts missed runs.
-  timeouts["reconciler:run"] = 1;
-  backend.clock.setMs(backend.nowMs() + 2 * DAY_MS);
-  await backend.advanceMs(0);
-  expect(await statesOf("reconciler:run")).toEqual([]);
-  await backend.advanceMs(HOUR_MS);
-  expect(await statesOf("reconciler:run")).toEqual(["success"]);
-});
+test(
+  "a daily run is not added in a new deployment, or while its cron can still start it",
+  { tags: ["slow"] },
+  async () => {
+    const timeouts: Record<string, number> = {};
+    const { backend, statesOf } = await open(timeouts);
+    await backend.advanceMs(HOUR_MS);
+    expect(await statesOf("reconciler:run")).toEqual([]);
+    // After downtime, two things are due at once: the daily cron, and the check that starts missed runs.
+    timeouts["reconciler:run"] = 1;
+    backend.clock.setMs(backend.nowMs() + 2 * DAY_MS);
+    await backend.advanceMs(0);
+    expect(await statesOf("reconciler:run")).toEqual([]);
+    await backend.advanceMs(HOUR_MS);
+    expect(await statesOf("reconciler:run")).toEqual(["success"]);
+  },
+);
 
 // The embedded engine's creation times are unique, so this test uses a stub of Convex's table of scheduled functions.
 test("the scan does not stop between calls that have the same creation time", async () => {

@@ -124,21 +124,25 @@ describe("history rows", () => {
     expect(await verdicts()).toEqual(all.slice(2));
   });
 
-  test("a backlog too large for one run is deleted by immediate further runs, in batches that fit a transaction", async () => {
-    const { accountId } = await createTenant(backend);
-    const refusal = { code: "rate_limited", retryAfterMs: 1, limitPerMinute: 1 };
-    const numbers = { requestedUnits: 1, refusal, atMs: START_MS, ordinal: 1, times: 1 };
-    const row = { accountId, key: "k", kind: "", ...numbers };
-    for (let batch = 0; batch < 16; batch += 1) await insertRows("refusals", row, 2_000);
-    await sleepUntil(START_MS + RETENTION.refusals.keptMs + 1);
-    await runDueFunctions(backend);
-    expect(await counts("refusals")).toEqual({ refusals: 0 });
-    const [run] = (await backend.readAll<StoredRow & { name: string }>("runs")).filter(
-      ({ name }) => name === "retention",
-    );
-    // These counts are from the second run, which deleted the rows that the first run had left.
-    expect(run).toMatchObject({ status: "good", counts: { refusals: 2_000 } });
-  }, 120_000);
+  test(
+    "a backlog too large for one run is deleted by immediate further runs, in batches that fit a transaction",
+    { tags: ["slow"], timeout: 120_000 },
+    async () => {
+      const { accountId } = await createTenant(backend);
+      const refusal = { code: "rate_limited", retryAfterMs: 1, limitPerMinute: 1 };
+      const numbers = { requestedUnits: 1, refusal, atMs: START_MS, ordinal: 1, times: 1 };
+      const row = { accountId, key: "k", kind: "", ...numbers };
+      for (let batch = 0; batch < 16; batch += 1) await insertRows("refusals", row, 2_000);
+      await sleepUntil(START_MS + RETENTION.refusals.keptMs + 1);
+      await runDueFunctions(backend);
+      expect(await counts("refusals")).toEqual({ refusals: 0 });
+      const [run] = (await backend.readAll<StoredRow & { name: string }>("runs")).filter(
+        ({ name }) => name === "retention",
+      );
+      // These counts are from the second run, which deleted the rows that the first run had left.
+      expect(run).toMatchObject({ status: "good", counts: { refusals: 2_000 } });
+    },
+  );
 });
 
 describe("billing events", () => {
@@ -220,17 +224,22 @@ describe("billing events", () => {
     expect(await seen()).toEqual([dead, old]);
   });
 
-  test("that are kept do not block the deletion of later ones, and Engine Room events are kept with their run", async () => {
-    await operatorCaller(backend).mutation("engineRoom:start", {});
-    await backend.advanceMs(20_000);
-    const ofLab = await counts("inboxEvents", "inboxPayloads");
-    expect(ofLab["inboxEvents"]).toBeGreaterThan(0);
-    for (let number = 0; number < 130; number += 1) await deliverToInbox(backend, upgrade(`event_${number}`));
-    await runDueFunctions(backend);
-    await sleepUntil(START_MS + KEPT_MS + 60_000);
-    await clean();
-    expect(await counts("inboxEvents", "inboxPayloads")).toEqual(ofLab);
-  });
+  test(
+    "that are kept do not block the deletion of later ones, and Engine Room events are kept with their run",
+    { tags: ["slow"] },
+    async () => {
+      await operatorCaller(backend).mutation("engineRoom:start", {});
+      await backend.advanceMs(20_000);
+      const ofLab = await counts("inboxEvents", "inboxPayloads");
+      expect(ofLab["inboxEvents"]).toBeGreaterThan(0);
+      for (let number = 0; number < 130; number += 1)
+        await deliverToInbox(backend, upgrade(`event_${number}`));
+      await runDueFunctions(backend);
+      await sleepUntil(START_MS + KEPT_MS + 60_000);
+      await clean();
+      expect(await counts("inboxEvents", "inboxPayloads")).toEqual(ofLab);
+    },
+  );
 
   test("of an Engine Room run are still listed as its deliveries after their receipts are deleted", async () => {
     await operatorCaller(backend).mutation("engineRoom:start", {});
@@ -276,7 +285,7 @@ describe("billing events", () => {
     });
   });
 
-  test("with long bodies are deleted a few at a time", async () => {
+  test("with long bodies are deleted a few at a time", { tags: ["slow"] }, async () => {
     for (let number = 0; number < 6; number += 1) {
       await deliverToInbox(backend, { ...upgrade(`event_${number}`), padding: "x".repeat(1_900_000) });
     }

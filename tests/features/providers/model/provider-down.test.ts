@@ -50,7 +50,7 @@ describe("a reconciliation that cannot read the meters", () => {
     expect(await kinde.ledger.reconcile(kinde.accountId)).toMatchObject({ status: "failed" });
   });
 
-  test("is retried with backoff until the meters can be read", async () => {
+  test("is retried with backoff until the meters can be read", { tags: ["slow"] }, async () => {
     await goDown(METER_READ);
     await reconcile();
     const startMs = kinde.backend.nowMs();
@@ -85,7 +85,7 @@ describe("a reconciliation that cannot read the meters", () => {
   });
 });
 
-test("unreadable meters do not stop later accounts from being proven", async () => {
+test("unreadable meters do not stop later accounts from being proven", { tags: ["slow"] }, async () => {
   const server = await startScriptedServer();
   const env = { KINDE_ISSUER_URL: server.url, KINDE_M2M_CLIENT_ID: "m", KINDE_M2M_CLIENT_SECRET: "s" };
   const backend = await createBackend({ env });
@@ -162,17 +162,21 @@ describe("a permanently unreadable meter is a finding, not a failed run", () => 
 describe("a reporter run that can send nothing", () => {
   const WRITES = "POST /api/v1/billing/meter_usage";
 
-  test("fails, as do later runs whose meters are only waiting, until a run sends again", async () => {
-    const goodAtMs = (await run("reporter")).lastGoodAtMs;
-    await goDown(WRITES);
-    await kinde.ledger.clicks(kinde.accountId, 1);
-    for (let minute = 0; minute < 12; minute += 1) {
-      await kinde.advance(MINUTE_MS);
-      expect(await run("reporter")).toMatchObject({ status: "failed", lastGoodAtMs: goodAtMs });
-    }
-    await kinde.endFaults();
-    await kinde.advance(60 * MINUTE_MS);
-    expect(await run("reporter")).toMatchObject({ status: "good" });
-    expect(await kinde.total()).toBe(8);
-  });
+  test(
+    "fails, as do later runs whose meters are only waiting, until a run sends again",
+    { tags: ["slow"] },
+    async () => {
+      const goodAtMs = (await run("reporter")).lastGoodAtMs;
+      await goDown(WRITES);
+      await kinde.ledger.clicks(kinde.accountId, 1);
+      for (let minute = 0; minute < 12; minute += 1) {
+        await kinde.advance(MINUTE_MS);
+        expect(await run("reporter")).toMatchObject({ status: "failed", lastGoodAtMs: goodAtMs });
+      }
+      await kinde.endFaults();
+      await kinde.advance(60 * MINUTE_MS);
+      expect(await run("reporter")).toMatchObject({ status: "good" });
+      expect(await kinde.total()).toBe(8);
+    },
+  );
 });

@@ -100,7 +100,7 @@ function textOf(schema: Schema, strings: Readonly<Record<string, string>>, name 
   return fc.oneof({ arbitrary: fitting(), weight: 6 }, { arbitrary: JUNK, weight: 1 });
 }
 
-test("no request body causes a 500 on any route", { timeout: 180_000 }, async () => {
+test("no request body causes a 500 on any route", { tags: ["slow"], timeout: 180_000 }, async () => {
   const product = await openProduct();
   const customer = await product.customer("ada", { limits: { tokens: null } });
   const { job } = await customer("POST /jobs", { key: "job", units: 100 });

@@ -1,3 +1,4 @@
+/** @module-tag slow */
 // After changing a response, record the API reference's samples again:
 // HOLDFAST_TEST_RECORD=1 npx vitest run tests/lib/server/api/examples.test.ts
 import { execFile } from "node:child_process";

@@ -68,7 +68,7 @@ test("operation ids are unique", () => {
   expect(new Set(ids).size).toBe(ids.length);
 });
 
-test("every reference resolves and none is left over from the conversion", () => {
+test("every reference resolves and none is left over from the conversion", { tags: ["slow"] }, () => {
   const references = [...walk(document)].filter(([, object]) => typeof object.$ref === "string");
   expect(references.length).toBeGreaterThan(20);
   for (const [place, { $ref }] of references)

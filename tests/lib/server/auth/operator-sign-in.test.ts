@@ -63,17 +63,21 @@ async function open(env: Record<string, string> = STANDALONE, options = {}) {
 
 const isOpen = (token: string) => hasOperatorSession(token, processDeps());
 
-test("the operator key opens an HttpOnly session on a deployment without Kinde, and signing out ends only that session", async () => {
-  const { signIn, signOut, newToken } = await open();
-  const cookie = (await signIn(` ${KEY}\n`)).headers.get("set-cookie");
-  expect(cookie).toMatch(/; Max-Age=43200; Path=\/; HttpOnly; Secure; SameSite=Lax$/);
-  expect(cookie).not.toContain(KEY);
-  const [first, second] = [await newToken(), await newToken()];
-  await signOut(first, { "sec-fetch-site": "cross-site" });
-  expect(await isOpen(first)).toBe(true);
-  expect((await signOut(first)).headers.get("set-cookie")).toContain("Max-Age=0");
-  expect([await isOpen(first), await isOpen(second)]).toEqual([false, true]);
-});
+test(
+  "the operator key opens an HttpOnly session on a deployment without Kinde, and signing out ends only that session",
+  { tags: ["slow"] },
+  async () => {
+    const { signIn, signOut, newToken } = await open();
+    const cookie = (await signIn(` ${KEY}\n`)).headers.get("set-cookie");
+    expect(cookie).toMatch(/; Max-Age=43200; Path=\/; HttpOnly; Secure; SameSite=Lax$/);
+    expect(cookie).not.toContain(KEY);
+    const [first, second] = [await newToken(), await newToken()];
+    await signOut(first, { "sec-fetch-site": "cross-site" });
+    expect(await isOpen(first)).toBe(true);
+    expect((await signOut(first)).headers.get("set-cookie")).toContain("Max-Age=0");
+    expect([await isOpen(first), await isOpen(second)]).toEqual([false, true]);
+  },
+);
 
 test("wrong keys are rejected and then rate-limited, without locking out the operator", async () => {
   const { signIn } = await open();
@@ -118,7 +122,7 @@ test("expired tokens, tokens of another server and tokens without a session are 
   expect(await Promise.all(tokens.map(isOpen))).toEqual([true, false, false, false]);
 });
 
-test("the 101st session ends the oldest", async () => {
+test("the 101st session ends the oldest", { tags: ["slow"] }, async () => {
   const { newToken } = await open();
   const tokens = [];
   for (let count = 0; count < 101; count += 1) tokens.push(await newToken());

@@ -107,26 +107,30 @@ test("a provider that keeps failing shows as reporting lag and then as a review"
   });
 });
 
-test("refused jobs and events are counted by code, and queues are counted up to 100", async () => {
-  const { service, as, link, use, secret, convex } = await openStripe();
-  await service("PUT /customers/acme", { limits: { images: 10 } });
-  const acme = as("acme");
-  resetRequestCounts();
-  await acme("POST /jobs", { key: "job", feature: "images", units: 11 });
-  await acme("POST /usage/events", {
-    events: [{ key: "event", feature: "images", units: 11, enforce: true }],
-  });
-  for (let index = 0; index < 101; index++) {
-    await link(`c${index}`);
-    await use(`c${index}`, 1);
-  }
-  expect(await scrape(convex())).toMatchObject({
-    'holdfast_refusals_total{code="limit_reached"}': 2,
-    'holdfast_refusals_total{code="no_plan"}': 0,
-    holdfast_reporting_pending_meters: 100,
-  });
-  expect(await scrape(convex(), secret())).toEqual({ status: 403 });
-});
+test(
+  "refused jobs and events are counted by code, and queues are counted up to 100",
+  { tags: ["slow"] },
+  async () => {
+    const { service, as, link, use, secret, convex } = await openStripe();
+    await service("PUT /customers/acme", { limits: { images: 10 } });
+    const acme = as("acme");
+    resetRequestCounts();
+    await acme("POST /jobs", { key: "job", feature: "images", units: 11 });
+    await acme("POST /usage/events", {
+      events: [{ key: "event", feature: "images", units: 11, enforce: true }],
+    });
+    for (let index = 0; index < 101; index++) {
+      await link(`c${index}`);
+      await use(`c${index}`, 1);
+    }
+    expect(await scrape(convex())).toMatchObject({
+      'holdfast_refusals_total{code="limit_reached"}': 2,
+      'holdfast_refusals_total{code="no_plan"}': 0,
+      holdfast_reporting_pending_meters: 100,
+    });
+    expect(await scrape(convex(), secret())).toEqual({ status: 403 });
+  },
+);
 
 test.each([
   {

@@ -180,23 +180,28 @@ describe("requests that are not stored", () => {
     expect(webhooks.counts.storeFailed).toBe(1);
   });
 
-  test("1 MB is accepted, and a body over the maximum returns 413 with or without Content-Length", async () => {
-    const large = { ...EVENT, data: { ...EVENT.data, note: "x".repeat(1_000_000) } };
-    expect((await post(await sign(large))).status).toBe(200);
-    const tooLarge = "x".repeat(BODY_BYTES_MAX + 1);
-    expect((await post(tooLarge)).status).toBe(413);
-    const stream = new ReadableStream({
-      start(controller) {
-        for (let sent = 0; sent <= BODY_BYTES_MAX; sent += 65_536) controller.enqueue(new Uint8Array(65_536));
-        controller.close();
-      },
-    });
-    const response = await fetch(`${siteUrl}/api/webhooks/kinde`, {
-      method: "POST",
-      body: stream,
-      duplex: "half",
-    } as RequestInit);
-    expect(response.status).toBe(413);
-    expect(webhooks.counts.tooLarge).toBe(2);
-  });
+  test(
+    "1 MB is accepted, and a body over the maximum returns 413 with or without Content-Length",
+    { tags: ["slow"] },
+    async () => {
+      const large = { ...EVENT, data: { ...EVENT.data, note: "x".repeat(1_000_000) } };
+      expect((await post(await sign(large))).status).toBe(200);
+      const tooLarge = "x".repeat(BODY_BYTES_MAX + 1);
+      expect((await post(tooLarge)).status).toBe(413);
+      const stream = new ReadableStream({
+        start(controller) {
+          for (let sent = 0; sent <= BODY_BYTES_MAX; sent += 65_536)
+            controller.enqueue(new Uint8Array(65_536));
+          controller.close();
+        },
+      });
+      const response = await fetch(`${siteUrl}/api/webhooks/kinde`, {
+        method: "POST",
+        body: stream,
+        duplex: "half",
+      } as RequestInit);
+      expect(response.status).toBe(413);
+      expect(webhooks.counts.tooLarge).toBe(2);
+    },
+  );
 });
