@@ -13,6 +13,7 @@ import { unpack } from "./releases.ts";
 
 test.each(["dd609f6e", "99a81782", "5cf0195e", "6b028155", "ff699ed6", "ab7ad5e3", "148021f2"])(
   "the packed SDK of %s works against the current server",
+  { tags: ["slow"] },
   async (commit) => {
     const folder = unpack(`${commit}-sdk.tgz`);
     const sdk = (await import(join(folder, "package/dist/index.js"))) as typeof Sdk;
@@ -108,19 +109,23 @@ test("the packed SDK of ab7ad5e3 shares a run's budget, and refunds the run", as
   expect(await client.usage.get({ customer })).toMatchObject({ usedUnits: 0 });
 });
 
-test("the packed SDK of 148021f2 settles a kept hold once, and starts a run with typical holds", async () => {
-  const sdk = (await import(join(unpack("148021f2-sdk.tgz"), "package/dist/index.js"))) as typeof Sdk;
-  const server = await startProxiedHoldfast();
-  onTestFinished(() => server.close());
-  const client = new sdk.Holdfast({ baseUrl: server.baseUrl, apiKey: server.apiKey });
-  const customer = "team_42";
-  await client.customers.upsert(customer, { limits: { tokens: 1000 } });
-  const { job: kept } = await client.jobs.hold({ customer, key: "video", units: 200 });
-  const settle = () => client.jobs.settle(kept.id, { customer, outcome: "completed", usedUnits: 140 });
-  expect([await settle(), await settle()]).toMatchObject([{ replayed: false }, { replayed: true }]);
-  await client.run({ customer, units: 500, holds: "typical" }, async (run) => {
-    expect(await client.jobs.get(run.id!, { customer })).toMatchObject({ job: { holds: "typical" } });
-    await run.run({ units: 400 }, (child) => child.charge(300));
-  });
-  expect(await client.usage.get({ customer })).toMatchObject({ usedUnits: 440, heldUnits: 0 });
-});
+test(
+  "the packed SDK of 148021f2 settles a kept hold once, and starts a run with typical holds",
+  { tags: ["slow"] },
+  async () => {
+    const sdk = (await import(join(unpack("148021f2-sdk.tgz"), "package/dist/index.js"))) as typeof Sdk;
+    const server = await startProxiedHoldfast();
+    onTestFinished(() => server.close());
+    const client = new sdk.Holdfast({ baseUrl: server.baseUrl, apiKey: server.apiKey });
+    const customer = "team_42";
+    await client.customers.upsert(customer, { limits: { tokens: 1000 } });
+    const { job: kept } = await client.jobs.hold({ customer, key: "video", units: 200 });
+    const settle = () => client.jobs.settle(kept.id, { customer, outcome: "completed", usedUnits: 140 });
+    expect([await settle(), await settle()]).toMatchObject([{ replayed: false }, { replayed: true }]);
+    await client.run({ customer, units: 500, holds: "typical" }, async (run) => {
+      expect(await client.jobs.get(run.id!, { customer })).toMatchObject({ job: { holds: "typical" } });
+      await run.run({ units: 400 }, (child) => child.charge(300));
+    });
+    expect(await client.usage.get({ customer })).toMatchObject({ usedUnits: 440, heldUnits: 0 });
+  },
+);

@@ -57,22 +57,30 @@ test("three subagents of the OpenAI Agents SDK on one job key end with the limit
   expect(usedUnits).toBeLessThanOrEqual(10_000);
 });
 
-test("the demo's agent stops at its budget, and its failed run can be refunded", async () => {
-  const { upstream, url, operator, putModel, secret, deps } = await openGateway({ waitMs: 30_000 });
-  await operator(`PUT /plans/${AGENT_PLAN}`, { name: "Free", limits: { tokens: 5_000 } });
-  await putModel(MODEL, { maxOutputTokens: 256 });
-  upstream.script = jsonScript({ usage: { prompt_tokens: 60, completion_tokens: 10 } });
-  const service = createCall({
-    baseUrl: "http://localhost",
-    apiKey: secret,
-    fetch: async (to, init) => toResponse(await handleApi(new Request(to, init), deps)),
-  });
-  const { job, subagents } = await runAgent({ baseUrl: new URL(url).origin, service });
-  expect(subagents.map(({ stoppedBy }) => stoppedBy)).toEqual(Array(3).fill("limit_reached"));
-  const usedUnits = 70 * subagents.reduce((sum, { calls }) => sum + calls, 0);
-  expect(job).toMatchObject({ status: "failed", children: { usedUnits }, returnedUnits: 1_500 - usedUnits });
-  expect(job.returnedUnits).toBeLessThan(150);
-  expect(
-    (await service("refundUsage", { customer: AGENT_CUSTOMER, jobId: job.id })).refund.refundedUnits,
-  ).toBe(usedUnits);
-});
+test(
+  "the demo's agent stops at its budget, and its failed run can be refunded",
+  { tags: ["slow"] },
+  async () => {
+    const { upstream, url, operator, putModel, secret, deps } = await openGateway({ waitMs: 30_000 });
+    await operator(`PUT /plans/${AGENT_PLAN}`, { name: "Free", limits: { tokens: 5_000 } });
+    await putModel(MODEL, { maxOutputTokens: 256 });
+    upstream.script = jsonScript({ usage: { prompt_tokens: 60, completion_tokens: 10 } });
+    const service = createCall({
+      baseUrl: "http://localhost",
+      apiKey: secret,
+      fetch: async (to, init) => toResponse(await handleApi(new Request(to, init), deps)),
+    });
+    const { job, subagents } = await runAgent({ baseUrl: new URL(url).origin, service });
+    expect(subagents.map(({ stoppedBy }) => stoppedBy)).toEqual(Array(3).fill("limit_reached"));
+    const usedUnits = 70 * subagents.reduce((sum, { calls }) => sum + calls, 0);
+    expect(job).toMatchObject({
+      status: "failed",
+      children: { usedUnits },
+      returnedUnits: 1_500 - usedUnits,
+    });
+    expect(job.returnedUnits).toBeLessThan(150);
+    expect(
+      (await service("refundUsage", { customer: AGENT_CUSTOMER, jobId: job.id })).refund.refundedUnits,
+    ).toBe(usedUnits);
+  },
+);

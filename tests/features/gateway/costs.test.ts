@@ -122,6 +122,7 @@ test.each([
 
 test.each(["its lease expires", "the database is down"])(
   "a call's cost is recorded once when %s",
+  { tags: ["slow"] },
   async (fault) => {
     const gateway = await openGateway({ chargeEveryMs: 20 });
     const { putModel, upstream, post, billed, acme, database } = gateway;

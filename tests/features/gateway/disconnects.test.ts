@@ -204,6 +204,7 @@ test.each([
   { maxRunningJobs: 1 },
 ])(
   "under %j, a new call waits while the response of an abandoned call is still being read",
+  { tags: ["slow"] },
   async (terms) => {
     const gateway = await openGateway({ waitMs: 10 });
     await gateway.service("PUT /customers/acme", terms);

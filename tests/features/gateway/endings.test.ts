@@ -384,17 +384,21 @@ test("usage that misses its lease is recorded as an event, less what was charged
   });
 });
 
-test("an answer is delivered while the database is down, and billed when it returns", async () => {
-  const gateway = await openGateway();
-  gateway.upstream.script = (response) => {
-    gateway.database.isDown = true;
-    jsonScript(CHAT)(response);
-  };
-  expect(await CALLS.chat(gateway)).toEqual(CHAT);
-  await expect(CALLS.chat(gateway)).rejects.toMatchObject({ status: 503, code: "unavailable" });
-  gateway.database.isDown = false;
-  expect(await gateway.billed()).toMatchObject({ status: "completed", usedUnits: 67 });
-});
+test(
+  "an answer is delivered while the database is down, and billed when it returns",
+  { tags: ["slow"] },
+  async () => {
+    const gateway = await openGateway();
+    gateway.upstream.script = (response) => {
+      gateway.database.isDown = true;
+      jsonScript(CHAT)(response);
+    };
+    expect(await CALLS.chat(gateway)).toEqual(CHAT);
+    await expect(CALLS.chat(gateway)).rejects.toMatchObject({ status: 503, code: "unavailable" });
+    gateway.database.isDown = false;
+    expect(await gateway.billed()).toMatchObject({ status: "completed", usedUnits: 67 });
+  },
+);
 
 test("events are relayed byte for byte, however they are split", async () => {
   const { post, upstream, billed } = await openGateway();

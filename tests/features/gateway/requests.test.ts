@@ -126,7 +126,7 @@ describe("the hold bounds the call", () => {
   });
 });
 
-test("requests that cannot be metered are refused with their cause", async () => {
+test("requests that cannot be metered are refused with their cause", { tags: ["slow"] }, async () => {
   const { post, upstream, acme } = await openGateway();
   const file = [{ role: "user", content: [{ type: "input_file", file_id: "file_1" }] }];
   const cases: [path: string, body: object | string, status: number, param: string | null][] = [
@@ -238,15 +238,22 @@ test("a change inside a field keeps the text of the rest", async () => {
   expect(upstream.requests[0]?.text).toContain(`"stream_options":{"x":1.0,"include_usage":true}`);
 });
 
-test("unchanged fields keep their text, and a large image does not count as text", async () => {
-  const { post, upstream, billed } = await openGateway();
-  upstream.script = USED;
-  const image = { type: "image_url", image_url: { url: `data:image/png;base64,${"A".repeat(20_000_000)}` } };
-  const kept = `"seed":9223372036854775807,"x":{"2":"\\"},","1":[1.0]},"messages":[{"role":"user","content":[${JSON.stringify(image)}]}]`;
-  await post("/chat/completions", `{"model":"claude","model":"gpt",${kept}}`);
-  expect(upstream.requests[0]?.text === `{"model":"gpt-real",${kept},"max_tokens":4000}`).toBe(true);
-  expect(await billed()).toMatchObject({ heldUnits: 9_064, usedUnits: 15 });
-});
+test(
+  "unchanged fields keep their text, and a large image does not count as text",
+  { tags: ["slow"] },
+  async () => {
+    const { post, upstream, billed } = await openGateway();
+    upstream.script = USED;
+    const image = {
+      type: "image_url",
+      image_url: { url: `data:image/png;base64,${"A".repeat(20_000_000)}` },
+    };
+    const kept = `"seed":9223372036854775807,"x":{"2":"\\"},","1":[1.0]},"messages":[{"role":"user","content":[${JSON.stringify(image)}]}]`;
+    await post("/chat/completions", `{"model":"claude","model":"gpt",${kept}}`);
+    expect(upstream.requests[0]?.text === `{"model":"gpt-real",${kept},"max_tokens":4000}`).toBe(true);
+    expect(await billed()).toMatchObject({ heldUnits: 9_064, usedUnits: 15 });
+  },
+);
 
 test("only listed headers cross the gateway, and a key goes only to its origin", async () => {
   const { post, upstream, key, putModel, upstreamUrl } = await openGateway();

@@ -34,24 +34,28 @@ test.each([
   expect(gatewaySettingsOf(env)).toMatchObject({ waitMs, runWaitMs });
 });
 
-test("three agents that need $0.35 of $1 all finish, although one waits for over two minutes", async () => {
-  const { ask, upstream, database, admissions, totals } = await openRun(1_000_000);
-  upstream.script = () => undefined;
-  const calls = [ask()];
-  await expect.poll(() => upstream.requests.length).toBe(1);
-  const now = performance.now.bind(performance);
-  const clock = vi.spyOn(performance, "now");
-  onTestFinished(() => clock.mockRestore());
-  // The clock jumps after the second call's first attempt.
-  database.afterMutation = async () => void clock.mockImplementation(() => now() + 150_000);
-  calls.push(ask());
-  await expect.poll(() => admissions.length, { timeout: 10_000 }).toBeGreaterThan(2);
-  calls.push(ask());
-  upstream.script = used(11_665);
-  upstream.script(upstream.requests[0]!.response);
-  expect(await Promise.all(calls)).toEqual([200, 200, 200]);
-  expect((await totals()).usedUnits).toBe(350_010);
-});
+test(
+  "three agents that need $0.35 of $1 all finish, although one waits for over two minutes",
+  { tags: ["slow"] },
+  async () => {
+    const { ask, upstream, database, admissions, totals } = await openRun(1_000_000);
+    upstream.script = () => undefined;
+    const calls = [ask()];
+    await expect.poll(() => upstream.requests.length).toBe(1);
+    const now = performance.now.bind(performance);
+    const clock = vi.spyOn(performance, "now");
+    onTestFinished(() => clock.mockRestore());
+    // The clock jumps after the second call's first attempt.
+    database.afterMutation = async () => void clock.mockImplementation(() => now() + 150_000);
+    calls.push(ask());
+    await expect.poll(() => admissions.length, { timeout: 10_000 }).toBeGreaterThan(2);
+    calls.push(ask());
+    upstream.script = used(11_665);
+    upstream.script(upstream.requests[0]!.response);
+    expect(await Promise.all(calls)).toEqual([200, 200, 200]);
+    expect((await totals()).usedUnits).toBe(350_010);
+  },
+);
 
 test.each([
   ["a tool's job", {}],
@@ -80,6 +84,7 @@ test.each([
   ["typical", 0.85, 1],
 ] as const)(
   "with holds: %s, an agent with a cached context spends %d to %d of its budget",
+  { tags: ["slow"] },
   async (holds, least, most) => {
     const { ask, upstream, totals } = await openRun(500_000, holds);
     upstream.script = used(1_000, 60_000, 58_000);

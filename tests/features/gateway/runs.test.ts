@@ -75,16 +75,22 @@ test("a job key cannot choose a label that a cap counts by, even one that is add
   ]).toEqual([403, 200, 200]);
 });
 
-test("200 parallel calls in one run all finish, although only a few fit at once", async () => {
-  const { id, ask, withKey, acme, upstream, end, billed } = await openRun(25_000, 30_000);
-  const responses = await Promise.all(Array.from({ length: 200 }, () => ask(withKey)));
-  expect(new Set(responses.map(({ status }) => status))).toEqual(new Set([200]));
-  // A call accepts 90 % of its full hold of 1,067 units instead of waiting.
-  expect(Math.min(...upstream.requests.map(({ text }) => JSON.parse(text).max_tokens))).toBeGreaterThan(890);
-  await end();
-  await billed();
-  expect((await acme(`GET /jobs/${id}`)).job.children).toMatchObject({ count: 200, usedUnits: 20_000 });
-}, 60_000);
+test(
+  "200 parallel calls in one run all finish, although only a few fit at once",
+  { tags: ["slow"], timeout: 60_000 },
+  async () => {
+    const { id, ask, withKey, acme, upstream, end, billed } = await openRun(25_000, 30_000);
+    const responses = await Promise.all(Array.from({ length: 200 }, () => ask(withKey)));
+    expect(new Set(responses.map(({ status }) => status))).toEqual(new Set([200]));
+    // A call accepts 90 % of its full hold of 1,067 units instead of waiting.
+    expect(Math.min(...upstream.requests.map(({ text }) => JSON.parse(text).max_tokens))).toBeGreaterThan(
+      890,
+    );
+    await end();
+    await billed();
+    expect((await acme(`GET /jobs/${id}`)).job.children).toMatchObject({ count: 200, usedUnits: 20_000 });
+  },
+);
 
 test("a call outside a run does not wait for the run to get a higher cap", async () => {
   const { ask, upstream } = await openRun(99_500, 30_000);
@@ -97,6 +103,7 @@ test.each([
   ["other", 4_500],
 ])(
   "parallel images on %s exceed a run's budget by one call at most",
+  { tags: ["slow"] },
   async (upstreamModel, prompt_tokens) => {
     const { post, putModel, upstream, withKey, acme, billed, end } = await openRun(20_000, 30_000);
     await putModel("vision", { upstreamModel });

@@ -41,63 +41,72 @@ async function openAfterExit(changes: object = {}) {
   return { ...gateway, usage, folder, next: new SettlementRetryQueue(new UsageFiles(folder)) };
 }
 
-test("a response ends only when its usage is on disk, and the file is removed when the database is back", async () => {
-  const folder = tempFolder();
-  const gateway = await openGateway({ settlements: new SettlementRetryQueue(new UsageFiles(folder)) });
-  gateway.upstream.script = (response) => {
-    gateway.database.isDown = true;
-    jsonScript(ANSWER)(response);
-  };
-  await gateway.openai.chat.completions.create({ model: "gpt", messages: GREETING_MESSAGES });
-  const [name] = readdirSync(folder);
-  const copy = tempFolder();
-  copyFileSync(join(folder, name!), join(copy, name!));
-  gateway.database.isDown = false;
-  expect(await gateway.billed()).toMatchObject({ status: "completed", usedUnits: 42 });
-  expect(readdirSync(folder)).toEqual([]);
+test(
+  "a response ends only when its usage is on disk, and the file is removed when the database is back",
+  { tags: ["slow"] },
+  async () => {
+    const folder = tempFolder();
+    const gateway = await openGateway({ settlements: new SettlementRetryQueue(new UsageFiles(folder)) });
+    gateway.upstream.script = (response) => {
+      gateway.database.isDown = true;
+      jsonScript(ANSWER)(response);
+    };
+    await gateway.openai.chat.completions.create({ model: "gpt", messages: GREETING_MESSAGES });
+    const [name] = readdirSync(folder);
+    const copy = tempFolder();
+    copyFileSync(join(folder, name!), join(copy, name!));
+    gateway.database.isDown = false;
+    expect(await gateway.billed()).toMatchObject({ status: "completed", usedUnits: 42 });
+    expect(readdirSync(folder)).toEqual([]);
 
-  // Bill a copy of the file, as after a crash between the settlement and the file's removal.
-  await new SettlementRetryQueue(new UsageFiles(copy)).billFiles(gateway.deps);
-  expect(readdirSync(copy)).toEqual([]);
-  expect((await gateway.acme("GET /usage")).usedUnits).toBe(42);
-});
+    // Bill a copy of the file, as after a crash between the settlement and the file's removal.
+    await new SettlementRetryQueue(new UsageFiles(copy)).billFiles(gateway.deps);
+    expect(readdirSync(copy)).toEqual([]);
+    expect((await gateway.acme("GET /usage")).usedUnits).toBe(42);
+  },
+);
 
 test.each([
   ["is cut", false, /event: error\n.*"code":"unavailable"/],
   ["has just finished", true, /\[DONE\]\n\n$/],
-])("without the database, a stream that %s ends within the drain", async (_name, isFinished, ending) => {
-  const folder = tempFolder();
-  const settlements = new SettlementRetryQueue(new UsageFiles(folder));
-  const follow = vi.spyOn(settlements, "follow");
-  const gateway = await openGateway({ settlements });
-  gateway.upstream.script = (response) => {
-    gateway.database.isDown = true;
-    response.writeHead(200, { "content-type": "text/event-stream" });
-    response.write(formatServerSentEvent({ choices: [{ delta: { content: "Hello" } }] }));
-    if (isFinished)
-      response.end(
-        formatServerSentEvent({ choices: [], usage: ANSWER.usage }) + formatServerSentEvent("[DONE]"),
-      );
-  };
-  const response = await gateway.post("/chat/completions", {
-    model: "gpt",
-    stream: true,
-    messages: GREETING_MESSAGES,
-  });
-  await expect.poll(() => follow.mock.calls).toHaveLength(isFinished ? 1 : 0);
-  await gateway.drain.run(0, undefined, () => settlements.stopWaiting());
-  expect(readdirSync(folder)).toHaveLength(1);
-  expect(await response.text()).toMatch(ending);
-  gateway.database.isDown = false;
-  expect((await gateway.billed()).usedUnits).toBeGreaterThan(0);
-  expect(readdirSync(folder)).toEqual([]);
-});
+])(
+  "without the database, a stream that %s ends within the drain",
+  { tags: ["slow"] },
+  async (_name, isFinished, ending) => {
+    const folder = tempFolder();
+    const settlements = new SettlementRetryQueue(new UsageFiles(folder));
+    const follow = vi.spyOn(settlements, "follow");
+    const gateway = await openGateway({ settlements });
+    gateway.upstream.script = (response) => {
+      gateway.database.isDown = true;
+      response.writeHead(200, { "content-type": "text/event-stream" });
+      response.write(formatServerSentEvent({ choices: [{ delta: { content: "Hello" } }] }));
+      if (isFinished)
+        response.end(
+          formatServerSentEvent({ choices: [], usage: ANSWER.usage }) + formatServerSentEvent("[DONE]"),
+        );
+    };
+    const response = await gateway.post("/chat/completions", {
+      model: "gpt",
+      stream: true,
+      messages: GREETING_MESSAGES,
+    });
+    await expect.poll(() => follow.mock.calls).toHaveLength(isFinished ? 1 : 0);
+    await gateway.drain.run(0, undefined, () => settlements.stopWaiting());
+    expect(readdirSync(folder)).toHaveLength(1);
+    expect(await response.text()).toMatch(ending);
+    gateway.database.isDown = false;
+    expect((await gateway.billed()).usedUnits).toBeGreaterThan(0);
+    expect(readdirSync(folder)).toEqual([]);
+  },
+);
 
 test.each([
   ["ends", true, 42],
   ["is cut", false, 5 + 2],
 ])(
   "without the database, a stopped call that %s during the drain is billed from its file",
+  { tags: ["slow"] },
   async (_name, ends, usedUnits) => {
     const folder = tempFolder();
     const settlements = new SettlementRetryQueue(new UsageFiles(folder));
@@ -217,7 +226,7 @@ test.each([
 test.each([
   ["saves pending usage", true, "usage_file_saved"],
   ["logs it without a spool", false, "gateway_usage_not_recorded"],
-])("a process that exits %s", async (_name, hasSpool, event) => {
+])("a process that exits %s", { tags: ["slow"] }, async (_name, hasSpool, event) => {
   const script = `import { sharedSettlementRetryQueue } from "./lib/server/gateway/settlements.ts";
     const log = ({ event }) => console.log(event);
     sharedSettlementRetryQueue().follow({ accountId: "a", jobId: "j" }, new Promise(() => {}), { log });

@@ -14,32 +14,36 @@ async function start(options?: TestHoldfastOptions) {
   return { holdfast, operator, client: new Holdfast(holdfast) };
 }
 
-test("advancing the clock expires jobs, closes the cycle and delivers its webhooks", async () => {
-  const startMs = Date.UTC(2031, 0, 1);
-  const { holdfast, operator, client } = await start({ startMs });
-  const receiver = await openReceiver();
-  const { endpoint } = await operator.call("createWebhookEndpoint", {
-    url: receiver.url,
-    events: ["job.expired", "statement.closed"],
-  });
-  const customer = "acme";
-  await client.customers.upsert(customer, { limits: { tokens: 10 } });
-  await client.run({ customer, units: 4 }, (job) => job.charge(4));
-  await client.call("startJob", { customer, key: "abandoned", units: 5 });
+test(
+  "advancing the clock expires jobs, closes the cycle and delivers its webhooks",
+  { tags: ["slow"] },
+  async () => {
+    const startMs = Date.UTC(2031, 0, 1);
+    const { holdfast, operator, client } = await start({ startMs });
+    const receiver = await openReceiver();
+    const { endpoint } = await operator.call("createWebhookEndpoint", {
+      url: receiver.url,
+      events: ["job.expired", "statement.closed"],
+    });
+    const customer = "acme";
+    await client.customers.upsert(customer, { limits: { tokens: 10 } });
+    await client.run({ customer, units: 4 }, (job) => job.charge(4));
+    await client.call("startJob", { customer, key: "abandoned", units: 5 });
 
-  await Promise.all([holdfast.advanceMs(2 * MINUTE_MS), holdfast.advanceMs(MINUTE_MS)]);
-  expect(holdfast.nowMs()).toBe(startMs + 3 * MINUTE_MS);
-  expect(await client.usage.get({ customer })).toMatchObject({ usedUnits: 4, heldUnits: 0 });
+    await Promise.all([holdfast.advanceMs(2 * MINUTE_MS), holdfast.advanceMs(MINUTE_MS)]);
+    expect(holdfast.nowMs()).toBe(startMs + 3 * MINUTE_MS);
+    expect(await client.usage.get({ customer })).toMatchObject({ usedUnits: 4, heldUnits: 0 });
 
-  await holdfast.advanceMs(32 * DAY_MS);
-  expect(await client.usage.get({ customer })).toMatchObject({ usedUnits: 0, freeUnits: 10 });
-  expect(
-    (await operator.call("listWebhookDeliveries", { endpointId: endpoint.id })).deliveries,
-  ).toMatchObject([
-    { type: "statement.closed", status: "delivered" },
-    { type: "job.expired", status: "delivered" },
-  ]);
-});
+    await holdfast.advanceMs(32 * DAY_MS);
+    expect(await client.usage.get({ customer })).toMatchObject({ usedUnits: 0, freeUnits: 10 });
+    expect(
+      (await operator.call("listWebhookDeliveries", { endpointId: endpoint.id })).deliveries,
+    ).toMatchObject([
+      { type: "statement.closed", status: "delivered" },
+      { type: "job.expired", status: "delivered" },
+    ]);
+  },
+);
 
 test("the gateway bills a call under the given settings, and instances share nothing", async () => {
   const env = { HOLDFAST_GATEWAY_DEFAULT_PLAN: "free" };
