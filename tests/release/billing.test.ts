@@ -94,7 +94,7 @@ test("89bf7d2, which had no statements: a closed cycle shows the usage that it r
   expect(lines.filter(({ feature }: Fields) => feature === "tokens")).toMatchObject([{ units: 250 }]);
 });
 
-test("dd609f6e: a closed statement keeps its amounts", async () => {
+test("dd609f6e: a closed statement keeps its amounts", { tags: ["slow"] }, async () => {
   const { recorded, operator, as } = await upgrade("dd609f6e", 32 * DAY_MS);
   await operator("PUT /plans/pro", { name: "Pro", limits: {}, currency: "EUR", prices: { images: "9" } });
   expect(await as("acme")("GET /usage/statement?cycle=2026-12")).toMatchObject({
@@ -519,19 +519,23 @@ test(
   },
 );
 
-test("ff699ed6: its spooled usage is billed once, even after the job has expired", async () => {
-  const { folder, recorded, backend, deps, client } = await upgrade("ff699ed6", DAY_MS);
-  await backend.advanceMs(MINUTE_MS);
-  const { apiKey, usedUnits } = recorded.spooledUsage;
-  // The backup has a copy of the data directory's usage file. Billing both copies must charge the usage only once.
-  for (const source of ["data", "backup"]) {
-    const files = new UsageFiles(join(folder, source, "spool"));
-    expect(files.jobIds()).toHaveLength(1);
-    await new SettlementRetryQueue(files).billFiles(deps);
-    expect(files.jobIds()).toEqual([]);
-    expect(await client(apiKey)("GET /usage")).toMatchObject({ usedUnits, heldUnits: 0 });
-  }
-});
+test(
+  "ff699ed6: its spooled usage is billed once, even after the job has expired",
+  { tags: ["slow"] },
+  async () => {
+    const { folder, recorded, backend, deps, client } = await upgrade("ff699ed6", DAY_MS);
+    await backend.advanceMs(MINUTE_MS);
+    const { apiKey, usedUnits } = recorded.spooledUsage;
+    // The backup has a copy of the data directory's usage file. Billing both copies must charge the usage only once.
+    for (const source of ["data", "backup"]) {
+      const files = new UsageFiles(join(folder, source, "spool"));
+      expect(files.jobIds()).toHaveLength(1);
+      await new SettlementRetryQueue(files).billFiles(deps);
+      expect(files.jobIds()).toEqual([]);
+      expect(await client(apiKey)("GET /usage")).toMatchObject({ usedUnits, heldUnits: 0 });
+    }
+  },
+);
 
 test("ff699ed6: its `release` row stops an older version that would lose its scheduled work", async () => {
   const folder = unpack("ff699ed6-data.tar.gz");
@@ -543,7 +547,7 @@ test("ff699ed6: its `release` row stops an older version that would lose its sch
   ).rejects.toThrow(/written by Holdfast 0\.4\.0.*pending call/);
 });
 
-test("ab7ad5e3: its statements, customers and billed clicks are unchanged", async () => {
+test("ab7ad5e3: its statements, customers and billed clicks are unchanged", { tags: ["slow"] }, async () => {
   const { recorded, backend, operator, service, statement, as } = await upgrade("ab7ad5e3");
   const { statements, operatorResponses, serviceResponses, link } = recorded.billing;
   expect(await operator("GET /plans")).toMatchObject(operatorResponses["/plans"]);
@@ -620,6 +624,7 @@ test.each([
   ["price move", "displaced-move", "pro", 5000],
 ])(
   "ab7ad5e3: a %s that a cancellation displaced returns with the subscription",
+  { tags: ["slow"] },
   async (_name, id, plan, total) => {
     const { backend, service, stripe } = await upgrade("ab7ad5e3");
     const { customer } = await service(`PUT /customers/${id}/subscription`, { plan });
@@ -662,20 +667,24 @@ test.each([
   // The plan costs $20 with 1,000 included units, and then a cent for each unit.
   [59, { status: "completed", usedUnits: 1400, lateUnits: 0 }, "24.00"],
   [62, { status: "expired", usedUnits: 0, lateUnits: 1400 }, "20.00"],
-])("148021f2: a hold that is kept for an hour is settled after %i minutes", async (minutes, job, total) => {
-  const { recorded, backend, as } = await upgrade("148021f2");
-  const [kept, { id }] = [as("kept"), recorded.billing.jobs.kept];
-  expect(await kept(`GET /jobs/${id}`)).toMatchObject({ job: recorded.billing.jobs.kept });
-  backend.clock.advanceMs((minutes - 2) * MINUTE_MS);
-  await backend.advanceMs(2 * MINUTE_MS);
-  expect(await kept(`POST /jobs/${id}/settle`, { outcome: "completed", usedUnits: 1400 })).toMatchObject({
-    job,
-  });
-  expect(await kept("GET /usage")).toMatchObject({ usedUnits: job.usedUnits, heldUnits: 0 });
-  expect(await kept("GET /usage/statement")).toMatchObject({ total });
-});
+])(
+  "148021f2: a hold that is kept for an hour is settled after %i minutes",
+  { tags: ["slow"] },
+  async (minutes, job, total) => {
+    const { recorded, backend, as } = await upgrade("148021f2");
+    const [kept, { id }] = [as("kept"), recorded.billing.jobs.kept];
+    expect(await kept(`GET /jobs/${id}`)).toMatchObject({ job: recorded.billing.jobs.kept });
+    backend.clock.advanceMs((minutes - 2) * MINUTE_MS);
+    await backend.advanceMs(2 * MINUTE_MS);
+    expect(await kept(`POST /jobs/${id}/settle`, { outcome: "completed", usedUnits: 1400 })).toMatchObject({
+      job,
+    });
+    expect(await kept("GET /usage")).toMatchObject({ usedUnits: job.usedUnits, heldUnits: 0 });
+    expect(await kept("GET /usage/statement")).toMatchObject({ total });
+  },
+);
 
-test("148021f2: its run keeps typical holds, and bills what its calls used", async () => {
+test("148021f2: its run keeps typical holds, and bills what its calls used", { tags: ["slow"] }, async () => {
   const { recorded, operator, as } = await upgrade("148021f2");
   const [typical, { run, call }] = [as("typical"), recorded.billing.jobs];
   for (const job of [run, call]) expect(await typical(`GET /jobs/${job.id}`)).toMatchObject({ job });
@@ -698,7 +707,7 @@ test.each([
   ["that Stripe has", "agreed", 4000],
   ["whose write to Stripe failed", "due", 2000],
   ["that a cancellation hid", "hidden", 3000],
-])("148021f2: a stored renewal %s lowers the seats", async (_name, id, total) => {
+])("148021f2: a stored renewal %s lowers the seats", { tags: ["slow"] }, async (_name, id, total) => {
   const { backend, service, stripe } = await upgrade("148021f2");
   if (id === "hidden") await service(`PUT /customers/${id}/subscription`, { plan: "team" });
   await backend.advanceMs(5 * MINUTE_MS);

@@ -59,7 +59,7 @@ describe("the count of tests", () => {
     expect(count(report)).toEqual({ line: "1 passed, 1 failed", status: 1 });
   });
 
-  test("fails when no test was executed", () => {
+  test("fails when no test was executed", { tags: ["slow"] }, () => {
     expect(count({ testResults: [file("passed", "skipped")] })).toEqual({
       line: "0 passed, 0 failed",
       status: 1,

@@ -22,12 +22,16 @@ function writeSources(word: string): void {
 const run = () =>
   spawnSync(process.execPath, ["--enable-source-maps", join(root, WEB_SERVER_BUNDLE)], { encoding: "utf8" });
 
-test("the web process runs as plain JavaScript, and its stack traces point to source lines", () => {
-  bundleWebServer(root);
-  const { stdout, stderr } = run();
-  expect(stdout).toBe("one\n");
-  expect(stderr).toContain("scripts/serve.ts:3");
-});
+test(
+  "the web process runs as plain JavaScript, and its stack traces point to source lines",
+  { tags: ["slow"] },
+  () => {
+    bundleWebServer(root);
+    const { stdout, stderr } = run();
+    expect(stdout).toBe("one\n");
+    expect(stderr).toContain("scripts/serve.ts:3");
+  },
+);
 
 test("the bundle is rewritten only after the sources change", () => {
   bundleWebServer(root);

@@ -102,7 +102,7 @@ test.each([
   expect(await live()).toEqual([]);
 });
 
-test("a file that is removed during the deletion stops it", async () => {
+test("a file that is removed during the deletion stops it", { tags: ["slow"] }, async () => {
   const { archive, server, live, file } = await openOld(250);
   const remove = (batch: DeletionBatch) => server.remove(batch).finally(() => rmSync(file));
   await expect(archive({}, { remove })).rejects.toThrow("changed while it was read");

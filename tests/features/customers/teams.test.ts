@@ -55,7 +55,7 @@ test("a linked user has Kinde's limits without signing in, and the same account 
   expect(await service("PUT /customers/u2", { kindeUserId: "kp_unknown" })).toMatchObject({ status: 400 });
 });
 
-test("the overview follows a merge, and the limit that Kinde then sets", async () => {
+test("the overview follows a merge, and the limit that Kinde then sets", { tags: ["slow"] }, async () => {
   const { emulator, backend, customer, service } = await openTenant();
   const { overview, list } = dashboardHelpers(backend);
   const { userId } = await addCustomer(emulator.url, "user@example.com", PRO);

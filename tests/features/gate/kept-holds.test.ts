@@ -24,15 +24,19 @@ test("a kept job holds its units without heartbeats, and settling it twice bills
   expect(await free()).toBe(16);
 });
 
-test("the hold returns at the deadline, and a later settlement bills nothing", async () => {
-  const { keep, settle, free, backend } = await openCredits(30);
-  const video = await keep(20);
-  await backend.advanceMs(59 * MINUTE_MS);
-  expect(await free()).toBe(10);
-  await backend.advanceMs(2 * MINUTE_MS);
-  expect(await free()).toBe(30);
-  expect((await settle(video, 14)).job).toMatchObject({ status: "expired", usedUnits: 0, lateUnits: 14 });
-});
+test(
+  "the hold returns at the deadline, and a later settlement bills nothing",
+  { tags: ["slow"] },
+  async () => {
+    const { keep, settle, free, backend } = await openCredits(30);
+    const video = await keep(20);
+    await backend.advanceMs(59 * MINUTE_MS);
+    expect(await free()).toBe(10);
+    await backend.advanceMs(2 * MINUTE_MS);
+    expect(await free()).toBe(30);
+    expect((await settle(video, 14)).job).toMatchObject({ status: "expired", usedUnits: 0, lateUnits: 14 });
+  },
+);
 
 test("a repeat, a heartbeat, a charge and a job key leave the deadline unchanged", async () => {
   const { keep, acme, backend } = await openCredits(30);

@@ -15,47 +15,51 @@ setTraceProcessors([]);
 
 const usage = { prompt_tokens: 100, completion_tokens: 400, total_tokens: 500 };
 
-test("three subagents of the OpenAI Agents SDK on one job key end with the limit's error, and are billed exactly", async () => {
-  const { acme, upstream, url, billed } = await openGateway({ waitMs: 30_000 });
-  const { id } = (await acme("POST /jobs", { key: "run", units: 10_000 })).job;
-  const apiKey = (await acme(`POST /jobs/${id}/keys`, {})).secret;
-  // The model always asks for another search, so only the budget can stop the agents.
-  upstream.script = (response) => {
-    const call = {
-      id: `call_${upstream.requests.length}`,
-      type: "function",
-      function: { name: "search", arguments: "{}" },
+test(
+  "three subagents of the OpenAI Agents SDK on one job key end with the limit's error, and are billed exactly",
+  { tags: ["slow"] },
+  async () => {
+    const { acme, upstream, url, billed } = await openGateway({ waitMs: 30_000 });
+    const { id } = (await acme("POST /jobs", { key: "run", units: 10_000 })).job;
+    const apiKey = (await acme(`POST /jobs/${id}/keys`, {})).secret;
+    // The model always asks for another search, so only the budget can stop the agents.
+    upstream.script = (response) => {
+      const call = {
+        id: `call_${upstream.requests.length}`,
+        type: "function",
+        function: { name: "search", arguments: "{}" },
+      };
+      const message = { role: "assistant", content: null, tool_calls: [call] };
+      jsonScript({ id: "chat", choices: [{ index: 0, message, finish_reason: "tool_calls" }], usage })(
+        response,
+      );
     };
-    const message = { role: "assistant", content: null, tool_calls: [call] };
-    jsonScript({ id: "chat", choices: [{ index: 0, message, finish_reason: "tool_calls" }], usage })(
-      response,
-    );
-  };
-  let searches = 0;
-  const search = tool({
-    name: "search",
-    description: "Searches",
-    parameters: z.object({}),
-    execute: () => `Result ${++searches}`,
-  });
-  const model = new OpenAIChatCompletionsModel(new OpenAI({ baseURL: `${url}/v1`, apiKey }), "gpt");
-  const runner = new Runner({ tracingDisabled: true });
+    let searches = 0;
+    const search = tool({
+      name: "search",
+      description: "Searches",
+      parameters: z.object({}),
+      execute: () => `Result ${++searches}`,
+    });
+    const model = new OpenAIChatCompletionsModel(new OpenAI({ baseURL: `${url}/v1`, apiKey }), "gpt");
+    const runner = new Runner({ tracingDisabled: true });
 
-  const results = await Promise.allSettled(
-    ["a", "b", "c"].map((name) =>
-      runner.run(new Agent({ name, model, tools: [search] }), "Research", { maxTurns: 50 }),
-    ),
-  );
-  const refused = { status: "rejected", reason: { status: 402, code: "limit_reached" } };
-  expect(results).toMatchObject([refused, refused, refused]);
-  await acme(`POST /jobs/${id}/settle`, { outcome: "failed" });
-  await billed();
-  const { usedUnits } = await acme("GET /usage");
-  expect([usedUnits, searches]).toEqual([500 * upstream.requests.length, upstream.requests.length]);
-  // The last call must hold its input and the 1,024 output tokens that a call with tools needs.
-  expect(usedUnits).toBeGreaterThanOrEqual(7_500);
-  expect(usedUnits).toBeLessThanOrEqual(10_000);
-});
+    const results = await Promise.allSettled(
+      ["a", "b", "c"].map((name) =>
+        runner.run(new Agent({ name, model, tools: [search] }), "Research", { maxTurns: 50 }),
+      ),
+    );
+    const refused = { status: "rejected", reason: { status: 402, code: "limit_reached" } };
+    expect(results).toMatchObject([refused, refused, refused]);
+    await acme(`POST /jobs/${id}/settle`, { outcome: "failed" });
+    await billed();
+    const { usedUnits } = await acme("GET /usage");
+    expect([usedUnits, searches]).toEqual([500 * upstream.requests.length, upstream.requests.length]);
+    // The last call must hold its input and the 1,024 output tokens that a call with tools needs.
+    expect(usedUnits).toBeGreaterThanOrEqual(7_500);
+    expect(usedUnits).toBeLessThanOrEqual(10_000);
+  },
+);
 
 test(
   "the demo's agent stops at its budget, and its failed run can be refunded",

@@ -70,7 +70,7 @@ test.each([
 test.each([
   ["its run ends", 402],
   ["the server stops", 503],
-])("a long wait ends when %s", async (_name, status) => {
+])("a long wait ends when %s", { tags: ["slow"] }, async (_name, status) => {
   const { ask, child, admissions, end, drain, upstream } = await openRun(500_000);
   await child({ units: 500_000 });
   const asked = ask();

@@ -296,7 +296,7 @@ describe("correct", () => {
     expect(await s.statement()).toMatchObject(matchingInvoiceFields("73.00"));
   });
 
-  test("leaves a cycle different if its item fails", async () => {
+  test("leaves a cycle different if its item fails", { tags: ["slow"] }, async () => {
     const s = await openInvoiced();
     await s.late(1000);
     failCreates(s, "400");

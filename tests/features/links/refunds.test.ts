@@ -210,18 +210,22 @@ describe("in a closed cycle", () => {
     expect(await reviews()).toMatchObject([{ kind: "late_usage", late: { lateUnits: -60 } }]);
   });
 
-  test("a carried credit that no later click offsets stays on the statement", async () => {
-    const { click, refund, total, jumpTo, reviews, operator } = await setUp();
-    await click(40);
-    await jumpTo("2026-11-12T00:00Z");
-    await reviews();
-    await refund();
-    await click(60);
-    await operator(`POST /ops/reviews/${(await reviews())[0].id}/decide`, { decision: "carry_over" });
-    await refund();
-    await jumpTo("2026-12-12T00:00Z");
-    expect([await total(), await total("2026-11")]).toEqual(["40.00", "-40.00"]);
-  });
+  test(
+    "a carried credit that no later click offsets stays on the statement",
+    { tags: ["slow"] },
+    async () => {
+      const { click, refund, total, jumpTo, reviews, operator } = await setUp();
+      await click(40);
+      await jumpTo("2026-11-12T00:00Z");
+      await reviews();
+      await refund();
+      await click(60);
+      await operator(`POST /ops/reviews/${(await reviews())[0].id}/decide`, { decision: "carry_over" });
+      await refund();
+      await jumpTo("2026-12-12T00:00Z");
+      expect([await total(), await total("2026-11")]).toEqual(["40.00", "-40.00"]);
+    },
+  );
 
   test.each([
     ["carry_over", "122.00"],
@@ -261,48 +265,56 @@ test("a period that reaches archived days is refused, and names the first time t
   await expectWhole();
 });
 
-test("a refund warns of clicks that Stripe has received, and its review names the link", async () => {
-  const { operator, ok, signUp, deliver, backend, report, tick, days, reviews } = await openStripeShop();
-  await ok(operator("PUT /plans/links", planAt("1")));
-  await ok(operator("POST /plans/links/stripe-sync"));
-  const { own, subscribe } = await signUp();
-  await subscribe("links");
-  await deliver();
-  const linkId = (await own("POST /links", { target, code: "sale" })).link.id;
-  await recordClicks(backend, linkId, 70);
-  await tick(5 * MINUTE_MS);
-  await report();
-  await recordClicks(backend, linkId, 5);
-  expect(await own("POST /usage/refunds", { linkId })).toMatchObject({
-    ...refunded(75),
-    warnings: [{ code: "billed_by_stripe", amount: "70.00" }],
-  });
-  await days(33);
-  await report();
-  expect(JSON.stringify(await reviews())).toContain("/sale");
-});
+test(
+  "a refund warns of clicks that Stripe has received, and its review names the link",
+  { tags: ["slow"] },
+  async () => {
+    const { operator, ok, signUp, deliver, backend, report, tick, days, reviews } = await openStripeShop();
+    await ok(operator("PUT /plans/links", planAt("1")));
+    await ok(operator("POST /plans/links/stripe-sync"));
+    const { own, subscribe } = await signUp();
+    await subscribe("links");
+    await deliver();
+    const linkId = (await own("POST /links", { target, code: "sale" })).link.id;
+    await recordClicks(backend, linkId, 70);
+    await tick(5 * MINUTE_MS);
+    await report();
+    await recordClicks(backend, linkId, 5);
+    expect(await own("POST /usage/refunds", { linkId })).toMatchObject({
+      ...refunded(75),
+      warnings: [{ code: "billed_by_stripe", amount: "70.00" }],
+    });
+    await days(33);
+    await report();
+    expect(JSON.stringify(await reviews())).toContain("/sale");
+  },
+);
 
-test("the next report lowers Kinde's meter, also for clicks that moved to it", async () => {
-  const kinde = await openKindeLedger();
-  onTestFinished(() => kinde.close());
-  const { backend, customer, ledger } = kinde;
-  const owner = backend.as({ subject: customer.userId });
-  const linkId = (await owner.mutation<{ link: { id: string } }>("links:create", { target })).link.id;
-  await recordClicks(backend, linkId, 60);
-  await kinde.signIn();
-  await kinde.advance(MINUTE_MS);
-  const toMs = backend.nowMs();
-  await recordClicks(backend, linkId, 1);
-  await kinde.advance(2 * MINUTE_MS);
-  expect(await kinde.total()).toBe(61);
-  await operatorCaller(backend).mutation("clickRefunds:start", { linkId, toMs });
-  await kinde.advance(2 * MINUTE_MS);
-  expect(await kinde.total()).toBe(1);
-  expect(await backend.readAll("clickRefunds")).toMatchObject([{ newUnits: 60, earlierUnits: 0 }]);
-  expect((await ledger.reconcile(kinde.accountId)).meters).toContainEqual(
-    expect.objectContaining({ ledgerUnits: 1, meterUnits: 1, verdict: "match" }),
-  );
-});
+test(
+  "the next report lowers Kinde's meter, also for clicks that moved to it",
+  { tags: ["slow"] },
+  async () => {
+    const kinde = await openKindeLedger();
+    onTestFinished(() => kinde.close());
+    const { backend, customer, ledger } = kinde;
+    const owner = backend.as({ subject: customer.userId });
+    const linkId = (await owner.mutation<{ link: { id: string } }>("links:create", { target })).link.id;
+    await recordClicks(backend, linkId, 60);
+    await kinde.signIn();
+    await kinde.advance(MINUTE_MS);
+    const toMs = backend.nowMs();
+    await recordClicks(backend, linkId, 1);
+    await kinde.advance(2 * MINUTE_MS);
+    expect(await kinde.total()).toBe(61);
+    await operatorCaller(backend).mutation("clickRefunds:start", { linkId, toMs });
+    await kinde.advance(2 * MINUTE_MS);
+    expect(await kinde.total()).toBe(1);
+    expect(await backend.readAll("clickRefunds")).toMatchObject([{ newUnits: 60, earlierUnits: 0 }]);
+    expect((await ledger.reconcile(kinde.accountId)).meters).toContainEqual(
+      expect.objectContaining({ ledgerUnits: 1, meterUnits: 1, verdict: "match" }),
+    );
+  },
+);
 
 test("clicks from before a merge are refunded in the surviving account", async () => {
   const { acme, customer, backend, click, linkId, count } = await setUp();

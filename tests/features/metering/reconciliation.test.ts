@@ -173,7 +173,7 @@ test("usage that only Stripe has a price for is not reviewed as free", async () 
   ]);
 });
 
-test("repeated reconciliation stays within the read allowance", async () => {
+test("repeated reconciliation stays within the read allowance", { tags: ["slow"] }, async () => {
   const { stripe, reconcile, pass } = await openReported();
   for (let run = 0; run < 15; run += 1) await reconcile();
   // The reads are ten usage summaries and one list of meters.

@@ -38,46 +38,58 @@ describe("a feature that is priced after a customer has subscribed", () => {
     ["raised", { prices: { images: "2" } }],
     ["corrected", { prices: { images: "0.01" }, correct: true }],
     ["removed by a correction", { prices: { images: null }, correct: true }],
-  ])("keeps its item's price on the statement if the plan's price is then %s", async (_, edit) => {
-    const s = await openWithImages();
-    await s.use(25, { feature: "images" });
-    await s.tick(10 * MINUTE_MS);
-    await s.move();
-    await s.deliver();
-    await s.report();
-    await s.ok(s.operator("PATCH /plans/pro", edit));
-    expect([await s.renew(), await s.kinds()]).toMatchObject([matchingInvoiceFields("25.00"), []]);
-  });
+  ])(
+    "keeps its item's price on the statement if the plan's price is then %s",
+    { tags: ["slow"] },
+    async (_, edit) => {
+      const s = await openWithImages();
+      await s.use(25, { feature: "images" });
+      await s.tick(10 * MINUTE_MS);
+      await s.move();
+      await s.deliver();
+      await s.report();
+      await s.ok(s.operator("PATCH /plans/pro", edit));
+      expect([await s.renew(), await s.kinds()]).toMatchObject([matchingInvoiceFields("25.00"), []]);
+    },
+  );
 
   test.each<[string, object]>([
     ["no price", {}],
     ["a price of 0", { prices: { images: "0" } }],
     ["included units", { included: { images: 4 } }],
-  ])("counts packages across the move, but not usage from when it had %s", async (_, first) => {
-    const s = await openSubscriber();
-    await s.edit("pro", { limits: { images: null }, ...first });
-    await s.use(300, { feature: "images" });
-    await s.tick(10 * MINUTE_MS);
-    await s.edit("pro", { prices: { images: { price: "5", perUnits: 100 } } });
-    await s.use(25, { feature: "images" });
-    await s.tick(10 * MINUTE_MS);
-    await s.ok(s.operator("POST /plans/pro/move-subscribers"));
-    await s.deliver();
-    await s.use(15, { feature: "images" });
-    expect([await s.renew(), await s.kinds()]).toMatchObject([matchingInvoiceFields("5.00"), []]);
-  });
+  ])(
+    "counts packages across the move, but not usage from when it had %s",
+    { tags: ["slow"] },
+    async (_, first) => {
+      const s = await openSubscriber();
+      await s.edit("pro", { limits: { images: null }, ...first });
+      await s.use(300, { feature: "images" });
+      await s.tick(10 * MINUTE_MS);
+      await s.edit("pro", { prices: { images: { price: "5", perUnits: 100 } } });
+      await s.use(25, { feature: "images" });
+      await s.tick(10 * MINUTE_MS);
+      await s.ok(s.operator("POST /plans/pro/move-subscribers"));
+      await s.deliver();
+      await s.use(15, { feature: "images" });
+      expect([await s.renew(), await s.kinds()]).toMatchObject([matchingInvoiceFields("5.00"), []]);
+    },
+  );
 
-  test("gets a review if Stripe bills waiting usage that a correction made free", async () => {
-    const s = await openWithImages();
-    await s.use(25, { feature: "images" });
-    await s.edit("pro", { limits: { images: null }, prices: { images: null }, correct: true });
-    await s.tick(10 * MINUTE_MS);
-    await s.edit("pro", { prices: { images: "2" }, included: { images: 4 } });
-    await s.move();
-    await s.deliver();
-    expect((await s.renew()).invoicing).toMatchObject({ expectedAmount: "0.00", invoicedAmount: "50.00" });
-    expect(await s.reviews()).toMatchObject([{ correction: { amount: "-50.00" } }]);
-  });
+  test(
+    "gets a review if Stripe bills waiting usage that a correction made free",
+    { tags: ["slow"] },
+    async () => {
+      const s = await openWithImages();
+      await s.use(25, { feature: "images" });
+      await s.edit("pro", { limits: { images: null }, prices: { images: null }, correct: true });
+      await s.tick(10 * MINUTE_MS);
+      await s.edit("pro", { prices: { images: "2" }, included: { images: 4 } });
+      await s.move();
+      await s.deliver();
+      expect((await s.renew()).invoicing).toMatchObject({ expectedAmount: "0.00", invoicedAmount: "50.00" });
+      expect(await s.reviews()).toMatchObject([{ correction: { amount: "-50.00" } }]);
+    },
+  );
 
   test("gets a review only once it has usage worth collecting, and a move withdraws that", async () => {
     const s = await openWithImages();
@@ -91,7 +103,7 @@ describe("a feature that is priced after a customer has subscribed", () => {
     expect([await s.kinds(), await s.renew()]).toMatchObject([[], matchingInvoiceFields("40.00")]);
   });
 
-  test("gets no second review for its item after that was accepted", async () => {
+  test("gets no second review for its item after that was accepted", { tags: ["slow"] }, async () => {
     const s = await openWithImages();
     await s.use(40, { feature: "images" });
     await s.days(1);
@@ -115,16 +127,20 @@ describe("a feature that is priced after a customer has subscribed", () => {
     expect(await s.reviews()).toMatchObject([{ correction: { amount: "40.00" } }]);
   });
 
-  test("is invoiced after an upgrade that brings its item at the same price", async () => {
-    const s = await openWithImages();
-    await s.edit("max", { limits: { images: null }, prices: { images: "1" } });
-    await s.use(40, { feature: "images" });
-    await s.tick(10 * MINUTE_MS);
-    await s.acme.change({ plan: "max" });
-    await s.tick(10 * MINUTE_MS);
-    await s.report();
-    expect([await s.renew(), await s.kinds()]).toMatchObject([matchingInvoiceFields("40.00"), []]);
-  });
+  test(
+    "is invoiced after an upgrade that brings its item at the same price",
+    { tags: ["slow"] },
+    async () => {
+      const s = await openWithImages();
+      await s.edit("max", { limits: { images: null }, prices: { images: "1" } });
+      await s.use(40, { feature: "images" });
+      await s.tick(10 * MINUTE_MS);
+      await s.acme.change({ plan: "max" });
+      await s.tick(10 * MINUTE_MS);
+      await s.report();
+      expect([await s.renew(), await s.kinds()]).toMatchObject([matchingInvoiceFields("40.00"), []]);
+    },
+  );
 
   test(
     "is reviewed for a whole page of subscribers within the read limit",

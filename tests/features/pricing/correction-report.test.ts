@@ -170,24 +170,28 @@ test.each(REQUESTS)("if the report fails, the %s's %s says that it was saved", a
   expect(JSON.stringify(retried)).not.toContain("pendingReport");
 });
 
-test("a report describes the time of the write, even if the cycle has ended since", async () => {
-  const { backend, customer } = await openMistake();
-  const { keys, query } = dashboardHelpers(backend);
-  const change = { ...keys, ...RIGHT, key: "pro", reportLater: true };
-  const { pendingReport } = await backend.mutation<{ pendingReport: object }>("catalog:putPlan", change);
-  backend.clock.setMs(backend.nowMs() + 40 * DAY_MS);
-  for (let index = 0; index < 25; index += 1) await customer(`later${index}`, { plan: "pro" });
-  expect((await query("corrections:report", pendingReport)).correction).toMatchObject({
-    ...OPEN_CREDIT,
-    isCountExact: true,
-  });
-  const future = await query("corrections:report", {
-    ...pendingReport,
-    savedAtMs: backend.nowMs() + 400 * DAY_MS,
-  });
-  expect(future.correction.statements).toMatchObject([{ cycle: "2026-10", hasWrongIncluded: true }]);
-  expect(future.correction.statementsToAdjust).toBe(1);
-});
+test(
+  "a report describes the time of the write, even if the cycle has ended since",
+  { tags: ["slow"] },
+  async () => {
+    const { backend, customer } = await openMistake();
+    const { keys, query } = dashboardHelpers(backend);
+    const change = { ...keys, ...RIGHT, key: "pro", reportLater: true };
+    const { pendingReport } = await backend.mutation<{ pendingReport: object }>("catalog:putPlan", change);
+    backend.clock.setMs(backend.nowMs() + 40 * DAY_MS);
+    for (let index = 0; index < 25; index += 1) await customer(`later${index}`, { plan: "pro" });
+    expect((await query("corrections:report", pendingReport)).correction).toMatchObject({
+      ...OPEN_CREDIT,
+      isCountExact: true,
+    });
+    const future = await query("corrections:report", {
+      ...pendingReport,
+      savedAtMs: backend.nowMs() + 400 * DAY_MS,
+    });
+    expect(future.correction.statements).toMatchObject([{ cycle: "2026-10", hasWrongIncluded: true }]);
+    expect(future.correction.statementsToAdjust).toBe(1);
+  },
+);
 
 test("a caller of an earlier release gets the report from the mutation", async () => {
   const { backend } = await openMistake();

@@ -42,14 +42,18 @@ test.each([
     ],
   ],
   ["from the next cycle", { effective: "next_cycle" }, [["2026-11", "31.00"]]],
-])("a fee that an edit adds %s is announced without usage", async (_, when, statements) => {
-  const { operator, passDays, announced } = await open({});
-  await passDays(10);
-  expect(await operator("PATCH /plans/pro", { ...FEE, ...when })).toMatchObject({ status: 200 });
-  await passDays(22);
-  await passDays(30);
-  expect(announced()).toEqual(statements);
-});
+])(
+  "a fee that an edit adds %s is announced without usage",
+  { tags: ["slow"] },
+  async (_, when, statements) => {
+    const { operator, passDays, announced } = await open({});
+    await passDays(10);
+    expect(await operator("PATCH /plans/pro", { ...FEE, ...when })).toMatchObject({ status: 200 });
+    await passDays(22);
+    await passDays(30);
+    expect(announced()).toEqual(statements);
+  },
+);
 
 test.each([
   ["can move while nothing was billed", {}, { status: 200 }],

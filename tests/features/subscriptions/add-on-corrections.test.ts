@@ -1,3 +1,4 @@
+/** @module-tag slow */
 import { expect, test } from "vitest";
 import { type AddOnSubscriber, openAddOnSubscriber } from "./add-on-subscriber.ts";
 

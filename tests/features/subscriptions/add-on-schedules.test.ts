@@ -167,6 +167,7 @@ test.each(["add a seat", "remove a seat", "move prices"] as const)(
 
 test.each([2 * HOUR_MS, 2 * MINUTE_MS])(
   "a scheduled removal survives an increase that is declined %i ms before the renewal",
+  { tags: ["slow"] },
   async (leftMs) => {
     const s = await openAddOnSubscriber(SALE);
     await STEPS["remove SSO"](s);
@@ -183,6 +184,7 @@ test.each([2 * HOUR_MS, 2 * MINUTE_MS])(
 
 test.each(["remove a seat", "downgrade"] as const)(
   "a decrease of add-ons keeps the request to %s",
+  { tags: ["slow"] },
   async (step) => {
     const s = await openAddOnSubscriber(SALE);
     await STEPS[step](s);
@@ -205,7 +207,7 @@ test.each([
   expect(await s.renew()).toBe(total);
 });
 
-test("a scheduled removal stays if another add-on is changed in Stripe", async () => {
+test("a scheduled removal stays if another add-on is changed in Stripe", { tags: ["slow"] }, async () => {
   const s = await openAddOnSubscriber(SALE);
   for (const step of ["remove SSO", "decline", "upgrade"] as const) await STEPS[step](s);
   await s.deliver();
@@ -220,7 +222,7 @@ test("a scheduled removal stays if another add-on is changed in Stripe", async (
   expect((await s.acme.get()).nextPlan.addOns).toEqual({ domain: 2 });
 });
 
-test("a scheduled decrease is shown while an upgrade is unpaid", async () => {
+test("a scheduled decrease is shown while an upgrade is unpaid", { tags: ["slow"] }, async () => {
   const s = await openAddOnSubscriber(SALE);
   await STEPS["remove SSO"](s);
   await STEPS.decline(s);

@@ -31,14 +31,18 @@ test.each([
   [4900, 16, []],
   [5000, 16, ["used_units_kept"]],
   [1, 31, ["fee_still_owed"]],
-])("after %i units, correcting 100 premium seats to 1 on day %i warns with %j", async (units, day, codes) => {
-  const s = await openAddOnSubscriber(premium(1));
-  await s.toDay(15);
-  await s.change(premium(100));
-  await s.acme.use(units);
-  await s.toDay(day);
-  await s.deliver();
-  const correction = { ...premium(1), correctFee: true };
-  expect(codesOf(await s.change({ ...correction, dryRun: true }))).toEqual(codes);
-  expect(codesOf(await s.change(correction))).toEqual(codes);
-});
+])(
+  "after %i units, correcting 100 premium seats to 1 on day %i warns with %j",
+  { tags: ["slow"] },
+  async (units, day, codes) => {
+    const s = await openAddOnSubscriber(premium(1));
+    await s.toDay(15);
+    await s.change(premium(100));
+    await s.acme.use(units);
+    await s.toDay(day);
+    await s.deliver();
+    const correction = { ...premium(1), correctFee: true };
+    expect(codesOf(await s.change({ ...correction, dryRun: true }))).toEqual(codes);
+    expect(codesOf(await s.change(correction))).toEqual(codes);
+  },
+);

@@ -84,7 +84,7 @@ test.each<[string, object, object[], { invoiced: number[]; total: string; units:
     [{ plan: "metered" }],
     { invoiced: [238], total: "238.00", units: 4900, renewal: 0 },
   ],
-])("%s is invoiced as quoted and stated", async (_title, sale, requests, expected) => {
+])("%s is invoiced as quoted and stated", { tags: ["slow"] }, async (_title, sale, requests, expected) => {
   const s = await openAddOnSubscriber(sale);
   await s.toDay(15);
   for (const request of requests) {
@@ -140,26 +140,30 @@ test("an increase applies once it is paid, and the present counts withdraw it", 
   ]);
 });
 
-test("attach sells, adds, removes and restores add-ons, and each request can be repeated", async () => {
-  const shop = await openAddOnShop();
-  const acme = await shop.signUp();
-  expect(await acme.attach({ plan: "base", ...premium(1) })).toMatchObject({ outcome: "checkout" });
-  shop.stripe.complete(shop.stripe.sessions.at(-1)!.id);
-  for (const [request, outcomes, addOns, next] of [
-    [premium(1), ["unchanged", "unchanged"], { premium: 1 }, undefined],
-    [premium(3), ["changed", "unchanged"], { premium: 3 }, undefined],
-    [premium(2), ["scheduled", "scheduled"], { premium: 3 }, { premium: 2 }],
-    [{ plan: "big" }, ["changed", "unchanged"], { premium: 3 }, { premium: 2 }],
-    [{ plan: "big", ...premium(3) }, ["changed", "unchanged"], { premium: 3 }, undefined],
-  ] as const)
-    for (const outcome of outcomes) {
-      const { outcome: found, customer } = await acme.attach({ plan: "base", ...request });
-      expect([found, customer.addOns, customer.nextPlan?.addOns]).toEqual([outcome, addOns, next]);
-    }
-  expect(shop.stripe.invoices.map(({ total }) => total).toSorted((a, b) => a - b)).toEqual([
-    7800, 20_000, 23_800,
-  ]);
-});
+test(
+  "attach sells, adds, removes and restores add-ons, and each request can be repeated",
+  { tags: ["slow"] },
+  async () => {
+    const shop = await openAddOnShop();
+    const acme = await shop.signUp();
+    expect(await acme.attach({ plan: "base", ...premium(1) })).toMatchObject({ outcome: "checkout" });
+    shop.stripe.complete(shop.stripe.sessions.at(-1)!.id);
+    for (const [request, outcomes, addOns, next] of [
+      [premium(1), ["unchanged", "unchanged"], { premium: 1 }, undefined],
+      [premium(3), ["changed", "unchanged"], { premium: 3 }, undefined],
+      [premium(2), ["scheduled", "scheduled"], { premium: 3 }, { premium: 2 }],
+      [{ plan: "big" }, ["changed", "unchanged"], { premium: 3 }, { premium: 2 }],
+      [{ plan: "big", ...premium(3) }, ["changed", "unchanged"], { premium: 3 }, undefined],
+    ] as const)
+      for (const outcome of outcomes) {
+        const { outcome: found, customer } = await acme.attach({ plan: "base", ...request });
+        expect([found, customer.addOns, customer.nextPlan?.addOns]).toEqual([outcome, addOns, next]);
+      }
+    expect(shop.stripe.invoices.map(({ total }) => total).toSorted((a, b) => a - b)).toEqual([
+      7800, 20_000, 23_800,
+    ]);
+  },
+);
 
 test("a subscriber keeps an add-on's price until the add-on has ended", { tags: ["slow"] }, async () => {
   const s = await openAddOnSubscriber(premium(1));
@@ -279,40 +283,48 @@ test("a price that nothing lists is kept and ignored, until an add-on lists it",
   expect((await s.acme.get()).addOns).toEqual({ domain: 5, sso: 1 });
 });
 
-test("unlisting an add-on's price warns, and listing it again restores the add-on", async () => {
-  const s = await openAddOnSubscriber(SSO);
-  const [sso, domain] = [await s.priceOf("sso"), await s.priceOf("domain")];
-  const list = async (key: string, stripePriceIds: string[] | null, more = {}) =>
-    (await s.ok(s.operator(`PATCH /plans/${key}`, { stripePriceIds, ...more }))).warnings;
-  const warned = [{ code: "add_on_price_removed", message: expect.stringContaining(sso) }];
-  // No customer has had `domain`, and a plan's subscriber keeps its plan.
-  expect([await list("domain", []), await list("pro", [], { dryRun: true })]).toEqual([[], []]);
-  expect(await list("sso", [sso, domain])).toEqual([]);
-  for (const more of [
-    { dryRun: true },
-    { dryRun: true, effective: "next_cycle" },
-    { dryRun: true, correct: true },
-  ])
-    expect(await list("sso", [domain], more)).toMatchObject(warned);
+test(
+  "unlisting an add-on's price warns, and listing it again restores the add-on",
+  { tags: ["slow"] },
+  async () => {
+    const s = await openAddOnSubscriber(SSO);
+    const [sso, domain] = [await s.priceOf("sso"), await s.priceOf("domain")];
+    const list = async (key: string, stripePriceIds: string[] | null, more = {}) =>
+      (await s.ok(s.operator(`PATCH /plans/${key}`, { stripePriceIds, ...more }))).warnings;
+    const warned = [{ code: "add_on_price_removed", message: expect.stringContaining(sso) }];
+    // No customer has had `domain`, and a plan's subscriber keeps its plan.
+    expect([await list("domain", []), await list("pro", [], { dryRun: true })]).toEqual([[], []]);
+    expect(await list("sso", [sso, domain])).toEqual([]);
+    for (const more of [
+      { dryRun: true },
+      { dryRun: true, effective: "next_cycle" },
+      { dryRun: true, correct: true },
+    ])
+      expect(await list("sso", [domain], more)).toMatchObject(warned);
 
-  expect(await list("sso", null)).toMatchObject(warned);
-  for (const days of [1, 1]) await s.days(days);
-  expect((await s.acme.get()).addOns).toBeUndefined();
-  expect(await list("sso", [sso])).toEqual([]);
-  for (const days of [1, 1]) await s.days(days);
-  expect((await s.acme.get()).addOns).toEqual({ sso: 1 });
-});
+    expect(await list("sso", null)).toMatchObject(warned);
+    for (const days of [1, 1]) await s.days(days);
+    expect((await s.acme.get()).addOns).toBeUndefined();
+    expect(await list("sso", [sso])).toEqual([]);
+    for (const days of [1, 1]) await s.days(days);
+    expect((await s.acme.get()).addOns).toEqual({ sso: 1 });
+  },
+);
 
-test("more than ten kinds in Stripe do not stop the subscription from being followed or changed", async () => {
-  const s = await openAddOnSubscriber();
-  const keys = Array.from({ length: 11 }, (_, index) => `extra${index}`);
-  await sellAddOns(s, Object.fromEntries(keys.map((key) => [key, ADD_ONS.domain])));
-  for (const key of keys) s.stripe.setQuantity(s.subscription, await s.priceOf(key), 1);
-  await s.deliver();
-  const { addOns } = await s.acme.get();
-  await s.change({ addOns: { ...addOns, extra0: 2 } });
-  expect([Object.keys(addOns).length, s.subscription.items.data.length]).toEqual([10, 13]);
-});
+test(
+  "more than ten kinds in Stripe do not stop the subscription from being followed or changed",
+  { tags: ["slow"] },
+  async () => {
+    const s = await openAddOnSubscriber();
+    const keys = Array.from({ length: 11 }, (_, index) => `extra${index}`);
+    await sellAddOns(s, Object.fromEntries(keys.map((key) => [key, ADD_ONS.domain])));
+    for (const key of keys) s.stripe.setQuantity(s.subscription, await s.priceOf(key), 1);
+    await s.deliver();
+    const { addOns } = await s.acme.get();
+    await s.change({ addOns: { ...addOns, extra0: 2 } });
+    expect([Object.keys(addOns).length, s.subscription.items.data.length]).toEqual([10, 13]);
+  },
+);
 
 test("offers predict which plans fit the add-ons, and price an upgrade without them", async () => {
   const s = await openAddOnSubscriber({ addOns: { sso: 1, domain: 5 } });

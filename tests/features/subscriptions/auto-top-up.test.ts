@@ -844,25 +844,29 @@ describe("faults", () => {
     expect([payments.length, s.statuses()]).toEqual([1, ["open"]]);
   });
 
-  test("an outage at Stripe takes two of the scheduler's slots, and every customer is served after it", async () => {
-    const s = await open();
-    const buyers = [s.acme];
-    for (const id of ["b", "c", "d"]) {
-      buyers.push(await s.signUp(id));
-      await buyers.at(-1)!.agree();
-    }
-    await s.deliver();
-    let [waiting, release] = [0, () => {}];
-    const hang = new Promise<void>((resolve) => (release = resolve));
-    s.stripe.delay = () => (waiting++, hang);
-    for (const buyer of buyers) await buyer.use(550);
-    await expect.poll(() => waiting).toBe(2);
-    const rules = await s.backend.readAll<Doc<"autoTopUps">>("autoTopUps");
-    expect(rules.filter(({ leasedUntilMs }) => leasedUntilMs)).toHaveLength(2);
-    release();
-    await s.tick(0);
-    expect(s.statuses()).toEqual(Array(4).fill("paid"));
-  });
+  test(
+    "an outage at Stripe takes two of the scheduler's slots, and every customer is served after it",
+    { tags: ["slow"] },
+    async () => {
+      const s = await open();
+      const buyers = [s.acme];
+      for (const id of ["b", "c", "d"]) {
+        buyers.push(await s.signUp(id));
+        await buyers.at(-1)!.agree();
+      }
+      await s.deliver();
+      let [waiting, release] = [0, () => {}];
+      const hang = new Promise<void>((resolve) => (release = resolve));
+      s.stripe.delay = () => (waiting++, hang);
+      for (const buyer of buyers) await buyer.use(550);
+      await expect.poll(() => waiting).toBe(2);
+      const rules = await s.backend.readAll<Doc<"autoTopUps">>("autoTopUps");
+      expect(rules.filter(({ leasedUntilMs }) => leasedUntilMs)).toHaveLength(2);
+      release();
+      await s.tick(0);
+      expect(s.statuses()).toEqual(Array(4).fill("paid"));
+    },
+  );
 
   test("a decline whose response is lost is not retried", async () => {
     const s = await open();

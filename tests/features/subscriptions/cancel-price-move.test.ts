@@ -80,7 +80,7 @@ test("a quote does not show the prices of a move that was canceled during a down
   expect(Number(quote.monthlyAmount)).toBe(40);
 });
 
-test("keeping the prices keeps a scheduled decrease of add-ons", async () => {
+test("keeping the prices keeps a scheduled decrease of add-ons", { tags: ["slow"] }, async () => {
   const s = await openAddOnSubscriber({ addOns: { sso: 1, premium: 2 } });
   await s.ok(s.operator("PATCH /plans/base", { fee: { amount: "999" } }));
   await s.ok(s.operator("POST /plans/base/stripe-sync"));

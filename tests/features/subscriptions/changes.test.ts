@@ -101,6 +101,7 @@ test.each([
   ["team", 2, ["1", "1000"]],
 ])(
   "a change to %s with %i seats replaces a metered price that no plan lists",
+  { tags: ["slow"] },
   async (plan, seats, expected) => {
     const { acme, prices, use, renew } = await openSubscriber(async (shop, customer) => {
       const own = shop.stripe.addPrice({

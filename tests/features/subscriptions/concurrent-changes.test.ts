@@ -93,7 +93,7 @@ test.each([
   expect([(await slow.resume()).status, await s.renew()]).toEqual([503, 40]);
 });
 
-test("a request waits while a read rewrites the renewal", async () => {
+test("a request waits while a read rewrites the renewal", { tags: ["slow"] }, async () => {
   const s = await openAddOnSubscriber({ ...team(5), addOns: { sso: 1 } });
   await s.ok(s.acme.edit({ addOns: { sso: 0 } }));
   s.stripe.setQuantity(s.subscription, s.subscription.items.data[0]!.price.id, 7);

@@ -38,7 +38,7 @@ test.each<[string, Act, Act]>([
     },
     pay,
   ],
-])("a debt outlasts %s", async (_, act, clear) => {
+])("a debt outlasts %s", { tags: ["slow"] }, async (_, act, clear) => {
   const shop = await openDebtor();
   await act(shop);
   await shop.days(1);
@@ -191,6 +191,7 @@ test.each<[string, number, Act, string]>([
   ],
 ])(
   "an unpaid subscription that was paid too late has a review until %s",
+  { tags: ["slow"] },
   async (_, periods, remedy, plan) => {
     const shop = await openUnpaid(periods);
     const { acme, subscription, blocked } = shop;
@@ -210,12 +211,16 @@ test.each<[string, number, Act, string]>([
   },
 );
 
-test("an unpaid subscription that is paid within its period resumes without a review", async () => {
-  const shop = await openUnpaid(0);
-  await pay(shop);
-  await shop.deliver();
-  expect([(await shop.acme.get()).plan, await shop.blocked()]).toEqual(["team", []]);
-});
+test(
+  "an unpaid subscription that is paid within its period resumes without a review",
+  { tags: ["slow"] },
+  async () => {
+    const shop = await openUnpaid(0);
+    await pay(shop);
+    await shop.deliver();
+    expect([(await shop.acme.get()).plan, await shop.blocked()]).toEqual(["team", []]);
+  },
+);
 
 test(
   "an accepted review of an unpaid subscription does not return with its next draft",

@@ -216,18 +216,22 @@ test.each<[string, string, (s: Subscriber) => unknown, number?]>([
     },
   ],
   ["an unpaid renewal", "0.00", (s) => (s.decline(), s.days(365))],
-])("after %s, the quote and the review have an unused fee of %s", async (_, unusedFee, act, percentOff) => {
-  const s = await openSubscriber(async ({ ok, operator, service, stripe }) => {
-    await ok(operator("PUT /plans/year", { ...PLANS.pro, fee: { amount: "365", per: "year" } }));
-    await ok(operator("POST /plans/year/stripe-sync"));
-    await ok(operator("PUT /ops/settings", { checkout: { allowPromotionCodes: true } }));
-    const body = { plan: "year", successUrl: "https://example.com" };
-    const { url } = await service("POST /customers/acme/checkout-sessions", body);
-    return stripe.complete(url.split("/").at(-1), "card", { percentOff });
-  });
-  await act(s);
-  const { quote } = await confirm(s);
-  const reviews = (await s.reviews()).filter(({ kind }: { kind: string }) => kind === "stripe_year_unused");
-  const review = { detail: expect.stringContaining(`$${unusedFee}`) };
-  expect([quote.unusedFee, reviews]).toMatchObject([unusedFee, unusedFee === "0.00" ? [] : [review]]);
-});
+])(
+  "after %s, the quote and the review have an unused fee of %s",
+  { tags: ["slow"] },
+  async (_, unusedFee, act, percentOff) => {
+    const s = await openSubscriber(async ({ ok, operator, service, stripe }) => {
+      await ok(operator("PUT /plans/year", { ...PLANS.pro, fee: { amount: "365", per: "year" } }));
+      await ok(operator("POST /plans/year/stripe-sync"));
+      await ok(operator("PUT /ops/settings", { checkout: { allowPromotionCodes: true } }));
+      const body = { plan: "year", successUrl: "https://example.com" };
+      const { url } = await service("POST /customers/acme/checkout-sessions", body);
+      return stripe.complete(url.split("/").at(-1), "card", { percentOff });
+    });
+    await act(s);
+    const { quote } = await confirm(s);
+    const reviews = (await s.reviews()).filter(({ kind }: { kind: string }) => kind === "stripe_year_unused");
+    const review = { detail: expect.stringContaining(`$${unusedFee}`) };
+    expect([quote.unusedFee, reviews]).toMatchObject([unusedFee, unusedFee === "0.00" ? [] : [review]]);
+  },
+);

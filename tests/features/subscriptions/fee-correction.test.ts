@@ -48,7 +48,7 @@ describe.each([false, true])("if a proration date may precede the month (%s)", (
     { title: "a plan", plan: "cheap", seats: 30, cents: 24 * 35_500 },
     { title: "seats with a coupon", percentOff: 25, seats: 2, cents: 21 * 35_500 },
     { title: "seats with tax", isTaxed: true, seats: 20, cents: 11 * 35_500 },
-  ])("a later month's correction of $title credits back to the mistake", async (row) => {
+  ])("a later month's correction of $title credits back to the mistake", { tags: ["slow"] }, async (row) => {
     const { stripe, correct, credit, days, reviews } = await open(row);
     stripe.readings.prorationDateMayPrecedeMonth = mayPrecede;
     expect(await correct(row.seats, row.plan)).toMatchObject({ customer: { seats: row.seats } });

@@ -62,22 +62,26 @@ test(
   },
 );
 
-test("a test trial does not use up the live one, and a test adjustment is not sent", async () => {
-  const s = await openSubscriber("pro", { trialDays: 7 });
-  s.stripe.fault = (_, method, path) => (method === "POST" && path.endsWith("invoiceitems") ? "503" : null);
-  const adjustment = { amount: "5", currency: "USD", reason: "Setup" };
-  await s.ok(s.service(`PUT /accounts/${s.acme.accountId}/adjustments/a`, adjustment));
-  await s.tick(0);
-  s.switchMode();
-  s.stripe.fault = () => null;
-  await sync(s);
-  expect(await s.acme.subscribe("pro", { trialDays: 7, firstTrialOnly: true })).toMatchObject({
-    status: "trialing",
-  });
-  await s.deliver();
-  await s.days(1);
-  expect([s.stripe.invoiceItems, await s.kinds()]).toEqual([[], ["stripe_adjustment_failed"]]);
-});
+test(
+  "a test trial does not use up the live one, and a test adjustment is not sent",
+  { tags: ["slow"] },
+  async () => {
+    const s = await openSubscriber("pro", { trialDays: 7 });
+    s.stripe.fault = (_, method, path) => (method === "POST" && path.endsWith("invoiceitems") ? "503" : null);
+    const adjustment = { amount: "5", currency: "USD", reason: "Setup" };
+    await s.ok(s.service(`PUT /accounts/${s.acme.accountId}/adjustments/a`, adjustment));
+    await s.tick(0);
+    s.switchMode();
+    s.stripe.fault = () => null;
+    await sync(s);
+    expect(await s.acme.subscribe("pro", { trialDays: 7, firstTrialOnly: true })).toMatchObject({
+      status: "trialing",
+    });
+    await s.deliver();
+    await s.days(1);
+    expect([s.stripe.invoiceItems, await s.kinds()]).toEqual([[], ["stripe_adjustment_failed"]]);
+  },
+);
 
 test.each([
   { isSeparateSandbox: false, wasSearched: false, expected: [["free", "unlinked"], []] },

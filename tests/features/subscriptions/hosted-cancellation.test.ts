@@ -19,6 +19,7 @@ test.each([{}, { allowPurchases: true }])("a link with %j can neither cancel nor
 
 test.each([null, "lost", "503"] as const)(
   "a cancellation can be repeated after the fault %s",
+  { tags: ["slow"] },
   async (fault) => {
     const { page, link, stripe, acme, renew, subscription } = await open();
     stripe.fault = (_customer, method) => (method === "POST" ? fault : null);
@@ -62,18 +63,22 @@ test(
   },
 );
 
-test("a schedule that the seller made in Stripe is kept, and refused attempts count", async () => {
-  const s = await open();
-  const dearer = await addStripePriceToPlan(s, "pro", { unit_amount_decimal: "3000" });
-  const fee = s.subscription.items.data.find(({ quantity }) => quantity === 1)!;
-  s.stripe.schedulePrice(s.subscription, fee.price.id, dearer, Date.parse("2027-01-10T12:00Z") / 1000);
-  const statuses = [];
-  for (let attempt = 0; attempt < 13; attempt += 1) {
-    statuses.push((await s.page(CANCEL)).status);
-    await s.tick(MINUTE_MS);
-  }
-  expect(statuses).toEqual([...Array.from({ length: 12 }, () => 409), 429]);
-  await s.days(1);
-  await s.deliver([s.stripe.update(s.subscription, { cancel_at: Date.parse("2027-02-10T12:00Z") / 1000 })]);
-  expect([(await (await s.link())(RESUME)).status, s.subscription.schedule === null]).toEqual([409, false]);
-});
+test(
+  "a schedule that the seller made in Stripe is kept, and refused attempts count",
+  { tags: ["slow"] },
+  async () => {
+    const s = await open();
+    const dearer = await addStripePriceToPlan(s, "pro", { unit_amount_decimal: "3000" });
+    const fee = s.subscription.items.data.find(({ quantity }) => quantity === 1)!;
+    s.stripe.schedulePrice(s.subscription, fee.price.id, dearer, Date.parse("2027-01-10T12:00Z") / 1000);
+    const statuses = [];
+    for (let attempt = 0; attempt < 13; attempt += 1) {
+      statuses.push((await s.page(CANCEL)).status);
+      await s.tick(MINUTE_MS);
+    }
+    expect(statuses).toEqual([...Array.from({ length: 12 }, () => 409), 429]);
+    await s.days(1);
+    await s.deliver([s.stripe.update(s.subscription, { cancel_at: Date.parse("2027-02-10T12:00Z") / 1000 })]);
+    expect([(await (await s.link())(RESUME)).status, s.subscription.schedule === null]).toEqual([409, false]);
+  },
+);

@@ -92,18 +92,22 @@ test("an altered token is refused", async () => {
   for (const each of altered) expect(await statuses(each)).toEqual([401, 401, 401, 401, 401]);
 });
 
-test("a link ends when it expires, and with its customer even if the id is used again", async () => {
-  const { backend, token, tokenOf, statuses, service } = await openPortal();
-  const longer = await tokenOf({ expiresInSeconds: DAY_MS / 1000 });
-  await backend.advanceMs(HOUR_MS);
-  expect([await statuses(token), await statuses(longer)]).toEqual([
-    [401, 401, 401, 401, 401],
-    [200, 200, 200, 200, 200],
-  ]);
-  await service("DELETE /customers/acme");
-  await service("PUT /customers/acme", { plan: "pro" });
-  expect(await statuses(longer)).toEqual([403, 403, 403, 403, 403]);
-});
+test(
+  "a link ends when it expires, and with its customer even if the id is used again",
+  { tags: ["slow"] },
+  async () => {
+    const { backend, token, tokenOf, statuses, service } = await openPortal();
+    const longer = await tokenOf({ expiresInSeconds: DAY_MS / 1000 });
+    await backend.advanceMs(HOUR_MS);
+    expect([await statuses(token), await statuses(longer)]).toEqual([
+      [401, 401, 401, 401, 401],
+      [200, 200, 200, 200, 200],
+    ]);
+    await service("DELETE /customers/acme");
+    await service("PUT /customers/acme", { plan: "pro" });
+    expect(await statuses(longer)).toEqual([403, 403, 403, 403, 403]);
+  },
+);
 
 test("no link is created for an unknown customer, a lifetime out of range, or a server without pages", async () => {
   const { service } = await openPortal();

@@ -144,6 +144,7 @@ test.for<[string, object, (shop: Subscriber) => Promise<unknown>]>([
   ],
 ])(
   "correctFee takes back %s: the seats, the included units and the money",
+  { tags: ["slow"] },
   async ([, addSeatsByMistake, then]) => {
     const shop = await openTeam();
     const { acme, stripe, subscription, days, use } = shop;
@@ -351,18 +352,25 @@ test.each(["decrease", "cancellation"])("correctFee does not name a withdrawn %s
   expect((await acme.change({ plan: "team", seats: 8, correctFee: true })).warnings).toEqual([]);
 });
 
-test("correctFee names the decrease that the mistake removed, until it is requested again", async () => {
-  const { acme } = await openTeam();
-  await acme.change({ plan: "team", seats: 6 });
-  await acme.change({ plan: "team", seats: 500 });
-  const correction = { plan: "team", seats: 8, correctFee: true };
-  for (const dryRun of [true, false])
-    expect((await acme.change({ ...correction, dryRun })).warnings).toEqual([
-      {
-        code: "next_plan_not_restored",
-        message: expect.stringContaining(`of 6 that was scheduled for ${RENEWAL}`),
-      },
-    ]);
-  await acme.change({ plan: "team", seats: 6 });
-  expect(await acme.change(correction)).toMatchObject({ warnings: [], customer: { nextPlan: { seats: 6 } } });
-});
+test(
+  "correctFee names the decrease that the mistake removed, until it is requested again",
+  { tags: ["slow"] },
+  async () => {
+    const { acme } = await openTeam();
+    await acme.change({ plan: "team", seats: 6 });
+    await acme.change({ plan: "team", seats: 500 });
+    const correction = { plan: "team", seats: 8, correctFee: true };
+    for (const dryRun of [true, false])
+      expect((await acme.change({ ...correction, dryRun })).warnings).toEqual([
+        {
+          code: "next_plan_not_restored",
+          message: expect.stringContaining(`of 6 that was scheduled for ${RENEWAL}`),
+        },
+      ]);
+    await acme.change({ plan: "team", seats: 6 });
+    expect(await acme.change(correction)).toMatchObject({
+      warnings: [],
+      customer: { nextPlan: { seats: 6 } },
+    });
+  },
+);

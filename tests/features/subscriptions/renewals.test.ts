@@ -402,17 +402,21 @@ test(
   },
 );
 
-test("a paid increase renews, with a review, if Stripe keeps refusing the scheduled plan", async () => {
-  const s = await run([patch({ plan: "lite" })]);
-  await failing("400", SCHEDULE, async () => {
-    await patch({ seats: 20 })(s);
-    for (let round = 0; round < 5; round += 1) await s.days(0.01);
-  })(s);
-  expect([await s.renew(), await s.reviews()]).toMatchObject([
-    200,
-    [{ kind: "stripe_renewal_refused", detail: expect.stringContaining("lite (seats: 20)") }],
-  ]);
-});
+test(
+  "a paid increase renews, with a review, if Stripe keeps refusing the scheduled plan",
+  { tags: ["slow"] },
+  async () => {
+    const s = await run([patch({ plan: "lite" })]);
+    await failing("400", SCHEDULE, async () => {
+      await patch({ seats: 20 })(s);
+      for (let round = 0; round < 5; round += 1) await s.days(0.01);
+    })(s);
+    expect([await s.renew(), await s.reviews()]).toMatchObject([
+      200,
+      [{ kind: "stripe_renewal_refused", detail: expect.stringContaining("lite (seats: 20)") }],
+    ]);
+  },
+);
 
 test("a restored backup does not complete a cancellation that is days old", async () => {
   const s = await run([failing("503", SUBSCRIPTION, (each) => answered(each.acme.cancel(), 503))]);
@@ -423,7 +427,7 @@ test("a restored backup does not complete a cancellation that is days old", asyn
   expect(s.subscription.cancel_at).toBeNull();
 });
 
-test("a trial stays one if the seller's scheduled plan is rewritten", async () => {
+test("a trial stays one if the seller's scheduled plan is rewritten", { tags: ["slow"] }, async () => {
   const s = await openRenewing({ trialDays: 30 });
   const schedule = createSchedule(s.stripe, s.subscription);
   const { start_date: start, end_date: end, items } = schedule.phases[0]!;

@@ -88,37 +88,45 @@ test.each([
   expect(await acme.statement()).toMatchObject(statement);
 });
 
-test("the plan follows while its prices cannot be read, and they are recorded later", async () => {
-  const { acme, stripe, days } = await openSubscriber(async (shop, customer) => {
-    shop.stripe.fault = (_, __, path) => (path.includes("/prices") ? "503" : null);
-    return shop.stripe.subscribe(customer, [
-      { price: await addStripePriceToPlan(shop, "pro", { unit_amount_decimal: "700" }) },
-    ]);
-  });
-  expect((await acme.get()).plan).toBe("pro");
-  stripe.fault = () => null;
-  await days(1);
-  expect((await acme.statement()).total).toBe("7.00");
-});
+test(
+  "the plan follows while its prices cannot be read, and they are recorded later",
+  { tags: ["slow"] },
+  async () => {
+    const { acme, stripe, days } = await openSubscriber(async (shop, customer) => {
+      shop.stripe.fault = (_, __, path) => (path.includes("/prices") ? "503" : null);
+      return shop.stripe.subscribe(customer, [
+        { price: await addStripePriceToPlan(shop, "pro", { unit_amount_decimal: "700" }) },
+      ]);
+    });
+    expect((await acme.get()).plan).toBe("pro");
+    stripe.fault = () => null;
+    await days(1);
+    expect((await acme.statement()).total).toBe("7.00");
+  },
+);
 
-test("a dry run moves nobody, and moving again after a correction undoes a mistake", async () => {
-  const shop = await openSubscriber();
-  await shop.operator("PATCH /plans/pro", { fee: { amount: "2000" } });
-  expect([await move(shop, "pro", true), shop.subscription.schedule]).toMatchObject([
-    { subscribers: [{ status: "scheduled" }] },
-    null,
-  ]);
-  expect(await move(shop)).toMatchObject({ status: 400, detail: expect.stringContaining("stripe-sync") });
-  await shop.edit("pro", {});
-  expect(await move(shop)).toMatchObject({
-    subscribers: [{ externalId: "acme", status: "scheduled" }],
-    cursor: null,
-  });
-  await shop.edit("pro", { fee: { amount: "20" } });
-  expect((await move(shop)).subscribers).toMatchObject([{ status: "current" }]);
-  await shop.renew();
-  expect(shop.prices()).toEqual(["1", "2000"]);
-});
+test(
+  "a dry run moves nobody, and moving again after a correction undoes a mistake",
+  { tags: ["slow"] },
+  async () => {
+    const shop = await openSubscriber();
+    await shop.operator("PATCH /plans/pro", { fee: { amount: "2000" } });
+    expect([await move(shop, "pro", true), shop.subscription.schedule]).toMatchObject([
+      { subscribers: [{ status: "scheduled" }] },
+      null,
+    ]);
+    expect(await move(shop)).toMatchObject({ status: 400, detail: expect.stringContaining("stripe-sync") });
+    await shop.edit("pro", {});
+    expect(await move(shop)).toMatchObject({
+      subscribers: [{ externalId: "acme", status: "scheduled" }],
+      cursor: null,
+    });
+    await shop.edit("pro", { fee: { amount: "20" } });
+    expect((await move(shop)).subscribers).toMatchObject([{ status: "current" }]);
+    await shop.renew();
+    expect(shop.prices()).toEqual(["1", "2000"]);
+  },
+);
 
 test("a subscriber on a trial is skipped with the reason", async () => {
   const shop = await openSubscriber("pro", { trialDays: 14 });
@@ -159,7 +167,7 @@ test.each<[string, ((shop: Subscriber) => unknown)[], string]>([
     "75.00",
   ],
   ["a downgrade that is undone", [(shop) => shop.acme.change({ plan: "pro" }), seats(5)], "75.00"],
-])("a scheduled price rise survives %s", async (_, steps, total) => {
+])("a scheduled price rise survives %s", { tags: ["slow"] }, async (_, steps, total) => {
   const shop = await openSubscriber("team", { seats: 5 });
   await shop.edit("team", { fee: { amount: "15", perSeat: true } });
   const ids = await shop.priceIds("team");
@@ -243,7 +251,7 @@ test.each([
   ["a scheduled downgrade", "max", {}, {}],
   ["a removed seat", "team", { seats: 3 }, {}],
   ["a trial", "max", { trialDays: 14 }, { prices: "current" }],
-])("correcting a mistaken fee reaches %s", async (_, plan, fields, correction) => {
+])("correcting a mistaken fee reaches %s", { tags: ["slow"] }, async (_, plan, fields, correction) => {
   const shop = await openSubscriber(plan, fields);
   const change = (more = {}) => shop.ok(shop.acme.change({ plan: "team", seats: 2, ...more }));
   await shop.edit("team", { fee: { amount: "80", perSeat: true } });

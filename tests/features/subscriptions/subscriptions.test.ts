@@ -499,30 +499,34 @@ test.each(CASES)("%s", async (_title, steps, expected) => {
   expect(await resultOf(scene)).toMatchObject({ reviews: [], ...expected });
 });
 
-test("a trial is free and ends at its included units, also for usage that is reported later", async () => {
-  const scene = await openScene("pro", { trialDays: 14 });
-  const { acme, deliver, backend } = scene;
-  await deliver();
-  const duringMs = backend.nowMs();
-  const statuses = [
-    await acme.use(1000, { enforce: true }),
-    await acme.use(1, { enforce: true }),
-    await acme.use(300),
-  ];
-  expect(statuses).toEqual(["recorded", "refused", "recorded"]);
-  expect(await resultOf(scene)).toMatchObject({ plan: "pro", status: "trialing", total: "0.00", sent: 0 });
-  await renew(scene);
-  await acme.use(50, { atMs: duringMs });
-  await acme.use(1100, { enforce: true });
-  expect(await resultOf(scene)).toMatchObject({
-    status: "active",
-    cycle: "2026-10.3",
-    total: "21.00",
-    sent: 100,
-    reviews: [],
-  });
-  expect(await acme.statement("2026-10.2")).toMatchObject({ total: "0.00", fees: [] });
-});
+test(
+  "a trial is free and ends at its included units, also for usage that is reported later",
+  { tags: ["slow"] },
+  async () => {
+    const scene = await openScene("pro", { trialDays: 14 });
+    const { acme, deliver, backend } = scene;
+    await deliver();
+    const duringMs = backend.nowMs();
+    const statuses = [
+      await acme.use(1000, { enforce: true }),
+      await acme.use(1, { enforce: true }),
+      await acme.use(300),
+    ];
+    expect(statuses).toEqual(["recorded", "refused", "recorded"]);
+    expect(await resultOf(scene)).toMatchObject({ plan: "pro", status: "trialing", total: "0.00", sent: 0 });
+    await renew(scene);
+    await acme.use(50, { atMs: duringMs });
+    await acme.use(1100, { enforce: true });
+    expect(await resultOf(scene)).toMatchObject({
+      status: "active",
+      cycle: "2026-10.3",
+      total: "21.00",
+      sent: 100,
+      reviews: [],
+    });
+    expect(await acme.statement("2026-10.2")).toMatchObject({ total: "0.00", fees: [] });
+  },
+);
 
 test("a trial ends on time without its event", async () => {
   const { acme, deliver, tick, subscription, backend } = await openScene("pro", { trialDays: 14 });

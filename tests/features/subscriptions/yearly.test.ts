@@ -214,17 +214,21 @@ test("a year that starts on the last day of February ends its schedule at its ow
   });
 });
 
-test("a trial of a yearly plan ends with the year's fee, and cannot become monthly", async () => {
-  const { acme, days, invoiced, offer } = await open("pro-yearly", { trialDays: 7 });
-  expect(await offer("pro")).toMatchObject({ unavailable: { code: "on_trial" } });
-  expect(await acme.change({ plan: "pro" })).toMatchObject({
-    status: 409,
-    detail: expect.stringMatching(/trial/),
-  });
-  for (const step of [6, 1]) await days(step);
-  expect(charged(invoiced())).toEqual([200]);
-  expect(await acme.get()).toMatchObject({ termEndMs: Date.parse("2027-10-17T12:00Z") });
-});
+test(
+  "a trial of a yearly plan ends with the year's fee, and cannot become monthly",
+  { tags: ["slow"] },
+  async () => {
+    const { acme, days, invoiced, offer } = await open("pro-yearly", { trialDays: 7 });
+    expect(await offer("pro")).toMatchObject({ unavailable: { code: "on_trial" } });
+    expect(await acme.change({ plan: "pro" })).toMatchObject({
+      status: 409,
+      detail: expect.stringMatching(/trial/),
+    });
+    for (const step of [6, 1]) await days(step);
+    expect(charged(invoiced())).toEqual([200]);
+    expect(await acme.get()).toMatchObject({ termEndMs: Date.parse("2027-10-17T12:00Z") });
+  },
+);
 
 test.each([
   ["keeps its price", false, 200, 1000],
@@ -313,19 +317,23 @@ test.each([
     [{ kind: "stripe_year_unused", detail: expect.stringContaining("$100.00") }],
   ],
   ["the next year", "2027-10-10T13:00Z", []],
-])("a subscription that ends over an unpaid invoice for %s", async (_title, declinedAt, expected) => {
-  const { stripe, subscription, until, use, reviews, deliver, backend } = await open("pro-yearly");
-  await until(new Date(Date.parse(declinedAt) - 5 * DAY_MS).toISOString());
-  await use(1300);
-  stripe.declining.add(subscription.customer);
-  await until(declinedAt);
-  await until(new Date(backend.nowMs() + (11 / 24) * DAY_MS).toISOString());
-  stripe.cancel(subscription);
-  await deliver();
-  expect(
-    (await reviews()).filter(({ kind }: { kind: string }) => kind === "stripe_year_unused"),
-  ).toMatchObject(expected);
-});
+])(
+  "a subscription that ends over an unpaid invoice for %s",
+  { tags: ["slow"] },
+  async (_title, declinedAt, expected) => {
+    const { stripe, subscription, until, use, reviews, deliver, backend } = await open("pro-yearly");
+    await until(new Date(Date.parse(declinedAt) - 5 * DAY_MS).toISOString());
+    await use(1300);
+    stripe.declining.add(subscription.customer);
+    await until(declinedAt);
+    await until(new Date(backend.nowMs() + (11 / 24) * DAY_MS).toISOString());
+    stripe.cancel(subscription);
+    await deliver();
+    expect(
+      (await reviews()).filter(({ kind }: { kind: string }) => kind === "stripe_year_unused"),
+    ).toMatchObject(expected);
+  },
+);
 
 test("a year on statements is not sold again in Checkout", async () => {
   const { signUp } = await open("pro");
@@ -527,19 +535,23 @@ test.each([
   },
 );
 
-test("an adjustment waits for the next invoice of a plan without usage prices, even for months", async () => {
-  const { ok, operator, signUp, deliver, days, stripe, reviews } = await openStripeShop();
-  await ok(operator("PUT /plans/flat", { ...YEARLY["pro-yearly"], prices: {}, included: {} }));
-  await ok(operator("POST /plans/flat/stripe-sync"));
-  const acme = await signUp();
-  const { customer } = await acme.subscribe("flat");
-  await deliver();
-  const adjustment = { amount: "5", currency: "USD", reason: "Setup" };
-  await ok(operator(`PUT /accounts/${acme.accountId}/adjustments/setup`, adjustment));
-  for (const step of [1, 180, 185]) await days(step);
-  expect(stripe.invoicesOf(customer).map(({ total }) => total)).toEqual([20_000, 20_500]);
-  expect(await reviews()).toEqual([]);
-});
+test(
+  "an adjustment waits for the next invoice of a plan without usage prices, even for months",
+  { tags: ["slow"] },
+  async () => {
+    const { ok, operator, signUp, deliver, days, stripe, reviews } = await openStripeShop();
+    await ok(operator("PUT /plans/flat", { ...YEARLY["pro-yearly"], prices: {}, included: {} }));
+    await ok(operator("POST /plans/flat/stripe-sync"));
+    const acme = await signUp();
+    const { customer } = await acme.subscribe("flat");
+    await deliver();
+    const adjustment = { amount: "5", currency: "USD", reason: "Setup" };
+    await ok(operator(`PUT /accounts/${acme.accountId}/adjustments/setup`, adjustment));
+    for (const step of [1, 180, 185]) await days(step);
+    expect(stripe.invoicesOf(customer).map(({ total }) => total)).toEqual([20_000, 20_500]);
+    expect(await reviews()).toEqual([]);
+  },
+);
 
 test("a year without monthly items is cancelled with cancel_at_period_end", async () => {
   const { acme, subscription } = await open("pro-yearly");
@@ -548,18 +560,22 @@ test("a year without monthly items is cancelled with cancel_at_period_end", asyn
   expect(subscription).toMatchObject({ cancel_at_period_end: true });
 });
 
-test("a year that is cancelled before it has its monthly items lasts until its end", async () => {
-  const { signUp, stripe, deliver, days } = await open("pro");
-  const other = await signUp("other");
-  const subscription = await other.subscribe("pro-yearly");
-  stripe.fault = (_customer, _method, path) => (path.includes("/prices") ? "bare_503" : null);
-  await deliver();
-  await other.cancel();
-  expect(subscription).toMatchObject({ items: { data: [{}] }, cancel_at_period_end: false });
-  stripe.fault = () => null;
-  for (const step of [0.1, 1, 40]) await days(step);
-  expect(subscription).toMatchObject({ status: "active", items: { data: [{}, {}] } });
-});
+test(
+  "a year that is cancelled before it has its monthly items lasts until its end",
+  { tags: ["slow"] },
+  async () => {
+    const { signUp, stripe, deliver, days } = await open("pro");
+    const other = await signUp("other");
+    const subscription = await other.subscribe("pro-yearly");
+    stripe.fault = (_customer, _method, path) => (path.includes("/prices") ? "bare_503" : null);
+    await deliver();
+    await other.cancel();
+    expect(subscription).toMatchObject({ items: { data: [{}] }, cancel_at_period_end: false });
+    stripe.fault = () => null;
+    for (const step of [0.1, 1, 40]) await days(step);
+    expect(subscription).toMatchObject({ status: "active", items: { data: [{}, {}] } });
+  },
+);
 
 test(
   "a long last phase that was scheduled by hand for a monthly plan is not released",
@@ -658,6 +674,7 @@ test.each([
   { plan: "pro", isDown: false },
 ])(
   "a failed first debit ends the subscription, and only its usage is billed: %j",
+  { tags: ["slow"] },
   async ({ plan, isDown }) => {
     const { signUp, stripe, deliver, days, ok, reviews } = await open("pro");
     const other = await signUp("other");
@@ -689,25 +706,29 @@ test.each([
   { payment: "declining", where: "Holdfast", at: "2027-10-11", plan: "free" },
   { payment: "declining", where: "the portal", at: "2027-11-20", plan: "free" },
   { payment: "debiting", where: "Holdfast", at: "2027-10-11", plan: "pro-yearly" },
-] as const)("a canceled year lasts only if its fee is paid: %j", async ({ payment, where, at, plan }) => {
-  const { acme, stripe, subscription, until, deliver, days, ok, reviews } = await open("pro-yearly");
-  await until("2027-10-09");
-  stripe[payment].add(subscription.customer);
-  await until(at);
-  const plans = [(await acme.get()).plan];
-  if (where === "Holdfast") await ok(acme.cancel());
-  else updateSubscription(stripe, subscription, { cancel_at: "max_period_end" });
-  for (const step of [0, 32]) {
-    await days(step);
-    plans.push((await acme.get()).plan);
-  }
-  expect(plans).toEqual(["pro-yearly", plan, plan]);
-  expect(await reviews()).not.toContainEqual(expect.objectContaining({ kind: "stripe_year_unused" }));
+] as const)(
+  "a canceled year lasts only if its fee is paid: %j",
+  { tags: ["slow"] },
+  async ({ payment, where, at, plan }) => {
+    const { acme, stripe, subscription, until, deliver, days, ok, reviews } = await open("pro-yearly");
+    await until("2027-10-09");
+    stripe[payment].add(subscription.customer);
+    await until(at);
+    const plans = [(await acme.get()).plan];
+    if (where === "Holdfast") await ok(acme.cancel());
+    else updateSubscription(stripe, subscription, { cancel_at: "max_period_end" });
+    for (const step of [0, 32]) {
+      await days(step);
+      plans.push((await acme.get()).plan);
+    }
+    expect(plans).toEqual(["pro-yearly", plan, plan]);
+    expect(await reviews()).not.toContainEqual(expect.objectContaining({ kind: "stripe_year_unused" }));
 
-  stripe.pay(stripe.invoices.find(({ status }) => status === "open")!);
-  await deliver();
-  expect(await acme.get()).toMatchObject({ plan: "pro-yearly", nextPlan: { plan: "free" } });
-});
+    stripe.pay(stripe.invoices.find(({ status }) => status === "open")!);
+    await deliver();
+    expect(await acme.get()).toMatchObject({ plan: "pro-yearly", nextPlan: { plan: "free" } });
+  },
+);
 
 test.each([
   { steps: ["cancel", "void"], plan: "free", hasEnded: true },
@@ -775,20 +796,24 @@ test.each([
   },
 );
 
-test("a year that support ends now bills its usage, and a review keeps the unused fee in view", async () => {
-  const { acme, service, subscription, until, days, invoiced, reviews } = await open("pro-yearly");
-  await until("2027-04-11");
-  await acme.use(1500);
-  const { quote } = await service("POST /customers/acme/subscription/end", {
-    subscriptionId: subscription.id,
-  });
-  expect(quote).toMatchObject({ unbilledUsage: "5.00", unusedFee: "100.00" });
-  await days(1);
-  expect([charged(invoiced()), await reviews()]).toMatchObject([
-    [200, 5],
-    [{ kind: "stripe_year_unused", detail: expect.stringContaining("$100.00") }],
-  ]);
-});
+test(
+  "a year that support ends now bills its usage, and a review keeps the unused fee in view",
+  { tags: ["slow"] },
+  async () => {
+    const { acme, service, subscription, until, days, invoiced, reviews } = await open("pro-yearly");
+    await until("2027-04-11");
+    await acme.use(1500);
+    const { quote } = await service("POST /customers/acme/subscription/end", {
+      subscriptionId: subscription.id,
+    });
+    expect(quote).toMatchObject({ unbilledUsage: "5.00", unusedFee: "100.00" });
+    await days(1);
+    expect([charged(invoiced()), await reviews()]).toMatchObject([
+      [200, 5],
+      [{ kind: "stripe_year_unused", detail: expect.stringContaining("$100.00") }],
+    ]);
+  },
+);
 
 test.each([
   { isAccepted: false, refunds: [20_000], kinds: [] },

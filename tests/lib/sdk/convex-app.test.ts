@@ -162,7 +162,7 @@ test.each([
   ["a user of an organization is billed alone if teams are not billed", "", "own", "user"],
   ["a member of the default organization is billed alone", DEFAULT_ORGANIZATION.code, "default", "user"],
   ["the members of a team share its plan", DEFAULT_ORGANIZATION.code, "own", "team"],
-])("with Kinde, %s", async (_title, defaultOrg, org, payer) => {
+])("with Kinde, %s", { tags: ["slow"] }, async (_title, defaultOrg, org, payer) => {
   const kinde = await openEmulator();
   onTestFinished(() => kinde.close());
   const control = controlCaller(kinde.url);

@@ -31,7 +31,7 @@ describe.each(AI_VERSIONS)("AI SDK %i", (version) => {
     return { ...account, server, modelWith, statuses, waits };
   }
 
-  test("model calls inside a run of 300 units bill 300 at most", async () => {
+  test("model calls inside a run of 300 units bill 300 at most", { tags: ["slow"] }, async () => {
     const { client, customer, modelWith, balance } = await setUp(10_000);
     const results = await client.run({ customer, units: 300 }, (parent) => {
       const { ai, request } = modelWith({ parent });

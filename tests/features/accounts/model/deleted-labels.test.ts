@@ -1,3 +1,4 @@
+/** @module-tag slow */
 import { expect, test } from "vitest";
 import { hashApiKey } from "../../../../lib/server/auth/api-keys.ts";
 import { SERVER_SECRET } from "../../../helpers/backend.ts";

@@ -282,14 +282,18 @@ describe("delivery", () => {
     expect(runs.find(({ name }) => name === "reminders")).toMatchObject({ status: "good" });
   });
 
-  test("one run delivers all overdue reminders, even if they exceed one batch", async () => {
-    await deliverToInbox(backend, changed("event_1", 0, PRO));
-    await runDueFunctions(backend);
-    await spend(250);
-    for (const { _id } of await reminders()) await backend.patchRow(_id, { dueAtMs: START_MS });
-    await backend.action("reminders:run", {});
-    expect(new Set((await reminders()).map(({ status }) => status))).toEqual(new Set(["delivered"]));
-  });
+  test(
+    "one run delivers all overdue reminders, even if they exceed one batch",
+    { tags: ["slow"] },
+    async () => {
+      await deliverToInbox(backend, changed("event_1", 0, PRO));
+      await runDueFunctions(backend);
+      await spend(250);
+      for (const { _id } of await reminders()) await backend.patchRow(_id, { dueAtMs: START_MS });
+      await backend.action("reminders:run", {});
+      expect(new Set((await reminders()).map(({ status }) => status))).toEqual(new Set(["delivered"]));
+    },
+  );
 
   test("a reminder is marked read once, and only after it is delivered", async () => {
     const { id } = await mustCreate("k", MINUTE_MS);

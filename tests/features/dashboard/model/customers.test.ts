@@ -75,7 +75,7 @@ describe("search", () => {
   });
 });
 
-test("reconciliation finds the oldest of 60 customers on its first page", async () => {
+test("reconciliation finds the oldest of 60 customers on its first page", { tags: ["slow"] }, async () => {
   const { backend, service } = await open();
   const ids = ["oldest", ...Array.from({ length: 59 }, (_, index) => `c${index}`)];
   for (const id of ids) await service(`PUT /customers/${id}`, { name: `The ${id} company` });

@@ -157,7 +157,7 @@ describe("the account list", () => {
   });
 });
 
-test("the newest 50 runs are kept, and listed newest first", async () => {
+test("the newest 50 runs are kept, and listed newest first", { tags: ["slow"] }, async () => {
   const read = () => operator.query<Runs>("screensReconciliation:runs", { name: "reconciler" });
   expect(await read()).toEqual({ running: null, lastGoodAtMs: null, ended: [] });
   await ledger.clicks(tenant.accountId, 3);

@@ -26,36 +26,44 @@ async function openUpgraded(release: string) {
   return { backend, operator, service, product };
 }
 
-test.each(["dd609f6e", "99a81782"])("the months of %s are filled in without any request", async (release) => {
-  const { backend, operator } = await openUpgraded(release);
-  const months = await dashboardHelpers(backend).query("dashboard/statements:months");
-  expect(months).not.toEqual([]);
-  for (const { month, charges } of months) {
-    const owed: { currency: string | null; total: string }[] = (
-      await operator(`GET /statements?cycle=${month}&limit=100`)
-    ).statements;
-    expect(charges).toEqual(
-      sumByKey(owed.flatMap(({ currency, total }) => (currency ? [[currency, total]] : []))),
-    );
-  }
-});
+test.each(["dd609f6e", "99a81782"])(
+  "the months of %s are filled in without any request",
+  { tags: ["slow"] },
+  async (release) => {
+    const { backend, operator } = await openUpgraded(release);
+    const months = await dashboardHelpers(backend).query("dashboard/statements:months");
+    expect(months).not.toEqual([]);
+    for (const { month, charges } of months) {
+      const owed: { currency: string | null; total: string }[] = (
+        await operator(`GET /statements?cycle=${month}&limit=100`)
+      ).statements;
+      expect(charges).toEqual(
+        sumByKey(owed.flatMap(({ currency, total }) => (currency ? [[currency, total]] : []))),
+      );
+    }
+  },
+);
 
-test("the data of a release is rolled up and searchable without any request", async () => {
-  const { backend, operator, service, product } = await openUpgraded("dd609f6e");
-  const { statements } = await operator("GET /statements");
-  const totals: { currency: string | null; total: string }[] = statements;
-  const charges = sumByKey(totals.flatMap(({ currency, total }) => (currency ? [[currency, total]] : [])));
-  const overview = await dashboardHelpers(backend).query("screensOverview:business");
-  expect(charges).toHaveProperty("EUR");
-  expect(overview.charges).toEqual(charges);
-  expect(overview.days).toContainEqual(
-    expect.objectContaining({ units: expect.objectContaining({ images: "210" }) }),
-  );
-  const { customers } = await service(
-    `GET /customers?query=${encodeURIComponent(product.customer.slice(0, 3))}`,
-  );
-  expect(customers).toMatchObject([{ externalId: product.customer }]);
-});
+test(
+  "the data of a release is rolled up and searchable without any request",
+  { tags: ["slow"] },
+  async () => {
+    const { backend, operator, service, product } = await openUpgraded("dd609f6e");
+    const { statements } = await operator("GET /statements");
+    const totals: { currency: string | null; total: string }[] = statements;
+    const charges = sumByKey(totals.flatMap(({ currency, total }) => (currency ? [[currency, total]] : [])));
+    const overview = await dashboardHelpers(backend).query("screensOverview:business");
+    expect(charges).toHaveProperty("EUR");
+    expect(overview.charges).toEqual(charges);
+    expect(overview.days).toContainEqual(
+      expect.objectContaining({ units: expect.objectContaining({ images: "210" }) }),
+    );
+    const { customers } = await service(
+      `GET /customers?query=${encodeURIComponent(product.customer.slice(0, 3))}`,
+    );
+    expect(customers).toMatchObject([{ externalId: product.customer }]);
+  },
+);
 
 test.each(["89bf7d2", "dd609f6e", "148021f2"])(
   "the clicks of %s are split by link and day",

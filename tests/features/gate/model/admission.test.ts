@@ -47,21 +47,25 @@ describe("limit enforcement", () => {
     expect(await backend.readAll("limits")).toHaveLength(1);
   });
 
-  test("of 120 jobs of 1,000 units under a limit of 100,000, 100 are admitted", async () => {
-    const tenant = await createTenant(backend, { limitUnits: 100_000 });
-    const answers = [];
-    for (let first = 0; first < 120; first += 40) {
-      answers.push(
-        ...(await concurrently(40, (index) => tenant.admit({ key: `k${first + index}`, units: 1_000 }))),
-      );
-    }
-    expect(countKinds(answers)).toEqual({ admitted: 100, refused: 20 });
-    for (const answer of answers) {
-      if (answer.kind !== "admitted") continue;
-      await tenant.settle({ jobId: answer.job.id, outcome: "completed", usedUnits: 1_000 });
-    }
-    expect(await tenant.usage()).toMatchObject({ usedUnits: 100_000, heldUnits: 0, freeUnits: 0 });
-  });
+  test(
+    "of 120 jobs of 1,000 units under a limit of 100,000, 100 are admitted",
+    { tags: ["slow"] },
+    async () => {
+      const tenant = await createTenant(backend, { limitUnits: 100_000 });
+      const answers = [];
+      for (let first = 0; first < 120; first += 40) {
+        answers.push(
+          ...(await concurrently(40, (index) => tenant.admit({ key: `k${first + index}`, units: 1_000 }))),
+        );
+      }
+      expect(countKinds(answers)).toEqual({ admitted: 100, refused: 20 });
+      for (const answer of answers) {
+        if (answer.kind !== "admitted") continue;
+        await tenant.settle({ jobId: answer.job.id, outcome: "completed", usedUnits: 1_000 });
+      }
+      expect(await tenant.usage()).toMatchObject({ usedUnits: 100_000, heldUnits: 0, freeUnits: 0 });
+    },
+  );
 
   test("a lowered limit refuses new jobs and does not affect running ones", async () => {
     const tenant = await createTenant(backend, { limitUnits: 100_000 });

@@ -123,7 +123,7 @@ test("an audit during traffic does not change correct budgets", async () => {
   expect(await tenant.usage()).toMatchObject({ usedUnits: 800, heldUnits: 0 });
 });
 
-test("the audit runs automatically every hour", async () => {
+test("the audit runs automatically every hour", { tags: ["slow"] }, async () => {
   await useAndHold();
   await backend.patchRow((await budget())._id, { usedUnits: 0 });
   await backend.advanceMs(3_600_000);

@@ -153,7 +153,7 @@ describe("missed events", () => {
     expect(await kinde.agreementIds()).toContain((await agreementsAtProvider())[0]);
   });
 
-  test("nothing is repaired twice, despite repeated checks and late events", async () => {
+  test("nothing is repaired twice, despite repeated checks and late events", { tags: ["slow"] }, async () => {
     await kinde.changePlan(PRO);
     const change = new Date(backend.nowMs()).toISOString();
     await check();
@@ -186,7 +186,7 @@ describe("missed events", () => {
 });
 
 describe("when the provider lags behind an event", () => {
-  test("repeated checks do not undo an event that was just applied", async () => {
+  test("repeated checks do not undo an event that was just applied", { tags: ["slow"] }, async () => {
     await deliverEvent("plan_changed", "event_1", { plan: { key: PRO } });
     for (let minute = 0; minute < 10; minute += 1) {
       expect(await outcome()).toBe("waiting");

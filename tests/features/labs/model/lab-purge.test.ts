@@ -172,21 +172,25 @@ describe("lists of customers", () => {
     return { ids: page.accounts.map(({ id }) => id), cursor: page.cursor };
   };
 
-  test("skip lab accounts, so a customer older than hundreds of runs is on the first page", async () => {
-    const { accountId } = await createTenant(backend);
-    await ledgerHelpers(backend).clicks(accountId, 1);
-    await startLabs(60);
-    const only = { ids: [accountId], cursor: null };
-    expect(await ids("accounts:list", { limit: 10 })).toEqual(only);
-    expect(await ids("screensAccounts:list")).toEqual(only);
-    expect(await ids("screensReconciliation:accounts")).toEqual(only);
-    expect(await operator.query("screensReconciliation:accountCount", {})).toBe(1);
-    expect(await backend.query("model/metering/reconcileScope:listAccounts", { cursor: null })).toEqual({
-      accountIds: [accountId],
-      cursor: null,
-    });
-    expect((await ids("screensAccounts:list", { only: "lab" })).ids).toHaveLength(20);
-  });
+  test(
+    "skip lab accounts, so a customer older than hundreds of runs is on the first page",
+    { tags: ["slow"] },
+    async () => {
+      const { accountId } = await createTenant(backend);
+      await ledgerHelpers(backend).clicks(accountId, 1);
+      await startLabs(60);
+      const only = { ids: [accountId], cursor: null };
+      expect(await ids("accounts:list", { limit: 10 })).toEqual(only);
+      expect(await ids("screensAccounts:list")).toEqual(only);
+      expect(await ids("screensReconciliation:accounts")).toEqual(only);
+      expect(await operator.query("screensReconciliation:accountCount", {})).toBe(1);
+      expect(await backend.query("model/metering/reconcileScope:listAccounts", { cursor: null })).toEqual({
+        accountIds: [accountId],
+        cursor: null,
+      });
+      expect((await ids("screensAccounts:list", { only: "lab" })).ids).toHaveLength(20);
+    },
+  );
 
   test("the drift check skips Engine Room customers", async () => {
     await operator.mutation("engineRoom:start", {});

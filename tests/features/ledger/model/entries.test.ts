@@ -103,19 +103,23 @@ describe("a cycle's entries", () => {
     expect(exported).toMatchObject({ cycle: { name: "2026-10" }, entries: whole, cursor: null });
   });
 
-  test("entries of 0 units are listed only on request, and do not end the listing early", async () => {
-    // Record more consecutive bot clicks than one page scans.
-    for (let batch = 0; batch < 11; batch += 1) {
-      await record(Array.from({ length: 100 }, () => click(AT_MS - 5000, bot)));
-    }
-    await record([click(AT_MS)]);
-    const first = await tenant.query<Page>("entries:list", { limit: 10, cursor: null });
-    expect(first.entries).toEqual([]);
-    expect(first.cursor).not.toBeNull();
-    const billed = await readAllPages({ limit: 10 });
-    expect(billed.map(({ units }) => units)).toEqual([1]);
-    expect(await readAllPages({ limit: 100, all: true })).toHaveLength(1101);
-  });
+  test(
+    "entries of 0 units are listed only on request, and do not end the listing early",
+    { tags: ["slow"] },
+    async () => {
+      // Record more consecutive bot clicks than one page scans.
+      for (let batch = 0; batch < 11; batch += 1) {
+        await record(Array.from({ length: 100 }, () => click(AT_MS - 5000, bot)));
+      }
+      await record([click(AT_MS)]);
+      const first = await tenant.query<Page>("entries:list", { limit: 10, cursor: null });
+      expect(first.entries).toEqual([]);
+      expect(first.cursor).not.toBeNull();
+      const billed = await readAllPages({ limit: 10 });
+      expect(billed.map(({ units }) => units)).toEqual([1]);
+      expect(await readAllPages({ limit: 100, all: true })).toHaveLength(1101);
+    },
+  );
 
   test("a cycle is selected by name, and the default is the current cycle", async () => {
     await record([click(AT_MS)]);

@@ -49,7 +49,7 @@ describe.each(RUNS)("%s", (run) => {
     ["ends in a minute", MINUTE_MS, true],
     ["ended nine minutes ago", -9 * MINUTE_MS, true],
     ["ends in ten minutes", 10 * MINUTE_MS, false],
-  ])("and a Stripe meter whose cycle %s", async (_name, endsInMs, isFirst) => {
+  ])("and a Stripe meter whose cycle %s", { tags: ["slow"] }, async (_name, endsInMs, isFirst) => {
     const { backend, closing, requested } = await openBacklog({ last: endsInMs });
     await backend.action(run, {});
     expect(requested).toHaveLength(BACKLOG + 1);
@@ -84,15 +84,19 @@ describe.each(RUNS)("%s", (run) => {
   );
 });
 
-test("a closing meter that is backing off is not retried early, and the others are sent", async () => {
-  const { backend, marks, closing, requested } = await openBacklog({ last: MINUTE_MS });
-  const dueAtMs = backend.nowMs() + 5 * SECOND_MS;
-  const mark = (await marks()).find(({ meterId }) => meterId === closing[0]!._id)!;
-  await backend.patchRow(mark._id, { dueAtMs });
-  await backend.action("reporter:flush");
-  expect([requested.length, requested.includes("cus_last")]).toEqual([BACKLOG, false]);
-  expect(await marks()).toMatchObject([{ dueAtMs }]);
-});
+test(
+  "a closing meter that is backing off is not retried early, and the others are sent",
+  { tags: ["slow"] },
+  async () => {
+    const { backend, marks, closing, requested } = await openBacklog({ last: MINUTE_MS });
+    const dueAtMs = backend.nowMs() + 5 * SECOND_MS;
+    const mark = (await marks()).find(({ meterId }) => meterId === closing[0]!._id)!;
+    await backend.patchRow(mark._id, { dueAtMs });
+    await backend.action("reporter:flush");
+    expect([requested.length, requested.includes("cus_last")]).toEqual([BACKLOG, false]);
+    expect(await marks()).toMatchObject([{ dueAtMs }]);
+  },
+);
 
 test("closing meters go by their deadline, and then by the time that they have waited", async () => {
   const { backend, marks, closing } = await openBacklog({ a: MINUTE_MS, b: MINUTE_MS, c: -MINUTE_MS });

@@ -402,21 +402,25 @@ describe("when a plan change starts a new period", () => {
     },
   );
 
-  test("usage that has waited for the next period is not cut off by a restart", async () => {
-    const story = await openStory("new_cycle", "at once", { isAnchorFixed: true });
-    const { backend, emulator, ledger, accountId } = story.kinde;
-    await story.passTo(at("2026-10-20"));
-    await story.changePlan();
-    await story.deliver();
-    await story.passTo(at("2026-11-10"));
-    await ledger.clicks(accountId, 5);
-    await backend.patchRow(accountId, { cycleAnchorSource: "subscription" });
-    emulator.advance(11 * DAY_MS);
-    backend.setClockMs(emulator.nowMs());
-    await story.readAgreements();
-    await story.passTo(at("2026-11-22"));
-    expect(await story.invoices()).toEqual([5]);
-  });
+  test(
+    "usage that has waited for the next period is not cut off by a restart",
+    { tags: ["slow"] },
+    async () => {
+      const story = await openStory("new_cycle", "at once", { isAnchorFixed: true });
+      const { backend, emulator, ledger, accountId } = story.kinde;
+      await story.passTo(at("2026-10-20"));
+      await story.changePlan();
+      await story.deliver();
+      await story.passTo(at("2026-11-10"));
+      await ledger.clicks(accountId, 5);
+      await backend.patchRow(accountId, { cycleAnchorSource: "subscription" });
+      emulator.advance(11 * DAY_MS);
+      backend.setClockMs(emulator.nowMs());
+      await story.readAgreements();
+      await story.passTo(at("2026-11-22"));
+      expect(await story.invoices()).toEqual([5]);
+    },
+  );
 
   test.each([
     ["hour", HOUR_MS, 1],

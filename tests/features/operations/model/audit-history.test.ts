@@ -16,6 +16,7 @@ test.each([
   ["reconcile", "closed", "2026-11-12T12:00:00Z"],
 ])(
   "a second %s does not reread a cycle that is %s, and still repairs its totals",
+  { tags: ["slow"] },
   async (operation, _state, instant) => {
     const { backend, operator, jumpTo } = await openHistory(400);
     await jumpTo(instant);

@@ -208,27 +208,31 @@ test.each([
   expect(await backend.readAll("jobs")).toMatchObject([expected]);
 });
 
-test("work that keeps failing opens one review, which its success withdraws", async () => {
-  const timeouts = { [PLAN_CHANGE]: Infinity };
-  const { backend, acme, listen, changePlanIn, reviews, unfinished } = await open(timeouts);
-  const delivered = await listen("plan.changed");
-  await changePlanIn(1_000);
-  await backend.advanceMs(5 * MINUTE_MS);
-  expect(await reviews()).toEqual([]);
-  await backend.advanceMs(HOUR_MS);
-  const detail = expect.stringMatching(/plan change is unfinished.*applyNextPlan.*timed out/);
-  expect(await reviews()).toMatchObject([
-    { kind: "scheduled_function_failed", status: "open", accountId: acme.accountId, detail },
-  ]);
-  expect(unfinished()).toEqual([PLAN_CHANGE]);
+test(
+  "work that keeps failing opens one review, which its success withdraws",
+  { tags: ["slow"] },
+  async () => {
+    const timeouts = { [PLAN_CHANGE]: Infinity };
+    const { backend, acme, listen, changePlanIn, reviews, unfinished } = await open(timeouts);
+    const delivered = await listen("plan.changed");
+    await changePlanIn(1_000);
+    await backend.advanceMs(5 * MINUTE_MS);
+    expect(await reviews()).toEqual([]);
+    await backend.advanceMs(HOUR_MS);
+    const detail = expect.stringMatching(/plan change is unfinished.*applyNextPlan.*timed out/);
+    expect(await reviews()).toMatchObject([
+      { kind: "scheduled_function_failed", status: "open", accountId: acme.accountId, detail },
+    ]);
+    expect(unfinished()).toEqual([PLAN_CHANGE]);
 
-  // Jump eight days ahead, by which time Convex has deleted its record of the failed call.
-  timeouts[PLAN_CHANGE] = 0;
-  backend.clock.setMs(backend.nowMs() + 8 * DAY_MS);
-  await backend.advanceMs(5 * MINUTE_MS);
-  expect(await reviews()).toMatchObject([{ status: "withdrawn" }]);
-  expect(await delivered()).toHaveLength(1);
-});
+    // Jump eight days ahead, by which time Convex has deleted its record of the failed call.
+    timeouts[PLAN_CHANGE] = 0;
+    backend.clock.setMs(backend.nowMs() + 8 * DAY_MS);
+    await backend.advanceMs(5 * MINUTE_MS);
+    expect(await reviews()).toMatchObject([{ status: "withdrawn" }]);
+    expect(await delivered()).toHaveLength(1);
+  },
+);
 
 test("a review that calls share stays open until the last one succeeds", async () => {
   const timeouts = { "labPurge:removeSurplus": Infinity };
@@ -242,17 +246,21 @@ test("a review that calls share stays open until the last one succeeds", async (
   expect(await reviews()).toMatchObject([{ status: "open", accountId: null }]);
 });
 
-test("a function that no longer exists opens a review, and accepting it stops the retries", async () => {
-  const { backend, operator, addCalls, reviews, unfinished } = await open();
-  await addCalls("gone:run", {}, "failed");
-  await backend.advanceMs(15 * MINUTE_MS);
-  const [review] = await reviews();
-  expect(review).toMatchObject({ status: "open", subject: "gone:run" });
-  await operator(`POST /ops/reviews/${review!._id}/decide`, { decision: "accept", note: "obsolete" });
-  await backend.advanceMs(HOUR_MS);
-  expect(await reviews()).toMatchObject([{ status: "decided" }]);
-  expect([await backend.readAll("watchedCalls"), unfinished()]).toEqual([[], []]);
-});
+test(
+  "a function that no longer exists opens a review, and accepting it stops the retries",
+  { tags: ["slow"] },
+  async () => {
+    const { backend, operator, addCalls, reviews, unfinished } = await open();
+    await addCalls("gone:run", {}, "failed");
+    await backend.advanceMs(15 * MINUTE_MS);
+    const [review] = await reviews();
+    expect(review).toMatchObject({ status: "open", subject: "gone:run" });
+    await operator(`POST /ops/reviews/${review!._id}/decide`, { decision: "accept", note: "obsolete" });
+    await backend.advanceMs(HOUR_MS);
+    expect(await reviews()).toMatchObject([{ status: "decided" }]);
+    expect([await backend.readAll("watchedCalls"), unfinished()]).toEqual([[], []]);
+  },
+);
 
 test("a retry that fails just before its review is accepted is the last one", async () => {
   const { backend, operator, changePlanIn, reviews, statesOf } = await open({ [PLAN_CHANGE]: Infinity });
@@ -267,6 +275,7 @@ test("a retry that fails just before its review is accepted is the last one", as
 
 test.each(["tombstone:disableLinks", "reminders:cancelAll"])(
   "accepting the review of %s does not abandon a deletion",
+  { tags: ["slow"] },
   async (path) => {
     const timeouts = { [path]: Infinity };
     const { backend, operator, service, reviews, statesOf } = await open(timeouts);
@@ -349,16 +358,20 @@ test("the scan does not stop between calls that have the same creation time", as
   expect(positions).toEqual([{ untilCreationTime: 1 }]);
 });
 
-test("failures among more calls than one transaction reads are each retried once", async () => {
-  const { backend, addCalls, statesOf } = await open();
-  await addCalls("alerts:sendAll", { alertIds: [] }, "success", 900);
-  await addCalls("labPurge:removeSurplus", {}, "failed", 250);
-  await backend.advanceMs(2 * MINUTE_MS);
-  expect(await statesOf("labPurge:removeSurplus")).toHaveLength(500);
-  await backend.advanceMs(10 * MINUTE_MS);
-  expect(await statesOf("labPurge:removeSurplus")).toHaveLength(500);
-  expect(await backend.readAll("watchedCalls")).toEqual([]);
-});
+test(
+  "failures among more calls than one transaction reads are each retried once",
+  { tags: ["slow"] },
+  async () => {
+    const { backend, addCalls, statesOf } = await open();
+    await addCalls("alerts:sendAll", { alertIds: [] }, "success", 900);
+    await addCalls("labPurge:removeSurplus", {}, "failed", 250);
+    await backend.advanceMs(2 * MINUTE_MS);
+    expect(await statesOf("labPurge:removeSurplus")).toHaveLength(500);
+    await backend.advanceMs(10 * MINUTE_MS);
+    expect(await statesOf("labPurge:removeSurplus")).toHaveLength(500);
+    expect(await backend.readAll("watchedCalls")).toEqual([]);
+  },
+);
 
 test("a failure is found after the clock was set back", async () => {
   const { backend, addCalls } = await open();

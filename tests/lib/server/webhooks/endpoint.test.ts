@@ -171,14 +171,18 @@ describe("requests that are not stored", () => {
     expect(fetches).toBe(3);
   });
 
-  test("a storage failure returns 500 without internal details, so that the provider retries", async () => {
-    failure = new BackendError("unreachable", "connect ECONNREFUSED 127.0.0.1:3210");
-    const response = await post(await sign(EVENT));
-    expect(response.status).toBe(500);
-    expect(await response.text()).not.toContain("ECONNREFUSED");
-    expect(logged).toMatchObject([{ event: "webhook_not_stored", fault: "unreachable" }]);
-    expect(webhooks.counts.storeFailed).toBe(1);
-  });
+  test(
+    "a storage failure returns 500 without internal details, so that the provider retries",
+    { tags: ["slow"] },
+    async () => {
+      failure = new BackendError("unreachable", "connect ECONNREFUSED 127.0.0.1:3210");
+      const response = await post(await sign(EVENT));
+      expect(response.status).toBe(500);
+      expect(await response.text()).not.toContain("ECONNREFUSED");
+      expect(logged).toMatchObject([{ event: "webhook_not_stored", fault: "unreachable" }]);
+      expect(webhooks.counts.storeFailed).toBe(1);
+    },
+  );
 
   test(
     "1 MB is accepted, and a body over the maximum returns 413 with or without Content-Length",
