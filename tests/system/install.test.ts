@@ -9,7 +9,8 @@ import { tempFolder } from "../helpers/running-stack.ts";
 
 type Files = Readonly<Record<string, string>>;
 
-const { scripts } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
+const listed = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")).scripts;
+const scripts = { ...listed, start: `${listed.prestart} && ${listed.start}` };
 const RECORD = "node_modules/.package-lock.json";
 const CI = "npm ci --include=dev";
 const ADD = "npm install --no-save --include=dev";
