@@ -200,12 +200,15 @@ function billedIterations(iterations: readonly Fields[]): Fields[] {
   return iterations.filter(({ type }) => type === "compaction" || type === answer);
 }
 
-/** Returns the input counts of a Messages stream's events, if a later report of 0 has hidden them from the AI SDK. */
+/** Returns the input counts of a Messages stream's events, if the AI SDK reports fewer, as after a later report of 0. */
 function lostInput(events: Fields, finish: FinishPart | undefined): ReportedUsage | null {
   const { inputTokens, cacheReadTokens, cacheWriteTokens, cacheWrite1hTokens } = anthropicUsage(events);
-  const isLost =
-    finish !== undefined && Number(inputTokens) > Number(reported(finish.usage).inputTokens ?? 0);
+  const isLost = Number(inputTokens) > Number(reported(finish?.usage).inputTokens ?? 0);
   return isLost ? { inputTokens, cacheReadTokens, cacheWriteTokens, cacheWrite1hTokens } : null;
+}
+
+function hasSummary({ content }: CallParams["prompt"][number]): boolean {
+  return Array.isArray(content) && content.some(isSummary);
 }
 
 function isFailure({ unified, raw }: FinishPart["finishReason"]): boolean {
@@ -278,9 +281,11 @@ async function drain(
     throw error;
   } finally {
     stopCharging();
+    // An unfinished stream is estimated, unless the estimate would include the history that a compaction dropped.
+    const usesEvents = (finish !== undefined && !isProvisional) || call.params.prompt.some(hasSummary);
     const usage = {
       ...reported(finish?.usage),
-      ...(isProvisional ? null : lostInput(eventUsage, finish)),
+      ...(usesEvents ? lostInput(eventUsage, finish) : null),
       hasOutput,
       isProvisional,
     };

@@ -34,15 +34,19 @@ export function withListedPrice(options: MiddlewareOptions): MiddlewareOptions {
 
 /** Returns the function that sizes a call's hold. It covers long-lived cache writes if the call asks for them. */
 export function holdCostOf({ cost }: MiddlewareOptions, params: CallParams): MeteringOptions["holdCost"] {
-  if (!cost || !asksForLongCache([params.providerOptions, params.tools, params.prompt])) return cost;
+  if (!cost || !asksForLongCache(params)) return cost;
   return (usage) => Math.max(cost(usage), cost({ ...usage, cacheWrite1hTokens: usage.cacheWriteTokens }));
 }
 
 /** Providers read a `ttl` from the options of the call, a tool, a message, a part or a tool's result. */
-function asksForLongCache(value: unknown): boolean {
-  if (typeof value !== "object" || ArrayBuffer.isView(value)) return false;
-  const fields = fieldsOf(value);
-  return LONG_CACHE_TTLS.includes(fields.ttl) || Object.values(fields).some(asksForLongCache);
+function asksForLongCache(params: CallParams): boolean {
+  const parts = params.prompt.flatMap(({ content }): unknown[] => (Array.isArray(content) ? content : []));
+  const results = parts.map((part) => fieldsOf(fieldsOf(part).output));
+  const resultParts = results.flatMap(({ type, value }): unknown => (type === "content" ? value : []));
+  return [params, ...(params.tools ?? []), ...params.prompt, ...parts, ...results, ...resultParts]
+    .flatMap((owner) => Object.values(fieldsOf(fieldsOf(owner).providerOptions)))
+    .flatMap((options) => Object.values(fieldsOf(options)))
+    .some((option) => LONG_CACHE_TTLS.includes(fieldsOf(option).ttl));
 }
 
 function readPrices({ weights = {}, cost, markup }: ListedModel): ModelPrices {

@@ -19,7 +19,7 @@ import { startProxiedHoldfast } from "./holdfast-server.ts";
 type Provider = "anthropic" | "openai";
 
 /** The fields of the model's next answers. */
-const replies: { usage: object; content?: object[]; output?: object[] }[] = [];
+const replies: { usage: object; content?: object[]; output?: object[]; events?: object[] }[] = [];
 const server = createServer((request, response) => {
   void json(request).then((body) => {
     const reply = replies.shift();
@@ -41,7 +41,9 @@ const server = createServer((request, response) => {
           { type: "message_stop" },
         ];
     response.setHeader("content-type", "text/event-stream");
-    return response.end(events.map((event) => `data: ${JSON.stringify(event)}\n\n`).join(""));
+    return response.end(
+      (reply?.events ?? events).map((event) => `data: ${JSON.stringify(event)}\n\n`).join(""),
+    );
   });
 });
 await once(server.listen(0, "127.0.0.1"), "listening");
@@ -155,6 +157,35 @@ describe.each(AI_VERSIONS)("AI SDK %i", (version) => {
     replies.push({ usage: { input_tokens: 5_000, output_tokens: 1_000 } });
     await generate({ messages: COMPACTED });
     expect(await balance()).toEqual({ used: 30_000, held: 0 });
+  });
+
+  test("a stream that breaks after a compaction is not billed for the dropped history", async () => {
+    const { stream, jobs } = await setUp("anthropic", DOLLARS);
+    const events = [
+      { type: "message_start", message: { usage: { input_tokens: 5_000 } } },
+      { type: "content_block_start", index: 0, content_block: { type: "text", text: "" } },
+      { type: "content_block_delta", index: 0, delta: { type: "text_delta", text: "Next" } },
+    ];
+    replies.push({ usage: {}, events });
+    await stream({ messages: COMPACTED });
+    expect(await jobs()).toMatchObject([
+      { usedUnits: 15_015, model: { tokens: { input: 5_000, cacheRead: 0 } } },
+    ]);
+  });
+
+  test("a tool's result does not ask for a long-lived cache, even if it has a ttl or refers to itself", async () => {
+    const price = { cost: { input: 0, output: 0, cacheWrite: 1, cacheWrite1h: 6 }, markup: 1 };
+    const { model, jobs } = await setUp("anthropic", { price, countInputTokens: () => 20 });
+    const record = { ttl: "1h", zone: {}, toJSON: () => ({ ttl: "1h" }) };
+    record.zone = { record };
+    const output = { type: "json", value: record as never } as const;
+    replies.push({ usage: { input_tokens: 20, output_tokens: 1 } });
+    await model.doGenerate({
+      prompt: [
+        { role: "tool", content: [{ type: "tool-result", toolCallId: "c", toolName: "look", output }] },
+      ],
+    });
+    expect(await jobs()).toMatchObject([{ requestedUnits: 20 }]);
   });
 
   test("on a server that reads the history, forged summaries exceed the limit by one call at most", async () => {
