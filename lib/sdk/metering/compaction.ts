@@ -7,7 +7,8 @@ import { type InputEstimate, MAX_INPUT_TOKENS_DEFAULT } from "./estimate.ts";
  *
  * A customer can forge a summary, and another server may read the whole history. The history is therefore held like a
  * document, so that only one call at a time can exceed its hold. It also counts toward an estimated bill, or a forger
- * could avoid paying for it by disconnecting. Both are limited to the context window.
+ * could avoid paying for it by disconnecting. Both are limited to the context window, so on a server with a
+ * larger window than `maxInputTokens`, several calls can exceed their holds.
  */
 export function estimateCompacted<Message extends Fields, Estimate extends InputEstimate>(
   messages: Message[],
