@@ -69,7 +69,7 @@ export function refusalDetail(refused: Refusal): string {
     case "too_many_running_jobs":
       return refusalText(refused, String).detail;
     case "cycle_ended":
-      return `The hold cannot be extended because the job's billing cycle, ${refused.cycle}, has ended.`;
+      return `The billing cycle ${refused.cycle} has ended, so its jobs cannot be extended, and events dated in it cannot be enforced.`;
     case "payment_overdue":
       return "This account has an overdue invoice. New jobs are blocked until it is paid. Running jobs continue.";
     case "out_of_range":
