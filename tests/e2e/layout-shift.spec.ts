@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Page } from "@playwright/test";
 import { expect, locateLiveJobCards, openMenuPage, signUp, startJob, test } from "./stack.ts";
 
@@ -75,6 +76,7 @@ test("the layout is stable while a new customer's screens load", async ({ page, 
 });
 
 test("the layout is stable while screens with data load", async ({ page, stack }) => {
+  test.slow();
   await signUp(page, stack);
   await openMenuPage(page, "Jobs");
   // Over 80% of the limit, so that the usage screen has a notice as well.
@@ -98,6 +100,12 @@ test("the layout is stable while screens with data load", async ({ page, stack }
     .first()
     .getAttribute("href");
   await expectStableLayout(page, stack.siteUrl, [...CUSTOMER_PATHS, linkPath ?? "", eventPath ?? ""]);
+  // On a slow network, a script that is loaded on demand arrives after the data has been shown.
+  await page.route("**/_next/static/chunks/*.js", async (route) => {
+    await sleep(500);
+    await route.continue();
+  });
+  await expectStableLayout(page, stack.siteUrl, ["/app", "/app/jobs"]);
 });
 
 test("the layout is stable while the landing page and the operator's overview load", async ({

@@ -2,7 +2,7 @@
 
 import { useQuery } from "convex/react";
 import type { FunctionReturnType } from "convex/server";
-import { lazy, Suspense } from "react";
+import { lazy } from "react";
 import { api } from "../../../convex/_generated/api";
 import { formatUnits } from "../../components/format.ts";
 import { Panel } from "../../components/panel.tsx";
@@ -30,7 +30,7 @@ const COLUMNS: readonly Column<JobKindEstimate>[] = [
   },
 ];
 
-/** Compares held and used units for the jobs of the last 30 days. */
+/** Compares held and used units for the jobs of the last 30 days. It suspends while its chart loads. */
 export function HoldEstimatesPanel() {
   const estimates = useQuery(api.gate.estimates, {});
   if (estimates === undefined || estimates.kinds.length === 0) return null;
@@ -41,9 +41,7 @@ export function HoldEstimatesPanel() {
       docs="for-your-customers#jobs"
       about="The suggested hold covers 90% of past jobs."
     >
-      <Suspense>
-        <EstimateChart kinds={estimates.kinds} />
-      </Suspense>
+      <EstimateChart kinds={estimates.kinds} />
       <Table label="Estimates by kind" columns={COLUMNS} rows={estimates.kinds} keyOf={({ kind }) => kind} />
     </Panel>
   );

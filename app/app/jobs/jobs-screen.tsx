@@ -1,7 +1,7 @@
 "use client";
 
 import { useQuery } from "convex/react";
-import { lazy } from "react";
+import { lazy, Suspense } from "react";
 import { api } from "../../../convex/_generated/api";
 import { formatUnits } from "../../components/format.ts";
 import { formatLimitWithLabel } from "../../components/limit-text.ts";
@@ -45,9 +45,12 @@ export function JobsScreen({ model, isOperator }: { model: string | null; isOper
       ) : (
         <>
           <LiveJobs />
-          <HoldEstimatesPanel />
-          <JobTable />
-          <RefusedJobs />
+          {/* The lists wait for the chart's script too, because the chart would push them down. */}
+          <Suspense fallback={<Loading what="your jobs" rows={6} />}>
+            <HoldEstimatesPanel />
+            <JobTable />
+            <RefusedJobs />
+          </Suspense>
         </>
       )}
     </>
