@@ -6,7 +6,7 @@ import { getOwnProperty } from "../../../lib/shared/own-value";
 import { UNITS_MAX } from "../../../lib/shared/units";
 import type { Doc } from "../../_generated/dataModel";
 import { endedPeriodOf, jobTermsOn, periodsSinceAdmission } from "../pricing/jobTerms";
-import { lastKnownUnits } from "../pricing/limits";
+import { lastKnownUnits, limitOfAtLeast } from "../pricing/limits";
 import { currentPurchase, type KeptUnits, type Terms } from "../pricing/terms";
 import {
   type Allowance,
@@ -182,11 +182,10 @@ async function withFreeRoom(
 ): Promise<Terms> {
   const { usedUnits } = await state.budget(terms.feature, terms.budgetCycle.name);
   const row = await terms.limit();
-  const limitUnits =
+  const raised =
     terms.planMaxOverageUnits === undefined
-      ? Math.max(lastKnownUnits(row) ?? Infinity, usedUnits + freeUnits)
-      : Math.min(UNITS_MAX, usedUnits + allowedUnits);
-  const raised = row && { ...row, limitUnits: limitUnits === Infinity ? null : limitUnits };
+      ? limitOfAtLeast(row, usedUnits + freeUnits)
+      : row && { ...row, limitUnits: Math.min(UNITS_MAX, usedUnits + allowedUnits) };
   return {
     ...terms,
     planMaxOverageUnits: undefined,

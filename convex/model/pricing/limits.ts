@@ -147,3 +147,9 @@ export async function limitOverrideUnits(
 export function lastKnownUnits(row: LimitRow | null): number | null {
   return row?.limitUnits ?? (row?.refreshFailure === NO_PLAN_REASON ? 0 : null);
 }
+
+/** Raises a limit that is below `units`. */
+export function limitOfAtLeast(row: LimitRow | null, units: number): LimitRow | null {
+  const limitUnits = lastKnownUnits(row);
+  return row === null || limitUnits === null ? row : { ...row, limitUnits: Math.max(limitUnits, units) };
+}

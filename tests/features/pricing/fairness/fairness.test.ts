@@ -56,6 +56,18 @@ test.for([
 });
 
 test.for([
+  ["flat", "free"],
+  ["flat", "limited"],
+  ["flat", "unlimited"],
+] as const)("at Kinde, a free job across a change from %s to %s spends no pack", ([plan, nextPlan]) => {
+  expect.hasAssertions();
+  const before: History["before"] = [{ kind: "pack", units: 100 }];
+  const during: History["during"] = [{ kind: "change", plan: nextPlan }];
+  const rest = { capUnits: null, after: [], renewsAfter: null, form: "settled" } as const;
+  return bracket("Kinde", { plan, units: 1500, before, during, ...rest });
+});
+
+test.for([
   ["flat", "free", 1500],
   ["free", "flat", 1500],
   ["free", "metered", 500],

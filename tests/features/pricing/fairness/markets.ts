@@ -62,8 +62,10 @@ const STRIPE_PLANS = ["flat", "starter", "capped", "prorated", "rolling", "team"
 const KINDE_PLANS = {
   free: { limit: 1000 },
   flat: { limit: 4000 },
+  unlimited: { limit: null },
   metered: { limit: null, unitAmountCents: 6 },
   small: { limit: null, unitAmountCents: 1 },
+  limited: { limit: 1000, unitAmountCents: 2 },
 };
 
 /** Statements are computed when they are read, so no worker affects them. */
