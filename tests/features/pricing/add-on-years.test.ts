@@ -75,6 +75,24 @@ test.each<AddOnStory>([
       expectLines("boost", [[200, "14454.00"]], "2027-08"),
     ],
   ],
+  ...(
+    [
+      ["an ordinary return", {}, "438.00"],
+      ["a return with correctFee", CORRECT_FEE, "219.00"],
+    ] as const
+  ).map(([title, option, amount]): AddOnStory => [
+    `${title} in a later cycle, after the add-on's fee has doubled, owes $${amount}`,
+    boosts(1),
+    [
+      day(15),
+      leave,
+      day(100),
+      patchPlan("boost", { fee: { amount: "730" } }),
+      day(146),
+      updateCustomer({ ...boosts(1), ...option }),
+      expectLines("boost", [[1, amount]], "2027-03"),
+    ],
+  ]),
   [
     "an exit that a second correction replaces costs nothing",
     BOTH,

@@ -58,7 +58,8 @@ export class AddOns {
    * the yearly term paid for.
    */
   private holdings(key: string, cycle: Cycle): { all: Holding[]; paidCount: number } {
-    let [listed, own]: (Plan | undefined)[] = [];
+    // `ifStayed` is the version that the customer would have if it had never removed the add-on in this term.
+    let [listed, own, ifStayed]: (Plan | undefined)[] = [];
     let [count, highest, paidCount] = [0, 0, 0];
     let current: Cycle | undefined;
     let all: Holding[] = [];
@@ -68,6 +69,7 @@ export class AddOns {
       const isInTerm = listed?.fee?.per !== undefined && next.term.startMs === current?.term.startMs;
       highest = count;
       own = highest === 0 ? undefined : isInTerm ? own : listed;
+      if (!isInTerm) ifStayed = own;
       [current, isFirstChange, paidCount] = [next, true, next.startMs > next.term.startMs ? highest : 0];
       all = own ? [{ fromMs: next.startMs, count: highest, version: own }] : [];
     };
@@ -80,7 +82,9 @@ export class AddOns {
           ? { isEdit: true }
           : { isCorrection: event.correctFee && event.count !== count, isChange: event.isChange };
       if ("edit" in event) {
-        if (own && !event.edit.effective) own = applyPlanEdit(own, { before: listed!, after: event.edit }, 1);
+        const edit = { before: listed!, after: event.edit };
+        if (!event.edit.effective)
+          [own, ifStayed] = [own, ifStayed].map((had) => had && applyPlanEdit(had, edit, 1));
         listed = event.edit;
       } else {
         ({ count } = event);
@@ -90,6 +94,9 @@ export class AddOns {
         isFirstChange = false;
         highest = Math.max(highest, count);
         own = highest === 0 ? undefined : (own ?? listed);
+        ifStayed ??= own;
+        // As for a plan, `correctFee` restores the term's version.
+        if (own?.fee?.per && cause.isCorrection) own = ifStayed;
       }
       // An edit of a monthly fee charges only the count that the customer still has.
       if (own) all.push({ fromMs, count, version: own, ...cause });
