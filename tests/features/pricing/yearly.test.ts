@@ -318,6 +318,20 @@ const STORIES: Story[] = [
     ],
   ],
   [
+    "correctFee does not restore a version of a plan that the customer left just before the term",
+    YEAR,
+    [
+      day(365 - 20 / 86_400),
+      switchToPlan("large"),
+      day(370),
+      patchPlan("year", { fee: { amount: "980" }, included: forTokensFeature(9000), ...FROM_NEXT_CYCLE }),
+      day(400),
+      switchToPlan("year", CORRECT_FEE),
+      day(440),
+      expectIncluded(9000),
+    ],
+  ],
+  [
     "a return with correctFee in a later cycle has the term's version for the rest of it",
     YEAR,
     [
