@@ -2,7 +2,11 @@ import { type Infer, v } from "convex/values";
 
 import { hasExternalProvider } from "../../../lib/rules/billing/provider";
 import { agreementAt } from "../../../lib/rules/ledger/meter";
-import { meterOpenTimeMs, type ReportDestination } from "../../../lib/rules/metering/report";
+import {
+  meterCloseTimeMs,
+  meterOpenTimeMs,
+  type ReportDestination,
+} from "../../../lib/rules/metering/report";
 import { HIDDEN_TRIAL_MS_MAX } from "../../../lib/rules/metering/provider-period";
 import type { Doc } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
@@ -34,10 +38,10 @@ export async function loadMeterReportingContext(
   account: Doc<"accounts">,
 ): Promise<MeterReportingContext> {
   const { _id: meterId, accountId, agreementId, feature, cycle, cycleStartMs, cycleEndMs } = meter;
-  const closesAtMs = await meterClosesAtMs(ctx, meter);
   const provider = await providerOfMeter(ctx, meter, account);
   const hasBegun = (await reportStateOf(ctx, meterId)).confirmed !== null;
   const agreement = agreementId === null ? null : await findAgreement(ctx, agreementId);
+  const closesAtMs = meterCloseTimeMs(cycleEndMs, agreement?.untilMs ?? null);
   const { startMs = 0, endMs } = agreement?.period ?? {};
   const mayBeInTrial = !hasBegun && endMs === null && cycleStartMs - startMs < HIDDEN_TRIAL_MS_MAX;
   const span = {
