@@ -122,6 +122,9 @@ export async function needsPeriodRead(
   return !hasSetAnchor && (await canFollowPeriod(ctx, account, agreementId));
 }
 
+export const UNREAD_PERIOD_ERROR =
+  "the customer's agreements could not be read, so the billing period that the total would go to is unknown";
+
 /** Whether that read must be repeated. A meter waits only as long as the provider's list may lag behind an event. */
 export function awaitsPeriod(
   agreementId: string | null,

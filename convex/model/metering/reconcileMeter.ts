@@ -6,12 +6,12 @@ import type { Id } from "../../_generated/dataModel";
 import type { ActionCtx } from "../../_generated/server";
 import type { Run } from "../../lib/accountRunner";
 import { evidenceStatusValidator, verdictValidator } from "../../tables/validators";
-import { readTotal } from "../providers/providers";
+import { readTotal, type TotalReading } from "../providers/providers";
 import type { MeterReportingContext } from "../providers/meterTarget";
 import type { Result } from "./evidence";
 import type { ComparisonResult } from "./reconcile";
 import { attemptWrite } from "./reportRun";
-import { awaitsPeriod } from "../ledger/cycleAnchor";
+import { awaitsPeriod, UNREAD_PERIOD_ERROR } from "../ledger/cycleAnchor";
 import { syncAgreements } from "../providers/syncAgreements";
 
 /** A meter with a report in flight is polled at this interval until the report's lease would have expired. */
@@ -43,6 +43,11 @@ export interface ProviderHealth {
   timeouts: number;
 }
 
+const UNREAD_PERIOD: TotalReading = {
+  reading: { kind: "unreadable", error: UNREAD_PERIOD_ERROR },
+  fault: "no_response",
+};
+
 /** Compares a meter's ledger total with the provider's, and repairs a difference. */
 export async function reconcileMeter(
   run: Run<MeterResult>,
@@ -52,6 +57,7 @@ export async function reconcileMeter(
 ): Promise<void> {
   const { ctx } = run;
   const { inspect, compare } = internal.model.metering.reconcile;
+  let isPeriodUnread = false;
   for (let waitedMs = 0; waitedMs < SEND_LEASE_MS; waitedMs += POLL_MS) {
     const snapshot = await ctx.runQuery(inspect, { nowMs: Date.now(), meterId });
     const { target, version, isClosed } = snapshot;
@@ -68,11 +74,14 @@ export async function reconcileMeter(
     if (snapshot.unreadPeriodMs !== undefined && waitedMs === 0) {
       const listedIds = await syncAgreements(ctx, target.accountId);
       if (awaitsPeriod(target.agreementId, listedIds, snapshot.unreadPeriodMs)) return run.count("deferred");
+      isPeriodUnread = listedIds === undefined;
       // Inspect the meter again, because a restart of the cycle closes it.
       continue;
     }
     if (!snapshot.isBusy) {
-      const { reading, fault } = await readTotal(ctx, target, isClosed);
+      const read = await readTotal(ctx, target, isClosed);
+      // A repair could write a trial's total to the first paid period.
+      const { reading, fault } = isPeriodUnread && read.fault === null ? UNREAD_PERIOD : read;
       if (fault === "deferred") return run.count("deferred");
       const compared: ComparisonResult = await ctx.runMutation(compare, {
         meterId,

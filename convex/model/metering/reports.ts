@@ -12,6 +12,7 @@ import {
   awaitsPeriod,
   needsAnchorFromProvider,
   needsPeriodRead,
+  UNREAD_PERIOD_ERROR,
   reviewLongDeferral,
 } from "../ledger/cycleAnchor";
 import { setReportDueTime } from "../ledger/marks";
@@ -103,9 +104,10 @@ export const claim = internalMutation({
         await setReportDueTime(ctx, meterId, nowMs + FLUSH_EVERY_MS);
         return { kind: "wait" };
       }
-      if (isUnread) {
+      if (isUnread || (needsPeriod && !areAgreementsRead)) {
+        const error = isUnread ? UNREAD_METER_ERROR : UNREAD_PERIOD_ERROR;
         // Count the wait as a failed write, so that it backs off, shows on the dashboard and opens a review.
-        const outcome = { kind: "failed", retryAfterMs: null, error: UNREAD_METER_ERROR } as const;
+        const outcome = { kind: "failed", retryAfterMs: null, error } as const;
         await setReportDueTime(ctx, meterId, null);
         await applyOutcome(
           ctx,

@@ -165,9 +165,33 @@ test.each([
   [0, 1],
   [5000, 5000],
 ])(
-  "a hidden trial's total that is sent late is replaced, if %i follow, by %i",
+  "a long hidden trial's total that is sent late is replaced, if %i follow, by %i",
   { tags: ["slow"] },
   async (units, invoiced) => {
+    const seller = await openSeller({ trialDays: 100, env: { KINDE_EMULATOR_TRIAL_PERIOD: "month" } });
+    await seller.link();
+    for (const date of ["2027-01-10", "2027-01-11", "2027-01-12"]) {
+      await seller.jumpTo(at(date));
+      await seller.checkDrift();
+    }
+    await seller.jumpTo(at("2027-01-13", -10 * MINUTE_MS));
+    await seller.use(40_000);
+    await seller.report();
+    await seller.jumpTo(at("2027-01-13", 2 * MINUTE_MS));
+    if (units > 0) await seller.use(units);
+    await seller.reconcile();
+    expect(await seller.totals()).toEqual([40_000, 40_000 + units]);
+    await seller.checkDrift();
+    await seller.report();
+    await seller.report();
+    expect(await seller.reconcile()).toMatchObject({ status: "good" });
+    expect([(await seller.totals()).at(-1), await seller.openReviews()]).toEqual([invoiced, []]);
+  },
+);
+
+test.each(["reporter", "reconciler"])(
+  "the %s sends nothing while a failed read can hide the end of a trial",
+  async (worker) => {
     const seller = await openSeller({ trialDays: 14, env: { KINDE_EMULATOR_TRIAL_PERIOD: "month" } });
     await seller.link();
     await seller.jumpTo(at("2026-10-19", -10 * MINUTE_MS));
@@ -178,15 +202,14 @@ test.each([
       endpoint: "GET /api/v1/billing/agreements",
     });
     await seller.jumpTo(at("2026-10-19", 2 * MINUTE_MS));
-    if (units > 0) await seller.use(units);
-    await seller.reconcile();
-    expect(await seller.totals()).toEqual([40_000, 40_000 + units]);
+    if (worker === "reconciler") expect(await seller.reconcile()).toMatchObject({ counts: { unread: 1 } });
+    await seller.use(5000);
+    await seller.report();
+    expect(await seller.totals()).toEqual([40_000]);
     await seller.endFaults();
-    await seller.checkDrift();
     await seller.report();
     await seller.report();
-    expect(await seller.reconcile()).toMatchObject({ status: "good" });
-    expect([(await seller.totals()).at(-1), await seller.openReviews()]).toEqual([invoiced, []]);
+    expect([await seller.totals(), await seller.openReviews()]).toEqual([[40_000, 5000], []]);
   },
 );
 
