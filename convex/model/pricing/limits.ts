@@ -19,6 +19,10 @@ import type { AccountReader } from "./reader";
 /** The key under which `AccountReader` memoizes a cached limit. */
 export const cachedLimitName = (feature: string): string => `limit ${feature}`;
 
+export function cachedLimitOf(reader: AccountReader, feature: string): Promise<Doc<"limits"> | null> {
+  return reader.once(cachedLimitName(feature), () => findLimit(reader.ctx, reader.account._id, feature));
+}
+
 /**
  * Returns the limit that applies: the customer's own limit, else the cached limit from the provider, else the local
  * plan's. Local limits are read in the caller's transaction, so they are never stale. To get a past limit, pass the
@@ -44,8 +48,7 @@ export async function effectiveLimitOf(
         : getOwnProperty(earlier.limits, feature);
     if (ownUnits !== undefined) return localLimit(ownUnits, null, nowMs);
   }
-  if (isCached || hasExternalProvider(account))
-    return await reader.once(cachedLimitName(feature), () => findLimit(ctx, account._id, feature));
+  if (isCached || hasExternalProvider(account)) return await cachedLimitOf(reader, feature);
   if (plan === null)
     return { ...emptyLimitRow("fixed"), refreshFailedAtMs: nowMs, refreshFailure: NO_PLAN_REASON };
   // A feature that the plan omits has a limit of 0, as it does at Kinde.
@@ -59,9 +62,7 @@ export async function earlierPlanLimitAt(
   feature: string,
   atMs: number,
 ): Promise<EarlierPlanLimit | undefined> {
-  const row = await reader.once(cachedLimitName(feature), () =>
-    findLimit(reader.ctx, reader.account._id, feature),
-  );
+  const row = await cachedLimitOf(reader, feature);
   if (row?.earlierPlans === undefined) return undefined;
   const agreements = await reader.agreements();
   const earlierId = agreementAt(agreements, atMs);
