@@ -93,6 +93,25 @@ test.each<AddOnStory>([
       expectLines("boost", [[1, amount]], "2027-03"),
     ],
   ]),
+  ...(
+    [
+      ["100", "120.00"],
+      ["730", "876.00"],
+    ] as const
+  ).map(([fee, amount]): AddOnStory => [
+    `a corrected count keeps the fee of $${fee} that an ordinary return bought`,
+    boosts(1),
+    [
+      day(15),
+      leave,
+      day(100),
+      patchPlan("boost", { fee: { amount: fee } }),
+      day(146),
+      updateCustomer(boosts(3)),
+      setAddOns({ boost: 2 }, CORRECT_FEE),
+      expectLines("boost", [[2, amount]], "2027-03"),
+    ],
+  ]),
   [
     "an exit that a second correction replaces costs nothing",
     BOTH,

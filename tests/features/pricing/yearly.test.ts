@@ -496,6 +496,8 @@ const STORIES: Story[] = [
       updateCustomer({ seats: 3 }),
       updateCustomer({ seats: 2, ...CORRECT_FEE }),
       expectIncluded(9000),
+      day(300),
+      expectIncluded(9000),
     ],
   ],
   [

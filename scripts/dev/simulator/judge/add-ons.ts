@@ -93,10 +93,10 @@ export class AddOns {
           [all, highest, paidCount] = [[], 0, Math.min(paidCount, count)];
         isFirstChange = false;
         highest = Math.max(highest, count);
-        own = highest === 0 ? undefined : (own ?? listed);
+        // As for a plan, a return with `correctFee` restores the term's version.
+        const restored = listed?.fee?.per && event.correctFee ? ifStayed : undefined;
+        own = highest === 0 ? undefined : (own ?? restored ?? listed);
         ifStayed ??= own;
-        // As for a plan, `correctFee` restores the term's version.
-        if (own?.fee?.per && cause.isCorrection) own = ifStayed;
       }
       // An edit of a monthly fee charges only the count that the customer still has.
       if (own) all.push({ fromMs, count, version: own, ...cause });

@@ -218,7 +218,7 @@ export class TermsTimeline {
     if (plan !== null && !plansIfStayed.has(plan.key)) plansIfStayed.set(plan.key, plan);
     const isPlanChange = isMove || (own.seats ?? 1) !== (before.own.seats ?? 1);
     const correctsPlan = correctFee && (isPlanChange || !hasLowerCount(before.own.addOns, own.addOns));
-    if (plan !== null && correctsPlan)
+    if (plan !== null && isMove && correctsPlan)
       [plan, this.renewsAtMs] = [plansIfStayed.get(plan.key)!, renewalOf(plan, cycle)];
     if (correctsPlan) this.correct(atMs, { plan, seats: own.seats ?? 1 });
     const isChange = isPlanChange || !hasSameCounts(before.own.addOns, own.addOns);

@@ -63,6 +63,18 @@ test.each<[string, Change[], number, number | null, number?]>([
     0,
     100,
   ],
+  ...([3, 4] as const).map((ruleset): [string, Change[], number, number] => [
+    `a correction of seats under version ${ruleset} of the rules, after a return that bought a deferred edit`,
+    [
+      planChangeOn(-1, "team"),
+      planEditOn(0.5, "team", { ...team, fee: { amount: "40", perSeat: true } }, deferred),
+      planChangeOn(15, null),
+      planChangeOn(15, "team", { seats: 3 }),
+      planChangeOn(15, "team", { seats: 2, correctsFee: true, ruleset }),
+    ],
+    ruleset === 3 ? 6 : 42,
+    45,
+  ]),
   ["seats are rounded together", threeSeats({}), 8, 60],
   ["seats from version 0.3 are rounded one by one", threeSeats(released), 7.99, 60],
   [
