@@ -1,9 +1,10 @@
 import { termsStartMs } from "../../../lib/rules/gate/lease";
+import type { LimitRow } from "../../../lib/rules/gate/limit-cache";
 import { agreementAt } from "../../../lib/rules/ledger/meter";
 import type { Doc } from "../../_generated/dataModel";
 import { findLimit } from "../../lib/lookups";
 import { jobTermsOn } from "../pricing/jobTerms";
-import { lastKnownUnits, limitOfAtLeast } from "../pricing/limits";
+import { earlierPlanLimitAt, lastKnownUnits, limitOfAtLeast } from "../pricing/limits";
 import type { Terms } from "../pricing/terms";
 import { heldUsageOf } from "./jobHolds";
 import type { GateState } from "./state";
@@ -14,17 +15,13 @@ import type { GateState } from "./state";
  */
 export async function termsAtProvider(state: GateState, job: Doc<"jobs">, units: number): Promise<Terms> {
   const { ctx, account, nowMs } = state;
-  const latest = await jobTermsOn(state, job);
-  const agreements = await state.agreements();
-  const [firstId, currentId] = [termsStartMs(job), nowMs].map((atMs) => agreementAt(agreements, atMs));
-  if (firstId === null || firstId === currentId) return latest;
-
   const held = await heldUsageOf(state, job, units);
   const freeUnits = (job.isUnpriced ? held.firstUnits : 0) + held.laterFreeUnits;
-  // Under a lower limit, a grant would pay for units that were free when they were held.
-  const { usedUnits } = await state.budget(job.feature, job.cycle);
-  const limit = limitOfAtLeast(await latest.limit(), usedUnits + freeUnits);
-  const terms = { ...latest, limit: () => Promise.resolve(limit) };
+  const terms = await withRoomFor(state, job, await jobTermsOn(state, job), freeUnits);
+  const agreements = await state.agreements();
+  const [firstId, currentId] = [termsStartMs(job), nowMs].map((atMs) => agreementAt(agreements, atMs));
+  if (firstId === null || firstId === currentId) return terms;
+
   const [priced, current] = [held.pricedBy ?? (job.isUnpriced ? null : firstId), currentId].map((id) =>
     agreements.find(({ agreementId }) => agreementId === id),
   );
@@ -32,7 +29,8 @@ export async function termsAtProvider(state: GateState, job: Doc<"jobs">, units:
   const row = await findLimit(ctx, account._id, job.feature);
   const isPricedNow = current !== undefined && (row?.planKey === current.planKey ? row?.isPriced : undefined);
   // Without a limit, even a plan that has no price spends grants first.
-  if (priced === undefined && isPricedNow === false && lastKnownUnits(limit) !== null) return terms;
+  if (priced === undefined && isPricedNow === false && lastKnownUnits(await terms.limit()) !== null)
+    return terms;
   // Included units reach no meter, so no agreement bills them.
   const kept = { freeUnits, includedUnits: 0 };
   if (priced === undefined || priced === current || isPricedNow) return { ...terms, kept };
@@ -40,4 +38,25 @@ export async function termsAtProvider(state: GateState, job: Doc<"jobs">, units:
   const laterStartsMs = agreements.flatMap(({ fromMs }) => (fromMs > priced.fromMs ? fromMs : []));
   const atMs = Math.min(priced.untilMs ?? nowMs, ...laterStartsMs) - 1;
   return { ...terms, atMs, kept, isPriced: () => Promise.resolve(true) };
+}
+
+/** Raises the limit, because under a lower one a grant would pay for units that were free when the job held them. */
+async function withRoomFor(
+  state: GateState,
+  job: Doc<"jobs">,
+  terms: Terms,
+  freeUnits: number,
+): Promise<Terms> {
+  if (freeUnits === 0) return terms;
+  const { usedUnits } = await state.budget(job.feature, job.cycle);
+  const limit = async (): Promise<LimitRow | null> => {
+    // The room ends at the highest limit that the job ran under, because other jobs can have used some of it.
+    let highestUnits = job.admittedLimitUnits ?? 0;
+    for (const { fromMs } of await state.agreements()) {
+      const plan = fromMs > termsStartMs(job) && (await earlierPlanLimitAt(state, job.feature, fromMs));
+      if (plan) highestUnits = Math.max(highestUnits, plan.limitUnits ?? Infinity);
+    }
+    return limitOfAtLeast(await terms.limit(), Math.min(highestUnits, usedUnits + freeUnits));
+  };
+  return { ...terms, limit };
 }

@@ -69,6 +69,7 @@ export async function earlierPlanLimitAt(
   // A new plan's limit is stored before its agreement is known. Until then, recent usage would seem to be on the old plan.
   if (earlierId === agreementAt(agreements, reader.nowMs)) return undefined;
   const agreement = agreements.find(({ agreementId }) => agreementId === earlierId);
+  if (agreement?.planKey === row.planKey) return undefined;
   return row.earlierPlans.find(({ planKey }) => planKey === agreement?.planKey);
 }
 

@@ -8,6 +8,7 @@ import { EMULATOR_ENV, openEmulator } from "../../lib/emulators/kinde/emulator-s
 const FREE = "customer_free_plan";
 const PRICED = "priced";
 const DEARER = "dearer";
+const LARGER = "larger";
 
 /**
  * Creates the local customer `acme` and a Kinde user to link it to. Kinde's free and priced plans both allow 10,000
@@ -19,6 +20,8 @@ async function openKinde(planKey: string = FREE) {
   catalogue.plans.push({ key: PRICED, name: "Priced", monthlyPriceCents: 0, features });
   const dearer = features.map((feature) => ({ ...feature, limit: 100_000, unitAmountCents: 2 }));
   catalogue.plans.push({ key: DEARER, name: "Dearer", monthlyPriceCents: 0, features: dearer });
+  const larger = features.map((feature) => ({ ...feature, limit: 20_000, unitAmountCents: 0 }));
+  catalogue.plans.push({ key: LARGER, name: "Larger", monthlyPriceCents: 3000, features: larger });
   const emulator = await openEmulator({ catalogue });
   onTestFinished(() => emulator.close());
   const { userId, agreementId } = await addCustomer(emulator.url, "grace@example.com", planKey);
@@ -225,3 +228,52 @@ test.each([
     expect(await grantOf("pay_1")).toMatchObject({ usedUnits });
   },
 );
+
+const storeLimit = ({ backend }: Awaited<ReturnType<typeof openKinde>>, accountId: string, read: object) =>
+  backend.mutation("limits:storeRead", {
+    accountId,
+    feature: "tokens",
+    fence: 0,
+    sentAtMs: backend.nowMs(),
+    subscribedAtMs: null,
+    ...read,
+  });
+
+test.each([
+  ["a free job spends no grant", 15_000, 0, 0],
+  ["a job that held a grant and took another job's room still spends that grant", 20_000, 500, 500],
+])("after a downgrade whose agreement is not known yet, %s", async (_, units, otherUnits, usedUnits) => {
+  const kinde = await openKinde(LARGER);
+  const { accountId } = await kinde.link();
+  await kinde.grant("pay_1", 1000);
+  const held = await kinde.hold(units);
+  if (otherUnits > 0) await kinde.use(otherUnits);
+  await kinde.advance(1000);
+  await storeLimit(kinde, accountId, { planKey: FREE, limitUnits: 10_000 });
+  await kinde.settle(held, units);
+  expect(await kinde.grantOf("pay_1")).toMatchObject({ usedUnits });
+});
+
+test("a late event from the customer's second stay on a plan has that stay's limit", async () => {
+  const kinde = await openKinde();
+  const { accountId } = await kinde.link();
+  await kinde.grant("pay_1", 1000);
+  for (const planKey of [FREE, PRICED, FREE]) {
+    await kinde.advance(2 * MINUTE_MS);
+    await kinde.atKinde("plan", { planKey });
+    await kinde.backend.action("limits:readInBackground", { accountId });
+  }
+  await kinde.advance(2 * MINUTE_MS);
+  await storeLimit(kinde, accountId, { planKey: FREE, limitUnits: 20_000 });
+  const atMs = kinde.backend.nowMs();
+  await kinde.advance(1000);
+  const listed = [{ agreementId: "agreement_next", planKey: DEARER, untilMs: null }];
+  await kinde.backend.mutation("agreements:learn", {
+    accountId,
+    sentAtMs: atMs + 1000,
+    listed,
+    anchorMs: null,
+  });
+  await kinde.event(15_000, { atMs });
+  expect(await kinde.grantOf("pay_1")).toMatchObject({ usedUnits: 0 });
+});
