@@ -125,13 +125,17 @@ export async function needsPeriodRead(
 export const UNREAD_PERIOD_ERROR =
   "the customer's agreements could not be read, so the billing period that the total would go to is unknown";
 
-/** Whether that read must be repeated. A meter waits only as long as the provider's list may lag behind an event. */
-export function awaitsPeriod(
-  agreementId: string | null,
-  listedIds: readonly string[] | undefined,
-  meterAgeMs: number,
-): boolean {
-  return !listedIds?.includes(agreementId ?? "") && meterAgeMs < FACT_FRESH_MS;
+/**
+ * Whether no read has stored the period of the meter's agreement yet. A meter waits for that only as long as the
+ * provider's list may lag behind an event.
+ */
+export async function awaitsPeriod(
+  ctx: Pick<QueryCtx, "db">,
+  { _creationTime, agreementId }: Doc<"meters">,
+  nowMs: number,
+): Promise<boolean> {
+  if (agreementId === null || nowMs - _creationTime >= FACT_FRESH_MS) return false;
+  return (await findAgreement(ctx, agreementId))?.period === undefined;
 }
 
 /**

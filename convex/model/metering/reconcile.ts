@@ -51,7 +51,7 @@ import {
   outcomeValidator,
   meterReadingValidator,
 } from "./reportSteps";
-import { needsPeriodRead } from "../ledger/cycleAnchor";
+import { awaitsPeriod, needsPeriodRead } from "../ledger/cycleAnchor";
 
 export const experimental_reuseContext = true;
 
@@ -80,8 +80,9 @@ export const inspect = internalQuery({
     isCustomerDeleted: v.boolean(),
     /** The closed meter matched the ledger, which has not changed since. */
     isVerified: v.boolean(),
-    /** Set to the meter's age if the agreements must be read before a repair. */
-    unreadPeriodMs: v.optional(v.number()),
+    /** The agreements must be read before a repair. */
+    needsAgreements: v.boolean(),
+    isPeriodAwaited: v.boolean(),
   }),
   handler: async (ctx, { nowMs, meterId }) => {
     const { meter, account } = await meterAndAccount(ctx, meterId);
@@ -95,6 +96,9 @@ export const inspect = internalQuery({
       last?.status === "proven" &&
       (last.seenAtMs ?? last.atMs) >= target.closesAtMs + FINAL_AFTER_MS &&
       last.ledgerUnits === (await ledgerUnitsOf(ctx, meterId));
+    const needsAgreements =
+      !isClosed &&
+      ((await needsPeriodRead(ctx, account, meter, nowMs)) || (await isMeterUnread(ctx, account, meter)));
     return {
       target,
       accountName: account.name,
@@ -103,9 +107,8 @@ export const inspect = internalQuery({
       isClosed,
       isCustomerDeleted,
       isVerified,
-      ...(!isClosed &&
-        ((await needsPeriodRead(ctx, account, meter, nowMs)) ||
-          (await isMeterUnread(ctx, account, meter))) && { unreadPeriodMs: nowMs - meter._creationTime }),
+      needsAgreements,
+      isPeriodAwaited: needsAgreements && (await awaitsPeriod(ctx, meter, nowMs)),
     };
   },
 });

@@ -6,12 +6,12 @@ import type { Id } from "../../_generated/dataModel";
 import type { ActionCtx } from "../../_generated/server";
 import type { Run } from "../../lib/accountRunner";
 import { evidenceStatusValidator, verdictValidator } from "../../tables/validators";
-import { readTotal, type TotalReading } from "../providers/providers";
+import { readTotal } from "../providers/providers";
 import type { MeterReportingContext } from "../providers/meterTarget";
 import type { Result } from "./evidence";
 import type { ComparisonResult } from "./reconcile";
 import { attemptWrite } from "./reportRun";
-import { awaitsPeriod, UNREAD_PERIOD_ERROR } from "../ledger/cycleAnchor";
+import { UNREAD_PERIOD_ERROR } from "../ledger/cycleAnchor";
 import { syncAgreements } from "../providers/syncAgreements";
 
 /** A meter with a report in flight is polled at this interval until the report's lease would have expired. */
@@ -43,11 +43,6 @@ export interface ProviderHealth {
   timeouts: number;
 }
 
-const UNREAD_PERIOD: TotalReading = {
-  reading: { kind: "unreadable", error: UNREAD_PERIOD_ERROR },
-  fault: "no_response",
-};
-
 /** Compares a meter's ledger total with the provider's, and repairs a difference. */
 export async function reconcileMeter(
   run: Run<MeterResult>,
@@ -71,17 +66,14 @@ export async function reconcileMeter(
       run.count("meters");
       return run.count("match");
     }
-    if (snapshot.unreadPeriodMs !== undefined && waitedMs === 0) {
-      const listedIds = await syncAgreements(ctx, target.accountId);
-      if (awaitsPeriod(target.agreementId, listedIds, snapshot.unreadPeriodMs)) return run.count("deferred");
-      isPeriodUnread = listedIds === undefined;
+    if (snapshot.needsAgreements && waitedMs === 0) {
+      isPeriodUnread = !(await syncAgreements(ctx, target.accountId));
       // Inspect the meter again, because a restart of the cycle closes it.
       continue;
     }
+    if (snapshot.isPeriodAwaited) return run.count("deferred");
     if (!snapshot.isBusy) {
-      const read = await readTotal(ctx, target, isClosed);
-      // A repair could write a trial's total to the first paid period.
-      const { reading, fault } = isPeriodUnread && read.fault === null ? UNREAD_PERIOD : read;
+      const { reading, fault } = await readTotal(ctx, target, isClosed);
       if (fault === "deferred") return run.count("deferred");
       const compared: ComparisonResult = await ctx.runMutation(compare, {
         meterId,
@@ -97,7 +89,10 @@ export async function reconcileMeter(
         if (!isFinal) run.count("unread");
         if (fault === "no_response") health.timeouts += 1;
         else if (hasExternalProvider(target)) health.responses += 1;
-        const result = compared.kind === "recorded" ? compared.result : await repair(ctx, target, compared);
+        const result =
+          compared.kind === "recorded"
+            ? compared.result
+            : await repair(ctx, target, compared, isPeriodUnread);
         return record(run, target, snapshot.accountName, result);
       }
     }
@@ -111,8 +106,12 @@ async function repair(
   ctx: ActionCtx,
   target: MeterReportingContext,
   { comparison, totalUnits, version, startBeforeMs }: Extract<ComparisonResult, { kind: "repair" }>,
+  isPeriodUnread: boolean,
 ): Promise<Result> {
-  const { outcome } = await attemptWrite(ctx, target, totalUnits, startBeforeMs);
+  // Without the period, a trial's total could go to the first paid one.
+  const outcome = isPeriodUnread
+    ? ({ kind: "failed", retryAfterMs: null, error: UNREAD_PERIOD_ERROR } as const)
+    : (await attemptWrite(ctx, target, totalUnits, startBeforeMs)).outcome;
   const mayBeApplied = outcome.kind === "confirmed" || outcome.kind === "unknown";
   const readSentAtMs = Date.now();
   const reading = mayBeApplied ? (await readTotal(ctx, target, false)).reading : null;

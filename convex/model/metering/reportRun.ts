@@ -5,7 +5,7 @@ import { internal } from "../../_generated/api";
 import type { Id } from "../../_generated/dataModel";
 import type { ActionCtx } from "../../_generated/server";
 import { finishRun } from "../../lib/runs";
-import { type AgreementSyncResult, syncAgreements } from "../providers/syncAgreements";
+import { syncAgreements } from "../providers/syncAgreements";
 import { type DeltaSender, sendDelta } from "../providers/meters";
 import type { MeterReportingContext } from "../providers/meterTarget";
 import { prefetch } from "../providers/prefetch";
@@ -152,7 +152,7 @@ class Reporter {
     reviews: 0,
   };
   /** Each account's billing agreements are read at most once per run. */
-  private readonly agreementReads = new Map<Id<"accounts">, Promise<AgreementSyncResult>>();
+  private readonly agreementReads = new Map<Id<"accounts">, Promise<boolean>>();
   /**
    * The meters that this run has already reported. New usage queues a busy meter again at once, and the meter is then
    * left for the next run.
@@ -212,12 +212,8 @@ class Reporter {
     counts.meters += 1;
     let claimed: Claim = await ctx.runMutation(claim, { meterId });
     if (claimed.kind === "read_agreements") {
-      const listedIds = await this.readAgreements(claimed.accountId);
-      claimed = await ctx.runMutation(claim, {
-        meterId,
-        areAgreementsRead: listedIds !== undefined,
-        listedIds,
-      });
+      const areAgreementsRead = await this.readAgreements(claimed.accountId);
+      claimed = await ctx.runMutation(claim, { meterId, areAgreementsRead });
     }
     if (
       claimed.kind === "send" ||
@@ -266,7 +262,7 @@ class Reporter {
     if (attempt.isRefused) this.counts.refused += 1;
   }
 
-  private readAgreements(accountId: Id<"accounts">): Promise<AgreementSyncResult> {
+  private readAgreements(accountId: Id<"accounts">): Promise<boolean> {
     const read = this.agreementReads.get(accountId) ?? syncAgreements(this.ctx, accountId);
     this.agreementReads.set(accountId, read);
     return read;

@@ -70,11 +70,9 @@ export const claim = internalMutation({
     meterId: v.id("meters"),
     /** Whether reading the account's billing agreements succeeded. Absent until this run has tried. */
     areAgreementsRead: v.optional(v.boolean()),
-    /** The agreements that the read listed. */
-    listedIds: v.optional(v.array(v.string())),
   },
   returns: claimValidator,
-  handler: async (ctx, { meterId, areAgreementsRead, listedIds }): Promise<Claim> => {
+  handler: async (ctx, { meterId, areAgreementsRead }): Promise<Claim> => {
     const nowMs = Date.now();
     const { meter, account } = await meterAndAccount(ctx, meterId);
     const deltaMeter = await findDeltaMeter(ctx, meter);
@@ -100,7 +98,7 @@ export const claim = internalMutation({
         step.kind === "send" && stored.confirmed === null && (await isMeterUnread(ctx, account, meter));
       if ((lacksAgreement || mayHaveSuccessor || needsPeriod || isUnread) && areAgreementsRead === undefined)
         return { kind: "read_agreements", accountId: account._id };
-      if (needsPeriod && awaitsPeriod(meter.agreementId, listedIds, nowMs - meter._creationTime)) {
+      if (needsPeriod && (await awaitsPeriod(ctx, meter, nowMs))) {
         await setReportDueTime(ctx, meterId, nowMs + FLUSH_EVERY_MS);
         return { kind: "wait" };
       }

@@ -11,32 +11,26 @@ import { ADAPTERS } from "./providers";
 /** Kinde limits concurrent requests, and a customer's first job waits for the reads of its meters. */
 const METER_READ_CONCURRENCY = 5;
 
-/** The ids of the listed agreements, or undefined if the read failed. */
-export type AgreementSyncResult = string[] | undefined;
-
 /**
  * Reads an account's billing agreements (subscriptions) from its provider and stores any changes. For a new customer, it
- * also records the usage that is already on their meters. Callers continue even if it fails. Until it succeeds, usage is
+ * also records the usage that is already on their meters. Returns false if it fails. Until it succeeds, usage is
  * recorded under the last known agreement, or under none.
  */
-export async function syncAgreements(
-  ctx: ActionCtx,
-  accountId: Id<"accounts">,
-): Promise<AgreementSyncResult> {
+export async function syncAgreements(ctx: ActionCtx, accountId: Id<"accounts">): Promise<boolean> {
   const account: AccountProvider = await ctx.runQuery(internal.agreements.providerOf, { accountId });
   try {
     const read: AgreementsReadResult | null = account.isLab
       ? { sentAtMs: Date.now(), listed: [], anchorMs: null }
       : await ADAPTERS[account.provider].readAgreements(ctx, accountId, account.isAnchorOpen);
-    if (read === null) return undefined;
+    if (read === null) return false;
     const { readEarlierTotal, ...list } = read;
     const unread: UnreadMeter[] = await ctx.runMutation(internal.agreements.learn, { accountId, ...list });
     if (readEarlierTotal !== undefined) await adoptEarlierTotals(ctx, unread, readEarlierTotal);
-    return read.listed.map(({ agreementId }) => agreementId);
+    return true;
   } catch (error) {
     // oxlint-disable-next-line no-console -- The console is the function log on Convex.
     console.error(`Could not update the agreements of account ${accountId}: ${String(error)}`);
-    return undefined;
+    return false;
   }
 }
 

@@ -202,7 +202,7 @@ test.each(["reporter", "reconciler"])(
       endpoint: "GET /api/v1/billing/agreements",
     });
     await seller.jumpTo(at("2026-10-19", 2 * MINUTE_MS));
-    if (worker === "reconciler") expect(await seller.reconcile()).toMatchObject({ counts: { unread: 1 } });
+    if (worker === "reconciler") expect(await seller.reconcile()).not.toMatchObject({ status: "good" });
     await seller.use(5000);
     await seller.report();
     expect(await seller.totals()).toEqual([40_000]);
@@ -212,6 +212,19 @@ test.each(["reporter", "reconciler"])(
     expect([await seller.totals(), await seller.openReviews()]).toEqual([[40_000, 5000], []]);
   },
 );
+
+test("the reconciler compares a meter whose period cannot be read", async () => {
+  const seller = await openSeller();
+  await seller.link();
+  await seller.use(4000);
+  await seller.report();
+  await seller.control("/control/faults", {
+    fault: "status_500",
+    endpoint: "GET /api/v1/billing/agreements",
+  });
+  await seller.wait(3 * DAY_MS);
+  expect(await seller.reconcile()).toMatchObject({ status: "good", counts: { match: 1 } });
+});
 
 test("a stale list does not move the cycles to a trial that a plan change has ended", async () => {
   const seller = await openSeller({ trialDays: 14, env: { KINDE_EMULATOR_TRIAL_PERIOD: "none" } });

@@ -7,6 +7,6 @@ test("an error while storing agreements is logged and does not stop the caller",
     runQuery: async () => ({ isLab: true }),
     runMutation: () => Promise.reject(new Error("too many reads")),
   };
-  expect(await syncAgreements(ctx as never, "account_1" as never)).toBeUndefined();
+  expect(await syncAgreements(ctx as never, "account_1" as never)).toBe(false);
   expect(log).toHaveBeenCalledExactlyOnceWith(expect.stringMatching(/account_1.*too many reads/));
 });
