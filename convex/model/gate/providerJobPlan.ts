@@ -4,7 +4,7 @@ import { agreementAt } from "../../../lib/rules/ledger/meter";
 import type { Doc } from "../../_generated/dataModel";
 import { findLimit } from "../../lib/lookups";
 import { jobTermsOn } from "../pricing/jobTerms";
-import { earlierPlanLimitAt, lastKnownUnits, limitOfAtLeast } from "../pricing/limits";
+import { cachedLimitOf, lastKnownUnits, limitOfAtLeast } from "../pricing/limits";
 import type { Terms } from "../pricing/terms";
 import { heldUsageOf } from "./jobHolds";
 import type { GateState } from "./state";
@@ -51,11 +51,11 @@ async function withRoomFor(
   const { usedUnits } = await state.budget(job.feature, job.cycle);
   const limit = async (): Promise<LimitRow | null> => {
     // The room ends at the highest limit that the job ran under, because other jobs can have used some of it.
-    let highestUnits = job.admittedLimitUnits ?? 0;
-    for (const { fromMs } of await state.agreements()) {
-      const plan = fromMs > termsStartMs(job) && (await earlierPlanLimitAt(state, job.feature, fromMs));
-      if (plan) highestUnits = Math.max(highestUnits, plan.limitUnits ?? Infinity);
-    }
+    const later = (await state.agreements()).filter(({ fromMs }) => fromMs > termsStartMs(job));
+    const { earlierPlans = [] } = (await cachedLimitOf(state, job.feature)) ?? {};
+    const plans = earlierPlans.filter((plan) => later.some(({ planKey }) => planKey === plan.planKey));
+    const limits = [job.admittedLimitUnits, ...plans.map(({ limitUnits }) => limitUnits)];
+    const highestUnits = Math.max(...limits.map((units) => units ?? Infinity));
     return limitOfAtLeast(await terms.limit(), Math.min(highestUnits, usedUnits + freeUnits));
   };
   return { ...terms, limit };

@@ -254,6 +254,36 @@ test.each([
   expect(await kinde.grantOf("pay_1")).toMatchObject({ usedUnits });
 });
 
+test("a free job that was admitted without a limit spends no grant after a change to a priced plan", async () => {
+  const kinde = await openKinde(LARGER);
+  const { accountId } = await kinde.link();
+  await kinde.use(1);
+  await kinde.advance(1000);
+  await storeLimit(kinde, accountId, { planKey: LARGER, limitUnits: null });
+  const held = await kinde.hold(30_000);
+  await kinde.grant("pay_1", 5000);
+  await kinde.advance(1000);
+  await kinde.atKinde("plan", { planKey: PRICED });
+  await kinde.backend.action("limits:readInBackground", { accountId });
+  expect(await kinde.settle(held, 30_000)).toMatchObject({ job: { usedUnits: 30_000 } });
+  expect(await kinde.grantOf("pay_1")).toMatchObject({ usedUnits: 0 });
+});
+
+test("usage on a larger plan in between leaves a free job its room", async () => {
+  const kinde = await openKinde();
+  const { accountId } = await kinde.link();
+  const held = await kinde.hold(8000);
+  await kinde.advance(1000);
+  await kinde.atKinde("plan", { planKey: DEARER });
+  await kinde.backend.action("limits:readInBackground", { accountId });
+  expect(await kinde.use(50_000)).toMatchObject({ job: { usedUnits: 50_000 } });
+  await kinde.grant("pay_1", 5000);
+  await kinde.advance(1000);
+  await storeLimit(kinde, accountId, { planKey: FREE, limitUnits: 10_000 });
+  await kinde.settle(held, 8000);
+  expect(await kinde.grantOf("pay_1")).toMatchObject({ usedUnits: 0 });
+});
+
 test("a late event from the customer's second stay on a plan has that stay's limit", async () => {
   const kinde = await openKinde();
   const { accountId } = await kinde.link();
