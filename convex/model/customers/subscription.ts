@@ -5,7 +5,7 @@ import { addOnsValidator, storedAddOns } from "../../../lib/rules/pricing/add-on
 import { isYearly } from "../../../lib/rules/pricing/fees";
 import { nextPlanValidator } from "../../../lib/rules/pricing/requests";
 import type { ReplacedRevision } from "../../../lib/rules/pricing/substitution";
-import { periodAt } from "../../../lib/rules/pricing/timeline";
+import { type Period, periodAt } from "../../../lib/rules/pricing/timeline";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { hasStripeSubscription } from "../../lib/subscribers";
@@ -152,13 +152,24 @@ export async function recordTermsRewrite(
   const timeline = await priceTimeline(reader, { ...reader.cycle, endMs: Infinity });
   // Find when the customer joined its current plan. With `correctFee`, a customer that returns to a plan is treated as
   // if it had never left.
-  const joined = correctsFee
-    ? timeline.find(({ planKey }) => planKey === localPlanKey)
-    : timeline[timeline.findLastIndex(({ planKey }) => planKey !== localPlanKey) + 1];
+  const stay = timeline.slice(timeline.findLastIndex(({ planKey }) => planKey !== localPlanKey) + 1);
+  const joined =
+    correctsFee && isReturnCorrected(stay)
+      ? timeline.find(({ planKey }) => planKey === localPlanKey)
+      : stay[0];
   // A yearly plan that this correction brings into the cycle may be from earlier in the term.
   const mayBeEarlier = correctsFee && joined?.cause?.correctsFee && isYearly(joined.terms);
   const onPlanSinceMs = mayBeEarlier ? reader.cycle.startMs : joined?.fromMs;
   await ctx.db.patch(accountId, { correctionCount: correctionCount + 1, onPlanSinceMs });
+}
+
+/** Whether a stay on a plan has a `correctFee` before its first change of seats. */
+function isReturnCorrected(stay: readonly Period[]): boolean {
+  for (const { seats, cause } of stay) {
+    if (seats !== stay[0]?.seats) break;
+    if (cause?.kind === "customer" && cause.correctsFee) return true;
+  }
+  return false;
 }
 
 /** Whether `correctFee` would change anything. False for a repeated correction, which must not add to the history. */

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { openPricedProduct } from "../../helpers/pricing.ts";
 import {
   day,
   patchPlan,
@@ -111,3 +112,24 @@ const STORIES: Story[] = [
 ];
 
 test.each(toTestRows(STORIES))("%s", (_, story) => runStory(story));
+
+test.each([
+  ["repeats a return restores the earlier version", 2, "40.00", 400],
+  ["changes seats after a return keeps the newest version", 1, "40.00", 200],
+])("a correctFee that %s", async (_, seats, total, status) => {
+  const terms = (amount: string) => ({
+    currency: "USD",
+    limits: { tokens: 1000 },
+    fee: { amount, perSeat: true },
+  });
+  const { operator, service, acme, backend } = await openPricedProduct(terms("20"));
+  await operator("PUT /plans/big", { name: "Big", ...terms("500") });
+  await operator("PATCH /plans/pro", { ...terms("40"), ...FROM_NEXT_CYCLE });
+  for (const change of [{ plan: "big" }, { plan: "pro", seats: 2 }, { seats, correctFee: true }]) {
+    await backend.advanceMs(1000);
+    await service("PUT /customers/acme", change);
+  }
+  expect(await acme("GET /usage/statement")).toMatchObject({ total });
+  // A plan's fee cannot be corrected while an edit of it waits for a customer.
+  expect(await operator("PATCH /plans/pro", { ...terms("30"), correctFee: true })).toMatchObject({ status });
+});

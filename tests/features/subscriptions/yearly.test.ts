@@ -286,6 +286,18 @@ test("classic mode cannot change its interval", async () => {
   });
 });
 
+test("taking back an upgrade restores the term's version of the plan", { tags: ["slow"] }, async () => {
+  const { acme, ok, operator, deliver, days } = await open("pro-yearly");
+  await ok(operator("PATCH /plans/pro-yearly", { included: { tokens: 400 }, effective: "next_cycle" }));
+  for (const change of [{ plan: "max-yearly" }, { plan: "pro-yearly", correctFee: true }]) {
+    await days(1);
+    await ok(acme.change(change));
+    await deliver();
+  }
+  await days(35);
+  expect(await acme.own("GET /usage")).toMatchObject({ included: { units: 1000 } });
+});
+
 test("correctFee credits mistaken seats, but changes no interval", { tags: ["slow"] }, async () => {
   const { acme, until, deliver, stripe, subscription } = await open("team-yearly", { seats: 2 });
   await until("2027-04-11T00:00Z");

@@ -58,6 +58,8 @@ export class TermsTimeline {
   next: { readonly change: CustomerRequest; readonly atMs: number } | null = null;
   /** When a deferred plan edit takes effect for the customer. */
   private renewsAtMs = Infinity;
+  /** The cycle in which the customer joined its plan, unless its seats have changed since. */
+  private joinedIn: string | undefined;
   cycles: Cycles = new Cycles(0);
   readonly addOns: AddOns = new AddOns((atMs) =>
     this.versions.length > 1 ? this.cycles.at(atMs) : undefined,
@@ -218,7 +220,8 @@ export class TermsTimeline {
     if (plan !== null && !plansIfStayed.has(plan.key)) plansIfStayed.set(plan.key, plan);
     const isPlanChange = isMove || (own.seats ?? 1) !== (before.own.seats ?? 1);
     const correctsPlan = correctFee && (isPlanChange || !hasLowerCount(before.own.addOns, own.addOns));
-    if (plan !== null && isMove && correctsPlan)
+    if (isPlanChange) this.joinedIn = isMove ? cycle.name : undefined;
+    if (plan !== null && correctsPlan && this.joinedIn === cycle.name)
       [plan, this.renewsAtMs] = [plansIfStayed.get(plan.key)!, renewalOf(plan, cycle)];
     if (correctsPlan) this.correct(atMs, { plan, seats: own.seats ?? 1 });
     const isChange = isPlanChange || !hasSameCounts(before.own.addOns, own.addOns);
