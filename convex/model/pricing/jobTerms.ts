@@ -42,8 +42,15 @@ export async function periodsSinceAdmission(reader: AccountReader, job: Job): Pr
     wasAdmittedOn(job, account.localPlanKey ?? null) &&
     job.laterHolds === undefined &&
     endedPlanOf(reader, job) === null &&
-    (job.admittedIncludedUnits ?? 0) <= ((await jobTermsOn(reader, job)).includedUnits ?? 0);
+    hasAdmittedUnits(job, await jobTermsOn(reader, job));
   return isUnchanged ? [] : await readPeriods(reader, job);
+}
+
+/** A correction can lower these units without a later edit, because it takes the time of the mistake. */
+function hasAdmittedUnits(job: Job, { includedUnits, dailyUnits = 0 }: Terms): boolean {
+  return (
+    (job.admittedIncludedUnits ?? 0) <= (includedUnits ?? 0) && (job.admittedDailyUnits ?? 0) <= dailyUnits
+  );
 }
 
 /** If the customer's subscription ended while the job ran, returns the subscription's last timeline period. */

@@ -347,6 +347,16 @@ const CASES: Case[] = [
     0,
   ],
   [
+    "and through the correction of an edit from before the job",
+    "daily",
+    [
+      patchPlan("daily", { includedPerDay: tokens(600) }),
+      day(1),
+      ...across(600, patchPlan("daily", { includedPerDay: tokens(100), correct: true })),
+    ],
+    0,
+  ],
+  [
     "a correction takes no job past a spending cap",
     "team",
     [
