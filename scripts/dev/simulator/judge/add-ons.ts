@@ -83,8 +83,8 @@ export class AddOns {
           : { isCorrection: event.correctFee && event.count !== count, isChange: event.isChange };
       if ("edit" in event) {
         const edit = { before: listed!, after: event.edit };
-        if (!event.edit.effective)
-          [own, ifStayed] = [own, ifStayed].map((had) => had && applyPlanEdit(had, edit, 1));
+        if (own && !event.edit.effective) own = applyPlanEdit(own, edit, 1);
+        if (ifStayed && !event.edit.effective) ifStayed = applyPlanEdit(ifStayed, edit, 1);
         listed = event.edit;
       } else {
         ({ count } = event);
@@ -94,7 +94,7 @@ export class AddOns {
         isFirstChange = false;
         highest = Math.max(highest, count);
         // As for a plan, a return with `correctFee` restores the term's version.
-        const restored = listed?.fee?.per && event.correctFee ? ifStayed : undefined;
+        const restored: Plan | undefined = listed?.fee?.per && event.correctFee ? ifStayed : undefined;
         own = highest === 0 ? undefined : (own ?? restored ?? listed);
         ifStayed ??= own;
       }
