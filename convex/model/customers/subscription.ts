@@ -153,12 +153,11 @@ export async function recordTermsRewrite(
   // Find when the customer joined its current plan. With `correctFee`, a customer that returns to a plan is treated as
   // if it had never left.
   const stay = timeline.slice(timeline.findLastIndex(({ planKey }) => planKey !== localPlanKey) + 1);
-  const joined =
-    correctsFee && isReturnCorrected(stay)
-      ? timeline.find(({ planKey }) => planKey === localPlanKey)
-      : stay[0];
+  const isRestored = correctsFee && isReturnCorrected(stay);
+  const joined = isRestored ? timeline.find(({ planKey }) => planKey === localPlanKey) : stay[0];
   // A yearly plan that this correction brings into the cycle may be from earlier in the term.
-  const mayBeEarlier = correctsFee && joined?.cause?.correctsFee && isYearly(joined.terms);
+  const mayBeEarlier =
+    isRestored && (joined === stay[0] || joined?.cause?.correctsFee) && isYearly(joined?.terms);
   const onPlanSinceMs = mayBeEarlier ? reader.cycle.startMs : joined?.fromMs;
   await ctx.db.patch(accountId, { correctionCount: correctionCount + 1, onPlanSinceMs });
 }

@@ -318,6 +318,26 @@ const STORIES: Story[] = [
     ],
   ],
   [
+    "an edit warns about the version that a repeated return has restored",
+    YEAR,
+    [
+      day(5),
+      patchPlan("year", { included: forTokensFeature(400), ...FROM_NEXT_CYCLE }),
+      day(10),
+      switchToPlan("starter", CORRECT_FEE),
+      day(75),
+      switchToPlan("year"),
+      switchToPlan("year", CORRECT_FEE),
+      day(100),
+      expectIncluded(1000),
+      callOperatorApi(
+        "PATCH /plans/year",
+        { included: forTokensFeature(300) },
+        { warnings: expect.arrayContaining([expect.objectContaining({ code: "deferred_edit_replaced" })]) },
+      ),
+    ],
+  ],
+  [
     "correctFee does not restore a version of a plan that the customer left just before the term",
     YEAR,
     [
