@@ -2,7 +2,6 @@ import { termsStartMs } from "../../../lib/rules/gate/lease";
 import type { LimitRow } from "../../../lib/rules/gate/limit-cache";
 import { agreementAt } from "../../../lib/rules/ledger/meter";
 import type { Doc } from "../../_generated/dataModel";
-import { findLimit } from "../../lib/lookups";
 import { jobTermsOn } from "../pricing/jobTerms";
 import { cachedLimitOf, lastKnownUnits, limitOfAtLeast } from "../pricing/limits";
 import type { Terms } from "../pricing/terms";
@@ -14,7 +13,7 @@ import type { GateState } from "./state";
  * agreement, and the date of the usage decides which agreement bills it.
  */
 export async function termsAtProvider(state: GateState, job: Doc<"jobs">, units: number): Promise<Terms> {
-  const { ctx, account, nowMs } = state;
+  const { nowMs } = state;
   const held = await heldUsageOf(state, job, units);
   const freeUnits = (job.isUnpriced ? held.firstUnits : 0) + held.laterFreeUnits;
   const terms = await withRoomFor(state, job, await jobTermsOn(state, job), freeUnits);
@@ -26,7 +25,7 @@ export async function termsAtProvider(state: GateState, job: Doc<"jobs">, units:
     agreements.find(({ agreementId }) => agreementId === id),
   );
   // A billing event can announce the new plan before its prices have been read.
-  const row = await findLimit(ctx, account._id, job.feature);
+  const row = await cachedLimitOf(state, job.feature);
   const isPricedNow = current !== undefined && (row?.planKey === current.planKey ? row?.isPriced : undefined);
   // Without a limit, even a plan that has no price spends grants first.
   if (priced === undefined && isPricedNow === false && lastKnownUnits(await terms.limit()) !== null)
