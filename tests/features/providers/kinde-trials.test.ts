@@ -202,7 +202,8 @@ test.each(["reporter", "reconciler"])(
       endpoint: "GET /api/v1/billing/agreements",
     });
     await seller.jumpTo(at("2026-10-19", 2 * MINUTE_MS));
-    if (worker === "reconciler") await seller.reconcile();
+    const run = worker === "reconciler" ? await seller.reconcile() : {};
+    expect(run).not.toMatchObject({ status: "good" });
     await seller.use(5000);
     await seller.report();
     expect(await seller.totals()).toEqual([40_000]);
