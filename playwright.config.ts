@@ -1,12 +1,15 @@
 import { execFileSync } from "node:child_process";
 import { defineConfig } from "@playwright/test";
 
+/** The headless shell comes first, because it draws no browser window and so needs about a third less CPU time. */
+const BROWSERS = ["chromium-headless-shell", "chromium", "google-chrome"];
+
 /** Finds the system's Chromium, so that no browser is downloaded. `CHROMIUM_PATH` overrides it. */
 function chromiumPath(): string {
   const named = process.env["CHROMIUM_PATH"];
   if (named !== undefined && named !== "") return named;
   try {
-    return execFileSync("sh", ["-c", "command -v chromium || command -v google-chrome"], {
+    return execFileSync("sh", ["-c", BROWSERS.map((name) => `command -v ${name}`).join(" || ")], {
       encoding: "utf8",
     }).trim();
   } catch {

@@ -47,9 +47,11 @@ test("an API key is shown once, works over HTTP, can be rotated, and stops when 
 });
 
 test("a key can be created with the keyboard, and a second Enter does not dismiss its secret", async ({
+  context,
   page,
   stack,
 }) => {
+  await context.grantPermissions(["clipboard-read", "clipboard-write"]);
   await signUp(page, stack);
   await openMenuPage(page, "API keys");
   await page.getByRole("button", { name: "New key" }).first().press("Enter");
@@ -59,8 +61,8 @@ test("a key can be created with the keyboard, and a second Enter does not dismis
   const secret = page.getByRole("dialog", { name: "Key my worker" });
   await expect(secret.getByRole("button", { name: "Copy key" })).toBeFocused();
   await page.keyboard.press("Enter");
-  // The browser may deny clipboard access. Either message shows that Enter activated the copy button.
-  await expect(page.getByText(/^(Copied|Copy failed)$/)).toBeVisible();
+  await expect(page.getByText("Copied", { exact: true })).toBeVisible();
+  expect(await page.evaluate(() => navigator.clipboard.readText())).toMatch(SECRET);
   await page.keyboard.press("Space");
   await expect(secret.locator("code", { hasText: SECRET })).toBeVisible();
 });
