@@ -20,7 +20,7 @@ afterEach(() => rmSync(root, { recursive: true, force: true }));
 
 const start = (...argv: string[]) => startWith({}, ...argv);
 const startWith = (env: Record<string, string>, ...argv: string[]) =>
-  runScript(["--import", "tsx", "scripts/start.ts", "--data-dir", dataDir, ...argv], {
+  runScript(["--", "scripts/start.mjs", "--data-dir", dataDir, ...argv], {
     CONVEX_URL: "",
     KINDE_ISSUER_URL: "",
     ...env,
