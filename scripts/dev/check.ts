@@ -87,10 +87,14 @@ const GROUPS: StepGroups = {
 
 const OPTIONS = {
   only: { type: "string", help: `run only these groups, from ${Object.keys(GROUPS).join(",")}` },
+  skip: { type: "string", help: "run all groups except these" },
 } as const;
 
-await runCommand("check", "npm run check -- [options]: runs everything that CI runs", OPTIONS, ({ only }) =>
-  runSteps("check", selectSteps(GROUPS, only)),
+await runCommand(
+  "check",
+  "npm run check -- [options]: runs everything that CI runs",
+  OPTIONS,
+  ({ only, skip }) => runSteps("check", selectSteps(GROUPS, only, skip)),
 );
 
 /**

@@ -17,13 +17,25 @@ export function npmRun(script: string, ...args: string[]): string[] {
   return ["npm", "run", "--silent", script, "--", ...args];
 }
 
-/** The steps of the groups in a comma-separated list, or of all groups. A step that several groups need runs once. */
-export function selectSteps(groups: StepGroups, list: string | undefined): Step[] {
+/**
+ * The steps of the groups in `only`, or of all groups, except those in `skip`. Both are comma-separated lists. A step
+ * that several groups need runs once.
+ */
+export function selectSteps(groups: StepGroups, only: string | undefined, skip?: string): Step[] {
   const known = Object.keys(groups);
-  const names = list?.split(",") ?? known;
-  const unknown = names.find((name) => !known.includes(name));
-  if (unknown !== undefined) throw usageError(`--only has no "${unknown}": choose from ${known.join(", ")}`);
+  const skipped = skip === undefined ? [] : parseGroups("--skip", skip, known);
+  const chosen = only === undefined ? known : parseGroups("--only", only, known);
+  const names = chosen.filter((name) => !skipped.includes(name));
+  if (names.length === 0) throw usageError("--skip leaves no group to run");
   return [...new Set(names.flatMap((name) => groups[name]!))];
+}
+
+function parseGroups(option: string, list: string, known: readonly string[]): string[] {
+  const names = list.split(",");
+  const unknown = names.find((name) => !known.includes(name));
+  if (unknown !== undefined)
+    throw usageError(`${option} has no "${unknown}": choose from ${known.join(", ")}`);
+  return names;
 }
 
 /** Runs every step in order, and returns the exit code. */

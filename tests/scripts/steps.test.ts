@@ -20,6 +20,20 @@ test.each(["", "static,typo", "constructor"])("--only %j is refused", (list) => 
   expect(() => selectSteps(GROUPS, list)).toThrow("static, system, browser");
 });
 
+test.each([
+  [undefined, "system", ["lint", "build", "browser"]],
+  ["system,static", "system,browser", ["lint"]],
+])("--only %s with --skip %s selects %j", (only, skip, names) => {
+  expect(selectSteps(GROUPS, only, skip).map(({ name }) => name)).toEqual(names);
+});
+
+test.each([
+  ["typo", "static, system, browser"],
+  ["static,system,browser", "no group"],
+])("--skip %j is refused", (skip, reason) => {
+  expect(() => selectSteps(GROUPS, undefined, skip)).toThrow(reason);
+});
+
 test("a failed step fails the run, and later steps still run", async () => {
   vi.spyOn(console, "log").mockReturnValue();
   const onFailure = vi.fn<() => Promise<void>>();
