@@ -230,7 +230,7 @@ async function recordLatestChange(
   { correct }: CustomerChange,
   nowMs: number,
 ): Promise<void> {
-  if (correct) await recordTermsRewrite(ctx, accountId, false, nowMs);
+  if (correct) await recordTermsRewrite(ctx, accountId, nowMs);
   const values = overwrittenValues({ ...settingsOf(before), ...latest.before }, settingsOf(after));
   if (correct ? latest.before !== undefined : Object.keys(values).length > 0)
     await ctx.db.patch(accountId, { latestChange: { ...latest.replaces, before: values } });

@@ -2,10 +2,9 @@ import { type Infer, type ObjectType, v } from "convex/values";
 import { cycleAt } from "../../../lib/rules/billing/cycle";
 import { hasExternalProvider } from "../../../lib/rules/billing/provider";
 import { addOnsValidator, storedAddOns } from "../../../lib/rules/pricing/add-ons";
-import { isYearly } from "../../../lib/rules/pricing/fees";
 import { nextPlanValidator } from "../../../lib/rules/pricing/requests";
 import type { ReplacedRevision } from "../../../lib/rules/pricing/substitution";
-import { type Period, periodAt } from "../../../lib/rules/pricing/timeline";
+import { periodAt } from "../../../lib/rules/pricing/timeline";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { hasStripeSubscription } from "../../lib/subscribers";
@@ -135,7 +134,7 @@ export async function saveSubscription(
   // Recompute rollover units after a fee correction, or after a change at the cycle's first instant. The plan in force
   // at that instant caps the units that roll into the cycle.
   if (correctsFee || (isChanged && !isNew && nowMs === cycle.startMs))
-    await recordTermsRewrite(ctx, accountId, correctsFee, nowMs);
+    await recordTermsRewrite(ctx, accountId, nowMs);
   if (cycleChange !== null) await rescheduleFeeStatement(ctx, after, nowMs);
   await scheduleNextPlan(ctx, before, next);
 }
@@ -144,31 +143,12 @@ export async function saveSubscription(
 export async function recordTermsRewrite(
   ctx: MutationCtx,
   accountId: Account["_id"],
-  correctsFee: boolean,
   nowMs: number,
 ): Promise<void> {
   const reader = await readAccount(ctx, accountId, nowMs);
-  const { localPlanKey = null, correctionCount = 0 } = reader.account;
-  const timeline = await priceTimeline(reader, { ...reader.cycle, endMs: Infinity });
-  // Find when the customer joined its current plan. With `correctFee`, a customer that returns to a plan is treated as
-  // if it had never left.
-  const stay = timeline.slice(timeline.findLastIndex(({ planKey }) => planKey !== localPlanKey) + 1);
-  const isRestored = correctsFee && isReturnCorrected(stay);
-  const joined = isRestored ? timeline.find(({ planKey }) => planKey === localPlanKey) : stay[0];
-  // A yearly plan that this correction brings into the cycle may be from earlier in the term.
-  const mayBeEarlier =
-    isRestored && (joined === stay[0] || joined?.cause?.correctsFee) && isYearly(joined?.terms);
-  const onPlanSinceMs = mayBeEarlier ? reader.cycle.startMs : joined?.fromMs;
-  await ctx.db.patch(accountId, { correctionCount: correctionCount + 1, onPlanSinceMs });
-}
-
-/** Whether a stay on a plan has a `correctFee` before its first change of seats. */
-function isReturnCorrected(stay: readonly Period[]): boolean {
-  for (const { seats, cause } of stay) {
-    if (seats !== stay[0]?.seats) break;
-    if (cause?.kind === "customer" && cause.correctsFee) return true;
-  }
-  return false;
+  const { correctionCount = 0 } = reader.account;
+  const { joinedAtMs } = periodAt(await priceTimeline(reader, { ...reader.cycle, endMs: Infinity }));
+  await ctx.db.patch(accountId, { correctionCount: correctionCount + 1, onPlanSinceMs: joinedAtMs });
 }
 
 /** Whether `correctFee` would change anything. False for a repeated correction, which must not add to the history. */

@@ -317,8 +317,13 @@ const STORIES: Story[] = [
       fees({ "2026-11": ["1200.00"], "2026-12": ["266.30"] }),
     ],
   ],
-  [
-    "an edit warns about the version that a repeated return has restored",
+  ...(
+    [
+      ["repeated return", []],
+      ["second return", [day(76), switchToPlan("large"), day(77)]],
+    ] as const
+  ).map(([situation, steps]): Story => [
+    `an edit warns about the version that a ${situation} has restored`,
     YEAR,
     [
       day(5),
@@ -327,6 +332,7 @@ const STORIES: Story[] = [
       switchToPlan("starter", CORRECT_FEE),
       day(75),
       switchToPlan("year"),
+      ...steps,
       switchToPlan("year", CORRECT_FEE),
       day(100),
       expectIncluded(1000),
@@ -336,7 +342,7 @@ const STORIES: Story[] = [
         { warnings: expect.arrayContaining([expect.objectContaining({ code: "deferred_edit_replaced" })]) },
       ),
     ],
-  ],
+  ]),
   [
     "correctFee does not restore a version of a plan that the customer left just before the term",
     YEAR,
@@ -369,6 +375,8 @@ const STORIES: Story[] = [
   ...(
     [
       ["joined later", "free", [switchToPlan("year")], {}],
+      ["joined later with correctFee", "free", [switchToPlan("year", CORRECT_FEE)], {}],
+      ["repeated its later join", "free", [switchToPlan("year"), switchToPlan("year", CORRECT_FEE)], {}],
       [
         "returned by a correction",
         "year",
