@@ -1,3 +1,4 @@
+import { cycleByName, type CycleSchedule } from "../../../lib/rules/billing/cycle.ts";
 import { usageOf } from "../../../lib/rules/ledger/parts.ts";
 import { type Admission, checkAdmission, includedUnitsAndCapsOf } from "./admission-checks.ts";
 import {
@@ -235,9 +236,10 @@ export class GateChecks {
    * Returns the customer's included units at the end of the cycle in which a job started. They still apply to a job
    * that runs past the end of that cycle. Returns 0 if the included units have not been edited since.
    */
-  private endedWith({ accountId, feature, cycle, budgetCycle, meterId }: EntryRow): number {
+  private endedWith({ accountId, feature, cycle, budgetCycle }: EntryRow): number {
     if ((cycle as string) <= budgetCycle!) return 0;
-    const endMs = this.mirror.rows("meters").get(meterId)!["cycleStartMs"] as number;
+    const account = this.mirror.rows("accounts").get(accountId) as unknown as CycleSchedule;
+    const { endMs } = cycleByName(account, budgetCycle!)!;
     const terms = [...this.mirror.rows("earlierTerms").values()].find(
       ({ subject, fromMs, untilMs }) =>
         subject === `account ${accountId}` && (fromMs as number) < endMs && (untilMs as number) >= endMs,
