@@ -2,7 +2,7 @@ import { cycleByName } from "../../../lib/rules/billing/cycle";
 import { cyclesBetween } from "../../../lib/rules/dashboard/months";
 import { termsStartMs } from "../../../lib/rules/gate/lease";
 import { isProrated, monthlyAllowance, rolloverCycles } from "../../../lib/rules/pricing/allowance";
-import { periodsOfJob } from "../../../lib/rules/pricing/job-plan";
+import { fromVersionAtAdmission, periodsOfJob } from "../../../lib/rules/pricing/job-plan";
 import { type Period, periodAt } from "../../../lib/rules/pricing/timeline";
 import { getOwnProperty } from "../../../lib/shared/own-value";
 import type { Doc } from "../../_generated/dataModel";
@@ -111,9 +111,11 @@ async function readPeriods(reader: AccountReader, job: Job): Promise<Period[]> {
     timelines.unshift(await termsTimeline(reader, reader.cycleAt((cycles[0] ?? reader.cycle).startMs - 1)));
   const isUnseenEdit = ({ cause }: Period): boolean =>
     cause?.kind === "edit" && cause.fromMs > (job.planEditedAtMs ?? Infinity);
-  return periodsOfJob(timelines, {
-    startedAtMs: termsStartMs(job),
-    order: job.parentStart?.order ?? job._creationTime,
+  const admission = { startedAtMs: termsStartMs(job), order: job.parentStart?.order ?? job._creationTime };
+  const periods = periodsOfJob(timelines, {
+    ...admission,
     matches: (period) => matches(period) && !isUnseenEdit(period),
   });
+  const isCorrected = periods[0] !== undefined && !wasAdmittedOn(job, periods[0].planKey);
+  return isCorrected ? fromVersionAtAdmission(periods, admission) : periods;
 }

@@ -29,6 +29,21 @@ export function periodsOfJob(timelines: readonly Timeline[], admission: Admissio
   return periods.slice(Math.max(0, admitted));
 }
 
+/**
+ * Drops the versions of the first plan that ended before the admission. If a correction has replaced a job's plan, its
+ * periods start at the mistake, and the right plan can have been edited since.
+ */
+export function fromVersionAtAdmission(
+  periods: readonly Period[],
+  { startedAtMs, order }: Omit<Admission, "matches">,
+): Period[] {
+  const next = periods.findIndex(
+    ({ planKey, cause, fromMs }) =>
+      planKey !== periods[0]?.planKey || (cause === null ? fromMs > startedAtMs : cause.order > order),
+  );
+  return periods.slice(next < 0 ? -1 : Math.max(0, next - 1));
+}
+
 /** Returns the timeline period with which each stay on a plan ended. A trial counts as a plan of its own. */
 export function lastPeriodOfEachPlan(periods: readonly Period[]): Period[] {
   return periods.filter(({ planKey, isTrial }, index) => {

@@ -356,6 +356,18 @@ const CASES: Case[] = [
     ],
     0,
   ],
+  ...["2026-11", "2026-12", "2027-01"].map((cycle, months): Case => [
+    `a job has the version from its start of the plan that corrects a mistake, in ${cycle}`,
+    "dear",
+    [
+      switchToPlan("cheap"),
+      day(1 + 31 * months),
+      cutIntro,
+      ...across(500, switchToPlan("intro", { correct: true })),
+    ],
+    16,
+    cycle,
+  ]),
   [
     "a correction takes no job past a spending cap",
     "team",
