@@ -22,11 +22,15 @@ export function periodsOfJob(timelines: readonly Timeline[], admission: Admissio
   // Skip the unbilled timeline periods of later cycles. If a customer leaves a plan just as a cycle begins, the edits
   // that were deferred to that cycle do not apply.
   const periods = [...first, ...later.flat().filter(({ billed }) => billed !== null)];
-  const isEarlier = ({ cause }: Period): boolean =>
-    cause !== null &&
-    (cause.order < admission.order || (cause.isScheduled === true && cause.fromMs <= admission.startedAtMs));
-  const admitted = periods.findLastIndex((period) => isEarlier(period) && admission.matches(period));
+  const admitted = periods.findLastIndex(
+    (period) => period.cause !== null && beganBefore(period, admission) && admission.matches(period),
+  );
   return periods.slice(Math.max(0, admitted));
+}
+
+function beganBefore({ cause, fromMs }: Period, { startedAtMs, order }: Omit<Admission, "matches">): boolean {
+  if (cause === null) return fromMs <= startedAtMs;
+  return cause.order < order || (cause.isScheduled === true && cause.fromMs <= startedAtMs);
 }
 
 /**
@@ -35,11 +39,10 @@ export function periodsOfJob(timelines: readonly Timeline[], admission: Admissio
  */
 export function fromVersionAtAdmission(
   periods: readonly Period[],
-  { startedAtMs, order }: Omit<Admission, "matches">,
+  admission: Omit<Admission, "matches">,
 ): Period[] {
   const next = periods.findIndex(
-    ({ planKey, cause, fromMs }) =>
-      planKey !== periods[0]?.planKey || (cause === null ? fromMs > startedAtMs : cause.order > order),
+    (period) => period.planKey !== periods[0]?.planKey || !beganBefore(period, admission),
   );
   return periods.slice(next < 0 ? -1 : Math.max(0, next - 1));
 }
