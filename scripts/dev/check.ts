@@ -1,6 +1,7 @@
 // `npm run check [-- --only static,tests]`: everything CI runs. Each group can run alone, as a job of its own.
 import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
+import { FAILED_SEEDS } from "./simulate/failed-seeds.ts";
 import { runCommand } from "../support/cli.mjs";
 import { ROOT } from "../support/root.ts";
 import { type StepGroups, npmRun, runSteps, selectSteps, type Step } from "../support/steps.ts";
@@ -13,19 +14,8 @@ const reportTo = (name: string): string[] => [
   `--outputFile.json=${reportOf(name)}`,
 ];
 
-/**
- * Simulator seeds that have failed in the past. When you fix a bug that a seed found, add the seed here.
- * `npm run test:long` tries new seeds.
- */
-const FAILED_SEEDS: readonly number[] = [
-  18, 61_525, 102_500, 322_748, 517_762, 518_943, 532_367, 545_375, 903_350, 72_020_184, 93_070_045,
-  93_070_074, 93_070_082, 93_070_119, 96_270_174, 97_100_063, 97_100_180, 222_358_897, 222_358_956,
-  222_358_989, 528_293_068, 528_293_134, 528_293_276, 580_821_021, 660_499_609, 660_499_815, 803_938_084,
-  803_938_255, 990_000_011, 994_310_009, 994_310_093, 994_310_107, 994_310_187, 996_120_164, 996_120_169,
-  1_004_310_097, 1_004_310_288, 1_004_330_015, 1_010_200_074, 1_010_200_096, 1_010_400_035, 1_010_400_158,
-  1_010_500_003, 1_010_510_245, 1_010_600_017, 1_010_600_033, 1_020_700_017, 1_020_800_029, 1_021_000_187,
-  1_021_100_036, 1_021_200_079,
-];
+/** Each seed takes about 20 seconds of CPU time, so CI has no time for the whole list. */
+const LATEST_FAILED_SEEDS = FAILED_SEEDS.slice(-6).join(",");
 const SEEDS_WITH_RUNS = "900000001..900000003";
 /** The second has daily units, and the third has yearly plans. */
 const SEEDS_WITH_ADD_ONS = "990000001,990000003,990000005";
@@ -69,7 +59,7 @@ const GROUPS: StepGroups = {
       name: "simulator",
       command: npmRun(
         "simulate",
-        `--seeds=${FAILED_SEEDS.join(",")},${SEEDS_WITH_RUNS},${SEEDS_WITH_ADD_ONS},${SEEDS_WITH_NEW_PERIODS}`,
+        `--seeds=${LATEST_FAILED_SEEDS},${SEEDS_WITH_RUNS},${SEEDS_WITH_ADD_ONS},${SEEDS_WITH_NEW_PERIODS}`,
         "--workers=2",
         `--report=${reportOf("simulator")}`,
       ),

@@ -3,6 +3,7 @@
 import { readdirSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
+import { FAILED_SEEDS } from "./simulate/failed-seeds.ts";
 import { firstSeedForCommit, seedRangeForCommit } from "./simulate/fresh-seeds.ts";
 import { parseNumberList } from "./simulate/numbers.ts";
 import { runCommand } from "../support/cli.mjs";
@@ -18,10 +19,13 @@ const OTHER_SYSTEM_TESTS = readdirSync(join(ROOT, "tests/system"))
   .map((name) => `tests/system/${name}`)
   .filter((path) => !path.startsWith(FUZZ) && !path.startsWith(SABOTAGE));
 
+const simulate = (seeds: string): string[] =>
+  npmRun("simulate", `--seeds=${seeds}`, `--workers=${WORKERS}`, "--keep-going");
+
 const OPTIONS = {
   only: {
     type: "string",
-    help: "run only these parts, from tests,system,fuzz,sabotage,simulator,chaos,soak",
+    help: "run only these parts, from tests,system,fuzz,sabotage,regressions,simulator,chaos,soak",
   },
   seeds: {
     type: "string",
@@ -62,12 +66,8 @@ await runCommand(
       ],
       fuzz: [{ name: "fuzzing", command: npmRun("test:system", FUZZ), env }],
       sabotage: [{ name: "sabotage", command: npmRun("test:system", SABOTAGE), env }],
-      simulator: [
-        {
-          name: "simulator",
-          command: npmRun("simulate", `--seeds=${seeds}`, `--workers=${WORKERS}`, "--keep-going"),
-        },
-      ],
+      regressions: [{ name: "seeds that have failed", command: simulate(FAILED_SEEDS.join(",")) }],
+      simulator: [{ name: "simulator", command: simulate(seeds) }],
       chaos: [
         { name: "chaos", command: npmRun("chaos", `--kills=${kills}`, `--seed=${firstSeedForCommit()}`) },
       ],
