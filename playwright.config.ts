@@ -17,8 +17,8 @@ function chromiumPath(): string {
   }
 }
 
-/** These mostly wait for leases and tokens to expire, so they get a worker of their own. */
-const TIMER_SPECS = ["jobs.spec.ts", "short-tokens.spec.ts"];
+/** The longest files get a worker of their own from the start. The last two mostly wait for leases and tokens to expire. */
+const LONG_SPECS = ["demo.spec.ts", "jobs.spec.ts", "short-tokens.spec.ts"];
 
 // The workers and their stacks inherit this.
 process.env["HOLDFAST_TEST_WARM_UP_JOBS"] = "5";
@@ -32,8 +32,8 @@ export default defineConfig({
   // Each worker runs its own stack.
   workers: 3,
   projects: [
-    { name: "timers", testMatch: TIMER_SPECS, workers: 1 },
-    { name: "screens", testIgnore: TIMER_SPECS, workers: 2 },
+    { name: "long", testMatch: LONG_SPECS, workers: 1 },
+    { name: "screens", testIgnore: LONG_SPECS },
   ],
   timeout: 120_000,
   expect: { timeout: 20_000 },
