@@ -1,7 +1,6 @@
 // `npm run check [-- --only static,tests]`: everything CI runs. Each group can run alone, as a job of its own.
 import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { FAILED_SEEDS } from "./simulate/failed-seeds.ts";
 import { runCommand } from "../support/cli.mjs";
 import { ROOT } from "../support/root.ts";
 import { type StepGroups, npmRun, runSteps, selectSteps, type Step } from "../support/steps.ts";
@@ -14,13 +13,11 @@ const reportTo = (name: string): string[] => [
   `--outputFile.json=${reportOf(name)}`,
 ];
 
-/** Each seed takes about 20 seconds of CPU time, so CI has no time for the whole list. */
-const LATEST_FAILED_SEEDS = FAILED_SEEDS.slice(-6).join(",");
-const SEEDS_WITH_RUNS = "900000001..900000003";
-/** The second has daily units, and the third has yearly plans. */
-const SEEDS_WITH_ADD_ONS = "990000001,990000003,990000005";
-/** These also have kept and typical holds and refunds of clicks, and a plan change at Kinde starts a new period. */
-const SEEDS_WITH_NEW_PERIODS = "1000000005,1000000009";
+/**
+ * A seed takes up to 30 seconds of CPU time, so `npm run test:long` runs the other known seeds. Together, these have
+ * add-ons, daily units, yearly plans, and plan changes at Kinde that start a new period.
+ */
+const SEEDS = "1020800029,1021000187,1021100036,1021200079";
 
 const BUILD: Step = { name: "build", command: npmRun("build", "--if-needed") };
 
@@ -57,12 +54,7 @@ const GROUPS: StepGroups = {
   simulator: [
     {
       name: "simulator",
-      command: npmRun(
-        "simulate",
-        `--seeds=${LATEST_FAILED_SEEDS},${SEEDS_WITH_RUNS},${SEEDS_WITH_ADD_ONS},${SEEDS_WITH_NEW_PERIODS}`,
-        "--workers=2",
-        `--report=${reportOf("simulator")}`,
-      ),
+      command: npmRun("simulate", `--seeds=${SEEDS}`, "--workers=2", `--report=${reportOf("simulator")}`),
     },
   ],
   browser: [

@@ -3,8 +3,8 @@
 import { readdirSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { join } from "node:path";
-import { FAILED_SEEDS } from "./simulate/failed-seeds.ts";
 import { firstSeedForCommit, seedRangeForCommit } from "./simulate/fresh-seeds.ts";
+import { KNOWN_SEEDS } from "./simulate/known-seeds.ts";
 import { parseNumberList } from "./simulate/numbers.ts";
 import { runCommand } from "../support/cli.mjs";
 import { ROOT } from "../support/root.ts";
@@ -66,7 +66,7 @@ await runCommand(
       ],
       fuzz: [{ name: "fuzzing", command: npmRun("test:system", FUZZ), env }],
       sabotage: [{ name: "sabotage", command: npmRun("test:system", SABOTAGE), env }],
-      regressions: [{ name: "seeds that have failed", command: simulate(FAILED_SEEDS.join(",")) }],
+      regressions: [{ name: "known seeds", command: simulate(KNOWN_SEEDS.join(",")) }],
       simulator: [{ name: "simulator", command: simulate(seeds) }],
       chaos: [
         { name: "chaos", command: npmRun("chaos", `--kills=${kills}`, `--seed=${firstSeedForCommit()}`) },
