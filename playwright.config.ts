@@ -17,7 +17,7 @@ function chromiumPath(): string {
   }
 }
 
-/** The longest files get a worker of their own from the start. The last two mostly wait for leases and tokens to expire. */
+/** The longest files share one worker, and start first. The last two mostly wait for leases and tokens to expire. */
 const LONG_SPECS = ["demo.spec.ts", "jobs.spec.ts", "short-tokens.spec.ts"];
 
 // The workers and their stacks inherit this.
