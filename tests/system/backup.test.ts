@@ -16,6 +16,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import { createApiClient, callOrThrow } from "../../scripts/support/api-client.mjs";
 import { startTempStack, type TempStack } from "../../scripts/support/temp/stack.ts";
 import { runStack } from "../helpers/running-stack.ts";
+import { sizeForRun } from "../helpers/size.ts";
 import { recordedReferrers, startClicking } from "../scripts/clicking.ts";
 import { runScript } from "../scripts/run-script.ts";
 
@@ -60,7 +61,7 @@ test(
     const { job } = await call("POST", "/jobs", secret, { key: "done", kind: "batch", units: 300 });
     await call("POST", `/jobs/${job.id}/settle`, secret, { outcome: "completed", usedUnits: 250 });
 
-    const clicking = startClicking(`${first.url}/${link.code}`, 10);
+    const clicking = startClicking(`${first.url}/${link.code}`, sizeForRun(2, 10));
     while (clicking.answered.length <= 50) await sleep(50);
     const before = [...clicking.answered];
     const made = await backUp("copy");

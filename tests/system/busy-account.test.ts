@@ -12,6 +12,7 @@ import { type ArchiveStore, runArchive } from "../../lib/rules/archive/run.ts";
 import { hashApiKey } from "../../lib/server/auth/api-keys.ts";
 import { DAY_MS } from "../../lib/shared/durations.ts";
 import { patchRow } from "../helpers/local-backend.ts";
+import { everyNth } from "../helpers/size.ts";
 import { recordClicks } from "../features/links/clicking.ts";
 
 /* Long writes beside ordinary traffic, on the model of Convex, where transactions run together and conflict. */
@@ -90,7 +91,7 @@ test("1,000 clicks are refunded while ten links get 20 clicks a second", { timeo
   });
 });
 
-test.each(["a service key", "its own key", "its own key on another server"])(
+test.each(everyNth(2, ["a service key", "its own key", "its own key on another server"]))(
   "a run of 200 children is refunded while its customer starts two jobs a second with %s",
   { timeout: 180_000 },
   async (keyKind) => {
@@ -220,7 +221,7 @@ test("100 links are imported while their account gets 20 clicks a second", { tim
   });
 });
 
-test.each(["the rollup", "jobs"] as const)(
+test.each(everyNth(2, ["the rollup", "jobs"] as const))(
   "a day is archived beside %s",
   { timeout: 180_000 },
   async (traffic) => {

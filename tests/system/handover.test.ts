@@ -10,6 +10,7 @@ import { type Ports, startTempStack, type TempStack } from "../../scripts/suppor
 import { hasNginx } from "../helpers/nginx.ts";
 import { hasReplicaTools } from "../helpers/replica.ts";
 import { runStack, tempFolder } from "../helpers/running-stack.ts";
+import { everyNth } from "../helpers/size.ts";
 import { startTraffic, type Traffic } from "../helpers/streams.ts";
 import { runScript } from "../scripts/run-script.ts";
 
@@ -162,11 +163,13 @@ test.skipIf(!hasNginx)(
   },
 );
 
-test.skipIf(!hasNginx).each([
+const FAILED_SUCCESSORS: readonly [name: string, fault: string, hasOtherReplica: boolean][] = [
   ["is killed", atRequest("/api/health", 'process.kill(process.ppid, "SIGKILL")'), false],
   ["crashes in its warm-up, after it was healthy", atRequest("/api/v1/jobs", "process.exit(7)"), false],
   ["has changed to another replica", atRequest("/api/v1/jobs", "process.exit(7)"), true],
-])(
+];
+
+test.skipIf(!hasNginx).each(everyNth(3, FAILED_SUCCESSORS))(
   "the old server recovers with exact bills and a complete replica if its successor %s",
   { timeout: 300_000 },
   async (_name, fault, hasOtherReplica) => {

@@ -56,7 +56,7 @@ async function call(stack: RunningStack, key: string, path: string, body?: objec
  * Records events of one unit until it is stopped, and notes when each batch was acknowledged. Like the SDK, it sends a
  * batch again after a 503, which a frozen Litestream or a busy machine can cause by delaying writes for two seconds.
  */
-async function startLoad(stack: RunningStack) {
+async function startLoad(stack: RunningStack, pauseMs = 0) {
   const { account } = await call(stack, stack.operatorKey, "/accounts", {
     name: "Load",
     limitUnits: 1e9,
@@ -79,6 +79,7 @@ async function startLoad(stack: RunningStack) {
         () => acknowledged.push({ atMs: Date.now(), events }),
         (error: unknown) => failures.push(error),
       );
+      await sleep(pauseMs);
     }
   });
   return {
@@ -170,7 +171,8 @@ test.skipIf(!hasReplicaTools)(
     const { url, server } = await startBucket();
     const dataDir = join(tempFolder(), "data");
     const stack = await start(dataDir, url);
-    const load = await startLoad(stack);
+    // This test mostly waits for timers, so only the long run spends the CPU time for a load at full speed.
+    const load = await startLoad(stack, sizeForRun(100, 0));
     for (const [count, signal] of (["SIGKILL", "SIGSTOP"] as const).entries()) {
       await load.goesOn(100);
       process.kill(stack.pids("litestream replicate")[0]!, signal);

@@ -60,7 +60,7 @@ const GATE_BUGS: readonly Bug[] = [
   ],
 ];
 
-test.each(everyNth(4, GATE_BUGS))(
+test.each(everyNth(8, GATE_BUGS))(
   "finds a violation of: %s",
   async (rule, text, replacement) => {
     const { violation } = await simulate(1, steps, withInjectedBug(functions, text, replacement));

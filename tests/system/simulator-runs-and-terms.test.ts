@@ -18,24 +18,23 @@ beforeAll(async () => {
   functions = await builtFunctions();
 });
 
-test("a yearly seed with runs is clean, and reaches their situations", async () => {
-  const { violation, coverage } = await run(SEED, STEPS, functions);
-  expect(violation).toBeNull();
-  // The other situations are too rare to occur in every seed.
-  const expected: Counter[] = [
-    "parents",
-    "children",
-    "refused children",
-    "scheduled changes",
-    "predicted refusals",
-  ];
-  expect(expected.filter((counter) => !coverage[counter])).toEqual([]);
-});
+/** The other situations are too rare to occur in every seed. */
+const SITUATIONS: readonly [name: string, seed: number, expected: Counter[]][] = [
+  [
+    "a yearly seed with runs",
+    SEED,
+    ["parents", "children", "refused children", "scheduled changes", "predicted refusals"],
+  ],
+  [
+    "a seed with kept and typical holds",
+    1_000_000_001,
+    ["settlements after a lease", "exceeded typical holds"],
+  ],
+];
 
-test("a seed with kept and typical holds is clean, and reaches their situations", async () => {
-  const { violation, coverage } = await run(1_000_000_001, STEPS, functions);
+test.each(everyNth(2, SITUATIONS))("%s is clean, and reaches their situations", async (_, seed, expected) => {
+  const { violation, coverage } = await run(seed, STEPS, functions);
   expect(violation).toBeNull();
-  const expected: Counter[] = ["settlements after a lease", "exceeded typical holds"];
   expect(expected.filter((counter) => !coverage[counter])).toEqual([]);
 });
 
@@ -66,7 +65,7 @@ const BUGS: readonly [name: string, text: string, replacement: string, rule: str
   ],
 ];
 
-test.each(everyNth(2, BUGS))("finds %s", async (_, text, replacement, rule) => {
+test.each(everyNth(4, BUGS))("finds %s", async (_, text, replacement, rule) => {
   const { violation } = await run(SEED, STEPS, withInjectedBug(functions, text, replacement));
   expect(violation).toMatchObject({ rule });
 });

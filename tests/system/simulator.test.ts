@@ -5,7 +5,7 @@ import { builtFunctions, run } from "../scripts/simulator/functions.ts";
 import { sizeForRun } from "../helpers/size.ts";
 
 const STEPS = 300;
-const SEEDS = sizeForRun([1, 2], [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 13, 903_350, 96_270_174]);
+const SEEDS = sizeForRun([1], [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 13, 903_350, 96_270_174]);
 
 /**
  * Failures that the simulated runs must contain. Without this check, the test would pass even if no fault was ever

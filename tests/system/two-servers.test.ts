@@ -14,6 +14,7 @@ import { startStandInServer } from "../lib/doctor/stand-in-server.ts";
 import { startEngineProcess } from "../helpers/engine-process.ts";
 import { hasNginx, runNginx } from "../helpers/nginx.ts";
 import { tempFolder } from "../helpers/running-stack.ts";
+import { everyNth } from "../helpers/size.ts";
 
 const FIRST = 'data: {"choices":[{"delta":{"content":"word"}}]}\n\n';
 const LAST = 'data: {"choices":[],"usage":{"prompt_tokens":30,"completion_tokens":12}}\n\ndata: [DONE]\n\n';
@@ -178,7 +179,7 @@ async function setUp(isRouted: boolean) {
 }
 
 // Without routing by customer, both servers admit requests against the same customer's limit.
-test.skipIf(!hasNginx).for([true, false])(
+test.skipIf(!hasNginx).for(everyNth(2, [false, true]))(
   "two servers keep limits and bills exact through a rolling restart (routed by customer: %s)",
   { timeout: 180_000 },
   async (isRouted) => {

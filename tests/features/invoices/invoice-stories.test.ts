@@ -17,7 +17,7 @@ import { watchNextPayments } from "./next-payment-judge.ts";
  * difference that they can. Just before each renewal, the subscriber looks at its next payment.
  */
 
-const [SEEDS, CUSTOMERS, ROUNDS] = [sizeForRun(2, 30), 10, 9];
+const [SEEDS, CUSTOMERS, ROUNDS] = [sizeForRun(1, 30), 10, 9];
 const [DAILY_PLANS, DAILY_UNITS] = [["team", "max-yearly"], 300];
 const PRICES = [
   "0.02",

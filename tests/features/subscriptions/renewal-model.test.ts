@@ -11,7 +11,7 @@ import { EXTRAS, FEES, openRenewing, type Renewing } from "./renewing-subscriber
  */
 
 const FIRST_SEED = Number(process.env["HOLDFAST_TEST_SEED"] ?? 1);
-const SEEDS = Array.from({ length: sizeForRun(6, 300) }, (_, index) => FIRST_SEED + index);
+const SEEDS = Array.from({ length: sizeForRun(3, 300) }, (_, index) => FIRST_SEED + index);
 const REFUSED = expect.toBeOneOf([400, 409]);
 
 type Plan = "lite" | "team" | "business" | "flat";

@@ -13,7 +13,7 @@ import { type Buyer, openStripeShop } from "../../helpers/stripe-shop.ts";
  * restored. Each payment request is checked against the test's own record of what the customer has agreed to.
  */
 
-const [SEEDS, CUSTOMERS, ROUNDS] = [sizeForRun(2, 30), 10, 14];
+const [SEEDS, CUSTOMERS, ROUNDS] = [sizeForRun(1, 30), 10, 14];
 const PACKS = [
   { units: 500, amount: "10", currency: "USD" },
   { units: 400, amount: "12", currency: "USD" },
