@@ -152,10 +152,17 @@ test("in standalone mode, an operator goes from the sign-in to a customer's host
       };
       const stack = await started(startTempStack(join(folder, "data"), options));
 
-      await page.goto(`${siteUrl}/app`);
+      // A form that is sent before its script has loaded would only reload the page, and lose the key.
+      let loadScripts = (): void => {};
+      const mayLoad = new Promise<void>((resolve) => (loadScripts = resolve));
+      await page.route("**/_next/static/**/*.js", (route) => mayLoad.then(() => route.continue()));
+      await page.goto(`${siteUrl}/app`, { waitUntil: "commit" });
       await field("Operator key").fill("hf_op_wrong");
+      await field("Operator key").press("Enter");
+      loadScripts();
       await press("Sign in");
       await expect(field("Operator key")).toHaveAccessibleDescription(/not the operator key/);
+      await page.unrouteAll();
       await expectAccessible(page, "the sign-in");
       const errors = collectErrors(context);
       await field("Operator key").fill(stack.operatorKey);

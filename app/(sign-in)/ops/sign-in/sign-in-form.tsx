@@ -1,6 +1,6 @@
 "use client";
 
-import { type FormEvent, type ReactNode, useState } from "react";
+import { type FormEvent, type ReactNode, useState, useSyncExternalStore } from "react";
 import { Button } from "../../../components/button.tsx";
 import { TextField } from "../../../components/field.tsx";
 
@@ -17,7 +17,15 @@ async function sendKey(key: unknown): Promise<string | null> {
   }
 }
 
+const subscribeToNothing = () => (): void => {};
+
 export function SignInForm({ next }: { next: string }): ReactNode {
+  // Until the page's script has loaded, sending the form would only reload the page and lose the key.
+  const hasScript = useSyncExternalStore(
+    subscribeToNothing,
+    () => true,
+    () => false,
+  );
   const [isBusy, setIsBusy] = useState(false);
   const [error, setError] = useState<string>();
 
@@ -42,7 +50,7 @@ export function SignInForm({ next }: { next: string }): ReactNode {
         error={error}
         hint="It starts with hf_op_, and is in the file operator-key in the server's data directory."
       />
-      <Button look="primary" type="submit" isBusy={isBusy}>
+      <Button look="primary" type="submit" isBusy={isBusy} disabled={!hasScript}>
         Sign in
       </Button>
     </form>
