@@ -1,11 +1,13 @@
-import { cycleByName } from "../../../lib/rules/billing/cycle";
+import { type Cycle, cycleByName } from "../../../lib/rules/billing/cycle";
 import { cyclesBetween } from "../../../lib/rules/dashboard/months";
 import { dayStartMs } from "../../../lib/rules/dashboard/totals";
 import { cycleUnitsSpent, dailyUnitsSpent, type DayUsage } from "../../../lib/rules/ledger/days";
 import { agreementAt } from "../../../lib/rules/ledger/meter";
 import type { UsageParts } from "../../../lib/rules/ledger/parts";
 import { DAY_MS } from "../../../lib/shared/durations";
+import { getOwnProperty } from "../../../lib/shared/own-value";
 import { UNITS_MAX } from "../../../lib/shared/units";
+import { termsTimeline } from "../pricing/history";
 import { lastKnownUnits } from "../pricing/limits";
 import { maxOverageOf, type Terms, termsAt } from "../pricing/terms";
 import type { GateState } from "./state";
@@ -34,14 +36,20 @@ export async function readDailyUnits(
     const budget = await state.budget(feature, name);
     givenUnits += dailyUnitsSpent(budget, dayMs);
     const { usedUnits, heldUnits, includedUnits = 0 } = budget;
-    if (heldUnits === 0 || name >= own.name || (cycleByName(state.account, name)?.endMs ?? 0) <= dayMs)
-      continue;
+    const ended = heldUnits > 0 && name < own.name ? cycleByName(state.account, name) : null;
+    if (ended === null || ended.endMs <= dayMs) continue;
     // A cycle that ended today may still have running jobs. Set aside the daily units that those jobs need to stay
     // within `maxOverage`.
     const overageLeft = ((await maxOverageOf(state, terms)) ?? Infinity) - (usedUnits - includedUnits);
-    keptUnits += Math.max(0, heldUnits - Math.max(0, overageLeft));
+    const neededUnits = heldUnits - Math.max(0, overageLeft);
+    if (neededUnits > 0 && (await hadDailyUnits(state, feature, ended))) keptUnits += neededUnits;
   }
   return { givenUnits, leftUnits: Math.max(0, dailyUnits - givenUnits - keptUnits) };
+}
+
+async function hadDailyUnits(state: GateState, feature: string, cycle: Cycle): Promise<boolean> {
+  const timeline = await termsTimeline(state, cycle);
+  return timeline.some(({ terms }) => (getOwnProperty(terms?.includedPerDay, feature) ?? 0) > 0);
 }
 
 /**

@@ -86,12 +86,13 @@ async function includedInPricedExtensions(
 /** Returns the terms for a job that stays on its first plan, because that plan's free units and the grants cover it. */
 async function coveringTermsOf(
   state: GateState,
-  { terms, wasFree, includedUnits, freeUnits: allowedUnits }: Allowance,
+  { terms: firstTerms, wasFree, includedUnits, freeUnits: allowedUnits }: Allowance,
   freeUnits: number,
   unpaidUnits: number,
 ): Promise<Terms> {
+  const terms = { ...firstTerms, heldFreeUnits: freeUnits };
   if (wasFree) return await withFreeRoom(state, terms, freeUnits, allowedUnits);
-  if (includedUnits > 0 && includedUnits >= unpaidUnits) return terms;
+  if (includedUnits > 0 && includedUnits >= Math.max(freeUnits, unpaidUnits)) return terms;
   // Stripe would bill the units in the free tiers at the current plan's price, so they must not reach its meter.
   return { ...terms, isZeroPriced: terms.planKey !== state.account.localPlanKey };
 }

@@ -271,6 +271,7 @@ async function payersOf(
     isPriced,
     includedUnits,
     listsIncluded: terms.listsIncluded,
+    heldFreeUnits: terms.heldFreeUnits,
   };
 }
 

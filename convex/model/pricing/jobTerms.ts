@@ -73,21 +73,23 @@ export async function jobTermsOn(reader: AccountReader, job: Job, earlier?: Peri
   const purchase = earlier ?? (await currentPurchase(reader));
   const isOfCycle = earlier !== undefined && (await termsTimeline(reader, budgetCycle)).includes(earlier);
   const last = periodAt(await termsTimeline(reader, budgetCycle));
-  const amounts = [
-    isOfCycle
-      ? await allowanceOfCycle(reader, budgetCycle, feature, earlier, nowMs)
-      : started && isProrated(purchase.terms)
-        ? null
-        : monthlyAllowance(purchase, feature, getOwnProperty(account.included, feature)),
-    // A job that has outlasted its cycle still has the included units that the cycle ended with, unless it is billed by a
-    // plan that the customer had left by then.
-    started && (!isOfCycle || earlier === last) ? await allowanceOfCycle(reader, started, feature) : null,
-  ].filter((amount) => amount !== null);
-  const includedUnits = amounts.length === 0 ? null : Math.max(...amounts);
+  const planUnits = isOfCycle
+    ? await allowanceOfCycle(reader, budgetCycle, feature, earlier, nowMs)
+    : started && isProrated(purchase.terms)
+      ? null
+      : monthlyAllowance(purchase, feature, getOwnProperty(account.included, feature));
+  // A job that has outlasted its cycle still has the included units that the cycle ended with, unless it is billed by a
+  // plan that the customer had left by then.
+  const endedUnits =
+    started && (!isOfCycle || earlier === last) ? await allowanceOfCycle(reader, started, feature) : null;
+  const includedUnits = planUnits === null ? endedUnits : Math.max(planUnits, endedUnits ?? 0);
   const terms = await readTerms(reader, purchase, { feature, atMs: nowMs, budgetCycle, includedUnits });
   // If the job's cycle has ended, use the daily units of that cycle's last plan, and not of a plan that began later.
-  const dailyUnits =
+  let dailyUnits =
     started && !isOfCycle ? getOwnProperty(last.terms?.includedPerDay, feature) : terms.dailyUnits;
+  // They add to a later plan's larger amount only as far as that plan has daily units too.
+  if (dailyUnits && (planUnits ?? 0) > (endedUnits ?? 0))
+    dailyUnits = Math.min(dailyUnits, terms.dailyUnits ?? 0);
   return { ...terms, dailyUnits, hasRollover: terms.hasRollover || rolloverCycles(last, feature) > 0 };
 }
 

@@ -23,6 +23,8 @@ export interface PaymentSources extends Omit<Quota, "grants" | "windows"> {
    * cap.
    */
   readonly planWindowUnits: number;
+  /** Units that were free when a job held them on a plan that the customer has left. No grant pays for them. */
+  readonly heldFreeUnits?: number;
 }
 
 export interface Payment {
@@ -39,7 +41,7 @@ export function choosePaymentSources(payers: PaymentSources, units: number): Pay
   const firstUnits = Math.min(
     units,
     capacityUnits,
-    freeUnitsBeforeGrants(payers, payers.planWindowUnits < Infinity),
+    Math.max(payers.heldFreeUnits ?? 0, freeUnitsBeforeGrants(payers, payers.planWindowUnits < Infinity)),
   );
   const grants = takeUnitsInOrder(payers.grants, units - firstUnits);
   return { budgetUnits: units - sumUnits(grants), grants };

@@ -461,6 +461,11 @@ const STORIES: Story[] = [
     [day(3.5), hold(4), restart("cappedTwin"), free(1), settle(3), free(2)],
   ],
   [
+    "a running job from a cycle without daily units reserves none",
+    on("free"),
+    [day(3.5), hold(4), restart("capped"), free(5), spendTokens(5), settle(4), today(5, 5)],
+  ],
+  [
     "a running job keeps only the daily units that its cycle's overage cannot replace",
     { plan: "paid", maxOverage: forTokensFeature(20) },
     [spendTokens(15), day(3.5), hold(18), restart("twin"), free(27), spendTokens(7), settle(18), free(20)],

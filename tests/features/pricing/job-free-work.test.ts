@@ -161,7 +161,19 @@ const CASES: Case[] = [
     [grant(500), ...across(1200, toDear), expectUsage({ prepaidUnits: 300 })],
     0,
   ],
+  [
+    "a grant from the new plan does not pay for a job that was free without a limit",
+    "open",
+    [...across(500, toDear, grant(100)), spendTokens(100)],
+    0,
+  ],
   ["included units are not given twice", "gift", across(1000, switchToPlan("intro"), spendTokens(400)), 16],
+  [
+    "a job and usage that overtakes it are free while they fit in the first plan's included units",
+    "gift",
+    across(400, switchToPlan("intro"), spendTokens(400)),
+    0,
+  ],
 
   // The first plan has a price.
   ["included units stay with the job", "intro", across(500, toDear), 0],
@@ -201,7 +213,34 @@ const CASES: Case[] = [
     40,
     "2026-11.2",
   ],
+  ["nor to those of the next cycle's plan", "daily", [endOn("starter"), ...acrossEnd(1500)], 45, "2026-12"],
+  [
+    "a job keeps its daily units if the next cycle's plan includes fewer",
+    "daily",
+    [patchPlan("intro", { included: tokens(100) }), endOn("intro"), ...acrossEnd(1500)],
+    40,
+    "2026-12",
+  ],
+  [
+    "daily units that the next cycle's plan has too add to its included units",
+    "daily",
+    [patchPlan("starter", { includedPerDay: tokens(200) }), endOn("starter"), ...acrossEnd(1500)],
+    35,
+    "2026-12",
+  ],
   ["free tiers stay with the job", "tiered", across(1000, toDear), 0],
+  [
+    "a grant from the new plan does not pay for them",
+    "tiered",
+    [...across(100, toDear, grant(100)), spendTokens(100)],
+    0,
+  ],
+  [
+    "it pays only for the rest of the job",
+    "tiered",
+    [...across(1500, toDear, grant(900)), expectUsage({ prepaidUnits: 400 })],
+    0,
+  ],
   ["so they do beside a grant", "tiered", [grant(500), ...across(1500, toDear)], 0],
   ["spent free tiers do not", "tiered", [spendTokens(1000), ...across(100, toDear)], 6],
   ["priced work takes the new price", "metered", across(100, toDear), 6],
@@ -572,6 +611,25 @@ test.each([
   await shop.days(32);
   expect(shop.stripe.invoices.map(({ total }) => total)).toEqual([2000, 2000]);
   expect(await shop.reviews()).toEqual([]);
+});
+
+test("free tiers that a job uses before a grant are not sent to Stripe", async () => {
+  const shop = await openStripeShop();
+  const plan = { name: "Tiered", ...PLANS.tiered, included: tokens(100) };
+  await shop.ok(shop.operator("PUT /plans/tiered", plan));
+  const { own, put, subscribe } = await shop.signUp();
+  await put({ plan: "tiered" });
+  await shop.days(1);
+  const { job } = await own("POST /jobs", { key: "free", units: 600 });
+  await shop.tick(1000);
+  await subscribe("pro");
+  await shop.deliver();
+  await shop.service("PUT /customers/acme/grants/pack", { units: 500 });
+  await own(`POST /jobs/${job.id}/settle`, { outcome: "completed", usedUnits: 600 });
+  expect(await own("GET /usage")).toMatchObject({ prepaidUnits: 500 });
+  await shop.report();
+  await shop.days(32);
+  expect(shop.stripe.invoices.map(({ total }) => total)).toEqual([2000, 2000]);
 });
 
 test("a review corrects Stripe's invoice for a job that the new plan had no room for", async () => {

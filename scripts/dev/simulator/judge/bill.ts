@@ -37,6 +37,8 @@ interface Usage extends Capacity {
   readonly budgetCycle: string;
   /** A job's units that count as included, because they were free when it held them. */
   readonly kept?: KeptUnits;
+  /** A job's units that no grant pays for, because they were free on the plan that it stays on. */
+  readonly heldFreeUnits?: number;
   /** The highest limit under which a job held its units. */
   readonly heldLimitUnits: number;
   /**
@@ -204,7 +206,8 @@ export class Bill {
         sum + Math.min(maxDrawFrom(grant), Math.max(0, grant.units - this.spent.of(`grant ${grant.key}`))),
       0,
     );
-    const { line, terms, room, kept } = chooseJobPlan(this, { holds, units, prepaidUnits, atMs });
+    const { room, ...chosen } = chooseJobPlan(this, { holds, units, prepaidUnits, atMs });
+    const { line, terms } = chosen;
     const { budgetCycle } = first;
     this.holds = this.holds.filter((hold) => hold.jobId !== jobId);
     const nameOf = (cap: CapSetting, cycle = budgetCycle): string =>
@@ -238,8 +241,7 @@ export class Bill {
     };
 
     const paidUnits = this.pay({
-      line,
-      terms,
+      ...chosen,
       ...room,
       units,
       nowMs: atMs,
@@ -247,7 +249,6 @@ export class Bill {
       // Use the highest limit that the job was held under, so that lowering the limit does not make its usage free.
       heldLimitUnits: Math.max(...holds.map((hold) => hold.limitUnits)),
       planWindows,
-      kept,
       maxDrawFrom,
       lapsed: this.grantsOf(feature).filter(
         (grant) => isOpen(grant, startedAtMs, first.revoked) && !isOpen(grant, atMs, this.revoked),
@@ -283,7 +284,8 @@ export class Bill {
       (monthlyUnits(terms, feature, terms.own) ?? terms.plan?.includedPerDay?.[feature]) !== undefined;
     const hasIncluded = included !== undefined && isListed;
     const isLimitFree = !hasIncluded && !costsMoney && (limitUnits < Infinity || planWindows.size > 0);
-    const firstUnits = Math.min(units, roomUnder(limitUnits), isLimitFree ? Infinity : includedLeft);
+    const freeUnits = isLimitFree ? Infinity : Math.max(includedLeft, usage.heldFreeUnits ?? 0);
+    const firstUnits = Math.min(units, roomUnder(limitUnits), freeUnits);
 
     let prepaidUnits = 0;
     for (const grant of this.grantsOf(feature)) {

@@ -79,8 +79,8 @@ export class CapacityCalculator {
   }
 
   /**
-   * Returns how many of a day's included units are still available. If an earlier cycle ended on that day, its running
-   * jobs reserve some of them: as many as those jobs hold beyond the overage that their cycle still allows.
+   * Returns how many of a day's included units are still available. If an earlier cycle with daily units ended on that
+   * day, its running jobs reserve as many as they hold beyond the overage that their cycle still allows.
    */
   private dailyLeft(feature: string, cycle: Cycle, terms: Terms, day: Day | undefined): number {
     if (day === undefined) return 0;
@@ -92,6 +92,8 @@ export class CapacityCalculator {
     );
     let keptUnits = 0;
     for (const [name, holds] of groupBy(earlier, (hold) => hold.budgetCycle)) {
+      const purchases = this.bill.timeline.purchasesOf(this.bill.timeline.cycleNamed(name));
+      if (!purchases.some((each) => each.terms.plan?.includedPerDay?.[feature])) continue;
       const billable =
         this.bill.spent.of(`used ${feature} ${name}`) - this.bill.spent.of(`included ${feature} ${name}`);
       keptUnits += Math.max(

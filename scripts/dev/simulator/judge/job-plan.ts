@@ -32,6 +32,8 @@ interface JobOnPlan {
   readonly room: Capacity;
   readonly includedLeft: number;
   readonly kept?: KeptUnits;
+  /** The free units of a job that stays on its first plan. */
+  readonly heldFreeUnits?: number;
 }
 
 /** The units that were free when a job held them, and that it keeps on the plan that bills it. */
@@ -97,6 +99,7 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
         : usedUnits + allowedUnits;
     return {
       ...first,
+      heldFreeUnits: freeUnits,
       line: charges.costsMoney(first.line) ? { ...first.line, link: null } : first.line,
       room: {
         ...first.room,
@@ -234,22 +237,23 @@ function onPlan(
     (billed === timeline.now(atMs) ||
       timeline.purchasesOf(timeline.cycles.at(started.endMs)).some((each) => each.terms === billed) ||
       billed.fromMs >= started.endMs);
-  const amounts = [
-    !isLaterPlan
-      ? timeline.included(feature, started, billed, terms.own)
-      : proratesIncludedUnits(billed.plan)
-        ? undefined
-        : monthlyUnits(billed, feature, terms.own),
-    isLaterPlan || (hasEnded && billed === timeline.lastOf(started))
-      ? timeline.included(feature, started)
-      : undefined,
-  ].filter((amount) => amount !== undefined);
+  const ofPlan = !isLaterPlan
+    ? timeline.included(feature, started, billed, terms.own)
+    : proratesIncludedUnits(billed.plan)
+      ? undefined
+      : monthlyUnits(billed, feature, terms.own);
+  const hasCycle = isLaterPlan || (hasEnded && billed === timeline.lastOf(started));
+  const ofCycle = hasCycle ? timeline.included(feature, started) : undefined;
+  const amounts = [ofPlan, ofCycle].filter((amount) => amount !== undefined);
   const leastBought = leastIncludedUnits - timeline.addOns.unitsOf(feature, started);
   if (leastBought > Math.max(0, ...amounts)) {
     amounts.push(leastBought);
     terms.own = { ...terms.own, included: { [feature]: leastBought } };
   }
-  const perDay = (isLaterPlan ? timeline.lastOf(started) : billed).plan?.includedPerDay?.[feature];
+  const dayUnits = (isLaterPlan ? timeline.lastOf(started) : billed).plan?.includedPerDay?.[feature];
+  const mostPerDay =
+    (ofPlan ?? 0) > (ofCycle ?? 0) ? (billed.plan?.includedPerDay?.[feature] ?? 0) : Infinity;
+  const perDay = dayUnits && Math.min(dayUnits, mostPerDay);
   const room = capacity.of(feature, started, terms, atMs, {
     perDay: leastPerDay > (perDay ?? 0) ? leastPerDay : perDay,
     bought: amounts.length === 0 ? undefined : Math.max(...amounts),
