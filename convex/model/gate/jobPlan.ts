@@ -14,6 +14,7 @@ import {
   freeTierLeft,
   includedLeft,
   isRepriced,
+  regainedUnitsOf,
   unpricedLeft,
 } from "./jobAllowance";
 import { type HeldUsage, heldUsageOf } from "./jobHolds";
@@ -43,8 +44,9 @@ export async function termsOfJob(
 
   // An edit does not take free units from the job either, unless it also reprices the usage before it.
   const start = periods[0] === plans[0] || (await isRepriced(state, job, periods[0])) ? plans[0] : periods[0];
-  const admitted = await allowanceIn(state, job, start, job);
-  const latest = await allowanceIn(state, job, plans[0]);
+  const regainedUnits = await regainedUnitsOf(state, job, plans);
+  const admitted = await allowanceIn(state, job, start, regainedUnits, job);
+  const latest = await allowanceIn(state, job, plans[0], regainedUnits);
   const isCut = latest.freeUnits < Math.min(held.firstUnits, admitted.freeUnits);
   if (!isCut && !held.isExtended && plans.length === 1) return await billingTermsOf(state, job, work);
   const first = isCut ? admitted : latest;

@@ -80,6 +80,8 @@ const settleLate =
       usedUnits,
     });
 const toDear = switchToPlan("dear");
+const toGift = switchToPlan("gift");
+const toOver = switchToPlan("over");
 const ownUnits = (units: number) => updateCustomer({ included: tokens(units) });
 const toDearAlone = switchToPlan("dear", { included: null });
 const cutIntro = patchPlan("intro", { included: tokens(100) });
@@ -177,6 +179,34 @@ const CASES: Case[] = [
 
   // The first plan has a price.
   ["included units stay with the job", "intro", across(500, toDear), 0],
+  ["usage on a free plan does not take them", "starter", across(500, toOver, spendTokens(900)), 20],
+  ["nor does it take them from a run", "starter", [hold(500), toOver, spendTokens(900), ...child(500)], 20],
+  ["nor does usage that a free plan includes", "intro", across(400, toGift, spendTokens(600)), 0],
+  ["a priced plan after that bills only the rest", "intro", across(600, toGift, spendTokens(400), toDear), 6],
+  [
+    "a grant does not pay for those units either",
+    "intro",
+    [...across(400, toGift, spendTokens(600), grant(400)), expectUsage({ prepaidUnits: 400 })],
+    0,
+  ],
+  [
+    "two jobs share them",
+    "intro",
+    [hold(500), ...across(500, toGift, spendTokens(500)), settleFirst(500)],
+    20,
+  ],
+  [
+    "included units that a free plan spent before the job stay spent",
+    "gift",
+    [spendTokens(500), switchToPlan("intro"), ...across(400, toGift)],
+    16,
+  ],
+  [
+    "so do those that priced usage spent during the job",
+    "gift",
+    [switchToPlan("intro"), ...across(400, spendTokens(500), toGift)],
+    16,
+  ],
   ["a partly included job keeps its included units", "intro", across(800, toDear), 18],
   [
     "one included unit does not keep a job from a lower price",

@@ -132,6 +132,7 @@ export class Bill {
       budgetCycle: line.cycle,
       limitUnits: this.capacity.of(feature, line.span, line.terms, atMs).limitUnits,
       includedUnits: bought + timeline.addOns.unitsOf(feature, line.span),
+      spentUnits: this.capacity.givenOfCycle(feature, line.cycle),
       revoked: new Set(this.revoked),
     });
   }

@@ -44,6 +44,9 @@ export interface KeptUnits {
   readonly daily: Pick<Capacity, "day" | "dailyLeft">;
 }
 
+/** What a job has beyond a plan's own terms. */
+type Extras = Partial<Record<"keptUnits" | "regainedUnits" | "leastIncludedUnits" | "leastPerDay", number>>;
+
 export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
   const { timeline, charges, spent } = bill;
   const { holds, units, prepaidUnits, atMs } = job;
@@ -77,12 +80,12 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
     stripeCustomerId: null,
   });
   const start = price && price !== featurePriceOf(original.plan, feature) ? (left[0] ?? now) : original;
-  const whenHeld = allowanceOf(
-    bill,
-    job,
-    onPlan(bill, job, start, 0, admitted.includedUnits, perDayOf(admitted.terms)),
-  );
-  const whenLeft = allowanceOf(bill, job, onPlan(bill, job, left[0] ?? now));
+  const regainedUnits = spentForFree(bill, job, [...left, now]);
+  const whenHeld = allowanceOf(bill, job, start, regainedUnits, {
+    leastIncludedUnits: admitted.includedUnits,
+    leastPerDay: perDayOf(admitted.terms),
+  });
+  const whenLeft = allowanceOf(bill, job, left[0] ?? now, regainedUnits);
   const earlyUnits = budgetUnitsAmong(early, units);
   const isCut = whenLeft.allowedUnits < Math.min(earlyUnits, whenHeld.allowedUnits);
   if (left.length === 0 && !isCut && laterUnits === 0) return onPlan(bill, job, now);
@@ -147,15 +150,33 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
 function allowanceOf(
   bill: BillState,
   job: EndingJob,
-  first: JobOnPlan,
+  terms: Terms,
+  regainedUnits: number,
+  least: Extras = {},
 ): { first: JobOnPlan; wasFree: boolean; allowedUnits: number } {
+  const first = onPlan(bill, job, terms, { ...least, regainedUnits });
   const stripeCustomerId = job.holds[0]!.terms.own.stripeCustomerId ?? null;
   const wasFree = !bill.charges.costsMoney({ ...first.line, stripeCustomerId });
   return {
     first,
     wasFree,
-    allowedUnits: first.includedLeft + (wasFree ? unpricedLeft(bill, job, first) : 0),
+    allowedUnits:
+      first.includedLeft + (wasFree ? unpricedLeft(bill, job, onPlan(bill, job, terms, least)) : 0),
   };
+}
+
+/** Counts the included units that usage on the job's later plans without a price has spent since its admission. */
+function spentForFree(bill: BillState, job: EndingJob, plans: readonly Terms[]): number {
+  const { feature, budgetCycle, spentUnits } = job.holds[0]!;
+  const isFree = (key: string | undefined): boolean => {
+    const terms = plans.findLast(({ plan }) => plan?.key === key);
+    const isLater = terms !== undefined && key !== plans[0]!.plan?.key;
+    return isLater && !bill.charges.costsMoney(onPlan(bill, job, terms).line);
+  };
+  const freeUnits = bill.charges.all
+    .filter((each) => each.feature === feature && each.cycle === budgetCycle && isFree(each.terms.plan?.key))
+    .reduce((sum, { includedUnits }) => sum + includedUnits, 0);
+  return Math.max(0, Math.min(freeUnits, bill.capacity.givenOfCycle(feature, budgetCycle) - spentUnits));
 }
 
 /** Finds the last plan that sells the feature and has room for the job. `left` are the plans that the customer has left. */
@@ -188,7 +209,10 @@ function lastSellerOf(
 /** Returns how a plan would bill a job that keeps its `free` units. Plans share included units. */
 function keepingOn(bill: BillState, job: EndingJob, billed: Terms, free: KeptUnits): JobOnPlan {
   const includedUnits = Math.max(0, free.includedUnits - onPlan(bill, job, billed).includedLeft);
-  return { ...onPlan(bill, job, billed, free.freeUnits + includedUnits), kept: { ...free, includedUnits } };
+  return {
+    ...onPlan(bill, job, billed, { keptUnits: free.freeUnits + includedUnits }),
+    kept: { ...free, includedUnits },
+  };
 }
 
 /** Returns what a plan that charges nothing still allows beyond its included units. */
@@ -223,9 +247,7 @@ function onPlan(
   { timeline, capacity }: BillState,
   { holds, atMs }: EndingJob,
   billed: Terms,
-  keptUnits = 0,
-  leastIncludedUnits = 0,
-  leastPerDay = 0,
+  { keptUnits = 0, regainedUnits = 0, leastIncludedUnits = 0, leastPerDay = 0 }: Extras = {},
 ): JobOnPlan {
   const { feature, budgetCycle } = holds[0]!;
   const line = { ...timeline.lineOf(timeline.current, feature, atMs), terms: billed };
@@ -256,7 +278,7 @@ function onPlan(
   const perDay = dayUnits && Math.min(dayUnits, mostPerDay);
   const room = capacity.of(feature, started, terms, atMs, {
     perDay: leastPerDay > (perDay ?? 0) ? leastPerDay : perDay,
-    bought: amounts.length === 0 ? undefined : Math.max(...amounts),
+    bought: amounts.length === 0 ? regainedUnits || undefined : Math.max(...amounts) + regainedUnits,
     keptUnits,
     rolls: timeline.lastOf(started).plan?.rollover?.[feature] !== undefined,
   });
