@@ -2,9 +2,10 @@ import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { MINUTE_MS } from "../../../../lib/shared/durations.ts";
 import { sizeForRun } from "../../../helpers/size.ts";
-import { histories, type History } from "./histories.ts";
+import { bracket } from "./bracket.ts";
+import { histories, type History, type Step } from "./histories.ts";
 import type { MarketName } from "./markets.ts";
-import { bracket, lateness, LOCAL_PROPERTIES, PROPERTIES, type Property, spendingCap } from "./properties.ts";
+import { lateness, LOCAL_PROPERTIES, PROPERTIES, type Property, spendingCap } from "./properties.ts";
 
 const SEED = Number(process.env["HOLDFAST_TEST_SEED"] ?? 1);
 /** A test keeps the servers of its histories until it ends, so a long run is divided into several tests. */
@@ -43,16 +44,28 @@ test.for(cases)(
   },
 );
 
-/** Histories that have shown a fault, and that a few hundred random ones can miss. */
-test.for([
-  ["intro", "metered", 400],
-  ["intro", "small", 900],
-  ["metered", "small", 3000],
-] as const)("a job across a change from %s to %s costs what a twin's does", ([plan, nextPlan, units]) => {
+const change = (plan: string, when?: "restart" | "cycle_end"): Step => ({ kind: "change", plan, when });
+const usage = (units: number): Step => ({ kind: "use", units, form: "enforced" });
+const pack = (units: number): Step => ({ kind: "pack", units });
+
+/** Histories that have shown a fault or needed an exception, and that a few hundred random ones can miss. */
+test.for<[plan: string, units: number, during: Step[], more?: Partial<History>]>([
+  ["intro", 400, [change("metered")]],
+  ["intro", 900, [change("small")]],
+  ["metered", 3000, [change("small")]],
+  ["intro", 900, [change("metered")], { capUnits: 1000, after: [usage(400)] }],
+  ["tiered", 100, [change("team"), pack(100)], { after: [usage(900)] }],
+  ["intro", 1500, [change("free"), usage(100), change("rolling")]],
+  ["metered", 3000, [change("free"), pack(100)]],
+  ["daily", 3000, [change("yearly", "cycle_end")], { renewsAfter: 1 }],
+  ["zero", 100, [change("daily", "restart"), usage(900)], { capUnits: 0, before: [pack(3000)] }],
+  ["team", 1500, [change("starter", "restart"), usage(1500), usage(100)], { before: [pack(1500)] }],
+  ["team", 400, [change("free"), usage(400)]],
+  ["gift", 900, [change("intro"), usage(400)]],
+])("on %s, a job of %i across %j costs what a twin's does", ([plan, units, during, more]) => {
   expect.hasAssertions();
-  const during: History["during"] = [{ kind: "change", plan: nextPlan }];
   const rest = { capUnits: null, before: [], after: [], renewsAfter: null, form: "settled" } as const;
-  return bracket("local", { plan, during, units, ...rest });
+  return bracket("local", { plan, during, units, ...rest, ...more });
 });
 
 test.for([

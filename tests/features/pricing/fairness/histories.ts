@@ -34,6 +34,13 @@ export interface History {
   readonly form: JobForm;
 }
 
+export const use = (atMs: number, units: number, form: UsageForm): Timed => ({
+  kind: "use",
+  units,
+  form,
+  atMs,
+});
+
 export const someUnits = (): fc.Arbitrary<number> => fc.constantFrom(100, 400, 900, 1500, 3000);
 
 export function histories(market: MarketName): fc.Arbitrary<History> {
@@ -46,8 +53,8 @@ export function histories(market: MarketName): fc.Arbitrary<History> {
     fc.record({ kind: kind("pack"), units: someUnits() }),
     fc.record({ kind: kind("change"), seats: fc.integer({ min: 1, max: 4 }) }),
   ] as const;
-  const [use] = others;
-  const step = fc.oneof(use, use, change, ...others);
+  const [usage] = others;
+  const step = fc.oneof(usage, usage, change, ...others);
   return fc
     .record({
       plan,
@@ -56,7 +63,7 @@ export function histories(market: MarketName): fc.Arbitrary<History> {
       // Every history has a change during the work. Faults hide in that case, and it would otherwise be rare.
       change,
       more: fc.array(step, { maxLength: 2 }),
-      after: fc.array(use, { maxLength: 2 }),
+      after: fc.array(usage, { maxLength: 2 }),
       renewsAfter: fc.constantFrom(null, null, null, 0, 1),
       units: someUnits(),
       form: fc.constantFrom<JobForm>("settled", "run", "typical run", "expired"),

@@ -1,8 +1,8 @@
 import * as fc from "fast-check";
 import { expect } from "vitest";
 import { MINUTE_MS } from "../../../../lib/shared/durations.ts";
+import { bracket } from "./bracket.ts";
 import {
-  backgroundOf,
   endOf,
   type History,
   instantOf,
@@ -10,10 +10,10 @@ import {
   spanningJobOf,
   type Step,
   type Timed,
-  type UsageForm,
+  use,
 } from "./histories.ts";
 import { type MarketName, MARKETS } from "./markets.ts";
-import { type Outcome, playTwins, type Twin } from "./twins.ts";
+import { billedUnitsOf, didSameWork, type Outcome, playTwins, type Twin, twinOf } from "./twins.ts";
 
 /*
  * These properties compare twin customers, so they contain no billing rule and cannot share a mistake with the product.
@@ -23,70 +23,11 @@ import { type Outcome, playTwins, type Twin } from "./twins.ts";
 /** Checks one history. `pick` generates further values, which are shrunk with the history. */
 export type Property = (market: MarketName, history: History, pick: fc.GeneratorValue) => Promise<void>;
 
-const use = (atMs: number, units: number, form: UsageForm): Timed => ({ kind: "use", units, form, atMs });
-const twinOf = (...steps: Timed[]): Twin => ({ steps });
 const billOf = ({ cents, prepaidUnits, refusals }: Outcome) => ({ cents, prepaidUnits, refusals });
-const billedUnitsOf = ({ billedUnits }: Outcome): number => billedUnits.reduce((sum, units) => sum + units);
-
-/** Whether two twins did the same work. A hold can make one of them refuse usage that the other admits. */
-function didSameWork(one: Outcome, other: Outcome): boolean {
-  return one.isAdmitted && other.isAdmitted && String(one.refusals) === String(other.refusals);
-}
 
 async function expectSameBills(market: MarketName, history: History, twins: Twin[]): Promise<void> {
   const [first, ...others] = await playTwins(market, history, twins);
   for (const other of others) expect(billOf(other)).toEqual(billOf(first!));
-}
-
-/** A pack that is bought during a job can pay for it. This twin buys its packs first, and works at the job's start. */
-async function workAfterPacks(market: MarketName, history: History): Promise<Outcome> {
-  const startMs = instantOf(history, 0);
-  const background = backgroundOf(history).map((step, index) =>
-    step.kind === "pack" ? { ...step, atMs: Math.min(step.atMs, startMs - 1 - index) } : step,
-  );
-  const [twin] = await playTwins(market, history, [
-    { steps: [use(startMs, history.units, "job")], background },
-  ]);
-  return twin;
-}
-
-export async function bracket(market: MarketName, history: History): Promise<void> {
-  const { units, during } = history;
-  const instants = Array.from({ length: during.length + 2 }, (_, count) => instantOf(history, count));
-  // A pack that is bought during the job can pay for it on the new plan too.
-  const changes = backgroundOf(history).filter(
-    ({ kind, atMs }) =>
-      kind === "change" || (kind === "pack" && atMs > instants[0]! && atMs < endOf(history)),
-  );
-  const [job, idle, alone, ...twins] = await playTwins(market, history, [
-    twinOf(...spanningJobOf(history)),
-    twinOf(),
-    { steps: [use(endOf(history), units, "event")], background: changes },
-    ...instants.map((atMs) => twinOf(use(atMs, units, "job"))),
-  ]);
-  const [atStart, hasPack] = [twins[0]!, during.some(({ kind }) => kind === "pack")];
-  fc.pre(didSameWork(job, atStart));
-  // A job that outlasts its cycle is on the next statement, so it has that cycle's price and tiers.
-  const costOf = ({ cents, pricedUnits }: Outcome): number => (job.hasOutlasted ? pricedUnits : cents);
-  const wasFree = costOf(atStart) === costOf(idle) && atStart.prepaidUnits === idle.prepaidUnits;
-  if (wasFree && didSameWork(job, idle)) {
-    expect(job.cents, "work that was free at its start").toBe(idle.cents);
-    // A pack that is bought during the job can pay for it, as it does for any usage beyond the included units.
-    if (!hasPack) expect(job.prepaidUnits).toBe(idle.prepaidUnits);
-  }
-  const costs = twins.filter((twin) => didSameWork(job, twin)).map(costOf);
-  expect(costOf(job), "the dearest twin").toBeLessThanOrEqual(Math.max(...costs));
-  // Such a job can also get the new plan's included units and leave them whole, as after a last-second upgrade.
-  if (job.hasOutlasted) costs.push(costOf(idle) + costOf(alone));
-  if (job.hasOutlasted && hasPack) costs.push(costOf(await workAfterPacks(market, history)));
-  // A job keeps the free units that it held, and the new plan prices the rest. So it can cost less than on either plan,
-  // but it must pay for as many units as at its start.
-  const paidAtStart = billedUnitsOf(atStart) - billedUnitsOf(idle);
-  if (paidAtStart > 0 && paidAtStart < units && billedUnitsOf(job) >= billedUnitsOf(atStart)) return;
-  const isPartlyIncluded =
-    atStart.pricedUnits > idle.pricedUnits && atStart.pricedUnits < idle.pricedUnits + units;
-  if (isPartlyIncluded && job.pricedUnits >= atStart.pricedUnits) return;
-  expect(costOf(job), "the cheapest twin").toBeGreaterThanOrEqual(Math.min(...costs));
 }
 
 async function splitting(market: MarketName, history: History): Promise<void> {

@@ -32,6 +32,15 @@ export interface Outcome {
   readonly hasOutlasted: boolean;
 }
 
+export const twinOf = (...steps: Timed[]): Twin => ({ steps });
+export const billedUnitsOf = ({ billedUnits }: Outcome): number =>
+  billedUnits.reduce((sum, units) => sum + units);
+
+/** Whether two twins did the same work. A hold can make one of them refuse usage that the other admits. */
+export function didSameWork(one: Outcome, other: Outcome): boolean {
+  return one.isAdmitted && other.isAdmitted && String(one.refusals) === String(other.refusals);
+}
+
 interface Line {
   readonly units: number;
   readonly amount: string | null;
@@ -87,7 +96,7 @@ class Customer {
       for (const amount of amounts) cents += Math.round(100 * Number(amount));
       for (const { units, amount, tiers } of lines as Line[])
         pricedUnits += tiers || Number(amount) ? units : 0;
-      billedUnits.push(lines.reduce((sum: number, line: Line) => sum + billedUnitsOf(line), 0));
+      billedUnits.push(lines.reduce((sum: number, line: Line) => sum + billedUnitsOfLine(line), 0));
     }
     const { prepaidUnits } = await this.own("GET /usage");
     const { refusals, isAdmitted, hasOutlasted } = this;
@@ -214,7 +223,7 @@ class Customer {
   }
 }
 
-function billedUnitsOf({ units, amount, tiers }: Line): number {
+function billedUnitsOfLine({ units, amount, tiers }: Line): number {
   const paid = tiers?.filter(({ unitPrice }) => Number(unitPrice) > 0) ?? [{ units }];
   return Number(amount) > 0 ? paid.reduce((sum, tier) => sum + tier.units, 0) : 0;
 }
