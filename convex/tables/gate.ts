@@ -71,6 +71,10 @@ export const gateTables = {
     keptFreeUnits: v.optional(v.number()),
     /** The sum of its entries' `keptTier` by plan, so that two jobs cannot keep the same free tier. */
     keptTierUnits: v.optional(v.record(v.string(), v.number())),
+    /** The included units that usage without a price has spent beside running jobs, since the last priced hold or usage. */
+    regainableUnits: v.optional(v.number()),
+    /** Set if a hold was placed on a plan with daily units, since the budget last held nothing. */
+    hasDailyHolds: v.optional(v.literal(true)),
     /** Usage per day, summed from the `day` field of its entries. Daily units are part of `includedUnits`. */
     days: v.optional(v.array(dayUsageValidator)),
     /** Unused included units that rolled over from earlier cycles. Written by model/gate/rollover.ts. */
@@ -216,8 +220,6 @@ export const gateTables = {
     /** The cycle's and the day's included units at the admission, if a local plan had any. A later cut does not reach the job. */
     admittedIncludedUnits: v.optional(v.number()),
     admittedDailyUnits: v.optional(v.number()),
-    /** The cycle's included units that were already spent at the admission. */
-    admittedSpentUnits: v.optional(v.number()),
     /**
      * The `termsSinceMs` of the local plan at the admission. An edit that overlaps the admission can be dated before it,
      * but commit after it.

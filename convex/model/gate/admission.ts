@@ -34,7 +34,6 @@ import {
   withTypicalHold,
 } from "../../../lib/rules/gate/runs";
 import { lastingJobsOf, partialHoldPolicyOf, slicesInCycle } from "../../../lib/rules/gate/waiting";
-import { cycleUnitsSpent } from "../../../lib/rules/ledger/days";
 import { metadataError } from "../../../lib/rules/usage/metadata";
 import { assert } from "../../../lib/shared/assert";
 import { refuseCall } from "./callError";
@@ -89,7 +88,6 @@ type HoldResult =
           | "isUnpriced"
           | "admittedIncludedUnits"
           | "admittedDailyUnits"
-          | "admittedSpentUnits"
           | "planEditedAtMs"
         >;
       readonly limit: LimitView;
@@ -131,7 +129,6 @@ async function holdFromQuota(
     isUnpriced: (isExternal && !(await terms.isPriced())) || undefined,
     admittedIncludedUnits: (!isExternal && terms.includedUnits) || undefined,
     admittedDailyUnits: terms.dailyUnits,
-    admittedSpentUnits: cycleUnitsSpent(await unit.budget(feature)) || undefined,
   });
   unit.countJob(decision.rate, !(await awaitsProvider(unit, feature)));
   return { kind: "held", job, limit: decision.limit };
@@ -193,7 +190,6 @@ async function holdFromParent(
     isUnpriced: parent.isUnpriced,
     admittedIncludedUnits: parent.admittedIncludedUnits,
     admittedDailyUnits: parent.admittedDailyUnits,
-    admittedSpentUnits: parent.admittedSpentUnits,
     admittedLimitUnits: parent.admittedLimitUnits,
     parentStart: { atMs: parent.startedAtMs, order: parent._creationTime },
   });

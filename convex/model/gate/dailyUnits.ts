@@ -1,13 +1,11 @@
-import { type Cycle, cycleByName } from "../../../lib/rules/billing/cycle";
+import { cycleByName } from "../../../lib/rules/billing/cycle";
 import { cyclesBetween } from "../../../lib/rules/dashboard/months";
 import { dayStartMs } from "../../../lib/rules/dashboard/totals";
 import { cycleUnitsSpent, dailyUnitsSpent, type DayUsage } from "../../../lib/rules/ledger/days";
 import { agreementAt } from "../../../lib/rules/ledger/meter";
 import type { UsageParts } from "../../../lib/rules/ledger/parts";
 import { DAY_MS } from "../../../lib/shared/durations";
-import { getOwnProperty } from "../../../lib/shared/own-value";
 import { UNITS_MAX } from "../../../lib/shared/units";
-import { termsTimeline } from "../pricing/history";
 import { lastKnownUnits } from "../pricing/limits";
 import { maxOverageOf, type Terms, termsAt } from "../pricing/terms";
 import type { GateState } from "./state";
@@ -35,21 +33,15 @@ export async function readDailyUnits(
   for (const name of first === last ? [own.name] : cyclesBetween(state.account, first.name, last.name)) {
     const budget = await state.budget(feature, name);
     givenUnits += dailyUnitsSpent(budget, dayMs);
-    const { usedUnits, heldUnits, includedUnits = 0 } = budget;
-    const ended = heldUnits > 0 && name < own.name ? cycleByName(state.account, name) : null;
-    if (ended === null || ended.endMs <= dayMs) continue;
+    const { usedUnits, heldUnits, includedUnits = 0, hasDailyHolds } = budget;
+    if (!hasDailyHolds || name >= own.name || (cycleByName(state.account, name)?.endMs ?? 0) <= dayMs)
+      continue;
     // A cycle that ended today may still have running jobs. Set aside the daily units that those jobs need to stay
     // within `maxOverage`.
     const overageLeft = ((await maxOverageOf(state, terms)) ?? Infinity) - (usedUnits - includedUnits);
-    const neededUnits = heldUnits - Math.max(0, overageLeft);
-    if (neededUnits > 0 && (await hadDailyUnits(state, feature, ended))) keptUnits += neededUnits;
+    keptUnits += Math.max(0, heldUnits - Math.max(0, overageLeft));
   }
   return { givenUnits, leftUnits: Math.max(0, dailyUnits - givenUnits - keptUnits) };
-}
-
-async function hadDailyUnits(state: GateState, feature: string, cycle: Cycle): Promise<boolean> {
-  const timeline = await termsTimeline(state, cycle);
-  return timeline.some(({ terms }) => (getOwnProperty(terms?.includedPerDay, feature) ?? 0) > 0);
 }
 
 /**

@@ -1,7 +1,5 @@
 import { sumUnits } from "../../../lib/rules/gate/audit";
 import { termsStartMs } from "../../../lib/rules/gate/lease";
-import { cycleUnitsSpent } from "../../../lib/rules/ledger/days";
-import type { UsageParts } from "../../../lib/rules/ledger/parts";
 import type { Period } from "../../../lib/rules/pricing/timeline";
 import { getOwnProperty } from "../../../lib/shared/own-value";
 import { isSameValue } from "../../../lib/shared/same-value";
@@ -27,15 +25,11 @@ export interface Allowance {
   readonly freeUnits: number;
 }
 
-/**
- * Returns a job's allowance in a timeline period of its first plan, with at least the `least` included units. The job can
- * use `regainedUnits` of the spent included units again.
- */
+/** Returns a job's allowance in a timeline period of its first plan, with at least the `least` included units. */
 export async function allowanceIn(
   state: GateState,
   job: Job,
   period: Period,
-  regainedUnits: number,
   least: Pick<Job, "admittedIncludedUnits" | "admittedDailyUnits"> = {},
 ): Promise<Allowance> {
   const { admittedIncludedUnits = 0, admittedDailyUnits = 0 } = least;
@@ -46,31 +40,24 @@ export async function allowanceIn(
     terms = { ...terms, dailyUnits: admittedDailyUnits, listsIncluded: true };
   const wasFree =
     terms.isZeroPriced || !(await isPriced(state, job.feature, termsStartMs(job), period.terms));
+  const includedUnits = await includedLeft(state, terms);
   const budget = await state.budget(job.feature, job.cycle);
   const keptTierUnits = getOwnProperty(budget.keptTierUnits, terms.planKey ?? "") ?? 0;
   const furtherUnits = wasFree
     ? await unpricedLeft(state, job, terms)
     : Math.max(0, (await freeTierLeft(state, terms)) - keptTierUnits);
-  if (regainedUnits > 0) terms = { ...terms, includedUnits: (terms.includedUnits ?? 0) + regainedUnits };
-  const includedUnits = await includedLeft(state, terms);
   return { terms, wasFree, includedUnits, freeUnits: includedUnits + furtherUnits };
 }
 
-/**
- * Returns the included units that usage on later plans without a price has spent since the job's admission. That usage
- * would have been free without them, so it must not make the job cost money.
- */
-export async function regainedUnitsOf(state: GateState, job: Job, plans: readonly Period[]): Promise<number> {
-  const budget = await state.budget(job.feature, job.cycle);
-  const spentUnits = cycleUnitsSpent(budget) - (job.admittedSpentUnits ?? 0);
-  if (spentUnits <= 0) return 0;
-  let freeUnits = 0;
-  for (const period of new Map(plans.map((each) => [each.planKey, each])).values()) {
-    const terms = await jobTermsOn(state, job, period);
-    if (period.planKey === plans[0]?.planKey || (await terms.isPriced())) continue;
-    for (const { includedUnits = 0 } of await usageOnPlan(state, terms)) freeUnits += includedUnits;
-  }
-  return Math.min(spentUnits, freeUnits);
+/** Returns how many more included units a job has, because only usage without a price has spent them. */
+export async function regainedUnitsOf(
+  state: GateState,
+  { terms, includedUnits }: Allowance,
+): Promise<number> {
+  const { regainableUnits } = await state.budget(terms.feature, terms.budgetCycle.name);
+  if (!regainableUnits) return 0;
+  const raised = { ...terms, includedUnits: (terms.includedUnits ?? 0) + regainableUnits };
+  return (await includedLeft(state, raised)) - includedUnits;
 }
 
 /** Whether an edit has given a new price to the usage of a timeline period in the job's cycle. */
@@ -95,15 +82,11 @@ export async function unpricedLeft(state: GateState, job: Job, terms: Terms): Pr
 }
 
 export async function freeTierLeft(state: GateState, terms: Terms): Promise<number> {
-  const tierUnits = await freeTierUnitsOf(state, terms);
-  return tierUnits && Math.max(0, tierUnits - sumUnits(await usageOnPlan(state, terms)));
-}
-
-/** Returns the usage of each meter line that the terms' plan has in their cycle. */
-async function usageOnPlan({ ctx, account, nowMs }: GateState, terms: Terms): Promise<UsageParts[]> {
-  const usage: UsageParts[] = [];
+  const { ctx, account, nowMs } = state;
+  let leftUnits = await freeTierUnitsOf(state, terms);
+  if (leftUnits === 0) return 0;
   for (const meter of await metersOfCycle(ctx, account._id, terms.feature, terms.budgetCycle.name))
     for (const { planKey, parts } of await countedLinesOf(ctx, meter, nowMs))
-      if (planKey === terms.planKey) usage.push(parts);
-  return usage;
+      if (planKey === terms.planKey) leftUnits -= parts.units;
+  return Math.max(0, leftUnits);
 }

@@ -44,21 +44,22 @@ export async function termsOfJob(
 
   // An edit does not take free units from the job either, unless it also reprices the usage before it.
   const start = periods[0] === plans[0] || (await isRepriced(state, job, periods[0])) ? plans[0] : periods[0];
-  const regainedUnits = await regainedUnitsOf(state, job, plans);
-  const admitted = await allowanceIn(state, job, start, regainedUnits, job);
-  const latest = await allowanceIn(state, job, plans[0], regainedUnits);
+  const admitted = await allowanceIn(state, job, start, job);
+  const latest = await allowanceIn(state, job, plans[0]);
   const isCut = latest.freeUnits < Math.min(held.firstUnits, admitted.freeUnits);
   if (!isCut && !held.isExtended && plans.length === 1) return await billingTermsOf(state, job, work);
   const first = isCut ? admitted : latest;
   const freeUnits = Math.min(held.firstUnits, first.freeUnits);
   const coveredUnits = first.wasFree ? freeUnits : first.freeUnits;
+  const regainedUnits = Math.min(held.firstUnits - freeUnits, await regainedUnitsOf(state, first));
+  const isCovered = regainedUnits === 0 && coveredUnits > 0 && coveredUnits >= work.unpaidUnits;
   // A job cannot stay on the current plan or on an outdated version, because later edits and usage would reach its line.
   const canStay = first.terms.planKey === null || (!isCut && first.terms.planKey !== plans.at(-1)?.planKey);
-  if (canStay && !held.isExtended && coveredUnits > 0 && coveredUnits >= work.unpaidUnits)
+  if (canStay && !held.isExtended && isCovered)
     return await coveringTermsOf(state, first, freeUnits, work.unpaidUnits);
 
-  const includedUnits = Math.min(freeUnits, first.includedUnits);
-  const furtherUnits = freeUnits - includedUnits;
+  const furtherUnits = Math.max(0, freeUnits - first.includedUnits);
+  const includedUnits = freeUnits - furtherUnits + regainedUnits;
   const later = await freeExtensionsOf(state, job, plans, held, includedUnits);
   const spentUnits = includedUnits + later.includedUnits;
   return await billingTermsOf(state, job, work, {

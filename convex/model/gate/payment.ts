@@ -33,7 +33,7 @@ import { dayOf, dayUsageOf } from "./dailyUnits";
 import { termsOfJob } from "./jobPlan";
 import { countSpentIncludedUnits, recomputeLaterRollover } from "./rollover";
 import { type BalanceRow, type BudgetRow, type GateState, sortGrantsBySpendingOrder, isGrant } from "./state";
-import { countUnpricedUnits } from "./unpricedUsage";
+import { countRegainableUnits, countUnpricedUnits } from "./unpricedUsage";
 import { termsStartMs } from "../../../lib/rules/gate/lease";
 import { isRunning } from "../../../lib/rules/gate/runs";
 
@@ -186,7 +186,9 @@ export async function applyCharge(
       ? undefined
       : await dayUsageOf(state, dayTerms, { units: parts.units, includedUnits: spentUnits });
   state.addToBudget(charge.budget, { ...parts, ...kept }, 0, day);
-  countSpentIncludedUnits(charge.budget, charge.terms, spentUnits - (day?.dailyUnits ?? 0));
+  const cycleUnits = spentUnits - (day?.dailyUnits ?? 0);
+  countSpentIncludedUnits(charge.budget, charge.terms, cycleUnits);
+  await countRegainableUnits(charge.budget, charge.terms, cycleUnits);
   await countUnpricedUnits(state, charge.budget, charge.terms, parts.units);
   const overdraftUnits = Math.min(charge.overdraftUnits ?? 0, parts.units);
   if (overdraftUnits > 0) charge.budget.overdraftUnits = (charge.budget.overdraftUnits ?? 0) + overdraftUnits;

@@ -86,11 +86,14 @@ export class UnitOfWork extends GateState<MutationCtx> {
     metadata?: Metadata,
   ): Promise<Slice[]> {
     const budget = await this.budget(feature, cycle);
-    const { caps } = await termsAt(this, feature);
+    const terms = await termsAt(this, feature);
+    if (budget.regainableUnits && (await terms.isPriced())) budget.regainableUnits = undefined;
+    if (terms.dailyUnits) budget.hasDailyHolds = true;
+    else if (budget.heldUnits === 0) budget.hasDailyHolds = undefined;
     const slices: Slice[] = [];
     for (const portion of portions) {
       const windowIds: WindowId[] = [];
-      for (const cap of caps.filter((each) => countsTowardCap(each, portion)))
+      for (const cap of terms.caps.filter((each) => countsTowardCap(each, portion)))
         windowIds.push((await this.openWindow(await this.window(cap, capMetadataValue(cap, metadata))))._id);
       slices.push(windowIds.length === 0 ? portion : { ...portion, windowIds });
     }
@@ -126,8 +129,9 @@ export class UnitOfWork extends GateState<MutationCtx> {
   ): Promise<void> {
     this.addToBudget(budget, parts, 0, day);
     addUnpricedUnits(budget, line, parts.units);
-    const returnedUnits = (parts.keptFreeUnits ?? 0) - (parts.includedUnits ?? 0);
-    await countRefundedIncludedUnits(this, budget, line, returnedUnits + (day?.dailyUnits ?? 0));
+    const returnedUnits = (parts.keptFreeUnits ?? 0) + (day?.dailyUnits ?? 0) - (parts.includedUnits ?? 0);
+    await countRefundedIncludedUnits(this, budget, line, returnedUnits);
+    budget.regainableUnits &&= Math.max(0, budget.regainableUnits - returnedUnits);
     await recomputeLaterRollover(this, budget);
     for (const { balanceId, units } of draws) await this.addToBalance(balanceId, units, 0);
     await this.insertDraws(entryKey, draws);

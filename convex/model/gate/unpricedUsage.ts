@@ -40,6 +40,21 @@ export function addUnpricedUnits(budget: BudgetRow, line: LineKey, units: number
   );
 }
 
+/**
+ * Counts the cycle's included units that usage without a price has spent. A running job can use them again after a plan
+ * change, because that usage would also have been free after the job. Priced usage and priced holds end the count,
+ * because they get the included units as they are.
+ */
+export async function countRegainableUnits(
+  budget: BudgetRow,
+  terms: Terms,
+  spentUnits: number,
+): Promise<void> {
+  const spansChange = terms.kept !== undefined || terms.heldFreeUnits !== undefined;
+  if (spentUnits === 0 || budget.heldUnits === 0 || spansChange) return;
+  budget.regainableUnits = (await terms.isPriced()) ? undefined : (budget.regainableUnits ?? 0) + spentUnits;
+}
+
 /** The billable units of a budget that do not count toward the `maxOverage` of `terms`. */
 export async function unitsExemptFromMaxOverage(
   reader: AccountReader,

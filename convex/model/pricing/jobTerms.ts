@@ -82,14 +82,16 @@ export async function jobTermsOn(reader: AccountReader, job: Job, earlier?: Peri
   // plan that the customer had left by then.
   const endedUnits =
     started && (!isOfCycle || earlier === last) ? await allowanceOfCycle(reader, started, feature) : null;
-  const includedUnits = planUnits === null ? endedUnits : Math.max(planUnits, endedUnits ?? 0);
-  const terms = await readTerms(reader, purchase, { feature, atMs: nowMs, budgetCycle, includedUnits });
   // If the job's cycle has ended, use the daily units of that cycle's last plan, and not of a plan that began later.
-  let dailyUnits =
-    started && !isOfCycle ? getOwnProperty(last.terms?.includedPerDay, feature) : terms.dailyUnits;
-  // They add to a later plan's larger amount only as far as that plan has daily units too.
-  if (dailyUnits && (planUnits ?? 0) > (endedUnits ?? 0))
-    dailyUnits = Math.min(dailyUnits, terms.dailyUnits ?? 0);
+  const planPerDay = getOwnProperty(purchase.terms?.includedPerDay, feature);
+  const endedPerDay =
+    started && !isOfCycle ? getOwnProperty(last.terms?.includedPerDay, feature) : planPerDay;
+  const sharedPerDay = endedPerDay && Math.min(endedPerDay, planPerDay ?? 0);
+  // The larger allowance applies. The ended cycle's daily units do not add to the amount of a plan without them.
+  const isPlanLarger =
+    planUnits !== null && planUnits + (sharedPerDay ?? 0) >= (endedUnits ?? 0) + (endedPerDay ?? 0);
+  const [includedUnits, dailyUnits] = isPlanLarger ? [planUnits, sharedPerDay] : [endedUnits, endedPerDay];
+  const terms = await readTerms(reader, purchase, { feature, atMs: nowMs, budgetCycle, includedUnits });
   return { ...terms, dailyUnits, hasRollover: terms.hasRollover || rolloverCycles(last, feature) > 0 };
 }
 

@@ -23,7 +23,7 @@ export interface PaymentSources extends Omit<Quota, "grants" | "windows"> {
    * cap.
    */
   readonly planWindowUnits: number;
-  /** Units that were free when a job held them on a plan that the customer has left. No grant pays for them. */
+  /** Units that a job held for free on a plan that the customer has left. No grant pays for them, even beyond its limit. */
   readonly heldFreeUnits?: number;
 }
 
@@ -38,10 +38,10 @@ export interface Payment {
  */
 export function choosePaymentSources(payers: PaymentSources, units: number): Payment {
   const capacityUnits = budgetCapacity(payers, payers.limitUnits);
+  const freeUnits = Math.min(capacityUnits, freeUnitsBeforeGrants(payers, payers.planWindowUnits < Infinity));
   const firstUnits = Math.min(
     units,
-    capacityUnits,
-    Math.max(payers.heldFreeUnits ?? 0, freeUnitsBeforeGrants(payers, payers.planWindowUnits < Infinity)),
+    Math.max(freeUnits, Math.min(payers.heldFreeUnits ?? 0, payers.planWindowUnits)),
   );
   const grants = takeUnitsInOrder(payers.grants, units - firstUnits);
   return { budgetUnits: units - sumUnits(grants), grants };

@@ -12,6 +12,7 @@ import {
   grant,
   hold,
   patchPlan,
+  refund,
   runStory,
   setClockBack,
   settle,
@@ -202,9 +203,33 @@ const CASES: Case[] = [
     16,
   ],
   [
-    "so do those that priced usage spent during the job",
+    "so do those that it spent beside an earlier job",
     "gift",
-    [switchToPlan("intro"), ...across(400, spendTokens(500), toGift)],
+    [hold(1), spendTokens(500), switchToPlan("intro"), ...across(400, toGift)],
+    16,
+  ],
+  [
+    "and those that priced usage spent during the job",
+    "gift",
+    [spendTokens(500), switchToPlan("starter"), ...across(500, spendTokens(500), toGift)],
+    45,
+  ],
+  [
+    "and those that priced usage spent after the free usage",
+    "starter",
+    across(500, toOver, spendTokens(500), toDear, spendTokens(500)),
+    50,
+  ],
+  [
+    "refunded free usage gives a priced job nothing",
+    "intro",
+    [spendTokens(500), ...across(400, toGift, spendTokens(500), refund(1))],
+    16,
+  ],
+  [
+    "a run's children do not regain what their siblings spent",
+    "gift",
+    [hold(1000), switchToPlan("intro"), spendTokens(400), ...child(500), ...child(500)],
     16,
   ],
   ["a partly included job keeps its included units", "intro", across(800, toDear), 18],
@@ -252,6 +277,13 @@ const CASES: Case[] = [
     "2026-12",
   ],
   [
+    "also those of a plan that it did not start on",
+    "dear",
+    [cutIntro, day(30, -10), ...across(500, switchToPlan("daily"), endOn("intro"), day(30, 10))],
+    0,
+    "2026-12",
+  ],
+  [
     "daily units that the next cycle's plan has too add to its included units",
     "daily",
     [patchPlan("starter", { includedPerDay: tokens(200) }), endOn("starter"), ...acrossEnd(1500)],
@@ -264,6 +296,16 @@ const CASES: Case[] = [
     "tiered",
     [...across(100, toDear, grant(100)), spendTokens(100)],
     0,
+  ],
+  [
+    "not even if later usage has reached the first plan's limit",
+    "tiered",
+    [
+      patchPlan("tiered", { limits: tokens(2000) }),
+      ...across(500, toDear, spendTokens(2000), grant(500)),
+      expectUsage({ prepaidUnits: 500 }),
+    ],
+    120,
   ],
   [
     "it pays only for the rest of the job",
@@ -567,6 +609,12 @@ const CASES: Case[] = [
     "flat",
     [...extendedOn("dear", 3000), spendTokens(3000), refundJob],
     210,
+  ],
+  [
+    "nor do included units that free usage had spent",
+    "intro",
+    [...across(500, toGift, spendTokens(500)), switchToPlan("intro"), spendTokens(500), refundJob],
+    20,
   ],
   ["nor do kept included units", "intro", [...across(800, toDear), spendTokens(500), refundJob], 30],
   [

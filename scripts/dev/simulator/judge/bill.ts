@@ -70,6 +70,8 @@ export class Bill {
   private readonly revoked = new Set<string>();
   /** The holds of running jobs. */
   holds: HoldWithTerms[] = [];
+  /** The included units that usage without a price has spent since the last priced hold or usage, by feature and cycle. */
+  readonly regainable = new Map<string, number>();
   private readonly refundable = new Map<string, { charge: Charge; draws: Draw[]; budgetCycle: string }>();
   readonly capacity: CapacityCalculator = new CapacityCalculator(this);
 
@@ -106,6 +108,9 @@ export class Bill {
         const budget = `${charge.feature} ${budgetCycle}`;
         for (const [name, units] of draws) this.spent.add(name, -units);
         this.spent.add(`included ${budget}`, -charge.includedUnits);
+        const cycleUnits = charge.includedUnits - (charge.keptFreeUnits ?? 0) - dailyUnits;
+        const regainable = this.regainable.get(budget);
+        if (regainable) this.regainable.set(budget, Math.max(0, regainable - cycleUnits));
         this.capacity.refund(charge, budgetCycle, dailyUnits);
         return this.charges.refund(charge, operation.atMs);
       }
@@ -124,6 +129,9 @@ export class Bill {
     const { feature, atMs } = hold;
     const line = timeline.lineOf(timeline.current, feature, atMs);
     const bought = timeline.included(feature, line.span, timeline.now(atMs)) ?? 0;
+    const { budgetCycle = line.cycle } = this.holds.find(({ jobId }) => jobId === hold.jobId) ?? {};
+    this.capacity.hold(feature, budgetCycle, line.terms);
+    if (this.charges.costsMoney(line)) this.regainable.delete(`${feature} ${budgetCycle}`);
     this.holds.push({
       ...hold,
       terms: line.terms,
@@ -132,7 +140,6 @@ export class Bill {
       budgetCycle: line.cycle,
       limitUnits: this.capacity.of(feature, line.span, line.terms, atMs).limitUnits,
       includedUnits: bought + timeline.addOns.unitsOf(feature, line.span),
-      spentUnits: this.capacity.givenOfCycle(feature, line.cycle),
       revoked: new Set(this.revoked),
     });
   }
@@ -285,8 +292,10 @@ export class Bill {
       (monthlyUnits(terms, feature, terms.own) ?? terms.plan?.includedPerDay?.[feature]) !== undefined;
     const hasIncluded = included !== undefined && isListed;
     const isLimitFree = !hasIncluded && !costsMoney && (limitUnits < Infinity || planWindows.size > 0);
-    const freeUnits = isLimitFree ? Infinity : Math.max(includedLeft, usage.heldFreeUnits ?? 0);
-    const firstUnits = Math.min(units, roomUnder(limitUnits), freeUnits);
+    const firstUnits = Math.max(
+      Math.min(units, roomUnder(limitUnits), isLimitFree ? Infinity : includedLeft),
+      Math.min(usage.heldFreeUnits ?? 0, roomUnder(Infinity)),
+    );
 
     let prepaidUnits = 0;
     for (const grant of this.grantsOf(feature)) {
@@ -326,8 +335,12 @@ export class Bill {
       ownUnits: plan === undefined ? 0 : dailyUnits,
     };
     if (share) this.days.give(share, dailyUnits);
+    const cycleUnits = includedUnits - keptFreeUnits - dailyUnits;
     if (recorded !== null && usage.rolledUnits > 0)
-      this.capacity.giveWithRollover(feature, budgetCycle, includedUnits - keptFreeUnits - dailyUnits);
+      this.capacity.giveWithRollover(feature, budgetCycle, cycleUnits);
+    const running = this.holds.filter((hold) => hold.feature === feature && hold.budgetCycle === budgetCycle);
+    if (cycleUnits > 0 && sumHeldUnits(running, null) > 0 && (kept ?? usage.heldFreeUnits) === undefined)
+      this.regainable.set(budget, costsMoney ? 0 : (this.regainable.get(budget) ?? 0) + cycleUnits);
     draw(`prepaid ${budget}`, prepaidUnits);
     for (const [name, counted] of usage.countOthers(units - shortUnits)) draw(name, counted);
 

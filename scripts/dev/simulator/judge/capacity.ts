@@ -37,6 +37,8 @@ export class CapacityCalculator {
   readonly rollover: Rollover;
   /** The included units used under terms with rollover, by feature and cycle. */
   private readonly givenWithRollover = new Map<string, number>();
+  /** The features and cycles with a hold from a plan with daily units, since they last held nothing. */
+  private readonly dailyHolds = new Set<string>();
 
   constructor(private readonly bill: BillState) {
     this.rollover = new Rollover(bill.timeline, (feature, cycle) => {
@@ -79,8 +81,8 @@ export class CapacityCalculator {
   }
 
   /**
-   * Returns how many of a day's included units are still available. If an earlier cycle with daily units ended on that
-   * day, its running jobs reserve as many as they hold beyond the overage that their cycle still allows.
+   * Returns how many of a day's included units are still available. If an earlier cycle ended on that day with holds
+   * from a plan with daily units, its jobs reserve as many as they hold beyond the overage that their cycle still allows.
    */
   private dailyLeft(feature: string, cycle: Cycle, terms: Terms, day: Day | undefined): number {
     if (day === undefined) return 0;
@@ -92,8 +94,7 @@ export class CapacityCalculator {
     );
     let keptUnits = 0;
     for (const [name, holds] of groupBy(earlier, (hold) => hold.budgetCycle)) {
-      const purchases = this.bill.timeline.purchasesOf(this.bill.timeline.cycleNamed(name));
-      if (!purchases.some((each) => each.terms.plan?.includedPerDay?.[feature])) continue;
+      if (!this.dailyHolds.has(`${feature} ${name}`)) continue;
       const billable =
         this.bill.spent.of(`used ${feature} ${name}`) - this.bill.spent.of(`included ${feature} ${name}`);
       keptUnits += Math.max(
@@ -161,6 +162,13 @@ export class CapacityCalculator {
       limitUnits: Math.min(most, limit && limit + rolled),
       rolledUnits: hasRollover ? rolled : 0,
     };
+  }
+
+  /** Call it before a hold is added to the bill. */
+  hold(feature: string, cycle: string, { plan }: Terms): void {
+    const holds = this.bill.holds.filter((hold) => hold.feature === feature && hold.budgetCycle === cycle);
+    if (plan?.includedPerDay?.[feature]) this.dailyHolds.add(`${feature} ${cycle}`);
+    else if (sumHeldUnits(holds, null) === 0) this.dailyHolds.delete(`${feature} ${cycle}`);
   }
 
   /** Records included units, other than daily ones, that were used under terms with rollover. */

@@ -13,6 +13,7 @@ interface BillState {
   readonly charges: Charges;
   readonly spent: SumsByKey;
   readonly capacity: CapacityCalculator;
+  readonly regainable: ReadonlyMap<string, number>;
 }
 
 interface EndingJob {
@@ -43,9 +44,6 @@ export interface KeptUnits {
   /** The daily units of the plan that admitted the job. */
   readonly daily: Pick<Capacity, "day" | "dailyLeft">;
 }
-
-/** What a job has beyond a plan's own terms. */
-type Extras = Partial<Record<"keptUnits" | "regainedUnits" | "leastIncludedUnits" | "leastPerDay", number>>;
 
 export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
   const { timeline, charges, spent } = bill;
@@ -80,20 +78,27 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
     stripeCustomerId: null,
   });
   const start = price && price !== featurePriceOf(original.plan, feature) ? (left[0] ?? now) : original;
-  const regainedUnits = spentForFree(bill, job, [...left, now]);
-  const whenHeld = allowanceOf(bill, job, start, regainedUnits, {
-    leastIncludedUnits: admitted.includedUnits,
-    leastPerDay: perDayOf(admitted.terms),
-  });
-  const whenLeft = allowanceOf(bill, job, left[0] ?? now, regainedUnits);
+  const whenHeld = allowanceOf(
+    bill,
+    job,
+    onPlan(bill, job, start, 0, admitted.includedUnits, perDayOf(admitted.terms)),
+  );
+  const whenLeft = allowanceOf(bill, job, onPlan(bill, job, left[0] ?? now));
   const earlyUnits = budgetUnitsAmong(early, units);
   const isCut = whenLeft.allowedUnits < Math.min(earlyUnits, whenHeld.allowedUnits);
   if (left.length === 0 && !isCut && laterUnits === 0) return onPlan(bill, job, now);
   const { first, wasFree, allowedUnits } = isCut ? whenHeld : whenLeft;
   const freeUnits = Math.min(allowedUnits, earlyUnits);
 
+  const unspentUnits = (first.room.included ?? 0) - bill.capacity.givenOfCycle(feature, budgetCycle);
+  const regainedUnits = Math.min(
+    earlyUnits - freeUnits,
+    Math.max(0, Math.min(0, unspentUnits) + (bill.regainable.get(`${feature} ${budgetCycle}`) ?? 0)),
+  );
+
   const canStay =
-    laterUnits === 0 && (first.terms.plan === null || (!isCut && first.terms.plan.key !== now.plan?.key));
+    laterUnits + regainedUnits === 0 &&
+    (first.terms.plan === null || (!isCut && first.terms.plan.key !== now.plan?.key));
   if (canStay && wasFree && freeUnits > 0 && freeUnits + prepaidUnits >= units) {
     const usedUnits = spent.of(`used ${feature} ${budgetCycle}`);
     const limitUnits =
@@ -111,14 +116,14 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
     };
   }
   if (canStay && !wasFree && first.includedLeft > 0 && first.includedLeft + prepaidUnits >= units)
-    return first;
+    return { ...first, heldFreeUnits: freeUnits };
 
   const freeLater = later.filter((hold) => !hold.costsMoney && sumHeldUnits([hold], null) > 0);
   const freeKey = freeLater.at(-1)?.terms.plan?.key;
   const freeTerms = [...left, now].findLast(({ plan }) => plan !== null && plan.key === freeKey);
   const extended = freeTerms && onPlan(bill, job, freeTerms);
   const heldUnits = Math.min(laterUnits, sumHeldUnits(freeLater, null));
-  const firstIncluded = Math.min(freeUnits, first.includedLeft);
+  const firstIncluded = Math.min(freeUnits, first.includedLeft) + regainedUnits;
   const laterIncluded = Math.min(heldUnits, Math.max(0, (extended?.includedLeft ?? 0) - firstIncluded));
   const laterFree = Math.min(
     heldUnits - laterIncluded,
@@ -136,11 +141,11 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
     });
     const next = priced[index];
     const untilUnits = next === undefined ? Infinity : sumHeldUnits(later.slice(0, later.indexOf(next)));
-    const unspentUnits = included - bill.capacity.givenOfCycle(feature, budgetCycle);
-    return Math.min(unspentUnits, spentUnits + Math.min(laterUnits, untilUnits) - heldUnits);
+    const leftUnits = included - bill.capacity.givenOfCycle(feature, budgetCycle);
+    return Math.min(leftUnits, spentUnits + Math.min(laterUnits, untilUnits) - heldUnits);
   });
   return lastSellerOf(bill, job, left, laterUnits > 0 ? later : [], {
-    freeUnits: freeUnits - firstIncluded + laterFree,
+    freeUnits: freeUnits + regainedUnits - firstIncluded + laterFree,
     includedUnits: Math.max(spentUnits, ...coveredUnits),
     daily: first.room,
   });
@@ -150,33 +155,15 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
 function allowanceOf(
   bill: BillState,
   job: EndingJob,
-  terms: Terms,
-  regainedUnits: number,
-  least: Extras = {},
+  first: JobOnPlan,
 ): { first: JobOnPlan; wasFree: boolean; allowedUnits: number } {
-  const first = onPlan(bill, job, terms, { ...least, regainedUnits });
   const stripeCustomerId = job.holds[0]!.terms.own.stripeCustomerId ?? null;
   const wasFree = !bill.charges.costsMoney({ ...first.line, stripeCustomerId });
   return {
     first,
     wasFree,
-    allowedUnits:
-      first.includedLeft + (wasFree ? unpricedLeft(bill, job, onPlan(bill, job, terms, least)) : 0),
+    allowedUnits: first.includedLeft + (wasFree ? unpricedLeft(bill, job, first) : 0),
   };
-}
-
-/** Counts the included units that usage on the job's later plans without a price has spent since its admission. */
-function spentForFree(bill: BillState, job: EndingJob, plans: readonly Terms[]): number {
-  const { feature, budgetCycle, spentUnits } = job.holds[0]!;
-  const isFree = (key: string | undefined): boolean => {
-    const terms = plans.findLast(({ plan }) => plan?.key === key);
-    const isLater = terms !== undefined && key !== plans[0]!.plan?.key;
-    return isLater && !bill.charges.costsMoney(onPlan(bill, job, terms).line);
-  };
-  const freeUnits = bill.charges.all
-    .filter((each) => each.feature === feature && each.cycle === budgetCycle && isFree(each.terms.plan?.key))
-    .reduce((sum, { includedUnits }) => sum + includedUnits, 0);
-  return Math.max(0, Math.min(freeUnits, bill.capacity.givenOfCycle(feature, budgetCycle) - spentUnits));
 }
 
 /** Finds the last plan that sells the feature and has room for the job. `left` are the plans that the customer has left. */
@@ -209,10 +196,7 @@ function lastSellerOf(
 /** Returns how a plan would bill a job that keeps its `free` units. Plans share included units. */
 function keepingOn(bill: BillState, job: EndingJob, billed: Terms, free: KeptUnits): JobOnPlan {
   const includedUnits = Math.max(0, free.includedUnits - onPlan(bill, job, billed).includedLeft);
-  return {
-    ...onPlan(bill, job, billed, { keptUnits: free.freeUnits + includedUnits }),
-    kept: { ...free, includedUnits },
-  };
+  return { ...onPlan(bill, job, billed, free.freeUnits + includedUnits), kept: { ...free, includedUnits } };
 }
 
 /** Returns what a plan that charges nothing still allows beyond its included units. */
@@ -247,7 +231,9 @@ function onPlan(
   { timeline, capacity }: BillState,
   { holds, atMs }: EndingJob,
   billed: Terms,
-  { keptUnits = 0, regainedUnits = 0, leastIncludedUnits = 0, leastPerDay = 0 }: Extras = {},
+  keptUnits = 0,
+  leastIncludedUnits = 0,
+  leastPerDay = 0,
 ): JobOnPlan {
   const { feature, budgetCycle } = holds[0]!;
   const line = { ...timeline.lineOf(timeline.current, feature, atMs), terms: billed };
@@ -266,19 +252,20 @@ function onPlan(
       : monthlyUnits(billed, feature, terms.own);
   const hasCycle = isLaterPlan || (hasEnded && billed === timeline.lastOf(started));
   const ofCycle = hasCycle ? timeline.included(feature, started) : undefined;
-  const amounts = [ofPlan, ofCycle].filter((amount) => amount !== undefined);
+  const planPerDay = billed.plan?.includedPerDay?.[feature];
+  const cyclePerDay = isLaterPlan ? timeline.lastOf(started).plan?.includedPerDay?.[feature] : planPerDay;
+  const lostPerDay = Math.max(0, (cyclePerDay ?? 0) - (planPerDay ?? 0));
+  const hasPlanAmount = ofPlan !== undefined && ofPlan >= (ofCycle ?? 0) + lostPerDay;
+  const perDay = hasPlanAmount && cyclePerDay ? cyclePerDay - lostPerDay : cyclePerDay;
+  const amounts = [hasPlanAmount ? ofPlan : ofCycle].filter((amount) => amount !== undefined);
   const leastBought = leastIncludedUnits - timeline.addOns.unitsOf(feature, started);
   if (leastBought > Math.max(0, ...amounts)) {
     amounts.push(leastBought);
     terms.own = { ...terms.own, included: { [feature]: leastBought } };
   }
-  const dayUnits = (isLaterPlan ? timeline.lastOf(started) : billed).plan?.includedPerDay?.[feature];
-  const mostPerDay =
-    (ofPlan ?? 0) > (ofCycle ?? 0) ? (billed.plan?.includedPerDay?.[feature] ?? 0) : Infinity;
-  const perDay = dayUnits && Math.min(dayUnits, mostPerDay);
   const room = capacity.of(feature, started, terms, atMs, {
     perDay: leastPerDay > (perDay ?? 0) ? leastPerDay : perDay,
-    bought: amounts.length === 0 ? regainedUnits || undefined : Math.max(...amounts) + regainedUnits,
+    bought: amounts.length === 0 ? undefined : Math.max(...amounts),
     keptUnits,
     rolls: timeline.lastOf(started).plan?.rollover?.[feature] !== undefined,
   });

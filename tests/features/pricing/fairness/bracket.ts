@@ -1,6 +1,15 @@
 import * as fc from "fast-check";
 import { expect } from "vitest";
-import { backgroundOf, endOf, type History, instantOf, spanningJobOf, type Timed, use } from "./histories.ts";
+import {
+  backgroundOf,
+  endOf,
+  type History,
+  instantOf,
+  spanningJobOf,
+  type Timed,
+  type UsageForm,
+  use,
+} from "./histories.ts";
 import type { MarketName } from "./markets.ts";
 import { billedUnitsOf, didSameWork, type Outcome, playTwins } from "./twins.ts";
 
@@ -94,8 +103,11 @@ async function mayCostLess(
   if (job.hasOutlasted) {
     // The job can get the new plan's included units and leave them whole, as after a last-second upgrade.
     const changes = keeping(setting, ({ kind }) => kind === "change");
-    const [alone] = await play(changes, [use(endOf(setting.history), setting.history.units, "event")]);
-    if (chargedUnitsOf(job) >= chargedUnitsOf(idle) + chargedUnitsOf(alone)) return true;
+    const atEnd = (form: UsageForm): Timed[] => [use(endOf(setting.history), setting.history.units, form)];
+    const [alone, enforced] = await play(changes, atEnd("event"), atEnd("enforced"));
+    // A plan that neither charges for the work nor allows it has included nothing.
+    const isSold = chargedUnitsOf(alone) > 0 || enforced.isAdmitted;
+    if (isSold && chargedUnitsOf(job) >= chargedUnitsOf(idle) + chargedUnitsOf(alone)) return true;
   } else if (job.cents >= (await centsAfterPacks(setting, job))) return true;
   return await isOvertaken(setting, job, atStart);
 }

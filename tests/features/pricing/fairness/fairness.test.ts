@@ -61,6 +61,9 @@ test.for<[plan: string, units: number, during: Step[], more?: Partial<History>]>
   ["zero", 100, [change("daily", "restart"), usage(900)], { capUnits: 0, before: [pack(3000)] }],
   ["team", 1500, [change("starter", "restart"), usage(1500), usage(100)], { before: [pack(1500)] }],
   ["team", 400, [change("free"), usage(400)]],
+  ["team", 400, [change("free"), usage(400), change("metered")]],
+  ["starter", 400, [change("free"), usage(400), change("metered"), usage(600)]],
+  ["metered", 3000, [change("free", "cycle_end")], { renewsAfter: 1 }],
   ["gift", 900, [change("intro"), usage(400)]],
 ])("on %s, a job of %i across %j costs what a twin's does", ([plan, units, during, more]) => {
   expect.hasAssertions();
