@@ -71,7 +71,7 @@ export const gateTables = {
     keptFreeUnits: v.optional(v.number()),
     /** The sum of its entries' `keptTier` by plan, so that two jobs cannot keep the same free tier. */
     keptTierUnits: v.optional(v.record(v.string(), v.number())),
-    /** The included units that usage without a price has spent beside running jobs, since the last priced hold or usage. */
+    /** The included units that usage without a price has spent beside running jobs. See `countRegainableUnits`. */
     regainableUnits: v.optional(v.number()),
     /** Set if a hold was placed on a plan with daily units, since the budget last held nothing. */
     hasDailyHolds: v.optional(v.literal(true)),

@@ -95,7 +95,13 @@ async function coveringTermsOf(
 ): Promise<Terms> {
   const terms = { ...firstTerms, heldFreeUnits: freeUnits };
   if (wasFree) return await withFreeRoom(state, terms, freeUnits, allowedUnits);
-  if (includedUnits > 0 && includedUnits >= Math.max(freeUnits, unpaidUnits)) return terms;
+  const tierUnits = Math.max(freeUnits, unpaidUnits) - includedUnits;
+  if (includedUnits > 0 && tierUnits <= 0) return terms;
+  // On the job's line, other usage could fill the tiers first. That must not bill units that a grant or an ended cycle covers.
+  if (tierUnits > 0 && (freeUnits > unpaidUnits || terms.budgetCycle.name !== state.cycle.name)) {
+    const tierPlanKey = terms.planKey ?? undefined;
+    return { ...terms, kept: { freeUnits: tierUnits, includedUnits: 0, tierUnits, tierPlanKey } };
+  }
   // Stripe would bill the units in the free tiers at the current plan's price, so they must not reach its meter.
   return { ...terms, isZeroPriced: terms.planKey !== state.account.localPlanKey };
 }
@@ -171,7 +177,8 @@ async function withKeptUnits(state: GateState, terms: Terms, free?: KeptUnits): 
     free.tierUnits &&
     Math.max(0, free.tierUnits + Math.min(0, lackingUnits) - (await freeTierLeft(state, terms)));
   const freeUnits = free.freeUnits + (tierUnits ?? 0);
-  return { ...terms, kept: { ...free, freeUnits, tierUnits, includedUnits: Math.max(0, lackingUnits) } };
+  const kept = { ...free, freeUnits, tierUnits, includedUnits: Math.max(0, lackingUnits) };
+  return { ...terms, kept, heldFreeUnits: free.freeUnits + free.includedUnits };
 }
 
 /**

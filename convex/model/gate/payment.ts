@@ -188,8 +188,8 @@ export async function applyCharge(
   state.addToBudget(charge.budget, { ...parts, ...kept }, 0, day);
   const cycleUnits = spentUnits - (day?.dailyUnits ?? 0);
   countSpentIncludedUnits(charge.budget, charge.terms, cycleUnits);
-  await countRegainableUnits(charge.budget, charge.terms, cycleUnits);
   await countUnpricedUnits(state, charge.budget, charge.terms, parts.units);
+  await countRegainableUnits(state, charge.budget, charge.terms, cycleUnits);
   const overdraftUnits = Math.min(charge.overdraftUnits ?? 0, parts.units);
   if (overdraftUnits > 0) charge.budget.overdraftUnits = (charge.budget.overdraftUnits ?? 0) + overdraftUnits;
   await recomputeLaterRollover(state, charge.budget);

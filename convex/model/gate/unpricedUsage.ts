@@ -1,10 +1,11 @@
 import { isZeroPrice, type Price } from "../../../lib/rules/billing/prices";
 import { indexOfLine, type LineKey, lineKeyOf } from "../../../lib/rules/ledger/lines";
 import { hasLocalPlans } from "../pricing/history";
+import { lastKnownUnits } from "../pricing/limits";
 import { priceOfLine } from "../pricing/prices";
 import type { AccountReader } from "../pricing/reader";
 import type { Terms } from "../pricing/terms";
-import type { BudgetRow } from "./state";
+import type { BudgetRow, GateState } from "./state";
 
 /**
  * A budget tracks the billable units that had no price when they were used. Those units do not count toward the
@@ -41,18 +42,23 @@ export function addUnpricedUnits(budget: BudgetRow, line: LineKey, units: number
 }
 
 /**
- * Counts the cycle's included units that usage without a price has spent. A running job can use them again after a plan
- * change, because that usage would also have been free after the job. Priced usage and priced holds end the count,
- * because they get the included units as they are.
+ * Counts the cycle's included units that a charge without a price has just spent, as far as it also fits in the limit
+ * beside the running jobs. It would then have been free after them too, so a job can use those units again after a plan
+ * change. A priced charge that spends included units ends the count, as does a priced hold.
  */
 export async function countRegainableUnits(
+  state: GateState,
   budget: BudgetRow,
   terms: Terms,
   spentUnits: number,
 ): Promise<void> {
-  const spansChange = terms.kept !== undefined || terms.heldFreeUnits !== undefined;
-  if (spentUnits === 0 || budget.heldUnits === 0 || spansChange) return;
-  budget.regainableUnits = (await terms.isPriced()) ? undefined : (budget.regainableUnits ?? 0) + spentUnits;
+  if (spentUnits === 0 || budget.heldUnits === 0 || terms.heldFreeUnits !== undefined) return;
+  if (await terms.isPriced()) return void (budget.regainableUnits = undefined);
+  // Spent rollover units take nothing from a job whose plan has no rollover.
+  if (terms.hasRollover && budget.rolledUnits) return;
+  const limitUnits = lastKnownUnits(await state.limitUnder(terms)) ?? Infinity;
+  const fittingUnits = spentUnits - Math.max(0, budget.usedUnits + budget.heldUnits - limitUnits);
+  if (fittingUnits > 0) budget.regainableUnits = (budget.regainableUnits ?? 0) + fittingUnits;
 }
 
 /** The billable units of a budget that do not count toward the `maxOverage` of `terms`. */

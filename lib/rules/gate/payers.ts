@@ -23,7 +23,7 @@ export interface PaymentSources extends Omit<Quota, "grants" | "windows"> {
    * cap.
    */
   readonly planWindowUnits: number;
-  /** Units that a job held for free on a plan that the customer has left. No grant pays for them, even beyond its limit. */
+  /** Units that a job held for free before a plan change. No grant pays for them, even beyond the limit. */
   readonly heldFreeUnits?: number;
 }
 

@@ -45,6 +45,7 @@ const PLANS = {
   capped: { ...priced("0.01"), maxOverage: tokens(500) },
   tiered: priced(TIERS),
   alsoTiered: priced(TIERS),
+  alsoGift: { limits: tokens(null), included: tokens(1000), maxOverage: tokens(0) },
   prorated: { ...priced("0.03"), ...fee("50"), included: tokens(3000), prorateIncluded: true },
 };
 
@@ -193,8 +194,8 @@ const CASES: Case[] = [
   [
     "two jobs share them",
     "intro",
-    [hold(500), ...across(500, toGift, spendTokens(500)), settleFirst(500)],
-    20,
+    [hold(300), ...across(300, toGift, spendTokens(400)), settleFirst(300)],
+    4,
   ],
   [
     "included units that a free plan spent before the job stay spent",
@@ -219,6 +220,38 @@ const CASES: Case[] = [
     "starter",
     across(500, toOver, spendTokens(500), toDear, spendTokens(500)),
     50,
+  ],
+  [
+    "a job does not regain units that a grant would have replaced",
+    "gift",
+    [
+      grant(1000),
+      ...across(1000, switchToPlan("alsoGift"), spendTokens(1000)),
+      expectUsage({ prepaidUnits: 0 }),
+    ],
+    0,
+  ],
+  [
+    "nor units that rolled over on the free plan",
+    "gift",
+    [
+      patchPlan("gift", { rollover: tokens(1) }),
+      day(31),
+      toDear,
+      ...across(1000, toGift, spendTokens(1000), toDear),
+    ],
+    60,
+    "2026-12",
+  ],
+  [
+    "kept units pay before a grant on a plan without room",
+    "intro",
+    [
+      patchPlan("small", { limits: tokens(300) }),
+      ...across(400, toGift, spendTokens(300), grant(400), switchToPlan("small")),
+      expectUsage({ prepaidUnits: 400 }),
+    ],
+    0,
   ],
   [
     "refunded free usage gives a priced job nothing",
@@ -312,6 +345,20 @@ const CASES: Case[] = [
     "tiered",
     [...across(1500, toDear, grant(900)), expectUsage({ prepaidUnits: 400 })],
     0,
+  ],
+  [
+    "the grant pays for a second job after the cycle's end",
+    "tiered",
+    [endOn("dear"), day(30, -10), hold(1000), ...across(1000, day(30, 10), grant(1000)), settleFirst(1000)],
+    0,
+    "2026-12",
+  ],
+  [
+    "the next cycle's usage does not take the tiers of a job that stays",
+    "tiered",
+    [day(30, -10), ...across(1000, day(30, 10), spendTokens(1000), toDear)],
+    0,
+    "2026-12",
   ],
   ["so they do beside a grant", "tiered", [grant(500), ...across(1500, toDear)], 0],
   ["spent free tiers do not", "tiered", [spendTokens(1000), ...across(100, toDear)], 6],
@@ -708,6 +755,24 @@ test("free tiers that a job uses before a grant are not sent to Stripe", async (
   await shop.report();
   await shop.days(32);
   expect(shop.stripe.invoices.map(({ total }) => total)).toEqual([2000, 2000]);
+});
+
+test.each([
+  [{ includedPerDay: tokens(2000) }, {}, "1920.00"],
+  [{}, { prorateIncluded: true }, "2000.00"],
+])("a trial has no room for a large job from a plan with %o", async (first, next, total) => {
+  const shop = await openStripeShop();
+  await shop.ok(shop.operator("PUT /plans/first", { name: "First", ...priced("0.04"), ...first }));
+  await shop.ok(shop.operator("PATCH /plans/pro", { name: "Pro", ...next }));
+  const { own, put, subscribe, statement } = await shop.signUp();
+  await put({ plan: "first" });
+  await shop.days(1);
+  const { job } = await own("POST /jobs", { key: "large", units: 50_000 });
+  await shop.tick(1000);
+  await subscribe("pro", { trialDays: 14 });
+  await shop.deliver();
+  await own(`POST /jobs/${job.id}/settle`, { outcome: "completed", usedUnits: 50_000 });
+  expect(await statement()).toMatchObject({ total });
 });
 
 test("a review corrects Stripe's invoice for a job that the new plan had no room for", async () => {

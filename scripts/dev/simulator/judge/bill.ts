@@ -37,7 +37,7 @@ interface Usage extends Capacity {
   readonly budgetCycle: string;
   /** A job's units that count as included, because they were free when it held them. */
   readonly kept?: KeptUnits;
-  /** A job's units that no grant pays for, because they were free on the plan that it stays on. */
+  /** A job's units that no grant pays for, because they were free when it held them. */
   readonly heldFreeUnits?: number;
   /** The highest limit under which a job held its units. */
   readonly heldLimitUnits: number;
@@ -70,7 +70,7 @@ export class Bill {
   private readonly revoked = new Set<string>();
   /** The holds of running jobs. */
   holds: HoldWithTerms[] = [];
-  /** The included units that usage without a price has spent since the last priced hold or usage, by feature and cycle. */
+  /** The included units that usage without a price has spent beside running jobs, by feature and cycle. */
   readonly regainable = new Map<string, number>();
   private readonly refundable = new Map<string, { charge: Charge; draws: Draw[]; budgetCycle: string }>();
   readonly capacity: CapacityCalculator = new CapacityCalculator(this);
@@ -267,6 +267,18 @@ export class Bill {
     this.spent.add(`overCap ${feature} ${budgetCycle}`, reportedUnits - paidUnits);
   }
 
+  /** Call it after `usage` has spent `units` of its cycle's included units. */
+  private countRegainable({ line, budgetCycle, limitUnits, rolledUnits }: Usage, units: number): void {
+    const budget = `${line.feature} ${budgetCycle}`;
+    const holds = this.holds.filter((hold) => `${hold.feature} ${hold.budgetCycle}` === budget);
+    const heldUnits = sumHeldUnits(holds, null);
+    if (heldUnits === 0) return;
+    if (this.charges.costsMoney(line)) return void this.regainable.delete(budget);
+    const excessUnits = Math.max(0, this.spent.of(`used ${budget}`) + heldUnits - limitUnits);
+    if (rolledUnits === 0 && units > excessUnits)
+      this.regainable.set(budget, (this.regainable.get(budget) ?? 0) + units - excessUnits);
+  }
+
   /** Pays for usage from included units first, then grants, then the budget. Returns the number of units paid. */
   private pay(usage: Usage): number {
     const { line, terms, included, kept, limitUnits, units, planWindows, budgetCycle, recorded } = usage;
@@ -294,7 +306,7 @@ export class Bill {
     const isLimitFree = !hasIncluded && !costsMoney && (limitUnits < Infinity || planWindows.size > 0);
     const firstUnits = Math.max(
       Math.min(units, roomUnder(limitUnits), isLimitFree ? Infinity : includedLeft),
-      Math.min(usage.heldFreeUnits ?? 0, roomUnder(Infinity)),
+      Math.min(units, usage.heldFreeUnits ?? 0, roomUnder(Infinity)),
     );
 
     let prepaidUnits = 0;
@@ -338,9 +350,7 @@ export class Bill {
     const cycleUnits = includedUnits - keptFreeUnits - dailyUnits;
     if (recorded !== null && usage.rolledUnits > 0)
       this.capacity.giveWithRollover(feature, budgetCycle, cycleUnits);
-    const running = this.holds.filter((hold) => hold.feature === feature && hold.budgetCycle === budgetCycle);
-    if (cycleUnits > 0 && sumHeldUnits(running, null) > 0 && (kept ?? usage.heldFreeUnits) === undefined)
-      this.regainable.set(budget, costsMoney ? 0 : (this.regainable.get(budget) ?? 0) + cycleUnits);
+    if (cycleUnits > 0 && usage.heldFreeUnits === undefined) this.countRegainable(usage, cycleUnits);
     draw(`prepaid ${budget}`, prepaidUnits);
     for (const [name, counted] of usage.countOthers(units - shortUnits)) draw(name, counted);
 

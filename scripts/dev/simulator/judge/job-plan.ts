@@ -33,7 +33,7 @@ interface JobOnPlan {
   readonly room: Capacity;
   readonly includedLeft: number;
   readonly kept?: KeptUnits;
-  /** The free units of a job that stays on its first plan. */
+  /** The units that were free when the job held them, and that no grant pays for. */
   readonly heldFreeUnits?: number;
 }
 
@@ -196,7 +196,11 @@ function lastSellerOf(
 /** Returns how a plan would bill a job that keeps its `free` units. Plans share included units. */
 function keepingOn(bill: BillState, job: EndingJob, billed: Terms, free: KeptUnits): JobOnPlan {
   const includedUnits = Math.max(0, free.includedUnits - onPlan(bill, job, billed).includedLeft);
-  return { ...onPlan(bill, job, billed, free.freeUnits + includedUnits), kept: { ...free, includedUnits } };
+  return {
+    ...onPlan(bill, job, billed, free.freeUnits + includedUnits),
+    kept: { ...free, includedUnits },
+    heldFreeUnits: free.freeUnits + free.includedUnits,
+  };
 }
 
 /** Returns what a plan that charges nothing still allows beyond its included units. */

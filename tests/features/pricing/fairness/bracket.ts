@@ -97,7 +97,7 @@ async function mayCostLess(
   // but it must pay for as many units as at its start.
   const keepsFreeUnits = [paidUnitsOf, chargedUnitsOf].some((unitsOf) => {
     const units = unitsOf(atStart) - unitsOf(idle);
-    return units > 0 && units < setting.history.units && unitsOf(job) >= unitsOf(atStart);
+    return units < setting.history.units && unitsOf(job) >= unitsOf(atStart);
   });
   if (keepsFreeUnits) return true;
   if (job.hasOutlasted) {

@@ -64,6 +64,7 @@ test.for<[plan: string, units: number, during: Step[], more?: Partial<History>]>
   ["team", 400, [change("free"), usage(400), change("metered")]],
   ["starter", 400, [change("free"), usage(400), change("metered"), usage(600)]],
   ["metered", 3000, [change("free", "cycle_end")], { renewsAfter: 1 }],
+  ["tiered", 900, [change("metered", "restart"), pack(400)], { after: [usage(900)] }],
   ["gift", 900, [change("intro"), usage(400)]],
 ])("on %s, a job of %i across %j costs what a twin's does", ([plan, units, during, more]) => {
   expect.hasAssertions();
