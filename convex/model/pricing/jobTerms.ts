@@ -74,7 +74,7 @@ export async function jobTermsOn(reader: AccountReader, job: Job, earlier?: Peri
   const isOfCycle = earlier !== undefined && (await termsTimeline(reader, budgetCycle)).includes(earlier);
   const last = periodAt(await termsTimeline(reader, budgetCycle));
   const planUnits = isOfCycle
-    ? await allowanceOfCycle(reader, budgetCycle, feature, earlier, nowMs)
+    ? await allowanceOfCycle(reader, budgetCycle, feature, earlier, started ? undefined : nowMs)
     : started && isProrated(purchase.terms)
       ? null
       : monthlyAllowance(purchase, feature, getOwnProperty(account.included, feature));

@@ -81,7 +81,7 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
   const whenHeld = allowanceOf(
     bill,
     job,
-    onPlan(bill, job, start, 0, admitted.includedUnits, perDayOf(admitted.terms)),
+    onPlan(bill, job, start, 0, admitted.includedUnits, perDayOf(admitted.terms), start === original),
   );
   const whenLeft = allowanceOf(bill, job, onPlan(bill, job, left[0] ?? now));
   const earlyUnits = budgetUnitsAmong(early, units);
@@ -238,6 +238,7 @@ function onPlan(
   keptUnits = 0,
   leastIncludedUnits = 0,
   leastPerDay = 0,
+  isAtAdmission = false,
 ): JobOnPlan {
   const { feature, budgetCycle } = holds[0]!;
   const line = { ...timeline.lineOf(timeline.current, feature, atMs), terms: billed };
@@ -246,11 +247,12 @@ function onPlan(
   const hasEnded = budgetCycle !== line.cycle;
   const isLaterPlan =
     hasEnded &&
+    !isAtAdmission &&
     (billed === timeline.now(atMs) ||
       timeline.purchasesOf(timeline.cycles.at(started.endMs)).some((each) => each.terms === billed) ||
       billed.fromMs >= started.endMs);
   const ofPlan = !isLaterPlan
-    ? timeline.included(feature, started, billed, terms.own)
+    ? timeline.included(feature, started, billed, hasEnded ? timeline.lastOf(started).own : terms.own)
     : proratesIncludedUnits(billed.plan)
       ? undefined
       : monthlyUnits(billed, feature, terms.own);
