@@ -9,7 +9,7 @@ import {
   capWindowHoursOf,
   windowAt,
 } from "../../../lib/rules/gate/caps";
-import { grantEndMs, OPEN_GRANTS_MAX } from "../../../lib/rules/gate/grants";
+import { grantEndMs, isOverheld, OPEN_GRANTS_MAX } from "../../../lib/rules/gate/grants";
 import { evaluateLimit, type LimitEvaluation, type LimitRow } from "../../../lib/rules/gate/limit-cache";
 import type { CapWindow, GrantBalance, QuotaSources } from "../../../lib/rules/gate/quota";
 import type { RateWindow } from "../../../lib/rules/gate/rate";
@@ -205,7 +205,11 @@ export class GateState<Ctx extends Pick<QueryCtx, "db"> = Pick<QueryCtx, "db">> 
   }
 
   async grantBalances(feature: string): Promise<GrantBalance[]> {
-    return (await this.grants(feature)).map((grant) => {
+    // A backdated event of this transaction can have spent held units of an expired grant, which the index does not show yet.
+    const overheld = [...this.changedBalances]
+      .filter(isGrant)
+      .filter((row) => row.feature === feature && isOverheld(row));
+    return [...new Set([...(await this.grants(feature)), ...overheld])].map((grant) => {
       const { _id: id, units, usedUnits, heldUnits } = grant;
       return { id, units, usedUnits, heldUnits, isOpen: grantEndMs(grant) > this.nowMs };
     });

@@ -27,13 +27,16 @@ export function grantStatus(grant: Grant, nowMs: number): (typeof GRANT_STATUSES
   return grant.usedUnits >= grant.units ? "used_up" : "active";
 }
 
+export function isOverheld(grant: Grant): boolean {
+  return grant.heldUnits > Math.max(0, grant.units - grant.usedUnits);
+}
+
 /**
  * Returns the indexed fields that let an admission find its grants with one index range. An admission needs the grants
  * that can still be spent, and any grant whose holds exceed its remaining units, even if that grant has ended.
  */
 export function grantIndexFields(grant: Grant): { isUsedUp: boolean; endsAtMs: number } {
-  const isOverheld = grant.heldUnits > Math.max(0, grant.units - grant.usedUnits);
-  return isOverheld
+  return isOverheld(grant)
     ? { isUsedUp: false, endsAtMs: NEVER_MS }
     : { isUsedUp: grant.usedUnits >= grant.units, endsAtMs: grantEndMs(grant) };
 }

@@ -902,6 +902,23 @@ test.each(CASES)("%s", async (_title, customer, steps, expected) => {
   expect(await shop.result()).toMatchObject(expected);
 });
 
+test("an enforced event leaves room for a job whose expired grant an earlier event of its batch has spent", async () => {
+  const shop = await openShop({ plan: "metered", limits: { tokens: 0 } });
+  await shop.grant("expiring", 1000, MINUTE_MS);
+  await shop.grant("lasting", 1000);
+  await shop.acme("POST /jobs", { key: "held", units: 1000, keepForMs: HOUR_MS });
+  const atMs = shop.now();
+  await shop.pass(2 * MINUTE_MS);
+  const events = [
+    { key: "late", units: 600, atMs },
+    { key: "over", units: 401, enforce: true },
+    { key: "fits", units: 400, enforce: true },
+  ];
+  expect(await shop.acme("POST /usage/events", { events })).toMatchObject({
+    results: [{ status: "recorded" }, { status: "refused" }, { status: "recorded" }],
+  });
+});
+
 test("deleting a customer erases the member names in its earlier caps", async () => {
   const shop = await openShop({ caps: [cap("day", 1, { by: "m", overrides: { ann: 2 } })] });
   const names = async () => JSON.stringify(await shop.backend().readAll("earlierTerms")).includes('"ann"');
