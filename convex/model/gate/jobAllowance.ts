@@ -8,7 +8,7 @@ import { countedLinesOf } from "../ledger/lines";
 import { metersOfCycle } from "../ledger/meterState";
 import { jobTermsOn } from "../pricing/jobTerms";
 import { lastKnownUnits } from "../pricing/limits";
-import { freeTierUnitsOf, isPriced, type Terms } from "../pricing/terms";
+import { freeTierUnitsOf, isPriced, type KeptUnits, type Terms } from "../pricing/terms";
 import type { GateState } from "./state";
 import { priceInBudgetCycle } from "./unpricedUsage";
 
@@ -49,15 +49,30 @@ export async function allowanceIn(
   return { terms, wasFree, includedUnits, freeUnits: includedUnits + furtherUnits };
 }
 
-/** Returns how many more included units a job has, because only usage without a price has spent them. */
+/**
+ * Returns up to `wantedUnits` more of the `first` allowance, which only usage without a price has spent. The job gets them
+ * as that usage would have after it: from the unspent included units of its plan, and otherwise for free.
+ */
 export async function regainedUnitsOf(
   state: GateState,
-  { terms, includedUnits }: Allowance,
-): Promise<number> {
-  const { regainableUnits } = await state.budget(terms.feature, terms.budgetCycle.name);
-  if (!regainableUnits) return 0;
-  const raised = { ...terms, includedUnits: (terms.includedUnits ?? 0) + regainableUnits };
-  return (await includedLeft(state, raised)) - includedUnits;
+  job: Job,
+  plans: readonly Period[],
+  first: Allowance,
+  wantedUnits: number,
+): Promise<KeptUnits> {
+  const { regainableUnits } = await state.budget(job.feature, job.cycle);
+  if (!regainableUnits) return { freeUnits: 0, includedUnits: 0 };
+  const unitsBeyondFirst = async (terms: Terms): Promise<number> =>
+    Math.min(wantedUnits, (await includedLeft(state, terms)) - first.includedUnits);
+  const raisedUnits = (first.terms.includedUnits ?? 0) + regainableUnits;
+  const units = await unitsBeyondFirst({ ...first.terms, includedUnits: raisedUnits });
+  let includedUnits = 0;
+  for (const period of plans.slice(1)) {
+    const terms = await jobTermsOn(state, job, period);
+    if (await terms.isPriced()) continue;
+    includedUnits = Math.max(includedUnits, Math.min(units, await unitsBeyondFirst(terms)));
+  }
+  return { freeUnits: units - includedUnits, includedUnits };
 }
 
 /** Whether an edit has given a new price to the usage of a timeline period in the job's cycle. */

@@ -51,19 +51,21 @@ export async function termsOfJob(
   const first = isCut ? admitted : latest;
   const freeUnits = Math.min(held.firstUnits, first.freeUnits);
   const coveredUnits = first.wasFree ? freeUnits : first.freeUnits;
-  const regainedUnits = Math.min(held.firstUnits - freeUnits, await regainedUnitsOf(state, first));
-  const isCovered = regainedUnits === 0 && coveredUnits > 0 && coveredUnits >= work.unpaidUnits;
+  const regained = await regainedUnitsOf(state, job, plans, first, held.firstUnits - freeUnits);
+  const isCovered =
+    regained.freeUnits + regained.includedUnits === 0 && coveredUnits >= Math.max(1, work.unpaidUnits);
   // A job cannot stay on the current plan or on an outdated version, because later edits and usage would reach its line.
   const canStay = first.terms.planKey === null || (!isCut && first.terms.planKey !== plans.at(-1)?.planKey);
   if (canStay && !held.isExtended && isCovered)
     return await coveringTermsOf(state, first, freeUnits, work.unpaidUnits);
 
   const furtherUnits = Math.max(0, freeUnits - first.includedUnits);
-  const includedUnits = freeUnits - furtherUnits + regainedUnits;
+  const includedUnits = freeUnits - furtherUnits + regained.includedUnits;
   const later = await freeExtensionsOf(state, job, plans, held, includedUnits);
   const spentUnits = includedUnits + later.includedUnits;
   return await billingTermsOf(state, job, work, {
-    freeUnits: (first.wasFree ? furtherUnits : 0) + later.freeUnits,
+    freeUnits: (first.wasFree ? furtherUnits : 0) + regained.freeUnits + later.freeUnits,
+    regainedUnits: regained.freeUnits,
     includedUnits: spentUnits + (await includedInPricedExtensions(state, first.terms, held, spentUnits)),
     dailyUnits: first.terms.dailyUnits,
     tierUnits: first.wasFree ? 0 : furtherUnits,

@@ -42,9 +42,9 @@ export function addUnpricedUnits(budget: BudgetRow, line: LineKey, units: number
 }
 
 /**
- * Counts the cycle's included units that a charge without a price has just spent, as far as it also fits in the limit
- * beside the running jobs. It would then have been free after them too, so a job can use those units again after a plan
- * change. A priced charge that spends included units ends the count, as does a priced hold.
+ * Counts the cycle's included units that a charge without a price has just spent, as far as it would also have been
+ * free after the running jobs, without a grant. A job can use those units again after a plan change. A priced hold ends the
+ * count, and so does a priced charge that spends included units, unless it is such a job.
  */
 export async function countRegainableUnits(
   state: GateState,
@@ -52,12 +52,20 @@ export async function countRegainableUnits(
   terms: Terms,
   spentUnits: number,
 ): Promise<void> {
+  budget.regainableUnits &&= budget.regainableUnits - (terms.kept?.regainedUnits ?? 0);
   if (spentUnits === 0 || budget.heldUnits === 0 || terms.heldFreeUnits !== undefined) return;
   if (await terms.isPriced()) return void (budget.regainableUnits = undefined);
   // Spent rollover units take nothing from a job whose plan has no rollover.
   if (terms.hasRollover && budget.rolledUnits) return;
-  const limitUnits = lastKnownUnits(await state.limitUnder(terms)) ?? Infinity;
-  const fittingUnits = spentUnits - Math.max(0, budget.usedUnits + budget.heldUnits - limitUnits);
+  const limitUnits = lastKnownUnits(await state.limitUnder(terms));
+  const hasGrants = (await state.grantBalances(terms.feature)).some(
+    (grant) => grant.isOpen && grant.usedUnits < grant.units,
+  );
+  const paysWithGrants = hasGrants && (terms.listsIncluded || limitUnits === null);
+  const roomUnits = paysWithGrants
+    ? ((await state.includedUnder(terms)) ?? 0) - (budget.includedUnits ?? 0)
+    : (limitUnits ?? Infinity) - budget.usedUnits;
+  const fittingUnits = spentUnits - Math.max(0, budget.heldUnits - roomUnits);
   if (fittingUnits > 0) budget.regainableUnits = (budget.regainableUnits ?? 0) + fittingUnits;
 }
 

@@ -182,8 +182,32 @@ const CASES: Case[] = [
   // The first plan has a price.
   ["included units stay with the job", "intro", across(500, toDear), 0],
   ["usage on a free plan does not take them", "starter", across(500, toOver, spendTokens(900)), 20],
-  ["nor does it take them from a run", "starter", [hold(500), toOver, spendTokens(900), ...child(500)], 20],
-  ["nor does usage that a free plan includes", "intro", across(400, toGift, spendTokens(600)), 0],
+  [
+    "regained units count toward the free plan's maxOverage",
+    "starter",
+    [...across(1000, toOver, spendTokens(1000)), expectFree(0)],
+    20,
+  ],
+  ["or toward its included units", "intro", [...across(400, toGift, spendTokens(500)), expectFree(100)], 0],
+  [
+    "they leave a later plan's included units alone",
+    "starter",
+    [...across(500, toOver, spendTokens(1000)), switchToPlan("big"), spendTokens(19_000)],
+    200,
+  ],
+  [
+    "two jobs regain them once",
+    "starter",
+    [hold(600), ...across(600, switchToPlan("open"), spendTokens(1000)), settleFirst(600)],
+    30,
+  ],
+  ["a run regains included units too", "starter", [hold(500), toOver, spendTokens(900), ...child(500)], 20],
+  [
+    "usage that a free plan includes does not take them either",
+    "intro",
+    across(400, toGift, spendTokens(600)),
+    0,
+  ],
   ["a priced plan after that bills only the rest", "intro", across(600, toGift, spendTokens(400), toDear), 6],
   [
     "a grant does not pay for those units either",
@@ -229,6 +253,12 @@ const CASES: Case[] = [
       ...across(1000, switchToPlan("alsoGift"), spendTokens(1000)),
       expectUsage({ prepaidUnits: 0 }),
     ],
+    0,
+  ],
+  [
+    "also on a free plan without a limit",
+    "intro",
+    [grant(500), ...across(500, switchToPlan("open"), spendTokens(100)), expectUsage({ prepaidUnits: 400 })],
     0,
   ],
   [

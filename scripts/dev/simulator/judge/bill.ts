@@ -268,13 +268,18 @@ export class Bill {
   }
 
   /** Call it after `usage` has spent `units` of its cycle's included units. */
-  private countRegainable({ line, budgetCycle, limitUnits, rolledUnits }: Usage, units: number): void {
+  private countRegainable(usage: Usage, units: number, includedLeft: number, isLimitFree: boolean): void {
+    const { line, budgetCycle, limitUnits, rolledUnits, nowMs } = usage;
     const budget = `${line.feature} ${budgetCycle}`;
     const holds = this.holds.filter((hold) => `${hold.feature} ${hold.budgetCycle}` === budget);
     const heldUnits = sumHeldUnits(holds, null);
     if (heldUnits === 0) return;
     if (this.charges.costsMoney(line)) return void this.regainable.delete(budget);
-    const excessUnits = Math.max(0, this.spent.of(`used ${budget}`) + heldUnits - limitUnits);
+    const hasGrants = this.grantsOf(line.feature).some(
+      (grant) => isOpen(grant, nowMs, this.revoked) && this.spent.of(`grant ${grant.key}`) < grant.units,
+    );
+    const roomUnits = hasGrants && !isLimitFree ? includedLeft : limitUnits - this.spent.of(`used ${budget}`);
+    const excessUnits = Math.max(0, heldUnits - roomUnits);
     if (rolledUnits === 0 && units > excessUnits)
       this.regainable.set(budget, (this.regainable.get(budget) ?? 0) + units - excessUnits);
   }
@@ -350,7 +355,14 @@ export class Bill {
     const cycleUnits = includedUnits - keptFreeUnits - dailyUnits;
     if (recorded !== null && usage.rolledUnits > 0)
       this.capacity.giveWithRollover(feature, budgetCycle, cycleUnits);
-    if (cycleUnits > 0 && usage.heldFreeUnits === undefined) this.countRegainable(usage, cycleUnits);
+    if (kept?.regainedUnits) this.regainable.set(budget, this.regainable.get(budget)! - kept.regainedUnits);
+    if (cycleUnits > 0 && usage.heldFreeUnits === undefined)
+      this.countRegainable(
+        usage,
+        cycleUnits,
+        includedLeft - includedUnits,
+        !hasIncluded && limitUnits < Infinity,
+      );
     draw(`prepaid ${budget}`, prepaidUnits);
     for (const [name, counted] of usage.countOthers(units - shortUnits)) draw(name, counted);
 

@@ -41,6 +41,8 @@ interface JobOnPlan {
 export interface KeptUnits {
   readonly freeUnits: number;
   readonly includedUnits: number;
+  /** The part of `freeUnits` that usage without a price had spent. */
+  readonly regainedUnits: number;
   /** The daily units of the plan that admitted the job. */
   readonly daily: Pick<Capacity, "day" | "dailyLeft">;
 }
@@ -123,7 +125,12 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
   const freeTerms = [...left, now].findLast(({ plan }) => plan !== null && plan.key === freeKey);
   const extended = freeTerms && onPlan(bill, job, freeTerms);
   const heldUnits = Math.min(laterUnits, sumHeldUnits(freeLater, null));
-  const firstIncluded = Math.min(freeUnits, first.includedLeft) + regainedUnits;
+  const spareUnits = [...left, now]
+    .slice(1)
+    .map((terms) => onPlan(bill, job, terms))
+    .map(({ line, includedLeft }) => (charges.costsMoney(line) ? 0 : includedLeft - first.includedLeft));
+  const regainedIncluded = Math.min(regainedUnits, Math.max(0, ...spareUnits));
+  const firstIncluded = Math.min(freeUnits, first.includedLeft) + regainedIncluded;
   const laterIncluded = Math.min(heldUnits, Math.max(0, (extended?.includedLeft ?? 0) - firstIncluded));
   const laterFree = Math.min(
     heldUnits - laterIncluded,
@@ -147,6 +154,7 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
   return lastSellerOf(bill, job, left, laterUnits > 0 ? later : [], {
     freeUnits: freeUnits + regainedUnits - firstIncluded + laterFree,
     includedUnits: Math.max(spentUnits, ...coveredUnits),
+    regainedUnits: regainedUnits - regainedIncluded,
     daily: first.room,
   });
 }
