@@ -1,15 +1,6 @@
 import * as fc from "fast-check";
 import { expect } from "vitest";
-import {
-  backgroundOf,
-  endOf,
-  type History,
-  instantOf,
-  spanningJobOf,
-  type Timed,
-  type UsageForm,
-  use,
-} from "./histories.ts";
+import { backgroundOf, endOf, type History, instantOf, spanningJobOf, type Timed, use } from "./histories.ts";
 import type { MarketName } from "./markets.ts";
 import { billedUnitsOf, didSameWork, type Outcome, playTwins } from "./twins.ts";
 
@@ -100,16 +91,29 @@ async function mayCostLess(
     return units < setting.history.units && unitsOf(job) >= unitsOf(atStart);
   });
   if (keepsFreeUnits) return true;
-  if (job.hasOutlasted) {
-    // The job can get the new plan's included units and leave them whole, as after a last-second upgrade.
-    const changes = keeping(setting, ({ kind }) => kind === "change");
-    const atEnd = (form: UsageForm): Timed[] => [use(endOf(setting.history), setting.history.units, form)];
-    const [alone, enforced] = await play(changes, atEnd("event"), atEnd("enforced"));
-    // A plan that neither charges for the work nor allows it has included nothing.
-    const isSold = chargedUnitsOf(alone) > 0 || enforced.isAdmitted;
-    if (isSold && chargedUnitsOf(job) >= chargedUnitsOf(idle) + chargedUnitsOf(alone)) return true;
-  } else if (job.cents >= (await centsAfterPacks(setting, job))) return true;
+  const leastCost = job.hasOutlasted
+    ? chargedUnitsOf(idle) + (await unitsOnNewPlan(setting))
+    : await centsAfterPacks(setting, job);
+  if (costBeside(job, job) >= leastCost) return true;
   return await isOvertaken(setting, job, atStart);
+}
+
+/**
+ * A job that outlasts its cycle can get a new plan's included units and leave them whole, as after a last-second upgrade.
+ * Returns the fewest units that the work alone takes from a pack in the next cycle.
+ */
+async function unitsOnNewPlan(setting: Setting): Promise<number> {
+  const { history, background } = setting;
+  const restart = background.find(
+    (step) => step.atMs > instantOf(history, 0) && "when" in step && step.when === "restart",
+  );
+  const pack: Timed = { kind: "pack", units: history.units, atMs: instantOf(history, 0) };
+  const lists = workAtOnce(setting).filter(([work]) => work!.atMs > Math.min(0, restart?.atMs ?? 0));
+  const twins = await play(
+    keeping(setting, ({ kind }) => kind === "change"),
+    ...lists.map((work) => [pack, ...work]),
+  );
+  return history.units + Math.min(...twins.filter(({ isAdmitted }) => isAdmitted).map(chargedUnitsOf));
 }
 
 /** A pack that is bought during a job can pay for it. This twin buys its packs first, and works at the job's start. */

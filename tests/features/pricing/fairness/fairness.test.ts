@@ -65,6 +65,8 @@ test.for<[plan: string, units: number, during: Step[], more?: Partial<History>]>
   ["starter", 400, [change("free"), usage(400), change("metered"), usage(600)]],
   ["metered", 3000, [change("free", "cycle_end")], { renewsAfter: 1 }],
   ["tiered", 900, [change("metered", "restart"), pack(400)], { after: [usage(900)] }],
+  ["daily", 1500, [change("capped", "cycle_end"), change("free")], { renewsAfter: 1, after: [usage(1500)] }],
+  ["metered", 3000, [change("gift")], { renewsAfter: 0, before: [pack(3000)], after: [usage(100)] }],
   ["gift", 900, [change("intro"), usage(400)]],
 ])("on %s, a job of %i across %j costs what a twin's does", ([plan, units, during, more]) => {
   expect.hasAssertions();
