@@ -75,6 +75,25 @@ export async function regainedUnitsOf(
   return { freeUnits: units - includedUnits, includedUnits };
 }
 
+/**
+ * Raises the `first` allowance toward the `heldUnits` if unenforced usage has used up its free limit. Without the plan
+ * change, the units that no grant has paid or can pay (`prepaidUnits`) would be an overdraft, which is not billed.
+ */
+export async function withOverdraft(
+  state: GateState,
+  job: Job,
+  first: Allowance,
+  heldUnits: number,
+  prepaidUnits: number,
+): Promise<Allowance> {
+  // With included units, priced usage on a later plan could have caused the gap instead.
+  if (!first.wasFree || (await state.includedUnder(first.terms))) return first;
+  const { prepaidUnits: paidUnits = 0 } = await state.budget(job.feature, job.cycle);
+  const wholeUnits = await unpricedAllowance(state, job, first.terms);
+  const freeUnits = Math.min(wholeUnits, heldUnits - prepaidUnits - paidUnits);
+  return { ...first, freeUnits: Math.max(first.freeUnits, freeUnits) };
+}
+
 /** Whether an edit has given a new price to the usage of a timeline period in the job's cycle. */
 export async function isRepriced(state: GateState, job: Job, period: Period): Promise<boolean> {
   const terms = await jobTermsOn(state, job, period);
@@ -90,10 +109,14 @@ export async function includedLeft(state: GateState, terms: Terms): Promise<numb
 /** Returns what a plan without a price still allows beyond its included units, counting only the usage on that plan. */
 export async function unpricedLeft(state: GateState, job: Job, terms: Terms): Promise<number> {
   const { unpricedLines = [] } = await state.budget(job.feature, job.cycle);
+  const usedUnits = sumUnits(unpricedLines.filter(({ planKey }) => planKey === terms.planKey));
+  return Math.max(0, (await unpricedAllowance(state, job, terms)) - usedUnits);
+}
+
+async function unpricedAllowance(state: GateState, job: Job, terms: Terms): Promise<number> {
   const limitUnits = job.admittedLimitUnits ?? lastKnownUnits(await terms.limit()) ?? Infinity;
   const beyondUnits = limitUnits - ((await state.includedUnder(terms)) ?? 0);
-  const usedUnits = sumUnits(unpricedLines.filter(({ planKey }) => planKey === terms.planKey));
-  return Math.max(0, Math.min(beyondUnits, terms.planMaxOverageUnits ?? Infinity) - usedUnits);
+  return Math.min(beyondUnits, terms.planMaxOverageUnits ?? Infinity);
 }
 
 export async function freeTierLeft(state: GateState, terms: Terms): Promise<number> {

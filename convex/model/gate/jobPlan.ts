@@ -16,6 +16,7 @@ import {
   isRepriced,
   regainedUnitsOf,
   unpricedLeft,
+  withOverdraft,
 } from "./jobAllowance";
 import { type HeldUsage, heldUsageOf } from "./jobHolds";
 import { termsAtProvider } from "./providerJobPlan";
@@ -48,7 +49,7 @@ export async function termsOfJob(
   const latest = await allowanceIn(state, job, plans[0]);
   const isCut = latest.freeUnits < Math.min(held.firstUnits, admitted.freeUnits);
   if (!isCut && !held.isExtended && plans.length === 1) return await billingTermsOf(state, job, work);
-  const first = isCut ? admitted : latest;
+  const first = await withOverdraft(state, job, isCut ? admitted : latest, held.firstUnits, prepaidUnits);
   const freeUnits = Math.min(held.firstUnits, first.freeUnits);
   const coveredUnits = first.wasFree ? freeUnits : first.freeUnits;
   const regained = await regainedUnitsOf(state, job, plans, first, held.firstUnits - freeUnits);

@@ -134,6 +134,35 @@ const CASES: Case[] = [
     30,
   ],
   [
+    "an unenforced event that uses up the free limit leaves the job free",
+    "free",
+    [capOf(0), ...across(100, spendTokens(100), toDear)],
+    0,
+  ],
+  [
+    "a grant pays first, as it would without the change",
+    "free",
+    [...across(100, spendTokens(100), toDear, grant(30)), expectUsage({ prepaidUnits: 0 })],
+    0,
+  ],
+  [
+    "a job pays if another job has swapped its free limit for a grant that is gone",
+    "free",
+    [grant(100), hold(100), hold(100), settle(100), toDear, spendTokens(100), settleFirst(100)],
+    6,
+  ],
+  [
+    "two jobs pay for the included units that priced usage took from them",
+    "open",
+    [
+      patchPlan("open", { limits: tokens(1000) }),
+      hold(500),
+      ...across(500, switchToPlan("intro"), spendTokens(500)),
+      settleFirst(500),
+    ],
+    4,
+  ],
+  [
     "a job that a grant held takes none of the free limit that is gone",
     "free",
     [

@@ -89,7 +89,10 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
   const earlyUnits = budgetUnitsAmong(early, units);
   const isCut = whenLeft.allowedUnits < Math.min(earlyUnits, whenHeld.allowedUnits);
   if (left.length === 0 && !isCut && laterUnits === 0) return onPlan(bill, job, now);
-  const { first, wasFree, allowedUnits } = isCut ? whenHeld : whenLeft;
+  const { first, wasFree, allowedUnits: leftUnits } = isCut ? whenHeld : whenLeft;
+  const unpaidUnits = earlyUnits - prepaidUnits - spent.of(`prepaid ${feature} ${budgetCycle}`);
+  const wholeUnits = wasFree && first.room.includedUnits === 0 ? unpricedAllowance(job, first) : 0;
+  const allowedUnits = Math.max(leftUnits, Math.min(wholeUnits, unpaidUnits));
   const freeUnits = Math.min(allowedUnits, earlyUnits);
 
   const unspentUnits = (first.room.included ?? 0) - bill.capacity.givenOfCycle(feature, budgetCycle);
@@ -148,8 +151,8 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
     });
     const next = priced[index];
     const untilUnits = next === undefined ? Infinity : sumHeldUnits(later.slice(0, later.indexOf(next)));
-    const leftUnits = included - bill.capacity.givenOfCycle(feature, budgetCycle);
-    return Math.min(leftUnits, spentUnits + Math.min(laterUnits, untilUnits) - heldUnits);
+    const includedLeft = included - bill.capacity.givenOfCycle(feature, budgetCycle);
+    return Math.min(includedLeft, spentUnits + Math.min(laterUnits, untilUnits) - heldUnits);
   });
   return lastSellerOf(bill, job, left, laterUnits > 0 ? later : [], {
     freeUnits: freeUnits + regainedUnits - firstIncluded + laterFree,
@@ -212,20 +215,21 @@ function keepingOn(bill: BillState, job: EndingJob, billed: Terms, free: KeptUni
 }
 
 /** Returns what a plan that charges nothing still allows beyond its included units. */
-function unpricedLeft({ charges }: BillState, { holds }: EndingJob, first: JobOnPlan): number {
-  const { feature, budgetCycle } = holds[0]!;
+function unpricedLeft({ charges }: BillState, job: EndingJob, first: JobOnPlan): number {
+  const { feature, budgetCycle } = job.holds[0]!;
   const { plan } = first.terms;
   const usedUnits = charges.all
     .filter((each) => each.feature === feature && each.budgetCycle === budgetCycle)
     .filter((each) => each.terms.plan?.key === plan?.key)
     .reduce((sum, { freeUnits = 0 }) => sum + freeUnits, 0);
+  return Math.max(0, unpricedAllowance(job, first) - usedUnits);
+}
+
+function unpricedAllowance({ holds }: EndingJob, first: JobOnPlan): number {
   const heldLimit = Math.max(...holds.map(({ limitUnits }) => limitUnits));
   const limitUnits = heldLimit < Infinity ? heldLimit : first.room.listedLimitUnits;
-  const { includedUnits } = first.room;
-  return Math.max(
-    0,
-    Math.min(limitUnits - includedUnits, plan?.maxOverage?.[feature] ?? Infinity) - usedUnits,
-  );
+  const maxOverage = first.terms.plan?.maxOverage?.[holds[0]!.feature] ?? Infinity;
+  return Math.min(limitUnits - first.room.includedUnits, maxOverage);
 }
 
 /** Returns how many of the first `units` of the holds are in the budget. */
