@@ -145,8 +145,9 @@ async function isOvertaken(setting: Setting, job: Outcome, atStart: Outcome): Pr
     await play(until(endMs), spanningJobOf(history)),
   ];
   const paidUnits = paidUnitsOf(after) + unitsDuring("pack") - paidUnitsOf(before);
-  const [free] = await play(until(startMs), [
-    use(startMs, history.units + unitsDuring("use") - paidUnits, "job"),
-  ]);
-  return free.isAdmitted && paidUnitsOf(free) === paidUnitsOf(before);
+  // A pack would pay before the free tiers.
+  const withoutPacks = keeping(until(startMs), ({ kind }) => kind !== "pack");
+  const freeUnits = history.units + unitsDuring("use") - paidUnits;
+  const [idle, free] = await play(withoutPacks, [], [use(startMs, freeUnits, "job")]);
+  return free.isAdmitted && paidUnitsOf(free) === paidUnitsOf(idle);
 }

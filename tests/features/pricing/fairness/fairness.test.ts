@@ -67,6 +67,7 @@ test.for<[plan: string, units: number, during: Step[], more?: Partial<History>]>
   ["tiered", 900, [change("metered", "restart"), pack(400)], { after: [usage(900)] }],
   ["daily", 1500, [change("capped", "cycle_end"), change("free")], { renewsAfter: 1, after: [usage(1500)] }],
   ["metered", 3000, [change("gift")], { renewsAfter: 0, before: [pack(3000)], after: [usage(100)] }],
+  ["tiered", 1500, [change("metered", "restart"), usage(100)], { before: [pack(900)] }],
   ["gift", 900, [change("intro"), usage(400)]],
 ])("on %s, a job of %i across %j costs what a twin's does", ([plan, units, during, more]) => {
   expect.hasAssertions();
