@@ -307,7 +307,8 @@ export class Bill {
     const costsMoney = this.charges.costsMoney(line);
     const isListed =
       (monthlyUnits(terms, feature, terms.own) ?? terms.plan?.includedPerDay?.[feature]) !== undefined;
-    const hasIncluded = included !== undefined && isListed;
+    // A fee correction can take a plan's listed units away. The units that a job keeps are included units too.
+    const hasIncluded = (included !== undefined || includedLeft > 0) && isListed;
     const isLimitFree = !hasIncluded && !costsMoney && (limitUnits < Infinity || planWindows.size > 0);
     const firstUnits = Math.max(
       Math.min(units, roomUnder(limitUnits), isLimitFree ? Infinity : includedLeft),
