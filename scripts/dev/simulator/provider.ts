@@ -115,10 +115,13 @@ export class Provider {
     return this.agreements.findLast((one) => one.customerId === customerId && isInForce(one)) ?? null;
   }
 
-  /** Returns a customer's billing agreements as the provider would have listed them at `atMs`. */
+  /**
+   * Returns a customer's billing agreements as the provider would have listed them at `atMs`. An agreement whose trial
+   * began days before the simulation has been listed since then.
+   */
   listedAt(customerId: string, atMs: number): ProviderAgreement[] {
     return this.agreements
-      .filter((one) => one.customerId === customerId && one.startedAtMs <= atMs)
+      .filter((one) => one.customerId === customerId && (one.trialStartMs ?? one.startedAtMs) <= atMs)
       .map((one) => ({ ...one, endedAtMs: (one.endedAtMs ?? Infinity) <= atMs ? one.endedAtMs : null }))
       .filter(({ endedAtMs }) => this.listsEnded || endedAtMs === null);
   }
