@@ -68,6 +68,11 @@ async function checkBracket(setting: Setting): Promise<void> {
   }
 
   const [cost, costs] = [costBeside(job, job), costsBeside(job, twins)];
+  if (setting.market === "Kinde" && (cost > Math.max(...costs) || cost < Math.min(...costs))) {
+    // Kinde cannot invoice an ended agreement, so a new plan with a price bills the job even beyond its limit.
+    const [event] = await play(setting, [use(endOf(history), history.units, "event")]);
+    if (billedUnitsOf(event) > billedUnitsOf(idle)) costs.push(...costsBeside(job, [event]));
+  }
   if (cost > Math.max(...costs)) {
     // A spending cap can stop a twin on the new plan, where the job still fits because it keeps its free units.
     const uncapped = { ...setting, history: { ...history, capUnits: null } };

@@ -44,6 +44,7 @@ test.for(cases)(
   },
 );
 
+const PLAIN = { capUnits: null, before: [], after: [], renewsAfter: null, form: "settled" } as const;
 const change = (plan: string, when?: "restart" | "cycle_end"): Step => ({ kind: "change", plan, when });
 const usage = (units: number): Step => ({ kind: "use", units, form: "enforced" });
 const pack = (units: number): Step => ({ kind: "pack", units });
@@ -71,9 +72,16 @@ test.for<[plan: string, units: number, during: Step[], more?: Partial<History>]>
   ["gift", 900, [change("intro"), usage(400)]],
 ])("on %s, a job of %i across %j costs what a twin's does", ([plan, units, during, more]) => {
   expect.hasAssertions();
-  const rest = { capUnits: null, before: [], after: [], renewsAfter: null, form: "settled" } as const;
-  return bracket("local", { plan, during, units, ...rest, ...more });
+  return bracket("local", { ...PLAIN, plan, during, units, ...more });
 });
+
+test.for(["metered", "small"])(
+  "at Kinde, a job from %s costs what an event beyond the new plan's limit does",
+  (plan) => {
+    expect.hasAssertions();
+    return bracket("Kinde", { ...PLAIN, plan, units: 3000, during: [change("limited")] });
+  },
+);
 
 test.for([
   ["flat", "free"],
@@ -81,10 +89,7 @@ test.for([
   ["flat", "unlimited"],
 ] as const)("at Kinde, a free job across a change from %s to %s spends no pack", ([plan, nextPlan]) => {
   expect.hasAssertions();
-  const before: History["before"] = [{ kind: "pack", units: 100 }];
-  const during: History["during"] = [{ kind: "change", plan: nextPlan }];
-  const rest = { capUnits: null, after: [], renewsAfter: null, form: "settled" } as const;
-  return bracket("Kinde", { plan, units: 1500, before, during, ...rest });
+  return bracket("Kinde", { ...PLAIN, plan, units: 1500, before: [pack(100)], during: [change(nextPlan)] });
 });
 
 test.for([
@@ -96,9 +101,6 @@ test.for([
   "at Kinde, an event that arrives after a change from %s to %s spends a pack as it would have on time",
   ([plan, nextPlan, units]) => {
     expect.hasAssertions();
-    const before: History["before"] = [{ kind: "pack", units: 100 }];
-    const during: History["during"] = [{ kind: "change", plan: nextPlan }];
-    const rest = { capUnits: null, after: [], renewsAfter: null, form: "settled" } as const;
-    return lateness("Kinde", { plan, units, before, during, ...rest });
+    return lateness("Kinde", { ...PLAIN, plan, units, before: [pack(100)], during: [change(nextPlan)] });
   },
 );
