@@ -239,6 +239,8 @@ export async function playTwins<const Twins extends readonly Twin[]>(
     for (const customer of customers) await customer.join(history);
     const joinedMs = market.backend.nowMs();
     const { endMs } = cycleAt(await customers[0]!.account(), joinedMs);
+    // Otherwise the work that follows a sign-up would run only at the first step, and overlap with it.
+    await market.moveTo(joinedMs + HOUR_MS);
     const moves = twins.flatMap(({ steps, background = backgroundOf(history) }, index) =>
       [...background, ...steps].map((step) => ({ step, customer: customers[index]! })),
     );
