@@ -176,6 +176,8 @@ async function openKinde(): Promise<Market> {
       await refresh(id);
     },
     async moveTo(atMs) {
+      // A jump of the clock would time out a read of Kinde that is still running.
+      await product.backend.engine.settled();
       emulator.advance(atMs - emulator.nowMs());
       await moveClock(product, atMs);
     },
