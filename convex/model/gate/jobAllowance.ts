@@ -9,7 +9,7 @@ import { metersOfCycle } from "../ledger/meterState";
 import { jobTermsOn } from "../pricing/jobTerms";
 import { lastKnownUnits } from "../pricing/limits";
 import { freeTierUnitsOf, isPriced, type KeptUnits, type Terms } from "../pricing/terms";
-import type { GateState } from "./state";
+import { type GateState, grantCountOf } from "./state";
 import { priceInBudgetCycle } from "./unpricedUsage";
 
 /** Counts the units that a version of a plan still gives a job for free. */
@@ -88,6 +88,9 @@ export async function withOverdraft(
 ): Promise<Allowance> {
   // With included units, priced usage on a later plan could have caused the gap instead.
   if (!first.wasFree || (await state.includedUnder(first.terms))) return first;
+  // The grants that could have paid are known only for a running job of the open cycle.
+  const isCurrent = job.status === "running" && job.cycle === state.cycle.name;
+  if (!isCurrent && grantCountOf(state.account, job.feature) > 0) return first;
   const { prepaidUnits: paidUnits = 0 } = await state.budget(job.feature, job.cycle);
   const wholeUnits = await unpricedAllowance(state, job, first.terms);
   const freeUnits = Math.min(wholeUnits, heldUnits - prepaidUnits - paidUnits);

@@ -49,7 +49,8 @@ export async function termsOfJob(
   const latest = await allowanceIn(state, job, plans[0]);
   const isCut = latest.freeUnits < Math.min(held.firstUnits, admitted.freeUnits);
   if (!isCut && !held.isExtended && plans.length === 1) return await billingTermsOf(state, job, work);
-  const first = await withOverdraft(state, job, isCut ? admitted : latest, held.firstUnits, prepaidUnits);
+  const heldUnits = held.isExtended ? held.firstUnits : units;
+  const first = await withOverdraft(state, job, isCut ? admitted : latest, heldUnits, prepaidUnits);
   const freeUnits = Math.min(held.firstUnits, first.freeUnits);
   const coveredUnits = first.wasFree ? freeUnits : first.freeUnits;
   const regained = await regainedUnitsOf(state, job, plans, first, held.firstUnits - freeUnits);

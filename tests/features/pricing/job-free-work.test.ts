@@ -152,6 +152,33 @@ const CASES: Case[] = [
     6,
   ],
   [
+    "it also pays if that grant was spent in the next cycle",
+    "free",
+    [
+      grant(100),
+      hold(100),
+      hold(100),
+      settle(100),
+      switchToPlan("dear", { restartCycle: true }),
+      spendTokens(100),
+      settleFirst(100),
+    ],
+    6,
+    "2026-11.2",
+  ],
+  [
+    "a grant pays for an expired job's late usage beyond the free limit",
+    "free",
+    [grant(100), hold(100), day(1), spendTokens(100), toDear, settleLate(100), spendTokens(100)],
+    6,
+  ],
+  [
+    "a grant that a job held in part does not make the rest cost money",
+    "free",
+    [grant(50), ...across(150, spendTokens(100), toDear)],
+    0,
+  ],
+  [
     "two jobs pay for the included units that priced usage took from them",
     "open",
     [

@@ -214,7 +214,8 @@ export class Bill {
         sum + Math.min(maxDrawFrom(grant), Math.max(0, grant.units - this.spent.of(`grant ${grant.key}`))),
       0,
     );
-    const { room, ...chosen } = chooseJobPlan(this, { holds, units, prepaidUnits, atMs });
+    const hasGrants = this.grantsOf(feature).length > 0;
+    const { room, ...chosen } = chooseJobPlan(this, { holds, units, prepaidUnits, hasGrants, atMs });
     const { line, terms } = chosen;
     const { budgetCycle } = first;
     this.holds = this.holds.filter((hold) => hold.jobId !== jobId);

@@ -22,6 +22,8 @@ interface EndingJob {
   readonly units: number;
   /** What grants can pay. */
   readonly prepaidUnits: number;
+  /** Whether the customer has ever had a grant of the feature. */
+  readonly hasGrants: boolean;
   readonly atMs: number;
 }
 
@@ -90,8 +92,11 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
   const isCut = whenLeft.allowedUnits < Math.min(earlyUnits, whenHeld.allowedUnits);
   if (left.length === 0 && !isCut && laterUnits === 0) return onPlan(bill, job, now);
   const { first, wasFree, allowedUnits: leftUnits } = isCut ? whenHeld : whenLeft;
-  const unpaidUnits = earlyUnits - prepaidUnits - spent.of(`prepaid ${feature} ${budgetCycle}`);
-  const wholeUnits = wasFree && first.room.includedUnits === 0 ? unpricedAllowance(job, first) : 0;
+  const unpaidUnits =
+    (laterUnits > 0 ? earlyUnits : units) - prepaidUnits - spent.of(`prepaid ${feature} ${budgetCycle}`);
+  const mayHidePayer = job.hasGrants && first.line.cycle !== budgetCycle;
+  const wholeUnits =
+    wasFree && !mayHidePayer && first.room.includedUnits === 0 ? unpricedAllowance(job, first) : 0;
   const allowedUnits = Math.max(leftUnits, Math.min(wholeUnits, unpaidUnits));
   const freeUnits = Math.min(allowedUnits, earlyUnits);
 
