@@ -73,6 +73,8 @@ export const gateTables = {
     keptTierUnits: v.optional(v.record(v.string(), v.number())),
     /** The included units that usage without a price has spent beside running jobs. See `countRegainableUnits`. */
     regainableUnits: v.optional(v.number()),
+    /** Those that jobs have regained. That usage now has them for free, so they count like `keptFreeUnits`. */
+    regainedUnits: v.optional(v.number()),
     /** Set if a hold was placed on a plan with daily units, since the budget last held nothing. */
     hasDailyHolds: v.optional(v.literal(true)),
     /** Usage per day, summed from the `day` field of its entries. Daily units are part of `includedUnits`. */

@@ -137,6 +137,9 @@ export const ledgerTables = {
     keptFreeUnits: v.optional(v.number()),
     keptTier: v.optional(v.object({ planKey: v.string(), units: v.number() })),
     keptIncludedUnits: v.optional(v.number()),
+    keptRegainedUnits: v.optional(v.number()),
+    /** The part of `includedUnits` that was added to the budget's `regainableUnits`. */
+    regainableUnits: v.optional(v.number()),
     /** The entry's contribution to its day's usage. Set only under a plan with included units per day. */
     day: v.optional(dayUsageValidator),
     atMs: v.number(),

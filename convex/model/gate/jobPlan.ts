@@ -71,7 +71,7 @@ export async function termsOfJob(
     includedUnits: spentUnits + (await includedInPricedExtensions(state, first.terms, held, spentUnits)),
     dailyUnits: first.terms.dailyUnits,
     tierUnits: first.wasFree ? 0 : furtherUnits,
-    tierPlanKey: first.terms.planKey ?? undefined,
+    planKey: first.terms.planKey ?? undefined,
   });
 }
 
@@ -103,8 +103,8 @@ async function coveringTermsOf(
   if (includedUnits > 0 && tierUnits <= 0) return terms;
   // On the job's line, other usage could fill the tiers first. That must not bill units that a grant or an ended cycle covers.
   if (tierUnits > 0 && (freeUnits > unpaidUnits || terms.budgetCycle.name !== state.cycle.name)) {
-    const tierPlanKey = terms.planKey ?? undefined;
-    return { ...terms, kept: { freeUnits: tierUnits, includedUnits: 0, tierUnits, tierPlanKey } };
+    const planKey = terms.planKey ?? undefined;
+    return { ...terms, kept: { freeUnits: tierUnits, includedUnits: 0, tierUnits, planKey } };
   }
   // Stripe would bill the units in the free tiers at the current plan's price, so they must not reach its meter.
   return { ...terms, isZeroPriced: terms.planKey !== state.account.localPlanKey };

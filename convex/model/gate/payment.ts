@@ -33,7 +33,7 @@ import { dayOf, dayUsageOf } from "./dailyUnits";
 import { termsOfJob } from "./jobPlan";
 import { countSpentIncludedUnits, recomputeLaterRollover } from "./rollover";
 import { type BalanceRow, type BudgetRow, type GateState, sortGrantsBySpendingOrder, isGrant } from "./state";
-import { countRegainableUnits, countUnpricedUnits } from "./unpricedUsage";
+import { countRegainableUnits, countRegainedUnits, countUnpricedUnits } from "./unpricedUsage";
 import { termsStartMs } from "../../../lib/rules/gate/lease";
 import { isRunning } from "../../../lib/rules/gate/runs";
 
@@ -178,18 +178,19 @@ export async function applyCharge(
   charge: Charge,
 ): Promise<{ parts: UsageParts; kept: KeptParts; draws: Draw[]; day?: DayUsage }> {
   const parts = splitPayment(charge, await state.includedUnder(charge.terms), charge.budget);
-  const kept = keptPartsOf(charge.terms, parts);
-  const spentUnits = (parts.includedUnits ?? 0) - (kept.keptFreeUnits ?? 0);
+  const { regainedUnits = 0, ...kept } = keptPartsOf(charge.terms, parts);
+  const spentUnits = (parts.includedUnits ?? 0) - (kept.keptFreeUnits ?? 0) - regainedUnits;
   const dayTerms = withKeptDailyUnits(charge.terms);
   const day =
     dayTerms.dailyUnits === undefined
       ? undefined
       : await dayUsageOf(state, dayTerms, { units: parts.units, includedUnits: spentUnits });
   state.addToBudget(charge.budget, { ...parts, ...kept }, 0, day);
+  countRegainedUnits(charge.budget, regainedUnits);
   const cycleUnits = spentUnits - (day?.dailyUnits ?? 0);
   countSpentIncludedUnits(charge.budget, charge.terms, cycleUnits);
   await countUnpricedUnits(state, charge.budget, charge.terms, parts.units);
-  await countRegainableUnits(state, charge.budget, charge.terms, cycleUnits);
+  const regainableUnits = await countRegainableUnits(state, charge.budget, charge.terms, cycleUnits);
   const overdraftUnits = Math.min(charge.overdraftUnits ?? 0, parts.units);
   if (overdraftUnits > 0) charge.budget.overdraftUnits = (charge.budget.overdraftUnits ?? 0) + overdraftUnits;
   await recomputeLaterRollover(state, charge.budget);
@@ -199,19 +200,26 @@ export async function applyCharge(
       draws.push({ balanceId: ("_id" in window ? window : await state.openWindow(window))._id, units });
   }
   for (const { balanceId, units } of draws) await state.addToBalance(balanceId, units, 0);
-  return { parts, kept, draws, day };
+  return { parts, kept: { ...kept, regainableUnits }, draws, day };
 }
 
 /** Returns the part of a charge's included units that its job kept from another plan. Those are used first. */
-function keptPartsOf({ kept }: Terms, { includedUnits = 0 }: UsageParts): KeptParts {
+function keptPartsOf(
+  { kept, planKey: billingKey }: Terms,
+  { includedUnits = 0 }: UsageParts,
+): KeptParts & { regainedUnits?: number } {
   if (kept === undefined) return {};
-  const keptFreeUnits = Math.min(includedUnits, kept.freeUnits);
-  const planKey = kept.tierPlanKey;
+  const { planKey } = kept;
+  const freeUnits = Math.min(includedUnits, kept.freeUnits);
+  const keptFreeUnits = Math.min(freeUnits, kept.freeUnits - (kept.regainedUnits ?? 0));
+  const regainedUnits = freeUnits - keptFreeUnits;
   const units = Math.min(keptFreeUnits, kept.tierUnits ?? 0);
   return {
     keptFreeUnits,
     keptTier: planKey !== undefined && units > 0 ? { planKey, units } : undefined,
-    keptIncludedUnits: Math.min(includedUnits - keptFreeUnits, kept.includedUnits),
+    keptIncludedUnits: Math.min(includedUnits - freeUnits, kept.includedUnits),
+    keptRegainedUnits: planKey === billingKey ? 0 : regainedUnits,
+    regainedUnits,
   };
 }
 

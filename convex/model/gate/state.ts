@@ -15,7 +15,7 @@ import type { CapWindow, GrantBalance, QuotaSources } from "../../../lib/rules/g
 import type { RateWindow } from "../../../lib/rules/gate/rate";
 import { runningJobsRefusal } from "../../../lib/rules/gate/running-jobs";
 import type { BalanceId, Cap, Refusal, WindowId } from "../../../lib/rules/gate/types";
-import { type DayUsage, sumDays } from "../../../lib/rules/ledger/days";
+import { type DayUsage, keptFreeUnitsOf, sumDays } from "../../../lib/rules/ledger/days";
 import type { KeptParts, UsageParts } from "../../../lib/rules/ledger/parts";
 import { overageLimit } from "../../../lib/rules/pricing/overage";
 import { must } from "../../../lib/shared/assert";
@@ -115,7 +115,7 @@ export class GateState<Ctx extends Pick<QueryCtx, "db"> = Pick<QueryCtx, "db">> 
     const includedUnits = (await this.includedUnder(terms)) ?? 0;
     const freeUnits = await unitsExemptFromMaxOverage(this, budget, terms);
     // Without a price, `maxOverage` limits free usage, and that includes the free units that jobs have kept.
-    const keptUnits = budget.keptFreeUnits && !(await terms.isPriced()) ? budget.keptFreeUnits : 0;
+    const keptUnits = keptFreeUnitsOf(budget) > 0 && !(await terms.isPriced()) ? keptFreeUnitsOf(budget) : 0;
     const mostUnits = overageLimit(
       budget,
       includedUnits,

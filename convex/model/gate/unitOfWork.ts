@@ -28,7 +28,7 @@ import { applyCharge, type Charge, type Draw } from "./payment";
 import { countRefundedIncludedUnits, recomputeLaterRollover } from "./rollover";
 import { type BudgetRow, GateState, isGrant, type NewCapWindow } from "./state";
 import { triggerTopUp } from "./topUpTrigger";
-import { addUnpricedUnits } from "./unpricedUsage";
+import { addUnpricedUnits, uncountRegainableUnits } from "./unpricedUsage";
 import { cachedLimitName } from "../pricing/limits";
 import { termsAt } from "../pricing/terms";
 
@@ -130,8 +130,11 @@ export class UnitOfWork extends GateState<MutationCtx> {
     this.addToBudget(budget, parts, 0, day);
     addUnpricedUnits(budget, line, parts.units);
     const returnedUnits = (parts.keptFreeUnits ?? 0) + (day?.dailyUnits ?? 0) - (parts.includedUnits ?? 0);
-    await countRefundedIncludedUnits(this, budget, line, returnedUnits);
-    budget.regainableUnits &&= Math.max(0, budget.regainableUnits - returnedUnits);
+    const regainedUnits = uncountRegainableUnits(
+      budget,
+      Math.min(returnedUnits, -(parts.regainableUnits ?? 0)),
+    );
+    await countRefundedIncludedUnits(this, budget, line, returnedUnits - regainedUnits);
     await recomputeLaterRollover(this, budget);
     for (const { balanceId, units } of draws) await this.addToBalance(balanceId, units, 0);
     await this.insertDraws(entryKey, draws);

@@ -1,4 +1,5 @@
 import { isZeroPrice, type Price } from "../../../lib/rules/billing/prices";
+import { grantStatus } from "../../../lib/rules/gate/grants";
 import { indexOfLine, type LineKey, lineKeyOf } from "../../../lib/rules/ledger/lines";
 import { hasLocalPlans } from "../pricing/history";
 import { lastKnownUnits } from "../pricing/limits";
@@ -42,7 +43,7 @@ export function addUnpricedUnits(budget: BudgetRow, line: LineKey, units: number
 }
 
 /**
- * Counts the cycle's included units that a charge without a price has just spent, as far as it would also have been
+ * Counts and returns the cycle's included units that a charge without a price has just spent, as far as it would also have been
  * free after the running jobs, without a grant. A job can use those units again after a plan change. A priced hold ends the
  * count, and so does a priced charge that spends included units, unless it is such a job.
  */
@@ -51,22 +52,43 @@ export async function countRegainableUnits(
   budget: BudgetRow,
   terms: Terms,
   spentUnits: number,
-): Promise<void> {
-  budget.regainableUnits &&= budget.regainableUnits - (terms.kept?.regainedUnits ?? 0);
-  if (spentUnits === 0 || budget.heldUnits === 0 || terms.heldFreeUnits !== undefined) return;
-  if (await terms.isPriced()) return void (budget.regainableUnits = undefined);
+): Promise<number> {
+  if (spentUnits === 0 || budget.heldUnits === 0 || terms.heldFreeUnits !== undefined) return 0;
+  if (await terms.isPriced()) {
+    budget.regainableUnits = undefined;
+    return 0;
+  }
   // Spent rollover units take nothing from a job whose plan has no rollover.
-  if (terms.hasRollover && budget.rolledUnits) return;
+  if (terms.hasRollover && budget.rolledUnits) return 0;
   const limitUnits = lastKnownUnits(await state.limitUnder(terms));
-  const hasGrants = (await state.grantBalances(terms.feature)).some(
-    (grant) => grant.isOpen && grant.usedUnits < grant.units,
+  const hasGrants = (await state.grants(terms.feature)).some(
+    (grant) => grantStatus(grant, state.nowMs) === "active",
   );
   const paysWithGrants = hasGrants && (terms.listsIncluded || limitUnits === null);
   const roomUnits = paysWithGrants
     ? ((await state.includedUnder(terms)) ?? 0) - (budget.includedUnits ?? 0)
     : (limitUnits ?? Infinity) - budget.usedUnits;
-  const fittingUnits = spentUnits - Math.max(0, budget.heldUnits - roomUnits);
+  const fittingUnits = Math.max(0, spentUnits - Math.max(0, budget.heldUnits - roomUnits));
   if (fittingUnits > 0) budget.regainableUnits = (budget.regainableUnits ?? 0) + fittingUnits;
+  return fittingUnits;
+}
+
+/** Gives a job `units` of the regainable ones. The usage that had spent them has them for free from now on. */
+export function countRegainedUnits(budget: BudgetRow, units: number): void {
+  if (units === 0) return;
+  budget.regainableUnits = (budget.regainableUnits ?? 0) - units;
+  budget.regainedUnits = (budget.regainedUnits ?? 0) + units;
+}
+
+/**
+ * Reverses `countRegainableUnits` for a refund, and returns how many of the `units` a job has regained. Those stay spent,
+ * and the refund returns free usage in their place.
+ */
+export function uncountRegainableUnits(budget: BudgetRow, units: number): number {
+  const regainedUnits = Math.min(units, budget.regainedUnits ?? 0);
+  budget.regainedUnits &&= budget.regainedUnits - regainedUnits;
+  budget.regainableUnits &&= Math.max(0, budget.regainableUnits - units + regainedUnits);
+  return regainedUnits;
 }
 
 /** The billable units of a budget that do not count toward the `maxOverage` of `terms`. */

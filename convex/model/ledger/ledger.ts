@@ -166,6 +166,8 @@ async function insertEntry(
     keptFreeUnits: entry.keptFreeUnits || undefined,
     keptTier: entry.keptTier,
     keptIncludedUnits: entry.keptIncludedUnits || undefined,
+    keptRegainedUnits: entry.keptRegainedUnits || undefined,
+    regainableUnits: entry.regainableUnits || undefined,
     day: entry.day,
     atMs,
     sinceMs,

@@ -20,6 +20,7 @@ export type DayUsage = Infer<typeof dayUsageValidator>;
 interface WithDays {
   readonly includedUnits?: number;
   readonly keptFreeUnits?: number;
+  readonly regainedUnits?: number;
   readonly days?: readonly DayUsage[];
 }
 
@@ -56,7 +57,12 @@ export function dailyUnitsSpent({ days }: WithDays, dayMs?: number): number {
  * units and the free units that jobs kept across a plan change do not.
  */
 export function cycleUnitsSpent(budget: WithDays): number {
-  return Math.max(0, (budget.includedUnits ?? 0) - dailyUnitsSpent(budget) - (budget.keptFreeUnits ?? 0));
+  return Math.max(0, (budget.includedUnits ?? 0) - dailyUnitsSpent(budget) - keptFreeUnitsOf(budget));
+}
+
+/** Returns the part of a budget's included units that counts as usage without a price. */
+export function keptFreeUnitsOf({ keptFreeUnits = 0, regainedUnits = 0 }: WithDays): number {
+  return keptFreeUnits + regainedUnits;
 }
 
 /**

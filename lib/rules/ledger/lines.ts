@@ -147,6 +147,7 @@ export function refundedParts(
     prepaidUnits,
     keptFreeUnits = 0,
     keptIncludedUnits = 0,
+    keptRegainedUnits = 0,
   }: UsageParts & KeptParts,
   lines: readonly CountedLine[],
   { costsMoney, removedUnits, restoredUnits, dailyUnits = 0 }: RefundContext,
@@ -160,7 +161,7 @@ export function refundedParts(
   const billedUnits = Math.max(0, total.units - creditedUnits - sumOf("earlierUnits")) + restoredUnits;
   const allUnits = units + includedUnits;
   // Units that a job kept from another plan cannot cover this plan's usage. Kept included units can be daily ones.
-  const reservedUnits = keptFreeUnits + Math.max(keptIncludedUnits, dailyUnits);
+  const reservedUnits = keptFreeUnits + keptRegainedUnits + Math.max(keptIncludedUnits, dailyUnits);
   const billableUnits = Math.max(
     Math.min(allUnits - reservedUnits, costsMoney ? allUnits : units, billedUnits),
     Math.min(units, allUnits - total.includedUnits),

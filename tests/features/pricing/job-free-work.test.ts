@@ -98,6 +98,9 @@ const extendedOn = (plan: string, units: number) => [
 ];
 const refundJob: Step = async ({ own, jobs }) =>
   expect(await own("POST /usage/refunds", { jobId: jobs.at(-1) })).toMatchObject({ status: 200 });
+const toStarter = switchToPlan("starter");
+/** A job on Starter, whose included units an event on a free plan spends. */
+const regaining = (units: number, eventUnits: number) => across(units, toOver, spendTokens(eventUnits));
 const expectFree = (freeUnits: number) => expectUsage({ freeUnits });
 
 type Case = [title: string, plan: string | null, steps: Step[], total: number, cycle?: string];
@@ -761,7 +764,72 @@ const CASES: Case[] = [
     [...across(500, toGift, spendTokens(500)), switchToPlan("intro"), spendTokens(500), refundJob],
     20,
   ],
-  ["nor do kept included units", "intro", [...across(800, toDear), spendTokens(500), refundJob], 30],
+  [
+    "a refund of free usage leaves the units that a job regained from it spent",
+    "starter",
+    [...regaining(1000, 1000), refund(0), expectFree(1000), toStarter, spendTokens(1000)],
+    70,
+  ],
+  ["it returns the rest", "starter", [...regaining(600, 600), refund(0), toStarter, spendTokens(1000)], 50],
+  [
+    "a refund of the job then returns them",
+    "starter",
+    [...regaining(1000, 1000), refund(0), refundJob, toStarter, spendTokens(1200)],
+    30,
+  ],
+  [
+    "so it does before the refund of the free usage",
+    "starter",
+    [...regaining(1000, 1000), refundJob, refund(0), expectFree(2000), toStarter, spendTokens(1200)],
+    30,
+  ],
+  [
+    "a refund of free usage from before the job returns all of its included units",
+    "starter",
+    [toOver, spendTokens(300), toStarter, ...regaining(700, 700), refund(0), toStarter, spendTokens(1000)],
+    55,
+  ],
+  [
+    "a running job gets refunded priced units beside those that it regains",
+    "starter",
+    [spendTokens(300), ...across(1000, switchToPlan("open"), spendTokens(700), refund(0))],
+    20,
+  ],
+  [
+    "a refunded job's regained units go to a running job",
+    "starter",
+    [hold(1000), ...across(600, switchToPlan("open"), spendTokens(1000)), refundJob, settleFirst(1000)],
+    20,
+  ],
+  [
+    "or to a job that their plan has billed",
+    "starter",
+    [hold(600), ...across(600, switchToPlan("open"), spendTokens(1000)), settleFirst(600), refundJob],
+    20,
+  ],
+  [
+    "but not to the usage of another plan",
+    "starter",
+    [...across(1000, toOver, spendTokens(1000), toDear), spendTokens(500), refundJob],
+    50,
+  ],
+  [
+    "also if the job had that plan's daily units",
+    "starter",
+    [
+      ...across(1500, switchToPlan("open"), spendTokens(1000), switchToPlan("daily")),
+      day(1),
+      spendTokens(1000),
+      refundJob,
+    ],
+    40,
+  ],
+  [
+    "kept included units pay for no other usage",
+    "intro",
+    [...across(800, toDear), spendTokens(500), refundJob],
+    30,
+  ],
   [
     "kept daily units return to their day",
     "daily",

@@ -14,6 +14,7 @@ import type {
   RecordedIds,
   Settlement,
 } from "./operations.ts";
+import { RegainableUnits } from "./regainable.ts";
 import { sumHeldUnits, type Capacity, CapacityCalculator, windowName } from "./capacity.ts";
 import {
   cycleCapsOf,
@@ -70,8 +71,7 @@ export class Bill {
   private readonly revoked = new Set<string>();
   /** The holds of running jobs. */
   holds: HoldWithTerms[] = [];
-  /** The included units that usage without a price has spent beside running jobs, by feature and cycle. */
-  readonly regainable = new Map<string, number>();
+  readonly regainable: RegainableUnits = new RegainableUnits();
   private readonly refundable = new Map<string, { charge: Charge; draws: Draw[]; budgetCycle: string }>();
   readonly capacity: CapacityCalculator = new CapacityCalculator(this);
 
@@ -109,9 +109,8 @@ export class Bill {
         for (const [name, units] of draws) this.spent.add(name, -units);
         this.spent.add(`included ${budget}`, -charge.includedUnits);
         const cycleUnits = charge.includedUnits - (charge.keptFreeUnits ?? 0) - dailyUnits;
-        const regainable = this.regainable.get(budget);
-        if (regainable) this.regainable.set(budget, Math.max(0, regainable - cycleUnits));
-        this.capacity.refund(charge, budgetCycle, dailyUnits);
+        const spentUnits = this.regainable.refund(budget, Math.min(cycleUnits, charge.regainableUnits ?? 0));
+        this.capacity.refund(charge, budgetCycle, cycleUnits - spentUnits);
         return this.charges.refund(charge, operation.atMs);
       }
       case "accept":
@@ -131,7 +130,7 @@ export class Bill {
     const bought = timeline.included(feature, line.span, timeline.now(atMs)) ?? 0;
     const { budgetCycle = line.cycle } = this.holds.find(({ jobId }) => jobId === hold.jobId) ?? {};
     this.capacity.hold(feature, budgetCycle, line.terms);
-    if (this.charges.costsMoney(line)) this.regainable.delete(`${feature} ${budgetCycle}`);
+    if (this.charges.costsMoney(line)) this.regainable.end(`${feature} ${budgetCycle}`);
     this.holds.push({
       ...hold,
       terms: line.terms,
@@ -268,21 +267,22 @@ export class Bill {
     this.spent.add(`overCap ${feature} ${budgetCycle}`, reportedUnits - paidUnits);
   }
 
-  /** Call it after `usage` has spent `units` of its cycle's included units. */
-  private countRegainable(usage: Usage, units: number, includedLeft: number, isLimitFree: boolean): void {
+  /** Returns how many of the cycle's included `units`, which `usage` has just spent, the running jobs can regain. */
+  private regainableOf(usage: Usage, units: number, includedLeft: number, isLimitFree: boolean): number {
     const { line, budgetCycle, limitUnits, rolledUnits, nowMs } = usage;
     const budget = `${line.feature} ${budgetCycle}`;
     const holds = this.holds.filter((hold) => `${hold.feature} ${hold.budgetCycle}` === budget);
     const heldUnits = sumHeldUnits(holds, null);
-    if (heldUnits === 0) return;
-    if (this.charges.costsMoney(line)) return void this.regainable.delete(budget);
+    if (units === 0 || heldUnits === 0 || usage.heldFreeUnits !== undefined) return 0;
+    if (this.charges.costsMoney(line)) {
+      this.regainable.end(budget);
+      return 0;
+    }
     const hasGrants = this.grantsOf(line.feature).some(
       (grant) => isOpen(grant, nowMs, this.revoked) && this.spent.of(`grant ${grant.key}`) < grant.units,
     );
     const roomUnits = hasGrants && !isLimitFree ? includedLeft : limitUnits - this.spent.of(`used ${budget}`);
-    const excessUnits = Math.max(0, heldUnits - roomUnits);
-    if (rolledUnits === 0 && units > excessUnits)
-      this.regainable.set(budget, (this.regainable.get(budget) ?? 0) + units - excessUnits);
+    return rolledUnits > 0 ? 0 : Math.max(0, units - Math.max(0, heldUnits - roomUnits));
   }
 
   /** Pays for usage from included units first, then grants, then the budget. Returns the number of units paid. */
@@ -308,7 +308,7 @@ export class Bill {
     const costsMoney = this.charges.costsMoney(line);
     const isListed =
       (monthlyUnits(terms, feature, terms.own) ?? terms.plan?.includedPerDay?.[feature]) !== undefined;
-    // A fee correction can take a plan's listed units away. The units that a job keeps are included units too.
+    // A fee correction can take a plan's listed units away. Any that are still left, such as a job's kept ones, pay first.
     const hasIncluded = (included !== undefined || includedLeft > 0) && isListed;
     const isLimitFree = !hasIncluded && !costsMoney && (limitUnits < Infinity || planWindows.size > 0);
     const firstUnits = Math.max(
@@ -336,12 +336,14 @@ export class Bill {
     // Do not add the included units to `draws`, the list of amounts that a refund returns exactly. Refunds can move
     // included units between charges, so a refund returns the amount that the charge has by then.
     this.spent.add(`included ${budget}`, includedUnits);
-    const keptFreeUnits = Math.min(includedUnits, kept?.freeUnits ?? 0);
-    const keptIncludedUnits = Math.min(includedUnits - keptFreeUnits, kept?.includedUnits ?? 0);
+    const freeUnits = Math.min(includedUnits, kept?.freeUnits ?? 0);
+    const keptFreeUnits = Math.min(freeUnits, kept ? kept.freeUnits - kept.regainedUnits : 0);
+    const keptIncludedUnits = Math.min(includedUnits - freeUnits, kept?.includedUnits ?? 0);
     draw(`kept ${budget}`, keptFreeUnits);
+    this.regainable.regain(budget, freeUnits - keptFreeUnits);
     const { day, dailyLeft } =
       kept?.includedUnits && (kept.daily.day?.units ?? -1) > (usage.day?.units ?? -1) ? kept.daily : usage;
-    const dailyUnits = Math.min(includedUnits - keptFreeUnits, dailyLeft);
+    const dailyUnits = Math.min(includedUnits - freeUnits, dailyLeft);
     // Group usage by plan and Stripe link. When usage is refunded, only priced usage in the same group can take over
     // its daily included units.
     const plan = costsMoney && budgetCycle === line.cycle ? terms.plan?.key : undefined;
@@ -350,21 +352,16 @@ export class Bill {
       cycle: budgetCycle,
       day: day.number,
       group: `${budget} ${day.number} ${plan === undefined ? "" : `${plan} ${stripeCustomerOfLine(line)}`}`,
-      units: (plan === undefined ? includedUnits : budgetUnits) - keptFreeUnits,
+      units: (plan === undefined ? includedUnits : budgetUnits) - freeUnits,
       ownUnits: plan === undefined ? 0 : dailyUnits,
     };
     if (share) this.days.give(share, dailyUnits);
-    const cycleUnits = includedUnits - keptFreeUnits - dailyUnits;
+    const cycleUnits = includedUnits - freeUnits - dailyUnits;
     if (recorded !== null && usage.rolledUnits > 0)
       this.capacity.giveWithRollover(feature, budgetCycle, cycleUnits);
-    if (kept?.regainedUnits) this.regainable.set(budget, this.regainable.get(budget)! - kept.regainedUnits);
-    if (cycleUnits > 0 && usage.heldFreeUnits === undefined)
-      this.countRegainable(
-        usage,
-        cycleUnits,
-        includedLeft - includedUnits,
-        !hasIncluded && limitUnits < Infinity,
-      );
+    const hasFreeLimit = !hasIncluded && limitUnits < Infinity;
+    const regainableUnits = this.regainableOf(usage, cycleUnits, includedLeft - includedUnits, hasFreeLimit);
+    this.regainable.add(budget, regainableUnits);
     draw(`prepaid ${budget}`, prepaidUnits);
     for (const [name, counted] of usage.countOthers(units - shortUnits)) draw(name, counted);
 
@@ -375,6 +372,8 @@ export class Bill {
       share,
       keptFreeUnits,
       keptIncludedUnits,
+      keptRegainedUnits: kept?.planKey === terms.plan?.key ? 0 : freeUnits - keptFreeUnits,
+      regainableUnits,
       freeUnits: costsMoney ? 0 : parts.units,
     });
     if (recorded !== null) this.refundable.set(recorded.entryId, { charge, draws, budgetCycle });

@@ -5,6 +5,7 @@ import { type Charge, type Charges, unlinkedLineOf } from "./charges.ts";
 import type { Cycle } from "./cycles.ts";
 import { type Day, dayAt, type DailyUnits } from "./days.ts";
 import type { Hold } from "./operations.ts";
+import type { RegainableUnits } from "./regainable.ts";
 import { Rollover } from "./rollover.ts";
 import { limitOf, type Terms } from "./terms.ts";
 import type { TermsTimeline } from "./timeline.ts";
@@ -29,6 +30,7 @@ interface BillState {
   readonly charges: Charges;
   readonly spent: SumsByKey;
   readonly days: DailyUnits;
+  readonly regainable: RegainableUnits;
   readonly holds: readonly (Hold & { readonly budgetCycle: string })[];
 }
 
@@ -76,8 +78,12 @@ export class CapacityCalculator {
     const budget = `${feature} ${cycle}`;
     return Math.max(
       0,
-      spent.of(`included ${budget}`) - spent.of(`kept ${budget}`) - days.givenIn(feature, cycle),
+      spent.of(`included ${budget}`) - this.keptFreeUnits(budget) - days.givenIn(feature, cycle),
     );
+  }
+
+  private keptFreeUnits(budget: string): number {
+    return this.bill.spent.of(`kept ${budget}`) + this.bill.regainable.regainedOf(budget);
   }
 
   /**
@@ -143,7 +149,7 @@ export class CapacityCalculator {
     const billable = spent.of(`used ${feature} ${cycle.name}`) - given;
     const maxOverage = this.costsMoney(feature, terms)
       ? this.maxOverageOf(feature, terms) + Math.min(billable, this.freeUnitsIn(feature, cycle))
-      : Math.max(0, this.maxOverageOf(feature, terms) - spent.of(`kept ${feature} ${cycle.name}`));
+      : Math.max(0, this.maxOverageOf(feature, terms) - this.keptFreeUnits(`${feature} ${cycle.name}`));
     const day = dayAt(Math.max(cycle.startMs, Math.min(atMs, cycle.endMs - 1)), perDay);
     const dailyLeft = this.dailyLeft(feature, cycle, terms, day);
     const isSet = bought !== undefined || added + rolled > 0;
@@ -183,16 +189,12 @@ export class CapacityCalculator {
   }
 
   /** Updates the rollover count for a refund. Call it after the charge's included units have been returned to the bill. */
-  refund(
-    { feature, terms, includedUnits, keptFreeUnits = 0 }: Charge,
-    cycle: string,
-    dailyUnits: number,
-  ): void {
+  refund({ feature, terms }: Charge, cycle: string, returnedUnits: number): void {
     const budget = `${feature} ${cycle}`;
     const givenUnits = this.givenWithRollover.get(budget);
     if (givenUnits === undefined) return;
     const rolls = this.bill.timeline.newest(terms.plan?.key)?.rollover?.[feature] !== undefined;
-    const leftUnits = givenUnits - (rolls ? includedUnits - keptFreeUnits - dailyUnits : 0);
+    const leftUnits = givenUnits - (rolls ? returnedUnits : 0);
     this.givenWithRollover.set(budget, Math.max(0, Math.min(leftUnits, this.givenOfCycle(feature, cycle))));
   }
 }

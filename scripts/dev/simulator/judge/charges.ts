@@ -28,6 +28,9 @@ export interface Charge extends ExpectedStatementLine, UnitParts {
   /** The included units that a job kept from another plan, where they had no price or were included. */
   keptFreeUnits?: number;
   keptIncludedUnits?: number;
+  keptRegainedUnits?: number;
+  /** The included units that a running job could regain from this charge. */
+  regainableUnits?: number;
   share?: DailyUnitsShare;
   /** A review has written off or carried over this charge's billable units. */
   isRemoved?: boolean;
@@ -71,8 +74,11 @@ export class Charges {
     const rankOf = ({ share }: Charge): number => (share && share.group === charge.share?.group ? 0 : 1);
     const others = this.lineOf(charge).filter((each) => each !== charge);
     const ownUnits = this.isFree(charge) ? charge.includedUnits - (charge.receivedUnits ?? 0) : 0;
-    const { keptFreeUnits = 0, keptIncludedUnits = 0 } = charge;
-    const reservedUnits = Math.max(ownUnits, keptFreeUnits + Math.max(keptIncludedUnits, dailyUnits));
+    const { keptFreeUnits = 0, keptIncludedUnits = 0, keptRegainedUnits = 0 } = charge;
+    const reservedUnits = Math.max(
+      ownUnits,
+      keptFreeUnits + keptRegainedUnits + Math.max(keptIncludedUnits, dailyUnits),
+    );
     for (const other of others.toSorted((one, another) => rankOf(one) - rankOf(another))) {
       const units = Math.min(charge.includedUnits - reservedUnits, other.units);
       if (units <= 0) continue;

@@ -5,6 +5,7 @@ import type { Charges } from "./charges.ts";
 import type { HoldWithTerms } from "./holds.ts";
 import { featurePriceOf } from "./plans.ts";
 import { proratesIncludedUnits } from "./purchases.ts";
+import type { RegainableUnits } from "./regainable.ts";
 import { type ExpectedStatementLine, monthlyUnits, type Terms } from "./terms.ts";
 import type { TermsTimeline } from "./timeline.ts";
 
@@ -13,7 +14,7 @@ interface BillState {
   readonly charges: Charges;
   readonly spent: SumsByKey;
   readonly capacity: CapacityCalculator;
-  readonly regainable: ReadonlyMap<string, number>;
+  readonly regainable: RegainableUnits;
 }
 
 interface EndingJob {
@@ -45,6 +46,8 @@ export interface KeptUnits {
   readonly includedUnits: number;
   /** The part of `freeUnits` that usage without a price had spent. */
   readonly regainedUnits: number;
+  /** The plan that admitted the job. */
+  readonly planKey: string | undefined;
   /** The daily units of the plan that admitted the job. */
   readonly daily: Pick<Capacity, "day" | "dailyLeft">;
 }
@@ -103,7 +106,7 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
   const unspentUnits = (first.room.included ?? 0) - bill.capacity.givenOfCycle(feature, budgetCycle);
   const regainedUnits = Math.min(
     earlyUnits - freeUnits,
-    Math.max(0, Math.min(0, unspentUnits) + (bill.regainable.get(`${feature} ${budgetCycle}`) ?? 0)),
+    Math.max(0, Math.min(0, unspentUnits) + bill.regainable.of(`${feature} ${budgetCycle}`)),
   );
 
   const canStay =
@@ -163,6 +166,7 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
     freeUnits: freeUnits + regainedUnits - firstIncluded + laterFree,
     includedUnits: Math.max(spentUnits, ...coveredUnits),
     regainedUnits: regainedUnits - regainedIncluded,
+    planKey: first.terms.plan?.key,
     daily: first.room,
   });
 }
