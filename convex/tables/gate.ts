@@ -222,6 +222,8 @@ export const gateTables = {
     /** The cycle's and the day's included units at the admission, if a local plan had any. A later cut does not reach the job. */
     admittedIncludedUnits: v.optional(v.number()),
     admittedDailyUnits: v.optional(v.number()),
+    /** The budget's `regainableUnits` at the admission. They were spent before the job, so it cannot regain them. */
+    priorRegainableUnits: v.optional(v.number()),
     /**
      * The `termsSinceMs` of the local plan at the admission. An edit that overlaps the admission can be dated before it,
      * but commit after it.

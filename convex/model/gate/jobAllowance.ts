@@ -1,5 +1,7 @@
+import { cyclesBetween } from "../../../lib/rules/dashboard/months";
 import { sumUnits } from "../../../lib/rules/gate/audit";
 import { termsStartMs } from "../../../lib/rules/gate/lease";
+import { unspentUnits } from "../../../lib/rules/gate/quota";
 import type { Period } from "../../../lib/rules/pricing/timeline";
 import { getOwnProperty } from "../../../lib/shared/own-value";
 import { isSameValue } from "../../../lib/shared/same-value";
@@ -9,7 +11,7 @@ import { metersOfCycle } from "../ledger/meterState";
 import { jobTermsOn } from "../pricing/jobTerms";
 import { lastKnownUnits } from "../pricing/limits";
 import { freeTierUnitsOf, isPriced, type KeptUnits, type Terms } from "../pricing/terms";
-import { type GateState, grantCountOf } from "./state";
+import type { GateState } from "./state";
 import { priceInBudgetCycle } from "./unpricedUsage";
 
 /** Counts the units that a version of a plan still gives a job for free. */
@@ -60,8 +62,9 @@ export async function regainedUnitsOf(
   first: Allowance,
   wantedUnits: number,
 ): Promise<KeptUnits> {
-  const { regainableUnits } = await state.budget(job.feature, job.cycle);
-  if (!regainableUnits) return { freeUnits: 0, includedUnits: 0 };
+  const budget = await state.budget(job.feature, job.cycle);
+  const regainableUnits = (budget.regainableUnits ?? 0) - (job.priorRegainableUnits ?? 0);
+  if (regainableUnits <= 0) return { freeUnits: 0, includedUnits: 0 };
   const unitsBeyondFirst = async (terms: Terms): Promise<number> =>
     Math.min(wantedUnits, (await includedLeft(state, terms)) - first.includedUnits);
   const raisedUnits = (first.terms.includedUnits ?? 0) + regainableUnits;
@@ -88,12 +91,13 @@ export async function withOverdraft(
 ): Promise<Allowance> {
   // With included units, priced usage on a later plan could have caused the gap instead.
   if (!first.wasFree || (await state.includedUnder(first.terms))) return first;
-  // The grants that could have paid are known only for a running job of the open cycle.
-  const isCurrent = job.status === "running" && job.cycle === state.cycle.name;
-  if (!isCurrent && grantCountOf(state.account, job.feature) > 0) return first;
-  const { prepaidUnits: paidUnits = 0 } = await state.budget(job.feature, job.cycle);
-  const wholeUnits = await unpricedAllowance(state, job, first.terms);
-  const freeUnits = Math.min(wholeUnits, heldUnits - prepaidUnits - paidUnits);
+  let unpaidUnits = heldUnits - prepaidUnits;
+  for (const cycle of cyclesBetween(state.account, job.cycle, state.cycle.name))
+    unpaidUnits -= (await state.budget(job.feature, cycle)).prepaidUnits ?? 0;
+  // An expired job's late usage is recorded as an event, which any open grant can pay for.
+  for (const grant of job.status === "running" ? [] : await state.grants(job.feature))
+    unpaidUnits -= unspentUnits(grant.units, grant);
+  const freeUnits = Math.min(await unpricedAllowance(state, job, first.terms), unpaidUnits);
   return { ...first, freeUnits: Math.max(first.freeUnits, freeUnits) };
 }
 

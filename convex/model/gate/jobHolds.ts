@@ -14,6 +14,8 @@ type Job = Doc<"jobs">;
 export interface HeldUsage {
   /** The usage that was held in the budget on the first plan. */
   readonly firstUnits: number;
+  /** The same, with the usage that was held in grants. */
+  readonly earlyUnits: number;
   /** Whether some of the usage was held after a plan change. */
   readonly isExtended: boolean;
   /** The usage that was held after a plan change, at no price. */
@@ -79,6 +81,7 @@ export async function heldUsageOf({ ctx }: GateState, job: Job, units: number): 
   const { taken } = splitSlices(splitSlices(slicesOf(job), ownUnits).rest, unitsBelow(firstUnits));
   return {
     firstUnits: sumSlices(taken).budget.heldUnits,
+    earlyUnits: unitsBelow(firstUnits),
     isExtended: unitsBelow(firstUnits) < units,
     laterFreeUnits: unitsBelow(firstUnits + freeUnits) - unitsBelow(firstUnits),
     freeBy,

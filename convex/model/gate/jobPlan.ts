@@ -49,8 +49,7 @@ export async function termsOfJob(
   const latest = await allowanceIn(state, job, plans[0]);
   const isCut = latest.freeUnits < Math.min(held.firstUnits, admitted.freeUnits);
   if (!isCut && !held.isExtended && plans.length === 1) return await billingTermsOf(state, job, work);
-  const heldUnits = held.isExtended ? held.firstUnits : units;
-  const first = await withOverdraft(state, job, isCut ? admitted : latest, heldUnits, prepaidUnits);
+  const first = await withOverdraft(state, job, isCut ? admitted : latest, held.earlyUnits, prepaidUnits);
   const freeUnits = Math.min(held.firstUnits, first.freeUnits);
   const coveredUnits = first.wasFree ? freeUnits : first.freeUnits;
   const regained = await regainedUnitsOf(state, job, plans, first, held.firstUnits - freeUnits);
@@ -72,6 +71,7 @@ export async function termsOfJob(
     dailyUnits: first.terms.dailyUnits,
     tierUnits: first.wasFree ? 0 : furtherUnits,
     planKey: first.terms.planKey ?? undefined,
+    planUnits: first.terms.includedUnits ?? undefined,
   });
 }
 

@@ -205,11 +205,13 @@ export async function applyCharge(
 
 /** Returns the part of a charge's included units that its job kept from another plan. Those are used first. */
 function keptPartsOf(
-  { kept, planKey: billingKey }: Terms,
+  terms: Terms,
   { includedUnits = 0 }: UsageParts,
 ): KeptParts & { regainedUnits?: number } {
+  const { kept } = terms;
   if (kept === undefined) return {};
-  const { planKey } = kept;
+  const { planKey, planUnits = 0 } = kept;
+  const isFirstPlan = planKey === terms.planKey && planUnits <= (terms.includedUnits ?? 0);
   const freeUnits = Math.min(includedUnits, kept.freeUnits);
   const keptFreeUnits = Math.min(freeUnits, kept.freeUnits - (kept.regainedUnits ?? 0));
   const regainedUnits = freeUnits - keptFreeUnits;
@@ -218,7 +220,7 @@ function keptPartsOf(
     keptFreeUnits,
     keptTier: planKey !== undefined && units > 0 ? { planKey, units } : undefined,
     keptIncludedUnits: Math.min(includedUnits - freeUnits, kept.includedUnits),
-    keptRegainedUnits: planKey === billingKey ? 0 : regainedUnits,
+    keptRegainedUnits: isFirstPlan ? 0 : regainedUnits,
     regainedUnits,
   };
 }

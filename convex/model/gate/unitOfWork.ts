@@ -28,7 +28,7 @@ import { applyCharge, type Charge, type Draw } from "./payment";
 import { countRefundedIncludedUnits, recomputeLaterRollover } from "./rollover";
 import { type BudgetRow, GateState, isGrant, type NewCapWindow } from "./state";
 import { triggerTopUp } from "./topUpTrigger";
-import { addUnpricedUnits, uncountRegainableUnits } from "./unpricedUsage";
+import { addUnpricedUnits, trimRegainableUnits, uncountRegainableUnits } from "./unpricedUsage";
 import { cachedLimitName } from "../pricing/limits";
 import { termsAt } from "../pricing/terms";
 
@@ -87,7 +87,7 @@ export class UnitOfWork extends GateState<MutationCtx> {
   ): Promise<Slice[]> {
     const budget = await this.budget(feature, cycle);
     const terms = await termsAt(this, feature);
-    if (budget.regainableUnits && (await terms.isPriced())) budget.regainableUnits = undefined;
+    await trimRegainableUnits(this, budget, terms, 0);
     if (terms.dailyUnits) budget.hasDailyHolds = true;
     else if (budget.heldUnits === 0) budget.hasDailyHolds = undefined;
     const slices: Slice[] = [];

@@ -43,9 +43,8 @@ export function addUnpricedUnits(budget: BudgetRow, line: LineKey, units: number
 }
 
 /**
- * Counts and returns the cycle's included units that a charge without a price has just spent, as far as it would also have been
- * free after the running jobs, without a grant. A job can use those units again after a plan change. A priced hold ends the
- * count, and so does a priced charge that spends included units, unless it is such a job.
+ * Counts and returns the cycle's included units that a charge without a price has just spent, as far as it would also
+ * have been free after the running jobs, without a grant. A job can use those units again after a plan change.
  */
 export async function countRegainableUnits(
   state: GateState,
@@ -54,10 +53,8 @@ export async function countRegainableUnits(
   spentUnits: number,
 ): Promise<number> {
   if (spentUnits === 0 || budget.heldUnits === 0 || terms.heldFreeUnits !== undefined) return 0;
-  if (await terms.isPriced()) {
-    budget.regainableUnits = undefined;
-    return 0;
-  }
+  await trimRegainableUnits(state, budget, terms, spentUnits);
+  if (await terms.isPriced()) return 0;
   // Spent rollover units take nothing from a job whose plan has no rollover.
   if (terms.hasRollover && budget.rolledUnits) return 0;
   const limitUnits = lastKnownUnits(await state.limitUnder(terms));
@@ -71,6 +68,22 @@ export async function countRegainableUnits(
   const fittingUnits = Math.max(0, spentUnits - Math.max(0, budget.heldUnits - roomUnits));
   if (fittingUnits > 0) budget.regainableUnits = (budget.regainableUnits ?? 0) + fittingUnits;
   return fittingUnits;
+}
+
+/**
+ * Keeps only the regainable units that the running jobs lacked before a priced hold, or before a priced charge of
+ * `spentUnits`. Otherwise they would also make up for the included units that priced work takes.
+ */
+export async function trimRegainableUnits(
+  state: GateState,
+  budget: BudgetRow,
+  terms: Terms,
+  spentUnits: number,
+): Promise<void> {
+  if (!budget.regainableUnits || !(await terms.isPriced())) return;
+  const leftUnits = Math.max(0, ((await state.includedUnder(terms)) ?? 0) - (budget.includedUnits ?? 0));
+  const lackingUnits = Math.max(0, budget.heldUnits - leftUnits - spentUnits);
+  budget.regainableUnits = Math.min(budget.regainableUnits, lackingUnits);
 }
 
 /** Gives a job `units` of the regainable ones. The usage that had spent them has them for free from now on. */

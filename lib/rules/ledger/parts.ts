@@ -19,7 +19,7 @@ export interface KeptParts {
   readonly keptTier?: { readonly planKey: string; readonly units: number };
   /** Held in included units that the billing plan did not have. */
   readonly keptIncludedUnits?: number;
-  /** Regained from usage without a price. Absent if the plan that held them billed the job. */
+  /** Regained from usage without a price. Absent if the plan that held them bills the job and still includes them. */
   readonly keptRegainedUnits?: number;
   /** Set on usage without a price instead: the included units that a running job can regain from it. */
   readonly regainableUnits?: number;

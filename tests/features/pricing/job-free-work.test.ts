@@ -82,6 +82,7 @@ const settleLate =
       usedUnits,
     });
 const toDear = switchToPlan("dear");
+const restartOnDear = switchToPlan("dear", { restartCycle: true });
 const toGift = switchToPlan("gift");
 const toOver = switchToPlan("over");
 const ownUnits = (units: number) => updateCustomer({ included: tokens(units) });
@@ -157,15 +158,7 @@ const CASES: Case[] = [
   [
     "it also pays if that grant was spent in the next cycle",
     "free",
-    [
-      grant(100),
-      hold(100),
-      hold(100),
-      settle(100),
-      switchToPlan("dear", { restartCycle: true }),
-      spendTokens(100),
-      settleFirst(100),
-    ],
+    [grant(100), hold(100), hold(100), settle(100), restartOnDear, spendTokens(100), settleFirst(100)],
     6,
     "2026-11.2",
   ],
@@ -179,6 +172,32 @@ const CASES: Case[] = [
     "a grant that a job held in part does not make the rest cost money",
     "free",
     [grant(50), ...across(150, spendTokens(100), toDear)],
+    0,
+  ],
+  [
+    "nor does it after an extension",
+    "free",
+    [grant(50), hold(150), spendTokens(100), toDear, extend(1), settle(151)],
+    0.06,
+  ],
+  [
+    "a grant that was used up in an earlier cycle does not make a job cost money",
+    "free",
+    [grant(10), spendTokens(110), day(31), ...across(100, spendTokens(100), restartOnDear)],
+    0,
+    "2026-12.2",
+  ],
+  [
+    "nor does a small grant in the next cycle",
+    "free",
+    [grant(1), ...across(100, spendTokens(100), restartOnDear)],
+    0,
+    "2026-11.2",
+  ],
+  [
+    "nor one for late usage",
+    "free",
+    [grant(1), hold(100), day(1), spendTokens(100), toDear, settleLate(100)],
     0,
   ],
   [
@@ -303,6 +322,44 @@ const CASES: Case[] = [
     "starter",
     across(500, toOver, spendTokens(500), toDear, spendTokens(500)),
     50,
+  ],
+  [
+    "priced usage after the free usage takes only the units that it spends",
+    "starter",
+    [capOf(0), ...across(1000, toOver, spendTokens(999), toStarter, spendTokens(1))],
+    20.05,
+  ],
+  [
+    "a priced hold that uses nothing takes none",
+    "starter",
+    [hold(500), toOver, spendTokens(900), toStarter, hold(1), settle(0), settleFirst(500)],
+    20,
+  ],
+  [
+    "an extension regains none",
+    "starter",
+    [hold(100), toOver, spendTokens(1000), toStarter, extend(900), settle(1000)],
+    65,
+  ],
+  [
+    "a later job regains none of an earlier job's",
+    "gift",
+    [hold(400), spendTokens(500), switchToPlan("intro"), ...across(400, toGift)],
+    16,
+  ],
+  [
+    "nor does a later run",
+    "gift",
+    [
+      hold(400),
+      spendTokens(500),
+      switchToPlan("intro"),
+      hold(400),
+      toGift,
+      (story) => start({ units: 400, parentJobId: story.jobs[1] })(story),
+      settle(400),
+    ],
+    16,
   ],
   [
     "a job does not regain units that a grant would have replaced",
@@ -814,7 +871,24 @@ const CASES: Case[] = [
     50,
   ],
   [
-    "also if the job had that plan's daily units",
+    "nor to that of their own plan after a cut",
+    "intro",
+    [
+      patchPlan("open", { included: tokens(500) }),
+      ...across(
+        500,
+        switchToPlan("open"),
+        spendTokens(500),
+        patchPlan("intro", { included: tokens(0) }),
+        switchToPlan("intro"),
+      ),
+      spendTokens(500),
+      refundJob,
+    ],
+    20,
+  ],
+  [
+    "a refund passes no regained units on if the job had the billing plan's daily units",
     "starter",
     [
       ...across(1500, switchToPlan("open"), spendTokens(1000), switchToPlan("daily")),

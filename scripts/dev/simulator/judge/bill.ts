@@ -130,14 +130,20 @@ export class Bill {
     const bought = timeline.included(feature, line.span, timeline.now(atMs)) ?? 0;
     const { budgetCycle = line.cycle } = this.holds.find(({ jobId }) => jobId === hold.jobId) ?? {};
     this.capacity.hold(feature, budgetCycle, line.terms);
-    if (this.charges.costsMoney(line)) this.regainable.end(`${feature} ${budgetCycle}`);
+    const budget = `${feature} ${budgetCycle}`;
+    const room = this.capacity.of(feature, line.span, line.terms, atMs);
+    if (this.charges.costsMoney(line)) {
+      const leftUnits = Math.max(0, (room.included ?? 0) - this.capacity.givenOfCycle(feature, budgetCycle));
+      this.regainable.trim(budget, this.heldIn(budget) - leftUnits - room.dailyLeft);
+    }
     this.holds.push({
       ...hold,
       terms: line.terms,
       step: line.step,
       costsMoney: this.charges.costsMoney(line),
       budgetCycle: line.cycle,
-      limitUnits: this.capacity.of(feature, line.span, line.terms, atMs).limitUnits,
+      limitUnits: room.limitUnits,
+      priorRegainable: this.regainable.of(budget),
       includedUnits: bought + timeline.addOns.unitsOf(feature, line.span),
       revoked: new Set(this.revoked),
     });
@@ -213,8 +219,7 @@ export class Bill {
         sum + Math.min(maxDrawFrom(grant), Math.max(0, grant.units - this.spent.of(`grant ${grant.key}`))),
       0,
     );
-    const hasGrants = this.grantsOf(feature).length > 0;
-    const { room, ...chosen } = chooseJobPlan(this, { holds, units, prepaidUnits, hasGrants, atMs });
+    const { room, ...chosen } = chooseJobPlan(this, { holds, units, prepaidUnits, atMs });
     const { line, terms } = chosen;
     const { budgetCycle } = first;
     this.holds = this.holds.filter((hold) => hold.jobId !== jobId);
@@ -267,15 +272,19 @@ export class Bill {
     this.spent.add(`overCap ${feature} ${budgetCycle}`, reportedUnits - paidUnits);
   }
 
+  private heldIn(budget: string): number {
+    const holds = this.holds.filter((hold) => `${hold.feature} ${hold.budgetCycle}` === budget);
+    return sumHeldUnits(holds, null);
+  }
+
   /** Returns how many of the cycle's included `units`, which `usage` has just spent, the running jobs can regain. */
   private regainableOf(usage: Usage, units: number, includedLeft: number, isLimitFree: boolean): number {
     const { line, budgetCycle, limitUnits, rolledUnits, nowMs } = usage;
     const budget = `${line.feature} ${budgetCycle}`;
-    const holds = this.holds.filter((hold) => `${hold.feature} ${hold.budgetCycle}` === budget);
-    const heldUnits = sumHeldUnits(holds, null);
+    const heldUnits = this.heldIn(budget);
     if (units === 0 || heldUnits === 0 || usage.heldFreeUnits !== undefined) return 0;
     if (this.charges.costsMoney(line)) {
-      this.regainable.end(budget);
+      this.regainable.trim(budget, heldUnits - includedLeft - units);
       return 0;
     }
     const hasGrants = this.grantsOf(line.feature).some(
@@ -372,7 +381,10 @@ export class Bill {
       share,
       keptFreeUnits,
       keptIncludedUnits,
-      keptRegainedUnits: kept?.planKey === terms.plan?.key ? 0 : freeUnits - keptFreeUnits,
+      keptRegainedUnits:
+        kept && kept.planKey === terms.plan?.key && kept.planUnits <= (included ?? 0)
+          ? 0
+          : freeUnits - keptFreeUnits,
       regainableUnits,
       freeUnits: costsMoney ? 0 : parts.units,
     });

@@ -23,8 +23,6 @@ interface EndingJob {
   readonly units: number;
   /** What grants can pay. */
   readonly prepaidUnits: number;
-  /** Whether the customer has ever had a grant of the feature. */
-  readonly hasGrants: boolean;
   readonly atMs: number;
 }
 
@@ -46,8 +44,9 @@ export interface KeptUnits {
   readonly includedUnits: number;
   /** The part of `freeUnits` that usage without a price had spent. */
   readonly regainedUnits: number;
-  /** The plan that admitted the job. */
+  /** The plan that admitted the job, and its included units. */
   readonly planKey: string | undefined;
+  readonly planUnits: number;
   /** The daily units of the plan that admitted the job. */
   readonly daily: Pick<Capacity, "day" | "dailyLeft">;
 }
@@ -95,18 +94,21 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
   const isCut = whenLeft.allowedUnits < Math.min(earlyUnits, whenHeld.allowedUnits);
   if (left.length === 0 && !isCut && laterUnits === 0) return onPlan(bill, job, now);
   const { first, wasFree, allowedUnits: leftUnits } = isCut ? whenHeld : whenLeft;
-  const unpaidUnits =
-    (laterUnits > 0 ? earlyUnits : units) - prepaidUnits - spent.of(`prepaid ${feature} ${budgetCycle}`);
-  const mayHidePayer = job.hasGrants && first.line.cycle !== budgetCycle;
-  const wholeUnits =
-    wasFree && !mayHidePayer && first.room.includedUnits === 0 ? unpricedAllowance(job, first) : 0;
+  const paidUnits = [...spent.names()]
+    .filter((name) => name.startsWith(`prepaid ${feature} `) && name >= `prepaid ${feature} ${budgetCycle}`)
+    .reduce((sum, name) => sum + spent.of(name), 0);
+  const unpaidUnits = units - laterUnits - prepaidUnits - paidUnits;
+  const wholeUnits = wasFree && first.room.includedUnits === 0 ? unpricedAllowance(job, first) : 0;
   const allowedUnits = Math.max(leftUnits, Math.min(wholeUnits, unpaidUnits));
   const freeUnits = Math.min(allowedUnits, earlyUnits);
 
   const unspentUnits = (first.room.included ?? 0) - bill.capacity.givenOfCycle(feature, budgetCycle);
   const regainedUnits = Math.min(
     earlyUnits - freeUnits,
-    Math.max(0, Math.min(0, unspentUnits) + bill.regainable.of(`${feature} ${budgetCycle}`)),
+    Math.max(
+      0,
+      Math.min(0, unspentUnits) + bill.regainable.of(`${feature} ${budgetCycle}`) - admitted.priorRegainable,
+    ),
   );
 
   const canStay =
@@ -167,6 +169,7 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
     includedUnits: Math.max(spentUnits, ...coveredUnits),
     regainedUnits: regainedUnits - regainedIncluded,
     planKey: first.terms.plan?.key,
+    planUnits: first.room.included ?? 0,
     daily: first.room,
   });
 }

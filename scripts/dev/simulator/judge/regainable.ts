@@ -19,8 +19,9 @@ export class RegainableUnits {
     this.left.add(budget, units);
   }
 
-  end(budget: string): void {
-    this.left.add(budget, -this.of(budget));
+  /** Priced work leaves only the units that the running jobs lacked before it. */
+  trim(budget: string, lackingUnits: number): void {
+    this.left.add(budget, -Math.max(0, this.of(budget) - Math.max(0, lackingUnits)));
   }
 
   regain(budget: string, units: number): void {
