@@ -31,9 +31,10 @@ import { lastKnownUnits } from "../pricing/limits";
 import { type Terms, termsAt } from "../pricing/terms";
 import { dayOf, dayUsageOf } from "./dailyUnits";
 import { termsOfJob } from "./jobPlan";
+import { countRegainableUnits, countRegainedUnits } from "./regainableUnits";
 import { countSpentIncludedUnits, recomputeLaterRollover } from "./rollover";
 import { type BalanceRow, type BudgetRow, type GateState, sortGrantsBySpendingOrder, isGrant } from "./state";
-import { countRegainableUnits, countRegainedUnits, countUnpricedUnits } from "./unpricedUsage";
+import { countUnpricedUnits } from "./unpricedUsage";
 import { termsStartMs } from "../../../lib/rules/gate/lease";
 import { isRunning } from "../../../lib/rules/gate/runs";
 

@@ -25,10 +25,11 @@ import { notifyBudget, notifyGrant, notifyLimitReached } from "./notifications";
 import { grantRefreshLease, type RefreshResult } from "./refreshLease";
 import { type RefusedRequest, storeRefusals } from "./refusals";
 import { applyCharge, type Charge, type Draw } from "./payment";
+import { trimRegainableUnits, uncountRegainableUnits } from "./regainableUnits";
 import { countRefundedIncludedUnits, recomputeLaterRollover } from "./rollover";
 import { type BudgetRow, GateState, isGrant, type NewCapWindow } from "./state";
 import { triggerTopUp } from "./topUpTrigger";
-import { addUnpricedUnits, trimRegainableUnits, uncountRegainableUnits } from "./unpricedUsage";
+import { addUnpricedUnits } from "./unpricedUsage";
 import { cachedLimitName } from "../pricing/limits";
 import { termsAt } from "../pricing/terms";
 
