@@ -73,6 +73,17 @@ export const gateTables = {
     keptTierUnits: v.optional(v.record(v.string(), v.number())),
     /** The included units that usage without a price has spent beside running jobs. See `countRegainableUnits`. */
     regainableUnits: v.optional(v.number()),
+    /** Those from before later priced work. See `closeRegainableUnits`. */
+    closedRegainable: v.optional(
+      v.object({
+        units: v.number(),
+        /** When the first such work began, and what jobs held before it. */
+        atMs: v.number(),
+        heldUnits: v.number(),
+        /** The included units that other work has spent since then, and that no job regains. */
+        spentUnits: v.number(),
+      }),
+    ),
     /** Those that jobs have regained. That usage now has them for free, so they count like `keptFreeUnits`. */
     regainedUnits: v.optional(v.number()),
     /** Set if a hold was placed on a plan with daily units, since the budget last held nothing. */
@@ -222,8 +233,6 @@ export const gateTables = {
     /** The cycle's and the day's included units at the admission, if a local plan had any. A later cut does not reach the job. */
     admittedIncludedUnits: v.optional(v.number()),
     admittedDailyUnits: v.optional(v.number()),
-    /** The budget's `regainableUnits` at the admission. They were spent before the job, so it cannot regain them. */
-    priorRegainableUnits: v.optional(v.number()),
     /**
      * The `termsSinceMs` of the local plan at the admission. An edit that overlaps the admission can be dated before it,
      * but commit after it.

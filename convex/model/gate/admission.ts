@@ -88,7 +88,6 @@ type HoldResult =
           | "isUnpriced"
           | "admittedIncludedUnits"
           | "admittedDailyUnits"
-          | "priorRegainableUnits"
           | "planEditedAtMs"
         >;
       readonly limit: LimitView;
@@ -130,7 +129,6 @@ async function holdFromQuota(
     isUnpriced: (isExternal && !(await terms.isPriced())) || undefined,
     admittedIncludedUnits: (!isExternal && terms.includedUnits) || undefined,
     admittedDailyUnits: terms.dailyUnits,
-    priorRegainableUnits: (await unit.budget(feature)).regainableUnits || undefined,
   });
   unit.countJob(decision.rate, !(await awaitsProvider(unit, feature)));
   return { kind: "held", job, limit: decision.limit };
@@ -192,7 +190,6 @@ async function holdFromParent(
     isUnpriced: parent.isUnpriced,
     admittedIncludedUnits: parent.admittedIncludedUnits,
     admittedDailyUnits: parent.admittedDailyUnits,
-    priorRegainableUnits: parent.priorRegainableUnits,
     admittedLimitUnits: parent.admittedLimitUnits,
     parentStart: { atMs: parent.startedAtMs, order: parent._creationTime },
   });

@@ -52,23 +52,29 @@ export async function allowanceIn(
 }
 
 /**
- * Returns up to `wantedUnits` more of the `first` allowance, which only usage without a price has spent. The job gets them
- * as that usage would have after it: from the unspent included units of its plan, and otherwise for free.
+ * Returns the `heldUnits` beyond the `first` allowance that it lacks only because of usage without a price. The job gets
+ * them as that usage would have after it: from the unspent included units of its plan, and otherwise for free.
  */
 export async function regainedUnitsOf(
   state: GateState,
   job: Job,
   plans: readonly Period[],
   first: Allowance,
-  wantedUnits: number,
+  heldUnits: number,
 ): Promise<KeptUnits> {
-  const budget = await state.budget(job.feature, job.cycle);
-  const regainableUnits = (budget.regainableUnits ?? 0) - (job.priorRegainableUnits ?? 0);
-  if (regainableUnits <= 0) return { freeUnits: 0, includedUnits: 0 };
+  const { regainableUnits = 0, closedRegainable: closed } = await state.budget(job.feature, job.cycle);
+  if (regainableUnits === 0 && closed === undefined) return { freeUnits: 0, includedUnits: 0 };
   const unitsBeyondFirst = async (terms: Terms): Promise<number> =>
-    Math.min(wantedUnits, (await includedLeft(state, terms)) - first.includedUnits);
-  const raisedUnits = (first.terms.includedUnits ?? 0) + regainableUnits;
-  const units = await unitsBeyondFirst({ ...first.terms, includedUnits: raisedUnits });
+    (await includedLeft(state, terms)) - first.includedUnits;
+  const regainedOf = async (poolUnits: number, wantedUnits: number): Promise<number> => {
+    const raised = { ...first.terms, includedUnits: (first.terms.includedUnits ?? 0) + poolUnits };
+    return Math.max(0, Math.min(wantedUnits - first.freeUnits, await unitsBeyondFirst(raised)));
+  };
+  let units = await regainedOf(regainableUnits, heldUnits);
+  if (closed !== undefined && termsStartMs(job) < closed.atMs) {
+    const wantedUnits = Math.min(heldUnits, closed.heldUnits) - closed.spentUnits;
+    units = Math.max(units, await regainedOf(regainableUnits + closed.units, wantedUnits));
+  }
   let includedUnits = 0;
   for (const period of plans.slice(1)) {
     const terms = await jobTermsOn(state, job, period);

@@ -53,6 +53,8 @@ export interface Charge extends Payment {
   readonly windows: readonly WindowUnits[];
   /** The units without a price that exceed the limit and the grants, so that nothing pays for them. */
   readonly overdraftUnits?: number;
+  /** For a job, its `termsStartMs`. */
+  readonly startMs?: number;
 }
 
 interface WindowUnits {
@@ -170,7 +172,8 @@ export async function releaseAndCharge(
     if (!isGrant(row) && !planCapacities.flat().some(({ window }) => window === row))
       windows.push({ window: row, units: filled.get(row._id)?.usedUnits ?? 0 });
   }
-  return { terms, budget, windows, overdraftUnits, budgetUnits, grants: chosen.grants };
+  const startMs = termsStartMs(job);
+  return { terms, budget, windows, overdraftUnits, startMs, budgetUnits, grants: chosen.grants };
 }
 
 /** Adds a charge to the rows that pay for it. */
@@ -191,7 +194,7 @@ export async function applyCharge(
   const cycleUnits = spentUnits - (day?.dailyUnits ?? 0);
   countSpentIncludedUnits(charge.budget, charge.terms, cycleUnits);
   await countUnpricedUnits(state, charge.budget, charge.terms, parts.units);
-  const regainableUnits = await countRegainableUnits(state, charge.budget, charge.terms, cycleUnits);
+  const regainableUnits = await countRegainableUnits(state, charge, cycleUnits);
   const overdraftUnits = Math.min(charge.overdraftUnits ?? 0, parts.units);
   if (overdraftUnits > 0) charge.budget.overdraftUnits = (charge.budget.overdraftUnits ?? 0) + overdraftUnits;
   await recomputeLaterRollover(state, charge.budget);

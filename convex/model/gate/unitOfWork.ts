@@ -25,7 +25,7 @@ import { notifyBudget, notifyGrant, notifyLimitReached } from "./notifications";
 import { grantRefreshLease, type RefreshResult } from "./refreshLease";
 import { type RefusedRequest, storeRefusals } from "./refusals";
 import { applyCharge, type Charge, type Draw } from "./payment";
-import { trimRegainableUnits, uncountRegainableUnits } from "./regainableUnits";
+import { closeRegainableUnits, uncountRegainableUnits } from "./regainableUnits";
 import { countRefundedIncludedUnits, recomputeLaterRollover } from "./rollover";
 import { type BudgetRow, GateState, isGrant, type NewCapWindow } from "./state";
 import { triggerTopUp } from "./topUpTrigger";
@@ -88,7 +88,7 @@ export class UnitOfWork extends GateState<MutationCtx> {
   ): Promise<Slice[]> {
     const budget = await this.budget(feature, cycle);
     const terms = await termsAt(this, feature);
-    await trimRegainableUnits(this, budget, terms, 0);
+    await closeRegainableUnits(this, budget, terms);
     if (terms.dailyUnits) budget.hasDailyHolds = true;
     else if (budget.heldUnits === 0) budget.hasDailyHolds = undefined;
     const slices: Slice[] = [];
@@ -131,10 +131,7 @@ export class UnitOfWork extends GateState<MutationCtx> {
     this.addToBudget(budget, parts, 0, day);
     addUnpricedUnits(budget, line, parts.units);
     const returnedUnits = (parts.keptFreeUnits ?? 0) + (day?.dailyUnits ?? 0) - (parts.includedUnits ?? 0);
-    const regainedUnits = uncountRegainableUnits(
-      budget,
-      Math.min(returnedUnits, -(parts.regainableUnits ?? 0)),
-    );
+    const regainedUnits = uncountRegainableUnits(budget, returnedUnits, -(parts.regainableUnits ?? 0));
     await countRefundedIncludedUnits(this, budget, line, returnedUnits - regainedUnits);
     await recomputeLaterRollover(this, budget);
     for (const { balanceId, units } of draws) await this.addToBalance(balanceId, units, 0);

@@ -66,10 +66,11 @@ const child = (units: number): Step[] => [
   (story) => start({ units, parentJobId: story.jobs[0] })(story),
   settle(units),
 ];
-const settleFirst =
-  (usedUnits: number): Step =>
+const settleJob =
+  (index: number, usedUnits: number): Step =>
   (story) =>
-    settle(usedUnits)({ ...story, jobs: story.jobs.slice(0, 1) });
+    settle(usedUnits)({ ...story, jobs: story.jobs.slice(0, index + 1) });
+const settleFirst = (usedUnits: number) => settleJob(0, usedUnits);
 const settleLate =
   (usedUnits: number): Step =>
   ({ shop, jobs }) =>
@@ -99,6 +100,7 @@ const extendedOn = (plan: string, units: number) => [
 ];
 const refundJob: Step = async ({ own, jobs }) =>
   expect(await own("POST /usage/refunds", { jobId: jobs.at(-1) })).toMatchObject({ status: 200 });
+const later = day(0, 1);
 const toStarter = switchToPlan("starter");
 /** A job on Starter, whose included units an event on a free plan spends. */
 const regaining = (units: number, eventUnits: number) => across(units, toOver, spendTokens(eventUnits));
@@ -326,25 +328,87 @@ const CASES: Case[] = [
   [
     "priced usage after the free usage takes only the units that it spends",
     "starter",
-    [capOf(0), ...across(1000, toOver, spendTokens(999), toStarter, spendTokens(1))],
+    [capOf(0), ...across(1000, toOver, spendTokens(999), later, toStarter, spendTokens(1))],
     20.05,
   ],
   [
     "a priced hold that uses nothing takes none",
     "starter",
-    [hold(500), toOver, spendTokens(900), toStarter, hold(1), settle(0), settleFirst(500)],
+    [hold(500), toOver, spendTokens(900), later, toStarter, hold(1), settle(0), settleFirst(500)],
+    20,
+  ],
+  [
+    "nor does a refunded event",
+    "starter",
+    across(500, toOver, spendTokens(900), later, toStarter, spendTokens(1), refund(1)),
+    20,
+  ],
+  [
+    "both of two jobs keep their units beside an unused hold",
+    "starter",
+    [
+      hold(400),
+      hold(500),
+      toOver,
+      spendTokens(500),
+      later,
+      toStarter,
+      hold(1),
+      settle(0),
+      settleJob(0, 400),
+      settleJob(1, 500),
+    ],
+    20,
+  ],
+  [
+    "a hold that the job does not use regains nothing for priced usage",
+    "starter",
+    [hold(1000), toOver, spendTokens(500), later, toStarter, spendTokens(500), settle(500)],
+    45,
+  ],
+  [
+    "nor for a later job that also spans a change",
+    "starter",
+    [hold(500), toOver, spendTokens(500), later, toStarter, ...across(500, toDear), settleFirst(500)],
+    50,
+  ],
+  [
+    "nor for usage on a plan that includes less",
+    "intro",
+    [
+      patchPlan("cheap", { included: tokens(200) }),
+      ...across(400, toGift, spendTokens(100), later, switchToPlan("cheap"), spendTokens(100)),
+    ],
+    1,
+  ],
+  [
+    "a later job regains what is spent during it",
+    "starter",
+    [
+      hold(1000),
+      switchToPlan("open"),
+      spendTokens(400),
+      later,
+      toStarter,
+      hold(600),
+      settleFirst(0),
+      spendTokens(1),
+      switchToPlan("open"),
+      spendTokens(599),
+      settle(599),
+    ],
     20,
   ],
   [
     "an extension regains none",
     "starter",
-    [hold(100), toOver, spendTokens(1000), toStarter, extend(900), settle(1000)],
+    [hold(100), toOver, spendTokens(1000), later, toStarter, extend(900), settle(1000)],
     65,
   ],
   [
     "a later job regains none of an earlier job's",
     "gift",
-    [hold(400), spendTokens(500), switchToPlan("intro"), ...across(400, toGift)],
+    [hold(400), spendTokens(500), later, switchToPlan("intro"), ...across(400, toGift)],
     16,
   ],
   [
@@ -353,6 +417,7 @@ const CASES: Case[] = [
     [
       hold(400),
       spendTokens(500),
+      later,
       switchToPlan("intro"),
       hold(400),
       toGift,

@@ -14,7 +14,6 @@ import type {
   RecordedIds,
   Settlement,
 } from "./operations.ts";
-import { RegainableUnits } from "./regainable.ts";
 import { sumHeldUnits, type Capacity, CapacityCalculator, windowName } from "./capacity.ts";
 import {
   cycleCapsOf,
@@ -34,6 +33,8 @@ interface Usage extends Capacity {
   readonly terms: Terms;
   readonly units: number;
   readonly nowMs: number;
+  /** When a job's terms were fixed. */
+  readonly startMs?: number;
   /** The cycle whose limit and included units apply. */
   readonly budgetCycle: string;
   /** A job's units that count as included, because they were free when it held them. */
@@ -71,7 +72,6 @@ export class Bill {
   private readonly revoked = new Set<string>();
   /** The holds of running jobs. */
   holds: HoldWithTerms[] = [];
-  readonly regainable: RegainableUnits = new RegainableUnits();
   private readonly refundable = new Map<string, { charge: Charge; draws: Draw[]; budgetCycle: string }>();
   readonly capacity: CapacityCalculator = new CapacityCalculator(this);
 
@@ -109,7 +109,8 @@ export class Bill {
         for (const [name, units] of draws) this.spent.add(name, -units);
         this.spent.add(`included ${budget}`, -charge.includedUnits);
         const cycleUnits = charge.includedUnits - (charge.keptFreeUnits ?? 0) - dailyUnits;
-        const spentUnits = this.regainable.refund(budget, Math.min(cycleUnits, charge.regainableUnits ?? 0));
+        const regainableUnits = Math.min(cycleUnits, charge.regainableUnits ?? 0);
+        const spentUnits = this.capacity.regainableIn(budget).refund(cycleUnits, regainableUnits);
         this.capacity.refund(charge, budgetCycle, cycleUnits - spentUnits);
         return this.charges.refund(charge, operation.atMs);
       }
@@ -131,19 +132,14 @@ export class Bill {
     const { budgetCycle = line.cycle } = this.holds.find(({ jobId }) => jobId === hold.jobId) ?? {};
     this.capacity.hold(feature, budgetCycle, line.terms);
     const budget = `${feature} ${budgetCycle}`;
-    const room = this.capacity.of(feature, line.span, line.terms, atMs);
-    if (this.charges.costsMoney(line)) {
-      const leftUnits = Math.max(0, (room.included ?? 0) - this.capacity.givenOfCycle(feature, budgetCycle));
-      this.regainable.trim(budget, this.heldIn(budget) - leftUnits - room.dailyLeft);
-    }
+    this.capacity.regainableIn(budget).begin(atMs, this.heldIn(budget), this.charges.costsMoney(line));
     this.holds.push({
       ...hold,
       terms: line.terms,
       step: line.step,
       costsMoney: this.charges.costsMoney(line),
       budgetCycle: line.cycle,
-      limitUnits: room.limitUnits,
-      priorRegainable: this.regainable.of(budget),
+      limitUnits: this.capacity.of(feature, line.span, line.terms, atMs).limitUnits,
       includedUnits: bought + timeline.addOns.unitsOf(feature, line.span),
       revoked: new Set(this.revoked),
     });
@@ -258,6 +254,7 @@ export class Bill {
       ...room,
       units,
       nowMs: atMs,
+      startMs: first.atMs,
       budgetCycle,
       // Use the highest limit that the job was held under, so that lowering the limit does not make its usage free.
       heldLimitUnits: Math.max(...holds.map((hold) => hold.limitUnits)),
@@ -277,21 +274,22 @@ export class Bill {
     return sumHeldUnits(holds, null);
   }
 
-  /** Returns how many of the cycle's included `units`, which `usage` has just spent, the running jobs can regain. */
-  private regainableOf(usage: Usage, units: number, includedLeft: number, isLimitFree: boolean): number {
-    const { line, budgetCycle, limitUnits, rolledUnits, nowMs } = usage;
+  /** Counts the cycle's included `units` that `usage` has just spent, and returns those that running jobs can regain. */
+  private countRegainable(usage: Usage, units: number, includedLeft: number, isLimitFree: boolean): number {
+    const { line, budgetCycle, limitUnits, rolledUnits, nowMs, startMs = Infinity } = usage;
     const budget = `${line.feature} ${budgetCycle}`;
-    const heldUnits = this.heldIn(budget);
-    if (units === 0 || heldUnits === 0 || usage.heldFreeUnits !== undefined) return 0;
-    if (this.charges.costsMoney(line)) {
-      this.regainable.trim(budget, heldUnits - includedLeft - units);
-      return 0;
-    }
+    const [heldUnits, regainable] = [this.heldIn(budget), this.capacity.regainableIn(budget)];
+    if (units === 0 || heldUnits === 0) return 0;
+    const [isSpanning, costsMoney] = [usage.heldFreeUnits !== undefined, this.charges.costsMoney(line)];
+    if (!isSpanning) regainable.begin(nowMs, heldUnits, costsMoney);
     const hasGrants = this.grantsOf(line.feature).some(
       (grant) => isOpen(grant, nowMs, this.revoked) && this.spent.of(`grant ${grant.key}`) < grant.units,
     );
     const roomUnits = hasGrants && !isLimitFree ? includedLeft : limitUnits - this.spent.of(`used ${budget}`);
-    return rolledUnits > 0 ? 0 : Math.max(0, units - Math.max(0, heldUnits - roomUnits));
+    const fittingUnits = Math.max(0, units - Math.max(0, heldUnits - roomUnits));
+    const regainableUnits = isSpanning || costsMoney || rolledUnits > 0 ? 0 : fittingUnits;
+    regainable.spend(startMs, units, regainableUnits);
+    return regainableUnits;
   }
 
   /** Pays for usage from included units first, then grants, then the budget. Returns the number of units paid. */
@@ -349,7 +347,7 @@ export class Bill {
     const keptFreeUnits = Math.min(freeUnits, kept ? kept.freeUnits - kept.regainedUnits : 0);
     const keptIncludedUnits = Math.min(includedUnits - freeUnits, kept?.includedUnits ?? 0);
     draw(`kept ${budget}`, keptFreeUnits);
-    this.regainable.regain(budget, freeUnits - keptFreeUnits);
+    this.capacity.regainableIn(budget).regain(freeUnits - keptFreeUnits);
     const { day, dailyLeft } =
       kept?.includedUnits && (kept.daily.day?.units ?? -1) > (usage.day?.units ?? -1) ? kept.daily : usage;
     const dailyUnits = Math.min(includedUnits - freeUnits, dailyLeft);
@@ -369,8 +367,12 @@ export class Bill {
     if (recorded !== null && usage.rolledUnits > 0)
       this.capacity.giveWithRollover(feature, budgetCycle, cycleUnits);
     const hasFreeLimit = !hasIncluded && limitUnits < Infinity;
-    const regainableUnits = this.regainableOf(usage, cycleUnits, includedLeft - includedUnits, hasFreeLimit);
-    this.regainable.add(budget, regainableUnits);
+    const regainableUnits = this.countRegainable(
+      usage,
+      cycleUnits,
+      includedLeft - includedUnits,
+      hasFreeLimit,
+    );
     draw(`prepaid ${budget}`, prepaidUnits);
     for (const [name, counted] of usage.countOthers(units - shortUnits)) draw(name, counted);
 

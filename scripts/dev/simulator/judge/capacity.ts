@@ -5,7 +5,7 @@ import { type Charge, type Charges, unlinkedLineOf } from "./charges.ts";
 import type { Cycle } from "./cycles.ts";
 import { type Day, dayAt, type DailyUnits } from "./days.ts";
 import type { Hold } from "./operations.ts";
-import type { RegainableUnits } from "./regainable.ts";
+import { RegainableUnits } from "./regainable.ts";
 import { Rollover } from "./rollover.ts";
 import { limitOf, type Terms } from "./terms.ts";
 import type { TermsTimeline } from "./timeline.ts";
@@ -30,7 +30,6 @@ interface BillState {
   readonly charges: Charges;
   readonly spent: SumsByKey;
   readonly days: DailyUnits;
-  readonly regainable: RegainableUnits;
   readonly holds: readonly (Hold & { readonly budgetCycle: string })[];
 }
 
@@ -41,6 +40,7 @@ export class CapacityCalculator {
   private readonly givenWithRollover = new Map<string, number>();
   /** The features and cycles with a hold from a plan with daily units, since they last held nothing. */
   private readonly dailyHolds = new Set<string>();
+  private readonly regainable = new Map<string, RegainableUnits>();
 
   constructor(private readonly bill: BillState) {
     this.rollover = new Rollover(bill.timeline, (feature, cycle) => {
@@ -82,8 +82,13 @@ export class CapacityCalculator {
     );
   }
 
+  regainableIn(budget: string): RegainableUnits {
+    if (!this.regainable.has(budget)) this.regainable.set(budget, new RegainableUnits());
+    return this.regainable.get(budget)!;
+  }
+
   private keptFreeUnits(budget: string): number {
-    return this.bill.spent.of(`kept ${budget}`) + this.bill.regainable.regainedOf(budget);
+    return this.bill.spent.of(`kept ${budget}`) + this.regainableIn(budget).regainedUnits;
   }
 
   /**

@@ -13,8 +13,6 @@ export interface HoldWithTerms extends Hold {
   readonly limitUnits: number;
   /** The cycle's included units when the units were held, with those of add-ons. */
   readonly includedUnits: number;
-  /** The units that only earlier jobs can regain. */
-  readonly priorRegainable: number;
   readonly revoked: ReadonlySet<string>;
 }
 

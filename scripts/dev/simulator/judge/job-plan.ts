@@ -5,7 +5,6 @@ import type { Charges } from "./charges.ts";
 import type { HoldWithTerms } from "./holds.ts";
 import { featurePriceOf } from "./plans.ts";
 import { proratesIncludedUnits } from "./purchases.ts";
-import type { RegainableUnits } from "./regainable.ts";
 import { type ExpectedStatementLine, monthlyUnits, type Terms } from "./terms.ts";
 import type { TermsTimeline } from "./timeline.ts";
 
@@ -14,7 +13,6 @@ interface BillState {
   readonly charges: Charges;
   readonly spent: SumsByKey;
   readonly capacity: CapacityCalculator;
-  readonly regainable: RegainableUnits;
 }
 
 interface EndingJob {
@@ -103,13 +101,9 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
   const freeUnits = Math.min(allowedUnits, earlyUnits);
 
   const unspentUnits = (first.room.included ?? 0) - bill.capacity.givenOfCycle(feature, budgetCycle);
-  const regainedUnits = Math.min(
-    earlyUnits - freeUnits,
-    Math.max(
-      0,
-      Math.min(0, unspentUnits) + bill.regainable.of(`${feature} ${budgetCycle}`) - admitted.priorRegainable,
-    ),
-  );
+  const regainedUnits = bill.capacity
+    .regainableIn(`${feature} ${budgetCycle}`)
+    .of(admitted.atMs, earlyUnits, freeUnits, Math.max(0, -unspentUnits));
 
   const canStay =
     laterUnits + regainedUnits === 0 &&

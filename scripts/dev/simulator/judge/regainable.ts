@@ -1,39 +1,59 @@
-import { SumsByKey } from "../sums.ts";
-
-/** The included units that usage without a price has spent beside running jobs, by feature and cycle. */
+/** The included units that usage without a price has spent beside running jobs, in one feature and cycle. */
 export class RegainableUnits {
-  private readonly left = new SumsByKey();
-  private readonly regained = new SumsByKey();
+  /** The units that jobs have regained. They count as usage without a price. */
+  regainedUnits: number = 0;
+  private openUnits = 0;
+  /** The units from before priced work, which began at `atMs` and has `spentUnits` of the included units. */
+  private closed: { units: number; atMs: number; heldUnits: number; spentUnits: number } | undefined;
 
-  /** Returns the units that a job can still regain. */
-  of(budget: string): number {
-    return this.left.of(budget);
+  /**
+   * Returns how many of a job's `units` beyond its `freeUnits` it regains. Its plan's included units are overspent by
+   * `overUnits`.
+   */
+  of(startMs: number, units: number, freeUnits: number, overUnits: number): number {
+    const { openUnits, closed } = this;
+    const ofClosed =
+      closed === undefined || startMs >= closed.atMs
+        ? 0
+        : Math.min(
+            Math.min(units, closed.heldUnits) - closed.spentUnits - freeUnits,
+            openUnits + closed.units - overUnits,
+          );
+    return Math.max(0, ofClosed, Math.min(units - freeUnits, openUnits - overUnits));
   }
 
-  /** Returns the units that jobs have regained. They count as usage without a price. */
-  regainedOf(budget: string): number {
-    return this.regained.of(budget);
+  /** Call it before a hold, or after usage has spent included units. */
+  begin(atMs: number, heldUnits: number, costsMoney: boolean): void {
+    if (heldUnits === 0) [this.openUnits, this.closed] = [0, undefined];
+    if (!costsMoney || this.openUnits === 0) return;
+    this.closed ??= { units: 0, atMs, heldUnits, spentUnits: 0 };
+    this.closed.units += this.openUnits;
+    this.openUnits = 0;
   }
 
-  add(budget: string, units: number): void {
-    this.left.add(budget, units);
+  /** Counts included `units` of work that began at `startMs`, of which jobs can regain `regainableUnits`. */
+  spend(startMs: number, units: number, regainableUnits: number): void {
+    this.openUnits += regainableUnits;
+    if (this.closed && startMs >= this.closed.atMs) this.closed.spentUnits += units - regainableUnits;
   }
 
-  /** Priced work leaves only the units that the running jobs lacked before it. */
-  trim(budget: string, lackingUnits: number): void {
-    this.left.add(budget, -Math.max(0, this.of(budget) - Math.max(0, lackingUnits)));
+  regain(units: number): void {
+    this.remove(units);
+    this.regainedUnits += units;
   }
 
-  regain(budget: string, units: number): void {
-    this.left.add(budget, -units);
-    this.regained.add(budget, units);
-  }
-
-  /** Removes refunded usage, and returns how many of its units stay spent because a job has them. */
-  refund(budget: string, units: number): number {
-    const spentUnits = Math.min(units, this.regainedOf(budget));
-    this.regained.add(budget, -spentUnits);
-    this.left.add(budget, -Math.min(this.of(budget), units - spentUnits));
+  /** Reverses `spend`, and returns how many of the units stay spent because a job has them. */
+  refund(units: number, regainableUnits: number): number {
+    const spentUnits = Math.min(regainableUnits, this.regainedUnits);
+    this.regainedUnits -= spentUnits;
+    this.remove(regainableUnits - spentUnits);
+    if (this.closed) this.closed.spentUnits -= Math.min(this.closed.spentUnits, units - regainableUnits);
     return spentUnits;
+  }
+
+  private remove(units: number): void {
+    const restUnits = Math.max(0, units - this.openUnits);
+    this.openUnits -= units - restUnits;
+    if (this.closed) this.closed.units -= Math.min(this.closed.units, restUnits);
   }
 }
