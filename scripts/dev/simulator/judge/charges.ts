@@ -31,6 +31,8 @@ export interface Charge extends ExpectedStatementLine, UnitParts {
   keptRegainedUnits?: number;
   /** The included units that a running job could regain from this charge. */
   regainableUnits?: number;
+  /** The billable units that stay on this line, because a review has carried their refund over as a credit. */
+  creditedUnits?: number;
   share?: DailyUnitsShare;
   /** A review has written off or carried over this charge's billable units. */
   isRemoved?: boolean;
@@ -80,7 +82,7 @@ export class Charges {
       keptFreeUnits + keptRegainedUnits + Math.max(keptIncludedUnits, dailyUnits),
     );
     for (const other of others.toSorted((one, another) => rankOf(one) - rankOf(another))) {
-      const units = Math.min(charge.includedUnits - reservedUnits, other.units);
+      const units = Math.min(charge.includedUnits - reservedUnits, other.units - (other.creditedUnits ?? 0));
       if (units <= 0) continue;
       charge.includedUnits -= units;
       other.includedUnits += units;
@@ -128,7 +130,8 @@ export class Charges {
    * that still bill the usage.
    */
   refund(charge: Charge, nowMs: number): void {
-    Object.assign(charge, { units: 0, includedUnits: 0, prepaidUnits: 0, freeUnits: 0, isRemoved: false });
+    const units = charge.creditedUnits ?? 0;
+    Object.assign(charge, { units, includedUnits: 0, prepaidUnits: 0, freeUnits: 0, isRemoved: false });
     this.billLocally(charge, nowMs);
     for (const carried of charge.carried) this.refund(carried, nowMs);
   }
@@ -165,6 +168,7 @@ export class Charges {
         );
         const carried = this.add(line, { units, includedUnits: 0, prepaidUnits: 0 }, carriedToMeterId, atMs);
         if (units > 0) charge.carried.push(carried);
+        else charge.creditedUnits = (charge.creditedUnits ?? 0) - units;
       }
       for (const charge of group) charge.billedUnits = charge.units;
     }
