@@ -37,8 +37,13 @@ export async function checkRetention(scene: SimulationState): Promise<void> {
   // review of the customer's own settings. The rollup can still be updating the overdraft reviews of earlier cycles.
   const kept = (table: string) =>
     rows(table).filter(({ kind }) => kind !== "overdraft" && (!sendsTermEnd(world) || kind !== "own_limits"));
-  // An agreement's `period` follows the provider's renewals.
-  const withoutPeriod = (row: Row): Row => ("agreementId" in row ? { ...row, period: null } : row);
+  // An agreement's `period` follows the provider's renewals, and so do the dates in a `cycle_differs` review.
+  const withoutPeriod = (row: Row): Row =>
+    row["kind"] === "cycle_differs"
+      ? { ...row, detail: null, facts: null }
+      : "agreementId" in row
+        ? { ...row, period: null }
+        : row;
   const accountingRows = (): string =>
     JSON.stringify(ACCOUNTING_TABLES.map((table) => [table, kept(table).map(withoutPeriod)]));
   const waiting = new Set(rows("marks").map(({ _id }) => _id));
