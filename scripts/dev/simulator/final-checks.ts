@@ -59,8 +59,19 @@ export function checkFinalState(scene: SimulationState): void {
   // The nightly reconciliation may have just queued a Stripe meter for the reporter's next run.
   const isHandedOver = ({ meterId, _creationTime }: Row): boolean =>
     outboxOf(world, meterId) !== null && world.clock.nowMs() - (_creationTime as number) < 70_000;
+  // A deferred write keeps its time if its agreement ends meanwhile. `checkRetention` sees such a meter leave the queue.
+  const isDeferred = ({ meterId, dueAtMs }: Row): boolean => {
+    const meter = world.checks.mirror.rows("meters").get(meterId as string) as MeterRow;
+    const state = rows("reports").find((row) => row["meterId"] === meterId)?.["state"] as
+      | ReportState
+      | undefined;
+    return (
+      isClosed(world, meter) && state?.notBeforeMs === dueAtMs && world.clock.nowMs() < (dueAtMs as number)
+    );
+  };
   none(
     rows("marks")
+      .filter((mark) => !isDeferred(mark))
       .filter(({ meterId }) => !isInHiddenTrial(world, meterId as string))
       .filter(
         (mark) => !isAhead(mark["meterId"] as string) && !isHandedOver(mark) && !awaitsClosing(world, mark),
@@ -212,6 +223,21 @@ function refundedUnits({ checks }: SimulatedWorld, meterId: string): number {
 function providerUnits({ provider, checks }: SimulatedWorld, meter: MeterRow): number {
   const agreement = provider.find(meter.agreementId ?? "");
   if (agreement !== null) {
+    // A cycle spans a hidden trial's end if its agreement ends before Holdfast learns of it. The first paid period then
+    // has the meter's total, which is right only if the meter has no usage from the trial.
+    const { trialStartMs, anchorMs, endedAtMs } = agreement;
+    const spansTrialEnd =
+      trialStartMs !== undefined && meter.cycleStartMs < anchorMs && anchorMs < meter.cycleEndMs;
+    const entries = [...checks.mirror.rows("entries").values()].filter(
+      ({ meterId }) => meterId === meter._id,
+    );
+    if (
+      spansTrialEnd &&
+      endedAtMs !== null &&
+      entries.length > 0 &&
+      entries.every(({ atMs }) => (atMs as number) >= anchorMs)
+    )
+      return provider.totalAt(agreement, meter.feature, anchorMs) ?? 0;
     // A period that does not start with the cycle overlaps another cycle, and counts for those that wrote to it.
     const atMs = Math.max(agreement.trialStartMs ?? agreement.anchorMs, meter.cycleStartMs);
     const records = provider.recordsAt(agreement, meter.feature, atMs);
