@@ -77,14 +77,16 @@ export const gateTables = {
     closedRegainable: v.optional(
       v.object({
         units: v.number(),
-        /** When the first such work began, and what jobs held before it. */
+        /** When the first such work began, and what jobs still hold from before it. */
         atMs: v.number(),
         heldUnits: v.number(),
         /** The included units that other work has spent since then, and that no job regains. */
         spentUnits: v.number(),
       }),
     ),
-    /** Those that jobs have regained. That usage now has them for free, so they count like `keptFreeUnits`. */
+    /** The grants' units that would have paid for that usage after the jobs. The jobs do not regain as many. */
+    sparedGrantUnits: v.optional(v.number()),
+    /** The regainable units that jobs have taken. That usage now has them for free, so they count like `keptFreeUnits`. */
     regainedUnits: v.optional(v.number()),
     /** Set if a hold was placed on a plan with daily units, since the budget last held nothing. */
     hasDailyHolds: v.optional(v.literal(true)),

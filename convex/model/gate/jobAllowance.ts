@@ -53,7 +53,7 @@ export async function allowanceIn(
 
 /**
  * Returns the `heldUnits` beyond the `first` allowance that it lacks only because of usage without a price. The job gets
- * them as that usage would have after it: from the unspent included units of its plan, and otherwise for free.
+ * them as that usage would have after it: from the unspent included units of its plan, then from grants, and otherwise for free.
  */
 export async function regainedUnitsOf(
   state: GateState,
@@ -62,7 +62,8 @@ export async function regainedUnitsOf(
   first: Allowance,
   heldUnits: number,
 ): Promise<KeptUnits> {
-  const { regainableUnits = 0, closedRegainable: closed } = await state.budget(job.feature, job.cycle);
+  const budget = await state.budget(job.feature, job.cycle);
+  const { regainableUnits = 0, closedRegainable: closed, sparedGrantUnits = 0 } = budget;
   if (regainableUnits === 0 && closed === undefined) return { freeUnits: 0, includedUnits: 0 };
   const unitsBeyondFirst = async (terms: Terms): Promise<number> =>
     (await includedLeft(state, terms)) - first.includedUnits;
@@ -81,7 +82,7 @@ export async function regainedUnitsOf(
     if (await terms.isPriced()) continue;
     includedUnits = Math.max(includedUnits, Math.min(units, await unitsBeyondFirst(terms)));
   }
-  return { freeUnits: units - includedUnits, includedUnits };
+  return { freeUnits: Math.max(0, units - includedUnits - sparedGrantUnits), includedUnits };
 }
 
 /**

@@ -1,4 +1,6 @@
-import { grantStatus } from "../../../lib/rules/gate/grants";
+import { sumUnits } from "../../../lib/rules/gate/audit";
+import { unspentUnits } from "../../../lib/rules/gate/quota";
+import type { Doc } from "../../_generated/dataModel";
 import { lastKnownUnits } from "../pricing/limits";
 import type { Terms } from "../pricing/terms";
 import type { Charge } from "./payment";
@@ -12,39 +14,46 @@ import type { BudgetRow, GateState } from "./state";
 /** Counts the cycle's included units that a charge has just spent, and returns those that a running job can regain. */
 export async function countRegainableUnits(
   state: GateState,
-  { budget, terms, startMs = Infinity }: Charge,
+  { budget, terms, budgetUnits, grants, startMs = Infinity }: Charge,
   spentUnits: number,
 ): Promise<number> {
-  if (spentUnits === 0 || budget.heldUnits === 0) return 0;
   const isSpanning = terms.heldFreeUnits !== undefined;
-  if (!isSpanning) await closeRegainableUnits(state, budget, terms);
-  const units = isSpanning ? 0 : await fittingUnitsOf(state, budget, terms, spentUnits);
-  if (units > 0) budget.regainableUnits = (budget.regainableUnits ?? 0) + units;
+  let units = 0;
+  if (spentUnits > 0 && !isSpanning) {
+    await closeRegainableUnits(state, budget, terms);
+    units = await countFreeUsage(state, budget, terms, spentUnits);
+  }
   const closed = budget.closedRegainable;
-  if (closed !== undefined && startMs >= closed.atMs)
+  if (closed !== undefined && startMs >= closed.atMs) {
     budget.closedRegainable = { ...closed, spentUnits: closed.spentUnits + spentUnits - units };
+  } else if (isSpanning) {
+    budget.closedRegainable = closed && { ...closed, heldUnits: Math.max(0, closed.heldUnits - budgetUnits) };
+    budget.sparedGrantUnits &&= Math.max(0, budget.sparedGrantUnits - sumUnits(grants));
+  }
   return units;
 }
 
-/** Returns how many of the `spentUnits` would also have been free after the running jobs, without a price or a grant. */
-async function fittingUnitsOf(
+/** Counts and returns the `spentUnits` that have no price, and would also have fitted in the limit after the running jobs. */
+async function countFreeUsage(
   state: GateState,
   budget: BudgetRow,
   terms: Terms,
   spentUnits: number,
 ): Promise<number> {
-  if (await terms.isPriced()) return 0;
+  if (budget.heldUnits === 0 || (await terms.isPriced())) return 0;
   // Spent rollover units take nothing from a job whose plan has no rollover.
   if (terms.hasRollover && budget.rolledUnits) return 0;
   const limitUnits = lastKnownUnits(await state.limitUnder(terms));
-  const hasGrants = (await state.grants(terms.feature)).some(
-    (grant) => grantStatus(grant, state.nowMs) === "active",
-  );
-  const paysWithGrants = hasGrants && (terms.listsIncluded || limitUnits === null);
-  const roomUnits = paysWithGrants
-    ? ((await state.includedUnder(terms)) ?? 0) - (budget.includedUnits ?? 0)
-    : (limitUnits ?? Infinity) - budget.usedUnits;
-  return Math.max(0, spentUnits - Math.max(0, budget.heldUnits - roomUnits));
+  const units = spentUnits - Math.max(0, budget.usedUnits + budget.heldUnits - (limitUnits ?? Infinity));
+  if (units <= 0) return 0;
+  budget.regainableUnits = (budget.regainableUnits ?? 0) + units;
+  // On such a plan, grants pay for what is not included. See `freeUnitsBeforeGrants`.
+  if (terms.listsIncluded || limitUnits === null) {
+    const grants = await state.grants(terms.feature);
+    const grantUnits = grants.reduce((sum, grant) => sum + unspentUnits(grant.units, grant), 0);
+    budget.sparedGrantUnits = Math.max(budget.sparedGrantUnits ?? 0, grantUnits) || undefined;
+  }
+  return units;
 }
 
 /**
@@ -52,12 +61,12 @@ async function fittingUnitsOf(
  * and not to make up for the included units that later work spends.
  */
 export async function closeRegainableUnits(state: GateState, budget: BudgetRow, terms: Terms): Promise<void> {
-  const { regainableUnits, heldUnits } = budget;
-  if (heldUnits === 0) budget.closedRegainable = budget.regainableUnits = undefined;
-  if (!regainableUnits || heldUnits === 0 || !(await terms.isPriced())) return;
-  const closed = budget.closedRegainable ?? { units: 0, atMs: state.nowMs, heldUnits, spentUnits: 0 };
+  const { regainableUnits = 0, closedRegainable, heldUnits } = budget;
+  if ((regainableUnits === 0 && closedRegainable === undefined) || !(await terms.isPriced())) return;
+  const closed = closedRegainable ?? { units: 0, atMs: state.nowMs, heldUnits, spentUnits: 0 };
   budget.closedRegainable = { ...closed, units: closed.units + regainableUnits };
   budget.regainableUnits = undefined;
+  if (heldUnits === 0) budget.closedRegainable = budget.sparedGrantUnits = undefined;
 }
 
 /** Gives a job `units` of the regainable ones. The usage that had spent them has them for free from now on. */
@@ -71,13 +80,17 @@ export function countRegainedUnits(budget: BudgetRow, units: number): void {
  * Reverses `countRegainableUnits` for a refund of the cycle's included `units`, and returns how many of them a job has
  * regained. Those stay spent, and the refund returns free usage in their place.
  */
-export function uncountRegainableUnits(budget: BudgetRow, units: number, countedUnits: number): number {
+export function uncountRegainableUnits(
+  budget: BudgetRow,
+  units: number,
+  { regainableUnits: countedUnits = 0, sinceMs, atMs }: Doc<"entries">,
+): number {
   const regainableUnits = Math.min(units, countedUnits);
   const regainedUnits = Math.min(regainableUnits, budget.regainedUnits ?? 0);
   budget.regainedUnits &&= budget.regainedUnits - regainedUnits;
   removeRegainableUnits(budget, regainableUnits - regainedUnits);
   const closed = budget.closedRegainable;
-  if (closed !== undefined)
+  if (closed !== undefined && (sinceMs ?? atMs) >= closed.atMs)
     budget.closedRegainable = {
       ...closed,
       spentUnits: Math.max(0, closed.spentUnits - units + regainableUnits),

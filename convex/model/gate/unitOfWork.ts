@@ -122,6 +122,7 @@ export class UnitOfWork extends GateState<MutationCtx> {
    */
   async reverse(
     budget: BudgetRow,
+    refunded: Doc<"entries">,
     entryKey: string,
     line: LineKey,
     parts: UsageParts & KeptParts,
@@ -131,7 +132,7 @@ export class UnitOfWork extends GateState<MutationCtx> {
     this.addToBudget(budget, parts, 0, day);
     addUnpricedUnits(budget, line, parts.units);
     const returnedUnits = (parts.keptFreeUnits ?? 0) + (day?.dailyUnits ?? 0) - (parts.includedUnits ?? 0);
-    const regainedUnits = uncountRegainableUnits(budget, returnedUnits, -(parts.regainableUnits ?? 0));
+    const regainedUnits = uncountRegainableUnits(budget, returnedUnits, refunded);
     await countRefundedIncludedUnits(this, budget, line, returnedUnits - regainedUnits);
     await recomputeLaterRollover(this, budget);
     for (const { balanceId, units } of draws) await this.addToBalance(balanceId, units, 0);

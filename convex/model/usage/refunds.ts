@@ -178,9 +178,8 @@ export async function reverseEntry(
   const kept = {
     keptFreeUnits: 0 - (entry.keptFreeUnits ?? 0),
     keptTier: entry.keptTier && { ...entry.keptTier, units: -entry.keptTier.units },
-    regainableUnits: 0 - (entry.regainableUnits ?? 0),
   };
-  await unit.reverse(budget, key, line, { ...negateParts(parts), ...kept }, returned, day);
+  await unit.reverse(budget, entry, key, line, { ...negateParts(parts), ...kept }, returned, day);
   await unit.tallyAcrossCycles(budget, entry.cycle, -refund.refundedUnits);
   const details = { entryId: correctsEntryId, ...refund };
   await writeAuditLog(ctx, { actor, action: "usage_refunded", accountId, details, nowMs });

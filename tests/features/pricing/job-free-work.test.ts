@@ -85,6 +85,7 @@ const settleLate =
 const toDear = switchToPlan("dear");
 const restartOnDear = switchToPlan("dear", { restartCycle: true });
 const toGift = switchToPlan("gift");
+const toOpen = switchToPlan("open");
 const toOver = switchToPlan("over");
 const ownUnits = (units: number) => updateCustomer({ included: tokens(units) });
 const toDearAlone = switchToPlan("dear", { included: null });
@@ -278,7 +279,7 @@ const CASES: Case[] = [
   [
     "two jobs regain them once",
     "starter",
-    [hold(600), ...across(600, switchToPlan("open"), spendTokens(1000)), settleFirst(600)],
+    [hold(600), ...across(600, toOpen, spendTokens(1000)), settleFirst(600)],
     30,
   ],
   ["a run regains included units too", "starter", [hold(500), toOver, spendTokens(900), ...child(500)], 20],
@@ -382,18 +383,77 @@ const CASES: Case[] = [
     1,
   ],
   [
+    "nor for priced usage after the job has expired",
+    "starter",
+    [
+      hold(500),
+      toOver,
+      spendTokens(500),
+      later,
+      toStarter,
+      spendTokens(1),
+      day(1),
+      spendTokens(499),
+      settleLate(500),
+    ],
+    45,
+  ],
+  [
+    "a free hold leaves an expired job's units to its late usage",
+    "starter",
+    [capOf(0), hold(500), toOpen, spendTokens(1000), day(1), hold(1), settle(0), settleLate(500)],
+    20,
+  ],
+  [
+    "a refund of earlier usage does not make up for priced usage twice",
+    "starter",
+    [
+      toOver,
+      spendTokens(300),
+      toStarter,
+      ...across(500, toOver, spendTokens(400), later, toStarter, spendTokens(300), refund(0)),
+    ],
+    30,
+  ],
+  [
+    "a job regains no units that a grant would have paid for",
+    "starter",
+    [grant(500), ...across(500, toOpen, spendTokens(1000), later, toStarter, spendTokens(500))],
+    45,
+  ],
+  [
+    "a run's children regain those beyond the grant",
+    "starter",
+    [
+      grant(300),
+      hold(1000),
+      toOpen,
+      spendTokens(1000),
+      ...child(500),
+      ...child(500),
+      expectUsage({ prepaidUnits: 0 }),
+    ],
+    20,
+  ],
+  [
+    "they regain none for the run's extension",
+    "starter",
+    [hold(250), toOver, spendTokens(1000), later, toStarter, extend(750), ...[250, 250, 250].flatMap(child)],
+    45,
+  ],
+  [
     "a later job regains what is spent during it",
     "starter",
     [
       hold(1000),
-      switchToPlan("open"),
+      toOpen,
       spendTokens(400),
       later,
       toStarter,
       hold(600),
       settleFirst(0),
       spendTokens(1),
-      switchToPlan("open"),
+      toOpen,
       spendTokens(599),
       settle(599),
     ],
@@ -439,7 +499,7 @@ const CASES: Case[] = [
   [
     "also on a free plan without a limit",
     "intro",
-    [grant(500), ...across(500, switchToPlan("open"), spendTokens(100)), expectUsage({ prepaidUnits: 400 })],
+    [grant(500), ...across(500, toOpen, spendTokens(100)), expectUsage({ prepaidUnits: 400 })],
     0,
   ],
   [
@@ -765,7 +825,7 @@ const CASES: Case[] = [
     null,
     [
       grant(500),
-      switchToPlan("open"),
+      toOpen,
       ...across(100, switchToPlan(null, { correct: true })),
       expectUsage({ prepaidUnits: 500 }),
     ],
@@ -914,19 +974,19 @@ const CASES: Case[] = [
   [
     "a running job gets refunded priced units beside those that it regains",
     "starter",
-    [spendTokens(300), ...across(1000, switchToPlan("open"), spendTokens(700), refund(0))],
+    [spendTokens(300), ...across(1000, toOpen, spendTokens(700), refund(0))],
     20,
   ],
   [
     "a refunded job's regained units go to a running job",
     "starter",
-    [hold(1000), ...across(600, switchToPlan("open"), spendTokens(1000)), refundJob, settleFirst(1000)],
+    [hold(1000), ...across(600, toOpen, spendTokens(1000)), refundJob, settleFirst(1000)],
     20,
   ],
   [
     "or to a job that their plan has billed",
     "starter",
-    [hold(600), ...across(600, switchToPlan("open"), spendTokens(1000)), settleFirst(600), refundJob],
+    [hold(600), ...across(600, toOpen, spendTokens(1000)), settleFirst(600), refundJob],
     20,
   ],
   [
@@ -942,7 +1002,7 @@ const CASES: Case[] = [
       patchPlan("open", { included: tokens(500) }),
       ...across(
         500,
-        switchToPlan("open"),
+        toOpen,
         spendTokens(500),
         patchPlan("intro", { included: tokens(0) }),
         switchToPlan("intro"),
@@ -955,12 +1015,7 @@ const CASES: Case[] = [
   [
     "a refund passes no regained units on if the job had the billing plan's daily units",
     "starter",
-    [
-      ...across(1500, switchToPlan("open"), spendTokens(1000), switchToPlan("daily")),
-      day(1),
-      spendTokens(1000),
-      refundJob,
-    ],
+    [...across(1500, toOpen, spendTokens(1000), switchToPlan("daily")), day(1), spendTokens(1000), refundJob],
     40,
   ],
   [

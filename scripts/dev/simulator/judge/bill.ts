@@ -35,6 +35,7 @@ interface Usage extends Capacity {
   readonly nowMs: number;
   /** When a job's terms were fixed. */
   readonly startMs?: number;
+  readonly datedMs?: number;
   /** The cycle whose limit and included units apply. */
   readonly budgetCycle: string;
   /** A job's units that count as included, because they were free when it held them. */
@@ -110,7 +111,9 @@ export class Bill {
         this.spent.add(`included ${budget}`, -charge.includedUnits);
         const cycleUnits = charge.includedUnits - (charge.keptFreeUnits ?? 0) - dailyUnits;
         const regainableUnits = Math.min(cycleUnits, charge.regainableUnits ?? 0);
-        const spentUnits = this.capacity.regainableIn(budget).refund(cycleUnits, regainableUnits);
+        const spentUnits = this.capacity
+          .regainableIn(budget)
+          .refund(charge.startMs!, cycleUnits, regainableUnits);
         this.capacity.refund(charge, budgetCycle, cycleUnits - spentUnits);
         return this.charges.refund(charge, operation.atMs);
       }
@@ -180,6 +183,7 @@ export class Bill {
       }),
       units,
       nowMs,
+      datedMs,
       budgetCycle: line.cycle,
       heldLimitUnits: 0,
       planWindows: new Map(
@@ -275,19 +279,21 @@ export class Bill {
   }
 
   /** Counts the cycle's included `units` that `usage` has just spent, and returns those that running jobs can regain. */
-  private countRegainable(usage: Usage, units: number, includedLeft: number, isLimitFree: boolean): number {
+  private countRegainable(usage: Usage, units: number, isLimitFree: boolean): number {
     const { line, budgetCycle, limitUnits, rolledUnits, nowMs, startMs = Infinity } = usage;
     const budget = `${line.feature} ${budgetCycle}`;
     const [heldUnits, regainable] = [this.heldIn(budget), this.capacity.regainableIn(budget)];
-    if (units === 0 || heldUnits === 0) return 0;
+    if (units === 0) return 0;
     const [isSpanning, costsMoney] = [usage.heldFreeUnits !== undefined, this.charges.costsMoney(line)];
     if (!isSpanning) regainable.begin(nowMs, heldUnits, costsMoney);
-    const hasGrants = this.grantsOf(line.feature).some(
-      (grant) => isOpen(grant, nowMs, this.revoked) && this.spent.of(`grant ${grant.key}`) < grant.units,
-    );
-    const roomUnits = hasGrants && !isLimitFree ? includedLeft : limitUnits - this.spent.of(`used ${budget}`);
-    const fittingUnits = Math.max(0, units - Math.max(0, heldUnits - roomUnits));
-    const regainableUnits = isSpanning || costsMoney || rolledUnits > 0 ? 0 : fittingUnits;
+    const excessUnits = Math.max(0, this.spent.of(`used ${budget}`) + heldUnits - limitUnits);
+    const isCounted = !isSpanning && !costsMoney && heldUnits > 0 && rolledUnits === 0;
+    const regainableUnits = isCounted ? Math.max(0, units - excessUnits) : 0;
+    const grantUnits = this.grantsOf(line.feature)
+      .filter((grant) => isOpen(grant, nowMs, this.revoked))
+      .reduce((sum, grant) => sum + Math.max(0, grant.units - this.spent.of(`grant ${grant.key}`)), 0);
+    if (regainableUnits > 0 && !isLimitFree)
+      regainable.grantUnits = Math.max(regainable.grantUnits, grantUnits);
     regainable.spend(startMs, units, regainableUnits);
     return regainableUnits;
   }
@@ -367,12 +373,9 @@ export class Bill {
     if (recorded !== null && usage.rolledUnits > 0)
       this.capacity.giveWithRollover(feature, budgetCycle, cycleUnits);
     const hasFreeLimit = !hasIncluded && limitUnits < Infinity;
-    const regainableUnits = this.countRegainable(
-      usage,
-      cycleUnits,
-      includedLeft - includedUnits,
-      hasFreeLimit,
-    );
+    const regainableUnits = this.countRegainable(usage, cycleUnits, hasFreeLimit);
+    if (usage.heldFreeUnits !== undefined)
+      this.capacity.regainableIn(budget).settle(usage.startMs!, budgetUnits, prepaidUnits);
     draw(`prepaid ${budget}`, prepaidUnits);
     for (const [name, counted] of usage.countOthers(units - shortUnits)) draw(name, counted);
 
@@ -388,6 +391,7 @@ export class Bill {
           ? 0
           : freeUnits - keptFreeUnits,
       regainableUnits,
+      startMs: usage.startMs ?? usage.datedMs ?? usage.nowMs,
       freeUnits: costsMoney ? 0 : parts.units,
     });
     if (recorded !== null) this.refundable.set(recorded.entryId, { charge, draws, budgetCycle });

@@ -101,9 +101,14 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
   const freeUnits = Math.min(allowedUnits, earlyUnits);
 
   const unspentUnits = (first.room.included ?? 0) - bill.capacity.givenOfCycle(feature, budgetCycle);
-  const regainedUnits = bill.capacity
-    .regainableIn(`${feature} ${budgetCycle}`)
-    .of(admitted.atMs, earlyUnits, freeUnits, Math.max(0, -unspentUnits));
+  const regainable = bill.capacity.regainableIn(`${feature} ${budgetCycle}`);
+  const lackingUnits = regainable.of(admitted.atMs, earlyUnits, freeUnits, Math.max(0, -unspentUnits));
+  const spareUnits = (lackingUnits > 0 ? [...left, now] : [])
+    .slice(1)
+    .map((terms) => onPlan(bill, job, terms))
+    .map(({ line, includedLeft }) => (charges.costsMoney(line) ? 0 : includedLeft - first.includedLeft));
+  const regainedIncluded = Math.min(lackingUnits, Math.max(0, ...spareUnits));
+  const regainedUnits = Math.max(regainedIncluded, lackingUnits - regainable.grantUnits);
 
   const canStay =
     laterUnits + regainedUnits === 0 &&
@@ -132,11 +137,6 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
   const freeTerms = [...left, now].findLast(({ plan }) => plan !== null && plan.key === freeKey);
   const extended = freeTerms && onPlan(bill, job, freeTerms);
   const heldUnits = Math.min(laterUnits, sumHeldUnits(freeLater, null));
-  const spareUnits = [...left, now]
-    .slice(1)
-    .map((terms) => onPlan(bill, job, terms))
-    .map(({ line, includedLeft }) => (charges.costsMoney(line) ? 0 : includedLeft - first.includedLeft));
-  const regainedIncluded = Math.min(regainedUnits, Math.max(0, ...spareUnits));
   const firstIncluded = Math.min(freeUnits, first.includedLeft) + regainedIncluded;
   const laterIncluded = Math.min(heldUnits, Math.max(0, (extended?.includedLeft ?? 0) - firstIncluded));
   const laterFree = Math.min(

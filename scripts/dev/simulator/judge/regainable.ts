@@ -2,6 +2,8 @@
 export class RegainableUnits {
   /** The units that jobs have regained. They count as usage without a price. */
   regainedUnits: number = 0;
+  /** What grants would have paid of that usage, had the jobs come first. */
+  grantUnits: number = 0;
   private openUnits = 0;
   /** The units from before priced work, which began at `atMs` and has `spentUnits` of the included units. */
   private closed: { units: number; atMs: number; heldUnits: number; spentUnits: number } | undefined;
@@ -24,11 +26,18 @@ export class RegainableUnits {
 
   /** Call it before a hold, or after usage has spent included units. */
   begin(atMs: number, heldUnits: number, costsMoney: boolean): void {
-    if (heldUnits === 0) [this.openUnits, this.closed] = [0, undefined];
-    if (!costsMoney || this.openUnits === 0) return;
+    if (!costsMoney || (this.openUnits === 0 && this.closed === undefined)) return;
     this.closed ??= { units: 0, atMs, heldUnits, spentUnits: 0 };
     this.closed.units += this.openUnits;
     this.openUnits = 0;
+    if (heldUnits === 0) [this.grantUnits, this.closed] = [0, undefined];
+  }
+
+  /** Call it when a job that spans a change has paid. */
+  settle(startMs: number, budgetUnits: number, prepaidUnits: number): void {
+    if (this.closed && startMs >= this.closed.atMs) return;
+    if (this.closed) this.closed.heldUnits -= Math.min(this.closed.heldUnits, budgetUnits);
+    this.grantUnits -= Math.min(this.grantUnits, prepaidUnits);
   }
 
   /** Counts included `units` of work that began at `startMs`, of which jobs can regain `regainableUnits`. */
@@ -43,11 +52,12 @@ export class RegainableUnits {
   }
 
   /** Reverses `spend`, and returns how many of the units stay spent because a job has them. */
-  refund(units: number, regainableUnits: number): number {
+  refund(startMs: number, units: number, regainableUnits: number): number {
     const spentUnits = Math.min(regainableUnits, this.regainedUnits);
     this.regainedUnits -= spentUnits;
     this.remove(regainableUnits - spentUnits);
-    if (this.closed) this.closed.spentUnits -= Math.min(this.closed.spentUnits, units - regainableUnits);
+    if (this.closed && startMs >= this.closed.atMs)
+      this.closed.spentUnits -= Math.min(this.closed.spentUnits, units - regainableUnits);
     return spentUnits;
   }
 
