@@ -24,12 +24,13 @@ export async function countRegainableUnits(
     units = await countFreeUsage(state, budget, terms, spentUnits);
   }
   const closed = budget.closedRegainable;
-  if (closed !== undefined && startMs >= closed.atMs) {
-    budget.closedRegainable = { ...closed, spentUnits: closed.spentUnits + spentUnits - units };
-  } else if (isSpanning) {
-    budget.closedRegainable = closed && { ...closed, heldUnits: Math.max(0, closed.heldUnits - budgetUnits) };
-    budget.sparedGrantUnits &&= Math.max(0, budget.sparedGrantUnits - sumUnits(grants));
-  }
+  const isLater = closed !== undefined && startMs >= closed.atMs;
+  if (isLater) budget.closedRegainable = { ...closed, spentUnits: closed.spentUnits + spentUnits - units };
+  else if (closed !== undefined && isSpanning)
+    budget.closedRegainable = { ...closed, heldUnits: Math.max(0, closed.heldUnits - budgetUnits) };
+  // A grant is no longer spared once it pays for those jobs, or for usage without a price.
+  if (budget.sparedGrantUnits && (isSpanning ? !isLater : !(await terms.isPriced())))
+    budget.sparedGrantUnits = Math.max(0, budget.sparedGrantUnits - sumUnits(grants));
   return units;
 }
 

@@ -436,7 +436,13 @@ const CASES: Case[] = [
     20,
   ],
   [
-    "they regain none for the run's extension",
+    "a job regains all if the free usage has spent the grant too",
+    "starter",
+    [grant(500), ...across(1000, toOpen, spendTokens(1200), spendTokens(300))],
+    20,
+  ],
+  [
+    "children regain none for the run's extension",
     "starter",
     [hold(250), toOver, spendTokens(1000), later, toStarter, extend(750), ...[250, 250, 250].flatMap(child)],
     45,

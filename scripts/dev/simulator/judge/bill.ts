@@ -279,7 +279,7 @@ export class Bill {
   }
 
   /** Counts the cycle's included `units` that `usage` has just spent, and returns those that running jobs can regain. */
-  private countRegainable(usage: Usage, units: number, isLimitFree: boolean): number {
+  private countRegainable(usage: Usage, units: number, prepaidUnits: number, isLimitFree: boolean): number {
     const { line, budgetCycle, limitUnits, rolledUnits, nowMs, startMs = Infinity } = usage;
     const budget = `${line.feature} ${budgetCycle}`;
     const [heldUnits, regainable] = [this.heldIn(budget), this.capacity.regainableIn(budget)];
@@ -291,7 +291,10 @@ export class Bill {
     const regainableUnits = isCounted ? Math.max(0, units - excessUnits) : 0;
     const grantUnits = this.grantsOf(line.feature)
       .filter((grant) => isOpen(grant, nowMs, this.revoked))
-      .reduce((sum, grant) => sum + Math.max(0, grant.units - this.spent.of(`grant ${grant.key}`)), 0);
+      .reduce(
+        (sum, grant) => sum + Math.max(0, grant.units - this.spent.of(`grant ${grant.key}`)),
+        prepaidUnits,
+      );
     if (regainableUnits > 0 && !isLimitFree)
       regainable.grantUnits = Math.max(regainable.grantUnits, grantUnits);
     regainable.spend(startMs, units, regainableUnits);
@@ -373,9 +376,10 @@ export class Bill {
     if (recorded !== null && usage.rolledUnits > 0)
       this.capacity.giveWithRollover(feature, budgetCycle, cycleUnits);
     const hasFreeLimit = !hasIncluded && limitUnits < Infinity;
-    const regainableUnits = this.countRegainable(usage, cycleUnits, hasFreeLimit);
+    const regainableUnits = this.countRegainable(usage, cycleUnits, prepaidUnits, hasFreeLimit);
     if (usage.heldFreeUnits !== undefined)
       this.capacity.regainableIn(budget).settle(usage.startMs!, budgetUnits, prepaidUnits);
+    else if (!costsMoney) this.capacity.regainableIn(budget).spendGrants(prepaidUnits);
     draw(`prepaid ${budget}`, prepaidUnits);
     for (const [name, counted] of usage.countOthers(units - shortUnits)) draw(name, counted);
 

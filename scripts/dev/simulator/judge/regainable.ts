@@ -37,7 +37,11 @@ export class RegainableUnits {
   settle(startMs: number, budgetUnits: number, prepaidUnits: number): void {
     if (this.closed && startMs >= this.closed.atMs) return;
     if (this.closed) this.closed.heldUnits -= Math.min(this.closed.heldUnits, budgetUnits);
-    this.grantUnits -= Math.min(this.grantUnits, prepaidUnits);
+    this.spendGrants(prepaidUnits);
+  }
+
+  spendGrants(units: number): void {
+    this.grantUnits -= Math.min(this.grantUnits, units);
   }
 
   /** Counts included `units` of work that began at `startMs`, of which jobs can regain `regainableUnits`. */
