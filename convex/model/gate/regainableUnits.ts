@@ -14,46 +14,45 @@ import type { BudgetRow, GateState } from "./state";
 /** Counts the cycle's included units that a charge has just spent, and returns those that a running job can regain. */
 export async function countRegainableUnits(
   state: GateState,
-  { budget, terms, budgetUnits, grants, startMs = Infinity }: Charge,
+  charge: Charge,
   spentUnits: number,
 ): Promise<number> {
+  const { budget, terms, budgetUnits, grants, startMs = Infinity } = charge;
   const isSpanning = terms.heldFreeUnits !== undefined;
-  let units = 0;
-  if (spentUnits > 0 && !isSpanning) {
-    await closeRegainableUnits(state, budget, terms);
-    units = await countFreeUsage(state, budget, terms, spentUnits);
-  }
+  if (spentUnits > 0 && !isSpanning) await closeRegainableUnits(state, budget, terms);
+  const units = isSpanning ? 0 : await countFreeUsage(state, charge, spentUnits);
   const closed = budget.closedRegainable;
-  const isLater = closed !== undefined && startMs >= closed.atMs;
-  if (isLater) budget.closedRegainable = { ...closed, spentUnits: closed.spentUnits + spentUnits - units };
-  else if (closed !== undefined && isSpanning)
-    budget.closedRegainable = { ...closed, heldUnits: Math.max(0, closed.heldUnits - budgetUnits) };
-  // A grant is no longer spared once it pays for those jobs, or for usage without a price.
-  if (budget.sparedGrantUnits && (isSpanning ? !isLater : !(await terms.isPriced())))
-    budget.sparedGrantUnits = Math.max(0, budget.sparedGrantUnits - sumUnits(grants));
+  if (closed !== undefined && startMs >= closed.atMs) {
+    budget.closedRegainable = { ...closed, spentUnits: closed.spentUnits + spentUnits - units };
+  } else if (isSpanning) {
+    budget.closedRegainable = closed && { ...closed, heldUnits: Math.max(0, closed.heldUnits - budgetUnits) };
+    budget.sparedGrantUnits &&= Math.max(0, budget.sparedGrantUnits - sumUnits(grants));
+  }
   return units;
 }
 
-/** Counts and returns the `spentUnits` that have no price, and would also have fitted in the limit after the running jobs. */
+/** Counts and returns the `spentUnits` that have no price, and that would also have fitted after the running jobs. */
 async function countFreeUsage(
   state: GateState,
-  budget: BudgetRow,
-  terms: Terms,
+  { budget, terms, grants }: Charge,
   spentUnits: number,
 ): Promise<number> {
-  if (budget.heldUnits === 0 || (await terms.isPriced())) return 0;
+  const isCounting = spentUnits > 0 || budget.regainableUnits || budget.closedRegainable;
+  if (!isCounting || budget.heldUnits === 0 || (await terms.isPriced())) return 0;
   // Spent rollover units take nothing from a job whose plan has no rollover.
   if (terms.hasRollover && budget.rolledUnits) return 0;
   const limitUnits = lastKnownUnits(await state.limitUnder(terms));
-  const units = spentUnits - Math.max(0, budget.usedUnits + budget.heldUnits - (limitUnits ?? Infinity));
-  if (units <= 0) return 0;
-  budget.regainableUnits = (budget.regainableUnits ?? 0) + units;
-  // On such a plan, grants pay for what is not included. See `freeUnitsBeforeGrants`.
-  if (terms.listsIncluded || limitUnits === null) {
-    const grants = await state.grants(terms.feature);
-    const grantUnits = grants.reduce((sum, grant) => sum + unspentUnits(grant.units, grant), 0);
-    budget.sparedGrantUnits = Math.max(budget.sparedGrantUnits ?? 0, grantUnits) || undefined;
-  }
+  const excessUnits = Math.max(0, budget.usedUnits + budget.heldUnits - (limitUnits ?? Infinity));
+  const openUnits = (await state.grants(terms.feature)).reduce(
+    (sum, row) => sum + unspentUnits(row.units, row),
+    0,
+  );
+  const grantUnits = Math.max(0, openUnits - sumUnits(grants));
+  // Grants pay for all that is not included, except on a plan that has only a limit. See `freeUnitsBeforeGrants`.
+  const isLimitFirst = !terms.listsIncluded && limitUnits !== null;
+  budget.sparedGrantUnits = (isLimitFirst ? Math.min(grantUnits, excessUnits) : grantUnits) || undefined;
+  const units = Math.max(0, spentUnits - Math.max(0, excessUnits - grantUnits));
+  if (units > 0) budget.regainableUnits = (budget.regainableUnits ?? 0) + units;
   return units;
 }
 

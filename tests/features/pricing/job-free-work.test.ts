@@ -442,6 +442,16 @@ const CASES: Case[] = [
     20,
   ],
   [
+    "a grant pays for a job if free usage has taken the rest of its limit",
+    "starter",
+    [
+      grant(800),
+      ...across(1000, toOver, spendTokens(1000), spendTokens(300)),
+      expectUsage({ prepaidUnits: 500 }),
+    ],
+    20,
+  ],
+  [
     "children regain none for the run's extension",
     "starter",
     [hold(250), toOver, spendTokens(1000), later, toStarter, extend(750), ...[250, 250, 250].flatMap(child)],

@@ -279,24 +279,20 @@ export class Bill {
   }
 
   /** Counts the cycle's included `units` that `usage` has just spent, and returns those that running jobs can regain. */
-  private countRegainable(usage: Usage, units: number, prepaidUnits: number, isLimitFree: boolean): number {
+  private countRegainable(usage: Usage, units: number, isLimitFree: boolean): number {
     const { line, budgetCycle, limitUnits, rolledUnits, nowMs, startMs = Infinity } = usage;
     const budget = `${line.feature} ${budgetCycle}`;
     const [heldUnits, regainable] = [this.heldIn(budget), this.capacity.regainableIn(budget)];
-    if (units === 0) return 0;
+    if (units === 0 && !regainable.isCounting()) return 0;
     const [isSpanning, costsMoney] = [usage.heldFreeUnits !== undefined, this.charges.costsMoney(line)];
-    if (!isSpanning) regainable.begin(nowMs, heldUnits, costsMoney);
+    if (units > 0 && !isSpanning) regainable.begin(nowMs, heldUnits, costsMoney);
     const excessUnits = Math.max(0, this.spent.of(`used ${budget}`) + heldUnits - limitUnits);
-    const isCounted = !isSpanning && !costsMoney && heldUnits > 0 && rolledUnits === 0;
-    const regainableUnits = isCounted ? Math.max(0, units - excessUnits) : 0;
     const grantUnits = this.grantsOf(line.feature)
       .filter((grant) => isOpen(grant, nowMs, this.revoked))
-      .reduce(
-        (sum, grant) => sum + Math.max(0, grant.units - this.spent.of(`grant ${grant.key}`)),
-        prepaidUnits,
-      );
-    if (regainableUnits > 0 && !isLimitFree)
-      regainable.grantUnits = Math.max(regainable.grantUnits, grantUnits);
+      .reduce((sum, grant) => sum + Math.max(0, grant.units - this.spent.of(`grant ${grant.key}`)), 0);
+    const isCounted = !isSpanning && !costsMoney && heldUnits > 0 && rolledUnits === 0;
+    if (isCounted) regainable.grantUnits = Math.min(grantUnits, isLimitFree ? excessUnits : Infinity);
+    const regainableUnits = isCounted ? Math.max(0, units - Math.max(0, excessUnits - grantUnits)) : 0;
     regainable.spend(startMs, units, regainableUnits);
     return regainableUnits;
   }
@@ -376,10 +372,9 @@ export class Bill {
     if (recorded !== null && usage.rolledUnits > 0)
       this.capacity.giveWithRollover(feature, budgetCycle, cycleUnits);
     const hasFreeLimit = !hasIncluded && limitUnits < Infinity;
-    const regainableUnits = this.countRegainable(usage, cycleUnits, prepaidUnits, hasFreeLimit);
+    const regainableUnits = this.countRegainable(usage, cycleUnits, hasFreeLimit);
     if (usage.heldFreeUnits !== undefined)
       this.capacity.regainableIn(budget).settle(usage.startMs!, budgetUnits, prepaidUnits);
-    else if (!costsMoney) this.capacity.regainableIn(budget).spendGrants(prepaidUnits);
     draw(`prepaid ${budget}`, prepaidUnits);
     for (const [name, counted] of usage.countOthers(units - shortUnits)) draw(name, counted);
 

@@ -26,7 +26,7 @@ export class RegainableUnits {
 
   /** Call it before a hold, or after usage has spent included units. */
   begin(atMs: number, heldUnits: number, costsMoney: boolean): void {
-    if (!costsMoney || (this.openUnits === 0 && this.closed === undefined)) return;
+    if (!costsMoney || !this.isCounting()) return;
     this.closed ??= { units: 0, atMs, heldUnits, spentUnits: 0 };
     this.closed.units += this.openUnits;
     this.openUnits = 0;
@@ -37,11 +37,11 @@ export class RegainableUnits {
   settle(startMs: number, budgetUnits: number, prepaidUnits: number): void {
     if (this.closed && startMs >= this.closed.atMs) return;
     if (this.closed) this.closed.heldUnits -= Math.min(this.closed.heldUnits, budgetUnits);
-    this.spendGrants(prepaidUnits);
+    this.grantUnits -= Math.min(this.grantUnits, prepaidUnits);
   }
 
-  spendGrants(units: number): void {
-    this.grantUnits -= Math.min(this.grantUnits, units);
+  isCounting(): boolean {
+    return this.openUnits > 0 || this.closed !== undefined;
   }
 
   /** Counts included `units` of work that began at `startMs`, of which jobs can regain `regainableUnits`. */
