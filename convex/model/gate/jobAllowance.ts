@@ -11,6 +11,7 @@ import { metersOfCycle } from "../ledger/meterState";
 import { jobTermsOn } from "../pricing/jobTerms";
 import { lastKnownUnits } from "../pricing/limits";
 import { freeTierUnitsOf, isPriced, type KeptUnits, type Terms } from "../pricing/terms";
+import type { HeldUsage } from "./jobHolds";
 import type { GateState } from "./state";
 import { priceInBudgetCycle } from "./unpricedUsage";
 
@@ -52,7 +53,7 @@ export async function allowanceIn(
 }
 
 /**
- * Returns the `heldUnits` beyond the `first` allowance that it lacks only because of usage without a price. The job gets
+ * Returns the held units beyond the `first` allowance that it lacks only because of usage without a price. The job gets
  * them as that usage would have after it: from the unspent included units of its plan, then from grants, and otherwise for free.
  */
 export async function regainedUnitsOf(
@@ -60,7 +61,8 @@ export async function regainedUnitsOf(
   job: Job,
   plans: readonly Period[],
   first: Allowance,
-  heldUnits: number,
+  { firstUnits, earlyUnits }: HeldUsage,
+  prepaidUnits: number,
 ): Promise<KeptUnits> {
   const budget = await state.budget(job.feature, job.cycle);
   const { regainableUnits = 0, closedRegainable: closed, sparedGrantUnits = 0 } = budget;
@@ -71,9 +73,9 @@ export async function regainedUnitsOf(
     const raised = { ...first.terms, includedUnits: (first.terms.includedUnits ?? 0) + poolUnits };
     return Math.max(0, Math.min(wantedUnits - first.freeUnits, await unitsBeyondFirst(raised)));
   };
-  let units = await regainedOf(regainableUnits, heldUnits);
+  let units = await regainedOf(regainableUnits, firstUnits);
   if (closed !== undefined && termsStartMs(job) < closed.atMs) {
-    const wantedUnits = Math.min(heldUnits, closed.heldUnits) - closed.spentUnits;
+    const wantedUnits = Math.min(firstUnits, closed.heldUnits) - closed.spentUnits;
     units = Math.max(units, await regainedOf(regainableUnits + closed.units, wantedUnits));
   }
   let includedUnits = 0;
@@ -82,7 +84,10 @@ export async function regainedUnitsOf(
     if (await terms.isPriced()) continue;
     includedUnits = Math.max(includedUnits, Math.min(units, await unitsBeyondFirst(terms)));
   }
-  return { freeUnits: Math.max(0, units - includedUnits - sparedGrantUnits), includedUnits };
+  // If that usage would have taken all of the grants, the rest of the job has the first claim to them.
+  const restUnits = Math.max(0, earlyUnits - first.freeUnits - units - (closed?.spentUnits ?? 0));
+  const grantUnits = Math.max(0, sparedGrantUnits - (sparedGrantUnits < prepaidUnits ? 0 : restUnits));
+  return { freeUnits: Math.max(0, units - includedUnits - grantUnits), includedUnits };
 }
 
 /**

@@ -52,7 +52,7 @@ export async function termsOfJob(
   const first = await withOverdraft(state, job, isCut ? admitted : latest, held.earlyUnits, prepaidUnits);
   const freeUnits = Math.min(held.firstUnits, first.freeUnits);
   const coveredUnits = first.wasFree ? freeUnits : first.freeUnits;
-  const regained = await regainedUnitsOf(state, job, plans, first, held.firstUnits);
+  const regained = await regainedUnitsOf(state, job, plans, first, held, prepaidUnits);
   const isCovered =
     regained.freeUnits + regained.includedUnits === 0 && coveredUnits >= Math.max(1, work.unpaidUnits);
   // A job cannot stay on the current plan or on an outdated version, because later edits and usage would reach its line.

@@ -452,9 +452,25 @@ const CASES: Case[] = [
     20,
   ],
   [
+    "a job regains all if it needs the whole grant anyway",
+    "starter",
+    [grant(500), ...across(1500, toOpen, spendTokens(400))],
+    20,
+  ],
+  [
+    "it does not if the free usage would have needed only a part of the grant",
+    "starter",
+    [
+      grant(1500),
+      ...across(1500, toOver, spendTokens(1500), toDear, spendTokens(400)),
+      expectUsage({ prepaidUnits: 100 }),
+    ],
+    20,
+  ],
+  [
     "children regain none for the run's extension",
     "starter",
-    [hold(250), toOver, spendTokens(1000), later, toStarter, extend(750), ...[250, 250, 250].flatMap(child)],
+    [hold(250), later, toOver, spendTokens(1000), toStarter, extend(750), ...[250, 250, 250].flatMap(child)],
     45,
   ],
   [
@@ -478,7 +494,7 @@ const CASES: Case[] = [
   [
     "an extension regains none",
     "starter",
-    [hold(100), toOver, spendTokens(1000), later, toStarter, extend(900), settle(1000)],
+    [hold(100), later, toOver, spendTokens(1000), toStarter, extend(900), settle(1000)],
     65,
   ],
   [

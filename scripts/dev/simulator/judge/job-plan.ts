@@ -108,7 +108,11 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
     .map((terms) => onPlan(bill, job, terms))
     .map(({ line, includedLeft }) => (charges.costsMoney(line) ? 0 : includedLeft - first.includedLeft));
   const regainedIncluded = Math.min(lackingUnits, Math.max(0, ...spareUnits));
-  const regainedUnits = Math.max(regainedIncluded, lackingUnits - regainable.grantUnits);
+  const restUnits = units - laterUnits - allowedUnits - lackingUnits;
+  const regainedUnits = Math.max(
+    regainedIncluded,
+    lackingUnits - regainable.grantUnitsAfter(restUnits, prepaidUnits),
+  );
 
   const canStay =
     laterUnits + regainedUnits === 0 &&

@@ -40,6 +40,12 @@ export class RegainableUnits {
     this.grantUnits -= Math.min(this.grantUnits, prepaidUnits);
   }
 
+  /** Returns the `grantUnits` that are left after a job has taken its `restUnits` from the `prepaidUnits`. */
+  grantUnitsAfter(restUnits: number, prepaidUnits: number): number {
+    const takenUnits = Math.max(0, restUnits - (this.closed?.spentUnits ?? 0));
+    return Math.max(0, this.grantUnits - (this.grantUnits < prepaidUnits ? 0 : takenUnits));
+  }
+
   isCounting(): boolean {
     return this.openUnits > 0 || this.closed !== undefined;
   }
