@@ -85,7 +85,13 @@ export const gateTables = {
       }),
     ),
     /** The grants' units that would have paid for that usage after the jobs. The jobs do not regain as many. */
-    sparedGrantUnits: v.optional(v.number()),
+    sparedGrants: v.optional(
+      v.object({
+        units: v.number(),
+        /** What priced work has taken from grants since then. */
+        takenUnits: v.number(),
+      }),
+    ),
     /** The regainable units that jobs have taken. That usage now has them for free, so they count like `keptFreeUnits`. */
     regainedUnits: v.optional(v.number()),
     /** Set if a hold was placed on a plan with daily units, since the budget last held nothing. */

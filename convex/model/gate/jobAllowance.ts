@@ -1,7 +1,6 @@
 import { cyclesBetween } from "../../../lib/rules/dashboard/months";
 import { sumUnits } from "../../../lib/rules/gate/audit";
 import { termsStartMs } from "../../../lib/rules/gate/lease";
-import { unspentUnits } from "../../../lib/rules/gate/quota";
 import type { Period } from "../../../lib/rules/pricing/timeline";
 import { getOwnProperty } from "../../../lib/shared/own-value";
 import { isSameValue } from "../../../lib/shared/same-value";
@@ -65,7 +64,7 @@ export async function regainedUnitsOf(
   prepaidUnits: number,
 ): Promise<KeptUnits> {
   const budget = await state.budget(job.feature, job.cycle);
-  const { regainableUnits = 0, closedRegainable: closed, sparedGrantUnits = 0 } = budget;
+  const { regainableUnits = 0, closedRegainable: closed, sparedGrants: spared } = budget;
   if (regainableUnits === 0 && closed === undefined) return { freeUnits: 0, includedUnits: 0 };
   const unitsBeyondFirst = async (terms: Terms): Promise<number> =>
     (await includedLeft(state, terms)) - first.includedUnits;
@@ -84,9 +83,11 @@ export async function regainedUnitsOf(
     if (await terms.isPriced()) continue;
     includedUnits = Math.max(includedUnits, Math.min(units, await unitsBeyondFirst(terms)));
   }
-  // If that usage would have taken all of the grants, the rest of the job has the first claim to them.
+  // The rest of the job has the first claim to the grants, and priced work that came later has the last.
   const restUnits = Math.max(0, earlyUnits - first.freeUnits - units - (closed?.spentUnits ?? 0));
-  const grantUnits = Math.max(0, sparedGrantUnits - (sparedGrantUnits < prepaidUnits ? 0 : restUnits));
+  const grantUnits = spared
+    ? Math.min(spared.units, Math.max(0, prepaidUnits + spared.takenUnits - restUnits))
+    : 0;
   return { freeUnits: Math.max(0, units - includedUnits - grantUnits), includedUnits };
 }
 
@@ -106,9 +107,6 @@ export async function withOverdraft(
   let unpaidUnits = heldUnits - prepaidUnits;
   for (const cycle of cyclesBetween(state.account, job.cycle, state.cycle.name))
     unpaidUnits -= (await state.budget(job.feature, cycle)).prepaidUnits ?? 0;
-  // An expired job's late usage is recorded as an event, which any open grant can pay for.
-  for (const grant of job.status === "running" ? [] : await state.grants(job.feature))
-    unpaidUnits -= unspentUnits(grant.units, grant);
   const freeUnits = Math.min(await unpricedAllowance(state, job, first.terms), unpaidUnits);
   return { ...first, freeUnits: Math.max(first.freeUnits, freeUnits) };
 }

@@ -20,6 +20,7 @@ import {
 } from "./jobAllowance";
 import { type HeldUsage, heldUsageOf } from "./jobHolds";
 import { termsAtProvider } from "./providerJobPlan";
+import { openGrantUnits } from "./regainableUnits";
 import type { GateState } from "./state";
 
 /**
@@ -49,10 +50,12 @@ export async function termsOfJob(
   const latest = await allowanceIn(state, job, plans[0]);
   const isCut = latest.freeUnits < Math.min(held.firstUnits, admitted.freeUnits);
   if (!isCut && !held.isExtended && plans.length === 1) return await billingTermsOf(state, job, work);
-  const first = await withOverdraft(state, job, isCut ? admitted : latest, held.earlyUnits, prepaidUnits);
+  // An expired job's late usage is recorded as an event, which any open grant can pay for.
+  const grantUnits = job.status === "running" ? prepaidUnits : await openGrantUnits(state, job.feature);
+  const first = await withOverdraft(state, job, isCut ? admitted : latest, held.earlyUnits, grantUnits);
   const freeUnits = Math.min(held.firstUnits, first.freeUnits);
   const coveredUnits = first.wasFree ? freeUnits : first.freeUnits;
-  const regained = await regainedUnitsOf(state, job, plans, first, held, prepaidUnits);
+  const regained = await regainedUnitsOf(state, job, plans, first, held, grantUnits);
   const isCovered =
     regained.freeUnits + regained.includedUnits === 0 && coveredUnits >= Math.max(1, work.unpaidUnits);
   // A job cannot stay on the current plan or on an outdated version, because later edits and usage would reach its line.

@@ -53,7 +53,7 @@ export interface Charge extends Payment {
   readonly windows: readonly WindowUnits[];
   /** The units without a price that exceed the limit and the grants, so that nothing pays for them. */
   readonly overdraftUnits?: number;
-  /** For a job, its `termsStartMs`. */
+  /** For a job, its `termsStartMs`, unless it was extended, which can have happened at any time. */
   readonly startMs?: number;
 }
 
@@ -172,7 +172,7 @@ export async function releaseAndCharge(
     if (!isGrant(row) && !planCapacities.flat().some(({ window }) => window === row))
       windows.push({ window: row, units: filled.get(row._id)?.usedUnits ?? 0 });
   }
-  const startMs = termsStartMs(job);
+  const startMs = job.heldUnits > job.requestedUnits ? undefined : termsStartMs(job);
   return { terms, budget, windows, overdraftUnits, startMs, budgetUnits, grants: chosen.grants };
 }
 

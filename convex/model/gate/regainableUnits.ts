@@ -21,13 +21,16 @@ export async function countRegainableUnits(
   const isSpanning = terms.heldFreeUnits !== undefined;
   if (spentUnits > 0 && !isSpanning) await closeRegainableUnits(state, budget, terms);
   const units = isSpanning ? 0 : await countFreeUsage(state, charge, spentUnits);
-  const closed = budget.closedRegainable;
-  if (closed !== undefined && startMs >= closed.atMs) {
-    budget.closedRegainable = { ...closed, spentUnits: closed.spentUnits + spentUnits - units };
-  } else if (isSpanning) {
-    budget.closedRegainable = closed && { ...closed, heldUnits: Math.max(0, closed.heldUnits - budgetUnits) };
-    budget.sparedGrantUnits &&= Math.max(0, budget.sparedGrantUnits - sumUnits(grants));
-  }
+  const { closedRegainable: closed, sparedGrants: spared } = budget;
+  const isLater = closed !== undefined && startMs >= closed.atMs;
+  if (isLater) budget.closedRegainable = { ...closed, spentUnits: closed.spentUnits + spentUnits - units };
+  else if (closed !== undefined && isSpanning)
+    budget.closedRegainable = { ...closed, heldUnits: Math.max(0, closed.heldUnits - budgetUnits) };
+  if (spared === undefined) return units;
+  if (isSpanning && !isLater)
+    budget.sparedGrants = { ...spared, units: Math.max(0, spared.units - sumUnits(grants)) };
+  else if (await terms.isPriced())
+    budget.sparedGrants = { ...spared, takenUnits: spared.takenUnits + sumUnits(grants) };
   return units;
 }
 
@@ -43,17 +46,19 @@ async function countFreeUsage(
   if (terms.hasRollover && budget.rolledUnits) return 0;
   const limitUnits = lastKnownUnits(await state.limitUnder(terms));
   const excessUnits = Math.max(0, budget.usedUnits + budget.heldUnits - (limitUnits ?? Infinity));
-  const openUnits = (await state.grants(terms.feature)).reduce(
-    (sum, row) => sum + unspentUnits(row.units, row),
-    0,
-  );
-  const grantUnits = Math.max(0, openUnits - sumUnits(grants));
+  const grantUnits = Math.max(0, (await openGrantUnits(state, terms.feature)) - sumUnits(grants));
   // Grants pay for all that is not included, except on a plan that has only a limit. See `freeUnitsBeforeGrants`.
   const isLimitFirst = !terms.listsIncluded && limitUnits !== null;
-  budget.sparedGrantUnits = (isLimitFirst ? Math.min(grantUnits, excessUnits) : grantUnits) || undefined;
+  const { takenUnits = 0 } = budget.sparedGrants ?? {};
+  const sparedUnits = Math.min(grantUnits + takenUnits, isLimitFirst ? excessUnits : Infinity);
+  budget.sparedGrants = sparedUnits > 0 ? { units: sparedUnits, takenUnits } : undefined;
   const units = Math.max(0, spentUnits - Math.max(0, excessUnits - grantUnits));
   if (units > 0) budget.regainableUnits = (budget.regainableUnits ?? 0) + units;
   return units;
+}
+
+export async function openGrantUnits(state: GateState, feature: string): Promise<number> {
+  return (await state.grants(feature)).reduce((sum, grant) => sum + unspentUnits(grant.units, grant), 0);
 }
 
 /**
@@ -66,7 +71,7 @@ export async function closeRegainableUnits(state: GateState, budget: BudgetRow, 
   const closed = closedRegainable ?? { units: 0, atMs: state.nowMs, heldUnits, spentUnits: 0 };
   budget.closedRegainable = { ...closed, units: closed.units + regainableUnits };
   budget.regainableUnits = undefined;
-  if (heldUnits === 0) budget.closedRegainable = budget.sparedGrantUnits = undefined;
+  if (heldUnits === 0) budget.closedRegainable = budget.sparedGrants = undefined;
 }
 
 /** Gives a job `units` of the regainable ones. The usage that had spent them has them for free from now on. */

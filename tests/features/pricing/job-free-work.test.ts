@@ -102,6 +102,12 @@ const extendedOn = (plan: string, units: number) => [
 const refundJob: Step = async ({ own, jobs }) =>
   expect(await own("POST /usage/refunds", { jobId: jobs.at(-1) })).toMatchObject({ status: 200 });
 const later = day(0, 1);
+const revoke: Step = async ({ shop }) =>
+  expect(await shop.service("DELETE /customers/own/grants/pack")).toMatchObject({ status: 200 });
+const topUp =
+  (units: number): Step =>
+  ({ shop }) =>
+    shop.service("PUT /customers/own/grants/more", { units });
 const toStarter = switchToPlan("starter");
 /** A job on Starter, whose included units an event on a free plan spends. */
 const regaining = (units: number, eventUnits: number) => across(units, toOver, spendTokens(eventUnits));
@@ -466,6 +472,55 @@ const CASES: Case[] = [
       expectUsage({ prepaidUnits: 100 }),
     ],
     20,
+  ],
+  [
+    "a job regains all if the grant has been revoked",
+    "starter",
+    [grant(500), ...across(500, toOpen, spendTokens(1000), revoke)],
+    20,
+  ],
+  [
+    "a second grant does not raise the bill",
+    "starter",
+    [grant(500), ...across(1500, toOpen, spendTokens(400), topUp(200))],
+    20,
+  ],
+  [
+    "a grant that paid for another job's extension counts once",
+    "starter",
+    [
+      grant(500),
+      hold(500),
+      hold(1),
+      later,
+      toOpen,
+      spendTokens(1000),
+      day(0, 2),
+      toStarter,
+      extend(500),
+      settle(501),
+      settleFirst(500),
+    ],
+    45,
+  ],
+  [
+    "so does one that paid for priced usage between free events",
+    "starter",
+    [
+      grant(500),
+      ...across(
+        500,
+        toGift,
+        spendTokens(1000),
+        later,
+        toStarter,
+        spendTokens(500),
+        toGift,
+        spendTokens(1),
+        toStarter,
+      ),
+    ],
+    45,
   ],
   [
     "children regain none for the run's extension",

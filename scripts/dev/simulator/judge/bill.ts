@@ -33,8 +33,9 @@ interface Usage extends Capacity {
   readonly terms: Terms;
   readonly units: number;
   readonly nowMs: number;
-  /** When a job's terms were fixed. */
+  /** When a job's terms were fixed, unless it was extended. */
   readonly startMs?: number;
+  /** An event's date, or a job's start. */
   readonly datedMs?: number;
   /** The cycle whose limit and included units apply. */
   readonly budgetCycle: string;
@@ -258,7 +259,8 @@ export class Bill {
       ...room,
       units,
       nowMs: atMs,
-      startMs: first.atMs,
+      startMs: holds.length === 1 ? first.atMs : undefined,
+      datedMs: first.atMs,
       budgetCycle,
       // Use the highest limit that the job was held under, so that lowering the limit does not make its usage free.
       heldLimitUnits: Math.max(...holds.map((hold) => hold.limitUnits)),
@@ -291,7 +293,7 @@ export class Bill {
       .filter((grant) => isOpen(grant, nowMs, this.revoked))
       .reduce((sum, grant) => sum + Math.max(0, grant.units - this.spent.of(`grant ${grant.key}`)), 0);
     const isCounted = !isSpanning && !costsMoney && heldUnits > 0 && rolledUnits === 0;
-    if (isCounted) regainable.grantUnits = Math.min(grantUnits, isLimitFree ? excessUnits : Infinity);
+    if (isCounted) regainable.spare(grantUnits, isLimitFree ? excessUnits : Infinity);
     const regainableUnits = isCounted ? Math.max(0, units - Math.max(0, excessUnits - grantUnits)) : 0;
     regainable.spend(startMs, units, regainableUnits);
     return regainableUnits;
@@ -373,8 +375,10 @@ export class Bill {
       this.capacity.giveWithRollover(feature, budgetCycle, cycleUnits);
     const hasFreeLimit = !hasIncluded && limitUnits < Infinity;
     const regainableUnits = this.countRegainable(usage, cycleUnits, hasFreeLimit);
-    if (usage.heldFreeUnits !== undefined)
-      this.capacity.regainableIn(budget).settle(usage.startMs!, budgetUnits, prepaidUnits);
+    const { startMs = Infinity, heldFreeUnits } = usage;
+    this.capacity
+      .regainableIn(budget)
+      .pay(startMs, budgetUnits, prepaidUnits, heldFreeUnits !== undefined, costsMoney);
     draw(`prepaid ${budget}`, prepaidUnits);
     for (const [name, counted] of usage.countOthers(units - shortUnits)) draw(name, counted);
 
@@ -390,7 +394,7 @@ export class Bill {
           ? 0
           : freeUnits - keptFreeUnits,
       regainableUnits,
-      startMs: usage.startMs ?? usage.datedMs ?? usage.nowMs,
+      startMs: usage.datedMs ?? usage.nowMs,
       freeUnits: costsMoney ? 0 : parts.units,
     });
     if (recorded !== null) this.refundable.set(recorded.entryId, { charge, draws, budgetCycle });

@@ -2,8 +2,8 @@
 export class RegainableUnits {
   /** The units that jobs have regained. They count as usage without a price. */
   regainedUnits: number = 0;
-  /** What grants would have paid of that usage, had the jobs come first. */
-  grantUnits: number = 0;
+  /** What grants would have paid of that usage, had the jobs come first, and what priced work has taken since. */
+  private spared: { units: number; takenUnits: number } | undefined;
   private openUnits = 0;
   /** The units from before priced work, which began at `atMs` and has `spentUnits` of the included units. */
   private closed: { units: number; atMs: number; heldUnits: number; spentUnits: number } | undefined;
@@ -30,20 +30,35 @@ export class RegainableUnits {
     this.closed ??= { units: 0, atMs, heldUnits, spentUnits: 0 };
     this.closed.units += this.openUnits;
     this.openUnits = 0;
-    if (heldUnits === 0) [this.grantUnits, this.closed] = [0, undefined];
+    if (heldUnits === 0) this.spared = this.closed = undefined;
   }
 
-  /** Call it when a job that spans a change has paid. */
-  settle(startMs: number, budgetUnits: number, prepaidUnits: number): void {
-    if (this.closed && startMs >= this.closed.atMs) return;
-    if (this.closed) this.closed.heldUnits -= Math.min(this.closed.heldUnits, budgetUnits);
-    this.grantUnits -= Math.min(this.grantUnits, prepaidUnits);
+  /** Call it when usage has paid. `isSpanning` is set for a job that spans a change. */
+  pay(
+    startMs: number,
+    budgetUnits: number,
+    prepaidUnits: number,
+    isSpanning: boolean,
+    costsMoney: boolean,
+  ): void {
+    if (isSpanning && (this.closed === undefined || startMs < this.closed.atMs)) {
+      if (this.closed) this.closed.heldUnits -= Math.min(this.closed.heldUnits, budgetUnits);
+      if (this.spared) this.spared.units -= Math.min(this.spared.units, prepaidUnits);
+    } else if (this.spared && costsMoney) this.spared.takenUnits += prepaidUnits;
   }
 
-  /** Returns the `grantUnits` that are left after a job has taken its `restUnits` from the `prepaidUnits`. */
+  /** Call it for usage without a price, which would have taken up to `wantedUnits` of the `grantUnits` after the jobs. */
+  spare(grantUnits: number, wantedUnits: number): void {
+    const { takenUnits = 0 } = this.spared ?? {};
+    const units = Math.min(grantUnits + takenUnits, wantedUnits);
+    this.spared = units > 0 ? { units, takenUnits } : undefined;
+  }
+
+  /** Returns the spared units that are left after a job has taken its `restUnits` from the `prepaidUnits`. */
   grantUnitsAfter(restUnits: number, prepaidUnits: number): number {
-    const takenUnits = Math.max(0, restUnits - (this.closed?.spentUnits ?? 0));
-    return Math.max(0, this.grantUnits - (this.grantUnits < prepaidUnits ? 0 : takenUnits));
+    const { units = 0, takenUnits = 0 } = this.spared ?? {};
+    const ownUnits = Math.max(0, restUnits - (this.closed?.spentUnits ?? 0));
+    return Math.min(units, Math.max(0, prepaidUnits + takenUnits - ownUnits));
   }
 
   isCounting(): boolean {
