@@ -129,6 +129,8 @@ export function checkReporter(scene: SimulationState): void {
   for (const meter of checks.mirror.rows("meters").values() as IterableIterator<MeterRow>) {
     const { agreementId, feature } = meter;
     if (behind.has(meter._id) || (agreementId !== null && isClosed(scene.world, meter))) continue;
+    // Only the reconciler opens a review of a meter without an agreement, which `checkFinalState` then requires.
+    if (agreementId === null && sums.entries.of(meter._id) < 0) continue;
     if (!provider.isWrittenByOthers(agreementId ?? "", feature)) checkMeter(scene, meter, sums);
   }
 }

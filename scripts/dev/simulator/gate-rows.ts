@@ -60,7 +60,8 @@ export interface BalanceDeductionRow extends Row {
 
 /**
  * Sorts one commit's ledger entries in the order in which they were charged. Job entries come first, in the order of
- * writing. Events follow batch by batch, each at its position in the batch.
+ * writing. Events follow batch by batch, each at its position in the batch. A job that was written after an event of its
+ * meter follows that event's batch, because a later admission ended it.
  */
 export function sortByPaymentOrder(entries: readonly EntryRow[]): EntryRow[] {
   const indexOf = ({ origin, key }: EntryRow): number =>
@@ -68,6 +69,14 @@ export function sortByPaymentOrder(entries: readonly EntryRow[]): EntryRow[] {
   const batchOf = ({ origin, key }: EntryRow): string =>
     origin.kind === "event" ? key.replace(/-\d+$/, "") : "";
   const batches = [...new Set(["", ...entries.map(batchOf)])];
-  const placeOf = (entry: EntryRow): number => batches.indexOf(batchOf(entry));
+  const placeOf = (entry: EntryRow): number => {
+    const earlier = entries.slice(0, entries.indexOf(entry));
+    const event = earlier.findLast(
+      ({ origin, meterId }) => origin.kind === "event" && meterId === entry.meterId,
+    );
+    return entry.origin.kind === "job" && event
+      ? batches.indexOf(batchOf(event)) + 0.5
+      : batches.indexOf(batchOf(entry));
+  };
   return entries.toSorted((one, other) => placeOf(one) - placeOf(other) || indexOf(one) - indexOf(other));
 }
