@@ -13,6 +13,7 @@ import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { saveRemovedUsage } from "../reviews/findings";
 import { reviewsOfSubject } from "../reviews/reads";
+import { priceOfLine } from "../pricing/prices";
 import type { AccountReader } from "../pricing/reader";
 import { eventNameOf } from "../pricing/terms";
 import { findEntryByKey, findLastEntryMove } from "./entries";
@@ -159,6 +160,16 @@ async function divideRefund(
     day,
     otherLine: group.reduce((most, each) => (each.parts.units > most.parts.units ? each : most)),
   };
+}
+
+/** Whether only Stripe has a price for an entry's meter line. */
+export async function isPricedByStripe(
+  reader: AccountReader,
+  { meterId }: Doc<"entries">,
+  line: LineKey,
+): Promise<boolean> {
+  const meter = must(await reader.ctx.db.get(meterId), `meter ${meterId} is missing`);
+  return (await isSentToStripe(reader, meter)) && (await priceOfLine(reader, meter, line)).price === null;
 }
 
 /** Whether the meter's usage is sent to Stripe, where it has a price even if it has none in Holdfast. */

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { Doc } from "../../../convex/_generated/dataModel";
 import { HOUR_MS } from "../../../lib/shared/durations.ts";
-import { RUN_ALL_WORKERS_OPTIONS } from "../../helpers/stripe.ts";
+import { openStripe, RUN_ALL_WORKERS_OPTIONS } from "../../helpers/stripe.ts";
 import { listenToStatements } from "./announcements.ts";
 import { END_MS, openShop, type Shop } from "./shop.ts";
 
@@ -73,3 +73,13 @@ test.each([
     expect(await announced()).toMatchObject([{ revision: 1 }, { revision: 2, total, difference }]);
   },
 );
+
+test("a refund of usage that Stripe billed leaves earlier free usage outside the spending cap", async () => {
+  const { operator, service, as, link, use, refund } = await openStripe();
+  await operator("PUT /plans/open", { name: "Open", limits: { tokens: null } });
+  await service("PUT /customers/acme", { plan: "open", maxOverage: { tokens: 500 } });
+  await use("acme", 1000);
+  await link("acme", { plan: "open" });
+  await refund("acme", await use("acme", 200));
+  expect(await as("acme")("GET /usage")).toMatchObject({ freeUnits: 500 });
+});
