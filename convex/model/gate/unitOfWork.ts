@@ -17,7 +17,6 @@ import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { freezeAnchor } from "../ledger/cycleAnchor";
 import { type EntryInput, recordUsage, type UsageEntry } from "../ledger/ledger";
-import { isPricedByStripe } from "../ledger/reversals";
 import { scheduleSummary } from "../ledger/summaries";
 import { findOverdueRefusal } from "../records/settings";
 import { JobRows } from "./jobRows";
@@ -30,7 +29,6 @@ import { closeRegainableUnits, uncountRegainableUnits } from "./regainableUnits"
 import { countRefundedIncludedUnits, recomputeLaterRollover } from "./rollover";
 import { type BudgetRow, GateState, isGrant, type NewCapWindow } from "./state";
 import { triggerTopUp } from "./topUpTrigger";
-import { addUnpricedUnits } from "./unpricedUsage";
 import { cachedLimitName } from "../pricing/limits";
 import { termsAt } from "../pricing/terms";
 
@@ -131,9 +129,6 @@ export class UnitOfWork extends GateState<MutationCtx> {
     day?: DayUsage,
   ): Promise<void> {
     this.addToBudget(budget, parts, 0, day);
-    // A plan's line can also have usage from a time without a link to Stripe, and only that was counted.
-    if (budget.unpricedLines && !(await isPricedByStripe(this, refunded, line)))
-      addUnpricedUnits(budget, line, parts.units);
     const returnedUnits = (parts.keptFreeUnits ?? 0) + (day?.dailyUnits ?? 0) - (parts.includedUnits ?? 0);
     const regainedUnits = uncountRegainableUnits(budget, returnedUnits, refunded);
     await countRefundedIncludedUnits(this, budget, line, returnedUnits - regainedUnits);

@@ -14,8 +14,9 @@ import type { Principal } from "../../lib/principal";
 import { refuse } from "../../lib/refuse";
 import { findJobOfAccount } from "../../lib/lookups";
 import type { UnitOfWork } from "../gate/unitOfWork";
+import { addUnpricedUnits } from "../gate/unpricedUsage";
 import { adjustmentsOf } from "../ledger/adjustments";
-import { recordRefund } from "../ledger/reversals";
+import { isPricedByStripe, recordRefund } from "../ledger/reversals";
 import { findEntryByKey } from "../ledger/entries";
 import { findClick, periodArgs } from "../links/billedClicks";
 import { findLink } from "../links/clicks";
@@ -179,6 +180,9 @@ export async function reverseEntry(
     keptFreeUnits: 0 - (entry.keptFreeUnits ?? 0),
     keptTier: entry.keptTier && { ...entry.keptTier, units: -entry.keptTier.units },
   };
+  // A plan's line can also have usage from a time without a link to Stripe, and only that was counted as unpriced.
+  if (budget.unpricedLines && !(await isPricedByStripe(unit, entry, line)))
+    addUnpricedUnits(budget, line, -parts.units);
   await unit.reverse(budget, entry, key, line, { ...negateParts(parts), ...kept }, returned, day);
   await unit.tallyAcrossCycles(budget, entry.cycle, -refund.refundedUnits);
   const details = { entryId: correctsEntryId, ...refund };
