@@ -67,7 +67,8 @@ export async function openGrantUnits(state: GateState, feature: string): Promise
  */
 export async function closeRegainableUnits(state: GateState, budget: BudgetRow, terms: Terms): Promise<void> {
   const { regainableUnits = 0, closedRegainable, heldUnits } = budget;
-  if ((regainableUnits === 0 && closedRegainable === undefined) || !(await terms.isPriced())) return;
+  if (regainableUnits === 0 && closedRegainable === undefined) return void (budget.sparedGrants = undefined);
+  if (!(await terms.isPriced())) return;
   const closed = closedRegainable ?? { units: 0, atMs: state.nowMs, heldUnits, spentUnits: 0 };
   budget.closedRegainable = { ...closed, units: closed.units + regainableUnits };
   budget.regainableUnits = undefined;
@@ -88,13 +89,14 @@ export function countRegainedUnits(budget: BudgetRow, units: number): void {
 export function uncountRegainableUnits(
   budget: BudgetRow,
   units: number,
-  { regainableUnits: countedUnits = 0, sinceMs, atMs }: Doc<"entries">,
+  { regainableUnits: countedUnits = 0, prepaidUnits = 0, sinceMs, atMs }: Doc<"entries">,
 ): number {
   const regainableUnits = Math.min(units, countedUnits);
   const regainedUnits = Math.min(regainableUnits, budget.regainedUnits ?? 0);
   budget.regainedUnits &&= budget.regainedUnits - regainedUnits;
   removeRegainableUnits(budget, regainableUnits - regainedUnits);
-  const closed = budget.closedRegainable;
+  const { closedRegainable: closed, sparedGrants: spared } = budget;
+  budget.sparedGrants = spared && { ...spared, takenUnits: Math.max(0, spared.takenUnits - prepaidUnits) };
   if (closed !== undefined && (sinceMs ?? atMs) >= closed.atMs)
     budget.closedRegainable = {
       ...closed,

@@ -523,6 +523,25 @@ const CASES: Case[] = [
     45,
   ],
   [
+    "a grant that priced usage took counts no longer after its refund",
+    "starter",
+    [grant(500), ...across(1500, toOpen, spendTokens(1000), later, toStarter, spendTokens(500), refund(1))],
+    20,
+  ],
+  [
+    "a grant that was spared for an earlier job does not bill the next one",
+    "starter",
+    [
+      grant(500),
+      ...across(100, toOpen, spendTokens(100), refund(0)),
+      toStarter,
+      spendTokens(1400),
+      switchToPlan("prorated"),
+      ...across(1000, toOpen, spendTokens(2000)),
+    ],
+    50,
+  ],
+  [
     "children regain none for the run's extension",
     "starter",
     [hold(250), later, toOver, spendTokens(1000), toStarter, extend(750), ...[250, 250, 250].flatMap(child)],

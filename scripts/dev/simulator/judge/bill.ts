@@ -114,7 +114,7 @@ export class Bill {
         const regainableUnits = Math.min(cycleUnits, charge.regainableUnits ?? 0);
         const spentUnits = this.capacity
           .regainableIn(budget)
-          .refund(charge.startMs!, cycleUnits, regainableUnits);
+          .refund(charge.startMs!, cycleUnits, regainableUnits, charge.prepaidUnits);
         this.capacity.refund(charge, budgetCycle, cycleUnits - spentUnits);
         return this.charges.refund(charge, operation.atMs);
       }

@@ -26,6 +26,7 @@ export class RegainableUnits {
 
   /** Call it before a hold, or after usage has spent included units. */
   begin(atMs: number, heldUnits: number, costsMoney: boolean): void {
+    if (!this.isCounting()) this.spared = undefined;
     if (!costsMoney || !this.isCounting()) return;
     this.closed ??= { units: 0, atMs, heldUnits, spentUnits: 0 };
     this.closed.units += this.openUnits;
@@ -77,7 +78,8 @@ export class RegainableUnits {
   }
 
   /** Reverses `spend`, and returns how many of the units stay spent because a job has them. */
-  refund(startMs: number, units: number, regainableUnits: number): number {
+  refund(startMs: number, units: number, regainableUnits: number, prepaidUnits: number): number {
+    if (this.spared) this.spared.takenUnits -= Math.min(this.spared.takenUnits, prepaidUnits);
     const spentUnits = Math.min(regainableUnits, this.regainedUnits);
     this.regainedUnits -= spentUnits;
     this.remove(regainableUnits - spentUnits);
