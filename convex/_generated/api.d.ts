@@ -173,6 +173,7 @@ import type * as model_gate_expiry from "../model/gate/expiry.js";
 import type * as model_gate_extension from "../model/gate/extension.js";
 import type * as model_gate_gatewayPayer from "../model/gate/gatewayPayer.js";
 import type * as model_gate_grants from "../model/gate/grants.js";
+import type * as model_gate_heldGrants from "../model/gate/heldGrants.js";
 import type * as model_gate_jobAllowance from "../model/gate/jobAllowance.js";
 import type * as model_gate_jobEnds from "../model/gate/jobEnds.js";
 import type * as model_gate_jobEvents from "../model/gate/jobEvents.js";
@@ -662,6 +663,7 @@ declare const fullApi: ApiFromModules<{
   "model/gate/extension": typeof model_gate_extension;
   "model/gate/gatewayPayer": typeof model_gate_gatewayPayer;
   "model/gate/grants": typeof model_gate_grants;
+  "model/gate/heldGrants": typeof model_gate_heldGrants;
   "model/gate/jobAllowance": typeof model_gate_jobAllowance;
   "model/gate/jobEnds": typeof model_gate_jobEnds;
   "model/gate/jobEvents": typeof model_gate_jobEvents;

@@ -71,28 +71,19 @@ export const gateTables = {
     keptFreeUnits: v.optional(v.number()),
     /** The sum of its entries' `keptTier` by plan, so that two jobs cannot keep the same free tier. */
     keptTierUnits: v.optional(v.record(v.string(), v.number())),
-    /** The included units that usage without a price has spent beside running jobs. See `countRegainableUnits`. */
-    regainableUnits: v.optional(v.number()),
-    /** Those from before later priced work. See `closeRegainableUnits`. */
-    closedRegainable: v.optional(
-      v.object({
-        units: v.number(),
-        /** When the first such work began, and what jobs still hold from before it. */
-        atMs: v.number(),
-        heldUnits: v.number(),
-        /** The included units that other work has spent since then, and that no job regains. */
-        spentUnits: v.number(),
-      }),
+    /** The included units that usage without a price has spent beside running jobs. See lib/rules/gate/free-stays.ts. */
+    freeStays: v.optional(
+      v.array(
+        v.object({
+          atMs: v.number(),
+          units: v.number(),
+          laterUnits: v.number(),
+          grantUnits: v.number(),
+          takenUnits: v.number(),
+        }),
+      ),
     ),
-    /** The grants' units that would have paid for that usage after the jobs. The jobs do not regain as many. */
-    sparedGrants: v.optional(
-      v.object({
-        units: v.number(),
-        /** What priced work has taken from grants since then. */
-        takenUnits: v.number(),
-      }),
-    ),
-    /** The regainable units that jobs have taken. That usage now has them for free, so they count like `keptFreeUnits`. */
+    /** The units that jobs have regained from `freeStays`. That usage now has them for free, so they count like `keptFreeUnits`. */
     regainedUnits: v.optional(v.number()),
     /** Set if a hold was placed on a plan with daily units, since the budget last held nothing. */
     hasDailyHolds: v.optional(v.literal(true)),

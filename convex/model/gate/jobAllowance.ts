@@ -1,5 +1,6 @@
 import { cyclesBetween } from "../../../lib/rules/dashboard/months";
 import { sumUnits } from "../../../lib/rules/gate/audit";
+import { type Claim, displacedBy, grantUnitsOf, staysSince } from "../../../lib/rules/gate/free-stays";
 import { termsStartMs } from "../../../lib/rules/gate/lease";
 import type { Period } from "../../../lib/rules/pricing/timeline";
 import { getOwnProperty } from "../../../lib/shared/own-value";
@@ -62,33 +63,30 @@ export async function regainedUnitsOf(
   first: Allowance,
   { firstUnits, earlyUnits }: HeldUsage,
   prepaidUnits: number,
-): Promise<KeptUnits> {
-  const budget = await state.budget(job.feature, job.cycle);
-  const { regainableUnits = 0, closedRegainable: closed, sparedGrants: spared } = budget;
-  if (regainableUnits === 0 && closed === undefined) return { freeUnits: 0, includedUnits: 0 };
+): Promise<KeptUnits & { claim: Claim }> {
+  const { freeStays = [] } = await state.budget(job.feature, job.cycle);
+  const [startMs, lackingUnits] = [termsStartMs(job), Math.max(0, firstUnits - first.freeUnits)];
+  const { free, other } = displacedBy(freeStays, { startMs, lackingUnits });
   const unitsBeyondFirst = async (terms: Terms): Promise<number> =>
     (await includedLeft(state, terms)) - first.includedUnits;
-  const regainedOf = async (poolUnits: number, wantedUnits: number): Promise<number> => {
-    const raised = { ...first.terms, includedUnits: (first.terms.includedUnits ?? 0) + poolUnits };
-    return Math.max(0, Math.min(wantedUnits - first.freeUnits, await unitsBeyondFirst(raised)));
-  };
-  let units = await regainedOf(regainableUnits, firstUnits);
-  if (closed !== undefined && termsStartMs(job) < closed.atMs) {
-    const wantedUnits = Math.min(firstUnits, closed.heldUnits) - closed.spentUnits;
-    units = Math.max(units, await regainedOf(regainableUnits + closed.units, wantedUnits));
-  }
+  // Another plan's usage can have spent more than the first plan includes.
+  const raisedUnits = (first.terms.includedUnits ?? 0) + sumUnits(staysSince(freeStays, startMs));
+  const units = Math.min(
+    sumUnits(free),
+    Math.max(0, await unitsBeyondFirst({ ...first.terms, includedUnits: raisedUnits })),
+  );
   let includedUnits = 0;
-  for (const period of plans.slice(1)) {
+  for (const period of units > 0 ? plans.slice(1) : []) {
     const terms = await jobTermsOn(state, job, period);
     if (await terms.isPriced()) continue;
     includedUnits = Math.max(includedUnits, Math.min(units, await unitsBeyondFirst(terms)));
   }
   // The rest of the job has the first claim to the grants, and priced work that came later has the last.
-  const restUnits = Math.max(0, earlyUnits - first.freeUnits - units - (closed?.spentUnits ?? 0));
-  const grantUnits = spared
-    ? Math.min(spared.units, Math.max(0, prepaidUnits + spared.takenUnits - restUnits))
-    : 0;
-  return { freeUnits: Math.max(0, units - includedUnits - grantUnits), includedUnits };
+  const restUnits = Math.max(0, earlyUnits - first.freeUnits - units - sumUnits(other));
+  const regainedUnits = units - includedUnits;
+  const grantUnits = Math.min(regainedUnits, grantUnitsOf(free, prepaidUnits - restUnits));
+  const claim = { startMs, heldUnits: firstUnits, lackingUnits, regainedUnits, grantUnits, restUnits };
+  return { freeUnits: regainedUnits - grantUnits, includedUnits, claim };
 }
 
 /**

@@ -1,4 +1,6 @@
 import { hasExternalProvider } from "../../../lib/rules/billing/provider";
+import { staysSince } from "../../../lib/rules/gate/free-stays";
+import { termsStartMs } from "../../../lib/rules/gate/lease";
 import type { HoldPortion } from "../../../lib/rules/gate/quota";
 import { slicesOf, splitSlices, sumSlices, wholeHoldUnits } from "../../../lib/rules/gate/slices";
 import { agreementAt } from "../../../lib/rules/ledger/meter";
@@ -58,13 +60,18 @@ export async function laterHoldsAfter(
   };
 }
 
-/** Whether the job's plan had a price and the same included units when it admitted the job, and no more daily units. */
+/**
+ * Whether the job's plan had a price and the same included units when it admitted the job, and no more daily units.
+ * The offer also differs if usage on a free plan has spent included units since then.
+ */
 async function hasSameOffer(
   state: GateState,
   job: Job,
   { includedUnits, dailyUnits = 0 }: Terms,
 ): Promise<boolean> {
   if ((includedUnits ?? 0) !== (job.admittedIncludedUnits ?? 0)) return false;
+  const { freeStays } = await state.budget(job.feature, job.cycle);
+  if (staysSince(freeStays, termsStartMs(job)).length > 0) return false;
   if (dailyUnits < (job.admittedDailyUnits ?? 0)) return false;
   return await (await termsAt(state, job.feature, job.startedAtMs)).isPriced();
 }

@@ -1,4 +1,5 @@
 import { hasExternalProvider } from "../../../lib/rules/billing/provider";
+import { unspentUnits } from "../../../lib/rules/gate/quota";
 import { monthlyFee } from "../../../lib/rules/pricing/fees";
 import { lastPeriodOfEachPlan } from "../../../lib/rules/pricing/job-plan";
 import type { Period, Purchase } from "../../../lib/rules/pricing/timeline";
@@ -20,7 +21,6 @@ import {
 } from "./jobAllowance";
 import { type HeldUsage, heldUsageOf } from "./jobHolds";
 import { termsAtProvider } from "./providerJobPlan";
-import { openGrantUnits } from "./regainableUnits";
 import type { GateState } from "./state";
 
 /**
@@ -55,19 +55,19 @@ export async function termsOfJob(
   const first = await withOverdraft(state, job, isCut ? admitted : latest, held.earlyUnits, grantUnits);
   const freeUnits = Math.min(held.firstUnits, first.freeUnits);
   const coveredUnits = first.wasFree ? freeUnits : first.freeUnits;
-  const regained = await regainedUnitsOf(state, job, plans, first, held, grantUnits);
+  const { claim, ...regained } = await regainedUnitsOf(state, job, plans, first, held, grantUnits);
   const isCovered =
     regained.freeUnits + regained.includedUnits === 0 && coveredUnits >= Math.max(1, work.unpaidUnits);
   // A job cannot stay on the current plan or on an outdated version, because later edits and usage would reach its line.
   const canStay = first.terms.planKey === null || (!isCut && first.terms.planKey !== plans.at(-1)?.planKey);
   if (canStay && !held.isExtended && isCovered)
-    return await coveringTermsOf(state, first, freeUnits, work.unpaidUnits);
+    return { ...(await coveringTermsOf(state, first, freeUnits, work.unpaidUnits)), claim };
 
   const furtherUnits = Math.max(0, freeUnits - first.includedUnits);
   const includedUnits = freeUnits - furtherUnits + regained.includedUnits;
   const later = await freeExtensionsOf(state, job, plans, held, includedUnits);
   const spentUnits = includedUnits + later.includedUnits;
-  return await billingTermsOf(state, job, work, {
+  const terms = await billingTermsOf(state, job, work, {
     freeUnits: (first.wasFree ? furtherUnits : 0) + regained.freeUnits + later.freeUnits,
     regainedUnits: regained.freeUnits,
     includedUnits: spentUnits + (await includedInPricedExtensions(state, first.terms, held, spentUnits)),
@@ -76,6 +76,11 @@ export async function termsOfJob(
     planKey: first.terms.planKey ?? undefined,
     planUnits: first.terms.includedUnits ?? undefined,
   });
+  return { ...terms, claim };
+}
+
+async function openGrantUnits(state: GateState, feature: string): Promise<number> {
+  return (await state.grants(feature)).reduce((sum, grant) => sum + unspentUnits(grant.units, grant), 0);
 }
 
 /** Returns the included units that covered extensions on a plan with a price, beyond the job's `spentUnits`. */

@@ -3,7 +3,6 @@ import { EXPIRE_BATCH_MAX } from "../../../lib/rules/gate/expire";
 import { grantEndMs } from "../../../lib/rules/gate/grants";
 import { sumUnits } from "../../../lib/rules/gate/audit";
 import {
-  choosePaymentSources,
   type PaymentSources,
   type Payment,
   splitPayment,
@@ -30,8 +29,9 @@ import { hasLocalPlans } from "../pricing/history";
 import { lastKnownUnits } from "../pricing/limits";
 import { type Terms, termsAt } from "../pricing/terms";
 import { dayOf, dayUsageOf } from "./dailyUnits";
+import { choosePayment } from "./heldGrants";
 import { termsOfJob } from "./jobPlan";
-import { countRegainableUnits, countRegainedUnits } from "./regainableUnits";
+import { countRegainableUnits } from "./regainableUnits";
 import { countSpentIncludedUnits, recomputeLaterRollover } from "./rollover";
 import { type BalanceRow, type BudgetRow, type GateState, sortGrantsBySpendingOrder, isGrant } from "./state";
 import { countUnpricedUnits } from "./unpricedUsage";
@@ -53,8 +53,6 @@ export interface Charge extends Payment {
   readonly windows: readonly WindowUnits[];
   /** The units without a price that exceed the limit and the grants, so that nothing pays for them. */
   readonly overdraftUnits?: number;
-  /** For a job, its `termsStartMs`, unless it was extended, which can have happened at any time. */
-  readonly startMs?: number;
 }
 
 interface WindowUnits {
@@ -101,7 +99,7 @@ export async function chargeEvent(
   const planWindowUnits = Math.min(...planWindows.map((window) => unspentUnits(window.units, window)));
   const budget = await state.budget(feature, terms.budgetCycle.name);
   const payers = await payersOf(state, terms, budget, grants, planWindowUnits);
-  const payment = choosePaymentSources(payers, units);
+  const payment = await choosePayment(state, terms, payers, units);
   const overdraftUnits = (await canOverdraw(state, terms))
     ? unitsBeyondLimit(payers, payment, lastKnownUnits(await state.limitUnder(terms)))
     : 0;
@@ -150,7 +148,7 @@ export async function releaseAndCharge(
   const planCapacities = await planCapacitiesOf(state, terms, job, holds);
   const planWindowUnits = Math.min(...planCapacities.map(sumUnits));
   const payers = await payersOf(state, terms, budget, grants, planWindowUnits);
-  const chosen = choosePaymentSources(payers, units);
+  const chosen = await choosePayment(state, terms, payers, units);
   const beyondUnits = await unitsBeyondJobLimit(state, job, terms, payers, chosen);
   const shortUnits = await takeShortfall(state, job, chosen, beyondUnits);
   const overdraftUnits =
@@ -172,8 +170,7 @@ export async function releaseAndCharge(
     if (!isGrant(row) && !planCapacities.flat().some(({ window }) => window === row))
       windows.push({ window: row, units: filled.get(row._id)?.usedUnits ?? 0 });
   }
-  const startMs = job.heldUnits > job.requestedUnits ? undefined : termsStartMs(job);
-  return { terms, budget, windows, overdraftUnits, startMs, budgetUnits, grants: chosen.grants };
+  return { terms, budget, windows, overdraftUnits, budgetUnits, grants: chosen.grants };
 }
 
 /** Adds a charge to the rows that pay for it. */
@@ -190,11 +187,11 @@ export async function applyCharge(
       ? undefined
       : await dayUsageOf(state, dayTerms, { units: parts.units, includedUnits: spentUnits });
   state.addToBudget(charge.budget, { ...parts, ...kept }, 0, day);
-  countRegainedUnits(charge.budget, regainedUnits);
+  if (regainedUnits > 0) charge.budget.regainedUnits = (charge.budget.regainedUnits ?? 0) + regainedUnits;
   const cycleUnits = spentUnits - (day?.dailyUnits ?? 0);
   countSpentIncludedUnits(charge.budget, charge.terms, cycleUnits);
   await countUnpricedUnits(state, charge.budget, charge.terms, parts.units);
-  const regainableUnits = await countRegainableUnits(state, charge, cycleUnits);
+  const regainable = await countRegainableUnits(state, charge, cycleUnits);
   const overdraftUnits = Math.min(charge.overdraftUnits ?? 0, parts.units);
   if (overdraftUnits > 0) charge.budget.overdraftUnits = (charge.budget.overdraftUnits ?? 0) + overdraftUnits;
   await recomputeLaterRollover(state, charge.budget);
@@ -204,7 +201,7 @@ export async function applyCharge(
       draws.push({ balanceId: ("_id" in window ? window : await state.openWindow(window))._id, units });
   }
   for (const { balanceId, units } of draws) await state.addToBalance(balanceId, units, 0);
-  return { parts, kept: { ...kept, regainableUnits }, draws, day };
+  return { parts, kept: { ...kept, regainable }, draws, day };
 }
 
 /** Returns the part of a charge's included units that its job kept from another plan. Those are used first. */

@@ -1,14 +1,23 @@
+import { hasExternalProvider } from "../../../lib/rules/billing/provider";
 import { sumUnits } from "../../../lib/rules/gate/audit";
-import { unspentUnits } from "../../../lib/rules/gate/quota";
+import { remainingUnits } from "../../../lib/rules/gate/quota";
+import {
+  addLaterWork,
+  type FreeStay,
+  refundFromStays,
+  settleClaim,
+  STAYS_MAX,
+  staysBefore,
+} from "../../../lib/rules/gate/free-stays";
+import type { KeptParts } from "../../../lib/rules/ledger/parts";
 import type { Doc } from "../../_generated/dataModel";
 import { lastKnownUnits } from "../pricing/limits";
-import type { Terms } from "../pricing/terms";
 import type { Charge } from "./payment";
 import type { BudgetRow, GateState } from "./state";
 
 /**
- * Usage on a free plan can spend the included units that a running job held on an earlier plan. A budget tracks those
- * units, so that the job is not billed for them. `regainedUnitsOf` in jobAllowance.ts gives them to the job.
+ * Keeps a budget's `freeStays` up to date. The rules are in lib/rules/gate/free-stays.ts, and `regainedUnitsOf` in
+ * jobAllowance.ts gives the units to a job.
  */
 
 /** Counts the cycle's included units that a charge has just spent, and returns those that a running job can regain. */
@@ -16,70 +25,58 @@ export async function countRegainableUnits(
   state: GateState,
   charge: Charge,
   spentUnits: number,
-): Promise<number> {
-  const { budget, terms, budgetUnits, grants, startMs = Infinity } = charge;
-  const isSpanning = terms.heldFreeUnits !== undefined;
-  if (spentUnits > 0 && !isSpanning) await closeRegainableUnits(state, budget, terms);
-  const units = isSpanning ? 0 : await countFreeUsage(state, charge, spentUnits);
-  const { closedRegainable: closed, sparedGrants: spared } = budget;
-  const isLater = closed !== undefined && startMs >= closed.atMs;
-  if (isLater) budget.closedRegainable = { ...closed, spentUnits: closed.spentUnits + spentUnits - units };
-  else if (closed !== undefined && isSpanning)
-    budget.closedRegainable = { ...closed, heldUnits: Math.max(0, closed.heldUnits - budgetUnits) };
-  if (spared === undefined) return units;
-  if (isSpanning && !isLater)
-    budget.sparedGrants = { ...spared, units: Math.max(0, spared.units - sumUnits(grants)) };
-  else if (await terms.isPriced())
-    budget.sparedGrants = { ...spared, takenUnits: spared.takenUnits + sumUnits(grants) };
-  return units;
+): Promise<KeptParts["regainable"]> {
+  const { budget, terms } = charge;
+  const { freeStays } = budget;
+  if (freeStays === undefined && (spentUnits === 0 || budget.heldUnits === 0)) return undefined;
+  if (hasExternalProvider(state.account)) return undefined;
+  const isPriced = await terms.isPriced();
+  if (!isPriced && terms.claim === undefined) return await countFreeUsage(state, charge, spentUnits);
+  const work = { spentUnits, prepaidUnits: sumUnits(charge.grants), isPriced };
+  budget.freeStays &&= terms.claim
+    ? settleClaim(budget.freeStays, terms.claim, work)
+    : addLaterWork(budget.freeStays, work);
+  return undefined;
 }
 
-/** Counts and returns the `spentUnits` that have no price, and that would also have fitted after the running jobs. */
+/** Adds usage without a price to the current stay, as far as it would also have fitted after the running jobs. */
 async function countFreeUsage(
   state: GateState,
   { budget, terms, grants }: Charge,
   spentUnits: number,
-): Promise<number> {
-  const isCounting = spentUnits > 0 || budget.regainableUnits || budget.closedRegainable;
-  if (!isCounting || budget.heldUnits === 0 || (await terms.isPriced())) return 0;
+): Promise<KeptParts["regainable"]> {
+  const { freeStays = [], heldUnits } = budget;
+  const { planChangedAtMs = 0 } = state.account;
   // Spent rollover units take nothing from a job whose plan has no rollover.
-  if (terms.hasRollover && budget.rolledUnits) return 0;
+  if (terms.hasRollover && budget.rolledUnits) {
+    budget.freeStays &&= addLaterWork(freeStays, { spentUnits });
+    return undefined;
+  }
   const limitUnits = lastKnownUnits(await state.limitUnder(terms));
-  const excessUnits = Math.max(0, budget.usedUnits + budget.heldUnits - (limitUnits ?? Infinity));
-  const grantUnits = Math.max(0, (await openGrantUnits(state, terms.feature)) - sumUnits(grants));
+  const excessUnits = Math.max(0, budget.usedUnits + heldUnits - (limitUnits ?? Infinity));
+  const unheldUnits = (await state.grants(terms.feature)).reduce(
+    (sum, grant) => sum + remainingUnits(grant.units, grant),
+    0,
+  );
+  const openUnits = Math.max(0, unheldUnits - sumUnits(grants));
+  const units = Math.max(0, spentUnits - Math.max(0, excessUnits - openUnits));
+  const stays = addLaterWork(staysBefore(freeStays, planChangedAtMs), { spentUnits: spentUnits - units }).map(
+    (stay) => ({
+      ...stay,
+      grantUnits: Math.max(stay.grantUnits, Math.min(openUnits + stay.takenUnits, excessUnits)),
+    }),
+  );
+  const stay = freeStays[stays.length] ?? newStay(Math.max(state.nowMs, planChangedAtMs));
   // Grants pay for all that is not included, except on a plan that has only a limit. See `freeUnitsBeforeGrants`.
   const isLimitFirst = !terms.listsIncluded && limitUnits !== null;
-  const { takenUnits = 0 } = budget.sparedGrants ?? {};
-  const sparedUnits = Math.min(grantUnits + takenUnits, isLimitFirst ? excessUnits : Infinity);
-  budget.sparedGrants = sparedUnits > 0 ? { units: sparedUnits, takenUnits } : undefined;
-  const units = Math.max(0, spentUnits - Math.max(0, excessUnits - grantUnits));
-  if (units > 0) budget.regainableUnits = (budget.regainableUnits ?? 0) + units;
-  return units;
+  const grantUnits = Math.min(openUnits + stay.takenUnits, isLimitFirst ? excessUnits : Infinity);
+  if (units > 0 || freeStays.includes(stay)) stays.push({ ...stay, units: stay.units + units, grantUnits });
+  if (stays.length > 0) budget.freeStays = stays.slice(-STAYS_MAX);
+  return units > 0 ? { atMs: stay.atMs, units } : undefined;
 }
 
-export async function openGrantUnits(state: GateState, feature: string): Promise<number> {
-  return (await state.grants(feature)).reduce((sum, grant) => sum + unspentUnits(grant.units, grant), 0);
-}
-
-/**
- * Sets the regainable units apart before a hold or a charge that has a price. Only earlier holds can then regain them,
- * and not to make up for the included units that later work spends.
- */
-export async function closeRegainableUnits(state: GateState, budget: BudgetRow, terms: Terms): Promise<void> {
-  const { regainableUnits = 0, closedRegainable, heldUnits } = budget;
-  if (regainableUnits === 0 && closedRegainable === undefined) return void (budget.sparedGrants = undefined);
-  if (!(await terms.isPriced())) return;
-  const closed = closedRegainable ?? { units: 0, atMs: state.nowMs, heldUnits, spentUnits: 0 };
-  budget.closedRegainable = { ...closed, units: closed.units + regainableUnits };
-  budget.regainableUnits = undefined;
-  if (heldUnits === 0) budget.closedRegainable = budget.sparedGrants = undefined;
-}
-
-/** Gives a job `units` of the regainable ones. The usage that had spent them has them for free from now on. */
-export function countRegainedUnits(budget: BudgetRow, units: number): void {
-  if (units === 0) return;
-  removeRegainableUnits(budget, units);
-  budget.regainedUnits = (budget.regainedUnits ?? 0) + units;
+function newStay(atMs: number): FreeStay {
+  return { atMs, units: 0, laterUnits: 0, grantUnits: 0, takenUnits: 0 };
 }
 
 /**
@@ -89,25 +86,15 @@ export function countRegainedUnits(budget: BudgetRow, units: number): void {
 export function uncountRegainableUnits(
   budget: BudgetRow,
   units: number,
-  { regainableUnits: countedUnits = 0, prepaidUnits = 0, sinceMs, atMs }: Doc<"entries">,
+  { regainable, prepaidUnits = 0, sinceMs, atMs }: Doc<"entries">,
 ): number {
-  const regainableUnits = Math.min(units, countedUnits);
-  const regainedUnits = Math.min(regainableUnits, budget.regainedUnits ?? 0);
+  const freeUnits = Math.min(units, regainable?.units ?? 0);
+  const regainedUnits = Math.min(freeUnits, budget.regainedUnits ?? 0);
   budget.regainedUnits &&= budget.regainedUnits - regainedUnits;
-  removeRegainableUnits(budget, regainableUnits - regainedUnits);
-  const { closedRegainable: closed, sparedGrants: spared } = budget;
-  budget.sparedGrants = spared && { ...spared, takenUnits: Math.max(0, spared.takenUnits - prepaidUnits) };
-  if (closed !== undefined && (sinceMs ?? atMs) >= closed.atMs)
-    budget.closedRegainable = {
-      ...closed,
-      spentUnits: Math.max(0, closed.spentUnits - units + regainableUnits),
-    };
+  budget.freeStays &&= refundFromStays(budget.freeStays, regainable?.atMs ?? sinceMs ?? atMs, {
+    freeUnits: freeUnits - regainedUnits,
+    spentUnits: units - freeUnits,
+    prepaidUnits,
+  });
   return regainedUnits;
-}
-
-function removeRegainableUnits(budget: BudgetRow, units: number): void {
-  const { regainableUnits = 0, closedRegainable: closed } = budget;
-  const openUnits = Math.min(units, regainableUnits);
-  budget.regainableUnits &&= regainableUnits - openUnits;
-  budget.closedRegainable = closed && { ...closed, units: Math.max(0, closed.units - units + openUnits) };
 }

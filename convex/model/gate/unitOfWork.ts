@@ -25,7 +25,7 @@ import { notifyBudget, notifyGrant, notifyLimitReached } from "./notifications";
 import { grantRefreshLease, type RefreshResult } from "./refreshLease";
 import { type RefusedRequest, storeRefusals } from "./refusals";
 import { applyCharge, type Charge, type Draw } from "./payment";
-import { closeRegainableUnits, uncountRegainableUnits } from "./regainableUnits";
+import { uncountRegainableUnits } from "./regainableUnits";
 import { countRefundedIncludedUnits, recomputeLaterRollover } from "./rollover";
 import { type BudgetRow, GateState, isGrant, type NewCapWindow } from "./state";
 import { triggerTopUp } from "./topUpTrigger";
@@ -87,7 +87,6 @@ export class UnitOfWork extends GateState<MutationCtx> {
   ): Promise<Slice[]> {
     const budget = await this.budget(feature, cycle);
     const terms = await termsAt(this, feature);
-    await closeRegainableUnits(this, budget, terms);
     if (terms.dailyUnits) budget.hasDailyHolds = true;
     else if (budget.heldUnits === 0) budget.hasDailyHolds = undefined;
     const slices: Slice[] = [];

@@ -167,7 +167,7 @@ async function insertEntry(
     keptTier: entry.keptTier,
     keptIncludedUnits: entry.keptIncludedUnits || undefined,
     keptRegainedUnits: entry.keptRegainedUnits || undefined,
-    regainableUnits: entry.regainableUnits || undefined,
+    regainable: entry.regainable,
     day: entry.day,
     atMs,
     sinceMs,

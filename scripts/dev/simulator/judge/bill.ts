@@ -15,6 +15,7 @@ import type {
   Settlement,
 } from "./operations.ts";
 import { sumHeldUnits, type Capacity, CapacityCalculator, windowName } from "./capacity.ts";
+import type { Claim } from "./regainable.ts";
 import {
   cycleCapsOf,
   monthlyUnits,
@@ -33,8 +34,8 @@ interface Usage extends Capacity {
   readonly terms: Terms;
   readonly units: number;
   readonly nowMs: number;
-  /** When a job's terms were fixed, unless it was extended. */
-  readonly startMs?: number;
+  /** Set for a job that spans a change. */
+  readonly claim?: Claim;
   /** An event's date, or a job's start. */
   readonly datedMs?: number;
   /** The cycle whose limit and included units apply. */
@@ -133,15 +134,15 @@ export class Bill {
     const { feature, atMs } = hold;
     const line = timeline.lineOf(timeline.current, feature, atMs);
     const bought = timeline.included(feature, line.span, timeline.now(atMs)) ?? 0;
-    const { budgetCycle = line.cycle } = this.holds.find(({ jobId }) => jobId === hold.jobId) ?? {};
+    const { budgetCycle = line.cycle, atMs: startMs = Infinity } =
+      this.holds.find(({ jobId }) => jobId === hold.jobId) ?? {};
     this.capacity.hold(feature, budgetCycle, line.terms);
-    const budget = `${feature} ${budgetCycle}`;
-    this.capacity.regainableIn(budget).begin(atMs, this.heldIn(budget), this.charges.costsMoney(line));
     this.holds.push({
       ...hold,
       terms: line.terms,
       step: line.step,
       costsMoney: this.charges.costsMoney(line),
+      followsFreeUsage: this.capacity.regainableIn(`${feature} ${budgetCycle}`).since(startMs).length > 0,
       budgetCycle: line.cycle,
       limitUnits: this.capacity.of(feature, line.span, line.terms, atMs).limitUnits,
       includedUnits: bought + timeline.addOns.unitsOf(feature, line.span),
@@ -259,7 +260,6 @@ export class Bill {
       ...room,
       units,
       nowMs: atMs,
-      startMs: holds.length === 1 ? first.atMs : undefined,
       datedMs: first.atMs,
       budgetCycle,
       // Use the highest limit that the job was held under, so that lowering the limit does not make its usage free.
@@ -280,23 +280,52 @@ export class Bill {
     return sumHeldUnits(holds, null);
   }
 
-  /** Counts the cycle's included `units` that `usage` has just spent, and returns those that running jobs can regain. */
-  private countRegainable(usage: Usage, units: number, isLimitFree: boolean): number {
-    const { line, budgetCycle, limitUnits, rolledUnits, nowMs, startMs = Infinity } = usage;
+  /** Returns the grants' units that usage can draw, and that no job holds. */
+  private unheldGrantUnits(feature: string, maxDrawFrom: Usage["maxDrawFrom"]): number {
+    return this.grantsOf(feature)
+      .map(
+        (grant) =>
+          Math.min(maxDrawFrom(grant), grant.units - this.spent.of(`grant ${grant.key}`)) -
+          sumHeldUnits(this.holds, grant.key),
+      )
+      .reduce((sum, units) => sum + Math.max(0, units), 0);
+  }
+
+  /** While a job from another plan runs, usage without a price takes the rest of its limit before held grants. */
+  private unitsBeforeHeldGrants({ line, budgetCycle, units, limitUnits, maxDrawFrom }: Usage): number {
+    const { feature, terms } = line;
+    const spansChange = this.holds.some(
+      (hold) => hold.feature === feature && hold.terms.plan?.key !== terms.plan?.key,
+    );
+    if (!spansChange || terms.plan === null || this.charges.costsMoney(line)) return 0;
+    const budget = `${feature} ${budgetCycle}`;
+    const roomUnits = limitUnits - this.spent.of(`used ${budget}`) - this.heldIn(budget);
+    return Math.min(units - this.unheldGrantUnits(feature, maxDrawFrom), roomUnits);
+  }
+
+  /** Counts the cycle's included units that `usage` has just spent, and returns those that running jobs can regain. */
+  private countRegainable(
+    { line, budgetCycle, limitUnits, rolledUnits, nowMs, claim }: Usage,
+    spentUnits: number,
+    prepaidUnits: number,
+    isLimitFirst: boolean,
+  ): { atMs: number; units: number } | void {
     const budget = `${line.feature} ${budgetCycle}`;
     const [heldUnits, regainable] = [this.heldIn(budget), this.capacity.regainableIn(budget)];
-    if (units === 0 && !regainable.isCounting()) return 0;
-    const [isSpanning, costsMoney] = [usage.heldFreeUnits !== undefined, this.charges.costsMoney(line)];
-    if (units > 0 && !isSpanning) regainable.begin(nowMs, heldUnits, costsMoney);
-    const excessUnits = Math.max(0, this.spent.of(`used ${budget}`) + heldUnits - limitUnits);
-    const grantUnits = this.grantsOf(line.feature)
-      .filter((grant) => isOpen(grant, nowMs, this.revoked))
-      .reduce((sum, grant) => sum + Math.max(0, grant.units - this.spent.of(`grant ${grant.key}`)), 0);
-    const isCounted = !isSpanning && !costsMoney && heldUnits > 0 && rolledUnits === 0;
-    if (isCounted) regainable.spare(grantUnits, isLimitFree ? excessUnits : Infinity);
-    const regainableUnits = isCounted ? Math.max(0, units - Math.max(0, excessUnits - grantUnits)) : 0;
-    regainable.spend(startMs, units, regainableUnits);
-    return regainableUnits;
+    const costsMoney = this.charges.costsMoney(line);
+    if (claim) return regainable.settle(claim, spentUnits, prepaidUnits, costsMoney);
+    if (costsMoney || rolledUnits > 0 || (heldUnits === 0 && regainable.since(0).length === 0))
+      return regainable.addWork(Infinity, spentUnits, costsMoney ? prepaidUnits : 0);
+    return regainable.addFree({
+      nowMs,
+      changedAtMs: this.timeline.planChangedAtMs,
+      spentUnits,
+      excessUnits: Math.max(0, this.spent.of(`used ${budget}`) + heldUnits - limitUnits),
+      openUnits: this.unheldGrantUnits(line.feature, (grant) =>
+        isOpen(grant, nowMs, this.revoked) ? Infinity : 0,
+      ),
+      isLimitFirst,
+    });
   }
 
   /** Pays for usage from included units first, then grants, then the budget. Returns the number of units paid. */
@@ -327,7 +356,7 @@ export class Bill {
     const isLimitFree = !hasIncluded && !costsMoney && (limitUnits < Infinity || planWindows.size > 0);
     const firstUnits = Math.max(
       Math.min(units, roomUnder(limitUnits), isLimitFree ? Infinity : includedLeft),
-      Math.min(units, usage.heldFreeUnits ?? 0, roomUnder(Infinity)),
+      Math.min(units, usage.heldFreeUnits ?? this.unitsBeforeHeldGrants(usage), roomUnder(Infinity)),
     );
 
     let prepaidUnits = 0;
@@ -354,7 +383,7 @@ export class Bill {
     const keptFreeUnits = Math.min(freeUnits, kept ? kept.freeUnits - kept.regainedUnits : 0);
     const keptIncludedUnits = Math.min(includedUnits - freeUnits, kept?.includedUnits ?? 0);
     draw(`kept ${budget}`, keptFreeUnits);
-    this.capacity.regainableIn(budget).regain(freeUnits - keptFreeUnits);
+    this.capacity.regainableIn(budget).regainedUnits += freeUnits - keptFreeUnits;
     const { day, dailyLeft } =
       kept?.includedUnits && (kept.daily.day?.units ?? -1) > (usage.day?.units ?? -1) ? kept.daily : usage;
     const dailyUnits = Math.min(includedUnits - freeUnits, dailyLeft);
@@ -374,11 +403,7 @@ export class Bill {
     if (recorded !== null && usage.rolledUnits > 0)
       this.capacity.giveWithRollover(feature, budgetCycle, cycleUnits);
     const hasFreeLimit = !hasIncluded && limitUnits < Infinity;
-    const regainableUnits = this.countRegainable(usage, cycleUnits, hasFreeLimit);
-    const { startMs = Infinity, heldFreeUnits } = usage;
-    this.capacity
-      .regainableIn(budget)
-      .pay(startMs, budgetUnits, prepaidUnits, heldFreeUnits !== undefined, costsMoney);
+    const stay = this.countRegainable(usage, cycleUnits, prepaidUnits, hasFreeLimit);
     draw(`prepaid ${budget}`, prepaidUnits);
     for (const [name, counted] of usage.countOthers(units - shortUnits)) draw(name, counted);
 
@@ -393,8 +418,8 @@ export class Bill {
         kept && kept.planKey === terms.plan?.key && kept.planUnits <= (included ?? 0)
           ? 0
           : freeUnits - keptFreeUnits,
-      regainableUnits,
-      startMs: usage.datedMs ?? usage.nowMs,
+      regainableUnits: stay?.units,
+      startMs: stay?.units ? stay.atMs : (usage.datedMs ?? usage.nowMs),
       freeUnits: costsMoney ? 0 : parts.units,
     });
     if (recorded !== null) this.refundable.set(recorded.entryId, { charge, draws, budgetCycle });

@@ -31,7 +31,7 @@ export interface Charge extends ExpectedStatementLine, UnitParts {
   keptRegainedUnits?: number;
   /** The included units that a running job could regain from this charge. */
   regainableUnits?: number;
-  /** An event's date, or a job's start. */
+  /** The time of its stay on a free plan, or else an event's date or a job's start. */
   startMs?: number;
   /** The billable units that stay on this line, because a review has carried their refund over as a credit. */
   creditedUnits?: number;

@@ -5,6 +5,7 @@ import type { Charges } from "./charges.ts";
 import type { HoldWithTerms } from "./holds.ts";
 import { featurePriceOf } from "./plans.ts";
 import { proratesIncludedUnits } from "./purchases.ts";
+import type { Claim } from "./regainable.ts";
 import { type ExpectedStatementLine, monthlyUnits, type Terms } from "./terms.ts";
 import type { TermsTimeline } from "./timeline.ts";
 
@@ -34,6 +35,7 @@ interface JobOnPlan {
   readonly kept?: KeptUnits;
   /** The units that were free when the job held them, and that no grant pays for. */
   readonly heldFreeUnits?: number;
+  readonly claim?: Claim;
 }
 
 /** The units that were free when a job held them, and that it keeps on the plan that bills it. */
@@ -66,10 +68,11 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
 
   const perDayOf = ({ plan }: Terms): number => plan?.includedPerDay?.[feature] ?? 0;
   const movedAt = holds.findIndex(
-    ({ terms, costsMoney, includedUnits }) =>
+    ({ terms, costsMoney, includedUnits, followsFreeUsage }) =>
       terms.plan?.key !== admitted.terms.plan?.key ||
       (costsMoney &&
         (!admitted.costsMoney ||
+          followsFreeUsage ||
           includedUnits !== admitted.includedUnits ||
           perDayOf(terms) < perDayOf(admitted.terms))),
   );
@@ -102,17 +105,27 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
 
   const unspentUnits = (first.room.included ?? 0) - bill.capacity.givenOfCycle(feature, budgetCycle);
   const regainable = bill.capacity.regainableIn(`${feature} ${budgetCycle}`);
-  const lackingUnits = regainable.of(admitted.atMs, earlyUnits, freeUnits, Math.max(0, -unspentUnits));
-  const spareUnits = (lackingUnits > 0 ? [...left, now] : [])
+  const lackingUnits = Math.max(0, earlyUnits - allowedUnits);
+  const displaced = regainable.of(admitted.atMs, lackingUnits, Math.max(0, -unspentUnits));
+  const spareUnits = (displaced.units > 0 ? [...left, now] : [])
     .slice(1)
     .map((terms) => onPlan(bill, job, terms))
     .map(({ line, includedLeft }) => (charges.costsMoney(line) ? 0 : includedLeft - first.includedLeft));
-  const regainedIncluded = Math.min(lackingUnits, Math.max(0, ...spareUnits));
-  const restUnits = units - laterUnits - allowedUnits - lackingUnits;
-  const regainedUnits = Math.max(
-    regainedIncluded,
-    lackingUnits - regainable.grantUnitsAfter(restUnits, prepaidUnits),
+  const regainedIncluded = Math.min(displaced.units, Math.max(0, ...spareUnits));
+  const restUnits = Math.max(0, units - laterUnits - allowedUnits - displaced.units - displaced.otherUnits);
+  const grantUnits = Math.min(
+    displaced.units - regainedIncluded,
+    regainable.grantUnitsOf(admitted.atMs, lackingUnits, prepaidUnits - restUnits),
   );
+  const regainedUnits = displaced.units - grantUnits;
+  const claim: Claim = {
+    startMs: admitted.atMs,
+    heldUnits: earlyUnits,
+    lackingUnits,
+    regainedUnits: displaced.units - regainedIncluded,
+    grantUnits,
+    restUnits,
+  };
 
   const canStay =
     laterUnits + regainedUnits === 0 &&
@@ -126,6 +139,7 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
     return {
       ...first,
       heldFreeUnits: freeUnits,
+      claim,
       line: charges.costsMoney(first.line) ? { ...first.line, link: null } : first.line,
       room: {
         ...first.room,
@@ -134,7 +148,7 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
     };
   }
   if (canStay && !wasFree && first.includedLeft > 0 && first.includedLeft + prepaidUnits >= units)
-    return { ...first, heldFreeUnits: freeUnits };
+    return { ...first, heldFreeUnits: freeUnits, claim };
 
   const freeLater = later.filter((hold) => !hold.costsMoney && sumHeldUnits([hold], null) > 0);
   const freeKey = freeLater.at(-1)?.terms.plan?.key;
@@ -162,7 +176,7 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
     const includedLeft = included - bill.capacity.givenOfCycle(feature, budgetCycle);
     return Math.min(includedLeft, spentUnits + Math.min(laterUnits, untilUnits) - heldUnits);
   });
-  return lastSellerOf(bill, job, left, laterUnits > 0 ? later : [], {
+  const seller = lastSellerOf(bill, job, left, laterUnits > 0 ? later : [], {
     freeUnits: freeUnits + regainedUnits - firstIncluded + laterFree,
     includedUnits: Math.max(spentUnits, ...coveredUnits),
     regainedUnits: regainedUnits - regainedIncluded,
@@ -170,6 +184,7 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
     planUnits: first.room.included ?? 0,
     daily: first.room,
   });
+  return { ...seller, claim };
 }
 
 /** Counts the units that a version of the job's first plan still gives for free. */

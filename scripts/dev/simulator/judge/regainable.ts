@@ -1,96 +1,131 @@
+/** The usage without a price between two plan changes. */
+interface Stay {
+  readonly atMs: number;
+  /** The included units that a job can regain, and those that other work has spent until the next stay. */
+  units: number;
+  laterUnits: number;
+  /** What grants would have paid of the usage, had the jobs come first, and what priced work has taken since. */
+  grantUnits: number;
+  takenUnits: number;
+}
+
+/** What a job that spans a change takes from the stays since its start. */
+export interface Claim {
+  readonly startMs: number;
+  readonly heldUnits: number;
+  readonly lackingUnits: number;
+  readonly regainedUnits: number;
+  readonly grantUnits: number;
+  readonly restUnits: number;
+}
+
+interface FreeUsage {
+  readonly nowMs: number;
+  readonly changedAtMs: number;
+  /** The cycle's included units that it has spent. */
+  readonly spentUnits: number;
+  /** How far it and the holds exceed the limit. */
+  readonly excessUnits: number;
+  /** The grants' units that no job holds. */
+  readonly openUnits: number;
+  readonly isLimitFirst: boolean;
+}
+
+const atLeastZero = (units: number): number => Math.max(0, units);
+
 /** The included units that usage without a price has spent beside running jobs, in one feature and cycle. */
 export class RegainableUnits {
   /** The units that jobs have regained. They count as usage without a price. */
   regainedUnits: number = 0;
-  /** What grants would have paid of that usage, had the jobs come first, and what priced work has taken since. */
-  private spared: { units: number; takenUnits: number } | undefined;
-  private openUnits = 0;
-  /** The units from before priced work, which began at `atMs` and has `spentUnits` of the included units. */
-  private closed: { units: number; atMs: number; heldUnits: number; spentUnits: number } | undefined;
+  private stays: Stay[] = [];
 
-  /**
-   * Returns how many of a job's `units` beyond its `freeUnits` it regains. Its plan's included units are overspent by
-   * `overUnits`.
-   */
-  of(startMs: number, units: number, freeUnits: number, overUnits: number): number {
-    const { openUnits, closed } = this;
-    const ofClosed =
-      closed === undefined || startMs >= closed.atMs
-        ? 0
-        : Math.min(
-            Math.min(units, closed.heldUnits) - closed.spentUnits - freeUnits,
-            openUnits + closed.units - overUnits,
-          );
-    return Math.max(0, ofClosed, Math.min(units - freeUnits, openUnits - overUnits));
+  since(startMs: number): Stay[] {
+    return this.stays.filter(({ atMs }) => atMs >= startMs);
   }
 
-  /** Call it before a hold, or after usage has spent included units. */
-  begin(atMs: number, heldUnits: number, costsMoney: boolean): void {
-    if (!this.isCounting()) this.spared = undefined;
-    if (!costsMoney || !this.isCounting()) return;
-    this.closed ??= { units: 0, atMs, heldUnits, spentUnits: 0 };
-    this.closed.units += this.openUnits;
-    this.openUnits = 0;
-    if (heldUnits === 0) this.spared = this.closed = undefined;
+  /** Returns the usage whose place a job takes, latest first. */
+  private displaced(startMs: number, lackingUnits: number): { stay: Stay; other: number; free: number }[] {
+    let leftUnits = lackingUnits;
+    return this.since(startMs)
+      .toReversed()
+      .map((stay) => {
+        const other = Math.min(leftUnits, stay.laterUnits);
+        const free = Math.min(leftUnits - other, stay.units);
+        leftUnits -= other + free;
+        return { stay, other, free };
+      });
   }
 
-  /** Call it when usage has paid. `isSpanning` is set for a job that spans a change. */
-  pay(
-    startMs: number,
-    budgetUnits: number,
-    prepaidUnits: number,
-    isSpanning: boolean,
-    costsMoney: boolean,
-  ): void {
-    if (isSpanning && (this.closed === undefined || startMs < this.closed.atMs)) {
-      if (this.closed) this.closed.heldUnits -= Math.min(this.closed.heldUnits, budgetUnits);
-      if (this.spared) this.spared.units -= Math.min(this.spared.units, prepaidUnits);
-    } else if (this.spared && costsMoney) this.spared.takenUnits += prepaidUnits;
+  /** Returns how many units a job regains, and how many go to `other` work. Its plan is overspent by `overUnits`. */
+  of(startMs: number, lackingUnits: number, overUnits: number): { units: number; otherUnits: number } {
+    let [units, otherUnits, allUnits] = [0, 0, 0];
+    for (const { stay, other, free } of this.displaced(startMs, lackingUnits)) {
+      units += free;
+      otherUnits += other;
+      allUnits += stay.units;
+    }
+    return { units: Math.min(units, atLeastZero(allUnits - overUnits)), otherUnits };
   }
 
-  /** Call it for usage without a price, which would have taken up to `wantedUnits` of the `grantUnits` after the jobs. */
-  spare(grantUnits: number, wantedUnits: number): void {
-    const { takenUnits = 0 } = this.spared ?? {};
-    const units = Math.min(grantUnits + takenUnits, wantedUnits);
-    this.spared = units > 0 ? { units, takenUnits } : undefined;
+  /** Returns what grants would have paid of the displaced usage, if they now have `leftUnits` to spare. */
+  grantUnitsOf(startMs: number, lackingUnits: number, leftUnits: number): number {
+    return this.displaced(startMs, lackingUnits).reduceRight(
+      (paid, { stay, free }) =>
+        Math.max(paid, Math.min(paid + free, stay.grantUnits, leftUnits + stay.takenUnits)),
+      0,
+    );
   }
 
-  /** Returns the spared units that are left after a job has taken its `restUnits` from the `prepaidUnits`. */
-  grantUnitsAfter(restUnits: number, prepaidUnits: number): number {
-    const { units = 0, takenUnits = 0 } = this.spared ?? {};
-    const ownUnits = Math.max(0, restUnits - (this.closed?.spentUnits ?? 0));
-    return Math.min(units, Math.max(0, prepaidUnits + takenUnits - ownUnits));
+  /** Counts usage without a price, and returns the part that jobs can regain. */
+  addFree(usage: FreeUsage): { atMs: number; units: number } {
+    const { nowMs, changedAtMs, spentUnits, excessUnits, openUnits } = usage;
+    const units = atLeastZero(spentUnits - atLeastZero(excessUnits - openUnits));
+    this.addWork(changedAtMs, spentUnits - units, 0);
+    for (const stay of this.stays)
+      stay.grantUnits = Math.max(stay.grantUnits, Math.min(openUnits + stay.takenUnits, excessUnits));
+    const atMs = Math.max(nowMs, changedAtMs);
+    if (units > 0 && this.since(changedAtMs).length === 0)
+      this.stays.push({ atMs, units: 0, laterUnits: 0, grantUnits: 0, takenUnits: 0 });
+    const [stay] = this.since(changedAtMs);
+    if (stay === undefined) return { atMs, units };
+    stay.units += units;
+    stay.grantUnits = Math.min(openUnits + stay.takenUnits, usage.isLimitFirst ? excessUnits : Infinity);
+    return { atMs: stay.atMs, units };
   }
 
-  isCounting(): boolean {
-    return this.openUnits > 0 || this.closed !== undefined;
+  /** Counts work that began at `startMs` and that no job regains. */
+  addWork(startMs: number, spentUnits: number, takenUnits: number): void {
+    const earlier = this.stays.filter(({ atMs }) => atMs < startMs);
+    for (const stay of earlier) stay.takenUnits = atLeastZero(stay.takenUnits + takenUnits);
+    const last = earlier.at(-1);
+    if (last) last.laterUnits = atLeastZero(last.laterUnits + spentUnits);
   }
 
-  /** Counts included `units` of work that began at `startMs`, of which jobs can regain `regainableUnits`. */
-  spend(startMs: number, units: number, regainableUnits: number): void {
-    this.openUnits += regainableUnits;
-    if (this.closed && startMs >= this.closed.atMs) this.closed.spentUnits += units - regainableUnits;
+  settle(claim: Claim, spentUnits: number, prepaidUnits: number, costsMoney: boolean): void {
+    const ownUnits = Math.min(spentUnits, claim.heldUnits);
+    let [leftUnits, movedUnits] = [claim.regainedUnits, ownUnits];
+    for (const { stay, other, free } of this.displaced(claim.startMs, claim.lackingUnits)) {
+      const regainedUnits = Math.min(free, leftUnits);
+      leftUnits -= regainedUnits;
+      movedUnits += other + regainedUnits;
+      stay.units -= regainedUnits;
+      stay.laterUnits -= other;
+      stay.grantUnits = atLeastZero(stay.grantUnits - claim.grantUnits);
+      stay.takenUnits = atLeastZero(
+        stay.takenUnits + atLeastZero(prepaidUnits - claim.restUnits) - claim.grantUnits,
+      );
+    }
+    this.addWork(claim.startMs, movedUnits, costsMoney ? prepaidUnits : 0);
+    this.addWork(Infinity, spentUnits - ownUnits, 0);
   }
 
-  regain(units: number): void {
-    this.remove(units);
-    this.regainedUnits += units;
-  }
-
-  /** Reverses `spend`, and returns how many of the units stay spent because a job has them. */
+  /** Returns how many of a refund's included `units` stay spent, because a job has them. */
   refund(startMs: number, units: number, regainableUnits: number, prepaidUnits: number): number {
-    if (this.spared) this.spared.takenUnits -= Math.min(this.spared.takenUnits, prepaidUnits);
     const spentUnits = Math.min(regainableUnits, this.regainedUnits);
     this.regainedUnits -= spentUnits;
-    this.remove(regainableUnits - spentUnits);
-    if (this.closed && startMs >= this.closed.atMs)
-      this.closed.spentUnits -= Math.min(this.closed.spentUnits, units - regainableUnits);
+    const stay = this.stays.find(({ atMs }) => atMs === startMs);
+    if (stay) stay.units = atLeastZero(stay.units - regainableUnits + spentUnits);
+    this.addWork(startMs, regainableUnits - units, -prepaidUnits);
     return spentUnits;
-  }
-
-  private remove(units: number): void {
-    const restUnits = Math.max(0, units - this.openUnits);
-    this.openUnits -= units - restUnits;
-    if (this.closed) this.closed.units -= Math.min(this.closed.units, restUnits);
   }
 }

@@ -1,0 +1,31 @@
+import { sumUnits } from "../../../lib/rules/gate/audit";
+import { choosePaymentSources, type Payment, type PaymentSources } from "../../../lib/rules/gate/payers";
+import { remainingUnits } from "../../../lib/rules/gate/quota";
+import { RUNNING_JOBS_LISTED_MAX } from "../../../lib/rules/gate/running";
+import { UNITS_MAX } from "../../../lib/shared/units";
+import type { Terms } from "../pricing/terms";
+import type { GateState } from "./state";
+
+/**
+ * Splits usage between the budget and the grants. While a job from another plan runs, usage without a price takes the
+ * rest of its limit before the grants that jobs hold. Otherwise free usage would leave that job with a bill.
+ */
+export async function choosePayment(
+  state: GateState,
+  { feature, planKey, claim }: Terms,
+  payers: PaymentSources,
+  units: number,
+): Promise<Payment> {
+  const payment = choosePaymentSources(payers, units);
+  if (payment.grants.length === 0 || payers.isPriced || planKey === null || claim !== undefined)
+    return payment;
+  const heldUnits = (await state.grants(feature)).reduce((sum, grant) => sum + grant.heldUnits, 0);
+  const heldFreeUnits = Math.min(
+    units - Math.max(0, sumUnits(payers.grants) - heldUnits),
+    remainingUnits(payers.limitUnits ?? UNITS_MAX, payers.budget),
+  );
+  if (heldFreeUnits <= payment.budgetUnits) return payment;
+  const running = await state.runningJobs(RUNNING_JOBS_LISTED_MAX);
+  const spansChange = running.some((job) => job.feature === feature && job.planKey !== planKey);
+  return spansChange ? choosePaymentSources({ ...payers, heldFreeUnits }, units) : payment;
+}
