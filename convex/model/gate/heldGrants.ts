@@ -1,4 +1,3 @@
-import { sumUnits } from "../../../lib/rules/gate/audit";
 import { choosePaymentSources, type Payment, type PaymentSources } from "../../../lib/rules/gate/payers";
 import { remainingUnits } from "../../../lib/rules/gate/quota";
 import { RUNNING_JOBS_LISTED_MAX } from "../../../lib/rules/gate/running";
@@ -19,13 +18,17 @@ export async function choosePayment(
   const payment = choosePaymentSources(payers, units);
   if (payment.grants.length === 0 || payers.isPriced || planKey === null || claim !== undefined)
     return payment;
-  const heldUnits = (await state.grants(feature)).reduce((sum, grant) => sum + grant.heldUnits, 0);
+  let unheldUnits = 0;
+  for (const grant of payers.grants)
+    unheldUnits += Math.max(0, grant.units - ((await state.balance(grant.grantId))?.heldUnits ?? 0));
   const heldFreeUnits = Math.min(
-    units - Math.max(0, sumUnits(payers.grants) - heldUnits),
+    units - unheldUnits,
     remainingUnits(payers.limitUnits ?? UNITS_MAX, payers.budget),
   );
   if (heldFreeUnits <= payment.budgetUnits) return payment;
-  const running = await state.runningJobs(RUNNING_JOBS_LISTED_MAX);
+  const running = await state.once("jobs beside free usage", () =>
+    state.runningJobs(RUNNING_JOBS_LISTED_MAX),
+  );
   const spansChange = running.some((job) => job.feature === feature && job.planKey !== planKey);
   return spansChange ? choosePaymentSources({ ...payers, heldFreeUnits }, units) : payment;
 }

@@ -2,6 +2,7 @@ import { cyclesBetween } from "../../../lib/rules/dashboard/months";
 import { sumUnits } from "../../../lib/rules/gate/audit";
 import { type Claim, displacedBy, grantUnitsOf, staysSince } from "../../../lib/rules/gate/free-stays";
 import { termsStartMs } from "../../../lib/rules/gate/lease";
+import { cycleUnitsSpent } from "../../../lib/rules/ledger/days";
 import type { Period } from "../../../lib/rules/pricing/timeline";
 import { getOwnProperty } from "../../../lib/shared/own-value";
 import { isSameValue } from "../../../lib/shared/same-value";
@@ -12,6 +13,7 @@ import { jobTermsOn } from "../pricing/jobTerms";
 import { lastKnownUnits } from "../pricing/limits";
 import { freeTierUnitsOf, isPriced, type KeptUnits, type Terms } from "../pricing/terms";
 import type { HeldUsage } from "./jobHolds";
+import { includedPlusRolloverUnits } from "./rollover";
 import type { GateState } from "./state";
 import { priceInBudgetCycle } from "./unpricedUsage";
 
@@ -64,28 +66,37 @@ export async function regainedUnitsOf(
   { firstUnits, earlyUnits }: HeldUsage,
   prepaidUnits: number,
 ): Promise<KeptUnits & { claim: Claim }> {
-  const { freeStays = [] } = await state.budget(job.feature, job.cycle);
+  const budget = await state.budget(job.feature, job.cycle);
   const [startMs, lackingUnits] = [termsStartMs(job), Math.max(0, firstUnits - first.freeUnits)];
-  const { free, other } = displacedBy(freeStays, { startMs, lackingUnits });
-  const unitsBeyondFirst = async (terms: Terms): Promise<number> =>
-    (await includedLeft(state, terms)) - first.includedUnits;
-  // Another plan's usage can have spent more than the first plan includes.
-  const raisedUnits = (first.terms.includedUnits ?? 0) + sumUnits(staysSince(freeStays, startMs));
-  const units = Math.min(
-    sumUnits(free),
-    Math.max(0, await unitsBeyondFirst({ ...first.terms, includedUnits: raisedUnits })),
-  );
-  let includedUnits = 0;
-  for (const period of units > 0 ? plans.slice(1) : []) {
+  const stays = staysSince(budget.freeStays, startMs);
+  const overspentOn = async (terms: Terms): Promise<number> =>
+    Math.max(0, cycleUnitsSpent(budget) - ((await includedPlusRolloverUnits(state, terms)) ?? 0));
+  const firstOverUnits = await overspentOn(first.terms);
+  let [overUnits, spareUnits] = [firstOverUnits, 0];
+  for (const period of stays.length > 0 ? plans.slice(1) : []) {
     const terms = await jobTermsOn(state, job, period);
     if (await terms.isPriced()) continue;
-    includedUnits = Math.max(includedUnits, Math.min(units, await unitsBeyondFirst(terms)));
+    overUnits = Math.min(overUnits, await overspentOn(terms));
+    spareUnits = Math.max(spareUnits, (await includedLeft(state, terms)) - first.includedUnits);
   }
+  const shortage = { startMs, lackingUnits, overUnits };
+  const { free, other } = displacedBy(stays, shortage);
+  // A free plan can include more than the first plan, and the job regains none of the difference.
+  const units = Math.min(sumUnits(free), Math.max(0, sumUnits(stays) - firstOverUnits + overUnits));
+  const includedUnits = Math.min(units, spareUnits);
   // The rest of the job has the first claim to the grants, and priced work that came later has the last.
   const restUnits = Math.max(0, earlyUnits - first.freeUnits - units - sumUnits(other));
   const regainedUnits = units - includedUnits;
   const grantUnits = Math.min(regainedUnits, grantUnitsOf(free, prepaidUnits - restUnits));
-  const claim = { startMs, heldUnits: firstUnits, lackingUnits, regainedUnits, grantUnits, restUnits };
+  const claim = {
+    ...shortage,
+    heldUnits: firstUnits,
+    wasFree: first.wasFree,
+    extendedFreeUnits: 0,
+    regainedUnits,
+    grantUnits,
+    restUnits,
+  };
   return { freeUnits: regainedUnits - grantUnits, includedUnits, claim };
 }
 

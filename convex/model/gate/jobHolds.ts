@@ -71,7 +71,7 @@ async function hasSameOffer(
 ): Promise<boolean> {
   if ((includedUnits ?? 0) !== (job.admittedIncludedUnits ?? 0)) return false;
   const { freeStays } = await state.budget(job.feature, job.cycle);
-  if (staysSince(freeStays, termsStartMs(job)).length > 0) return false;
+  if (staysSince(freeStays, termsStartMs(job)).some(({ units }) => units > 0)) return false;
   if (dailyUnits < (job.admittedDailyUnits ?? 0)) return false;
   return await (await termsAt(state, job.feature, job.startedAtMs)).isPriced();
 }

@@ -76,7 +76,7 @@ export async function termsOfJob(
     planKey: first.terms.planKey ?? undefined,
     planUnits: first.terms.includedUnits ?? undefined,
   });
-  return { ...terms, claim };
+  return { ...terms, claim: { ...claim, extendedFreeUnits: later.includedUnits } };
 }
 
 async function openGrantUnits(state: GateState, feature: string): Promise<number> {

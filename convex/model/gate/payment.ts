@@ -1,5 +1,6 @@
 import { capIdentity, capUnits, capMetadataValue } from "../../../lib/rules/gate/caps";
 import { EXPIRE_BATCH_MAX } from "../../../lib/rules/gate/expire";
+import type { StayShare } from "../../../lib/rules/gate/free-stays";
 import { grantEndMs } from "../../../lib/rules/gate/grants";
 import { sumUnits } from "../../../lib/rules/gate/audit";
 import {
@@ -31,7 +32,7 @@ import { type Terms, termsAt } from "../pricing/terms";
 import { dayOf, dayUsageOf } from "./dailyUnits";
 import { choosePayment } from "./heldGrants";
 import { termsOfJob } from "./jobPlan";
-import { countRegainableUnits } from "./regainableUnits";
+import { countInStays } from "./regainableUnits";
 import { countSpentIncludedUnits, recomputeLaterRollover } from "./rollover";
 import { type BalanceRow, type BudgetRow, type GateState, sortGrantsBySpendingOrder, isGrant } from "./state";
 import { countUnpricedUnits } from "./unpricedUsage";
@@ -177,7 +178,7 @@ export async function releaseAndCharge(
 export async function applyCharge(
   state: GateState,
   charge: Charge,
-): Promise<{ parts: UsageParts; kept: KeptParts; draws: Draw[]; day?: DayUsage }> {
+): Promise<{ parts: UsageParts; kept: KeptParts; draws: Draw[]; day?: DayUsage; stayShare?: StayShare }> {
   const parts = splitPayment(charge, await state.includedUnder(charge.terms), charge.budget);
   const { regainedUnits = 0, ...kept } = keptPartsOf(charge.terms, parts);
   const spentUnits = (parts.includedUnits ?? 0) - (kept.keptFreeUnits ?? 0) - regainedUnits;
@@ -191,7 +192,7 @@ export async function applyCharge(
   const cycleUnits = spentUnits - (day?.dailyUnits ?? 0);
   countSpentIncludedUnits(charge.budget, charge.terms, cycleUnits);
   await countUnpricedUnits(state, charge.budget, charge.terms, parts.units);
-  const regainable = await countRegainableUnits(state, charge, cycleUnits);
+  const stayShare = await countInStays(state, charge, cycleUnits);
   const overdraftUnits = Math.min(charge.overdraftUnits ?? 0, parts.units);
   if (overdraftUnits > 0) charge.budget.overdraftUnits = (charge.budget.overdraftUnits ?? 0) + overdraftUnits;
   await recomputeLaterRollover(state, charge.budget);
@@ -201,7 +202,7 @@ export async function applyCharge(
       draws.push({ balanceId: ("_id" in window ? window : await state.openWindow(window))._id, units });
   }
   for (const { balanceId, units } of draws) await state.addToBalance(balanceId, units, 0);
-  return { parts, kept: { ...kept, regainable }, draws, day };
+  return { parts, kept, draws, day, stayShare };
 }
 
 /** Returns the part of a charge's included units that its job kept from another plan. Those are used first. */

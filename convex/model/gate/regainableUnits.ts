@@ -1,17 +1,17 @@
 import { hasExternalProvider } from "../../../lib/rules/billing/provider";
 import { sumUnits } from "../../../lib/rules/gate/audit";
-import { remainingUnits } from "../../../lib/rules/gate/quota";
 import {
+  addFreeWork,
   addLaterWork,
-  type FreeStay,
-  refundFromStays,
+  type Counted,
   settleClaim,
-  STAYS_MAX,
-  staysBefore,
+  type StayShare,
+  withOpenStay,
 } from "../../../lib/rules/gate/free-stays";
-import type { KeptParts } from "../../../lib/rules/ledger/parts";
+import { remainingUnits } from "../../../lib/rules/gate/quota";
 import type { Doc } from "../../_generated/dataModel";
 import { lastKnownUnits } from "../pricing/limits";
+import type { Terms } from "../pricing/terms";
 import type { Charge } from "./payment";
 import type { BudgetRow, GateState } from "./state";
 
@@ -20,81 +20,87 @@ import type { BudgetRow, GateState } from "./state";
  * jobAllowance.ts gives the units to a job.
  */
 
-/** Counts the cycle's included units that a charge has just spent, and returns those that a running job can regain. */
-export async function countRegainableUnits(
+/** Opens a stay before a hold without a price, because the job can be settled after the next plan change. */
+export async function openStayForHold(state: GateState, budget: BudgetRow, terms: Terms): Promise<void> {
+  const { account, nowMs } = state;
+  if (budget.heldUnits === 0 || !terms.includedUnits || hasExternalProvider(account)) return;
+  if (!(await terms.isPriced()))
+    budget.freeStays = withOpenStay(budget.freeStays, nowMs, account.planChangedAtMs);
+}
+
+/** Counts the cycle's included units that a charge has just spent. */
+export async function countInStays(
   state: GateState,
   charge: Charge,
   spentUnits: number,
-): Promise<KeptParts["regainable"]> {
+): Promise<StayShare | undefined> {
   const { budget, terms } = charge;
-  const { freeStays } = budget;
-  if (freeStays === undefined && (spentUnits === 0 || budget.heldUnits === 0)) return undefined;
+  const { freeStays = [] } = budget;
+  if (freeStays.length === 0 && (spentUnits === 0 || budget.heldUnits === 0)) return undefined;
   if (hasExternalProvider(state.account)) return undefined;
-  const isPriced = await terms.isPriced();
-  if (!isPriced && terms.claim === undefined) return await countFreeUsage(state, charge, spentUnits);
-  const work = { spentUnits, prepaidUnits: sumUnits(charge.grants), isPriced };
-  budget.freeStays &&= terms.claim
-    ? settleClaim(budget.freeStays, terms.claim, work)
-    : addLaterWork(budget.freeStays, work);
-  return undefined;
+  const work = { spentUnits, prepaidUnits: sumUnits(charge.grants), isPriced: await terms.isPriced() };
+  // Spent rollover units take nothing from a job whose plan has no rollover.
+  const isRegainable = !work.isPriced && !(terms.hasRollover && budget.rolledUnits);
+  const { stays, share } = terms.claim
+    ? settleClaim(freeStays, terms.claim, work)
+    : isRegainable
+      ? await countFreeUsage(state, charge, spentUnits)
+      : addLaterWork(freeStays, Infinity, work);
+  if (stays.length > 0) budget.freeStays = stays;
+  return share;
 }
 
-/** Adds usage without a price to the current stay, as far as it would also have fitted after the running jobs. */
+/** Adds usage without a price to the open stay, as far as it would also have fitted after the running jobs. */
 async function countFreeUsage(
   state: GateState,
   { budget, terms, grants }: Charge,
   spentUnits: number,
-): Promise<KeptParts["regainable"]> {
-  const { freeStays = [], heldUnits } = budget;
-  const { planChangedAtMs = 0 } = state.account;
-  // Spent rollover units take nothing from a job whose plan has no rollover.
-  if (terms.hasRollover && budget.rolledUnits) {
-    budget.freeStays &&= addLaterWork(freeStays, { spentUnits });
-    return undefined;
-  }
+): Promise<Counted> {
   const limitUnits = lastKnownUnits(await state.limitUnder(terms));
-  const excessUnits = Math.max(0, budget.usedUnits + heldUnits - (limitUnits ?? Infinity));
-  const unheldUnits = (await state.grants(terms.feature)).reduce(
-    (sum, grant) => sum + remainingUnits(grant.units, grant),
-    0,
-  );
+  const excessUnits = Math.max(0, budget.usedUnits + budget.heldUnits - (limitUnits ?? Infinity));
+  let unheldUnits = 0;
+  for (const grant of await state.grants(terms.feature)) unheldUnits += remainingUnits(grant.units, grant);
   const openUnits = Math.max(0, unheldUnits - sumUnits(grants));
   const units = Math.max(0, spentUnits - Math.max(0, excessUnits - openUnits));
-  const stays = addLaterWork(staysBefore(freeStays, planChangedAtMs), { spentUnits: spentUnits - units }).map(
-    (stay) => ({
-      ...stay,
-      grantUnits: Math.max(stay.grantUnits, Math.min(openUnits + stay.takenUnits, excessUnits)),
-    }),
-  );
-  const stay = freeStays[stays.length] ?? newStay(Math.max(state.nowMs, planChangedAtMs));
-  // Grants pay for all that is not included, except on a plan that has only a limit. See `freeUnitsBeforeGrants`.
-  const isLimitFirst = !terms.listsIncluded && limitUnits !== null;
-  const grantUnits = Math.min(openUnits + stay.takenUnits, isLimitFirst ? excessUnits : Infinity);
-  if (units > 0 || freeStays.includes(stay)) stays.push({ ...stay, units: stay.units + units, grantUnits });
-  if (stays.length > 0) budget.freeStays = stays.slice(-STAYS_MAX);
-  return units > 0 ? { atMs: stay.atMs, units } : undefined;
-}
 
-function newStay(atMs: number): FreeStay {
-  return { atMs, units: 0, laterUnits: 0, grantUnits: 0, takenUnits: 0 };
+  const opened = withOpenStay(budget.freeStays, state.nowMs, state.account.planChangedAtMs);
+  const { atMs } = opened.at(-1)!;
+  // Grants pay for all that is not included, except on a plan that has only a limit. See `freeUnitsBeforeGrants`.
+  const wantedUnits = !terms.listsIncluded && limitUnits !== null ? excessUnits : Infinity;
+  const stays = addLaterWork(opened, atMs, { spentUnits: spentUnits - units }).stays.map((stay) => {
+    const leftUnits = openUnits + stay.takenUnits;
+    // A grant that only a later hold has reserved would still have paid for the earlier usage.
+    const earlierUnits = grants.length > 0 ? Math.min(stay.grantUnits, leftUnits) : stay.grantUnits;
+    const grantUnits = Math.min(leftUnits, stay.atMs === atMs ? wantedUnits : excessUnits);
+    return { ...stay, grantUnits: Math.max(earlierUnits, grantUnits) };
+  });
+  return {
+    stays: addFreeWork(stays, atMs, units),
+    share: units > 0 ? { atMs, units, laterUnits: 0 } : undefined,
+  };
 }
 
 /**
- * Reverses `countRegainableUnits` for a refund of the cycle's included `units`, and returns how many of them a job has
+ * Reverses `countInStays` for a refund of the cycle's included `units`, and returns how many of them a job has
  * regained. Those stay spent, and the refund returns free usage in their place.
  */
-export function uncountRegainableUnits(
+export function uncountFromStays(
   budget: BudgetRow,
   units: number,
-  { regainable, prepaidUnits = 0, sinceMs, atMs }: Doc<"entries">,
+  { stayShare: share, prepaidUnits = 0, sinceMs, atMs }: Doc<"entries">,
 ): number {
-  const freeUnits = Math.min(units, regainable?.units ?? 0);
+  if (budget.freeStays === undefined) return 0;
+  const freeUnits = Math.min(units, share?.units ?? 0);
+  const laterUnits = Math.min(units - freeUnits, share?.laterUnits ?? 0);
   const regainedUnits = Math.min(freeUnits, budget.regainedUnits ?? 0);
   budget.regainedUnits &&= budget.regainedUnits - regainedUnits;
-  budget.freeStays &&= refundFromStays(budget.freeStays, regainable?.atMs ?? sinceMs ?? atMs, {
-    freeUnits: freeUnits - regainedUnits,
-    spentUnits: units - freeUnits,
-    prepaidUnits,
+  const stays = addFreeWork(budget.freeStays, share?.atMs, regainedUnits - freeUnits);
+  const later = addLaterWork(stays, (share?.atMs ?? -1) + 1, {
+    spentUnits: -laterUnits,
+    prepaidUnits: -prepaidUnits,
   });
+  budget.freeStays = addLaterWork(later.stays, sinceMs ?? atMs, {
+    spentUnits: freeUnits + laterUnits - units,
+  }).stays;
   return regainedUnits;
 }

@@ -25,7 +25,7 @@ import { notifyBudget, notifyGrant, notifyLimitReached } from "./notifications";
 import { grantRefreshLease, type RefreshResult } from "./refreshLease";
 import { type RefusedRequest, storeRefusals } from "./refusals";
 import { applyCharge, type Charge, type Draw } from "./payment";
-import { uncountRegainableUnits } from "./regainableUnits";
+import { openStayForHold, uncountFromStays } from "./regainableUnits";
 import { countRefundedIncludedUnits, recomputeLaterRollover } from "./rollover";
 import { type BudgetRow, GateState, isGrant, type NewCapWindow } from "./state";
 import { triggerTopUp } from "./topUpTrigger";
@@ -87,6 +87,7 @@ export class UnitOfWork extends GateState<MutationCtx> {
   ): Promise<Slice[]> {
     const budget = await this.budget(feature, cycle);
     const terms = await termsAt(this, feature);
+    await openStayForHold(this, budget, terms);
     if (terms.dailyUnits) budget.hasDailyHolds = true;
     else if (budget.heldUnits === 0) budget.hasDailyHolds = undefined;
     const slices: Slice[] = [];
@@ -106,9 +107,9 @@ export class UnitOfWork extends GateState<MutationCtx> {
   /** Adds a charge's units to the budget, grants and cap windows that it uses, and queues the charge's ledger entry. */
   async spend(charge: Charge, entry: Omit<EntryInput, keyof UsageParts>): Promise<UsageParts> {
     const { budget, terms } = charge;
-    const { parts, kept, draws, day } = await applyCharge(this, charge);
+    const { parts, kept, draws, day, stayShare } = await applyCharge(this, charge);
     const entries = this.entries.get(budget) ?? [];
-    entries.push({ terms, budgetCycle: budget.cycle, day, ...entry, ...parts, ...kept });
+    entries.push({ terms, budgetCycle: budget.cycle, day, stayShare, ...entry, ...parts, ...kept });
     this.entries.set(budget, entries);
     await this.insertDraws(entry.key, draws);
     return parts;
@@ -129,7 +130,7 @@ export class UnitOfWork extends GateState<MutationCtx> {
   ): Promise<void> {
     this.addToBudget(budget, parts, 0, day);
     const returnedUnits = (parts.keptFreeUnits ?? 0) + (day?.dailyUnits ?? 0) - (parts.includedUnits ?? 0);
-    const regainedUnits = uncountRegainableUnits(budget, returnedUnits, refunded);
+    const regainedUnits = uncountFromStays(budget, returnedUnits, refunded);
     await countRefundedIncludedUnits(this, budget, line, returnedUnits - regainedUnits);
     await recomputeLaterRollover(this, budget);
     for (const { balanceId, units } of draws) await this.addToBalance(balanceId, units, 0);

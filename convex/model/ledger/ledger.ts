@@ -35,6 +35,7 @@ export interface EntryInput extends UsageParts, KeptParts {
   readonly origin: Doc<"entries">["origin"];
   readonly budgetCycle?: string;
   readonly day?: Doc<"entries">["day"];
+  readonly stayShare?: Doc<"entries">["stayShare"];
   readonly correctsEntryId?: Id<"entries">;
   readonly use?: StoredModelUse;
 }
@@ -167,7 +168,7 @@ async function insertEntry(
     keptTier: entry.keptTier,
     keptIncludedUnits: entry.keptIncludedUnits || undefined,
     keptRegainedUnits: entry.keptRegainedUnits || undefined,
-    regainable: entry.regainable,
+    stayShare: entry.stayShare,
     day: entry.day,
     atMs,
     sinceMs,

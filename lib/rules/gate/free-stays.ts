@@ -9,11 +9,11 @@ import { takeUnitsInOrder } from "./quota.ts";
  */
 
 /** A budget remembers this many stays, so that switching plans cannot grow its row without bound. */
-export const STAYS_MAX = 20;
+const STAYS_MAX = 20;
 
-/** The usage without a price between two plan changes, while jobs ran. */
+/** Work without a price beside running jobs, until a plan change or priced work follows it. */
 export interface FreeStay {
-  /** When its first usage was recorded. Only a job from before can regain its units. */
+  /** When it began. Only a job from before can regain its units. */
   readonly atMs: number;
   /** The included units that it has spent, and that a job can still regain. */
   readonly units: number;
@@ -25,13 +25,24 @@ export interface FreeStay {
   readonly takenUnits: number;
 }
 
-/** What a job that spans a change asks of the stays. It leaves out the units that the job held after a change. */
-export interface Claim {
+/** What one entry has added to the stay with this time. */
+export type StayShare = Pick<FreeStay, "atMs" | "units" | "laterUnits">;
+
+export interface Shortage {
   readonly startMs: number;
-  /** The usage that the job held in the budget. */
-  readonly heldUnits: number;
-  /** The part of it that the first plan no longer has for free. */
+  /** The job's usage that its first plan no longer has for free, without extensions after a change. */
   readonly lackingUnits: number;
+  /** The latest included usage, which exceeds what that plan and the free plans include. The job cannot take its place. */
+  readonly overUnits: number;
+}
+
+/** How a job that spans a change affects the stays. */
+export interface Claim extends Shortage {
+  /** The usage that the job held in the budget on its first plan, and whether that plan had no price. */
+  readonly heldUnits: number;
+  readonly wasFree: boolean;
+  /** The included units that its extensions without a price spend. */
+  readonly extendedFreeUnits: number;
   /** The part of `lackingUnits` that the job takes from the stays, for free or from a grant. */
   readonly regainedUnits: number;
   /** The part of `regainedUnits` that grants would have paid for, and that is therefore not free. */
@@ -52,26 +63,34 @@ interface Layer {
   readonly units: number;
 }
 
-export function staysBefore(stays: readonly FreeStay[], startMs: number): FreeStay[] {
-  return stays.filter(({ atMs }) => atMs < startMs);
+export interface Counted {
+  readonly stays: FreeStay[];
+  readonly share: StayShare | undefined;
 }
 
 export function staysSince(stays: readonly FreeStay[] = [], startMs: number): FreeStay[] {
   return stays.filter(({ atMs }) => atMs >= startMs);
 }
 
+/** Returns the stays, ending with one to which work without a price can be added now. */
+export function withOpenStay(stays: FreeStay[] = [], nowMs: number, planChangedAtMs: number = 0): FreeStay[] {
+  const { atMs: lastMs = -1, laterUnits } = stays.at(-1) ?? {};
+  if (lastMs >= planChangedAtMs && laterUnits === 0) return stays;
+  const atMs = Math.max(nowMs, planChangedAtMs, lastMs + 1);
+  return [...stays, { atMs, units: 0, laterUnits: 0, grantUnits: 0, takenUnits: 0 }].slice(-STAYS_MAX);
+}
+
 /** Returns the included usage whose place a job takes, latest first: that of the stays, and that of `other` work. */
 export function displacedBy(
   stays: readonly FreeStay[],
-  { startMs, lackingUnits }: Pick<Claim, "startMs" | "lackingUnits">,
+  { startMs, lackingUnits, overUnits }: Shortage,
 ): { free: Layer[]; other: Layer[] } {
-  const layers = staysSince(stays, startMs)
-    .toReversed()
-    .flatMap((stay) => [
-      { stay, units: stay.laterUnits, isFree: false },
-      { stay, units: stay.units, isFree: true },
-    ]);
-  const taken = takeUnitsInOrder(layers, lackingUnits);
+  const layers = staysSince(stays, startMs).flatMap((stay) => [
+    { stay, units: stay.units, isFree: true },
+    { stay, units: stay.laterUnits, isFree: false },
+  ]);
+  const reachable = takeUnitsInOrder(layers, sumUnits(layers) - overUnits);
+  const taken = takeUnitsInOrder(reachable.toReversed(), lackingUnits);
   return { free: taken.filter(({ isFree }) => isFree), other: taken.filter(({ isFree }) => !isFree) };
 }
 
@@ -85,16 +104,29 @@ export function grantUnitsOf(free: readonly Layer[], leftUnits: number): number 
   return paidUnits;
 }
 
-/** Counts work that follows the `stays`, and that no job regains. */
+/** Counts work that no job regains, and that followed the stays from before `startMs`. */
 export function addLaterWork(
   stays: readonly FreeStay[],
+  startMs: number,
   { spentUnits, prepaidUnits = 0, isPriced = true }: Work,
-): FreeStay[] {
-  return stays.map((stay) => ({
+): Counted {
+  const last = stays.findLast(({ atMs }) => atMs < startMs);
+  const add = (stay: FreeStay): FreeStay => ({
     ...stay,
-    laterUnits: Math.max(0, stay.laterUnits + (stay === stays.at(-1) ? spentUnits : 0)),
+    laterUnits: Math.max(0, stay.laterUnits + (stay === last ? spentUnits : 0)),
     takenUnits: Math.max(0, stay.takenUnits + (isPriced ? prepaidUnits : 0)),
-  }));
+  });
+  return {
+    stays: stays.map((stay) => (stay.atMs < startMs ? add(stay) : stay)),
+    share: last && { atMs: last.atMs, units: 0, laterUnits: spentUnits },
+  };
+}
+
+/** Adds regainable `units` to the stay with this time. */
+export function addFreeWork(stays: readonly FreeStay[], atMs: number | undefined, units: number): FreeStay[] {
+  return stays.map((stay) =>
+    stay.atMs === atMs ? { ...stay, units: Math.max(0, stay.units + units) } : stay,
+  );
 }
 
 /** Moves the units that a job has displaced to the time of its start. Its extensions count as the latest work. */
@@ -102,37 +134,32 @@ export function settleClaim(
   stays: readonly FreeStay[],
   claim: Claim,
   { spentUnits, prepaidUnits = 0, isPriced }: Work,
-): FreeStay[] {
+): Counted {
   const { free, other } = displacedBy(stays, claim);
   const regained = takeUnitsInOrder(free, claim.regainedUnits);
-  const ownUnits = Math.min(spentUnits, claim.heldUnits);
-  const takenUnits = Math.max(0, prepaidUnits - claim.restUnits) - claim.grantUnits;
   const unitsOf = (layers: Layer[], stay: FreeStay): number =>
     layers.find((layer) => layer.stay === stay)?.units ?? 0;
-  const earlier = staysBefore(stays, claim.startMs);
-  const later = staysSince(stays, claim.startMs).map((stay) => ({
+  const takenUnits = Math.max(0, prepaidUnits - claim.restUnits) - claim.grantUnits;
+  const displace = (stay: FreeStay): FreeStay => ({
     atMs: stay.atMs,
     units: stay.units - unitsOf(regained, stay),
     laterUnits: stay.laterUnits - unitsOf(other, stay),
     grantUnits: Math.max(0, stay.grantUnits - claim.grantUnits),
     takenUnits: Math.max(0, stay.takenUnits + takenUnits),
-  }));
-  const own = { spentUnits: ownUnits + sumUnits([...regained, ...other]), prepaidUnits, isPriced };
-  return addLaterWork([...addLaterWork(earlier, own), ...later], { spentUnits: spentUnits - ownUnits });
-}
-
-/** Removes refunded work that began at `startMs`. Its `freeUnits` were usage of the stay with that time. */
-export function refundFromStays(
-  stays: readonly FreeStay[],
-  startMs: number,
-  { freeUnits, spentUnits, prepaidUnits = 0 }: Work & { freeUnits: number },
-): FreeStay[] {
-  const earlier = addLaterWork(staysBefore(stays, startMs), {
-    spentUnits: -spentUnits,
-    prepaidUnits: -prepaidUnits,
   });
-  const later = staysSince(stays, startMs).map((stay) =>
-    stay.atMs === startMs ? { ...stay, units: Math.max(0, stay.units - freeUnits) } : stay,
-  );
-  return [...earlier, ...later];
+  const rest = stays.map((stay) => (stay.atMs < claim.startMs ? stay : displace(stay)));
+
+  // An earlier job can regain the included units that this one held without a price.
+  const extendedUnits = Math.min(spentUnits, claim.extendedFreeUnits);
+  const ownUnits = Math.min(spentUnits - extendedUnits, claim.heldUnits);
+  const ownStay = stays.findLast(({ atMs }) => !claim.wasFree || atMs <= claim.startMs);
+  const units = extendedUnits + (claim.wasFree ? ownUnits : 0);
+  const movedUnits = (claim.wasFree ? 0 : ownUnits) + sumUnits([...regained, ...other]);
+  const own = addLaterWork(rest, claim.startMs, { spentUnits: movedUnits, prepaidUnits, isPriced });
+  const laterUnits = spentUnits - extendedUnits - ownUnits;
+  const later = addLaterWork(own.stays, Infinity, { spentUnits: laterUnits });
+  return {
+    stays: addFreeWork(later.stays, ownStay?.atMs, units),
+    share: ownStay ? { atMs: ownStay.atMs, units, laterUnits } : later.share,
+  };
 }

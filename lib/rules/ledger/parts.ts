@@ -21,8 +21,6 @@ export interface KeptParts {
   readonly keptIncludedUnits?: number;
   /** Regained from usage without a price. Absent if the plan that held them bills the job and still includes them. */
   readonly keptRegainedUnits?: number;
-  /** Set on usage without a price instead: the included units that a running job can regain from it. */
-  readonly regainable?: { readonly atMs: number; readonly units: number };
 }
 
 export function makeParts(units: number, includedUnits = 0, prepaidUnits = 0): UsageParts {

@@ -15,7 +15,7 @@ import type {
   Settlement,
 } from "./operations.ts";
 import { sumHeldUnits, type Capacity, CapacityCalculator, windowName } from "./capacity.ts";
-import type { Claim } from "./regainable.ts";
+import type { Claim, StayShare } from "./regainable.ts";
 import {
   cycleCapsOf,
   monthlyUnits,
@@ -112,10 +112,9 @@ export class Bill {
         for (const [name, units] of draws) this.spent.add(name, -units);
         this.spent.add(`included ${budget}`, -charge.includedUnits);
         const cycleUnits = charge.includedUnits - (charge.keptFreeUnits ?? 0) - dailyUnits;
-        const regainableUnits = Math.min(cycleUnits, charge.regainableUnits ?? 0);
         const spentUnits = this.capacity
           .regainableIn(budget)
-          .refund(charge.startMs!, cycleUnits, regainableUnits, charge.prepaidUnits);
+          .refund(charge.startMs!, cycleUnits, charge.prepaidUnits, charge.stayShare);
         this.capacity.refund(charge, budgetCycle, cycleUnits - spentUnits);
         return this.charges.refund(charge, operation.atMs);
       }
@@ -137,15 +136,20 @@ export class Bill {
     const { budgetCycle = line.cycle, atMs: startMs = Infinity } =
       this.holds.find(({ jobId }) => jobId === hold.jobId) ?? {};
     this.capacity.hold(feature, budgetCycle, line.terms);
+    const budget = `${feature} ${budgetCycle}`;
+    const [regainable, costsMoney] = [this.capacity.regainableIn(budget), this.charges.costsMoney(line)];
+    const includedUnits = bought + timeline.addOns.unitsOf(feature, line.span);
+    if (!costsMoney && includedUnits > 0 && this.heldIn(budget) > 0)
+      regainable.open(atMs, timeline.planChangedAtMs);
     this.holds.push({
       ...hold,
       terms: line.terms,
       step: line.step,
-      costsMoney: this.charges.costsMoney(line),
-      followsFreeUsage: this.capacity.regainableIn(`${feature} ${budgetCycle}`).since(startMs).length > 0,
+      costsMoney,
+      followsFreeUsage: regainable.since(startMs).some(({ units }) => units > 0),
       budgetCycle: line.cycle,
       limitUnits: this.capacity.of(feature, line.span, line.terms, atMs).limitUnits,
-      includedUnits: bought + timeline.addOns.unitsOf(feature, line.span),
+      includedUnits,
       revoked: new Set(this.revoked),
     });
   }
@@ -303,23 +307,22 @@ export class Bill {
     return Math.min(units - this.unheldGrantUnits(feature, maxDrawFrom), roomUnits);
   }
 
-  /** Counts the cycle's included units that `usage` has just spent, and returns those that running jobs can regain. */
+  /** Counts the cycle's included units that `usage` has just spent. */
   private countRegainable(
     { line, budgetCycle, limitUnits, rolledUnits, nowMs, claim }: Usage,
     spentUnits: number,
     prepaidUnits: number,
     isLimitFirst: boolean,
-  ): { atMs: number; units: number } | void {
+  ): StayShare | undefined {
     const budget = `${line.feature} ${budgetCycle}`;
     const [heldUnits, regainable] = [this.heldIn(budget), this.capacity.regainableIn(budget)];
     const costsMoney = this.charges.costsMoney(line);
     if (claim) return regainable.settle(claim, spentUnits, prepaidUnits, costsMoney);
-    if (costsMoney || rolledUnits > 0 || (heldUnits === 0 && regainable.since(0).length === 0))
+    if (costsMoney || rolledUnits > 0 || (heldUnits * spentUnits === 0 && regainable.since(0).length === 0))
       return regainable.addWork(Infinity, spentUnits, costsMoney ? prepaidUnits : 0);
-    return regainable.addFree({
-      nowMs,
-      changedAtMs: this.timeline.planChangedAtMs,
+    return regainable.addFree(regainable.open(nowMs, this.timeline.planChangedAtMs), {
       spentUnits,
+      prepaidUnits,
       excessUnits: Math.max(0, this.spent.of(`used ${budget}`) + heldUnits - limitUnits),
       openUnits: this.unheldGrantUnits(line.feature, (grant) =>
         isOpen(grant, nowMs, this.revoked) ? Infinity : 0,
@@ -403,7 +406,7 @@ export class Bill {
     if (recorded !== null && usage.rolledUnits > 0)
       this.capacity.giveWithRollover(feature, budgetCycle, cycleUnits);
     const hasFreeLimit = !hasIncluded && limitUnits < Infinity;
-    const stay = this.countRegainable(usage, cycleUnits, prepaidUnits, hasFreeLimit);
+    const stayShare = this.countRegainable(usage, cycleUnits, prepaidUnits, hasFreeLimit);
     draw(`prepaid ${budget}`, prepaidUnits);
     for (const [name, counted] of usage.countOthers(units - shortUnits)) draw(name, counted);
 
@@ -418,8 +421,8 @@ export class Bill {
         kept && kept.planKey === terms.plan?.key && kept.planUnits <= (included ?? 0)
           ? 0
           : freeUnits - keptFreeUnits,
-      regainableUnits: stay?.units,
-      startMs: stay?.units ? stay.atMs : (usage.datedMs ?? usage.nowMs),
+      stayShare,
+      startMs: usage.datedMs ?? usage.nowMs,
       freeUnits: costsMoney ? 0 : parts.units,
     });
     if (recorded !== null) this.refundable.set(recorded.entryId, { charge, draws, budgetCycle });

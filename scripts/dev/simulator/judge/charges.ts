@@ -3,6 +3,7 @@ import { checkInvariant } from "../violation.ts";
 import type { DailyUnitsShare } from "./days.ts";
 import type { Decision } from "./operations.ts";
 import { type Price, featurePriceOf } from "./plans.ts";
+import type { StayShare } from "./regainable.ts";
 import { type ExpectedStatementLine, stripeCustomerOfLine } from "./terms.ts";
 import type { TermsTimeline } from "./timeline.ts";
 
@@ -29,9 +30,8 @@ export interface Charge extends ExpectedStatementLine, UnitParts {
   keptFreeUnits?: number;
   keptIncludedUnits?: number;
   keptRegainedUnits?: number;
-  /** The included units that a running job could regain from this charge. */
-  regainableUnits?: number;
-  /** The time of its stay on a free plan, or else an event's date or a job's start. */
+  stayShare?: StayShare;
+  /** An event's date, or a job's start. */
   startMs?: number;
   /** The billable units that stay on this line, because a review has carried their refund over as a credit. */
   creditedUnits?: number;

@@ -103,26 +103,42 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
   const allowedUnits = Math.max(leftUnits, Math.min(wholeUnits, unpaidUnits));
   const freeUnits = Math.min(allowedUnits, earlyUnits);
 
-  const unspentUnits = (first.room.included ?? 0) - bill.capacity.givenOfCycle(feature, budgetCycle);
+  const givenUnits = bill.capacity.givenOfCycle(feature, budgetCycle);
   const regainable = bill.capacity.regainableIn(`${feature} ${budgetCycle}`);
-  const lackingUnits = Math.max(0, earlyUnits - allowedUnits);
-  const displaced = regainable.of(admitted.atMs, lackingUnits, Math.max(0, -unspentUnits));
-  const spareUnits = (displaced.units > 0 ? [...left, now] : [])
+  const stays = regainable.since(admitted.atMs);
+  const freePlans = (stays.length > 0 ? [...left, now] : [])
     .slice(1)
     .map((terms) => onPlan(bill, job, terms))
-    .map(({ line, includedLeft }) => (charges.costsMoney(line) ? 0 : includedLeft - first.includedLeft));
-  const regainedIncluded = Math.min(displaced.units, Math.max(0, ...spareUnits));
-  const restUnits = Math.max(0, units - laterUnits - allowedUnits - displaced.units - displaced.otherUnits);
-  const grantUnits = Math.min(
-    displaced.units - regainedIncluded,
-    regainable.grantUnitsOf(admitted.atMs, lackingUnits, prepaidUnits - restUnits),
-  );
-  const regainedUnits = displaced.units - grantUnits;
-  const claim: Claim = {
+    .filter(({ line }) => !charges.costsMoney(line));
+  const overspent = [first, ...freePlans].map(({ room }) => Math.max(0, givenUnits - (room.included ?? 0)));
+  const shortage = {
     startMs: admitted.atMs,
+    lackingUnits: Math.max(0, earlyUnits - allowedUnits),
+    overUnits: Math.min(...overspent),
+  };
+  const displaced = regainable.displaced(shortage);
+  const freedUnits = Math.min(
+    displaced.reduce((sum, { free }) => sum + free, 0),
+    Math.max(
+      0,
+      stays.reduce((sum, stay) => sum + stay.units, shortage.overUnits - overspent[0]!),
+    ),
+  );
+  const spareUnits = freePlans.map(({ includedLeft }) => includedLeft - first.includedLeft);
+  const regainedIncluded = Math.min(freedUnits, Math.max(0, ...spareUnits));
+  const otherUnits = displaced.reduce((sum, { other }) => sum + other, 0);
+  const restUnits = Math.max(0, units - laterUnits - allowedUnits - freedUnits - otherUnits);
+  const grantUnits = Math.min(
+    freedUnits - regainedIncluded,
+    regainable.grantUnitsOf(shortage, prepaidUnits - restUnits),
+  );
+  const regainedUnits = freedUnits - grantUnits;
+  const claim: Claim = {
+    ...shortage,
     heldUnits: earlyUnits,
-    lackingUnits,
-    regainedUnits: displaced.units - regainedIncluded,
+    wasFree,
+    extendedFreeUnits: 0,
+    regainedUnits: freedUnits - regainedIncluded,
     grantUnits,
     restUnits,
   };
@@ -184,7 +200,7 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
     planUnits: first.room.included ?? 0,
     daily: first.room,
   });
-  return { ...seller, claim };
+  return { ...seller, claim: { ...claim, extendedFreeUnits: laterIncluded } };
 }
 
 /** Counts the units that a version of the job's first plan still gives for free. */

@@ -1,4 +1,4 @@
-/** The usage without a price between two plan changes. */
+/** Work without a price beside running jobs, until a plan change or priced work follows it. */
 interface Stay {
   readonly atMs: number;
   /** The included units that a job can regain, and those that other work has spent until the next stay. */
@@ -9,21 +9,30 @@ interface Stay {
   takenUnits: number;
 }
 
-/** What a job that spans a change takes from the stays since its start. */
-export interface Claim {
+/** What one charge has added to a stay. */
+export type StayShare = Pick<Stay, "atMs" | "units" | "laterUnits">;
+
+/** A job lacks `lackingUnits`, and its plan's included units are overspent by `overUnits`. */
+interface Shortage {
   readonly startMs: number;
-  readonly heldUnits: number;
   readonly lackingUnits: number;
+  readonly overUnits: number;
+}
+
+/** What a job that spans a change takes from the stays since its start. */
+export interface Claim extends Shortage {
+  readonly heldUnits: number;
+  readonly wasFree: boolean;
+  readonly extendedFreeUnits: number;
   readonly regainedUnits: number;
   readonly grantUnits: number;
   readonly restUnits: number;
 }
 
 interface FreeUsage {
-  readonly nowMs: number;
-  readonly changedAtMs: number;
   /** The cycle's included units that it has spent. */
   readonly spentUnits: number;
+  readonly prepaidUnits: number;
   /** How far it and the holds exceed the limit. */
   readonly excessUnits: number;
   /** The grants' units that no job holds. */
@@ -43,89 +52,97 @@ export class RegainableUnits {
     return this.stays.filter(({ atMs }) => atMs >= startMs);
   }
 
-  /** Returns the usage whose place a job takes, latest first. */
-  private displaced(startMs: number, lackingUnits: number): { stay: Stay; other: number; free: number }[] {
-    let leftUnits = lackingUnits;
-    return this.since(startMs)
-      .toReversed()
-      .map((stay) => {
-        const other = Math.min(leftUnits, stay.laterUnits);
-        const free = Math.min(leftUnits - other, stay.units);
-        leftUnits -= other + free;
-        return { stay, other, free };
-      });
+  open(nowMs: number, changedAtMs: number): Stay {
+    const last = this.stays.at(-1);
+    if (last && last.atMs >= changedAtMs && last.laterUnits === 0) return last;
+    const atMs = Math.max(nowMs, changedAtMs, (last?.atMs ?? 0) + 1);
+    this.stays.push({ atMs, units: 0, laterUnits: 0, grantUnits: 0, takenUnits: 0 });
+    return this.stays.at(-1)!;
   }
 
-  /** Returns how many units a job regains, and how many go to `other` work. Its plan is overspent by `overUnits`. */
-  of(startMs: number, lackingUnits: number, overUnits: number): { units: number; otherUnits: number } {
-    let [units, otherUnits, allUnits] = [0, 0, 0];
-    for (const { stay, other, free } of this.displaced(startMs, lackingUnits)) {
-      units += free;
-      otherUnits += other;
-      allUnits += stay.units;
-    }
-    return { units: Math.min(units, atLeastZero(allUnits - overUnits)), otherUnits };
+  /** Returns the usage whose place a job takes, latest first. */
+  displaced({ startMs, lackingUnits, overUnits }: Shortage): { stay: Stay; other: number; free: number }[] {
+    let depth = 0;
+    const reach = (units: number): number => {
+      const top = depth;
+      depth += units;
+      return atLeastZero(Math.min(depth, overUnits + lackingUnits) - Math.max(top, overUnits));
+    };
+    return this.since(startMs)
+      .toReversed()
+      .map((stay) => ({ stay, other: reach(stay.laterUnits), free: reach(stay.units) }));
   }
 
   /** Returns what grants would have paid of the displaced usage, if they now have `leftUnits` to spare. */
-  grantUnitsOf(startMs: number, lackingUnits: number, leftUnits: number): number {
-    return this.displaced(startMs, lackingUnits).reduceRight(
+  grantUnitsOf(shortage: Shortage, leftUnits: number): number {
+    return this.displaced(shortage).reduceRight(
       (paid, { stay, free }) =>
         Math.max(paid, Math.min(paid + free, stay.grantUnits, leftUnits + stay.takenUnits)),
       0,
     );
   }
 
-  /** Counts usage without a price, and returns the part that jobs can regain. */
-  addFree(usage: FreeUsage): { atMs: number; units: number } {
-    const { nowMs, changedAtMs, spentUnits, excessUnits, openUnits } = usage;
+  /** Adds usage without a price to the `open` stay. */
+  addFree(
+    open: Stay,
+    { spentUnits, prepaidUnits, excessUnits, openUnits, isLimitFirst }: FreeUsage,
+  ): StayShare | undefined {
     const units = atLeastZero(spentUnits - atLeastZero(excessUnits - openUnits));
-    this.addWork(changedAtMs, spentUnits - units, 0);
-    for (const stay of this.stays)
-      stay.grantUnits = Math.max(stay.grantUnits, Math.min(openUnits + stay.takenUnits, excessUnits));
-    const atMs = Math.max(nowMs, changedAtMs);
-    if (units > 0 && this.since(changedAtMs).length === 0)
-      this.stays.push({ atMs, units: 0, laterUnits: 0, grantUnits: 0, takenUnits: 0 });
-    const [stay] = this.since(changedAtMs);
-    if (stay === undefined) return { atMs, units };
-    stay.units += units;
-    stay.grantUnits = Math.min(openUnits + stay.takenUnits, usage.isLimitFirst ? excessUnits : Infinity);
-    return { atMs: stay.atMs, units };
+    this.addWork(open.atMs, spentUnits - units, 0);
+    open.units += units;
+    for (const stay of this.stays) {
+      const wantedUnits = stay === open && !isLimitFirst ? Infinity : excessUnits;
+      stay.grantUnits = Math.max(stay.grantUnits, Math.min(openUnits + stay.takenUnits, wantedUnits));
+      if (prepaidUnits > 0) stay.grantUnits = Math.min(stay.grantUnits, openUnits + stay.takenUnits);
+    }
+    return units > 0 ? { atMs: open.atMs, units, laterUnits: 0 } : undefined;
   }
 
   /** Counts work that began at `startMs` and that no job regains. */
-  addWork(startMs: number, spentUnits: number, takenUnits: number): void {
+  addWork(startMs: number, spentUnits: number, takenUnits: number): StayShare | undefined {
     const earlier = this.stays.filter(({ atMs }) => atMs < startMs);
     for (const stay of earlier) stay.takenUnits = atLeastZero(stay.takenUnits + takenUnits);
     const last = earlier.at(-1);
     if (last) last.laterUnits = atLeastZero(last.laterUnits + spentUnits);
+    return last && { atMs: last.atMs, units: 0, laterUnits: spentUnits };
   }
 
-  settle(claim: Claim, spentUnits: number, prepaidUnits: number, costsMoney: boolean): void {
-    const ownUnits = Math.min(spentUnits, claim.heldUnits);
-    let [leftUnits, movedUnits] = [claim.regainedUnits, ownUnits];
-    for (const { stay, other, free } of this.displaced(claim.startMs, claim.lackingUnits)) {
+  settle(claim: Claim, spentUnits: number, prepaidUnits: number, costsMoney: boolean): StayShare | undefined {
+    const extendedUnits = Math.min(spentUnits, claim.extendedFreeUnits);
+    const ownUnits = Math.min(spentUnits - extendedUnits, claim.heldUnits);
+    const takenUnits = atLeastZero(prepaidUnits - claim.restUnits) - claim.grantUnits;
+    let [leftUnits, movedUnits] = [claim.regainedUnits, claim.wasFree ? 0 : ownUnits];
+    for (const { stay, other, free } of this.displaced(claim)) {
       const regainedUnits = Math.min(free, leftUnits);
       leftUnits -= regainedUnits;
       movedUnits += other + regainedUnits;
       stay.units -= regainedUnits;
       stay.laterUnits -= other;
       stay.grantUnits = atLeastZero(stay.grantUnits - claim.grantUnits);
-      stay.takenUnits = atLeastZero(
-        stay.takenUnits + atLeastZero(prepaidUnits - claim.restUnits) - claim.grantUnits,
-      );
+      stay.takenUnits = atLeastZero(stay.takenUnits + takenUnits);
     }
     this.addWork(claim.startMs, movedUnits, costsMoney ? prepaidUnits : 0);
-    this.addWork(Infinity, spentUnits - ownUnits, 0);
+    const laterUnits = spentUnits - extendedUnits - ownUnits;
+    const share = this.addWork(Infinity, laterUnits, 0);
+    const stay = this.stays.findLast(({ atMs }) => !claim.wasFree || atMs <= claim.startMs);
+    if (stay === undefined) return share;
+    const units = extendedUnits + (claim.wasFree ? ownUnits : 0);
+    stay.units += units;
+    return { atMs: stay.atMs, units, laterUnits };
   }
 
   /** Returns how many of a refund's included `units` stay spent, because a job has them. */
-  refund(startMs: number, units: number, regainableUnits: number, prepaidUnits: number): number {
-    const spentUnits = Math.min(regainableUnits, this.regainedUnits);
+  refund(startMs: number, units: number, prepaidUnits: number, share: StayShare | undefined): number {
+    const freeUnits = Math.min(units, share?.units ?? 0);
+    const laterUnits = Math.min(units - freeUnits, share?.laterUnits ?? 0);
+    const spentUnits = Math.min(freeUnits, this.regainedUnits);
     this.regainedUnits -= spentUnits;
-    const stay = this.stays.find(({ atMs }) => atMs === startMs);
-    if (stay) stay.units = atLeastZero(stay.units - regainableUnits + spentUnits);
-    this.addWork(startMs, regainableUnits - units, -prepaidUnits);
+    const stay = this.stays.find(({ atMs }) => atMs === share?.atMs);
+    if (stay) {
+      stay.units = atLeastZero(stay.units - freeUnits + spentUnits);
+      this.addWork(stay.atMs + 1, -laterUnits, -prepaidUnits);
+    }
+    this.addWork(startMs, freeUnits + laterUnits - units, 0);
     return spentUnits;
   }
 }

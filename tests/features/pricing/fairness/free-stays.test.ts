@@ -106,7 +106,11 @@ async function compareTwins(history: History): Promise<void> {
     fc.pre(span !== null && start !== null);
     // Only a second visit can cost more, as when an extension between the visits regains nothing from it.
     const end = history.visits.length > 1 ? await play(market, history, "end") : start;
-    expect(span).toBeGreaterThanOrEqual(start);
+    // A hold between the visits can keep the second one's free usage from spending the pack.
+    const [first, second] = history.visits;
+    const sparesPack =
+      second?.plan === "open" && first!.afterReturn.some(([name]) => name === "hold" || name === "extend");
+    expect(span).toBeGreaterThanOrEqual(start - (sparesPack ? history.packUnits : 0));
     expect(span).toBeLessThanOrEqual(Math.max(start, end ?? Infinity));
   } finally {
     await market.close();
