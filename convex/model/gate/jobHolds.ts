@@ -62,7 +62,7 @@ export async function laterHoldsAfter(
 
 /**
  * Whether the job's plan had a price and the same included units when it admitted the job, and no more daily units.
- * The offer also differs if usage on a free plan has spent included units since then.
+ * The offer also differs if there has been work on a free plan since then.
  */
 async function hasSameOffer(
   state: GateState,
@@ -71,7 +71,7 @@ async function hasSameOffer(
 ): Promise<boolean> {
   if ((includedUnits ?? 0) !== (job.admittedIncludedUnits ?? 0)) return false;
   const { freeStays } = await state.budget(job.feature, job.cycle);
-  if (staysSince(freeStays, termsStartMs(job)).some(({ units }) => units > 0)) return false;
+  if (staysSince(freeStays, termsStartMs(job)).length > 0) return false;
   if (dailyUnits < (job.admittedDailyUnits ?? 0)) return false;
   return await (await termsAt(state, job.feature, job.startedAtMs)).isPriced();
 }

@@ -152,7 +152,10 @@ export function settleClaim(
   // An earlier job can regain the included units that this one held without a price.
   const extendedUnits = Math.min(spentUnits, claim.extendedFreeUnits);
   const ownUnits = Math.min(spentUnits - extendedUnits, claim.heldUnits);
-  const ownStay = stays.findLast(({ atMs }) => !claim.wasFree || atMs <= claim.startMs);
+  // The time of an extension is not stored. No job that started after it can reach the earliest possible stay.
+  const ownStay = claim.wasFree
+    ? stays.findLast(({ atMs }) => atMs <= claim.startMs)
+    : staysSince(stays, claim.startMs)[0];
   const units = extendedUnits + (claim.wasFree ? ownUnits : 0);
   const movedUnits = (claim.wasFree ? 0 : ownUnits) + sumUnits([...regained, ...other]);
   const own = addLaterWork(rest, claim.startMs, { spentUnits: movedUnits, prepaidUnits, isPriced });
@@ -160,6 +163,6 @@ export function settleClaim(
   const later = addLaterWork(own.stays, Infinity, { spentUnits: laterUnits });
   return {
     stays: addFreeWork(later.stays, ownStay?.atMs, units),
-    share: ownStay ? { atMs: ownStay.atMs, units, laterUnits } : later.share,
+    share: ownStay && units > 0 ? { atMs: ownStay.atMs, units, laterUnits } : later.share,
   };
 }

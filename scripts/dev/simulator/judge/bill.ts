@@ -146,7 +146,7 @@ export class Bill {
       terms: line.terms,
       step: line.step,
       costsMoney,
-      followsFreeUsage: regainable.since(startMs).some(({ units }) => units > 0),
+      followsFreeUsage: regainable.since(startMs).length > 0,
       budgetCycle: line.cycle,
       limitUnits: this.capacity.of(feature, line.span, line.terms, atMs).limitUnits,
       includedUnits,

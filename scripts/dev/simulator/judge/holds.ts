@@ -9,7 +9,7 @@ export interface HoldWithTerms extends Hold {
   readonly step: number;
   /** Whether the feature cost money when the units were held. */
   readonly costsMoney: boolean;
-  /** Whether usage without a price had spent included units since the job's admission. */
+  /** Whether there had been work without a price since the job's admission. */
   readonly followsFreeUsage: boolean;
   readonly budgetCycle: string;
   readonly limitUnits: number;

@@ -124,9 +124,11 @@ export class RegainableUnits {
     this.addWork(claim.startMs, movedUnits, costsMoney ? prepaidUnits : 0);
     const laterUnits = spentUnits - extendedUnits - ownUnits;
     const share = this.addWork(Infinity, laterUnits, 0);
-    const stay = this.stays.findLast(({ atMs }) => !claim.wasFree || atMs <= claim.startMs);
-    if (stay === undefined) return share;
+    const stay = claim.wasFree
+      ? this.stays.findLast(({ atMs }) => atMs <= claim.startMs)
+      : this.since(claim.startMs)[0];
     const units = extendedUnits + (claim.wasFree ? ownUnits : 0);
+    if (stay === undefined || units === 0) return share;
     stay.units += units;
     return { atMs: stay.atMs, units, laterUnits };
   }
