@@ -140,7 +140,10 @@ export class TermsTimeline {
       if (terms.step < position && this.versions.findLast(precedesLine) !== this.counterpartOf(terms))
         return {};
       const right = timeline.versions.findLast(precedesLine)!;
-      const wasUnderMistake = terms.step >= position || listedPlan !== undefined;
+      const mistake = this.log[position]!;
+      // A version of the customer's terms that follows a deferred edit does not have that edit yet.
+      const wasImmediate = mistake.kind === "plan" && mistake.request.effective === undefined;
+      const wasUnderMistake = (wasImmediate && terms.step >= position) || listedPlan !== undefined;
       const isDeferred = correction.kind === "plan" && correction.request.effective !== undefined;
       const listed = wasUnderMistake && isDeferred ? timeline.plans.get(key) : undefined;
       return { link, terms: { ...right, own: terms.own }, listedPlan: listed };
