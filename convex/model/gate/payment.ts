@@ -356,11 +356,17 @@ async function takeShortfall(
   beyondUnits: number,
 ): Promise<number> {
   if (beyondUnits === 0) return 0;
+  const startMs = termsStartMs(job);
+  // A grant whose holds exceeded its units is indexed as open, even if this transaction has released them.
+  const grants = new Set([
+    ...(await state.grantsEnding(job.feature, startMs, state.nowMs)),
+    ...(await state.grantsEnding(job.feature, -1, 0)),
+    ...(await state.grants(job.feature)),
+  ]);
+  const sorted = sortGrantsBySpendingOrder(grants);
   const ended = [
-    ...(await state.grantsEnding(job.feature, termsStartMs(job), state.nowMs)),
-    ...(await state.grantsEnding(job.feature, -1, 0)).filter(
-      ({ revokedAtMs }) => (revokedAtMs ?? 0) >= termsStartMs(job),
-    ),
+    ...sorted.filter((grant) => grantEndMs(grant) > startMs && grantEndMs(grant) <= state.nowMs),
+    ...sorted.filter(({ revokedAtMs }) => (revokedAtMs ?? 0) >= startMs),
   ];
   const expiredParts = ended.map((grant) => {
     const takenUnits = payment.grants.find(({ grantId }) => grantId === grant._id)?.units ?? 0;

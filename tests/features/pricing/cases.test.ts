@@ -303,6 +303,20 @@ const CASES: Case[] = [
     },
     { usedUnits: 500, overCapUnits: 100 },
   ],
+  ...[20_000, undefined].map((lastsMs): Case => [
+    `${lastsMs ? "an expired" : "a revoked"} grant covers a shortfall in the sweep that releases its excess hold`,
+    { plan: "free", limits: { tokens: 100 } },
+    async (s) => {
+      await s.grant("g", 100, lastsMs);
+      const job = await s.hold(100, { leaseMs: 61_000 });
+      await s.acme(`POST /jobs/${job.id}/charge`, { step: 1, units: 100, fence: 1 });
+      await s.hold(100, { leaseMs: 60_000 });
+      await s.use(150);
+      if (!lastsMs) await s.revoke("g");
+      await s.pass(10 * MINUTE_MS);
+    },
+    { usedUnits: 150, overCapUnits: 50 },
+  ]),
   [
     "a job takes at most what it held of a revoked grant",
     { plan: "metered", included: { tokens: 50 } },
