@@ -1,5 +1,6 @@
 import * as fc from "fast-check";
 import { expect } from "vitest";
+import { MINUTE_MS } from "../../../../lib/shared/durations.ts";
 import { backgroundOf, endOf, type History, instantOf, spanningJobOf, type Timed, use } from "./histories.ts";
 import type { MarketName } from "./markets.ts";
 import { billedUnitsOf, didSameWork, type Outcome, playTwins } from "./twins.ts";
@@ -114,6 +115,8 @@ async function unitsOnNewPlan(setting: Setting): Promise<number> {
   );
   const pack: Timed = { kind: "pack", units: history.units, atMs: instantOf(history, 0) };
   const lists = workAtOnce(setting).filter(([work]) => work!.atMs > Math.min(0, restart?.atMs ?? 0));
+  // A scheduled plan begins with the cycle, and the next step can replace it before any other twin works.
+  if (history.renewsAfter !== null) lists.push([use(MINUTE_MS, history.units, "job")]);
   const twins = await play(
     keeping(setting, ({ kind }) => kind === "change"),
     ...lists.map((work) => [pack, ...work]),

@@ -70,6 +70,7 @@ test.for<[plan: string, units: number, during: Step[], more?: Partial<History>]>
   ["metered", 3000, [change("gift")], { renewsAfter: 0, before: [pack(3000)], after: [usage(100)] }],
   ["tiered", 1500, [change("metered", "restart"), usage(100)], { before: [pack(900)] }],
   ["gift", 900, [change("intro"), usage(400)]],
+  ["small", 1500, [change("team", "cycle_end"), { kind: "change", plan: null }], { renewsAfter: 1 }],
 ])("on %s, a job of %i across %j costs what a twin's does", ([plan, units, during, more]) => {
   expect.hasAssertions();
   return bracket("local", { ...PLAIN, plan, during, units, ...more });
