@@ -107,7 +107,16 @@ export const gateTables = {
      * Usage beyond the included and prepaid units that had no price at the time, by plan and price revision. It does
      * not count toward the `maxOverage` of a later plan that has a price. Written by model/gate/unpricedUsage.ts.
      */
-    unpricedLines: v.optional(v.array(v.object({ ...lineKeyFields, units: v.number() }))),
+    unpricedLines: v.optional(
+      v.array(
+        v.object({
+          ...lineKeyFields,
+          units: v.number(),
+          /** The units that were used while linked to Stripe, which bills them once the feature has an event name. */
+          linkedUnits: v.optional(v.number()),
+        }),
+      ),
+    ),
     /** The units of `unpricedLines` that were recorded beyond the limit and the grants. */
     overdraftUnits: v.optional(v.number()),
     /** Usage of the cycle's jobs that was not billed: reported after a job had ended, or beyond its hold. */

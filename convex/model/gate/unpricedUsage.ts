@@ -3,7 +3,7 @@ import { indexOfLine, type LineKey, lineKeyOf } from "../../../lib/rules/ledger/
 import { hasLocalPlans } from "../pricing/history";
 import { priceOfLine } from "../pricing/prices";
 import type { AccountReader } from "../pricing/reader";
-import type { Terms } from "../pricing/terms";
+import { eventNameOf, isLinkedAt, type Terms } from "../pricing/terms";
 import type { BudgetRow } from "./state";
 
 /**
@@ -14,30 +14,33 @@ import type { BudgetRow } from "./state";
 
 /** If the terms have no price, adds a charge's billable units to the budget's count for that plan and price revision. */
 export async function countUnpricedUnits(
-  { account }: AccountReader,
+  reader: AccountReader,
   budget: BudgetRow,
   terms: Terms,
   units: number,
 ): Promise<void> {
   // Without a local plan, only the customer's own setting can define `maxOverage`. Checking that first avoids reading
   // the provider's price.
-  const mayHaveCap = hasLocalPlans(account) || terms.ownMaxOverageUnits !== undefined;
+  const mayHaveCap = hasLocalPlans(reader.account) || terms.ownMaxOverageUnits !== undefined;
   if (units === 0 || !mayHaveCap || (await terms.isPriced())) return;
   if (indexOfLine(budget.unpricedLines ?? [], terms) < 0)
     budget.unpricedLines = [...(budget.unpricedLines ?? []), { ...lineKeyOf(terms), units: 0 }];
-  addUnpricedUnits(budget, terms, units);
+  const isLinked = (await isLinkedAt(reader, reader.nowMs)) && !(await eventNameOf(reader, terms.feature));
+  addUnpricedUnits(budget, terms, units, isLinked);
 }
 
 /**
  * Adds units to the budget's count for a meter line (a plan and price revision) that has no price. Does nothing if the
  * budget does not track that line. A refund passes negative units, which also reduce the overdraft.
  */
-export function addUnpricedUnits(budget: BudgetRow, line: LineKey, units: number): void {
+export function addUnpricedUnits(budget: BudgetRow, line: LineKey, units: number, isLinked: boolean): void {
   const index = indexOfLine(budget.unpricedLines ?? [], { ...line, isPriceFixed: undefined });
   if (index >= 0 && units < 0) budget.overdraftUnits &&= Math.max(0, budget.overdraftUnits + units);
-  budget.unpricedLines &&= budget.unpricedLines.map((each, position) =>
-    position === index ? { ...each, units: Math.max(0, each.units + units) } : each,
-  );
+  budget.unpricedLines &&= budget.unpricedLines.map((each, position) => {
+    if (position !== index) return each;
+    const linkedUnits = isLinked ? Math.max(0, (each.linkedUnits ?? 0) + units) : each.linkedUnits;
+    return { ...each, units: Math.max(0, each.units + units), linkedUnits };
+  });
 }
 
 /** The billable units of a budget that do not count toward the `maxOverage` of `terms`. */
@@ -59,8 +62,11 @@ export async function overdraftOf(reader: AccountReader, budget: BudgetRow, term
 
 async function stillUnpricedUnits(reader: AccountReader, budget: BudgetRow, terms: Terms): Promise<number> {
   let freeUnits = 0;
-  for (const line of budget.unpricedLines ?? [])
-    if ((await priceInBudgetCycle(reader, terms, line)) === null) freeUnits += line.units;
+  for (const line of budget.unpricedLines ?? []) {
+    if ((await priceInBudgetCycle(reader, terms, line)) !== null) continue;
+    const sentUnits = line.linkedUnits && (await eventNameOf(reader, terms.feature)) ? line.linkedUnits : 0;
+    freeUnits += Math.max(0, line.units - sentUnits);
+  }
   return freeUnits;
 }
 

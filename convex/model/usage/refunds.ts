@@ -22,6 +22,7 @@ import { findClick, periodArgs } from "../links/billedClicks";
 import { findLink } from "../links/clicks";
 import { startClickRefund } from "../links/refunds";
 import { AccountReader } from "../pricing/reader";
+import { isLinkedAt } from "../pricing/terms";
 import { nameStripeRefund, type RefundWarning, stripeRefundWarnings } from "../providers/stripe/refunds";
 import { writeAuditLog } from "../records/auditLog";
 import { mayBeArchived, mayHaveArchivedEvent, withRefundWindow } from "../records/archiveCut";
@@ -182,7 +183,7 @@ export async function reverseEntry(
   };
   // A plan's line can also have usage from a time without a link to Stripe, and only that was counted as unpriced.
   if (budget.unpricedLines && !(await isPricedByStripe(unit, entry, line)))
-    addUnpricedUnits(budget, line, -parts.units);
+    addUnpricedUnits(budget, line, -parts.units, await isLinkedAt(unit, entry.atMs));
   await unit.reverse(budget, entry, key, line, { ...negateParts(parts), ...kept }, returned, day);
   await unit.tallyAcrossCycles(budget, entry.cycle, -refund.refundedUnits);
   const details = { entryId: correctsEntryId, ...refund };

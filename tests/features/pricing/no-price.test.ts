@@ -83,3 +83,26 @@ test("a refund of usage that Stripe billed leaves earlier free usage outside the
   await refund("acme", await use("acme", 200));
   expect(await as("acme")("GET /usage")).toMatchObject({ freeUnits: 500 });
 });
+
+test.each([
+  ["no refund", [], [], 100],
+  ["a refund of the sent usage before the event name", ["linked"], [], 500],
+  ["a refund of it afterwards", [], ["linked"], 500],
+  ["a refund of the usage from before the link", ["unlinked"], [], 100],
+])(
+  "usage that a new event name sends to Stripe counts toward the spending cap, with %s",
+  async (_, refundedBefore, refundedAfter, freeUnits) => {
+    const { operator, service, as, link, use, refund, pass } = await openStripe();
+    await operator("PUT /features/tokens", { stripeEventName: null });
+    await operator("PUT /plans/open", { name: "Open", limits: { tokens: null } });
+    await service("PUT /customers/acme", { plan: "open", maxOverage: { tokens: 500 } });
+    const keys: Record<string, string> = { unlinked: await use("acme", 1000) };
+    await pass(1000);
+    await link("acme", { plan: "open" });
+    keys.linked = await use("acme", 400);
+    for (const name of refundedBefore) await refund("acme", keys[name]!);
+    await operator("PUT /features/tokens", { stripeEventName: "api_tokens" });
+    for (const name of refundedAfter) await refund("acme", keys[name]!);
+    expect(await as("acme")("GET /usage")).toMatchObject({ freeUnits });
+  },
+);
