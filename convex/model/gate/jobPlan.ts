@@ -1,5 +1,4 @@
 import { hasExternalProvider } from "../../../lib/rules/billing/provider";
-import { unspentUnits } from "../../../lib/rules/gate/quota";
 import { monthlyFee } from "../../../lib/rules/pricing/fees";
 import { lastPeriodOfEachPlan } from "../../../lib/rules/pricing/job-plan";
 import type { Period, Purchase } from "../../../lib/rules/pricing/timeline";
@@ -20,6 +19,7 @@ import {
   withOverdraft,
 } from "./jobAllowance";
 import { type HeldUsage, heldUsageOf } from "./jobHolds";
+import { prepaidBalance } from "./lowBalance";
 import { termsAtProvider } from "./providerJobPlan";
 import type { GateState } from "./state";
 
@@ -51,7 +51,7 @@ export async function termsOfJob(
   const isCut = latest.freeUnits < Math.min(held.firstUnits, admitted.freeUnits);
   if (!isCut && !held.isExtended && plans.length === 1) return await billingTermsOf(state, job, work);
   // An expired job's late usage is recorded as an event, which any open grant can pay for.
-  const grantUnits = job.status === "running" ? prepaidUnits : await openGrantUnits(state, job.feature);
+  const grantUnits = job.status === "running" ? prepaidUnits : await prepaidBalance(state, job.feature);
   const first = await withOverdraft(state, job, isCut ? admitted : latest, held.earlyUnits, grantUnits);
   const freeUnits = Math.min(held.firstUnits, first.freeUnits);
   const coveredUnits = first.wasFree ? freeUnits : first.freeUnits;
@@ -77,10 +77,6 @@ export async function termsOfJob(
     planUnits: first.terms.includedUnits ?? undefined,
   });
   return { ...terms, claim: { ...claim, extendedFreeUnits: later.includedUnits } };
-}
-
-async function openGrantUnits(state: GateState, feature: string): Promise<number> {
-  return (await state.grants(feature)).reduce((sum, grant) => sum + unspentUnits(grant.units, grant), 0);
 }
 
 /** Returns the included units that covered extensions on a plan with a price, beyond the job's `spentUnits`. */

@@ -210,6 +210,22 @@ const CASES: Case[] = [
     0,
   ],
   [
+    "nor a revoked grant that another job holds",
+    "free",
+    [
+      hold(100),
+      day(1),
+      spendTokens(100),
+      grant(100),
+      hold(100),
+      spendTokens(1),
+      revoke,
+      toDear,
+      settleLate(100),
+    ],
+    0.06,
+  ],
+  [
     "two jobs pay for the included units that priced usage took from them",
     "open",
     [
