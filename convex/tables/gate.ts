@@ -263,6 +263,10 @@ export const gateTables = {
         beforeCuts: v.optional(v.array(v.object({ includedUnits: v.number(), untilUnits: v.number() }))),
       }),
     ),
+    /** The parts of the hold that extensions added during the budget's `freeStays`. */
+    stayHolds: v.optional(
+      v.array(v.object({ atMs: v.number(), fromUnits: v.number(), untilUnits: v.number() })),
+    ),
     /** The built-in worker's next step for this job, while one is scheduled. */
     runnerStepId: v.union(v.id("_scheduled_functions"), v.null()),
   })

@@ -138,8 +138,17 @@ export const ledgerTables = {
     keptTier: v.optional(v.object({ planKey: v.string(), units: v.number() })),
     keptIncludedUnits: v.optional(v.number()),
     keptRegainedUnits: v.optional(v.number()),
-    /** What the entry added to one of its budget's `freeStays`, so that a refund can remove it. */
-    stayShare: v.optional(v.object({ atMs: v.number(), units: v.number(), laterUnits: v.number() })),
+    /** What the entry changed in its budget's `freeStays`, so that a refund can reverse it. */
+    stayShares: v.optional(
+      v.array(
+        v.object({
+          atMs: v.number(),
+          units: v.number(),
+          laterUnits: v.optional(v.number()),
+          grantUnits: v.optional(v.number()),
+        }),
+      ),
+    ),
     /** The entry's contribution to its day's usage. Set only under a plan with included units per day. */
     day: v.optional(dayUsageValidator),
     atMs: v.number(),

@@ -12,6 +12,7 @@ import type { Doc } from "../../_generated/dataModel";
 import { declineHold } from "./admission";
 import { endExpiredJobs, expireJobNow } from "./jobEnds";
 import { laterHoldsAfter } from "./jobHolds";
+import { stayHoldsAfter } from "./regainableUnits";
 import type { extendReturns } from "./results";
 import type { UnitOfWork } from "./unitOfWork";
 import { completeRefusal } from "./refusals";
@@ -51,7 +52,8 @@ export async function extendJob(
   const limitUnits = Math.max(job.admittedLimitUnits ?? Infinity, decision.limit.limitUnits ?? Infinity);
   const admittedLimitUnits = limitUnits === Infinity ? undefined : limitUnits;
   const laterHolds = await laterHoldsAfter(unit, latest, decision.portions);
-  const patch = { admittedLimitUnits, laterHolds, ...holdFieldsOf(slices) };
+  const stayHolds = await stayHoldsAfter(unit, latest, decision.portions);
+  const patch = { admittedLimitUnits, laterHolds, stayHolds, ...holdFieldsOf(slices) };
   return { kind: "extended", job: viewJob(jobId, await unit.jobs.update(latest, patch)) };
 }
 

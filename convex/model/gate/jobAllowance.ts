@@ -63,7 +63,7 @@ export async function regainedUnitsOf(
   job: Job,
   plans: readonly Period[],
   first: Allowance,
-  { firstUnits, earlyUnits }: HeldUsage,
+  { firstUnits, earlyUnits, holds }: HeldUsage,
   prepaidUnits: number,
 ): Promise<KeptUnits & { claim: Claim }> {
   const budget = await state.budget(job.feature, job.cycle);
@@ -92,6 +92,7 @@ export async function regainedUnitsOf(
     ...shortage,
     heldUnits: firstUnits,
     wasFree: first.wasFree,
+    holds,
     extendedFreeUnits: 0,
     regainedUnits,
     grantUnits,

@@ -46,6 +46,7 @@ export async function endJob(
   if (job.isUnpriced && status !== "expired") patch.isUnpriced = undefined;
   // A run keeps its holds for the late usage of its children.
   if (job.laterHolds && !job.children && status !== "expired") patch.laterHolds = undefined;
+  if (job.stayHolds && !job.children && status !== "expired") patch.stayHolds = undefined;
   const ended = await unit.jobs.update(job, patch);
   unit.runningJobIds?.delete(jobId);
   if (split !== undefined) await returnToParent(unit, ended, split.returned);

@@ -1,5 +1,5 @@
 import { hasExternalProvider } from "../../../lib/rules/billing/provider";
-import { staysSince } from "../../../lib/rules/gate/free-stays";
+import { type Claim, staysSince } from "../../../lib/rules/gate/free-stays";
 import { termsStartMs } from "../../../lib/rules/gate/lease";
 import type { HoldPortion } from "../../../lib/rules/gate/quota";
 import { slicesOf, splitSlices, sumSlices, wholeHoldUnits } from "../../../lib/rules/gate/slices";
@@ -18,6 +18,7 @@ export interface HeldUsage {
   readonly firstUnits: number;
   /** The same, with the usage that was held in grants. */
   readonly earlyUnits: number;
+  readonly holds: Claim["holds"];
   /** Whether some of the usage was held after a plan change. */
   readonly isExtended: boolean;
   /** The usage that was held after a plan change, at no price. */
@@ -78,7 +79,11 @@ async function hasSameOffer(
 
 /** Divides the `units` that a job settles, or reports after its end. A run's children fill the run's holds. */
 export async function heldUsageOf({ ctx }: GateState, job: Job, units: number): Promise<HeldUsage> {
-  const { laterHolds, children } = (job.parentJobId && (await ctx.db.get(job.parentJobId))) ?? job;
+  const {
+    laterHolds,
+    stayHolds = [],
+    children,
+  } = (job.parentJobId && (await ctx.db.get(job.parentJobId))) ?? job;
   const { firstUnits = Infinity, freeUnits = 0, freeBy, pricedBy, includedUnits = 0 } = laterHolds ?? {};
   const ownUnits = job.status === "running" ? 0 : job.usedUnits;
   // A run's total already has the usage of an ended child.
@@ -89,6 +94,16 @@ export async function heldUsageOf({ ctx }: GateState, job: Job, units: number): 
   return {
     firstUnits: sumSlices(taken).budget.heldUnits,
     earlyUnits: unitsBelow(firstUnits),
+    holds: [
+      {
+        atMs: termsStartMs(job),
+        units: unitsBelow(Math.min(firstUnits, stayHolds[0]?.fromUnits ?? Infinity)),
+      },
+      ...stayHolds.map((hold) => ({
+        atMs: hold.atMs,
+        units: unitsBelow(hold.untilUnits) - unitsBelow(hold.fromUnits),
+      })),
+    ],
     isExtended: unitsBelow(firstUnits) < units,
     laterFreeUnits: unitsBelow(firstUnits + freeUnits) - unitsBelow(firstUnits),
     freeBy,

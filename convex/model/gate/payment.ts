@@ -178,7 +178,7 @@ export async function releaseAndCharge(
 export async function applyCharge(
   state: GateState,
   charge: Charge,
-): Promise<{ parts: UsageParts; kept: KeptParts; draws: Draw[]; day?: DayUsage; stayShare?: StayShare }> {
+): Promise<{ parts: UsageParts; kept: KeptParts; draws: Draw[]; day?: DayUsage; stayShares?: StayShare[] }> {
   const parts = splitPayment(charge, await state.includedUnder(charge.terms), charge.budget);
   const { regainedUnits = 0, ...kept } = keptPartsOf(charge.terms, parts);
   const spentUnits = (parts.includedUnits ?? 0) - (kept.keptFreeUnits ?? 0) - regainedUnits;
@@ -192,7 +192,7 @@ export async function applyCharge(
   const cycleUnits = spentUnits - (day?.dailyUnits ?? 0);
   countSpentIncludedUnits(charge.budget, charge.terms, cycleUnits);
   await countUnpricedUnits(state, charge.budget, charge.terms, parts.units);
-  const stayShare = await countInStays(state, charge, cycleUnits);
+  const stayShares = await countInStays(state, charge, cycleUnits);
   const overdraftUnits = Math.min(charge.overdraftUnits ?? 0, parts.units);
   if (overdraftUnits > 0) charge.budget.overdraftUnits = (charge.budget.overdraftUnits ?? 0) + overdraftUnits;
   await recomputeLaterRollover(state, charge.budget);
@@ -202,7 +202,7 @@ export async function applyCharge(
       draws.push({ balanceId: ("_id" in window ? window : await state.openWindow(window))._id, units });
   }
   for (const { balanceId, units } of draws) await state.addToBalance(balanceId, units, 0);
-  return { parts, kept, draws, day, stayShare };
+  return { parts, kept, draws, day, stayShares };
 }
 
 /** Returns the part of a charge's included units that its job kept from another plan. Those are used first. */
@@ -358,12 +358,11 @@ async function takeShortfall(
   if (beyondUnits === 0) return 0;
   const startMs = termsStartMs(job);
   // A grant whose holds exceeded its units is indexed as open, even if this transaction has released them.
-  const grants = new Set([
+  const sorted = sortGrantsBySpendingOrder([
     ...(await state.grantsEnding(job.feature, startMs, state.nowMs)),
     ...(await state.grantsEnding(job.feature, -1, 0)),
     ...(await state.grants(job.feature)),
   ]);
-  const sorted = sortGrantsBySpendingOrder(grants);
   const ended = [
     ...sorted.filter((grant) => grantEndMs(grant) > startMs && grantEndMs(grant) <= state.nowMs),
     ...sorted.filter(({ revokedAtMs }) => (revokedAtMs ?? 0) >= startMs),

@@ -6,12 +6,17 @@ import {
   type Counted,
   settleClaim,
   type StayShare,
+  staysSince,
   withOpenStay,
+  withStayHold,
 } from "../../../lib/rules/gate/free-stays";
-import { remainingUnits } from "../../../lib/rules/gate/quota";
+import { grantEndMs } from "../../../lib/rules/gate/grants";
+import { termsStartMs } from "../../../lib/rules/gate/lease";
+import { type HoldPortion, remainingUnits, takeUnitsInOrder } from "../../../lib/rules/gate/quota";
+import { wholeHoldUnits } from "../../../lib/rules/gate/slices";
 import type { Doc } from "../../_generated/dataModel";
 import { lastKnownUnits } from "../pricing/limits";
-import type { Terms } from "../pricing/terms";
+import { type Terms, termsAt } from "../pricing/terms";
 import type { Charge } from "./payment";
 import type { BudgetRow, GateState } from "./state";
 
@@ -28,12 +33,29 @@ export async function openStayForHold(state: GateState, budget: BudgetRow, terms
     budget.freeStays = withOpenStay(budget.freeStays, nowMs, account.planChangedAtMs);
 }
 
+/** Returns a job's `stayHolds` after an extension by `portions`. */
+export async function stayHoldsAfter(
+  state: GateState,
+  job: Doc<"jobs">,
+  portions: readonly HoldPortion[],
+): Promise<Doc<"jobs">["stayHolds"]> {
+  const { freeStays } = await state.budget(job.feature, job.cycle);
+  const stay = staysSince(freeStays, termsStartMs(job)).at(-1);
+  if (stay === undefined || (await (await termsAt(state, job.feature)).isPriced())) return job.stayHolds;
+  const fromUnits = wholeHoldUnits(job);
+  return withStayHold(job.stayHolds, {
+    atMs: stay.atMs,
+    fromUnits,
+    untilUnits: fromUnits + sumUnits(portions),
+  });
+}
+
 /** Counts the cycle's included units that a charge has just spent. */
 export async function countInStays(
   state: GateState,
   charge: Charge,
   spentUnits: number,
-): Promise<StayShare | undefined> {
+): Promise<StayShare[] | undefined> {
   const { budget, terms } = charge;
   const { freeStays = [] } = budget;
   if (freeStays.length === 0 && (spentUnits === 0 || budget.heldUnits === 0)) return undefined;
@@ -41,13 +63,13 @@ export async function countInStays(
   const work = { spentUnits, prepaidUnits: sumUnits(charge.grants), isPriced: await terms.isPriced() };
   // Spent rollover units take nothing from a job whose plan has no rollover.
   const isRegainable = !work.isPriced && !(terms.hasRollover && budget.rolledUnits);
-  const { stays, share } = terms.claim
+  const { stays, shares } = terms.claim
     ? settleClaim(freeStays, terms.claim, work)
     : isRegainable
       ? await countFreeUsage(state, charge, spentUnits)
       : addLaterWork(freeStays, Infinity, work);
   if (stays.length > 0) budget.freeStays = stays;
-  return share;
+  return shares.length > 0 ? shares : undefined;
 }
 
 /** Adds usage without a price to the open stay, as far as it would also have fitted after the running jobs. */
@@ -59,9 +81,11 @@ async function countFreeUsage(
   const limitUnits = lastKnownUnits(await state.limitUnder(terms));
   const excessUnits = Math.max(0, budget.usedUnits + budget.heldUnits - (limitUnits ?? Infinity));
   let unheldUnits = 0;
-  for (const grant of await state.grants(terms.feature)) unheldUnits += remainingUnits(grant.units, grant);
+  for (const grant of await state.grants(terms.feature))
+    if (grantEndMs(grant) > state.nowMs) unheldUnits += remainingUnits(grant.units, grant);
   const openUnits = Math.max(0, unheldUnits - sumUnits(grants));
-  const units = Math.max(0, spentUnits - Math.max(0, excessUnits - openUnits));
+  // The limit has kept no room for the late usage of a job that has expired.
+  const units = budget.heldUnits && Math.max(0, spentUnits - Math.max(0, excessUnits - openUnits));
 
   const opened = withOpenStay(budget.freeStays, state.nowMs, state.account.planChangedAtMs);
   const { atMs } = opened.at(-1)!;
@@ -74,10 +98,15 @@ async function countFreeUsage(
     const grantUnits = Math.min(leftUnits, stay.atMs === atMs ? wantedUnits : excessUnits);
     return { ...stay, grantUnits: Math.max(earlierUnits, grantUnits) };
   });
-  return {
-    stays: addFreeWork(stays, atMs, units),
-    share: units > 0 ? { atMs, units, laterUnits: 0 } : undefined,
-  };
+  const lowered = stays
+    .map((stay, index) => ({
+      atMs: stay.atMs,
+      units: 0,
+      grantUnits: opened[index]!.grantUnits - stay.grantUnits,
+    }))
+    .filter(({ grantUnits }) => grantUnits > 0);
+  const shares = units > 0 ? [{ atMs, units }, ...lowered] : lowered;
+  return { stays: addFreeWork(stays, shares), shares };
 }
 
 /**
@@ -87,14 +116,19 @@ async function countFreeUsage(
 export function uncountFromStays(
   budget: BudgetRow,
   units: number,
-  { stayShare: share, prepaidUnits = 0, sinceMs, atMs }: Doc<"entries">,
+  { stayShares: shares = [], prepaidUnits = 0, sinceMs, atMs }: Doc<"entries">,
 ): number {
   if (budget.freeStays === undefined) return 0;
-  const freeUnits = Math.min(units, share?.units ?? 0);
+  const share = shares.find(({ laterUnits }) => laterUnits !== undefined);
+  const freeUnits = Math.min(units, sumUnits(shares));
   const laterUnits = Math.min(units - freeUnits, share?.laterUnits ?? 0);
   const regainedUnits = Math.min(freeUnits, budget.regainedUnits ?? 0);
   budget.regainedUnits &&= budget.regainedUnits - regainedUnits;
-  const stays = addFreeWork(budget.freeStays, share?.atMs, regainedUnits - freeUnits);
+  const removed = takeUnitsInOrder(shares, freeUnits - regainedUnits);
+  const stays = addFreeWork(budget.freeStays, removed, -1).map((stay) => {
+    const { grantUnits = 0 } = shares.findLast(({ atMs }) => atMs === stay.atMs) ?? {};
+    return { ...stay, grantUnits: stay.grantUnits + grantUnits };
+  });
   const later = addLaterWork(stays, (share?.atMs ?? -1) + 1, {
     spentUnits: -laterUnits,
     prepaidUnits: -prepaidUnits,

@@ -107,9 +107,9 @@ export class UnitOfWork extends GateState<MutationCtx> {
   /** Adds a charge's units to the budget, grants and cap windows that it uses, and queues the charge's ledger entry. */
   async spend(charge: Charge, entry: Omit<EntryInput, keyof UsageParts>): Promise<UsageParts> {
     const { budget, terms } = charge;
-    const { parts, kept, draws, day, stayShare } = await applyCharge(this, charge);
+    const { parts, kept, draws, day, stayShares } = await applyCharge(this, charge);
     const entries = this.entries.get(budget) ?? [];
-    entries.push({ terms, budgetCycle: budget.cycle, day, stayShare, ...entry, ...parts, ...kept });
+    entries.push({ terms, budgetCycle: budget.cycle, day, stayShares, ...entry, ...parts, ...kept });
     this.entries.set(budget, entries);
     await this.insertDraws(entry.key, draws);
     return parts;

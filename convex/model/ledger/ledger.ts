@@ -35,7 +35,7 @@ export interface EntryInput extends UsageParts, KeptParts {
   readonly origin: Doc<"entries">["origin"];
   readonly budgetCycle?: string;
   readonly day?: Doc<"entries">["day"];
-  readonly stayShare?: Doc<"entries">["stayShare"];
+  readonly stayShares?: Doc<"entries">["stayShares"];
   readonly correctsEntryId?: Id<"entries">;
   readonly use?: StoredModelUse;
 }
@@ -168,7 +168,7 @@ async function insertEntry(
     keptTier: entry.keptTier,
     keptIncludedUnits: entry.keptIncludedUnits || undefined,
     keptRegainedUnits: entry.keptRegainedUnits || undefined,
-    stayShare: entry.stayShare,
+    stayShares: entry.stayShares,
     day: entry.day,
     atMs,
     sinceMs,

@@ -25,8 +25,22 @@ export interface FreeStay {
   readonly takenUnits: number;
 }
 
-/** What one entry has added to the stay with this time. */
-export type StayShare = Pick<FreeStay, "atMs" | "units" | "laterUnits">;
+/** What one entry has changed in the stay with this time. */
+export interface StayShare {
+  readonly atMs: number;
+  readonly units: number;
+  /** Set only for work that no job regains. */
+  readonly laterUnits?: number;
+  /** How far the entry has lowered the stay's `grantUnits`. */
+  readonly grantUnits?: number;
+}
+
+/** The part of a job's hold that extensions added during the stay with this time. */
+export interface StayHold {
+  readonly atMs: number;
+  readonly fromUnits: number;
+  readonly untilUnits: number;
+}
 
 export interface Shortage {
   readonly startMs: number;
@@ -41,6 +55,8 @@ export interface Claim extends Shortage {
   /** The usage that the job held in the budget on its first plan, and whether that plan had no price. */
   readonly heldUnits: number;
   readonly wasFree: boolean;
+  /** Its usage by the time at which it was held: at the job's start, and then in each stay with an extension. */
+  readonly holds: readonly StayShare[];
   /** The included units that its extensions without a price spend. */
   readonly extendedFreeUnits: number;
   /** The part of `lackingUnits` that the job takes from the stays, for free or from a grant. */
@@ -65,7 +81,7 @@ interface Layer {
 
 export interface Counted {
   readonly stays: FreeStay[];
-  readonly share: StayShare | undefined;
+  readonly shares: StayShare[];
 }
 
 export function staysSince(stays: readonly FreeStay[] = [], startMs: number): FreeStay[] {
@@ -78,6 +94,12 @@ export function withOpenStay(stays: FreeStay[] = [], nowMs: number, planChangedA
   if (lastMs >= planChangedAtMs && laterUnits === 0) return stays;
   const atMs = Math.max(nowMs, planChangedAtMs, lastMs + 1);
   return [...stays, { atMs, units: 0, laterUnits: 0, grantUnits: 0, takenUnits: 0 }].slice(-STAYS_MAX);
+}
+
+/** Adds an extension to a job's earlier `holds`. */
+export function withStayHold(holds: readonly StayHold[] = [], added: StayHold): StayHold[] {
+  const { fromUnits } = holds.find(({ atMs }) => atMs === added.atMs) ?? added;
+  return [...holds.filter(({ atMs }) => atMs !== added.atMs), { ...added, fromUnits }].slice(-STAYS_MAX);
 }
 
 /** Returns the included usage whose place a job takes, latest first: that of the stays, and that of `other` work. */
@@ -118,18 +140,23 @@ export function addLaterWork(
   });
   return {
     stays: stays.map((stay) => (stay.atMs < startMs ? add(stay) : stay)),
-    share: last && { atMs: last.atMs, units: 0, laterUnits: spentUnits },
+    shares: last ? [{ atMs: last.atMs, units: 0, laterUnits: spentUnits }] : [],
   };
 }
 
-/** Adds regainable `units` to the stay with this time. */
-export function addFreeWork(stays: readonly FreeStay[], atMs: number | undefined, units: number): FreeStay[] {
-  return stays.map((stay) =>
-    stay.atMs === atMs ? { ...stay, units: Math.max(0, stay.units + units) } : stay,
-  );
+/** Adds the regainable units of `shares` to their stays, or with a `sign` of -1 removes them. */
+export function addFreeWork(
+  stays: readonly FreeStay[],
+  shares: readonly StayShare[],
+  sign: 1 | -1 = 1,
+): FreeStay[] {
+  return stays.map((stay) => {
+    const units = sumUnits(shares.filter(({ atMs }) => atMs === stay.atMs));
+    return { ...stay, units: Math.max(0, stay.units + sign * units) };
+  });
 }
 
-/** Moves the units that a job has displaced to the time of its start. Its extensions count as the latest work. */
+/** Moves the units that a job has displaced to the time of its start. Its priced extensions count as the latest work. */
 export function settleClaim(
   stays: readonly FreeStay[],
   claim: Claim,
@@ -152,17 +179,16 @@ export function settleClaim(
   // An earlier job can regain the included units that this one held without a price.
   const extendedUnits = Math.min(spentUnits, claim.extendedFreeUnits);
   const ownUnits = Math.min(spentUnits - extendedUnits, claim.heldUnits);
-  // The time of an extension is not stored. No job that started after it can reach the earliest possible stay.
-  const ownStay = claim.wasFree
-    ? stays.findLast(({ atMs }) => atMs <= claim.startMs)
-    : staysSince(stays, claim.startMs)[0];
-  const units = extendedUnits + (claim.wasFree ? ownUnits : 0);
+  const freeHolds = claim.wasFree
+    ? takeUnitsInOrder(claim.holds, ownUnits + extendedUnits)
+    : takeUnitsInOrder(claim.holds.slice(1), extendedUnits);
+  const shares = freeHolds.flatMap(({ atMs, units }) => {
+    const stay = stays.findLast((each) => each.atMs <= atMs);
+    return stay ? [{ atMs: stay.atMs, units }] : [];
+  });
   const movedUnits = (claim.wasFree ? 0 : ownUnits) + sumUnits([...regained, ...other]);
   const own = addLaterWork(rest, claim.startMs, { spentUnits: movedUnits, prepaidUnits, isPriced });
   const laterUnits = spentUnits - extendedUnits - ownUnits;
   const later = addLaterWork(own.stays, Infinity, { spentUnits: laterUnits });
-  return {
-    stays: addFreeWork(later.stays, ownStay?.atMs, units),
-    share: ownStay && units > 0 ? { atMs: ownStay.atMs, units, laterUnits } : later.share,
-  };
+  return { stays: addFreeWork(later.stays, shares), shares: [...shares, ...later.shares] };
 }

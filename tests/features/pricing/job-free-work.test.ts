@@ -71,6 +71,10 @@ const settleJob =
   (story) =>
     settle(usedUnits)({ ...story, jobs: story.jobs.slice(0, index + 1) });
 const settleFirst = (usedUnits: number) => settleJob(0, usedUnits);
+const extendFirst =
+  (units: number): Step =>
+  (story) =>
+    extend(units)({ ...story, jobs: story.jobs.slice(0, 1) });
 const settleLate =
   (usedUnits: number): Step =>
   ({ shop, jobs }) =>
@@ -204,12 +208,6 @@ const CASES: Case[] = [
     "2026-11.2",
   ],
   [
-    "nor one for late usage",
-    "free",
-    [grant(1), hold(100), day(1), spendTokens(100), toDear, settleLate(100)],
-    0,
-  ],
-  [
     "nor a revoked grant that another job holds",
     "free",
     [
@@ -224,6 +222,12 @@ const CASES: Case[] = [
       settleLate(100),
     ],
     0.06,
+  ],
+  [
+    "nor one for late usage",
+    "free",
+    [grant(1), hold(100), day(1), spendTokens(100), toDear, settleLate(100)],
+    0,
   ],
   [
     "two jobs pay for the included units that priced usage took from them",
@@ -419,6 +423,18 @@ const CASES: Case[] = [
       settleLate(500),
     ],
     45,
+  ],
+  [
+    "late usage regains nothing of the work that took the expired job's room",
+    "starter",
+    [hold(1000), toOver, ...across(1), day(1), ...across(1999), settleLate(1000)],
+    69.95,
+  ],
+  [
+    "late usage regains what was spent while the job ran",
+    "starter",
+    [hold(500), toOver, spendTokens(500), day(1), spendTokens(500), settleLate(500)],
+    20,
   ],
   [
     "a free hold leaves an expired job's units to its late usage",
@@ -827,11 +843,45 @@ const CASES: Case[] = [
       hold(999),
       day(0, 2),
       toStarter,
-      (story) => extend(999)({ ...story, jobs: story.jobs.slice(0, 1) }),
+      extendFirst(999),
       settle(999),
       settleFirst(1000),
     ],
     69.95,
+  ],
+  ...(
+    [
+      ["a priced job", [hold(1), toOver, spendTokens(1)]],
+      ["a free job", [toOver, hold(1), hold(1), settle(0)]],
+      ["a job with an earlier one", [hold(1), toOver, extend(1)]],
+    ] as const
+  ).map(([kind, steps]): Case => [
+    `a job regains a later free extension of ${kind}`,
+    "starter",
+    [...steps, later, toStarter, hold(997), toOver, extendFirst(997), settleFirst(998), settle(997)],
+    20,
+  ]),
+  [
+    "a refund of a job returns the included units of its priced extension to an earlier job",
+    "starter",
+    [
+      hold(999),
+      hold(1),
+      toOver,
+      extend(1),
+      later,
+      toStarter,
+      day(0, 2),
+      toOver,
+      spendTokens(500),
+      day(0, 3),
+      toStarter,
+      extend(498),
+      settle(500),
+      refundJob,
+      settleFirst(999),
+    ],
+    20,
   ],
   [
     "a job regains none of a free extension from before its start",
@@ -1355,6 +1405,29 @@ const CASES: Case[] = [
     "starter",
     [...regaining(1000, 1000), refundJob, refund(0), expectFree(2000), toStarter, spendTokens(1200)],
     30,
+  ],
+  [
+    "a job regains the units of usage that stays on a mistaken free plan",
+    "starter",
+    across(1000, toOver, spendTokens(1000), switchToPlan("starter", { correct: true }), toOver),
+    20,
+  ],
+  [
+    "so it does those of usage on a free plan that gets a price",
+    "starter",
+    across(1000, toOver, spendTokens(1000), patchPlan("over", { currency: "USD", prices: tokens("0.05") })),
+    20,
+  ],
+  [
+    "a job takes a grant that a refund of later free usage has returned",
+    "starter",
+    [
+      grant(500),
+      ...across(1000, toOpen, spendTokens(1000), spendTokens(500), refund(1)),
+      toStarter,
+      spendTokens(500),
+    ],
+    45,
   ],
   [
     "a refund of free usage from before the job returns all of its included units",

@@ -114,7 +114,7 @@ export class Bill {
         const cycleUnits = charge.includedUnits - (charge.keptFreeUnits ?? 0) - dailyUnits;
         const spentUnits = this.capacity
           .regainableIn(budget)
-          .refund(charge.startMs!, cycleUnits, charge.prepaidUnits, charge.stayShare);
+          .refund(charge.startMs!, cycleUnits, charge.prepaidUnits, charge.stayShares);
         this.capacity.refund(charge, budgetCycle, cycleUnits - spentUnits);
         return this.charges.refund(charge, operation.atMs);
       }
@@ -146,7 +146,7 @@ export class Bill {
       terms: line.terms,
       step: line.step,
       costsMoney,
-      followsFreeUsage: regainable.since(startMs).length > 0,
+      stayAtMs: regainable.since(startMs).at(-1)?.atMs,
       budgetCycle: line.cycle,
       limitUnits: this.capacity.of(feature, line.span, line.terms, atMs).limitUnits,
       includedUnits,
@@ -313,7 +313,7 @@ export class Bill {
     spentUnits: number,
     prepaidUnits: number,
     isLimitFirst: boolean,
-  ): StayShare | undefined {
+  ): StayShare[] {
     const budget = `${line.feature} ${budgetCycle}`;
     const [heldUnits, regainable] = [this.heldIn(budget), this.capacity.regainableIn(budget)];
     const costsMoney = this.charges.costsMoney(line);
@@ -323,6 +323,7 @@ export class Bill {
     return regainable.addFree(regainable.open(nowMs, this.timeline.planChangedAtMs), {
       spentUnits,
       prepaidUnits,
+      heldUnits,
       excessUnits: Math.max(0, this.spent.of(`used ${budget}`) + heldUnits - limitUnits),
       openUnits: this.unheldGrantUnits(line.feature, (grant) =>
         isOpen(grant, nowMs, this.revoked) ? Infinity : 0,
@@ -406,7 +407,7 @@ export class Bill {
     if (recorded !== null && usage.rolledUnits > 0)
       this.capacity.giveWithRollover(feature, budgetCycle, cycleUnits);
     const hasFreeLimit = !hasIncluded && limitUnits < Infinity;
-    const stayShare = this.countRegainable(usage, cycleUnits, prepaidUnits, hasFreeLimit);
+    const stayShares = this.countRegainable(usage, cycleUnits, prepaidUnits, hasFreeLimit);
     draw(`prepaid ${budget}`, prepaidUnits);
     for (const [name, counted] of usage.countOthers(units - shortUnits)) draw(name, counted);
 
@@ -421,7 +422,7 @@ export class Bill {
         kept && kept.planKey === terms.plan?.key && kept.planUnits <= (included ?? 0)
           ? 0
           : freeUnits - keptFreeUnits,
-      stayShare,
+      stayShares,
       startMs: usage.datedMs ?? usage.nowMs,
       freeUnits: costsMoney ? 0 : parts.units,
     });

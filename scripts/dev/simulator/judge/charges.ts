@@ -30,7 +30,7 @@ export interface Charge extends ExpectedStatementLine, UnitParts {
   keptFreeUnits?: number;
   keptIncludedUnits?: number;
   keptRegainedUnits?: number;
-  stayShare?: StayShare;
+  stayShares?: StayShare[];
   /** An event's date, or a job's start. */
   startMs?: number;
   /** The billable units that stay on this line, because a review has carried their refund over as a credit. */

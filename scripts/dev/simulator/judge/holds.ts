@@ -9,8 +9,8 @@ export interface HoldWithTerms extends Hold {
   readonly step: number;
   /** Whether the feature cost money when the units were held. */
   readonly costsMoney: boolean;
-  /** Whether there had been work without a price since the job's admission. */
-  readonly followsFreeUsage: boolean;
+  /** When the latest work without a price since the job's admission had begun. */
+  readonly stayAtMs: number | undefined;
   readonly budgetCycle: string;
   readonly limitUnits: number;
   /** The cycle's included units when the units were held, with those of add-ons. */

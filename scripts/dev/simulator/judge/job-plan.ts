@@ -68,11 +68,11 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
 
   const perDayOf = ({ plan }: Terms): number => plan?.includedPerDay?.[feature] ?? 0;
   const movedAt = holds.findIndex(
-    ({ terms, costsMoney, includedUnits, followsFreeUsage }) =>
+    ({ terms, costsMoney, includedUnits, stayAtMs }) =>
       terms.plan?.key !== admitted.terms.plan?.key ||
       (costsMoney &&
         (!admitted.costsMoney ||
-          followsFreeUsage ||
+          stayAtMs !== undefined ||
           includedUnits !== admitted.includedUnits ||
           perDayOf(terms) < perDayOf(admitted.terms))),
   );
@@ -137,6 +137,12 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
     ...shortage,
     heldUnits: earlyUnits,
     wasFree,
+    freeHolds: holds.flatMap((hold, index) => {
+      const atMs = hold.costsMoney ? undefined : hold.stayAtMs;
+      if (atMs === undefined && !(wasFree && index < early.length)) return [];
+      const leftUnits = Math.max(0, units - sumHeldUnits(holds.slice(0, index)));
+      return [{ atMs: atMs ?? admitted.atMs, units: Math.min(leftUnits, sumHeldUnits([hold])) }];
+    }),
     extendedFreeUnits: 0,
     regainedUnits: freedUnits - regainedIncluded,
     grantUnits,

@@ -9,8 +9,8 @@ interface Stay {
   takenUnits: number;
 }
 
-/** What one charge has added to a stay. */
-export type StayShare = Pick<Stay, "atMs" | "units" | "laterUnits">;
+/** What one charge has added to a stay, and how far it has lowered the stay's `grantUnits`. */
+export type StayShare = Pick<Stay, "atMs" | "units"> & Partial<Pick<Stay, "laterUnits" | "grantUnits">>;
 
 /** A job lacks `lackingUnits`, and its plan's included units are overspent by `overUnits`. */
 interface Shortage {
@@ -23,6 +23,8 @@ interface Shortage {
 export interface Claim extends Shortage {
   readonly heldUnits: number;
   readonly wasFree: boolean;
+  /** The usage that was held without a price, by the time of the hold. */
+  readonly freeHolds: readonly StayShare[];
   readonly extendedFreeUnits: number;
   readonly regainedUnits: number;
   readonly grantUnits: number;
@@ -33,6 +35,7 @@ interface FreeUsage {
   /** The cycle's included units that it has spent. */
   readonly spentUnits: number;
   readonly prepaidUnits: number;
+  readonly heldUnits: number;
   /** How far it and the holds exceed the limit. */
   readonly excessUnits: number;
   /** The grants' units that no job holds. */
@@ -85,29 +88,34 @@ export class RegainableUnits {
   /** Adds usage without a price to the `open` stay. */
   addFree(
     open: Stay,
-    { spentUnits, prepaidUnits, excessUnits, openUnits, isLimitFirst }: FreeUsage,
-  ): StayShare | undefined {
-    const units = atLeastZero(spentUnits - atLeastZero(excessUnits - openUnits));
+    { spentUnits, prepaidUnits, heldUnits, excessUnits, openUnits, isLimitFirst }: FreeUsage,
+  ): StayShare[] {
+    const units = heldUnits === 0 ? 0 : atLeastZero(spentUnits - atLeastZero(excessUnits - openUnits));
     this.addWork(open.atMs, spentUnits - units, 0);
     open.units += units;
-    for (const stay of this.stays) {
+    return this.stays.map((stay) => {
+      const before = stay.grantUnits;
       const wantedUnits = stay === open && !isLimitFirst ? Infinity : excessUnits;
       stay.grantUnits = Math.max(stay.grantUnits, Math.min(openUnits + stay.takenUnits, wantedUnits));
       if (prepaidUnits > 0) stay.grantUnits = Math.min(stay.grantUnits, openUnits + stay.takenUnits);
-    }
-    return units > 0 ? { atMs: open.atMs, units, laterUnits: 0 } : undefined;
+      return {
+        atMs: stay.atMs,
+        units: stay === open ? units : 0,
+        grantUnits: atLeastZero(before - stay.grantUnits),
+      };
+    });
   }
 
   /** Counts work that began at `startMs` and that no job regains. */
-  addWork(startMs: number, spentUnits: number, takenUnits: number): StayShare | undefined {
+  addWork(startMs: number, spentUnits: number, takenUnits: number): StayShare[] {
     const earlier = this.stays.filter(({ atMs }) => atMs < startMs);
     for (const stay of earlier) stay.takenUnits = atLeastZero(stay.takenUnits + takenUnits);
     const last = earlier.at(-1);
     if (last) last.laterUnits = atLeastZero(last.laterUnits + spentUnits);
-    return last && { atMs: last.atMs, units: 0, laterUnits: spentUnits };
+    return last ? [{ atMs: last.atMs, units: 0, laterUnits: spentUnits }] : [];
   }
 
-  settle(claim: Claim, spentUnits: number, prepaidUnits: number, costsMoney: boolean): StayShare | undefined {
+  settle(claim: Claim, spentUnits: number, prepaidUnits: number, costsMoney: boolean): StayShare[] {
     const extendedUnits = Math.min(spentUnits, claim.extendedFreeUnits);
     const ownUnits = Math.min(spentUnits - extendedUnits, claim.heldUnits);
     const takenUnits = atLeastZero(prepaidUnits - claim.restUnits) - claim.grantUnits;
@@ -123,27 +131,37 @@ export class RegainableUnits {
     }
     this.addWork(claim.startMs, movedUnits, costsMoney ? prepaidUnits : 0);
     const laterUnits = spentUnits - extendedUnits - ownUnits;
-    const share = this.addWork(Infinity, laterUnits, 0);
-    const stay = claim.wasFree
-      ? this.stays.findLast(({ atMs }) => atMs <= claim.startMs)
-      : this.since(claim.startMs)[0];
-    const units = extendedUnits + (claim.wasFree ? ownUnits : 0);
-    if (stay === undefined || units === 0) return share;
-    stay.units += units;
-    return { atMs: stay.atMs, units, laterUnits };
+    const shares = this.addWork(Infinity, laterUnits, 0);
+    let freeUnits = extendedUnits + (claim.wasFree ? ownUnits : 0);
+    for (const hold of claim.freeHolds) {
+      const units = Math.min(freeUnits, hold.units);
+      freeUnits -= units;
+      const stay = this.stays.findLast(({ atMs }) => atMs <= hold.atMs);
+      if (stay === undefined) continue;
+      stay.units += units;
+      shares.push({ atMs: stay.atMs, units });
+    }
+    return shares;
   }
 
   /** Returns how many of a refund's included `units` stay spent, because a job has them. */
-  refund(startMs: number, units: number, prepaidUnits: number, share: StayShare | undefined): number {
-    const freeUnits = Math.min(units, share?.units ?? 0);
-    const laterUnits = Math.min(units - freeUnits, share?.laterUnits ?? 0);
+  refund(startMs: number, units: number, prepaidUnits: number, shares: StayShare[] = []): number {
+    const later = shares.find((share) => share.laterUnits !== undefined);
+    const freeUnits = Math.min(
+      units,
+      shares.reduce((sum, share) => sum + share.units, 0),
+    );
+    const laterUnits = Math.min(units - freeUnits, later?.laterUnits ?? 0);
     const spentUnits = Math.min(freeUnits, this.regainedUnits);
     this.regainedUnits -= spentUnits;
-    const stay = this.stays.find(({ atMs }) => atMs === share?.atMs);
-    if (stay) {
-      stay.units = atLeastZero(stay.units - freeUnits + spentUnits);
-      this.addWork(stay.atMs + 1, -laterUnits, -prepaidUnits);
+    let leftUnits = freeUnits - spentUnits;
+    for (const share of shares) {
+      const stay = this.stays.find(({ atMs }) => atMs === share.atMs)!;
+      stay.units = atLeastZero(stay.units - Math.min(leftUnits, share.units));
+      stay.grantUnits += share.grantUnits ?? 0;
+      leftUnits = atLeastZero(leftUnits - share.units);
     }
+    if (later) this.addWork(later.atMs + 1, -laterUnits, -prepaidUnits);
     this.addWork(startMs, freeUnits + laterUnits - units, 0);
     return spentUnits;
   }
