@@ -79,13 +79,15 @@ async function countFreeUsage(
   spentUnits: number,
 ): Promise<Counted> {
   const limitUnits = lastKnownUnits(await state.limitUnder(terms));
-  const excessUnits = Math.max(0, budget.usedUnits + budget.heldUnits - (limitUnits ?? Infinity));
+  const roomUnits = (limitUnits ?? Infinity) - budget.usedUnits;
+  const excessUnits = Math.max(0, budget.heldUnits - roomUnits);
   let unheldUnits = 0;
   for (const grant of await state.grants(terms.feature))
     if (grantEndMs(grant) > state.nowMs) unheldUnits += remainingUnits(grant.units, grant);
   const openUnits = Math.max(0, unheldUnits - sumUnits(grants));
-  // The limit has kept no room for the late usage of a job that has expired.
-  const units = budget.heldUnits && Math.max(0, spentUnits - Math.max(0, excessUnits - openUnits));
+  // Without a hold, only the late usage of an expired job can regain units, and its size is not known yet.
+  const jobUnits = budget.heldUnits || sumUnits(budget.freeStays ?? []) + spentUnits;
+  const units = Math.max(0, spentUnits - Math.max(0, jobUnits - roomUnits - openUnits));
 
   const opened = withOpenStay(budget.freeStays, state.nowMs, state.account.planChangedAtMs);
   const { atMs } = opened.at(-1)!;

@@ -179,9 +179,13 @@ export function settleClaim(
   // An earlier job can regain the included units that this one held without a price.
   const extendedUnits = Math.min(spentUnits, claim.extendedFreeUnits);
   const ownUnits = Math.min(spentUnits - extendedUnits, claim.heldUnits);
+  // Usage fills free extensions before priced ones, so the last of them can have more than its position shows.
+  const holds = claim.holds.map((hold) =>
+    hold === claim.holds.at(-1) ? { ...hold, units: Infinity } : hold,
+  );
   const freeHolds = claim.wasFree
-    ? takeUnitsInOrder(claim.holds, ownUnits + extendedUnits)
-    : takeUnitsInOrder(claim.holds.slice(1), extendedUnits);
+    ? takeUnitsInOrder(holds, ownUnits + extendedUnits)
+    : takeUnitsInOrder(holds.slice(1), extendedUnits);
   const shares = freeHolds.flatMap(({ atMs, units }) => {
     const stay = stays.findLast((each) => each.atMs <= atMs);
     return stay ? [{ atMs: stay.atMs, units }] : [];

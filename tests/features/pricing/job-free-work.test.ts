@@ -431,9 +431,38 @@ const CASES: Case[] = [
     69.95,
   ],
   [
-    "late usage regains what was spent while the job ran",
+    "late usage regains what the free limit still has room for",
     "starter",
-    [hold(500), toOver, spendTokens(500), day(1), spendTokens(500), settleLate(500)],
+    [hold(1000), toOver, spendTokens(500), day(1), spendTokens(500), settleLate(1000)],
+    20,
+  ],
+  [
+    "so it does after a second visit",
+    "starter",
+    [
+      hold(500),
+      toOver,
+      spendTokens(500),
+      later,
+      toStarter,
+      toOver,
+      day(1),
+      spendTokens(500),
+      settleLate(500),
+    ],
+    20,
+  ],
+  [
+    "so it does after the late usage of a free job",
+    "starter",
+    [
+      hold(900),
+      toOver,
+      hold(500),
+      day(1),
+      (story) => settleLate(500)({ ...story, jobs: story.jobs.slice(1) }),
+      settleLate(900),
+    ],
     20,
   ],
   [
@@ -861,6 +890,12 @@ const CASES: Case[] = [
     [...steps, later, toStarter, hold(997), toOver, extendFirst(997), settleFirst(998), settle(997)],
     20,
   ]),
+  [
+    "a job regains a free extension that followed an unused priced one",
+    "starter",
+    [hold(900), hold(1), toDear, extend(500), toOver, extend(500), settle(501), settleFirst(900)],
+    20,
+  ],
   [
     "a refund of a job returns the included units of its priced extension to an earlier job",
     "starter",

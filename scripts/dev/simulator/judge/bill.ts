@@ -324,7 +324,7 @@ export class Bill {
       spentUnits,
       prepaidUnits,
       heldUnits,
-      excessUnits: Math.max(0, this.spent.of(`used ${budget}`) + heldUnits - limitUnits),
+      roomUnits: limitUnits - this.spent.of(`used ${budget}`),
       openUnits: this.unheldGrantUnits(line.feature, (grant) =>
         isOpen(grant, nowMs, this.revoked) ? Infinity : 0,
       ),

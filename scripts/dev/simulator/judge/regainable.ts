@@ -36,8 +36,8 @@ interface FreeUsage {
   readonly spentUnits: number;
   readonly prepaidUnits: number;
   readonly heldUnits: number;
-  /** How far it and the holds exceed the limit. */
-  readonly excessUnits: number;
+  /** What it leaves of the limit, which is negative beyond the limit. */
+  readonly roomUnits: number;
   /** The grants' units that no job holds. */
   readonly openUnits: number;
   readonly isLimitFirst: boolean;
@@ -88,9 +88,11 @@ export class RegainableUnits {
   /** Adds usage without a price to the `open` stay. */
   addFree(
     open: Stay,
-    { spentUnits, prepaidUnits, heldUnits, excessUnits, openUnits, isLimitFirst }: FreeUsage,
+    { spentUnits, prepaidUnits, heldUnits, roomUnits, openUnits, isLimitFirst }: FreeUsage,
   ): StayShare[] {
-    const units = heldUnits === 0 ? 0 : atLeastZero(spentUnits - atLeastZero(excessUnits - openUnits));
+    const excessUnits = atLeastZero(heldUnits - roomUnits);
+    const jobUnits = heldUnits || this.stays.reduce((sum, stay) => sum + stay.units, spentUnits);
+    const units = atLeastZero(spentUnits - atLeastZero(jobUnits - roomUnits - openUnits));
     this.addWork(open.atMs, spentUnits - units, 0);
     open.units += units;
     return this.stays.map((stay) => {
@@ -134,7 +136,7 @@ export class RegainableUnits {
     const shares = this.addWork(Infinity, laterUnits, 0);
     let freeUnits = extendedUnits + (claim.wasFree ? ownUnits : 0);
     for (const hold of claim.freeHolds) {
-      const units = Math.min(freeUnits, hold.units);
+      const units = hold === claim.freeHolds.at(-1) ? freeUnits : Math.min(freeUnits, hold.units);
       freeUnits -= units;
       const stay = this.stays.findLast(({ atMs }) => atMs <= hold.atMs);
       if (stay === undefined) continue;
