@@ -1454,6 +1454,26 @@ const CASES: Case[] = [
     20,
   ],
   [
+    "a job takes no new grant for a revoked one that a sweep has released",
+    "dear",
+    [
+      grant(100),
+      hold(100),
+      spendTokens(1),
+      revoke,
+      toStarter,
+      start({ units: 1000, keepForMs: DAY_MS }),
+      toOpen,
+      hold(100),
+      callJob("charge", { units: 100, step: 1, fence: 1 }),
+      day(0.5),
+      topUp(100),
+      settleJob(1, 1000),
+      expectUsage({ prepaidUnits: 100 }),
+    ],
+    20,
+  ],
+  [
     "a job takes a grant that a refund of later free usage has returned",
     "starter",
     [
