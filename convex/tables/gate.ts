@@ -85,6 +85,8 @@ export const gateTables = {
     ),
     /** The units that jobs have regained from `freeStays`. That usage now has them for free, so they count like `keptFreeUnits`. */
     regainedUnits: v.optional(v.number()),
+    /** The overage that a refund of later usage leaves billed. See lib/rules/ledger/earlier-overage.ts. */
+    earlierOverage: v.optional(v.array(v.number())),
     /** Set if a hold was placed on a plan with daily units, since the budget last held nothing. */
     hasDailyHolds: v.optional(v.literal(true)),
     /** Usage per day, summed from the `day` field of its entries. Daily units are part of `includedUnits`. */

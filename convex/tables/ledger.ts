@@ -149,6 +149,8 @@ export const ledgerTables = {
         }),
       ),
     ),
+    /** How many items of its budget's `earlierOverage` precede the entry. */
+    overageCount: v.optional(v.number()),
     /** The entry's contribution to its day's usage. Set only under a plan with included units per day. */
     day: v.optional(dayUsageValidator),
     atMs: v.number(),

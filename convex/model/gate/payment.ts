@@ -19,6 +19,7 @@ import { findInconsistency } from "../../../lib/rules/gate/settle";
 import { slicesOf, sumSlices } from "../../../lib/rules/gate/slices";
 import type { BalanceId, Job } from "../../../lib/rules/gate/types";
 import type { DayUsage } from "../../../lib/rules/ledger/days";
+import { overageBeforeIncluded } from "../../../lib/rules/ledger/earlier-overage";
 import type { KeptParts, UsageParts } from "../../../lib/rules/ledger/parts";
 import { must } from "../../../lib/shared/assert";
 import { DAY_MS, SECOND_MS } from "../../../lib/shared/durations";
@@ -187,6 +188,7 @@ export async function applyCharge(
     dayTerms.dailyUnits === undefined
       ? undefined
       : await dayUsageOf(state, dayTerms, { units: parts.units, includedUnits: spentUnits });
+  if (parts.includedUnits) charge.budget.earlierOverage = overageBeforeIncluded(charge.budget);
   state.addToBudget(charge.budget, { ...parts, ...kept }, 0, day);
   if (regainedUnits > 0) charge.budget.regainedUnits = (charge.budget.regainedUnits ?? 0) + regainedUnits;
   const cycleUnits = spentUnits - (day?.dailyUnits ?? 0);

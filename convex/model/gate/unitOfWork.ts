@@ -7,6 +7,7 @@ import { JOBS_PER_MINUTE_DEFAULT, type RateWindow } from "../../../lib/rules/gat
 import { sumSlices } from "../../../lib/rules/gate/slices";
 import type { PaymentOverdue, Slice, WindowId } from "../../../lib/rules/gate/types";
 import type { DayUsage } from "../../../lib/rules/ledger/days";
+import { overageAfterRefund } from "../../../lib/rules/ledger/earlier-overage";
 import type { LineKey } from "../../../lib/rules/ledger/lines";
 import type { KeptParts, UsageParts } from "../../../lib/rules/ledger/parts";
 import { rotatingShard } from "../../../lib/rules/ledger/shard";
@@ -108,8 +109,9 @@ export class UnitOfWork extends GateState<MutationCtx> {
   async spend(charge: Charge, entry: Omit<EntryInput, keyof UsageParts>): Promise<UsageParts> {
     const { budget, terms } = charge;
     const { parts, kept, draws, day, stayShares } = await applyCharge(this, charge);
+    const forRefund = { day, stayShares, overageCount: budget.earlierOverage?.length };
     const entries = this.entries.get(budget) ?? [];
-    entries.push({ terms, budgetCycle: budget.cycle, day, stayShares, ...entry, ...parts, ...kept });
+    entries.push({ terms, budgetCycle: budget.cycle, ...forRefund, ...entry, ...parts, ...kept });
     this.entries.set(budget, entries);
     await this.insertDraws(entry.key, draws);
     return parts;
@@ -129,6 +131,7 @@ export class UnitOfWork extends GateState<MutationCtx> {
     day?: DayUsage,
   ): Promise<void> {
     this.addToBudget(budget, parts, 0, day);
+    budget.earlierOverage = overageAfterRefund(budget, refunded, -parts.units);
     const returnedUnits = (parts.keptFreeUnits ?? 0) + (day?.dailyUnits ?? 0) - (parts.includedUnits ?? 0);
     const regainedUnits = uncountFromStays(budget, returnedUnits, refunded);
     await countRefundedIncludedUnits(this, budget, line, returnedUnits - regainedUnits);

@@ -36,6 +36,7 @@ export interface EntryInput extends UsageParts, KeptParts {
   readonly budgetCycle?: string;
   readonly day?: Doc<"entries">["day"];
   readonly stayShares?: Doc<"entries">["stayShares"];
+  readonly overageCount?: number;
   readonly correctsEntryId?: Id<"entries">;
   readonly use?: StoredModelUse;
 }
@@ -169,6 +170,7 @@ async function insertEntry(
     keptIncludedUnits: entry.keptIncludedUnits || undefined,
     keptRegainedUnits: entry.keptRegainedUnits || undefined,
     stayShares: entry.stayShares,
+    overageCount: entry.overageCount,
     day: entry.day,
     atMs,
     sinceMs,

@@ -2,7 +2,8 @@ import { isZeroPrice } from "../../../lib/rules/billing/prices";
 import { hasExternalProvider } from "../../../lib/rules/billing/provider";
 import { sumUnits } from "../../../lib/rules/gate/audit";
 import { correctionKeyPrefix, refundKey } from "../../../lib/rules/ledger/corrections";
-import { type DayUsage, dayUsageRefund } from "../../../lib/rules/ledger/days";
+import { cycleUnitsSpent, type DayUsage, dayUsageRefund } from "../../../lib/rules/ledger/days";
+import { removableUnitsOf } from "../../../lib/rules/ledger/earlier-overage";
 import { carryOverEntryKey, closingEntryKey } from "../../../lib/rules/metering/late-usage";
 import { indexOfLine, type LineKey, refundedParts } from "../../../lib/rules/ledger/lines";
 import { negateParts, type UsageParts } from "../../../lib/rules/ledger/parts";
@@ -41,14 +42,13 @@ export interface Refund {
   readonly isReplayed: boolean;
 }
 
-/**
- * Records the refund of an entry, unless it is already refunded. `days` is the daily usage stored on the entry's
- * budget.
- */
+type Budget = Pick<Doc<"budgets">, "usedUnits" | "includedUnits" | "days" | "earlierOverage">;
+
+/** Records the refund of an entry, unless it is already refunded. A click has no `budget`. */
 export async function recordRefund(
   reader: AccountReader<MutationCtx>,
   entry: Doc<"entries">,
-  days: readonly DayUsage[] = [],
+  budget: Budget = { usedUnits: 0 },
 ): Promise<Refund> {
   const { ctx } = reader;
   const key = refundKey(entry._id);
@@ -56,7 +56,7 @@ export async function recordRefund(
   const line = await lineOfEntry(ctx, meter, entry);
   const stored = await findEntryByKey(ctx, key);
   if (stored !== null) return { key, parts: negateParts(stored), line, isReplayed: true };
-  const { parts, otherLine, day } = await divideRefund(reader, entry, meter, line, days);
+  const { parts, otherLine, day } = await divideRefund(reader, entry, meter, line, budget);
   const refund = {
     key,
     origin: { kind: "take_back" as const },
@@ -127,9 +127,10 @@ async function divideRefund(
   entry: Doc<"entries">,
   meter: Doc<"meters">,
   line: LineKey,
-  days: readonly DayUsage[],
+  budget: Budget,
 ): Promise<Reversal & { readonly day?: DayUsage }> {
-  const asPaid = { parts: entry, day: entry.day && dayUsageRefund(days, entry.day, false) };
+  const { days = [] } = budget;
+  const asPaid = { parts: entry, day: entry.day && dayUsageRefund(days, entry.day, 0) };
   // In these cases, keep the entry's original split between billable and included units. Entries of a Kinde account can
   // still move between meters one by one, and the included units of an earlier cycle cannot cover usage in this cycle.
   if (hasExternalProvider(reader.account) || entry.budgetCycle !== meter.cycle || line.isPriceFixed)
@@ -147,11 +148,15 @@ async function divideRefund(
     lines.filter(({ line: index, units }) => units > 0 && (index === null || indexes.includes(index))),
   );
   const restoredUnits = findRemoval(removals, all.indexOf(own), entry, entry.units)?.units ?? 0;
-  const day = entry.day && dayUsageRefund(days, entry.day, costsMoney && removed.length === 0);
+  const removableUnits = removableUnitsOf(budget, entry);
+  const coverableUnits = Math.max(0, removableUnits - entry.units) + cycleUnitsSpent(budget);
+  const day =
+    entry.day && dayUsageRefund(days, entry.day, costsMoney && removed.length === 0 ? coverableUnits : 0);
   const parts = refundedParts(entry, group, {
     costsMoney,
     removedUnits: sumUnits(removed),
     restoredUnits,
+    removableUnits,
     dailyUnits: -(day?.dailyUnits ?? 0),
   });
   if (restoredUnits > 0 || own.parts.units >= parts.units) return { parts, day };

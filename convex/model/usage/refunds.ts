@@ -168,7 +168,7 @@ export async function reverseEntry(
   const { _id: correctsEntryId, accountId, feature } = entry;
   const budgetCycle = must(entry.budgetCycle, `entry ${correctsEntryId} has no budget`);
   const budget = await unit.budget(feature, budgetCycle);
-  const { key, parts, line, day, isReplayed } = await recordRefund(unit, entry, budget.days);
+  const { key, parts, line, day, isReplayed } = await recordRefund(unit, entry, budget);
   const refund = viewRefund(feature, budgetCycle, parts);
   if (isReplayed) return { refund, replayed: true, warnings: await warningsOf(unit, entry, parts) };
 

@@ -70,16 +70,12 @@ export function keptFreeUnitsOf({ keptFreeUnits = 0, regainedUnits = 0 }: WithDa
  * day's other usage, and only the rest become available again. For example, with 5 daily units and entries of 4 and 3
  * units, refunding the first entry makes 2 available.
  *
- * If the freed units cannot replace billable units, for example because their price is now 0, at least the entry's own
- * daily units become available.
+ * At most `coverableUnits` of the entry's own daily units cover other usage. That is none if their price is now 0, for
+ * example.
  */
-export function dayUsageRefund(
-  days: readonly DayUsage[],
-  entry: DayUsage,
-  replacesBillable: boolean,
-): DayUsage {
+export function dayUsageRefund(days: readonly DayUsage[], entry: DayUsage, coverableUnits: number): DayUsage {
   const { usedUnits, dailyUnits } = days.find((day) => isSameDay(day, entry)) ?? entry;
-  const ownUnits = replacesBillable || entry.planKey === undefined ? 0 : entry.dailyUnits;
+  const ownUnits = entry.planKey === undefined ? 0 : Math.max(0, entry.dailyUnits - coverableUnits);
   const keptUnits = Math.max(0, Math.min(dailyUnits - ownUnits, usedUnits - entry.usedUnits));
   return { ...entry, usedUnits: 0 - entry.usedUnits, dailyUnits: keptUnits - dailyUnits };
 }

@@ -132,6 +132,8 @@ interface RefundContext {
   readonly restoredUnits: number;
   /** The refunded daily units. They go back to their own day, so they cannot cover another day's usage. */
   readonly dailyUnits?: number;
+  /** The overage that was not already owed before the entry. See earlier-overage.ts. */
+  readonly removableUnits?: number;
 }
 
 /**
@@ -150,7 +152,7 @@ export function refundedParts(
     keptRegainedUnits = 0,
   }: UsageParts & KeptParts,
   lines: readonly CountedLine[],
-  { costsMoney, removedUnits, restoredUnits, dailyUnits = 0 }: RefundContext,
+  { costsMoney, removedUnits, restoredUnits, dailyUnits = 0, removableUnits = Infinity }: RefundContext,
 ): UsageParts {
   const total = sumParts(lines.map(({ parts }) => parts));
   const sumOf = (name: "earlierUnits" | "correctionUnits"): number =>
@@ -163,7 +165,7 @@ export function refundedParts(
   // Units that a job kept from another plan cannot cover this plan's usage. Kept included units can be daily ones.
   const reservedUnits = keptFreeUnits + keptRegainedUnits + Math.max(keptIncludedUnits, dailyUnits);
   const billableUnits = Math.max(
-    Math.min(allUnits - reservedUnits, costsMoney ? allUnits : units, billedUnits),
+    Math.min(allUnits - reservedUnits, costsMoney ? allUnits : units, billedUnits, removableUnits),
     Math.min(units, allUnits - total.includedUnits),
   );
   return makeParts(billableUnits, allUnits - billableUnits, prepaidUnits);

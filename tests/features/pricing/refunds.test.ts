@@ -18,6 +18,7 @@ import {
   expectTotal,
   expectUsage,
   spendTokens,
+  updateCustomer,
 } from "./story.ts";
 
 const starter = { plan: "starter" };
@@ -25,7 +26,70 @@ const given = (usedUnits: number) => expectUsage({ included: { usedUnits } });
 const refundJob: Step = ({ shop, jobs }) =>
   shop.service("POST /usage/refunds", { jobId: jobs[0] }, { "holdfast-customer": "own" });
 
+const include = (units: number) => updateCustomer({ included: forTokensFeature(units) });
+/** Leaves 400 units of overage, and 1,000 unspent included units. */
+const raised = [spendTokens(1000), spendTokens(400), include(2000)];
+const perDay = (units: number) => ({ includedPerDay: forTokensFeature(units) });
+const daily = { currency: "USD", limits: forTokensFeature(null), prices: forTokensFeature("0.05") };
+
 const STORIES: Story[] = [
+  [
+    "overage from before the included units stays billed",
+    starter,
+    [...raised, spendTokens(500), refund(2), expectTotal("40.00"), given(1000)],
+  ],
+  [
+    "only later overage goes",
+    starter,
+    [
+      ...raised,
+      spendTokens(1000),
+      spendTokens(100),
+      refund(2),
+      expectTotal("40.00"),
+      refund(3),
+      expectTotal("40.00"),
+      given(1000),
+    ],
+  ],
+  [
+    "a refund of the earlier overage leaves the later overage to be removed",
+    starter,
+    [...raised, spendTokens(500), spendTokens(900), refund(1), refund(2), expectTotal("20.00")],
+  ],
+  [
+    "each raise of the included units keeps the overage before it",
+    starter,
+    [
+      ...raised,
+      spendTokens(1000),
+      spendTokens(100),
+      include(3000),
+      spendTokens(600),
+      refund(4),
+      expectTotal("45.00"),
+      refund(2),
+      expectTotal("40.00"),
+      spendTokens(2200),
+      refund(3),
+      expectTotal("50.00"),
+    ],
+  ],
+  [
+    "the day's overage from before a raise of the daily units stays billed",
+    { plan: "daily" },
+    [
+      spendTokens(700),
+      patchPlan("daily", perDay(1000)),
+      spendTokens(300),
+      refund(1),
+      expectTotal("10.00"),
+      day(1),
+      spendTokens(1100),
+      expectTotal("15.00"),
+    ],
+    { daily: { ...daily, ...perDay(500) } },
+  ],
   [
     "billable units go first",
     starter,

@@ -104,13 +104,21 @@ export class Bill {
       case "refund": {
         const { charge, draws, budgetCycle } = this.refundable.get(operation.entryId)!;
         this.capacity.rollover.protectLater(charge.feature, timeline.cycleNamed(budgetCycle));
-        const dailyUnits = charge.share
-          ? this.days.refund(charge.share, this.charges.replacesBillable(charge))
-          : 0;
-        this.charges.passOnIncluded(charge, dailyUnits, operation.atMs);
         const budget = `${charge.feature} ${budgetCycle}`;
+        const overageUnits = this.overageOf(budget);
+        const removableUnits = charge.earlierOverage
+          ? Math.max(0, overageUnits - charge.earlierOverage)
+          : Infinity;
+        const passableUnits =
+          Math.max(0, removableUnits - charge.units) +
+          this.capacity.givenOfCycle(charge.feature, budgetCycle);
+        const dailyUnits = charge.share
+          ? this.days.refund(charge.share, this.charges.replacesBillable(charge) ? passableUnits : 0)
+          : 0;
+        this.charges.passOnIncluded(charge, dailyUnits, removableUnits, operation.atMs);
         for (const [name, units] of draws) this.spent.add(name, -units);
         this.spent.add(`included ${budget}`, -charge.includedUnits);
+        this.charges.lowerEarlierOverage(charge, overageUnits - this.overageOf(budget));
         const cycleUnits = charge.includedUnits - (charge.keptFreeUnits ?? 0) - dailyUnits;
         const spentUnits = this.capacity
           .regainableIn(budget)
@@ -279,6 +287,10 @@ export class Bill {
     this.spent.add(`overCap ${feature} ${budgetCycle}`, reportedUnits - paidUnits);
   }
 
+  private overageOf(budget: string): number {
+    return this.spent.of(`used ${budget}`) - this.spent.of(`included ${budget}`);
+  }
+
   private heldIn(budget: string): number {
     const holds = this.holds.filter((hold) => `${hold.feature} ${hold.budgetCycle}` === budget);
     return sumHeldUnits(holds, null);
@@ -379,6 +391,11 @@ export class Bill {
     );
     const budgetUnits = units - prepaidUnits - shortUnits;
     const includedUnits = Math.min(budgetUnits, includedLeft);
+    const earlierOverage =
+      includedUnits > 0
+        ? this.overageOf(budget)
+        : this.charges.all.findLast((each) => each.feature === feature && each.budgetCycle === budgetCycle)
+            ?.earlierOverage;
     for (const name of [`used ${budget}`, ...planWindows.keys()]) draw(name, budgetUnits);
     // Do not add the included units to `draws`, the list of amounts that a refund returns exactly. Refunds can move
     // included units between charges, so a refund returns the amount that the charge has by then.
@@ -423,6 +440,7 @@ export class Bill {
           ? 0
           : freeUnits - keptFreeUnits,
       stayShares,
+      earlierOverage,
       startMs: usage.datedMs ?? usage.nowMs,
       freeUnits: costsMoney ? 0 : parts.units,
     });

@@ -44,13 +44,14 @@ export class DailyUnits {
   }
 
   /**
-   * Refunds some usage, and returns how many of the day's included units become available again. If `replacesBillable`
-   * is false, other usage cannot take over any, so all the units that this usage received become available.
+   * Refunds some usage, and returns how many of the day's included units become available again. Other usage can
+   * take over at most `passableUnits` of those that this usage received.
    */
-  refund(share: DailyUnitsShare, replacesBillable: boolean): number {
+  refund(share: DailyUnitsShare, passableUnits: number): number {
     const otherUnits = this.sums.of(`used ${share.group}`) - share.units;
     const unusedUnits = Math.max(
-      replacesBillable ? 0 : share.ownUnits,
+      0,
+      share.ownUnits - passableUnits,
       this.sums.of(`given ${share.group}`) - otherUnits,
     );
     this.add(share, -share.units, -unusedUnits);
