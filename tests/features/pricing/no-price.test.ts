@@ -86,9 +86,10 @@ test("a refund of usage that Stripe billed leaves earlier free usage outside the
 
 test.each([
   ["no refund", [], [], 100],
-  ["a refund of the sent usage before the event name", ["linked"], [], 500],
-  ["a refund of it afterwards", [], ["linked"], 500],
+  ["a refund of the sent usage before the event name", ["linked", "more"], [], 500],
+  ["a refund of it afterwards", [], ["linked", "more"], 500],
   ["a refund of the usage from before the link", ["unlinked"], [], 100],
+  ["a refund of some of the sent usage", [], ["more"], 200],
 ])(
   "usage that a new event name sends to Stripe counts toward the spending cap, with %s",
   async (_, refundedBefore, refundedAfter, freeUnits) => {
@@ -99,7 +100,8 @@ test.each([
     const keys: Record<string, string> = { unlinked: await use("acme", 1000) };
     await pass(1000);
     await link("acme", { plan: "open" });
-    keys.linked = await use("acme", 400);
+    keys.linked = await use("acme", 300);
+    keys.more = await use("acme", 100);
     for (const name of refundedBefore) await refund("acme", keys[name]!);
     await operator("PUT /features/tokens", { stripeEventName: "api_tokens" });
     for (const name of refundedAfter) await refund("acme", keys[name]!);
