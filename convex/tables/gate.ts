@@ -80,6 +80,9 @@ export const gateTables = {
           laterUnits: v.number(),
           grantUnits: v.number(),
           takenUnits: v.number(),
+          room: v.optional(
+            v.object({ beforeUnits: v.number(), afterUnits: v.number(), isOverage: v.boolean() }),
+          ),
         }),
       ),
     ),

@@ -1,5 +1,6 @@
 import { cyclesBetween } from "../../../lib/rules/dashboard/months";
 import { sumUnits } from "../../../lib/rules/gate/audit";
+import { owedUnitsOf } from "../../../lib/rules/gate/crowding";
 import { type Claim, displacedBy, grantUnitsOf, staysSince } from "../../../lib/rules/gate/free-stays";
 import { termsStartMs } from "../../../lib/rules/gate/lease";
 import { cycleUnitsSpent } from "../../../lib/rules/ledger/days";
@@ -88,6 +89,7 @@ export async function regainedUnitsOf(
   const restUnits = Math.max(0, earlyUnits - first.freeUnits - units - sumUnits(other));
   const regainedUnits = units - includedUnits;
   const grantUnits = Math.min(regainedUnits, grantUnitsOf(free, prepaidUnits - restUnits));
+  const own = { units: firstUnits - lackingUnits, includedUnits: first.includedUnits };
   const claim = {
     ...shortage,
     heldUnits: firstUnits,
@@ -96,6 +98,8 @@ export async function regainedUnitsOf(
     extendedFreeUnits: 0,
     regainedUnits,
     grantUnits,
+    owedUnits: owedUnitsOf(stays, own, prepaidUnits - restUnits - grantUnits),
+    includedUnits: first.includedUnits,
     restUnits,
   };
   return { freeUnits: regainedUnits - grantUnits, includedUnits, claim };

@@ -53,11 +53,12 @@ export async function termsOfJob(
   // An expired job's late usage is recorded as an event, which any open grant can pay for.
   const grantUnits = job.status === "running" ? prepaidUnits : await prepaidBalance(state, job.feature);
   const first = await withOverdraft(state, job, isCut ? admitted : latest, held.earlyUnits, grantUnits);
-  const freeUnits = Math.min(held.firstUnits, first.freeUnits);
-  const coveredUnits = first.wasFree ? freeUnits : first.freeUnits;
   const { claim, ...regained } = await regainedUnitsOf(state, job, plans, first, held, grantUnits);
+  const freeUnits = Math.min(held.firstUnits, first.freeUnits) - claim.owedUnits;
+  const coveredUnits = first.wasFree ? freeUnits : first.freeUnits;
   const isCovered =
-    regained.freeUnits + regained.includedUnits === 0 && coveredUnits >= Math.max(1, work.unpaidUnits);
+    regained.freeUnits + regained.includedUnits + claim.owedUnits === 0 &&
+    coveredUnits >= Math.max(1, work.unpaidUnits);
   // A job cannot stay on the current plan or on an outdated version, because later edits and usage would reach its line.
   const canStay = first.terms.planKey === null || (!isCut && first.terms.planKey !== plans.at(-1)?.planKey);
   if (canStay && !held.isExtended && isCovered)

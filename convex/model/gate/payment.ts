@@ -288,6 +288,7 @@ async function payersOf(
     includedUnits,
     listsIncluded: terms.listsIncluded,
     heldFreeUnits: terms.heldFreeUnits,
+    owedUnits: terms.claim?.owedUnits,
   };
 }
 

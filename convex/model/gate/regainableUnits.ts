@@ -1,5 +1,6 @@
 import { hasExternalProvider } from "../../../lib/rules/billing/provider";
 import { sumUnits } from "../../../lib/rules/gate/audit";
+import { type Room, roomAfterRefund } from "../../../lib/rules/gate/crowding";
 import {
   addFreeWork,
   addLaterWork,
@@ -58,33 +59,53 @@ export async function countInStays(
 ): Promise<StayShare[] | undefined> {
   const { budget, terms } = charge;
   const { freeStays = [] } = budget;
-  if (freeStays.length === 0 && (spentUnits === 0 || budget.heldUnits === 0)) return undefined;
   if (hasExternalProvider(state.account)) return undefined;
+  const room = await crowdedRoomOf(state, charge, charge.budgetUnits - spentUnits);
+  if (freeStays.length === 0 && !room && (spentUnits === 0 || budget.heldUnits === 0)) return undefined;
   const work = { spentUnits, prepaidUnits: sumUnits(charge.grants), isPriced: await terms.isPriced() };
   // Spent rollover units take nothing from a job whose plan has no rollover.
   const isRegainable = !work.isPriced && !(terms.hasRollover && budget.rolledUnits);
   const { stays, shares } = terms.claim
     ? settleClaim(freeStays, terms.claim, work)
     : isRegainable
-      ? await countFreeUsage(state, charge, spentUnits)
+      ? await countFreeUsage(state, charge, spentUnits, room)
       : addLaterWork(freeStays, Infinity, work);
   if (stays.length > 0) budget.freeStays = stays;
   return shares.length > 0 ? shares : undefined;
 }
 
-/** Adds usage without a price to the open stay, as far as it would also have fitted after the running jobs. */
-async function countFreeUsage(
-  state: GateState,
-  { budget, terms, grants }: Charge,
-  spentUnits: number,
-): Promise<Counted> {
-  const limitUnits = lastKnownUnits(await state.limitUnder(terms));
-  const roomUnits = (limitUnits ?? Infinity) - budget.usedUnits;
-  const excessUnits = Math.max(0, budget.heldUnits - roomUnits);
+/** Returns the grants' units that neither a job holds nor the charge takes. */
+async function openGrantUnits(state: GateState, { terms, grants }: Charge): Promise<number> {
   let unheldUnits = 0;
   for (const grant of await state.grants(terms.feature))
     if (grantEndMs(grant) > state.nowMs) unheldUnits += remainingUnits(grant.units, grant);
-  const openUnits = Math.max(0, unheldUnits - sumUnits(grants));
+  return Math.max(0, unheldUnits - sumUnits(grants));
+}
+
+/** Returns the room in a free plan's limit, if a grant could have paid for `units` that took what jobs hold there. */
+async function crowdedRoomOf(state: GateState, charge: Charge, units: number): Promise<Room | undefined> {
+  const { budget, terms } = charge;
+  if (units === 0 || budget.heldUnits === 0 || terms.listsIncluded || terms.claim) return undefined;
+  if ((await openGrantUnits(state, charge)) === 0 || (await terms.isPriced())) return undefined;
+  const limitUnits = lastKnownUnits(await state.limitUnder(terms)) ?? Infinity;
+  const leftUnits = limitUnits - budget.usedUnits;
+  if (leftUnits >= budget.heldUnits) return undefined;
+  const isOverage = limitUnits < (lastKnownUnits(await terms.limit()) ?? Infinity);
+  return { beforeUnits: Math.max(0, leftUnits + units), afterUnits: Math.max(0, leftUnits), isOverage };
+}
+
+/** Adds usage without a price to the open stay, as far as it would also have fitted after the running jobs. */
+async function countFreeUsage(
+  state: GateState,
+  charge: Charge,
+  spentUnits: number,
+  room?: Room,
+): Promise<Counted> {
+  const { budget, terms, grants } = charge;
+  const limitUnits = lastKnownUnits(await state.limitUnder(terms));
+  const roomUnits = (limitUnits ?? Infinity) - budget.usedUnits;
+  const excessUnits = Math.max(0, budget.heldUnits - roomUnits);
+  const openUnits = await openGrantUnits(state, charge);
   // Without a hold, only the late usage of an expired job can regain units, and its size is not known yet.
   const jobUnits = budget.heldUnits || sumUnits(budget.freeStays ?? []) + spentUnits;
   const units = Math.max(0, spentUnits - Math.max(0, jobUnits - roomUnits - openUnits));
@@ -98,7 +119,12 @@ async function countFreeUsage(
     // A grant that only a later hold has reserved would still have paid for the earlier usage.
     const earlierUnits = grants.length > 0 ? Math.min(stay.grantUnits, leftUnits) : stay.grantUnits;
     const grantUnits = Math.min(leftUnits, stay.atMs === atMs ? wantedUnits : excessUnits);
-    return { ...stay, grantUnits: Math.max(earlierUnits, grantUnits) };
+    const counted = { ...stay, grantUnits: Math.max(earlierUnits, grantUnits) };
+    if (room === undefined || stay.atMs !== atMs) return counted;
+    return {
+      ...counted,
+      room: { ...room, beforeUnits: Math.max(room.beforeUnits, stay.room?.beforeUnits ?? 0) },
+    };
   });
   const lowered = stays
     .map((stay, index) => ({
@@ -115,27 +141,31 @@ async function countFreeUsage(
  * Reverses `countInStays` for a refund of the cycle's included `units`, and returns how many of them a job has
  * regained. Those stay spent, and the refund returns free usage in their place.
  */
-export function uncountFromStays(
-  budget: BudgetRow,
-  units: number,
-  { stayShares: shares = [], prepaidUnits = 0, sinceMs, atMs }: Doc<"entries">,
-): number {
+export function uncountFromStays(budget: BudgetRow, units: number, entry: Doc<"entries">): number {
   if (budget.freeStays === undefined) return 0;
+  const { stayShares: shares = [], includedUnits = 0, prepaidUnits = 0 } = entry;
+  const startMs = entry.sinceMs ?? entry.atMs;
   const share = shares.find(({ laterUnits }) => laterUnits !== undefined);
   const freeUnits = Math.min(units, sumUnits(shares));
   const laterUnits = Math.min(units - freeUnits, share?.laterUnits ?? 0);
   const regainedUnits = Math.min(freeUnits, budget.regainedUnits ?? 0);
   budget.regainedUnits &&= budget.regainedUnits - regainedUnits;
   const removed = takeUnitsInOrder(shares, freeUnits - regainedUnits);
+  // The entry used room only in its own stay, and in those that followed it.
+  const ownMs = share
+    ? Math.min(share.atMs + 1, entry.sinceMs ?? Infinity)
+    : (budget.freeStays.findLast(({ atMs }) => atMs <= startMs)?.atMs ?? 0);
+  const usage = { units: entry.units + includedUnits, includedUnits };
   const stays = addFreeWork(budget.freeStays, removed, -1).map((stay) => {
     const { grantUnits = 0 } = shares.findLast(({ atMs }) => atMs === stay.atMs) ?? {};
-    return { ...stay, grantUnits: stay.grantUnits + grantUnits };
+    const room = stay.room && stay.atMs >= ownMs ? roomAfterRefund(stay.room, usage) : stay.room;
+    return { ...stay, grantUnits: stay.grantUnits + grantUnits, room };
   });
   const later = addLaterWork(stays, (share?.atMs ?? -1) + 1, {
     spentUnits: -laterUnits,
     prepaidUnits: -prepaidUnits,
   });
-  budget.freeStays = addLaterWork(later.stays, sinceMs ?? atMs, {
+  budget.freeStays = addLaterWork(later.stays, startMs, {
     spentUnits: freeUnits + laterUnits - units,
   }).stays;
   return regainedUnits;

@@ -1,4 +1,5 @@
 import { sumUnits } from "./audit.ts";
+import { type Room, roomAfterJob } from "./crowding.ts";
 import { takeUnitsInOrder } from "./quota.ts";
 
 /*
@@ -23,6 +24,7 @@ export interface FreeStay {
   readonly grantUnits: number;
   /** What later priced work has taken from grants. */
   readonly takenUnits: number;
+  readonly room?: Room;
 }
 
 /** What one entry has changed in the stay with this time. */
@@ -63,6 +65,9 @@ export interface Claim extends Shortage {
   readonly regainedUnits: number;
   /** The part of `regainedUnits` that grants would have paid for, and that is therefore not free. */
   readonly grantUnits: number;
+  /** Its own free units that grants pay for instead, and the included units that its plan has left. See crowding.ts. */
+  readonly owedUnits: number;
+  readonly includedUnits: number;
   /** The usage that would not have been free at the job's start either. */
   readonly restUnits: number;
 }
@@ -166,13 +171,16 @@ export function settleClaim(
   const regained = takeUnitsInOrder(free, claim.regainedUnits);
   const unitsOf = (layers: Layer[], stay: FreeStay): number =>
     layers.find((layer) => layer.stay === stay)?.units ?? 0;
-  const takenUnits = Math.max(0, prepaidUnits - claim.restUnits) - claim.grantUnits;
+  const grantUnits = claim.grantUnits + claim.owedUnits;
+  const takenUnits = Math.max(0, prepaidUnits - claim.restUnits) - grantUnits;
+  const usage = { units: claim.heldUnits, includedUnits: claim.includedUnits };
   const displace = (stay: FreeStay): FreeStay => ({
     atMs: stay.atMs,
     units: stay.units - unitsOf(regained, stay),
     laterUnits: stay.laterUnits - unitsOf(other, stay),
-    grantUnits: Math.max(0, stay.grantUnits - claim.grantUnits),
+    grantUnits: Math.max(0, stay.grantUnits - grantUnits),
     takenUnits: Math.max(0, stay.takenUnits + takenUnits),
+    room: stay.room && roomAfterJob(stay.room, usage),
   });
   const rest = stays.map((stay) => (stay.atMs < claim.startMs ? stay : displace(stay)));
 

@@ -25,6 +25,8 @@ export interface PaymentSources extends Omit<Quota, "grants" | "windows"> {
   readonly planWindowUnits: number;
   /** Units that a job held for free before a plan change. No grant pays for them, even beyond the limit. */
   readonly heldFreeUnits?: number;
+  /** Units that grants pay for first, even before included units. See crowding.ts. */
+  readonly owedUnits?: number;
 }
 
 export interface Payment {
@@ -40,7 +42,7 @@ export function choosePaymentSources(payers: PaymentSources, units: number): Pay
   const capacityUnits = budgetCapacity(payers, payers.limitUnits);
   const freeUnits = Math.min(capacityUnits, freeUnitsBeforeGrants(payers, payers.planWindowUnits < Infinity));
   const firstUnits = Math.min(
-    units,
+    units - (payers.owedUnits ?? 0),
     Math.max(freeUnits, Math.min(payers.heldFreeUnits ?? 0, payers.planWindowUnits)),
   );
   const grants = takeUnitsInOrder(payers.grants, units - firstUnits);

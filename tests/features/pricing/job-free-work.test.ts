@@ -39,6 +39,7 @@ const PLANS = {
   boost: { isAddOn: true, currency: "USD", limits: {}, ...fee("10"), included: tokens(5000) },
   dear: priced("0.06"),
   cheap: priced("0.01"),
+  zero: { ...priced("0"), limits: tokens(3000) },
   intro: { ...priced("0.04"), included: tokens(500) },
   daily: { ...priced("0.04"), includedPerDay: tokens(500) },
   small: { ...priced("0.01"), limits: tokens(2000) },
@@ -115,6 +116,10 @@ const topUp =
 const toStarter = switchToPlan("starter");
 /** A job on Starter, whose included units an event on a free plan spends. */
 const regaining = (units: number, eventUnits: number) => across(units, toOver, spendTokens(eventUnits));
+const toZero = switchToPlan("zero");
+const expectPack = (prepaidUnits: number) => expectUsage({ prepaidUnits });
+/** A job of 500 beside a pack of 900, and usage that takes the job's room in a free plan's limit. */
+const crowding = (eventUnits: number) => [grant(900), hold(500), toZero, spendTokens(eventUnits)];
 const expectFree = (freeUnits: number) => expectUsage({ freeUnits });
 
 type Case = [title: string, plan: string | null, steps: Step[], total: number, cycle?: string];
@@ -1586,6 +1591,61 @@ const CASES: Case[] = [
     "flat",
     [hold(3000), callJob("charge", { units: 1000, step: 1, fence: 1 }), toDear, day(1), settleLate(3100)],
     36,
+  ],
+
+  // Usage on a free plan without included units takes the job's room in the limit.
+  ["the job spends the pack instead", "intro", [...crowding(3000), settle(500), expectPack(400)], 0],
+  ["so does a job that a fee has paid for", "flat", [...crowding(2700), settle(500), expectPack(700)], 30],
+  [
+    "a job that fits beside that usage spends no pack",
+    "intro",
+    [...crowding(2700), settle(300), expectPack(900)],
+    0,
+  ],
+  [
+    "a small limit has room for only a part of the job",
+    "intro",
+    [grant(900), hold(500), switchToPlan("free"), spendTokens(100), settle(500), expectPack(800)],
+    0,
+  ],
+  [
+    "the job is billed if priced usage has spent the pack",
+    "intro",
+    [...crowding(3000), toDear, spendTokens(600), settle(500)],
+    12,
+  ],
+  [
+    "two jobs share the room that is left",
+    "intro",
+    [
+      grant(900),
+      hold(250),
+      hold(250),
+      toZero,
+      spendTokens(2700),
+      settle(250),
+      settleFirst(250),
+      expectPack(700),
+    ],
+    0,
+  ],
+  [
+    "a refund of that usage returns the room",
+    "intro",
+    [...crowding(3000), refund(0), settle(500), expectPack(900)],
+    0,
+  ],
+  [
+    "a refund of later usage does not",
+    "intro",
+    [...crowding(3000), toDear, spendTokens(1000), refund(1), settle(500), expectPack(400)],
+    0,
+  ],
+  [
+    "a pack that is bought after that usage stays whole",
+    "intro",
+    [hold(500), toZero, spendTokens(3000), grant(900), settle(500), expectPack(900)],
+    0,
   ],
 ];
 

@@ -1,7 +1,7 @@
 /** One customer's bill, replayed from its operations by the rules in the docs. It uses none of the product's code. */
 import { DAY_MS } from "../../../../lib/shared/durations.ts";
 import { SumsByKey } from "../sums.ts";
-import { type Charge, Charges, unlinkedLineOf } from "./charges.ts";
+import { type Charge, Charges, type UnitParts, unlinkedLineOf } from "./charges.ts";
 import { DailyUnits } from "./days.ts";
 import { type HoldWithTerms, lend, returnUnspent } from "./holds.ts";
 import { chooseJobPlan, type KeptUnits } from "./job-plan.ts";
@@ -75,7 +75,10 @@ export class Bill {
   private readonly revoked = new Set<string>();
   /** The holds of running jobs. */
   holds: HoldWithTerms[] = [];
-  private readonly refundable = new Map<string, { charge: Charge; draws: Draw[]; budgetCycle: string }>();
+  private readonly refundable = new Map<
+    string,
+    { charge: Charge; parts: UnitParts; draws: Draw[]; budgetCycle: string }
+  >();
   readonly capacity: CapacityCalculator = new CapacityCalculator(this);
 
   constructor(stripeFeatures: readonly string[]) {
@@ -102,9 +105,11 @@ export class Bill {
       case "settle":
         return this.settle(operation);
       case "refund": {
-        const { charge, draws, budgetCycle } = this.refundable.get(operation.entryId)!;
+        const { charge, parts, draws, budgetCycle } = this.refundable.get(operation.entryId)!;
         this.capacity.rollover.protectLater(charge.feature, timeline.cycleNamed(budgetCycle));
         const budget = `${charge.feature} ${budgetCycle}`;
+        const regainable = this.capacity.regainableIn(budget);
+        regainable.returnRoom(charge, parts.units, parts.includedUnits);
         const overageUnits = this.overageOf(budget);
         const removableUnits = charge.earlierOverage
           ? Math.max(0, overageUnits - charge.earlierOverage)
@@ -120,9 +125,12 @@ export class Bill {
         this.spent.add(`included ${budget}`, -charge.includedUnits);
         this.charges.lowerEarlierOverage(charge, overageUnits - this.overageOf(budget));
         const cycleUnits = charge.includedUnits - (charge.keptFreeUnits ?? 0) - dailyUnits;
-        const spentUnits = this.capacity
-          .regainableIn(budget)
-          .refund(charge.startMs!, cycleUnits, charge.prepaidUnits, charge.stayShares);
+        const spentUnits = regainable.refund(
+          charge.startMs!,
+          cycleUnits,
+          charge.prepaidUnits,
+          charge.stayShares,
+        );
         this.capacity.refund(charge, budgetCycle, cycleUnits - spentUnits);
         return this.charges.refund(charge, operation.atMs);
       }
@@ -321,8 +329,9 @@ export class Bill {
 
   /** Counts the cycle's included units that `usage` has just spent. */
   private countRegainable(
-    { line, budgetCycle, limitUnits, rolledUnits, nowMs, claim }: Usage,
+    { line, budgetCycle, limitUnits, listedLimitUnits, rolledUnits, nowMs, claim }: Usage,
     spentUnits: number,
+    otherUnits: number,
     prepaidUnits: number,
     isLimitFirst: boolean,
   ): StayShare[] {
@@ -330,17 +339,23 @@ export class Bill {
     const [heldUnits, regainable] = [this.heldIn(budget), this.capacity.regainableIn(budget)];
     const costsMoney = this.charges.costsMoney(line);
     if (claim) return regainable.settle(claim, spentUnits, prepaidUnits, costsMoney);
-    if (costsMoney || rolledUnits > 0 || (heldUnits * spentUnits === 0 && regainable.since(0).length === 0))
+    const roomUnits = limitUnits - this.spent.of(`used ${budget}`);
+    const openUnits = this.unheldGrantUnits(line.feature, (grant) =>
+      isOpen(grant, nowMs, this.revoked) ? Infinity : 0,
+    );
+    const crowdingUnits = isLimitFirst && openUnits > 0 && roomUnits < heldUnits ? otherUnits : 0;
+    const affectsJobs = heldUnits * (spentUnits + crowdingUnits) > 0 || regainable.since(0).length > 0;
+    if (costsMoney || rolledUnits > 0 || !affectsJobs)
       return regainable.addWork(Infinity, spentUnits, costsMoney ? prepaidUnits : 0);
     return regainable.addFree(regainable.open(nowMs, this.timeline.planChangedAtMs), {
       spentUnits,
       prepaidUnits,
       heldUnits,
-      roomUnits: limitUnits - this.spent.of(`used ${budget}`),
-      openUnits: this.unheldGrantUnits(line.feature, (grant) =>
-        isOpen(grant, nowMs, this.revoked) ? Infinity : 0,
-      ),
+      roomUnits,
+      openUnits,
       isLimitFirst,
+      crowdingUnits: heldUnits && crowdingUnits,
+      isOverage: limitUnits < listedLimitUnits,
     });
   }
 
@@ -370,9 +385,10 @@ export class Bill {
     // A fee correction can take a plan's listed units away. Any that are still left, such as a job's kept ones, pay first.
     const hasIncluded = (included !== undefined || includedLeft > 0) && isListed;
     const isLimitFree = !hasIncluded && !costsMoney && (limitUnits < Infinity || planWindows.size > 0);
+    const mostUnits = units - (usage.claim?.owedUnits ?? 0);
     const firstUnits = Math.max(
-      Math.min(units, roomUnder(limitUnits), isLimitFree ? Infinity : includedLeft),
-      Math.min(units, usage.heldFreeUnits ?? this.unitsBeforeHeldGrants(usage), roomUnder(Infinity)),
+      Math.min(mostUnits, roomUnder(limitUnits), isLimitFree ? Infinity : includedLeft),
+      Math.min(mostUnits, usage.heldFreeUnits ?? this.unitsBeforeHeldGrants(usage), roomUnder(Infinity)),
     );
 
     let prepaidUnits = 0;
@@ -424,7 +440,13 @@ export class Bill {
     if (recorded !== null && usage.rolledUnits > 0)
       this.capacity.giveWithRollover(feature, budgetCycle, cycleUnits);
     const hasFreeLimit = !hasIncluded && limitUnits < Infinity;
-    const stayShares = this.countRegainable(usage, cycleUnits, prepaidUnits, hasFreeLimit);
+    const stayShares = this.countRegainable(
+      usage,
+      cycleUnits,
+      budgetUnits - cycleUnits,
+      prepaidUnits,
+      hasFreeLimit,
+    );
     draw(`prepaid ${budget}`, prepaidUnits);
     for (const [name, counted] of usage.countOthers(units - shortUnits)) draw(name, counted);
 
@@ -441,10 +463,11 @@ export class Bill {
           : freeUnits - keptFreeUnits,
       stayShares,
       earlierOverage,
+      spansChange: usage.claim !== undefined,
       startMs: usage.datedMs ?? usage.nowMs,
       freeUnits: costsMoney ? 0 : parts.units,
     });
-    if (recorded !== null) this.refundable.set(recorded.entryId, { charge, draws, budgetCycle });
+    if (recorded !== null) this.refundable.set(recorded.entryId, { charge, parts, draws, budgetCycle });
     return units - shortUnits;
   }
 

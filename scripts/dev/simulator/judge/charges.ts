@@ -35,6 +35,7 @@ export interface Charge extends ExpectedStatementLine, UnitParts {
   earlierOverage?: number;
   /** An event's date, or a job's start. */
   startMs?: number;
+  spansChange?: boolean;
   /** The billable units that stay on this line, because a review has carried their refund over as a credit. */
   creditedUnits?: number;
   share?: DailyUnitsShare;

@@ -101,7 +101,7 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
   const unpaidUnits = units - laterUnits - prepaidUnits - paidUnits;
   const wholeUnits = wasFree && first.room.includedUnits === 0 ? unpricedAllowance(job, first) : 0;
   const allowedUnits = Math.max(leftUnits, Math.min(wholeUnits, unpaidUnits));
-  const freeUnits = Math.min(allowedUnits, earlyUnits);
+  const ownUnits = Math.min(allowedUnits, earlyUnits);
 
   const givenUnits = bill.capacity.givenOfCycle(feature, budgetCycle);
   const regainable = bill.capacity.regainableIn(`${feature} ${budgetCycle}`);
@@ -133,6 +133,9 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
     regainable.grantUnitsOf(shortage, prepaidUnits - restUnits),
   );
   const regainedUnits = freedUnits - grantUnits;
+  const spareGrantUnits = prepaidUnits - restUnits - grantUnits;
+  const owedUnits = regainable.owedUnitsOf(admitted.atMs, ownUnits, first.includedLeft, spareGrantUnits);
+  const freeUnits = ownUnits - owedUnits;
   const claim: Claim = {
     ...shortage,
     heldUnits: earlyUnits,
@@ -146,11 +149,13 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
     extendedFreeUnits: 0,
     regainedUnits: freedUnits - regainedIncluded,
     grantUnits,
+    owedUnits,
+    includedUnits: first.includedLeft,
     restUnits,
   };
 
   const canStay =
-    laterUnits + regainedUnits === 0 &&
+    laterUnits + regainedUnits + owedUnits === 0 &&
     (first.terms.plan === null || (!isCut && first.terms.plan.key !== now.plan?.key));
   if (canStay && wasFree && freeUnits > 0 && freeUnits + prepaidUnits >= units) {
     const usedUnits = spent.of(`used ${feature} ${budgetCycle}`);

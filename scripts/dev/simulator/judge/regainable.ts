@@ -7,6 +7,8 @@ interface Stay {
   /** What grants would have paid of the usage, had the jobs come first, and what priced work has taken since. */
   grantUnits: number;
   takenUnits: number;
+  /** The part of a free limit that the usage took from running jobs. A `maxOverage` does not count included units. */
+  room?: { fromUnits: number; toUnits: number; isOverage: boolean };
 }
 
 /** What one charge has added to a stay, and how far it has lowered the stay's `grantUnits`. */
@@ -28,6 +30,8 @@ export interface Claim extends Shortage {
   readonly extendedFreeUnits: number;
   readonly regainedUnits: number;
   readonly grantUnits: number;
+  readonly owedUnits: number;
+  readonly includedUnits: number;
   readonly restUnits: number;
 }
 
@@ -41,6 +45,15 @@ interface FreeUsage {
   /** The grants' units that no job holds. */
   readonly openUnits: number;
   readonly isLimitFirst: boolean;
+  /** Its units that are not included, if they took room from running jobs while a grant could have paid. */
+  readonly crowdingUnits: number;
+  readonly isOverage: boolean;
+}
+
+interface Refunded {
+  readonly startMs?: number;
+  readonly spansChange?: boolean;
+  readonly stayShares?: StayShare[];
 }
 
 const atLeastZero = (units: number): number => Math.max(0, units);
@@ -85,16 +98,37 @@ export class RegainableUnits {
     );
   }
 
+  /** Returns the `freeUnits` of a job that grants pay for, because later usage took their room in a free limit. */
+  owedUnitsOf(startMs: number, freeUnits: number, includedUnits: number, leftUnits: number): number {
+    return this.since(startMs).reduce((owed, { room, grantUnits, takenUnits }) => {
+      if (room === undefined) return owed;
+      const units = freeUnits - owed - (room.isOverage ? includedUnits : 0);
+      const lostUnits = Math.min(units, room.toUnits) - room.fromUnits;
+      return owed + atLeastZero(Math.min(lostUnits, grantUnits, leftUnits + takenUnits - owed));
+    }, 0);
+  }
+
   /** Adds usage without a price to the `open` stay. */
   addFree(
     open: Stay,
-    { spentUnits, prepaidUnits, heldUnits, roomUnits, openUnits, isLimitFirst }: FreeUsage,
+    {
+      spentUnits,
+      prepaidUnits,
+      heldUnits,
+      roomUnits,
+      openUnits,
+      isLimitFirst,
+      crowdingUnits,
+      isOverage,
+    }: FreeUsage,
   ): StayShare[] {
     const excessUnits = atLeastZero(heldUnits - roomUnits);
     const jobUnits = heldUnits || this.stays.reduce((sum, stay) => sum + stay.units, spentUnits);
     const units = atLeastZero(spentUnits - atLeastZero(jobUnits - roomUnits - openUnits));
     this.addWork(open.atMs, spentUnits - units, 0);
     open.units += units;
+    const toUnits = Math.max(roomUnits + crowdingUnits, open.room?.toUnits ?? 0);
+    if (crowdingUnits > 0) open.room = { fromUnits: atLeastZero(roomUnits), toUnits, isOverage };
     return this.stays.map((stay) => {
       const before = stay.grantUnits;
       const wantedUnits = stay === open && !isLimitFirst ? Infinity : excessUnits;
@@ -120,7 +154,8 @@ export class RegainableUnits {
   settle(claim: Claim, spentUnits: number, prepaidUnits: number, costsMoney: boolean): StayShare[] {
     const extendedUnits = Math.min(spentUnits, claim.extendedFreeUnits);
     const ownUnits = Math.min(spentUnits - extendedUnits, claim.heldUnits);
-    const takenUnits = atLeastZero(prepaidUnits - claim.restUnits) - claim.grantUnits;
+    const grantUnits = claim.grantUnits + claim.owedUnits;
+    const takenUnits = atLeastZero(prepaidUnits - claim.restUnits) - grantUnits;
     let [leftUnits, movedUnits] = [claim.regainedUnits, claim.wasFree ? 0 : ownUnits];
     for (const { stay, other, free } of this.displaced(claim)) {
       const regainedUnits = Math.min(free, leftUnits);
@@ -128,8 +163,12 @@ export class RegainableUnits {
       movedUnits += other + regainedUnits;
       stay.units -= regainedUnits;
       stay.laterUnits -= other;
-      stay.grantUnits = atLeastZero(stay.grantUnits - claim.grantUnits);
+      stay.grantUnits = atLeastZero(stay.grantUnits - grantUnits);
       stay.takenUnits = atLeastZero(stay.takenUnits + takenUnits);
+      if (stay.room === undefined) continue;
+      const units = atLeastZero(claim.heldUnits - (stay.room.isOverage ? claim.includedUnits : 0));
+      for (const end of ["fromUnits", "toUnits"] as const)
+        stay.room[end] = atLeastZero(stay.room[end] - units);
     }
     this.addWork(claim.startMs, movedUnits, costsMoney ? prepaidUnits : 0);
     const laterUnits = spentUnits - extendedUnits - ownUnits;
@@ -144,6 +183,20 @@ export class RegainableUnits {
       shares.push({ atMs: stay.atMs, units });
     }
     return shares;
+  }
+
+  /** Returns the room that a refunded charge used in its own stay, and in later ones. */
+  returnRoom(
+    { startMs = 0, spansChange, stayShares = [] }: Refunded,
+    units: number,
+    includedUnits: number,
+  ): void {
+    const later = stayShares.find((share) => share.laterUnits !== undefined);
+    const own = this.stays.findLast(({ atMs }) => atMs <= startMs);
+    for (const { room } of this.since(
+      later ? Math.min(later.atMs + 1, spansChange ? startMs : Infinity) : (own?.atMs ?? 0),
+    ))
+      if (room) room.fromUnits += units + (room.isOverage ? 0 : includedUnits);
   }
 
   /** Returns how many of a refund's included `units` stay spent, because a job has them. */

@@ -71,6 +71,12 @@ test.for<[plan: string, units: number, during: Step[], more?: Partial<History>]>
   ["tiered", 1500, [change("metered", "restart"), usage(100)], { before: [pack(900)] }],
   ["gift", 900, [change("intro"), usage(400)]],
   ["small", 1500, [change("team", "cycle_end"), { kind: "change", plan: null }], { renewsAfter: 1 }],
+  [
+    "intro",
+    900,
+    [change("zero"), usage(3000), change("metered")],
+    { before: [pack(900)], after: [usage(3000)] },
+  ],
 ])("on %s, a job of %i across %j costs what a twin's does", ([plan, units, during, more]) => {
   expect.hasAssertions();
   return bracket("local", { ...PLAIN, plan, during, units, ...more });
