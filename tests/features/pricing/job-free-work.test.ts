@@ -1615,6 +1615,13 @@ const CASES: Case[] = [
     12,
   ],
   [
+    "included units need no room in a maximum overage",
+    "intro",
+    [grant(900), ...regaining(500, 1000), expectPack(900)],
+    0,
+  ],
+  ["units without a price do", "flat", [grant(900), ...regaining(500, 1000), expectPack(400)], 30],
+  [
     "two jobs share the room that is left",
     "intro",
     [

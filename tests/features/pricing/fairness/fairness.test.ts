@@ -5,7 +5,7 @@ import { sizeForRun } from "../../../helpers/size.ts";
 import { bracket } from "./bracket.ts";
 import { histories, type History, type Step } from "./histories.ts";
 import type { MarketName } from "./markets.ts";
-import { lateness, LOCAL_PROPERTIES, PROPERTIES, type Property, spendingCap } from "./properties.ts";
+import { lateness, LOCAL_PROPERTIES, PROPERTIES, type Property, spendingCap, undoing } from "./properties.ts";
 
 const SEED = Number(process.env["HOLDFAST_TEST_SEED"] ?? 1);
 /** A test keeps the servers of its histories until it ends, so a long run is divided into several tests. */
@@ -80,6 +80,12 @@ test.for<[plan: string, units: number, during: Step[], more?: Partial<History>]>
 ])("on %s, a job of %i across %j costs what a twin's does", ([plan, units, during, more]) => {
   expect.hasAssertions();
   return bracket("local", { ...PLAIN, plan, during, units, ...more });
+});
+
+test("usage that is refunded at once leaves the overage from before more seats", () => {
+  expect.hasAssertions();
+  const before: Step[] = [usage(1500), { kind: "change", seats: 4 }];
+  return undoing("local", { ...PLAIN, plan: "team", units: 900, before, during: [] });
 });
 
 test.for(["metered", "small"])(

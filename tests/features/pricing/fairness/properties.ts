@@ -38,7 +38,7 @@ async function splitting(market: MarketName, history: History): Promise<void> {
   ]);
 }
 
-async function undoing(market: MarketName, history: History): Promise<void> {
+export async function undoing(market: MarketName, history: History): Promise<void> {
   const [atMs, { units }] = [instantOf(history, 1), history];
   await expectSameBills(market, history, [
     twinOf(),
