@@ -1,6 +1,7 @@
 import { defineTable } from "convex/server";
 import { v } from "convex/values";
 import { dayUsageValidator } from "../../lib/rules/ledger/days";
+import { overagePlaceValidator } from "../../lib/rules/gate/overage-runs";
 
 import { archiveFields } from "../../lib/rules/archive/rules";
 import { blocksValidator } from "../../lib/rules/links/blocks";
@@ -149,8 +150,8 @@ export const ledgerTables = {
         }),
       ),
     ),
-    /** How many items of its budget's `earlierOverage` precede the entry. */
-    overageCount: v.optional(v.number()),
+    /** The entry's place in its budget's `overageRuns`. */
+    overagePlace: v.optional(overagePlaceValidator),
     /** The entry's contribution to its day's usage. Set only under a plan with included units per day. */
     day: v.optional(dayUsageValidator),
     atMs: v.number(),

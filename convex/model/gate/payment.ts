@@ -1,3 +1,4 @@
+import { agreementAt } from "../../../lib/rules/ledger/meter";
 import { capIdentity, capUnits, capMetadataValue } from "../../../lib/rules/gate/caps";
 import { EXPIRE_BATCH_MAX } from "../../../lib/rules/gate/expire";
 import type { StayShare } from "../../../lib/rules/gate/free-stays";
@@ -19,7 +20,7 @@ import { findInconsistency } from "../../../lib/rules/gate/settle";
 import { slicesOf, sumSlices } from "../../../lib/rules/gate/slices";
 import type { BalanceId, Job } from "../../../lib/rules/gate/types";
 import type { DayUsage } from "../../../lib/rules/ledger/days";
-import { overageBeforeIncluded } from "../../../lib/rules/ledger/earlier-overage";
+import { type OveragePlace, runOf, withOverage } from "../../../lib/rules/gate/overage-runs";
 import type { KeptParts, UsageParts } from "../../../lib/rules/ledger/parts";
 import { must } from "../../../lib/shared/assert";
 import { DAY_MS, SECOND_MS } from "../../../lib/shared/durations";
@@ -179,7 +180,14 @@ export async function releaseAndCharge(
 export async function applyCharge(
   state: GateState,
   charge: Charge,
-): Promise<{ parts: UsageParts; kept: KeptParts; draws: Draw[]; day?: DayUsage; stayShares?: StayShare[] }> {
+): Promise<{
+  parts: UsageParts;
+  kept: KeptParts;
+  draws: Draw[];
+  day?: DayUsage;
+  stayShares?: StayShare[];
+  overagePlace?: OveragePlace;
+}> {
   const parts = splitPayment(charge, await state.includedUnder(charge.terms), charge.budget);
   const { regainedUnits = 0, ...kept } = keptPartsOf(charge.terms, parts);
   const spentUnits = (parts.includedUnits ?? 0) - (kept.keptFreeUnits ?? 0) - regainedUnits;
@@ -188,7 +196,7 @@ export async function applyCharge(
     dayTerms.dailyUnits === undefined
       ? undefined
       : await dayUsageOf(state, dayTerms, { units: parts.units, includedUnits: spentUnits });
-  if (parts.includedUnits) charge.budget.earlierOverage = overageBeforeIncluded(charge.budget);
+  const overagePlace = await countInOverageRun(state, charge, parts);
   state.addToBudget(charge.budget, { ...parts, ...kept }, 0, day);
   if (regainedUnits > 0) charge.budget.regainedUnits = (charge.budget.regainedUnits ?? 0) + regainedUnits;
   const cycleUnits = spentUnits - (day?.dailyUnits ?? 0);
@@ -204,7 +212,21 @@ export async function applyCharge(
       draws.push({ balanceId: ("_id" in window ? window : await state.openWindow(window))._id, units });
   }
   for (const { balanceId, units } of draws) await state.addToBalance(balanceId, units, 0);
-  return { parts, kept, draws, day, stayShares };
+  return { parts, kept, draws, day, stayShares, overagePlace };
+}
+
+async function countInOverageRun(
+  state: GateState,
+  { budget, terms }: Charge,
+  parts: UsageParts,
+): Promise<OveragePlace | undefined> {
+  const run = runOf(budget, parts);
+  if (run === 0) return undefined;
+  const agreementId = agreementAt(await state.agreements(), terms.atMs);
+  const hasOutlasted = terms.atMs >= terms.budgetCycle.endMs;
+  const place = { run, line: [terms.planKey, agreementId, terms.isWaived, hasOutlasted].join(" ") };
+  budget.overageRuns = withOverage(budget.overageRuns, { ...place, units: parts.units });
+  return place;
 }
 
 /** Returns the part of a charge's included units that its job kept from another plan. Those are used first. */

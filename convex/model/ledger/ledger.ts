@@ -36,7 +36,7 @@ export interface EntryInput extends UsageParts, KeptParts {
   readonly budgetCycle?: string;
   readonly day?: Doc<"entries">["day"];
   readonly stayShares?: Doc<"entries">["stayShares"];
-  readonly overageCount?: number;
+  readonly overagePlace?: Doc<"entries">["overagePlace"];
   readonly correctsEntryId?: Id<"entries">;
   readonly use?: StoredModelUse;
 }
@@ -170,7 +170,7 @@ async function insertEntry(
     keptIncludedUnits: entry.keptIncludedUnits || undefined,
     keptRegainedUnits: entry.keptRegainedUnits || undefined,
     stayShares: entry.stayShares,
-    overageCount: entry.overageCount,
+    overagePlace: entry.overagePlace,
     day: entry.day,
     atMs,
     sinceMs,

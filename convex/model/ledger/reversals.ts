@@ -3,7 +3,7 @@ import { hasExternalProvider } from "../../../lib/rules/billing/provider";
 import { sumUnits } from "../../../lib/rules/gate/audit";
 import { correctionKeyPrefix, refundKey } from "../../../lib/rules/ledger/corrections";
 import { cycleUnitsSpent, type DayUsage, dayUsageRefund } from "../../../lib/rules/ledger/days";
-import { removableUnitsOf } from "../../../lib/rules/ledger/earlier-overage";
+import { removableUnitsOf } from "../../../lib/rules/gate/overage-runs";
 import { carryOverEntryKey, closingEntryKey } from "../../../lib/rules/metering/late-usage";
 import { indexOfLine, type LineKey, refundedParts } from "../../../lib/rules/ledger/lines";
 import { negateParts, type UsageParts } from "../../../lib/rules/ledger/parts";
@@ -42,13 +42,13 @@ export interface Refund {
   readonly isReplayed: boolean;
 }
 
-type Budget = Pick<Doc<"budgets">, "usedUnits" | "includedUnits" | "days" | "earlierOverage">;
+type Budget = Pick<Doc<"budgets">, "includedUnits" | "days" | "overageRuns">;
 
 /** Records the refund of an entry, unless it is already refunded. A click has no `budget`. */
 export async function recordRefund(
   reader: AccountReader<MutationCtx>,
   entry: Doc<"entries">,
-  budget: Budget = { usedUnits: 0 },
+  budget: Budget = {},
 ): Promise<Refund> {
   const { ctx } = reader;
   const key = refundKey(entry._id);
@@ -148,7 +148,7 @@ async function divideRefund(
     lines.filter(({ line: index, units }) => units > 0 && (index === null || indexes.includes(index))),
   );
   const restoredUnits = findRemoval(removals, all.indexOf(own), entry, entry.units)?.units ?? 0;
-  const removableUnits = removableUnitsOf(budget, entry);
+  const removableUnits = removableUnitsOf(budget.overageRuns, entry.overagePlace);
   const coverableUnits = Math.max(0, removableUnits - entry.units) + cycleUnitsSpent(budget);
   const day =
     entry.day && dayUsageRefund(days, entry.day, costsMoney && removed.length === 0 ? coverableUnits : 0);

@@ -58,6 +58,20 @@ const STORIES: Story[] = [
     [...raised, spendTokens(500), spendTokens(900), refund(1), refund(2), expectTotal("20.00")],
   ],
   [
+    "later overage on another plan does not take the place of the earlier overage",
+    starter,
+    [
+      ...raised,
+      spendTokens(1000),
+      switchToPlan("metered"),
+      spendTokens(100),
+      refund(2),
+      expectTotal("45.00"),
+      refund(3),
+      expectTotal("40.00"),
+    ],
+  ],
+  [
     "each raise of the included units keeps the overage before it",
     starter,
     [

@@ -110,20 +110,17 @@ export class Bill {
         const budget = `${charge.feature} ${budgetCycle}`;
         const regainable = this.capacity.regainableIn(budget);
         regainable.returnRoom(charge, parts.units, parts.includedUnits);
-        const overageUnits = this.overageOf(budget);
-        const removableUnits = charge.earlierOverage
-          ? Math.max(0, overageUnits - charge.earlierOverage)
-          : Infinity;
-        const passableUnits =
-          Math.max(0, removableUnits - charge.units) +
-          this.capacity.givenOfCycle(charge.feature, budgetCycle);
+        const others = this.charges.reachOf(charge).filter((each) => each !== charge);
+        const passableUnits = others.reduce(
+          (sum, { units }) => sum + units,
+          this.capacity.givenOfCycle(charge.feature, budgetCycle),
+        );
         const dailyUnits = charge.share
           ? this.days.refund(charge.share, this.charges.replacesBillable(charge) ? passableUnits : 0)
           : 0;
-        this.charges.passOnIncluded(charge, dailyUnits, removableUnits, operation.atMs);
+        this.charges.passOnIncluded(charge, dailyUnits, operation.atMs);
         for (const [name, units] of draws) this.spent.add(name, -units);
         this.spent.add(`included ${budget}`, -charge.includedUnits);
-        this.charges.lowerEarlierOverage(charge, overageUnits - this.overageOf(budget));
         const cycleUnits = charge.includedUnits - (charge.keptFreeUnits ?? 0) - dailyUnits;
         const spentUnits = regainable.refund(
           charge.startMs!,
@@ -295,10 +292,6 @@ export class Bill {
     this.spent.add(`overCap ${feature} ${budgetCycle}`, reportedUnits - paidUnits);
   }
 
-  private overageOf(budget: string): number {
-    return this.spent.of(`used ${budget}`) - this.spent.of(`included ${budget}`);
-  }
-
   private heldIn(budget: string): number {
     const holds = this.holds.filter((hold) => `${hold.feature} ${hold.budgetCycle}` === budget);
     return sumHeldUnits(holds, null);
@@ -407,11 +400,6 @@ export class Bill {
     );
     const budgetUnits = units - prepaidUnits - shortUnits;
     const includedUnits = Math.min(budgetUnits, includedLeft);
-    const earlierOverage =
-      includedUnits > 0
-        ? this.overageOf(budget)
-        : this.charges.all.findLast((each) => each.feature === feature && each.budgetCycle === budgetCycle)
-            ?.earlierOverage;
     for (const name of [`used ${budget}`, ...planWindows.keys()]) draw(name, budgetUnits);
     // Do not add the included units to `draws`, the list of amounts that a refund returns exactly. Refunds can move
     // included units between charges, so a refund returns the amount that the charge has by then.
@@ -462,7 +450,6 @@ export class Bill {
           ? 0
           : freeUnits - keptFreeUnits,
       stayShares,
-      earlierOverage,
       spansChange: usage.claim !== undefined,
       startMs: usage.datedMs ?? usage.nowMs,
       freeUnits: costsMoney ? 0 : parts.units,

@@ -31,11 +31,11 @@ export interface Charge extends ExpectedStatementLine, UnitParts {
   keptIncludedUnits?: number;
   keptRegainedUnits?: number;
   stayShares?: StayShare[];
-  /** The budget's overage before the latest included usage up to this charge. A refund of the charge leaves it billed. */
-  earlierOverage?: number;
   /** An event's date, or a job's start. */
   startMs?: number;
   spansChange?: boolean;
+  /** Whether the charge had included units when it was recorded. */
+  readonly wasIncluded: boolean;
   /** The billable units that stay on this line, because a review has carried their refund over as a credit. */
   creditedUnits?: number;
   share?: DailyUnitsShare;
@@ -75,15 +75,11 @@ export class Charges {
    * Before a charge is refunded, gives its included units to billable usage on the same statement line, starting with
    * usage of the same day. The charge's `dailyUnits` are not passed on, because they return to that day's allowance.
    * On a free line it passes on only what it has received, which any other charge of the line could have received.
-   * Units that a job kept from another plan are never passed on. In all, the refund removes at most `removableUnits`
-   * billable units.
+   * Units that a job kept from another plan are never passed on.
    */
-  passOnIncluded(charge: Charge, dailyUnits: number, removableUnits: number, nowMs: number): void {
-    const rankOf = (each: Charge): number =>
-      (each.share && each.share.group === charge.share?.group ? 0 : 1) +
-      ((each.earlierOverage ?? 0) < (charge.earlierOverage ?? 0) ? 2 : 0);
-    const others = this.lineOf(charge).filter((each) => each !== charge);
-    let removedUnits = charge.units - (charge.creditedUnits ?? 0);
+  passOnIncluded(charge: Charge, dailyUnits: number, nowMs: number): void {
+    const rankOf = ({ share }: Charge): number => (share && share.group === charge.share?.group ? 0 : 1);
+    const others = this.reachOf(charge).filter((each) => each !== charge);
     const ownUnits = this.isFree(charge) ? charge.includedUnits - (charge.receivedUnits ?? 0) : 0;
     const { keptFreeUnits = 0, keptIncludedUnits = 0, keptRegainedUnits = 0 } = charge;
     const reservedUnits = Math.max(
@@ -91,30 +87,14 @@ export class Charges {
       keptFreeUnits + keptRegainedUnits + Math.max(keptIncludedUnits, dailyUnits),
     );
     for (const other of others.toSorted((one, another) => rankOf(one) - rankOf(another))) {
-      const passable = Math.min(
-        charge.includedUnits - reservedUnits,
-        other.units - (other.creditedUnits ?? 0),
-      );
-      // If an earlier refund has removed earlier overage in the place of this charge's, that overage is billed again.
-      const units = Math.min(
-        Math.max(0, passable),
-        Math.max(removableUnits - removedUnits, -other.includedUnits),
-      );
-      if (units === 0) continue;
-      removedUnits += units;
+      const units = Math.min(charge.includedUnits - reservedUnits, other.units - (other.creditedUnits ?? 0));
+      if (units <= 0) continue;
       charge.includedUnits -= units;
       other.includedUnits += units;
       other.receivedUnits = (other.receivedUnits ?? 0) + units;
       other.units -= units;
       this.billLocally(other, nowMs);
     }
-  }
-
-  /** Lowers the overage that precedes later charges, after a refund of `charge` has removed `units`. */
-  lowerEarlierOverage(charge: Charge, units: number): void {
-    for (const later of this.all.slice(this.all.indexOf(charge) + 1))
-      if (later.feature === charge.feature && later.budgetCycle === charge.budgetCycle)
-        later.earlierOverage = Math.max(charge.earlierOverage ?? 0, (later.earlierOverage ?? 0) - units);
   }
 
   /**
@@ -124,6 +104,17 @@ export class Charges {
   replacesBillable(charge: Charge): boolean {
     const line = this.lineOf(charge);
     return line.length > 0 && !this.isFree(charge) && !line.some(({ isRemoved }) => isRemoved);
+  }
+
+  /** Returns the charges that a refund of this one can make cheaper. Overage from before included usage stays billed. */
+  reachOf(charge: Charge): Charge[] {
+    const line = this.lineOf(charge);
+    const earlier = this.all.slice(0, this.all.indexOf(charge) + 1);
+    const first = earlier.findLastIndex(
+      (each) =>
+        each.wasIncluded && each.feature === charge.feature && each.budgetCycle === charge.budgetCycle,
+    );
+    return line.filter((each) => this.all.indexOf(each) >= first);
   }
 
   private isFree(charge: Charge): boolean {
@@ -144,7 +135,14 @@ export class Charges {
   }
 
   add(line: ExpectedStatementLine, parts: UnitParts, meterId: string, nowMs: number): Charge {
-    const charge = { ...line, ...parts, meterId, billedUnits: 0, carried: [] };
+    const charge = {
+      ...line,
+      ...parts,
+      meterId,
+      billedUnits: 0,
+      carried: [],
+      wasIncluded: parts.includedUnits > 0,
+    };
     this.all.push(charge);
     this.billLocally(charge, nowMs);
     return charge;
