@@ -73,10 +73,11 @@ export async function regainedUnitsOf(
   const overspentOn = async (terms: Terms): Promise<number> =>
     Math.max(0, cycleUnitsSpent(budget) - ((await includedPlusRolloverUnits(state, terms)) ?? 0));
   const firstOverUnits = await overspentOn(first.terms);
-  let [overUnits, spareUnits] = [firstOverUnits, 0];
+  let [overUnits, spareUnits, isStillFree] = [firstOverUnits, 0, false];
   for (const period of stays.length > 0 ? plans.slice(1) : []) {
     const terms = await jobTermsOn(state, job, period);
     if (await terms.isPriced()) continue;
+    isStillFree ||= !(await isRepriced(state, job, period));
     overUnits = Math.min(overUnits, await overspentOn(terms));
     spareUnits = Math.max(spareUnits, (await includedLeft(state, terms)) - first.includedUnits);
   }
@@ -98,7 +99,8 @@ export async function regainedUnitsOf(
     extendedFreeUnits: 0,
     regainedUnits,
     grantUnits,
-    owedUnits: owedUnitsOf(stays, own, prepaidUnits - restUnits - grantUnits),
+    // Usage that an edit has priced since then is billed in full, so the job owes nothing for it.
+    owedUnits: isStillFree ? owedUnitsOf(stays, own, prepaidUnits - restUnits - grantUnits) : 0,
     includedUnits: first.includedUnits,
     restUnits,
   };

@@ -1622,6 +1622,18 @@ const CASES: Case[] = [
   ],
   ["units without a price do", "flat", [grant(900), ...regaining(500, 1000), expectPack(400)], 30],
   [
+    "a new pack does not pay for a revoked one",
+    "intro",
+    [...crowding(3000), revoke, topUp(900), settle(500), expectPack(900)],
+    0,
+  ],
+  [
+    "the job spends no pack if an edit prices that usage",
+    "intro",
+    [...crowding(3000), patchPlan("zero", { prices: tokens("0.05") }), settle(500), expectPack(900)],
+    150,
+  ],
+  [
     "two jobs share the room that is left",
     "intro",
     [

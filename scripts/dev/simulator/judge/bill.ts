@@ -95,7 +95,7 @@ export class Bill {
       case "customer":
         return operation.request.correct ? this.correct(operation) : timeline.apply(operation);
       case "grant":
-        return void this.grants.push(operation.request);
+        return this.grant(operation.request, operation.atMs);
       case "revoke":
         return void this.revoked.add(operation.key);
       case "hold":
@@ -138,6 +138,14 @@ export class Bill {
       case "decide":
         return this.charges.decide(operation);
     }
+  }
+
+  private grant(request: GrantRequest, nowMs: number): void {
+    const leftUnits = this.grantsOf(request.feature)
+      .filter((grant) => isOpen(grant, nowMs, this.revoked))
+      .reduce((sum, { key, units }) => sum + Math.max(0, units - this.spent.of(`grant ${key}`)), 0);
+    this.capacity.regainableIn(`${request.feature} ${this.timeline.cycleAt(nowMs)}`).beforeGrant(leftUnits);
+    this.grants.push(request);
   }
 
   private hold(hold: Hold): void {

@@ -134,7 +134,9 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
   );
   const regainedUnits = freedUnits - grantUnits;
   const spareGrantUnits = prepaidUnits - restUnits - grantUnits;
-  const owedUnits = regainable.owedUnitsOf(admitted.atMs, ownUnits, first.includedLeft, spareGrantUnits);
+  const owedUnits = freePlans.some(({ line }) => !timeline.priceOf(line).price)
+    ? regainable.owedUnitsOf(admitted.atMs, ownUnits, first.includedLeft, spareGrantUnits)
+    : 0;
   const freeUnits = ownUnits - owedUnits;
   const claim: Claim = {
     ...shortage,

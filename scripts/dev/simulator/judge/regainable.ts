@@ -108,6 +108,11 @@ export class RegainableUnits {
     }, 0);
   }
 
+  /** A new grant pays nothing that an ended one would have paid. The other grants have `leftUnits`. */
+  beforeGrant(leftUnits: number): void {
+    for (const stay of this.stays) stay.grantUnits = Math.min(stay.grantUnits, leftUnits + stay.takenUnits);
+  }
+
   /** Adds usage without a price to the `open` stay. */
   addFree(
     open: Stay,
