@@ -82,7 +82,12 @@ export const gateTables = {
           grantUnits: v.number(),
           takenUnits: v.number(),
           room: v.optional(
-            v.object({ beforeUnits: v.number(), afterUnits: v.number(), isOverage: v.boolean() }),
+            v.object({
+              planKey: v.union(v.string(), v.null()),
+              beforeUnits: v.number(),
+              afterUnits: v.number(),
+              isOverage: v.boolean(),
+            }),
           ),
         }),
       ),

@@ -15,7 +15,6 @@ import { nextCursor } from "../../lib/lookups";
 import { requireFeature } from "../catalog/features";
 import { writeAuditLog } from "../records/auditLog";
 import { notifyLowBalances, scheduleGrantExpiryCheck } from "./lowBalance";
-import { forgetEndedGrants } from "./regainableUnits";
 import { GateState, grantCountOf } from "./state";
 
 /** Prepaid units. The gate spends them; this module creates, shows and revokes them. */
@@ -99,7 +98,6 @@ export async function saveGrant(
     refuse("invalid", "expiresAtMs must be in the future, as a Unix time in milliseconds");
   const state = new GateState(ctx, account, nowMs);
   await checkOpenGrantLimit(state, feature);
-  await forgetEndedGrants(ctx, state, feature);
 
   const unused = { ...wanted, usedUnits: 0, heldUnits: 0, revokedAtMs: null };
   const fields = { accountId, key, ...unused, ...grantIndexFields(unused), createdAtMs: nowMs };

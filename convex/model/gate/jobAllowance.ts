@@ -1,8 +1,16 @@
 import { cyclesBetween } from "../../../lib/rules/dashboard/months";
 import { sumUnits } from "../../../lib/rules/gate/audit";
 import { owedUnitsOf } from "../../../lib/rules/gate/crowding";
-import { type Claim, displacedBy, grantUnitsOf, staysSince } from "../../../lib/rules/gate/free-stays";
+import {
+  type Claim,
+  displacedBy,
+  type FreeStay,
+  grantUnitsOf,
+  staysSince,
+} from "../../../lib/rules/gate/free-stays";
+import { grantEndMs } from "../../../lib/rules/gate/grants";
 import { termsStartMs } from "../../../lib/rules/gate/lease";
+import { remainingUnits } from "../../../lib/rules/gate/quota";
 import { cycleUnitsSpent } from "../../../lib/rules/ledger/days";
 import type { Period } from "../../../lib/rules/pricing/timeline";
 import { getOwnProperty } from "../../../lib/shared/own-value";
@@ -13,6 +21,7 @@ import { metersOfCycle } from "../ledger/meterState";
 import { jobTermsOn } from "../pricing/jobTerms";
 import { lastKnownUnits } from "../pricing/limits";
 import { freeTierUnitsOf, isPriced, type KeptUnits, type Terms } from "../pricing/terms";
+import { grantsEndedDuring } from "./heldGrants";
 import type { HeldUsage } from "./jobHolds";
 import { includedPlusRolloverUnits } from "./rollover";
 import type { GateState } from "./state";
@@ -73,11 +82,12 @@ export async function regainedUnitsOf(
   const overspentOn = async (terms: Terms): Promise<number> =>
     Math.max(0, cycleUnitsSpent(budget) - ((await includedPlusRolloverUnits(state, terms)) ?? 0));
   const firstOverUnits = await overspentOn(first.terms);
-  let [overUnits, spareUnits, isStillFree] = [firstOverUnits, 0, false];
+  let [overUnits, spareUnits] = [firstOverUnits, 0];
+  const freePlanKeys = new Set<string | null>();
   for (const period of stays.length > 0 ? plans.slice(1) : []) {
     const terms = await jobTermsOn(state, job, period);
     if (await terms.isPriced()) continue;
-    isStillFree ||= !(await isRepriced(state, job, period));
+    if (!(await isRepriced(state, job, period))) freePlanKeys.add(period.planKey);
     overUnits = Math.min(overUnits, await overspentOn(terms));
     spareUnits = Math.max(spareUnits, (await includedLeft(state, terms)) - first.includedUnits);
   }
@@ -89,8 +99,14 @@ export async function regainedUnitsOf(
   // The rest of the job has the first claim to the grants, and priced work that came later has the last.
   const restUnits = Math.max(0, earlyUnits - first.freeUnits - units - sumUnits(other));
   const regainedUnits = units - includedUnits;
-  const grantUnits = Math.min(regainedUnits, grantUnitsOf(free, prepaidUnits - restUnits));
+  const lapsedUnits = await lapsedUnitsOf(state, job, stays);
+  const leftUnits = prepaidUnits + lapsedUnits - restUnits;
+  const displacedUnits = Math.min(regainedUnits, grantUnitsOf(free, leftUnits));
+  // Usage that an edit has priced since then is billed in full, so the job owes nothing for it.
+  const crowded = stays.filter(({ room }) => room && freePlanKeys.has(room.planKey));
   const own = { units: firstUnits - lackingUnits, includedUnits: first.includedUnits };
+  const crowdedUnits = owedUnitsOf(crowded, own, leftUnits - displacedUnits);
+  const grantUnits = Math.max(0, displacedUnits - lapsedUnits);
   const claim = {
     ...shortage,
     heldUnits: firstUnits,
@@ -99,12 +115,20 @@ export async function regainedUnitsOf(
     extendedFreeUnits: 0,
     regainedUnits,
     grantUnits,
-    // Usage that an edit has priced since then is billed in full, so the job owes nothing for it.
-    owedUnits: isStillFree ? owedUnitsOf(stays, own, prepaidUnits - restUnits - grantUnits) : 0,
+    owedUnits: Math.max(0, displacedUnits + crowdedUnits - lapsedUnits) - grantUnits,
     includedUnits: first.includedUnits,
     restUnits,
   };
   return { freeUnits: regainedUnits - grantUnits, includedUnits, claim };
+}
+
+/** Returns the units of ended grants that could have paid for the stays' usage. No other grant pays in their place. */
+async function lapsedUnitsOf(state: GateState, job: Job, stays: readonly FreeStay[]): Promise<number> {
+  const stay = stays.find(({ grantUnits }) => grantUnits > 0);
+  if (stay === undefined) return 0;
+  return (await grantsEndedDuring(state, job))
+    .filter((grant) => grant.revokedAtMs !== null || grantEndMs(grant) > stay.atMs)
+    .reduce((sum, grant) => sum + remainingUnits(grant.units, grant), 0);
 }
 
 /**

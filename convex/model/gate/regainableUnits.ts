@@ -16,10 +16,8 @@ import { termsStartMs } from "../../../lib/rules/gate/lease";
 import { type HoldPortion, remainingUnits, takeUnitsInOrder } from "../../../lib/rules/gate/quota";
 import { wholeHoldUnits } from "../../../lib/rules/gate/slices";
 import type { Doc } from "../../_generated/dataModel";
-import type { MutationCtx } from "../../_generated/server";
 import { lastKnownUnits } from "../pricing/limits";
 import { type Terms, termsAt } from "../pricing/terms";
-import { prepaidBalance } from "./lowBalance";
 import type { Charge } from "./payment";
 import type { BudgetRow, GateState } from "./state";
 
@@ -51,18 +49,6 @@ export async function stayHoldsAfter(
     fromUnits,
     untilUnits: fromUnits + sumUnits(portions),
   });
-}
-
-/** Call before adding a grant, so that it cannot pay what the stays owe to one that has ended. */
-export async function forgetEndedGrants(ctx: MutationCtx, state: GateState, feature: string): Promise<void> {
-  const { _id, freeStays } = await state.budget(feature, state.cycle.name);
-  if (_id === null || freeStays === undefined) return;
-  const leftUnits = await prepaidBalance(state, feature);
-  const stays = freeStays.map((stay) => ({
-    ...stay,
-    grantUnits: Math.min(stay.grantUnits, leftUnits + stay.takenUnits),
-  }));
-  await ctx.db.patch(_id, { freeStays: stays });
 }
 
 /** Counts the cycle's included units that a charge has just spent. */
@@ -105,7 +91,12 @@ async function crowdedRoomOf(state: GateState, charge: Charge, units: number): P
   const leftUnits = limitUnits - budget.usedUnits;
   if (leftUnits >= budget.heldUnits) return undefined;
   const isOverage = limitUnits < (lastKnownUnits(await terms.limit()) ?? Infinity);
-  return { beforeUnits: Math.max(0, leftUnits + units), afterUnits: Math.max(0, leftUnits), isOverage };
+  return {
+    planKey: terms.planKey,
+    beforeUnits: Math.max(0, leftUnits + units),
+    afterUnits: Math.max(0, leftUnits),
+    isOverage,
+  };
 }
 
 /** Adds usage without a price to the open stay, as far as it would also have fitted after the running jobs. */

@@ -6,6 +6,7 @@
 
 /** What was left of a free plan's limit before and after usage that left too little for the running jobs. */
 export interface Room {
+  readonly planKey: string | null;
   readonly beforeUnits: number;
   readonly afterUnits: number;
   /** Whether the limit is a `maxOverage`, which included units do not count toward. */

@@ -1622,15 +1622,33 @@ const CASES: Case[] = [
   ],
   ["units without a price do", "flat", [grant(900), ...regaining(500, 1000), expectPack(400)], 30],
   [
+    "the job spends no pack if an edit prices that usage",
+    "intro",
+    [...crowding(3000), patchPlan("zero", { prices: tokens("0.05") }), settle(500), expectPack(900)],
+    150,
+  ],
+  [
     "a new pack does not pay for a revoked one",
     "intro",
     [...crowding(3000), revoke, topUp(900), settle(500), expectPack(900)],
     0,
   ],
   [
-    "the job spends no pack if an edit prices that usage",
+    "nor does one from before the revocation",
     "intro",
-    [...crowding(3000), patchPlan("zero", { prices: tokens("0.05") }), settle(500), expectPack(900)],
+    [...crowding(3000), topUp(900), revoke, settle(500), expectPack(900)],
+    0,
+  ],
+  [
+    "nor one of the next cycle",
+    "intro",
+    [...crowding(3000), revoke, restartOnDear, topUp(900), settle(500), expectPack(900)],
+    0,
+  ],
+  [
+    "another free plan does not make the job pay for priced usage",
+    "intro",
+    [...crowding(3000), patchPlan("zero", { prices: tokens("0.05") }), toOver, settle(500), expectPack(900)],
     150,
   ],
   [

@@ -95,7 +95,7 @@ export class Bill {
       case "customer":
         return operation.request.correct ? this.correct(operation) : timeline.apply(operation);
       case "grant":
-        return this.grant(operation.request, operation.atMs);
+        return void this.grants.push(operation.request);
       case "revoke":
         return void this.revoked.add(operation.key);
       case "hold":
@@ -138,14 +138,6 @@ export class Bill {
       case "decide":
         return this.charges.decide(operation);
     }
-  }
-
-  private grant(request: GrantRequest, nowMs: number): void {
-    const leftUnits = this.grantsOf(request.feature)
-      .filter((grant) => isOpen(grant, nowMs, this.revoked))
-      .reduce((sum, { key, units }) => sum + Math.max(0, units - this.spent.of(`grant ${key}`)), 0);
-    this.capacity.regainableIn(`${request.feature} ${this.timeline.cycleAt(nowMs)}`).beforeGrant(leftUnits);
-    this.grants.push(request);
   }
 
   private hold(hold: Hold): void {
@@ -246,10 +238,25 @@ export class Bill {
         sum + Math.min(maxDrawFrom(grant), Math.max(0, grant.units - this.spent.of(`grant ${grant.key}`))),
       0,
     );
-    const { room, ...chosen } = chooseJobPlan(this, { holds, units, prepaidUnits, atMs });
+    const lapsed = this.grantsOf(feature).filter(
+      (grant) => isOpen(grant, startedAtMs, first.revoked) && !isOpen(grant, atMs, this.revoked),
+    );
+    const others = this.holds.filter((hold) => hold.jobId !== jobId);
+    const lapsedUnitsSince = (sinceMs?: number): number =>
+      lapsed
+        .filter(
+          ({ key, expiresAtMs }) =>
+            sinceMs !== undefined && (this.revoked.has(key) || expiresAtMs! > sinceMs),
+        )
+        .reduce(
+          (sum, { key, units }) =>
+            sum + Math.max(0, units - this.spent.of(`grant ${key}`) - sumHeldUnits(others, key)),
+          0,
+        );
+    const { room, ...chosen } = chooseJobPlan(this, { holds, units, prepaidUnits, lapsedUnitsSince, atMs });
     const { line, terms } = chosen;
     const { budgetCycle } = first;
-    this.holds = this.holds.filter((hold) => hold.jobId !== jobId);
+    this.holds = others;
     const nameOf = (cap: CapSetting, cycle = budgetCycle): string =>
       windowName(feature, cap.key, cycle, cap.by && member);
     // A cap with `counts: "plan"` counts the usage in the window in which the job held units. If the job held none
@@ -291,9 +298,7 @@ export class Bill {
       heldLimitUnits: Math.max(...holds.map((hold) => hold.limitUnits)),
       planWindows,
       maxDrawFrom,
-      lapsed: this.grantsOf(feature).filter(
-        (grant) => isOpen(grant, startedAtMs, first.revoked) && !isOpen(grant, atMs, this.revoked),
-      ),
+      lapsed,
       countOthers,
       recorded,
     });
@@ -355,6 +360,7 @@ export class Bill {
       roomUnits,
       openUnits,
       isLimitFirst,
+      planKey: line.terms.plan?.key,
       crowdingUnits: heldUnits && crowdingUnits,
       isOverage: limitUnits < listedLimitUnits,
     });

@@ -106,8 +106,7 @@ export class OperationHistory {
       return [{ kind: "report", meterId: after["meterId"] as string }];
     if (table !== "grants") return [];
     const key = after["key"] as string;
-    if (before === null)
-      return [{ kind: "grant", atMs: after["createdAtMs"] as number, request: this.grants.get(key)! }];
+    if (before === null) return [{ kind: "grant", request: this.grants.get(key)! }];
     return before["revokedAtMs"] === after["revokedAtMs"] ? [] : [{ kind: "revoke", key }];
   }
 

@@ -22,6 +22,8 @@ interface EndingJob {
   readonly units: number;
   /** What grants can pay. */
   readonly prepaidUnits: number;
+  /** Returns the unused units of grants that were revoked during the job, or that expired after `sinceMs`. */
+  readonly lapsedUnitsSince: (sinceMs?: number) => number;
   readonly atMs: number;
 }
 
@@ -128,15 +130,25 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
   const regainedIncluded = Math.min(freedUnits, Math.max(0, ...spareUnits));
   const otherUnits = displaced.reduce((sum, { other }) => sum + other, 0);
   const restUnits = Math.max(0, units - laterUnits - allowedUnits - freedUnits - otherUnits);
-  const grantUnits = Math.min(
+  const lapsedUnits = job.lapsedUnitsSince(stays.find((stay) => stay.grantUnits > 0)?.atMs);
+  const spareGrantUnits = prepaidUnits + lapsedUnits - restUnits;
+  const dueUnits = Math.min(
     freedUnits - regainedIncluded,
-    regainable.grantUnitsOf(shortage, prepaidUnits - restUnits),
+    regainable.grantUnitsOf(shortage, spareGrantUnits),
   );
+  const stillFree = freePlans.filter(({ line }) => !timeline.priceOf(line).price);
+  const crowded = stays.filter(({ room }) =>
+    stillFree.some(({ terms }) => terms.plan?.key === room?.planKey),
+  );
+  const crowdedUnits = regainable.owedUnitsOf(
+    crowded,
+    ownUnits,
+    first.includedLeft,
+    spareGrantUnits - dueUnits,
+  );
+  const grantUnits = Math.max(0, dueUnits - lapsedUnits);
+  const owedUnits = Math.max(0, crowdedUnits - Math.max(0, lapsedUnits - dueUnits));
   const regainedUnits = freedUnits - grantUnits;
-  const spareGrantUnits = prepaidUnits - restUnits - grantUnits;
-  const owedUnits = freePlans.some(({ line }) => !timeline.priceOf(line).price)
-    ? regainable.owedUnitsOf(admitted.atMs, ownUnits, first.includedLeft, spareGrantUnits)
-    : 0;
   const freeUnits = ownUnits - owedUnits;
   const claim: Claim = {
     ...shortage,

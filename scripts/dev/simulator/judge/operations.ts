@@ -132,7 +132,7 @@ export type Operation =
   | { readonly kind: "report"; readonly meterId: string }
   | { readonly kind: "plan"; readonly atMs: number; readonly request: PlanRequest }
   | { readonly kind: "customer"; readonly atMs: number; readonly request: CustomerRequest }
-  | { readonly kind: "grant"; readonly atMs: number; readonly request: GrantRequest }
+  | { readonly kind: "grant"; readonly request: GrantRequest }
   | { readonly kind: "revoke"; readonly key: string }
   | {
       readonly kind: "event";

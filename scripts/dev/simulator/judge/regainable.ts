@@ -8,7 +8,7 @@ interface Stay {
   grantUnits: number;
   takenUnits: number;
   /** The part of a free limit that the usage took from running jobs. A `maxOverage` does not count included units. */
-  room?: { fromUnits: number; toUnits: number; isOverage: boolean };
+  room?: { planKey?: string; fromUnits: number; toUnits: number; isOverage: boolean };
 }
 
 /** What one charge has added to a stay, and how far it has lowered the stay's `grantUnits`. */
@@ -48,6 +48,7 @@ interface FreeUsage {
   /** Its units that are not included, if they took room from running jobs while a grant could have paid. */
   readonly crowdingUnits: number;
   readonly isOverage: boolean;
+  readonly planKey: string | undefined;
 }
 
 interface Refunded {
@@ -99,18 +100,13 @@ export class RegainableUnits {
   }
 
   /** Returns the `freeUnits` of a job that grants pay for, because later usage took their room in a free limit. */
-  owedUnitsOf(startMs: number, freeUnits: number, includedUnits: number, leftUnits: number): number {
-    return this.since(startMs).reduce((owed, { room, grantUnits, takenUnits }) => {
+  owedUnitsOf(stays: readonly Stay[], freeUnits: number, includedUnits: number, leftUnits: number): number {
+    return stays.reduce((owed, { room, grantUnits, takenUnits }) => {
       if (room === undefined) return owed;
       const units = freeUnits - owed - (room.isOverage ? includedUnits : 0);
       const lostUnits = Math.min(units, room.toUnits) - room.fromUnits;
       return owed + atLeastZero(Math.min(lostUnits, grantUnits, leftUnits + takenUnits - owed));
     }, 0);
-  }
-
-  /** A new grant pays nothing that an ended one would have paid. The other grants have `leftUnits`. */
-  beforeGrant(leftUnits: number): void {
-    for (const stay of this.stays) stay.grantUnits = Math.min(stay.grantUnits, leftUnits + stay.takenUnits);
   }
 
   /** Adds usage without a price to the `open` stay. */
@@ -125,6 +121,7 @@ export class RegainableUnits {
       isLimitFirst,
       crowdingUnits,
       isOverage,
+      planKey,
     }: FreeUsage,
   ): StayShare[] {
     const excessUnits = atLeastZero(heldUnits - roomUnits);
@@ -133,7 +130,7 @@ export class RegainableUnits {
     this.addWork(open.atMs, spentUnits - units, 0);
     open.units += units;
     const toUnits = Math.max(roomUnits + crowdingUnits, open.room?.toUnits ?? 0);
-    if (crowdingUnits > 0) open.room = { fromUnits: atLeastZero(roomUnits), toUnits, isOverage };
+    if (crowdingUnits > 0) open.room = { planKey, fromUnits: atLeastZero(roomUnits), toUnits, isOverage };
     return this.stays.map((stay) => {
       const before = stay.grantUnits;
       const wantedUnits = stay === open && !isLimitFirst ? Infinity : excessUnits;
