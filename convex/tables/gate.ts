@@ -81,6 +81,8 @@ export const gateTables = {
           laterUnits: v.number(),
           grantUnits: v.number(),
           takenUnits: v.number(),
+          grantIds: v.optional(v.array(v.id("grants"))),
+          lapsedUnits: v.optional(v.number()),
           room: v.optional(
             v.object({
               planKey: v.union(v.string(), v.null()),

@@ -1,12 +1,9 @@
-import { grantEndMs } from "../../../lib/rules/gate/grants";
-import { termsStartMs } from "../../../lib/rules/gate/lease";
 import { choosePaymentSources, type Payment, type PaymentSources } from "../../../lib/rules/gate/payers";
 import { remainingUnits } from "../../../lib/rules/gate/quota";
 import { RUNNING_JOBS_LISTED_MAX } from "../../../lib/rules/gate/running";
 import { UNITS_MAX } from "../../../lib/shared/units";
-import type { Doc } from "../../_generated/dataModel";
 import type { Terms } from "../pricing/terms";
-import { type GateState, sortGrantsBySpendingOrder } from "./state";
+import type { GateState } from "./state";
 
 /**
  * Splits usage between the budget and the grants. While a job from another plan runs, usage without a price takes the
@@ -34,19 +31,4 @@ export async function choosePayment(
   );
   const spansChange = running.some((job) => job.feature === feature && job.planKey !== planKey);
   return spansChange ? choosePaymentSources({ ...payers, heldFreeUnits }, units) : payment;
-}
-
-/** Returns the grants that have expired since a job started, and then the revoked ones. */
-export async function grantsEndedDuring(state: GateState, job: Doc<"jobs">): Promise<Doc<"grants">[]> {
-  const startMs = termsStartMs(job);
-  // A grant whose holds exceeded its units is indexed as open, even if this transaction has released them.
-  const sorted = sortGrantsBySpendingOrder([
-    ...(await state.grantsEnding(job.feature, startMs, state.nowMs)),
-    ...(await state.grantsEnding(job.feature, -1, 0)),
-    ...(await state.grants(job.feature)),
-  ]);
-  return [
-    ...sorted.filter((grant) => grantEndMs(grant) > startMs && grantEndMs(grant) <= state.nowMs),
-    ...sorted.filter(({ revokedAtMs }) => (revokedAtMs ?? 0) >= startMs),
-  ];
 }

@@ -21,10 +21,10 @@ import { metersOfCycle } from "../ledger/meterState";
 import { jobTermsOn } from "../pricing/jobTerms";
 import { lastKnownUnits } from "../pricing/limits";
 import { freeTierUnitsOf, isPriced, type KeptUnits, type Terms } from "../pricing/terms";
-import { grantsEndedDuring } from "./heldGrants";
 import type { HeldUsage } from "./jobHolds";
+import { prepaidBalance } from "./lowBalance";
 import { includedPlusRolloverUnits } from "./rollover";
-import type { GateState } from "./state";
+import { type GateState, isGrant } from "./state";
 import { priceInBudgetCycle } from "./unpricedUsage";
 
 /** Counts the units that a version of a plan still gives a job for free. */
@@ -99,7 +99,7 @@ export async function regainedUnitsOf(
   // The rest of the job has the first claim to the grants, and priced work that came later has the last.
   const restUnits = Math.max(0, earlyUnits - first.freeUnits - units - sumUnits(other));
   const regainedUnits = units - includedUnits;
-  const lapsedUnits = await lapsedUnitsOf(state, job, stays);
+  const lapsedUnits = await lapsedUnitsOf(state, job.feature, stays, prepaidUnits);
   const leftUnits = prepaidUnits + lapsedUnits - restUnits;
   const displacedUnits = Math.min(regainedUnits, grantUnitsOf(free, leftUnits));
   // Usage that an edit has priced since then is billed in full, so the job owes nothing for it.
@@ -116,6 +116,7 @@ export async function regainedUnitsOf(
     regainedUnits,
     grantUnits,
     owedUnits: Math.max(0, displacedUnits + crowdedUnits - lapsedUnits) - grantUnits,
+    lapsedUnits: Math.min(lapsedUnits, displacedUnits + crowdedUnits),
     includedUnits: first.includedUnits,
     restUnits,
   };
@@ -123,12 +124,22 @@ export async function regainedUnitsOf(
 }
 
 /** Returns the units of ended grants that could have paid for the stays' usage. No other grant pays in their place. */
-async function lapsedUnitsOf(state: GateState, job: Job, stays: readonly FreeStay[]): Promise<number> {
-  const stay = stays.find(({ grantUnits }) => grantUnits > 0);
-  if (stay === undefined) return 0;
-  return (await grantsEndedDuring(state, job))
-    .filter((grant) => grant.revokedAtMs !== null || grantEndMs(grant) > stay.atMs)
-    .reduce((sum, grant) => sum + remainingUnits(grant.units, grant), 0);
+async function lapsedUnitsOf(
+  state: GateState,
+  feature: string,
+  stays: readonly FreeStay[],
+  prepaidUnits: number,
+): Promise<number> {
+  let lapsedUnits = 0;
+  for (const id of new Set(stays.flatMap(({ grantIds = [] }) => grantIds))) {
+    const grant = await state.balance(id);
+    if (grant && isGrant(grant) && grantEndMs(grant) <= state.nowMs)
+      lapsedUnits += remainingUnits(grant.units, grant);
+  }
+  const claimedUnits = Math.max(0, ...stays.map((stay) => stay.lapsedUnits ?? 0));
+  // What the job itself holds in ended grants has not lapsed.
+  const ownUnits = lapsedUnits && prepaidUnits - (await prepaidBalance(state, feature));
+  return Math.max(0, lapsedUnits - claimedUnits - ownUnits);
 }
 
 /**

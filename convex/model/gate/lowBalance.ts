@@ -1,4 +1,3 @@
-import { grantEndMs } from "../../../lib/rules/gate/grants";
 import { unspentUnits } from "../../../lib/rules/gate/quota";
 import { DAY_MS } from "../../../lib/shared/durations";
 import { getOwnProperty } from "../../../lib/shared/own-value";
@@ -48,9 +47,10 @@ export async function notifyLowBalances(
 
 /** The unspent units of all active grants. */
 export async function prepaidBalance(state: GateState, feature: string): Promise<number> {
-  return (await state.grants(feature))
-    .filter((grant) => grantEndMs(grant) > state.nowMs)
-    .reduce((sum, grant) => sum + unspentUnits(grant.units, grant), 0);
+  return (await state.activeGrants(feature)).reduce(
+    (sum, grant) => sum + unspentUnits(grant.units, grant),
+    0,
+  );
 }
 
 /**

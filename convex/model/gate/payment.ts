@@ -32,12 +32,13 @@ import { hasLocalPlans } from "../pricing/history";
 import { lastKnownUnits } from "../pricing/limits";
 import { type Terms, termsAt } from "../pricing/terms";
 import { dayOf, dayUsageOf } from "./dailyUnits";
-import { choosePayment, grantsEndedDuring } from "./heldGrants";
+import { choosePayment } from "./heldGrants";
 import { termsOfJob } from "./jobPlan";
 import { countInStays } from "./regainableUnits";
 import { countSpentIncludedUnits, recomputeLaterRollover } from "./rollover";
 import { type BalanceRow, type BudgetRow, type GateState, sortGrantsBySpendingOrder, isGrant } from "./state";
 import { countUnpricedUnits } from "./unpricedUsage";
+import { termsStartMs } from "../../../lib/rules/gate/lease";
 import { isRunning } from "../../../lib/rules/gate/runs";
 
 /**
@@ -380,7 +381,17 @@ async function takeShortfall(
   beyondUnits: number,
 ): Promise<number> {
   if (beyondUnits === 0) return 0;
-  const ended = await grantsEndedDuring(state, job);
+  const startMs = termsStartMs(job);
+  // A grant whose holds exceeded its units is indexed as open, even if this transaction has released them.
+  const sorted = sortGrantsBySpendingOrder([
+    ...(await state.grantsEnding(job.feature, startMs, state.nowMs)),
+    ...(await state.grantsEnding(job.feature, -1, 0)),
+    ...(await state.grants(job.feature)),
+  ]);
+  const ended = [
+    ...sorted.filter((grant) => grantEndMs(grant) > startMs && grantEndMs(grant) <= state.nowMs),
+    ...sorted.filter(({ revokedAtMs }) => (revokedAtMs ?? 0) >= startMs),
+  ];
   const expiredParts = ended.map((grant) => {
     const takenUnits = payment.grants.find(({ grantId }) => grantId === grant._id)?.units ?? 0;
     return { grant, units: remainingUnits(grant.units - takenUnits - (grant.shortfallUnits ?? 0), grant) };

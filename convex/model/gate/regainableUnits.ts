@@ -11,7 +11,6 @@ import {
   withOpenStay,
   withStayHold,
 } from "../../../lib/rules/gate/free-stays";
-import { grantEndMs } from "../../../lib/rules/gate/grants";
 import { termsStartMs } from "../../../lib/rules/gate/lease";
 import { type HoldPortion, remainingUnits, takeUnitsInOrder } from "../../../lib/rules/gate/quota";
 import { wholeHoldUnits } from "../../../lib/rules/gate/slices";
@@ -77,8 +76,8 @@ export async function countInStays(
 /** Returns the grants' units that neither a job holds nor the charge takes. */
 async function openGrantUnits(state: GateState, { terms, grants }: Charge): Promise<number> {
   let unheldUnits = 0;
-  for (const grant of await state.grants(terms.feature))
-    if (grantEndMs(grant) > state.nowMs) unheldUnits += remainingUnits(grant.units, grant);
+  for (const grant of await state.activeGrants(terms.feature))
+    unheldUnits += remainingUnits(grant.units, grant);
   return Math.max(0, unheldUnits - sumUnits(grants));
 }
 
@@ -115,6 +114,7 @@ async function countFreeUsage(
   const jobUnits = budget.heldUnits || sumUnits(budget.freeStays ?? []) + spentUnits;
   const units = Math.max(0, spentUnits - Math.max(0, jobUnits - roomUnits - openUnits));
 
+  const grantIds = (await state.activeGrants(terms.feature)).map(({ _id }) => _id);
   const opened = withOpenStay(budget.freeStays, state.nowMs, state.account.planChangedAtMs);
   const { atMs } = opened.at(-1)!;
   // Grants pay for all that is not included, except on a plan that has only a limit. See `freeUnitsBeforeGrants`.
@@ -125,11 +125,9 @@ async function countFreeUsage(
     const earlierUnits = grants.length > 0 ? Math.min(stay.grantUnits, leftUnits) : stay.grantUnits;
     const grantUnits = Math.min(leftUnits, stay.atMs === atMs ? wantedUnits : excessUnits);
     const counted = { ...stay, grantUnits: Math.max(earlierUnits, grantUnits) };
-    if (room === undefined || stay.atMs !== atMs) return counted;
-    return {
-      ...counted,
-      room: { ...room, beforeUnits: Math.max(room.beforeUnits, stay.room?.beforeUnits ?? 0) },
-    };
+    if (stay.atMs !== atMs || openUnits === 0) return counted;
+    const beforeUnits = Math.max(room?.beforeUnits ?? 0, stay.room?.beforeUnits ?? 0);
+    return { ...counted, grantIds, room: room ? { ...room, beforeUnits } : stay.room };
   });
   const lowered = stays
     .map((stay, index) => ({

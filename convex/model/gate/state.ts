@@ -175,6 +175,11 @@ export class GateState<Ctx extends Pick<QueryCtx, "db"> = Pick<QueryCtx, "db">> 
     return this.grantsEnding(feature, this.nowMs, Infinity);
   }
 
+  /** Leaves out the grants that have ended, but that `grants` still lists for their holds. */
+  async activeGrants(feature: string): Promise<Doc<"grants">[]> {
+    return (await this.grants(feature)).filter((grant) => grantEndMs(grant) > this.nowMs);
+  }
+
   /**
    * Returns the grants with units left that end after `afterMs` and by `untilMs`. With `isUsedUp`, returns at most one
    * grant that has no units left.

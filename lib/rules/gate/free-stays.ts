@@ -1,6 +1,7 @@
 import { sumUnits } from "./audit.ts";
 import { type Room, roomAfterJob } from "./crowding.ts";
 import { takeUnitsInOrder } from "./quota.ts";
+import type { GrantId } from "./types.ts";
 
 /*
  * Usage on a free plan can spend the included units that a running job held on an earlier plan. Had the job ended
@@ -25,6 +26,9 @@ export interface FreeStay {
   /** What later priced work has taken from grants. */
   readonly takenUnits: number;
   readonly room?: Room;
+  /** The grants that could have paid for its latest usage, and what jobs have not paid because those have ended. */
+  readonly grantIds?: GrantId[];
+  readonly lapsedUnits?: number;
 }
 
 /** What one entry has changed in the stay with this time. */
@@ -68,6 +72,8 @@ export interface Claim extends Shortage {
   /** Its own free units that grants pay for instead, and the included units that its plan has left. See crowding.ts. */
   readonly owedUnits: number;
   readonly includedUnits: number;
+  /** The units that stay free, because the grants that would have paid for them have ended. */
+  readonly lapsedUnits: number;
   /** The usage that would not have been free at the job's start either. */
   readonly restUnits: number;
 }
@@ -175,10 +181,11 @@ export function settleClaim(
   const takenUnits = Math.max(0, prepaidUnits - claim.restUnits) - grantUnits;
   const usage = { units: claim.heldUnits, includedUnits: claim.includedUnits };
   const displace = (stay: FreeStay): FreeStay => ({
-    atMs: stay.atMs,
+    ...stay,
     units: stay.units - unitsOf(regained, stay),
     laterUnits: stay.laterUnits - unitsOf(other, stay),
-    grantUnits: Math.max(0, stay.grantUnits - grantUnits),
+    grantUnits: Math.max(0, stay.grantUnits - grantUnits - claim.lapsedUnits),
+    lapsedUnits: (stay.lapsedUnits ?? 0) + claim.lapsedUnits,
     takenUnits: Math.max(0, stay.takenUnits + takenUnits),
     room: stay.room && roomAfterJob(stay.room, usage),
   });

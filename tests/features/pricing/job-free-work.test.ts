@@ -1652,6 +1652,35 @@ const CASES: Case[] = [
     150,
   ],
   [
+    "a pack that was revoked before that usage saves nothing",
+    "intro",
+    [grant(900), topUp(900), hold(500), revoke, toZero, spendTokens(3000), settle(500), expectPack(400)],
+    0,
+  ],
+  [
+    "two jobs share what a revoked pack saves",
+    "intro",
+    [
+      grant(250),
+      topUp(900),
+      hold(250),
+      hold(250),
+      toZero,
+      spendTokens(3000),
+      revoke,
+      settle(250),
+      settleFirst(250),
+      expectPack(650),
+    ],
+    0,
+  ],
+  [
+    "what a job holds in a revoked pack saves nothing",
+    "intro",
+    [grant(400), topUp(900), hold(900), toZero, spendTokens(3000), revoke, settle(900), expectPack(400)],
+    0,
+  ],
+  [
     "two jobs share the room that is left",
     "intro",
     [

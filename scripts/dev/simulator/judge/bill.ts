@@ -238,25 +238,14 @@ export class Bill {
         sum + Math.min(maxDrawFrom(grant), Math.max(0, grant.units - this.spent.of(`grant ${grant.key}`))),
       0,
     );
-    const lapsed = this.grantsOf(feature).filter(
-      (grant) => isOpen(grant, startedAtMs, first.revoked) && !isOpen(grant, atMs, this.revoked),
-    );
-    const others = this.holds.filter((hold) => hold.jobId !== jobId);
-    const lapsedUnitsSince = (sinceMs?: number): number =>
-      lapsed
-        .filter(
-          ({ key, expiresAtMs }) =>
-            sinceMs !== undefined && (this.revoked.has(key) || expiresAtMs! > sinceMs),
-        )
-        .reduce(
-          (sum, { key, units }) =>
-            sum + Math.max(0, units - this.spent.of(`grant ${key}`) - sumHeldUnits(others, key)),
-          0,
-        );
-    const { room, ...chosen } = chooseJobPlan(this, { holds, units, prepaidUnits, lapsedUnitsSince, atMs });
+    const lapsedUnitsOf = (keys: readonly string[]): number =>
+      this.unheldGrantUnits(feature, (grant) =>
+        keys.includes(grant.key) && !isOpen(grant, atMs, this.revoked) ? Infinity : 0,
+      );
+    const { room, ...chosen } = chooseJobPlan(this, { holds, units, prepaidUnits, lapsedUnitsOf, atMs });
     const { line, terms } = chosen;
     const { budgetCycle } = first;
-    this.holds = others;
+    this.holds = this.holds.filter((hold) => hold.jobId !== jobId);
     const nameOf = (cap: CapSetting, cycle = budgetCycle): string =>
       windowName(feature, cap.key, cycle, cap.by && member);
     // A cap with `counts: "plan"` counts the usage in the window in which the job held units. If the job held none
@@ -298,7 +287,9 @@ export class Bill {
       heldLimitUnits: Math.max(...holds.map((hold) => hold.limitUnits)),
       planWindows,
       maxDrawFrom,
-      lapsed,
+      lapsed: this.grantsOf(feature).filter(
+        (grant) => isOpen(grant, startedAtMs, first.revoked) && !isOpen(grant, atMs, this.revoked),
+      ),
       countOthers,
       recorded,
     });
@@ -361,6 +352,9 @@ export class Bill {
       openUnits,
       isLimitFirst,
       planKey: line.terms.plan?.key,
+      grantKeys: this.grantsOf(line.feature).flatMap((grant) =>
+        isOpen(grant, nowMs, this.revoked) ? grant.key : [],
+      ),
       crowdingUnits: heldUnits && crowdingUnits,
       isOverage: limitUnits < listedLimitUnits,
     });

@@ -22,8 +22,8 @@ interface EndingJob {
   readonly units: number;
   /** What grants can pay. */
   readonly prepaidUnits: number;
-  /** Returns the unused units of grants that were revoked during the job, or that expired after `sinceMs`. */
-  readonly lapsedUnitsSince: (sinceMs?: number) => number;
+  /** Returns the unused units of grants with these keys that have ended, and that no job holds. */
+  readonly lapsedUnitsOf: (keys: readonly string[]) => number;
   readonly atMs: number;
 }
 
@@ -130,7 +130,11 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
   const regainedIncluded = Math.min(freedUnits, Math.max(0, ...spareUnits));
   const otherUnits = displaced.reduce((sum, { other }) => sum + other, 0);
   const restUnits = Math.max(0, units - laterUnits - allowedUnits - freedUnits - otherUnits);
-  const lapsedUnits = job.lapsedUnitsSince(stays.find((stay) => stay.grantUnits > 0)?.atMs);
+  const lapsedUnits = Math.max(
+    0,
+    job.lapsedUnitsOf(stays.flatMap((stay) => stay.grantKeys ?? [])) -
+      Math.max(0, ...stays.map((stay) => stay.lapsedUnits ?? 0)),
+  );
   const spareGrantUnits = prepaidUnits + lapsedUnits - restUnits;
   const dueUnits = Math.min(
     freedUnits - regainedIncluded,
@@ -164,6 +168,7 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
     regainedUnits: freedUnits - regainedIncluded,
     grantUnits,
     owedUnits,
+    lapsedUnits: Math.min(lapsedUnits, dueUnits + crowdedUnits),
     includedUnits: first.includedLeft,
     restUnits,
   };

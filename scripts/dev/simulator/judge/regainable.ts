@@ -7,6 +7,9 @@ interface Stay {
   /** What grants would have paid of the usage, had the jobs come first, and what priced work has taken since. */
   grantUnits: number;
   takenUnits: number;
+  /** The grants that could have paid for the latest usage, and what jobs have saved because those have ended. */
+  grantKeys?: readonly string[];
+  lapsedUnits?: number;
   /** The part of a free limit that the usage took from running jobs. A `maxOverage` does not count included units. */
   room?: { planKey?: string; fromUnits: number; toUnits: number; isOverage: boolean };
 }
@@ -31,6 +34,7 @@ export interface Claim extends Shortage {
   readonly regainedUnits: number;
   readonly grantUnits: number;
   readonly owedUnits: number;
+  readonly lapsedUnits: number;
   readonly includedUnits: number;
   readonly restUnits: number;
 }
@@ -49,6 +53,7 @@ interface FreeUsage {
   readonly crowdingUnits: number;
   readonly isOverage: boolean;
   readonly planKey: string | undefined;
+  readonly grantKeys: readonly string[];
 }
 
 interface Refunded {
@@ -122,6 +127,7 @@ export class RegainableUnits {
       crowdingUnits,
       isOverage,
       planKey,
+      grantKeys,
     }: FreeUsage,
   ): StayShare[] {
     const excessUnits = atLeastZero(heldUnits - roomUnits);
@@ -129,6 +135,7 @@ export class RegainableUnits {
     const units = atLeastZero(spentUnits - atLeastZero(jobUnits - roomUnits - openUnits));
     this.addWork(open.atMs, spentUnits - units, 0);
     open.units += units;
+    if (openUnits > 0) open.grantKeys = grantKeys;
     const toUnits = Math.max(roomUnits + crowdingUnits, open.room?.toUnits ?? 0);
     if (crowdingUnits > 0) open.room = { planKey, fromUnits: atLeastZero(roomUnits), toUnits, isOverage };
     return this.stays.map((stay) => {
@@ -165,7 +172,8 @@ export class RegainableUnits {
       movedUnits += other + regainedUnits;
       stay.units -= regainedUnits;
       stay.laterUnits -= other;
-      stay.grantUnits = atLeastZero(stay.grantUnits - grantUnits);
+      stay.grantUnits = atLeastZero(stay.grantUnits - grantUnits - claim.lapsedUnits);
+      stay.lapsedUnits = (stay.lapsedUnits ?? 0) + claim.lapsedUnits;
       stay.takenUnits = atLeastZero(stay.takenUnits + takenUnits);
       if (stay.room === undefined) continue;
       const units = atLeastZero(claim.heldUnits - (stay.room.isOverage ? claim.includedUnits : 0));
