@@ -1,7 +1,7 @@
 import { defineTable } from "convex/server";
 import { v } from "convex/values";
 import { dayUsageValidator } from "../../lib/rules/ledger/days";
-import { overagePlaceValidator } from "../../lib/rules/gate/overage-runs";
+import { overagePlaceValidator } from "../../lib/rules/gate/overage-phases";
 
 import { archiveFields } from "../../lib/rules/archive/rules";
 import { blocksValidator } from "../../lib/rules/links/blocks";

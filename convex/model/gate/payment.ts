@@ -20,7 +20,7 @@ import { findInconsistency } from "../../../lib/rules/gate/settle";
 import { slicesOf, sumSlices } from "../../../lib/rules/gate/slices";
 import type { BalanceId, Job } from "../../../lib/rules/gate/types";
 import type { DayUsage } from "../../../lib/rules/ledger/days";
-import { type OveragePlace, runOf, withOverage } from "../../../lib/rules/gate/overage-runs";
+import { type OveragePlace, runOf, withOverage } from "../../../lib/rules/gate/overage-phases";
 import type { KeptParts, UsageParts } from "../../../lib/rules/ledger/parts";
 import { must } from "../../../lib/shared/assert";
 import { DAY_MS, SECOND_MS } from "../../../lib/shared/durations";

@@ -7,7 +7,7 @@ import { JOBS_PER_MINUTE_DEFAULT, type RateWindow } from "../../../lib/rules/gat
 import { sumSlices } from "../../../lib/rules/gate/slices";
 import type { PaymentOverdue, Slice, WindowId } from "../../../lib/rules/gate/types";
 import type { DayUsage } from "../../../lib/rules/ledger/days";
-import { withoutOverage } from "../../../lib/rules/gate/overage-runs";
+import { withoutOverage } from "../../../lib/rules/gate/overage-phases";
 import type { LineKey } from "../../../lib/rules/ledger/lines";
 import type { KeptParts, UsageParts } from "../../../lib/rules/ledger/parts";
 import { rotatingShard } from "../../../lib/rules/ledger/shard";

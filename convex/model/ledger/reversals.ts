@@ -3,7 +3,7 @@ import { hasExternalProvider } from "../../../lib/rules/billing/provider";
 import { sumUnits } from "../../../lib/rules/gate/audit";
 import { correctionKeyPrefix, refundKey } from "../../../lib/rules/ledger/corrections";
 import { cycleUnitsSpent, type DayUsage, dayUsageRefund } from "../../../lib/rules/ledger/days";
-import { removableUnitsOf } from "../../../lib/rules/gate/overage-runs";
+import { removableUnitsOf } from "../../../lib/rules/gate/overage-phases";
 import { carryOverEntryKey, closingEntryKey } from "../../../lib/rules/metering/late-usage";
 import { indexOfLine, type LineKey, refundedParts } from "../../../lib/rules/ledger/lines";
 import { negateParts, type UsageParts } from "../../../lib/rules/ledger/parts";

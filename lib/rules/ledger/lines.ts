@@ -132,7 +132,7 @@ interface RefundContext {
   readonly restoredUnits: number;
   /** The refunded daily units. They go back to their own day, so they cannot cover another day's usage. */
   readonly dailyUnits?: number;
-  /** The overage that was not already owed before the entry. See lib/rules/gate/overage-runs.ts. */
+  /** The overage that was not already owed before the entry. See lib/rules/gate/overage-phases.ts. */
   readonly removableUnits?: number;
 }
 
