@@ -185,6 +185,7 @@ import type * as model_gate_lowBalance from "../model/gate/lowBalance.js";
 import type * as model_gate_modelUse from "../model/gate/modelUse.js";
 import type * as model_gate_notifications from "../model/gate/notifications.js";
 import type * as model_gate_operatorEnd from "../model/gate/operatorEnd.js";
+import type * as model_gate_overagePhases from "../model/gate/overagePhases.js";
 import type * as model_gate_payment from "../model/gate/payment.js";
 import type * as model_gate_preview from "../model/gate/preview.js";
 import type * as model_gate_providerJobPlan from "../model/gate/providerJobPlan.js";
@@ -675,6 +676,7 @@ declare const fullApi: ApiFromModules<{
   "model/gate/modelUse": typeof model_gate_modelUse;
   "model/gate/notifications": typeof model_gate_notifications;
   "model/gate/operatorEnd": typeof model_gate_operatorEnd;
+  "model/gate/overagePhases": typeof model_gate_overagePhases;
   "model/gate/payment": typeof model_gate_payment;
   "model/gate/preview": typeof model_gate_preview;
   "model/gate/providerJobPlan": typeof model_gate_providerJobPlan;

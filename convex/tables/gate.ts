@@ -8,7 +8,7 @@ import {
   refusalValidator,
 } from "../../lib/rules/gate/validators";
 import { dayUsageValidator } from "../../lib/rules/ledger/days";
-import { overageRunValidator } from "../../lib/rules/gate/overage-phases";
+import { overageValidator } from "../../lib/rules/gate/overage-phases";
 import { packRevenueValidator } from "../../lib/providers/stripe/purchases";
 import { lineKeyFields, unbilledFields, labStepFields, limitUnitsValidator } from "./validators";
 
@@ -97,7 +97,7 @@ export const gateTables = {
     /** The units that jobs have regained from `freeStays`. That usage now has them for free, so they count like `keptFreeUnits`. */
     regainedUnits: v.optional(v.number()),
     /** The overage since included usage first followed overage. See lib/rules/gate/overage-phases.ts. */
-    overageRuns: v.optional(v.array(overageRunValidator)),
+    overagePhases: v.optional(v.array(overageValidator)),
     /** Set if a hold was placed on a plan with daily units, since the budget last held nothing. */
     hasDailyHolds: v.optional(v.literal(true)),
     /** Usage per day, summed from the `day` field of its entries. Daily units are part of `includedUnits`. */

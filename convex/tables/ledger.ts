@@ -1,7 +1,6 @@
 import { defineTable } from "convex/server";
 import { v } from "convex/values";
 import { dayUsageValidator } from "../../lib/rules/ledger/days";
-import { overagePlaceValidator } from "../../lib/rules/gate/overage-phases";
 
 import { archiveFields } from "../../lib/rules/archive/rules";
 import { blocksValidator } from "../../lib/rules/links/blocks";
@@ -150,8 +149,8 @@ export const ledgerTables = {
         }),
       ),
     ),
-    /** The entry's place in its budget's `overageRuns`. */
-    overagePlace: v.optional(overagePlaceValidator),
+    /** The entry's phase in its budget's `overagePhases`. Absent before the first. */
+    overagePhase: v.optional(v.number()),
     /** The entry's contribution to its day's usage. Set only under a plan with included units per day. */
     day: v.optional(dayUsageValidator),
     atMs: v.number(),

@@ -1,4 +1,3 @@
-import { agreementAt } from "../../../lib/rules/ledger/meter";
 import { capIdentity, capUnits, capMetadataValue } from "../../../lib/rules/gate/caps";
 import { EXPIRE_BATCH_MAX } from "../../../lib/rules/gate/expire";
 import type { StayShare } from "../../../lib/rules/gate/free-stays";
@@ -20,7 +19,6 @@ import { findInconsistency } from "../../../lib/rules/gate/settle";
 import { slicesOf, sumSlices } from "../../../lib/rules/gate/slices";
 import type { BalanceId, Job } from "../../../lib/rules/gate/types";
 import type { DayUsage } from "../../../lib/rules/ledger/days";
-import { type OveragePlace, runOf, withOverage } from "../../../lib/rules/gate/overage-phases";
 import type { KeptParts, UsageParts } from "../../../lib/rules/ledger/parts";
 import { must } from "../../../lib/shared/assert";
 import { DAY_MS, SECOND_MS } from "../../../lib/shared/durations";
@@ -34,6 +32,7 @@ import { type Terms, termsAt } from "../pricing/terms";
 import { dayOf, dayUsageOf } from "./dailyUnits";
 import { choosePayment } from "./heldGrants";
 import { termsOfJob } from "./jobPlan";
+import { countInOveragePhase } from "./overagePhases";
 import { countInStays } from "./regainableUnits";
 import { countSpentIncludedUnits, recomputeLaterRollover } from "./rollover";
 import { type BalanceRow, type BudgetRow, type GateState, sortGrantsBySpendingOrder, isGrant } from "./state";
@@ -176,17 +175,18 @@ export async function releaseAndCharge(
   return { terms, budget, windows, overdraftUnits, budgetUnits, grants: chosen.grants };
 }
 
-/** Adds a charge to the rows that pay for it. */
+/** Adds a charge to the rows that pay for it. `sinceMs` is a job's start. */
 export async function applyCharge(
   state: GateState,
   charge: Charge,
+  sinceMs?: number,
 ): Promise<{
   parts: UsageParts;
   kept: KeptParts;
   draws: Draw[];
   day?: DayUsage;
   stayShares?: StayShare[];
-  overagePlace?: OveragePlace;
+  overagePhase?: number;
 }> {
   const parts = splitPayment(charge, await state.includedUnder(charge.terms), charge.budget);
   const { regainedUnits = 0, ...kept } = keptPartsOf(charge.terms, parts);
@@ -196,7 +196,7 @@ export async function applyCharge(
     dayTerms.dailyUnits === undefined
       ? undefined
       : await dayUsageOf(state, dayTerms, { units: parts.units, includedUnits: spentUnits });
-  const overagePlace = await countInOverageRun(state, charge, parts);
+  const overagePhase = await countInOveragePhase(state, charge, parts, sinceMs);
   state.addToBudget(charge.budget, { ...parts, ...kept }, 0, day);
   if (regainedUnits > 0) charge.budget.regainedUnits = (charge.budget.regainedUnits ?? 0) + regainedUnits;
   const cycleUnits = spentUnits - (day?.dailyUnits ?? 0);
@@ -212,21 +212,7 @@ export async function applyCharge(
       draws.push({ balanceId: ("_id" in window ? window : await state.openWindow(window))._id, units });
   }
   for (const { balanceId, units } of draws) await state.addToBalance(balanceId, units, 0);
-  return { parts, kept, draws, day, stayShares, overagePlace };
-}
-
-async function countInOverageRun(
-  state: GateState,
-  { budget, terms }: Charge,
-  parts: UsageParts,
-): Promise<OveragePlace | undefined> {
-  const run = runOf(budget, parts);
-  if (run === 0) return undefined;
-  const agreementId = agreementAt(await state.agreements(), terms.atMs);
-  const hasOutlasted = terms.atMs >= terms.budgetCycle.endMs;
-  const place = { run, line: [terms.planKey, agreementId, terms.isWaived, hasOutlasted].join(" ") };
-  budget.overageRuns = withOverage(budget.overageRuns, { ...place, units: parts.units });
-  return place;
+  return { parts, kept, draws, day, stayShares, overagePhase };
 }
 
 /** Returns the part of a charge's included units that its job kept from another plan. Those are used first. */

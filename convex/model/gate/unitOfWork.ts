@@ -7,7 +7,6 @@ import { JOBS_PER_MINUTE_DEFAULT, type RateWindow } from "../../../lib/rules/gat
 import { sumSlices } from "../../../lib/rules/gate/slices";
 import type { PaymentOverdue, Slice, WindowId } from "../../../lib/rules/gate/types";
 import type { DayUsage } from "../../../lib/rules/ledger/days";
-import { withoutOverage } from "../../../lib/rules/gate/overage-phases";
 import type { LineKey } from "../../../lib/rules/ledger/lines";
 import type { KeptParts, UsageParts } from "../../../lib/rules/ledger/parts";
 import { rotatingShard } from "../../../lib/rules/ledger/shard";
@@ -108,7 +107,7 @@ export class UnitOfWork extends GateState<MutationCtx> {
   /** Adds a charge's units to the budget, grants and cap windows that it uses, and queues the charge's ledger entry. */
   async spend(charge: Charge, entry: Omit<EntryInput, keyof UsageParts>): Promise<UsageParts> {
     const { budget, terms } = charge;
-    const { parts, kept, draws, ...forRefund } = await applyCharge(this, charge);
+    const { parts, kept, draws, ...forRefund } = await applyCharge(this, charge, entry.sinceMs);
     const entries = this.entries.get(budget) ?? [];
     entries.push({ terms, budgetCycle: budget.cycle, ...forRefund, ...entry, ...parts, ...kept });
     this.entries.set(budget, entries);
@@ -130,8 +129,6 @@ export class UnitOfWork extends GateState<MutationCtx> {
     day?: DayUsage,
   ): Promise<void> {
     this.addToBudget(budget, parts, 0, day);
-    if (refunded.overagePlace)
-      budget.overageRuns = withoutOverage(budget.overageRuns, refunded.overagePlace, -parts.units);
     const returnedUnits = (parts.keptFreeUnits ?? 0) + (day?.dailyUnits ?? 0) - (parts.includedUnits ?? 0);
     const regainedUnits = uncountFromStays(budget, returnedUnits, refunded);
     await countRefundedIncludedUnits(this, budget, line, returnedUnits - regainedUnits);

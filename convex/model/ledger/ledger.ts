@@ -36,7 +36,7 @@ export interface EntryInput extends UsageParts, KeptParts {
   readonly budgetCycle?: string;
   readonly day?: Doc<"entries">["day"];
   readonly stayShares?: Doc<"entries">["stayShares"];
-  readonly overagePlace?: Doc<"entries">["overagePlace"];
+  readonly overagePhase?: number;
   readonly correctsEntryId?: Id<"entries">;
   readonly use?: StoredModelUse;
 }
@@ -72,10 +72,10 @@ export async function recordUsage(
   const batches = new Map<string, { meter: Meter; postings: Posting[] }>();
   for (const entry of entries) {
     const terms = entry.terms ?? (await termsAt(reader, feature, entry.atMs));
-    const { meter, skipsStripeLink } = findMeter(terms, entry.terms?.atMs ?? entry.atMs, entry.sinceMs);
+    const { meter, line } = findMeter(terms, entry.terms?.atMs ?? entry.atMs, entry.sinceMs);
     const name = `${meter.agreementId} ${meter.cycle}`;
     const batch = batches.get(name) ?? { meter, postings: [] };
-    batch.postings.push({ entry, line: skipsStripeLink ? { ...terms, isPriceFixed: true } : terms });
+    batch.postings.push({ entry, line });
     batches.set(name, batch);
   }
   for (const { meter, postings } of batches.values()) {
@@ -170,7 +170,7 @@ async function insertEntry(
     keptIncludedUnits: entry.keptIncludedUnits || undefined,
     keptRegainedUnits: entry.keptRegainedUnits || undefined,
     stayShares: entry.stayShares,
-    overagePlace: entry.overagePlace,
+    overagePhase: entry.overagePhase,
     day: entry.day,
     atMs,
     sinceMs,

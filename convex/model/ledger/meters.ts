@@ -33,15 +33,14 @@ export async function meteredAccount(
 }
 
 /**
- * Returns a function that finds the meter for usage. If the account is linked to Stripe, usage at a price of 0 is not
- * sent to Stripe, and goes to the meter of the account's local billing agreement instead. `skipsStripeLink` is true if
- * the usage bypassed the Stripe link in this way.
+ * Returns a function that finds the meter and the line for usage. If the account is linked to Stripe, usage at a price
+ * of 0 is not sent to Stripe. It goes to the meter of the account's local billing agreement instead, at a fixed price.
  */
 export async function meterFinderOf(
   reader: AccountReader,
   account: Doc<"accounts">,
   feature: string,
-): Promise<(terms: Terms, atMs: number, sinceMs?: number) => { meter: Meter; skipsStripeLink: boolean }> {
+): Promise<(terms: Terms, atMs: number, sinceMs?: number) => { meter: Meter; line: Terms }> {
   const metered = await meteredAccount(reader.ctx, account, () => reader.agreements());
   const own = metered.agreements.filter(({ provider }) => provider === undefined);
   const [ofAll, ofOwn] = [
@@ -51,7 +50,10 @@ export async function meterFinderOf(
   return (terms, atMs, sinceMs) => {
     const linked = ofAll(atMs, sinceMs);
     const meter = terms.isZeroPriced ? ofOwn(atMs, sinceMs) : linked;
-    return { meter, skipsStripeLink: meter.agreementId !== linked.agreementId };
+    return {
+      meter,
+      line: meter.agreementId === linked.agreementId ? terms : { ...terms, isPriceFixed: true },
+    };
   };
 }
 

@@ -3,7 +3,12 @@ import { hasExternalProvider } from "../../../lib/rules/billing/provider";
 import { sumUnits } from "../../../lib/rules/gate/audit";
 import { correctionKeyPrefix, refundKey } from "../../../lib/rules/ledger/corrections";
 import { cycleUnitsSpent, type DayUsage, dayUsageRefund } from "../../../lib/rules/ledger/days";
-import { removableUnitsOf } from "../../../lib/rules/gate/overage-phases";
+import {
+  lineNameOf,
+  type Overage,
+  overageSince,
+  withoutOverage,
+} from "../../../lib/rules/gate/overage-phases";
 import { carryOverEntryKey, closingEntryKey } from "../../../lib/rules/metering/late-usage";
 import { indexOfLine, type LineKey, refundedParts } from "../../../lib/rules/ledger/lines";
 import { negateParts, type UsageParts } from "../../../lib/rules/ledger/parts";
@@ -39,10 +44,12 @@ export interface Refund {
   readonly line: LineKey;
   /** The change to the daily usage of the entry's day. Absent on a replay. */
   readonly day?: DayUsage;
+  /** The budget's overage after the refund, if the refund changes it. */
+  readonly overagePhases?: Overage[];
   readonly isReplayed: boolean;
 }
 
-type Budget = Pick<Doc<"budgets">, "includedUnits" | "days" | "overageRuns">;
+type Budget = Pick<Doc<"budgets">, "includedUnits" | "days" | "overagePhases">;
 
 /** Records the refund of an entry, unless it is already refunded. A click has no `budget`. */
 export async function recordRefund(
@@ -56,7 +63,7 @@ export async function recordRefund(
   const line = await lineOfEntry(ctx, meter, entry);
   const stored = await findEntryByKey(ctx, key);
   if (stored !== null) return { key, parts: negateParts(stored), line, isReplayed: true };
-  const { parts, otherLine, day } = await divideRefund(reader, entry, meter, line, budget);
+  const { parts, otherLine, day, overagePhases } = await divideRefund(reader, entry, meter, line, budget);
   const refund = {
     key,
     origin: { kind: "take_back" as const },
@@ -65,7 +72,7 @@ export async function recordRefund(
     keptFreeUnits: 0 - (entry.keptFreeUnits ?? 0),
   };
   await reverse(reader, entry, { parts, otherLine }, refund, entry._id);
-  return { key, parts, line: otherLine ?? line, day, isReplayed: false };
+  return { key, parts, line: otherLine ?? line, day, overagePhases, isReplayed: false };
 }
 
 /** An entry, and the row that holds its units now: its last move to another meter, or the entry itself. */
@@ -128,7 +135,7 @@ async function divideRefund(
   meter: Doc<"meters">,
   line: LineKey,
   budget: Budget,
-): Promise<Reversal & { readonly day?: DayUsage }> {
+): Promise<Reversal & Pick<Refund, "day" | "overagePhases">> {
   const { days = [] } = budget;
   const asPaid = { parts: entry, day: entry.day && dayUsageRefund(days, entry.day, 0) };
   // In these cases, keep the entry's original split between billable and included units. Entries of a Kinde account can
@@ -148,7 +155,9 @@ async function divideRefund(
     lines.filter(({ line: index, units }) => units > 0 && (index === null || indexes.includes(index))),
   );
   const restoredUnits = findRemoval(removals, all.indexOf(own), entry, entry.units)?.units ?? 0;
-  const removableUnits = removableUnitsOf(budget.overageRuns, entry.overagePlace);
+  const names = group.map((each) => lineNameOf(meter, each));
+  const overage = entry.overagePhase && overageSince(budget.overagePhases, entry.overagePhase, names);
+  const removableUnits = overage ? sumUnits(overage) + restoredUnits : Infinity;
   const coverableUnits = Math.max(0, removableUnits - entry.units) + cycleUnitsSpent(budget);
   const day =
     entry.day && dayUsageRefund(days, entry.day, costsMoney && removed.length === 0 ? coverableUnits : 0);
@@ -159,10 +168,14 @@ async function divideRefund(
     removableUnits,
     dailyUnits: -(day?.dailyUnits ?? 0),
   });
-  if (restoredUnits > 0 || own.parts.units >= parts.units) return { parts, day };
+  const overagePhases = overage
+    ? withoutOverage(budget.overagePhases, overage, parts.units - restoredUnits)
+    : undefined;
+  if (restoredUnits > 0 || own.parts.units >= parts.units) return { parts, day, overagePhases };
   return {
     parts,
     day,
+    overagePhases,
     otherLine: group.reduce((most, each) => (each.parts.units > most.parts.units ? each : most)),
   };
 }

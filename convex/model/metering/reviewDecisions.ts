@@ -16,6 +16,7 @@ import { must } from "../../../lib/shared/assert";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { refuse } from "../../lib/refuse";
+import { uncountReviewedOverage } from "../gate/overagePhases";
 import { recordCorrectionEntry } from "../ledger/ledger";
 import { meterFinderOf, getOrCreateMeter } from "../ledger/meters";
 import {
@@ -127,6 +128,7 @@ async function decideLate(
     const entry = { key, units: -units, atMs: closedAtMs - 1, origin };
     const { of } = must(unreported[line], `meter ${meterId} has no line ${line}`);
     await recordCorrectionEntry(ctx, meterId, { entry, line: of, isCorrection: true }, nowMs);
+    await uncountReviewedOverage(ctx, meter, of, units);
   }
   if (current !== null) {
     const entry = { key: carryOverEntryKey(review._id), units: outcome.lateUnits, atMs: nowMs, origin };

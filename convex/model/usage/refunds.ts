@@ -168,7 +168,7 @@ export async function reverseEntry(
   const { _id: correctsEntryId, accountId, feature } = entry;
   const budgetCycle = must(entry.budgetCycle, `entry ${correctsEntryId} has no budget`);
   const budget = await unit.budget(feature, budgetCycle);
-  const { key, parts, line, day, isReplayed } = await recordRefund(unit, entry, budget);
+  const { key, parts, line, day, overagePhases, isReplayed } = await recordRefund(unit, entry, budget);
   const refund = viewRefund(feature, budgetCycle, parts);
   if (isReplayed) return { refund, replayed: true, warnings: await warningsOf(unit, entry, parts) };
 
@@ -184,6 +184,7 @@ export async function reverseEntry(
   // A plan's line can also have usage from a time without a link to Stripe, and only that was counted as unpriced.
   if (budget.unpricedLines && !(await isPricedByStripe(unit, entry, line)))
     addUnpricedUnits(budget, line, -parts.units, await isLinkedAt(unit, entry.atMs));
+  if (overagePhases) budget.overagePhases = overagePhases;
   await unit.reverse(budget, entry, key, line, { ...negateParts(parts), ...kept }, returned, day);
   await unit.tallyAcrossCycles(budget, entry.cycle, -refund.refundedUnits);
   const details = { entryId: correctsEntryId, ...refund };
