@@ -2,12 +2,13 @@ import { choosePaymentSources, type Payment, type PaymentSources } from "../../.
 import { remainingUnits } from "../../../lib/rules/gate/quota";
 import { RUNNING_JOBS_LISTED_MAX } from "../../../lib/rules/gate/running";
 import { UNITS_MAX } from "../../../lib/shared/units";
+import { findRunningJobs } from "../../lib/lookups";
 import type { Terms } from "../pricing/terms";
 import type { GateState } from "./state";
 
 /**
- * Splits usage between the budget and the grants. While a job from another plan runs, usage without a price takes the
- * rest of its limit before the grants that jobs hold. Otherwise free usage would leave that job with a bill.
+ * Splits usage between the budget and the grants. While a job that another plan admitted or extended runs, usage without
+ * a price takes the rest of its limit before the grants that jobs hold. Otherwise it would leave that job with a bill.
  */
 export async function choosePayment(
   state: GateState,
@@ -26,9 +27,12 @@ export async function choosePayment(
     remainingUnits(payers.limitUnits ?? UNITS_MAX, payers.budget),
   );
   if (heldFreeUnits <= payment.budgetUnits) return payment;
+  // An expired job needs its grants until it is settled.
   const running = await state.once("jobs beside free usage", () =>
-    state.runningJobs(RUNNING_JOBS_LISTED_MAX),
+    findRunningJobs(state.ctx, state.account._id, RUNNING_JOBS_LISTED_MAX),
   );
-  const spansChange = running.some((job) => job.feature === feature && job.planKey !== planKey);
+  const spansChange = running.some(
+    (job) => job.feature === feature && (job.planKey !== planKey || job.laterHolds !== undefined),
+  );
   return spansChange ? choosePaymentSources({ ...payers, heldFreeUnits }, units) : payment;
 }

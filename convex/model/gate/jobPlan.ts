@@ -61,7 +61,10 @@ export async function termsOfJob(
     coveredUnits >= Math.max(1, work.unpaidUnits);
   // A job cannot stay on the current plan or on an outdated version, because later edits and usage would reach its line.
   const canStay = first.terms.planKey === null || (!isCut && first.terms.planKey !== plans.at(-1)?.planKey);
-  if (canStay && !held.isExtended && isCovered)
+  // A grant does not replace the units that the job has lost if the current plan includes them.
+  const gainsByMoving =
+    claim.lackingUnits > 0 && (await includedLeft(state, await jobTermsOn(state, job))) > first.freeUnits;
+  if (canStay && !held.isExtended && isCovered && !gainsByMoving)
     return { ...(await coveringTermsOf(state, first, freeUnits, work.unpaidUnits)), claim };
 
   const furtherUnits = Math.max(0, freeUnits - first.includedUnits);

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { LEASE_MS_DEFAULT } from "../../../lib/rules/gate/lease.ts";
 import { hashApiKey } from "../../../lib/server/auth/api-keys.ts";
 import { DAY_MS } from "../../../lib/shared/durations.ts";
 import { SERVER_SECRET } from "../../helpers/backend.ts";
@@ -107,6 +108,7 @@ const extendedOn = (plan: string, units: number) => [
 const refundJob: Step = async ({ own, jobs }) =>
   expect(await own("POST /usage/refunds", { jobId: jobs.at(-1) })).toMatchObject({ status: 200 });
 const later = day(0, 1);
+const expireUnswept: Step = async ({ shop }) => shop.backend().clock.setMs(shop.now() + LEASE_MS_DEFAULT + 1);
 const revoke: Step = async ({ shop }) =>
   expect(await shop.service("DELETE /customers/own/grants/pack")).toMatchObject({ status: 200 });
 const topUp =
@@ -722,7 +724,25 @@ const CASES: Case[] = [
     20,
   ],
   [
-    "it spends a grant that no job holds",
+    "free usage leaves that grant to a job that has expired and is not settled yet",
+    "dear",
+    [grant(500), hold(500), toOpen, expireUnswept, spendTokens(600), expectPack(500)],
+    0,
+  ],
+  [
+    "free usage leaves a job the grant that its extension held on another plan",
+    "open",
+    [grant(500), hold(100), toDear, extend(500), toOpen, spendTokens(600), settle(600)],
+    0,
+  ],
+  [
+    "a grant does not pay for a job that the new plan's included units cover",
+    "intro",
+    [grant(900), ...across(500, toStarter, spendTokens(400)), expectPack(900)],
+    20,
+  ],
+  [
+    "free usage spends a grant that no job holds",
     "starter",
     [grant(800), hold(1500), toOpen, spendTokens(1500), settle(1000), toStarter, spendTokens(600)],
     25,

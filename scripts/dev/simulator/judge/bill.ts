@@ -3,7 +3,7 @@ import { DAY_MS } from "../../../../lib/shared/durations.ts";
 import { SumsByKey } from "../sums.ts";
 import { type Charge, Charges, type UnitParts, unlinkedLineOf } from "./charges.ts";
 import { DailyUnits } from "./days.ts";
-import { type HoldWithTerms, lend, returnUnspent } from "./holds.ts";
+import { followsChange, type HoldWithTerms, lend, returnUnspent } from "./holds.ts";
 import { chooseJobPlan, type KeptUnits } from "./job-plan.ts";
 import type {
   CapSetting,
@@ -315,9 +315,13 @@ export class Bill {
   /** While a job from another plan runs, usage without a price takes the rest of its limit before held grants. */
   private unitsBeforeHeldGrants({ line, budgetCycle, units, limitUnits, maxDrawFrom }: Usage): number {
     const { feature, terms } = line;
-    const spansChange = this.holds.some(
-      (hold) => hold.feature === feature && hold.terms.plan?.key !== terms.plan?.key,
-    );
+    const holds = this.holds.filter((hold) => hold.feature === feature);
+    const spansChange = holds.some((hold) => {
+      const admitted = holds.find(({ jobId }) => jobId === hold.jobId)!;
+      return (
+        admitted.terms.plan?.key !== terms.plan?.key || (hold !== admitted && followsChange(hold, admitted))
+      );
+    });
     if (!spansChange || terms.plan === null || this.charges.costsMoney(line)) return 0;
     const budget = `${feature} ${budgetCycle}`;
     const roomUnits = limitUnits - this.spent.of(`used ${budget}`) - this.heldIn(budget);

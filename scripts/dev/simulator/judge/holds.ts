@@ -18,6 +18,21 @@ export interface HoldWithTerms extends Hold {
   readonly revoked: ReadonlySet<string>;
 }
 
+export const perDayOf = ({ terms, feature }: HoldWithTerms): number =>
+  terms.plan?.includedPerDay?.[feature] ?? 0;
+
+/** Whether a job's hold was placed on other terms than the one that `admitted` the job. */
+export function followsChange(hold: HoldWithTerms, admitted: HoldWithTerms): boolean {
+  return (
+    hold.terms.plan?.key !== admitted.terms.plan?.key ||
+    (hold.costsMoney &&
+      (!admitted.costsMoney ||
+        hold.stayAtMs !== undefined ||
+        hold.includedUnits !== admitted.includedUnits ||
+        perDayOf(hold) < perDayOf(admitted)))
+  );
+}
+
 /** Moves parts of a parent's hold to a child, which keeps the parent's terms. Simulated parents never extend. */
 export function lend(holds: HoldWithTerms[], { jobId, parentJobId, parts }: Hold): HoldWithTerms[] {
   const parent = holds.find((hold) => hold.jobId === parentJobId)!;

@@ -2,7 +2,7 @@
 import type { SumsByKey } from "../sums.ts";
 import { type Capacity, type CapacityCalculator, sumHeldUnits } from "./capacity.ts";
 import type { Charges } from "./charges.ts";
-import type { HoldWithTerms } from "./holds.ts";
+import { followsChange, type HoldWithTerms, perDayOf } from "./holds.ts";
 import { featurePriceOf } from "./plans.ts";
 import { proratesIncludedUnits } from "./purchases.ts";
 import type { Claim } from "./regainable.ts";
@@ -68,16 +68,7 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
     ({ plan }, index, all) => index + 1 < all.length && plan?.key !== all[index + 1]!.plan?.key,
   );
 
-  const perDayOf = ({ plan }: Terms): number => plan?.includedPerDay?.[feature] ?? 0;
-  const movedAt = holds.findIndex(
-    ({ terms, costsMoney, includedUnits, stayAtMs }) =>
-      terms.plan?.key !== admitted.terms.plan?.key ||
-      (costsMoney &&
-        (!admitted.costsMoney ||
-          stayAtMs !== undefined ||
-          includedUnits !== admitted.includedUnits ||
-          perDayOf(terms) < perDayOf(admitted.terms))),
-  );
+  const movedAt = holds.findIndex((hold) => followsChange(hold, admitted));
   const early = movedAt < 0 ? holds : holds.slice(0, movedAt);
   const later = holds.slice(early.length);
   const laterUnits = Math.max(0, units - sumHeldUnits(early));
@@ -90,7 +81,7 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
   const whenHeld = allowanceOf(
     bill,
     job,
-    onPlan(bill, job, start, 0, admitted.includedUnits, perDayOf(admitted.terms), start === original),
+    onPlan(bill, job, start, 0, admitted.includedUnits, perDayOf(admitted), start === original),
   );
   const whenLeft = allowanceOf(bill, job, onPlan(bill, job, left[0] ?? now));
   const earlyUnits = budgetUnitsAmong(early, units);
@@ -175,6 +166,7 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
 
   const canStay =
     laterUnits + regainedUnits + owedUnits === 0 &&
+    (earlyUnits <= allowedUnits || onPlan(bill, job, now).includedLeft <= allowedUnits) &&
     (first.terms.plan === null || (!isCut && first.terms.plan.key !== now.plan?.key));
   if (canStay && wasFree && freeUnits > 0 && freeUnits + prepaidUnits >= units) {
     const usedUnits = spent.of(`used ${feature} ${budgetCycle}`);
