@@ -11,6 +11,7 @@ import {
 import { grantEndMs } from "../../../lib/rules/gate/grants";
 import { termsStartMs } from "../../../lib/rules/gate/lease";
 import { remainingUnits } from "../../../lib/rules/gate/quota";
+import { slicesOf, sumSlices } from "../../../lib/rules/gate/slices";
 import { cycleUnitsSpent } from "../../../lib/rules/ledger/days";
 import type { Period } from "../../../lib/rules/pricing/timeline";
 import { getOwnProperty } from "../../../lib/shared/own-value";
@@ -22,7 +23,6 @@ import { jobTermsOn } from "../pricing/jobTerms";
 import { lastKnownUnits } from "../pricing/limits";
 import { freeTierUnitsOf, isPriced, type KeptUnits, type Terms } from "../pricing/terms";
 import type { HeldUsage } from "./jobHolds";
-import { prepaidBalance } from "./lowBalance";
 import { includedPlusRolloverUnits } from "./rollover";
 import { type GateState, isGrant } from "./state";
 import { priceInBudgetCycle } from "./unpricedUsage";
@@ -99,7 +99,7 @@ export async function regainedUnitsOf(
   // The rest of the job has the first claim to the grants, and priced work that came later has the last.
   const restUnits = Math.max(0, earlyUnits - first.freeUnits - units - sumUnits(other));
   const regainedUnits = units - includedUnits;
-  const lapsedUnits = await lapsedUnitsOf(state, job.feature, stays, prepaidUnits);
+  const lapsedUnits = await lapsedUnitsOf(state, job, stays);
   const leftUnits = prepaidUnits + lapsedUnits - restUnits;
   const displacedUnits = Math.min(regainedUnits, grantUnitsOf(free, leftUnits));
   // Usage that an edit has priced since then is billed in full, so the job owes nothing for it.
@@ -124,22 +124,17 @@ export async function regainedUnitsOf(
 }
 
 /** Returns the units of ended grants that could have paid for the stays' usage. No other grant pays in their place. */
-async function lapsedUnitsOf(
-  state: GateState,
-  feature: string,
-  stays: readonly FreeStay[],
-  prepaidUnits: number,
-): Promise<number> {
+async function lapsedUnitsOf(state: GateState, job: Job, stays: readonly FreeStay[]): Promise<number> {
+  // A running job's hold has been released, and what it held in an ended grant has not lapsed.
+  const { balances } = sumSlices(job.status === "running" ? slicesOf(job) : []);
   let lapsedUnits = 0;
   for (const id of new Set(stays.flatMap(({ grantIds = [] }) => grantIds))) {
     const grant = await state.balance(id);
     if (grant && isGrant(grant) && grantEndMs(grant) <= state.nowMs)
-      lapsedUnits += remainingUnits(grant.units, grant);
+      lapsedUnits += remainingUnits(grant.units - (balances.get(id)?.heldUnits ?? 0), grant);
   }
   const claimedUnits = Math.max(0, ...stays.map((stay) => stay.lapsedUnits ?? 0));
-  // What the job itself holds in ended grants has not lapsed.
-  const ownUnits = lapsedUnits && prepaidUnits - (await prepaidBalance(state, feature));
-  return Math.max(0, lapsedUnits - claimedUnits - ownUnits);
+  return Math.max(0, lapsedUnits - claimedUnits);
 }
 
 /**

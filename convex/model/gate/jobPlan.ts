@@ -61,10 +61,12 @@ export async function termsOfJob(
     coveredUnits >= Math.max(1, work.unpaidUnits);
   // A job cannot stay on the current plan or on an outdated version, because later edits and usage would reach its line.
   const canStay = first.terms.planKey === null || (!isCut && first.terms.planKey !== plans.at(-1)?.planKey);
-  // A grant does not replace the units that the job has lost if the current plan includes them.
-  const gainsByMoving =
-    claim.lackingUnits > 0 && (await includedLeft(state, await jobTermsOn(state, job))) > first.freeUnits;
-  if (canStay && !held.isExtended && isCovered && !gainsByMoving)
+  // The current plan's included units pay before grants, but not before the job's hold in a grant that has ended.
+  const savesGrants = async (): Promise<boolean> =>
+    units > freeUnits &&
+    grantUnits === (await prepaidBalance(state, job.feature)) &&
+    (await includedLeft(state, await jobTermsOn(state, job))) > first.freeUnits;
+  if (canStay && !held.isExtended && isCovered && !(await savesGrants()))
     return { ...(await coveringTermsOf(state, first, freeUnits, work.unpaidUnits)), claim };
 
   const furtherUnits = Math.max(0, freeUnits - first.includedUnits);

@@ -8,12 +8,14 @@ import {
   settleClaim,
   type StayShare,
   staysSince,
+  withGrantIds,
   withOpenStay,
   withStayHold,
 } from "../../../lib/rules/gate/free-stays";
 import { termsStartMs } from "../../../lib/rules/gate/lease";
 import { type HoldPortion, remainingUnits, takeUnitsInOrder } from "../../../lib/rules/gate/quota";
 import { wholeHoldUnits } from "../../../lib/rules/gate/slices";
+import type { GrantId } from "../../../lib/rules/gate/types";
 import type { Doc } from "../../_generated/dataModel";
 import { lastKnownUnits } from "../pricing/limits";
 import { type Terms, termsAt } from "../pricing/terms";
@@ -73,19 +75,25 @@ export async function countInStays(
   return shares.length > 0 ? shares : undefined;
 }
 
-/** Returns the grants' units that neither a job holds nor the charge takes. */
-async function openGrantUnits(state: GateState, { terms, grants }: Charge): Promise<number> {
-  let unheldUnits = 0;
-  for (const grant of await state.activeGrants(terms.feature))
-    unheldUnits += remainingUnits(grant.units, grant);
-  return Math.max(0, unheldUnits - sumUnits(grants));
+/** Returns the grants' units that neither a job holds nor the charge takes, and the grants that have some. */
+async function openGrantsOf(
+  state: GateState,
+  { terms, grants }: Charge,
+): Promise<{ openUnits: number; grantIds: GrantId[] }> {
+  const open = (await state.activeGrants(terms.feature)).map((grant) => ({
+    grantId: grant._id,
+    units:
+      remainingUnits(grant.units, grant) - sumUnits(grants.filter(({ grantId }) => grantId === grant._id)),
+  }));
+  const grantIds = open.flatMap(({ grantId, units }) => (units > 0 ? grantId : []));
+  return { openUnits: Math.max(0, sumUnits(open)), grantIds };
 }
 
 /** Returns the room in a free plan's limit, if a grant could have paid for `units` that took what jobs hold there. */
 async function crowdedRoomOf(state: GateState, charge: Charge, units: number): Promise<Room | undefined> {
   const { budget, terms } = charge;
   if (units === 0 || budget.heldUnits === 0 || terms.listsIncluded || terms.claim) return undefined;
-  if ((await openGrantUnits(state, charge)) === 0 || (await terms.isPriced())) return undefined;
+  if ((await openGrantsOf(state, charge)).openUnits === 0 || (await terms.isPriced())) return undefined;
   const limitUnits = lastKnownUnits(await state.limitUnder(terms)) ?? Infinity;
   const leftUnits = limitUnits - budget.usedUnits;
   if (leftUnits >= budget.heldUnits) return undefined;
@@ -109,12 +117,11 @@ async function countFreeUsage(
   const limitUnits = lastKnownUnits(await state.limitUnder(terms));
   const roomUnits = (limitUnits ?? Infinity) - budget.usedUnits;
   const excessUnits = Math.max(0, budget.heldUnits - roomUnits);
-  const openUnits = await openGrantUnits(state, charge);
+  const { openUnits, grantIds } = await openGrantsOf(state, charge);
   // Without a hold, only the late usage of an expired job can regain units, and its size is not known yet.
   const jobUnits = budget.heldUnits || sumUnits(budget.freeStays ?? []) + spentUnits;
   const units = Math.max(0, spentUnits - Math.max(0, jobUnits - roomUnits - openUnits));
 
-  const grantIds = (await state.activeGrants(terms.feature)).map(({ _id }) => _id);
   const opened = withOpenStay(budget.freeStays, state.nowMs, state.account.planChangedAtMs);
   const { atMs } = opened.at(-1)!;
   // Grants pay for all that is not included, except on a plan that has only a limit. See `freeUnitsBeforeGrants`.
@@ -127,7 +134,11 @@ async function countFreeUsage(
     const counted = { ...stay, grantUnits: Math.max(earlierUnits, grantUnits) };
     if (stay.atMs !== atMs || openUnits === 0) return counted;
     const beforeUnits = Math.max(room?.beforeUnits ?? 0, stay.room?.beforeUnits ?? 0);
-    return { ...counted, grantIds, room: room ? { ...room, beforeUnits } : stay.room };
+    return {
+      ...counted,
+      grantIds: withGrantIds(stay.grantIds, wantedUnits > 0 ? grantIds : []),
+      room: room ? { ...room, beforeUnits } : stay.room,
+    };
   });
   const lowered = stays
     .map((stay, index) => ({

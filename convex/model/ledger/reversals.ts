@@ -156,7 +156,9 @@ async function divideRefund(
   );
   const restoredUnits = findRemoval(removals, all.indexOf(own), entry, entry.units)?.units ?? 0;
   const names = group.map((each) => lineNameOf(meter, each));
-  const overage = entry.overagePhase && overageSince(budget.overagePhases, entry.overagePhase, names);
+  const overage = entry.overagePhase
+    ? overageSince(budget.overagePhases, entry.overagePhase, names)
+    : undefined;
   const removableUnits = overage ? sumUnits(overage) + restoredUnits : Infinity;
   const coverableUnits = Math.max(0, removableUnits - entry.units) + cycleUnitsSpent(budget);
   const day =
@@ -168,9 +170,7 @@ async function divideRefund(
     removableUnits,
     dailyUnits: -(day?.dailyUnits ?? 0),
   });
-  const overagePhases = overage
-    ? withoutOverage(budget.overagePhases, overage, parts.units - restoredUnits)
-    : undefined;
+  const overagePhases = overage && withoutOverage(budget.overagePhases, overage, parts.units - restoredUnits);
   if (restoredUnits > 0 || own.parts.units >= parts.units) return { parts, day, overagePhases };
   return {
     parts,

@@ -1,5 +1,6 @@
 import { sumUnits } from "./audit.ts";
 import { type Room, roomAfterJob } from "./crowding.ts";
+import { OPEN_GRANTS_MAX } from "./grants.ts";
 import { takeUnitsInOrder } from "./quota.ts";
 import type { GrantId } from "./types.ts";
 
@@ -26,7 +27,7 @@ export interface FreeStay {
   /** What later priced work has taken from grants. */
   readonly takenUnits: number;
   readonly room?: Room;
-  /** The grants that could have paid for its latest usage, and what jobs have not paid because those have ended. */
+  /** The grants that could have paid for its usage, and what jobs have not paid because those have ended. */
   readonly grantIds?: GrantId[];
   readonly lapsedUnits?: number;
 }
@@ -105,6 +106,11 @@ export function withOpenStay(stays: FreeStay[] = [], nowMs: number, planChangedA
   if (lastMs >= planChangedAtMs && laterUnits === 0) return stays;
   const atMs = Math.max(nowMs, planChangedAtMs, lastMs + 1);
   return [...stays, { atMs, units: 0, laterUnits: 0, grantUnits: 0, takenUnits: 0 }].slice(-STAYS_MAX);
+}
+
+/** Adds to a stay's `grantIds`, which are bounded like a customer's open grants. */
+export function withGrantIds(earlier: readonly GrantId[] = [], added: readonly GrantId[]): GrantId[] {
+  return [...new Set([...earlier, ...added])].slice(-OPEN_GRANTS_MAX);
 }
 
 /** Adds an extension to a job's earlier `holds`. */

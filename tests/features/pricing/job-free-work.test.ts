@@ -109,12 +109,15 @@ const refundJob: Step = async ({ own, jobs }) =>
   expect(await own("POST /usage/refunds", { jobId: jobs.at(-1) })).toMatchObject({ status: 200 });
 const later = day(0, 1);
 const expireUnswept: Step = async ({ shop }) => shop.backend().clock.setMs(shop.now() + LEASE_MS_DEFAULT + 1);
-const revoke: Step = async ({ shop }) =>
-  expect(await shop.service("DELETE /customers/own/grants/pack")).toMatchObject({ status: 200 });
+const revokeGrant =
+  (key: string): Step =>
+  async ({ shop }) =>
+    expect(await shop.service(`DELETE /customers/own/grants/${key}`)).toMatchObject({ status: 200 });
+const revoke = revokeGrant("pack");
 const topUp =
-  (units: number): Step =>
+  (units: number, key = "more"): Step =>
   ({ shop }) =>
-    shop.service("PUT /customers/own/grants/more", { units });
+    shop.service(`PUT /customers/own/grants/${key}`, { units });
 const toStarter = switchToPlan("starter");
 /** A job on Starter, whose included units an event on a free plan spends. */
 const regaining = (units: number, eventUnits: number) => across(units, toOver, spendTokens(eventUnits));
@@ -739,6 +742,18 @@ const CASES: Case[] = [
     "a grant does not pay for a job that the new plan's included units cover",
     "intro",
     [grant(900), ...across(500, toStarter, spendTokens(400)), expectPack(900)],
+    20,
+  ],
+  [
+    "the new plan's included units also pay before a grant that the job holds",
+    "intro",
+    [grant(900), ...across(800, toStarter), expectPack(900)],
+    20,
+  ],
+  [
+    "a job stays to spend what it holds in a revoked grant",
+    "intro",
+    [grant(400), hold(900), toStarter, spendTokens(100), revoke, settle(800), spendTokens(500)],
     20,
   ],
   [
@@ -1698,6 +1713,35 @@ const CASES: Case[] = [
     "what a job holds in a revoked pack saves nothing",
     "intro",
     [grant(400), topUp(900), hold(900), toZero, spendTokens(3000), revoke, settle(900), expectPack(400)],
+    0,
+  ],
+  [
+    "later free usage does not make a new pack pay for a revoked one",
+    "intro",
+    [...crowding(2700), revoke, topUp(900), spendTokens(1), toDear, spendTokens(899), settle(500)],
+    0,
+  ],
+  [
+    "a revoked pack saves nothing for usage that left the job its room",
+    "intro",
+    [...crowding(1), revoke, topUp(900), spendTokens(2999), settle(500), expectPack(400)],
+    0,
+  ],
+  [
+    "a hold in one revoked pack does not reduce what another saves",
+    "intro",
+    [
+      grant(400),
+      topUp(500),
+      hold(900),
+      revoke,
+      toZero,
+      spendTokens(3000),
+      revokeGrant("more"),
+      topUp(900, "third"),
+      settle(900),
+      expectPack(900),
+    ],
     0,
   ],
   [

@@ -233,16 +233,24 @@ export class Bill {
     const units = Math.min(reportedUnits, sumHeldUnits(holds));
     const maxDrawFrom = (grant: GrantRequest): number =>
       isOpen(grant, atMs, this.revoked) ? Infinity : sumHeldUnits(holds, grant.key);
-    const prepaidUnits = this.grantsOf(feature).reduce(
-      (sum, grant) =>
-        sum + Math.min(maxDrawFrom(grant), Math.max(0, grant.units - this.spent.of(`grant ${grant.key}`))),
-      0,
+    const payableBy = (grant: GrantRequest): number =>
+      Math.min(maxDrawFrom(grant), Math.max(0, grant.units - this.spent.of(`grant ${grant.key}`)));
+    const prepaidUnits = this.grantsOf(feature).reduce((sum, grant) => sum + payableBy(grant), 0);
+    const holdsEndedGrant = this.grantsOf(feature).some(
+      (grant) => !isOpen(grant, atMs, this.revoked) && payableBy(grant) > 0,
     );
     const lapsedUnitsOf = (keys: readonly string[]): number =>
       this.unheldGrantUnits(feature, (grant) =>
         keys.includes(grant.key) && !isOpen(grant, atMs, this.revoked) ? Infinity : 0,
       );
-    const { room, ...chosen } = chooseJobPlan(this, { holds, units, prepaidUnits, lapsedUnitsOf, atMs });
+    const { room, ...chosen } = chooseJobPlan(this, {
+      holds,
+      units,
+      prepaidUnits,
+      holdsEndedGrant,
+      lapsedUnitsOf,
+      atMs,
+    });
     const { line, terms } = chosen;
     const { budgetCycle } = first;
     this.holds = this.holds.filter((hold) => hold.jobId !== jobId);
@@ -356,9 +364,10 @@ export class Bill {
       openUnits,
       isLimitFirst,
       planKey: line.terms.plan?.key,
-      grantKeys: this.grantsOf(line.feature).flatMap((grant) =>
-        isOpen(grant, nowMs, this.revoked) ? grant.key : [],
-      ),
+      grantKeys: this.grantsOf(line.feature)
+        .filter((grant) => isOpen(grant, nowMs, this.revoked))
+        .filter((grant) => this.unheldGrantUnits(line.feature, (each) => (each === grant ? Infinity : 0)) > 0)
+        .map(({ key }) => key),
       crowdingUnits: heldUnits && crowdingUnits,
       isOverage: limitUnits < listedLimitUnits,
     });

@@ -22,6 +22,8 @@ interface EndingJob {
   readonly units: number;
   /** What grants can pay. */
   readonly prepaidUnits: number;
+  /** Whether the job's hold adds to that, because its grant has ended. */
+  readonly holdsEndedGrant: boolean;
   /** Returns the unused units of grants with these keys that have ended, and that no job holds. */
   readonly lapsedUnitsOf: (keys: readonly string[]) => number;
   readonly atMs: number;
@@ -166,7 +168,7 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
 
   const canStay =
     laterUnits + regainedUnits + owedUnits === 0 &&
-    (earlyUnits <= allowedUnits || onPlan(bill, job, now).includedLeft <= allowedUnits) &&
+    (units <= freeUnits || job.holdsEndedGrant || onPlan(bill, job, now).includedLeft <= allowedUnits) &&
     (first.terms.plan === null || (!isCut && first.terms.plan.key !== now.plan?.key));
   if (canStay && wasFree && freeUnits > 0 && freeUnits + prepaidUnits >= units) {
     const usedUnits = spent.of(`used ${feature} ${budgetCycle}`);

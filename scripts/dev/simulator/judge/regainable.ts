@@ -7,7 +7,7 @@ interface Stay {
   /** What grants would have paid of the usage, had the jobs come first, and what priced work has taken since. */
   grantUnits: number;
   takenUnits: number;
-  /** The grants that could have paid for the latest usage, and what jobs have saved because those have ended. */
+  /** The grants that could have paid for the usage, and what jobs have saved because those have ended. */
   grantKeys?: readonly string[];
   lapsedUnits?: number;
   /** The part of a free limit that the usage took from running jobs. A `maxOverage` does not count included units. */
@@ -135,7 +135,8 @@ export class RegainableUnits {
     const units = atLeastZero(spentUnits - atLeastZero(jobUnits - roomUnits - openUnits));
     this.addWork(open.atMs, spentUnits - units, 0);
     open.units += units;
-    if (openUnits > 0) open.grantKeys = grantKeys;
+    if (openUnits > 0 && (!isLimitFirst || excessUnits > 0))
+      open.grantKeys = [...(open.grantKeys ?? []), ...grantKeys];
     const toUnits = Math.max(roomUnits + crowdingUnits, open.room?.toUnits ?? 0);
     if (crowdingUnits > 0) open.room = { planKey, fromUnits: atLeastZero(roomUnits), toUnits, isOverage };
     return this.stays.map((stay) => {
