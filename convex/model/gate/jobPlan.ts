@@ -61,13 +61,11 @@ export async function termsOfJob(
     coveredUnits >= Math.max(1, work.unpaidUnits);
   // A job cannot stay on the current plan or on an outdated version, because later edits and usage would reach its line.
   const canStay = first.terms.planKey === null || (!isCut && first.terms.planKey !== plans.at(-1)?.planKey);
-  // The current plan's included units pay before grants, but not before the job's hold in a grant that has ended.
-  const savesGrants = async (): Promise<boolean> =>
-    units > freeUnits &&
-    grantUnits === (await prepaidBalance(state, job.feature)) &&
-    (await includedLeft(state, await jobTermsOn(state, job))) > first.freeUnits;
-  if (canStay && !held.isExtended && isCovered && !(await savesGrants()))
-    return { ...(await coveringTermsOf(state, first, freeUnits, work.unpaidUnits)), claim };
+  const staying =
+    canStay && !held.isExtended && isCovered
+      ? { ...(await coveringTermsOf(state, first, freeUnits, work.unpaidUnits)), claim }
+      : undefined;
+  if (staying && (units <= freeUnits || (await losesUnitsByMoving(state, first, grantUnits)))) return staying;
 
   const furtherUnits = Math.max(0, freeUnits - first.includedUnits);
   const includedUnits = freeUnits - furtherUnits + regained.includedUnits;
@@ -82,7 +80,21 @@ export async function termsOfJob(
     planKey: first.terms.planKey ?? undefined,
     planUnits: first.terms.includedUnits ?? undefined,
   });
+  const isCurrent = terms.planKey === plans.at(-1)?.planKey;
+  if (staying && !(isCurrent && (await includesMore(state, terms, first)))) return staying;
   return { ...terms, claim: { ...claim, extendedFreeUnits: later.includedUnits } };
+}
+
+/** Whether a job has free tiers, or a hold in an ended or reduced grant. A later plan would spend included units instead. */
+async function losesUnitsByMoving(state: GateState, first: Allowance, grantUnits: number): Promise<boolean> {
+  if (!first.wasFree && first.freeUnits > first.includedUnits) return true;
+  return grantUnits > (await prepaidBalance(state, first.terms.feature));
+}
+
+/** Whether a plan's own included units would pay for more of a job than its `first` allowance, and so save a grant. */
+async function includesMore(state: GateState, terms: Terms, first: Allowance): Promise<boolean> {
+  if (terms.caps.some(({ counts }) => counts === "plan")) return false;
+  return (await includedLeft(state, { ...terms, kept: undefined })) > first.freeUnits;
 }
 
 /** Returns the included units that covered extensions on a plan with a price, beyond the job's `spentUnits`. */

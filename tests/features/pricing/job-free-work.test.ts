@@ -751,6 +751,31 @@ const CASES: Case[] = [
     20,
   ],
   [
+    "a job stays to spend its free tiers",
+    "tiered",
+    [grant(900), ...across(1500, switchToPlan("big")), spendTokens(20_000)],
+    200,
+  ],
+  [
+    "a job stays if the plan that includes more would not bill it",
+    "intro",
+    [grant(400), hold(500), hold(400), settleFirst(0), toDear, spendTokens(400), toGift, settle(400)],
+    0,
+  ],
+  [
+    "a job stays if the new plan caps its included units",
+    "intro",
+    [
+      grant(900),
+      patchPlan("starter", {
+        caps: [{ key: "day", feature: "tokens", units: 100, per: "day", counts: "plan" }],
+      }),
+      ...across(800, toStarter),
+      expectPack(600),
+    ],
+    20,
+  ],
+  [
     "a job stays to spend what it holds in a revoked grant",
     "intro",
     [grant(400), hold(900), toStarter, spendTokens(100), revoke, settle(800), spendTokens(500)],

@@ -6,7 +6,7 @@ import { followsChange, type HoldWithTerms, perDayOf } from "./holds.ts";
 import { featurePriceOf } from "./plans.ts";
 import { proratesIncludedUnits } from "./purchases.ts";
 import type { Claim } from "./regainable.ts";
-import { type ExpectedStatementLine, monthlyUnits, type Terms } from "./terms.ts";
+import { capsOf, type ExpectedStatementLine, monthlyUnits, type Terms } from "./terms.ts";
 import type { TermsTimeline } from "./timeline.ts";
 
 interface BillState {
@@ -168,15 +168,15 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
 
   const canStay =
     laterUnits + regainedUnits + owedUnits === 0 &&
-    (units <= freeUnits || job.holdsEndedGrant || onPlan(bill, job, now).includedLeft <= allowedUnits) &&
     (first.terms.plan === null || (!isCut && first.terms.plan.key !== now.plan?.key));
+  let staying: JobOnPlan | undefined;
   if (canStay && wasFree && freeUnits > 0 && freeUnits + prepaidUnits >= units) {
     const usedUnits = spent.of(`used ${feature} ${budgetCycle}`);
     const limitUnits =
       first.terms.plan?.maxOverage?.[feature] === undefined
         ? Math.max(first.room.listedLimitUnits, usedUnits + freeUnits)
         : usedUnits + allowedUnits;
-    return {
+    staying = {
       ...first,
       heldFreeUnits: freeUnits,
       claim,
@@ -188,7 +188,7 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
     };
   }
   if (canStay && !wasFree && first.includedLeft > 0 && first.includedLeft + prepaidUnits >= units)
-    return { ...first, heldFreeUnits: freeUnits, claim };
+    staying = { ...first, heldFreeUnits: freeUnits, claim };
 
   const freeLater = later.filter((hold) => !hold.costsMoney && sumHeldUnits([hold], null) > 0);
   const freeKey = freeLater.at(-1)?.terms.plan?.key;
@@ -224,6 +224,13 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
     planUnits: first.room.included ?? 0,
     daily: first.room,
   });
+  const savesGrants =
+    units > freeUnits &&
+    !job.holdsEndedGrant &&
+    seller.terms.plan?.key === now.plan?.key &&
+    capsOf(seller.terms, feature).every(({ counts }) => counts !== "plan") &&
+    onPlan(bill, job, now).includedLeft > allowedUnits;
+  if (staying && !savesGrants) return staying;
   return { ...seller, claim: { ...claim, extendedFreeUnits: laterIncluded } };
 }
 

@@ -60,7 +60,7 @@ export function limitOf({ plan, own }: Terms, feature: string, addOnUnits: numbe
   return limit === null ? Infinity : (limit ?? 0) + (isRaised ? addOnUnits : 0);
 }
 
-function capsOf({ plan, own }: Terms, feature: string): CapSetting[] {
+export function capsOf({ plan, own }: Terms, feature: string): CapSetting[] {
   const caps = [...(plan?.caps ?? []), ...(own.caps ?? [])].filter((cap) => cap.feature === feature);
   return [...new Map(caps.map((cap) => [cap.key, cap])).values()];
 }
