@@ -65,7 +65,7 @@ export async function termsOfJob(
     canStay && !held.isExtended && isCovered
       ? { ...(await coveringTermsOf(state, first, freeUnits, work.unpaidUnits)), claim }
       : undefined;
-  if (staying && (units <= freeUnits || (await losesUnitsByMoving(state, first, grantUnits)))) return staying;
+  if (staying && (units <= freeUnits || (await hasOtherUnits(state, first, grantUnits)))) return staying;
 
   const furtherUnits = Math.max(0, freeUnits - first.includedUnits);
   const includedUnits = freeUnits - furtherUnits + regained.includedUnits;
@@ -85,9 +85,12 @@ export async function termsOfJob(
   return { ...terms, claim: { ...claim, extendedFreeUnits: later.includedUnits } };
 }
 
-/** Whether a job has free tiers, or a hold in an ended or reduced grant. A later plan would spend included units instead. */
-async function losesUnitsByMoving(state: GateState, first: Allowance, grantUnits: number): Promise<boolean> {
-  if (!first.wasFree && first.freeUnits > first.includedUnits) return true;
+/**
+ * Whether a job has free units other than included ones, or a hold in an ended or reduced grant. On a later plan, it
+ * would lose those, or add them to that plan's included units.
+ */
+async function hasOtherUnits(state: GateState, first: Allowance, grantUnits: number): Promise<boolean> {
+  if (first.freeUnits > first.includedUnits) return true;
   return grantUnits > (await prepaidBalance(state, first.terms.feature));
 }
 

@@ -3,7 +3,7 @@ import { cyclesBetween } from "../../../lib/rules/dashboard/months";
 import { termsStartMs } from "../../../lib/rules/gate/lease";
 import { isProrated, monthlyAllowance, rolloverCycles } from "../../../lib/rules/pricing/allowance";
 import { fromVersionAtAdmission, periodsOfJob } from "../../../lib/rules/pricing/job-plan";
-import { type Period, periodAt } from "../../../lib/rules/pricing/timeline";
+import { type Period, type Purchase, periodAt } from "../../../lib/rules/pricing/timeline";
 import { getOwnProperty } from "../../../lib/shared/own-value";
 import type { Doc } from "../../_generated/dataModel";
 import { allowanceOfCycle } from "./allowance";
@@ -77,7 +77,7 @@ export async function jobTermsOn(reader: AccountReader, job: Job, earlier?: Peri
     ? await allowanceOfCycle(reader, budgetCycle, feature, earlier, started ? undefined : nowMs)
     : started && isProrated(purchase.terms)
       ? null
-      : monthlyAllowance(purchase, feature, getOwnProperty(account.included, feature));
+      : await laterPlanUnits(reader, feature, purchase, earlier);
   // A job that has outlasted its cycle still has the included units that the cycle ended with, unless it is billed by a
   // plan that the customer had left by then.
   const endedUnits =
@@ -93,6 +93,20 @@ export async function jobTermsOn(reader: AccountReader, job: Job, earlier?: Peri
   const [includedUnits, dailyUnits] = isPlanLarger ? [planUnits, sharedPerDay] : [endedUnits, endedPerDay];
   const terms = await readTerms(reader, purchase, { feature, atMs: nowMs, budgetCycle, includedUnits });
   return { ...terms, dailyUnits, hasRollover: terms.hasRollover || rolloverCycles(last, feature) > 0 };
+}
+
+/** Returns a month of a later plan's included units. Seats that were added in the current cycle bring only their share. */
+async function laterPlanUnits(
+  reader: AccountReader,
+  feature: string,
+  purchase: Purchase,
+  earlier?: Period,
+): Promise<number | null> {
+  const { account, cycle, nowMs } = reader;
+  const units = monthlyAllowance(purchase, feature, getOwnProperty(account.included, feature));
+  if (units === null || getOwnProperty(purchase.terms?.includedPerSeat, feature) === undefined) return units;
+  if (earlier !== undefined && !(await termsTimeline(reader, cycle)).includes(earlier)) return units;
+  return Math.min(units, (await allowanceOfCycle(reader, cycle, feature, earlier, nowMs)) ?? units);
 }
 
 function wasAdmittedOn(job: Job, planKey: string | null): boolean {

@@ -227,6 +227,7 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
   const savesGrants =
     units > freeUnits &&
     !job.holdsEndedGrant &&
+    allowedUnits === first.includedLeft &&
     seller.terms.plan?.key === now.plan?.key &&
     capsOf(seller.terms, feature).every(({ counts }) => counts !== "plan") &&
     onPlan(bill, job, now).includedLeft > allowedUnits;
@@ -315,6 +316,21 @@ function budgetUnitsAmong(holds: readonly HoldWithTerms[], units: number): numbe
   return budgetUnits;
 }
 
+/** Returns a month of a plan's included units, in which seats that the current cycle added have only their share. */
+function laterPlanUnits(
+  timeline: TermsTimeline,
+  feature: string,
+  billed: Terms,
+  atMs: number,
+): number | undefined {
+  const [now, cycle] = [timeline.now(atMs), timeline.cycles.at(atMs)];
+  const units = monthlyUnits(billed, feature, now.own);
+  const isOfCycle = billed === now || timeline.purchasesOf(cycle).some(({ terms }) => terms === billed);
+  if (units === undefined || !isOfCycle || billed.plan?.includedPerSeat?.[feature] === undefined)
+    return units;
+  return Math.min(units, timeline.included(feature, cycle, billed, now.own) ?? units);
+}
+
 function onPlan(
   { timeline, capacity }: BillState,
   { holds, atMs }: EndingJob,
@@ -339,7 +355,7 @@ function onPlan(
     ? timeline.included(feature, started, billed, hasEnded ? timeline.lastOf(started).own : terms.own)
     : proratesIncludedUnits(billed.plan)
       ? undefined
-      : monthlyUnits(billed, feature, terms.own);
+      : laterPlanUnits(timeline, feature, billed, atMs);
   const hasCycle = isLaterPlan || (hasEnded && billed === timeline.lastOf(started));
   const ofCycle = hasCycle ? timeline.included(feature, started) : undefined;
   const planPerDay = billed.plan?.includedPerDay?.[feature];

@@ -70,6 +70,13 @@ test.for<[plan: string, units: number, during: Step[], more?: Partial<History>]>
   ["metered", 3000, [change("gift")], { renewsAfter: 0, before: [pack(3000)], after: [usage(100)] }],
   ["tiered", 1500, [change("metered", "restart"), usage(100)], { before: [pack(900)] }],
   ["gift", 900, [change("intro"), usage(400)]],
+  [
+    "capped",
+    1500,
+    [change("team", "restart"), usage(400), { kind: "change", seats: 3 }],
+    { before: [pack(400)] },
+  ],
+  ["free", 3000, [change("yearly", "restart"), usage(1500)], { before: [pack(3000)] }],
   ["gift", 900, [change("yearly"), usage(400)], { before: [pack(900)] }],
   ["small", 1500, [change("team", "cycle_end"), { kind: "change", plan: null }], { renewsAfter: 1 }],
   [
