@@ -80,8 +80,8 @@ export async function termsOfJob(
     planKey: first.terms.planKey ?? undefined,
     planUnits: first.terms.includedUnits ?? undefined,
   });
-  const isCurrent = terms.planKey === plans.at(-1)?.planKey;
-  if (staying && !(isCurrent && (await includesMore(state, terms, first)))) return staying;
+  const isOnCurrentPlan = terms.planKey === plans.at(-1)?.planKey;
+  if (staying && !(isOnCurrentPlan && (await includesMore(state, terms, first)))) return staying;
   return { ...terms, claim: { ...claim, extendedFreeUnits: later.includedUnits } };
 }
 
@@ -96,6 +96,8 @@ async function hasOtherUnits(state: GateState, first: Allowance, grantUnits: num
 
 /** Whether a plan's own included units would pay for more of a job than its `first` allowance, and so save a grant. */
 async function includesMore(state: GateState, terms: Terms, first: Allowance): Promise<boolean> {
+  // Only a cycle's included units are shared between plans, so only those can take each other's place.
+  if (terms.dailyUnits || first.terms.dailyUnits) return false;
   if (terms.caps.some(({ counts }) => counts === "plan")) return false;
   return (await includedLeft(state, { ...terms, kept: undefined })) > first.freeUnits;
 }

@@ -751,6 +751,23 @@ const CASES: Case[] = [
     20,
   ],
   [
+    "a job stays to spend its daily units",
+    "daily",
+    [grant(900), ...across(1400, toStarter), spendTokens(1000)],
+    20,
+  ],
+  [
+    "a job stays and leaves the new plan's daily units whole",
+    "intro",
+    [
+      grant(300),
+      patchPlan("daily", { includedPerDay: tokens(2000) }),
+      ...across(800, switchToPlan("daily")),
+      spendTokens(2000),
+    ],
+    0,
+  ],
+  [
     "a job stays to spend its free tiers",
     "tiered",
     [grant(900), ...across(1500, switchToPlan("big")), spendTokens(20_000)],

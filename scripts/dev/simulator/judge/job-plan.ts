@@ -228,6 +228,7 @@ export function chooseJobPlan(bill: BillState, job: EndingJob): JobOnPlan {
     units > freeUnits &&
     !job.holdsEndedGrant &&
     allowedUnits === first.includedLeft &&
+    [first, seller].every(({ room }) => !room.day?.units) &&
     seller.terms.plan?.key === now.plan?.key &&
     capsOf(seller.terms, feature).every(({ counts }) => counts !== "plan") &&
     onPlan(bill, job, now).includedLeft > allowedUnits;
