@@ -112,12 +112,13 @@ export class TermsTimeline {
     timeline.advance(correction.atMs);
     const ended = this.cycles.until(Math.max(correction.atMs, this.current.fromMs)).slice(0, -1);
     timeline.closed = new Map([...ended.map(({ name }) => [name, this] as const), ...this.closed]);
+    const mistake = this.log[position]!;
+    const wasImmediate = mistake.kind === "plan" && mistake.request.effective === undefined;
     const follow = (line: ExpectedStatementLine): Partial<ExpectedStatementLine> => {
       const { terms, cycle, atMs, step, isCarried } = line;
       const link = stripeCustomerOfLine(line);
       const isCarriedLater =
-        isCarried &&
-        (this.log[position]!.atMs >= line.span.startMs || !featurePriceOf(terms.plan, line.feature));
+        isCarried && (mistake.atMs >= line.span.startMs || !featurePriceOf(terms.plan, line.feature));
       const isFixed = isCarriedLater || link !== line.stripeCustomerId || timeline.closed.has(cycle);
       const { listedPlan } = line;
       if (
@@ -131,7 +132,13 @@ export class TermsTimeline {
       // The line has this plan only because of a mistaken plan change, which has since been corrected.
       if (this.counterpartOf(terms).plan?.key !== key) {
         const isImmediate = correction.kind === "plan" && !correction.request.effective;
-        const isReached = terms.step >= position || (isImmediate && atMs >= this.log[position]!.atMs);
+        // A deferred edit waits for a customer that has had the plan since before it.
+        const stay = this.versions.slice(this.versions.findLastIndex((each) => each.step < position));
+        const hasWaited =
+          !wasImmediate && stay.every((each) => each.step >= terms.step || each.plan?.key === key);
+        const isReached = isImmediate
+          ? terms.step >= position || atMs >= mistake.atMs
+          : terms.step >= position && !hasWaited;
         return isReached ? { link, terms: { ...terms, plan: timeline.plans.get(key)! } } : {};
       }
       const precedesLine = (each: Terms): boolean =>
@@ -140,9 +147,7 @@ export class TermsTimeline {
       if (terms.step < position && this.versions.findLast(precedesLine) !== this.counterpartOf(terms))
         return {};
       const right = timeline.versions.findLast(precedesLine)!;
-      const mistake = this.log[position]!;
       // A version of the customer's terms that follows a deferred edit does not have that edit yet.
-      const wasImmediate = mistake.kind === "plan" && mistake.request.effective === undefined;
       const wasUnderMistake = (wasImmediate && terms.step >= position) || listedPlan !== undefined;
       const isDeferred = correction.kind === "plan" && correction.request.effective !== undefined;
       const listed = wasUnderMistake && isDeferred ? timeline.plans.get(key) : undefined;
