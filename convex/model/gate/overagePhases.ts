@@ -12,18 +12,19 @@ import type { MutationCtx } from "../../_generated/server";
 import { findBudget } from "../../lib/lookups";
 import { meterFinderOf } from "../ledger/meters";
 import type { Charge } from "./payment";
-import type { GateState } from "./state";
+import type { BudgetRow, GateState } from "./state";
 
 /** Keeps a budget's `overagePhases` up to date. The rules are in lib/rules/gate/overage-phases.ts. */
 
-/** Counts a charge before its budget does, and returns its phase. `sinceMs` is a job's start. */
+/** Counts a charge and returns its phase. `before` is its budget without it, and `sinceMs` is a job's start. */
 export async function countInOveragePhase(
   state: GateState,
   { budget, terms }: Charge,
+  before: BudgetRow,
   parts: UsageParts,
   sinceMs?: number,
 ): Promise<number | undefined> {
-  const phase = phaseOf(budget, parts);
+  const phase = phaseOf(before, parts);
   if (phase === 0) return undefined;
   const findMeter = await meterFinderOf(state, state.account, terms.feature);
   const { meter, line } = findMeter(terms, terms.atMs, sinceMs);

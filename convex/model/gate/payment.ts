@@ -32,7 +32,6 @@ import { type Terms, termsAt } from "../pricing/terms";
 import { dayOf, dayUsageOf } from "./dailyUnits";
 import { choosePayment } from "./heldGrants";
 import { termsOfJob } from "./jobPlan";
-import { countInOveragePhase } from "./overagePhases";
 import { countInStays } from "./regainableUnits";
 import { countSpentIncludedUnits, recomputeLaterRollover } from "./rollover";
 import { type BalanceRow, type BudgetRow, type GateState, sortGrantsBySpendingOrder, isGrant } from "./state";
@@ -175,18 +174,16 @@ export async function releaseAndCharge(
   return { terms, budget, windows, overdraftUnits, budgetUnits, grants: chosen.grants };
 }
 
-/** Adds a charge to the rows that pay for it. `sinceMs` is a job's start. */
+/** Adds a charge to the rows that pay for it. */
 export async function applyCharge(
   state: GateState,
   charge: Charge,
-  sinceMs?: number,
 ): Promise<{
   parts: UsageParts;
   kept: KeptParts;
   draws: Draw[];
   day?: DayUsage;
   stayShares?: StayShare[];
-  overagePhase?: number;
 }> {
   const parts = splitPayment(charge, await state.includedUnder(charge.terms), charge.budget);
   const { regainedUnits = 0, ...kept } = keptPartsOf(charge.terms, parts);
@@ -196,7 +193,6 @@ export async function applyCharge(
     dayTerms.dailyUnits === undefined
       ? undefined
       : await dayUsageOf(state, dayTerms, { units: parts.units, includedUnits: spentUnits });
-  const overagePhase = await countInOveragePhase(state, charge, parts, sinceMs);
   state.addToBudget(charge.budget, { ...parts, ...kept }, 0, day);
   if (regainedUnits > 0) charge.budget.regainedUnits = (charge.budget.regainedUnits ?? 0) + regainedUnits;
   const cycleUnits = spentUnits - (day?.dailyUnits ?? 0);
@@ -212,7 +208,7 @@ export async function applyCharge(
       draws.push({ balanceId: ("_id" in window ? window : await state.openWindow(window))._id, units });
   }
   for (const { balanceId, units } of draws) await state.addToBalance(balanceId, units, 0);
-  return { parts, kept, draws, day, stayShares, overagePhase };
+  return { parts, kept, draws, day, stayShares };
 }
 
 /** Returns the part of a charge's included units that its job kept from another plan. Those are used first. */

@@ -24,6 +24,7 @@ import { notifyLowBalances } from "./lowBalance";
 import { notifyBudget, notifyGrant, notifyLimitReached } from "./notifications";
 import { grantRefreshLease, type RefreshResult } from "./refreshLease";
 import { type RefusedRequest, storeRefusals } from "./refusals";
+import { countInOveragePhase } from "./overagePhases";
 import { applyCharge, type Charge, type Draw } from "./payment";
 import { openStayForHold, uncountFromStays } from "./regainableUnits";
 import { countRefundedIncludedUnits, recomputeLaterRollover } from "./rollover";
@@ -107,9 +108,19 @@ export class UnitOfWork extends GateState<MutationCtx> {
   /** Adds a charge's units to the budget, grants and cap windows that it uses, and queues the charge's ledger entry. */
   async spend(charge: Charge, entry: Omit<EntryInput, keyof UsageParts>): Promise<UsageParts> {
     const { budget, terms } = charge;
-    const { parts, kept, draws, ...forRefund } = await applyCharge(this, charge, entry.sinceMs);
+    const before = { ...budget };
+    const { parts, kept, draws, ...forRefund } = await applyCharge(this, charge);
+    const overagePhase = await countInOveragePhase(this, charge, before, parts, entry.sinceMs);
     const entries = this.entries.get(budget) ?? [];
-    entries.push({ terms, budgetCycle: budget.cycle, ...forRefund, ...entry, ...parts, ...kept });
+    entries.push({
+      terms,
+      budgetCycle: budget.cycle,
+      overagePhase,
+      ...forRefund,
+      ...entry,
+      ...parts,
+      ...kept,
+    });
     this.entries.set(budget, entries);
     await this.insertDraws(entry.key, draws);
     return parts;
