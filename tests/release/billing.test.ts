@@ -1,14 +1,12 @@
 // Opens each release's database with today's functions. The fixtures of later releases include the statements that
 // those releases computed, even where an amount was wrong. A cycle that closed before the upgrade has already been
 // invoiced, so corrected rules must not change its statement.
-import { existsSync, mkdirSync, readFileSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { join } from "node:path";
-import { deserialize } from "node:v8";
 import { expect, test } from "vitest";
 import { apiServer } from "../../lib/rules/archive/api-server.ts";
 import { ArchiveFolder } from "../../lib/rules/archive/folder.ts";
 import { runArchive } from "../../lib/rules/archive/run.ts";
-import { systemHost } from "../../lib/local-convex/host.ts";
 import { hashApiKey } from "../../lib/server/auth/api-keys.ts";
 import { SettlementRetryQueue } from "../../lib/server/gateway/settlements.ts";
 import { UsageFiles } from "../../lib/server/gateway/usage-files.ts";
@@ -16,75 +14,9 @@ import { DAY_MS, MINUTE_MS } from "../../lib/shared/durations.ts";
 import { thisRelease } from "../../scripts/stack/release.ts";
 import { SERVER_SECRET } from "../helpers/backend.ts";
 import { localBackend } from "../helpers/local-backend.ts";
-import { openProduct, resultStatuses } from "../helpers/product.ts";
-import { StripeEmulator } from "../../lib/emulators/stripe/emulator.ts";
-import { addMonths } from "../../lib/emulators/stripe/periods.ts";
-import { STRIPE_ENV } from "../helpers/stripe.ts";
+import { resultStatuses } from "../helpers/product.ts";
 import { unpack } from "./releases.ts";
-
-// oxlint-disable-next-line typescript/no-explicit-any -- recorded JSON responses
-type Fields = Record<string, any>;
-
-/**
- * Reduces a statement to what was billed. Projections and the state of reporting change with time, so they are left
- * out.
- */
-function billOf({ currency, amount, lines }: Fields): object {
-  const billed = lines.map(
-    ({ projectedUnits: _a, projectedAmount: _b, reconciliation: _c, providerUnits: _d, ...line }: Fields) =>
-      line,
-  );
-  return { currency, amount, lines: billed };
-}
-
-/** Starts the upgraded product `afterMs` after the release stopped. Only Stripe and the webhook receiver respond. */
-async function upgrade(commit: string, afterMs = 0) {
-  const folder = unpack(`${commit}-data.tar.gz`);
-  const recorded = JSON.parse(readFileSync(join(folder, "recorded.json"), "utf8"));
-  const startMs = recorded.stoppedAtMs + afterMs;
-  let nowMs = (): number => startMs;
-  const stripe = new StripeEmulator(() => nowMs());
-  stripe.addMeter("api_tokens");
-  Object.assign(stripe, recorded.billing?.stripeObjects);
-  // Add the subscription fields that today's code needs. The recording has only the fields that the old release read.
-  for (const subscription of stripe.subscriptions) {
-    Object.assign(subscription, {
-      automatic_tax: { enabled: false },
-      billing_mode: { type: "flexible" },
-      trial_start: null,
-    });
-    for (const item of subscription.items.data)
-      item.current_period_start = addMonths(item.current_period_end, -1);
-  }
-  stripe.events = recorded.billing?.stripeEvents ?? [];
-  // Since release 6b028155, a fixture includes a snapshot of the Stripe emulator's whole account.
-  const snapshot = join(folder, "stripe.v8");
-  if (existsSync(snapshot)) Object.assign(stripe, deserialize(readFileSync(snapshot)));
-  const webhooks: Fields[] = [];
-  const respond: typeof fetch = async (input, init) => {
-    const request = new Request(input, { ...init, signal: null });
-    if (request.url.startsWith(`${STRIPE_ENV.HOLDFAST_STRIPE_URL}/v1/`)) return await stripe.fetch(request);
-    if (!request.url.endsWith("/hook")) return new Response(null, { status: 503 });
-    webhooks.push(await request.json());
-    return new Response();
-  };
-  const dataFile = join(folder, "data/convex.sqlite");
-  const product = await openProduct({
-    dataFile,
-    startMs,
-    release: thisRelease(),
-    env: {
-      ...STRIPE_ENV,
-      ...(stripe.subscriptions.length > 0 && { HOLDFAST_STRIPE_WEBHOOK_SECRET: "whsec_release" }),
-    },
-    host: { ...systemHost, fetch: respond },
-  });
-  nowMs = () => product.backend.nowMs();
-  const statement = (accountId: string, cycle: string) =>
-    product.operator(`GET /accounts/${accountId}/statement?cycle=${cycle}`);
-  const as = (customer: string) => product.client(product.secret, customer);
-  return { ...product, folder, recorded, stripe, webhooks, statement, as };
-}
+import { billOf, type Fields, upgrade } from "./upgrade.ts";
 
 test("89bf7d2, which had no statements: a closed cycle shows the usage that it recorded", async () => {
   const { recorded, statement } = await upgrade("89bf7d2", 32 * DAY_MS);

@@ -11,6 +11,7 @@ import first from "./89bf7d2.json" with { type: "json" };
 import third from "./99a81782.json" with { type: "json" };
 import seventh from "./ab7ad5e3.json" with { type: "json" };
 import second from "./dd609f6e.json" with { type: "json" };
+import ninth from "./f5b9140a.json" with { type: "json" };
 import sixth from "./ff699ed6.json" with { type: "json" };
 
 type Lists = Readonly<Record<string, string>>;
@@ -18,7 +19,8 @@ type Lists = Readonly<Record<string, string>>;
 /** What a release exposed. Lists inside records are separated by spaces. */
 interface Release {
   readonly commit: string;
-  readonly version: string;
+  /** Add it when the version is raised. Until then, the packages still have this release's version. */
+  readonly version?: string;
   /** The kind and argument names of each function, by path. */
   readonly publicFunctions: Lists;
   readonly scheduledFunctions: readonly string[];
@@ -48,6 +50,7 @@ export const RELEASES: readonly Release[] = [
   { commit: "ff699ed6", version: "0.4.0", ...sixth },
   { commit: "ab7ad5e3", version: "0.4.0", ...seventh },
   { commit: "148021f2", version: "0.5.0", ...eighth },
+  { commit: "f5b9140a", ...ninth },
 ];
 
 export const findRemovedNames = (released: readonly string[], current: readonly string[]): string[] =>

@@ -11,7 +11,7 @@ import { startProxiedHoldfast } from "../lib/sdk/holdfast-server.ts";
 import { startModel, WORD } from "../lib/sdk/model-server.ts";
 import { unpack } from "./releases.ts";
 
-test.each(["dd609f6e", "99a81782", "5cf0195e", "6b028155", "ff699ed6", "ab7ad5e3", "148021f2"])(
+test.each(["dd609f6e", "99a81782", "5cf0195e", "6b028155", "ff699ed6", "ab7ad5e3", "148021f2", "f5b9140a"])(
   "the packed SDK of %s works against the current server",
   { tags: ["slow"] },
   async (commit) => {

@@ -13,7 +13,7 @@ test.each([
   ["lib/sdk/package.json", /"version": "(.*)"/],
   ["lib/sdk-python/pyproject.toml", /^version = "(.*)"/m],
   ["package-lock.json", /"version": "(.*)"/],
-  ["CHANGELOG.md", /^## (.*)/m],
+  ["CHANGELOG.md", /^## (\d.*)/m],
 ])("%s has the server's version", (file, pattern) => {
   expect(pattern.exec(readFileSync(join(ROOT, file), "utf8"))?.[1]).toBe(manifest.version);
 });

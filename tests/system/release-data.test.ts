@@ -1,7 +1,7 @@
 // Each archive was written by its release on a test clock, with throw-away secrets. It holds a data directory whose stack was
 // killed with two clicks in the spool, a backup of that directory, and the API's responses from just before the kill.
 import { execFileSync } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 
@@ -59,6 +59,7 @@ const EXPECTED: Readonly<Record<string, { limitUnits: number; bareClicks: null[]
     ff699ed6: { limitUnits: 100_000, bareClicks: [null, null] },
     ab7ad5e3: { limitUnits: 100_000, bareClicks: [null] },
     "148021f2": { limitUnits: 100_000, bareClicks: [null], hasBackupMarker: true },
+    f5b9140a: { limitUnits: 100_000, bareClicks: [null], hasBackupMarker: true },
   };
 const SOURCES = ["backup", "data directory"];
 const REFERRERS = ["recorded", "spooled-1", "spooled-2"].map((name) => `https://${name}.example.com/`);
@@ -138,7 +139,10 @@ test.each(
         rate: 0,
       });
     setClock(0);
-    const stack = await startTempStack(dataDir, { more: ["--test-clock"] });
+    // Since release f5b9140a, an archive has customers on Kinde plans that the default catalogue lacks.
+    const catalogue = join(dataDir, "../kinde-catalogue.json");
+    const env = { KINDE_EMULATOR_CATALOGUE: existsSync(catalogue) ? catalogue : "" };
+    const stack = await startTempStack(dataDir, { more: ["--test-clock"], env });
     onTestFinished(async () => void (await stack.stop()));
     const call = async (path: string, key = apiKey, body?: object, customer?: string): Promise<unknown> => {
       const headers = {
