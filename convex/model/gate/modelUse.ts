@@ -53,7 +53,7 @@ export async function recordUnbilledModelUse(
 ): Promise<void> {
   if (!hasModelUse(use)) return;
   const budget = await unit.budget(job.feature, job.cycle);
-  const terms = await termsOfJob(unit, job, 0);
+  const terms = await termsOfJob(unit, job, 0, 0);
   await unit.spend(
     { terms, budget, windows: [], budgetUnits: 0, grants: [] },
     { key, atMs: terms.atMs, sinceMs: termsStartMs(job), origin: { kind: "job", jobId: job._id }, use },

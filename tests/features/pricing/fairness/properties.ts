@@ -1,8 +1,8 @@
 import * as fc from "fast-check";
 import { expect } from "vitest";
 import { MINUTE_MS } from "../../../../lib/shared/durations.ts";
-import { bracket } from "./bracket.ts";
 import {
+  backgroundOf,
   endOf,
   type History,
   instantOf,
@@ -28,6 +28,20 @@ const billOf = ({ cents, prepaidUnits, refusals }: Outcome) => ({ cents, prepaid
 async function expectSameBills(market: MarketName, history: History, twins: Twin[]): Promise<void> {
   const [first, ...others] = await playTwins(market, history, twins);
   for (const other of others) expect(billOf(other)).toEqual(billOf(first!));
+}
+
+/** Unlike the same invariant in `../job-invariants`, this one has seats, cycle ends and providers. */
+async function changing(market: MarketName, given: History): Promise<void> {
+  const history = { ...given, during: given.during.filter(({ kind }) => kind === "change"), after: [] };
+  const earlier = backgroundOf(history).filter(({ atMs }) => atMs < instantOf(history, 0));
+  const [changed, atOnce] = await playTwins(market, history, [
+    twinOf(...spanningJobOf(history)),
+    { steps: [use(instantOf(history, 0), history.units, "job")], background: earlier },
+  ]);
+  fc.pre(didSameWork(changed, atOnce));
+  // The twins have the same packs, so what is left of them shows what they have paid.
+  const paidUnitsOf = (outcome: Outcome): number => billedUnitsOf(outcome) - outcome.prepaidUnits;
+  expect(paidUnitsOf(changed)).toBeLessThanOrEqual(paidUnitsOf(atOnce));
 }
 
 async function splitting(market: MarketName, history: History): Promise<void> {
@@ -145,7 +159,7 @@ async function holdingMore(market: MarketName, history: History, pick: fc.Genera
 
 /** Properties of all markets. */
 export const PROPERTIES: Record<string, Property> = {
-  "a job costs between its cheapest and dearest twin, and free work stays free": bracket,
+  "without other usage, a change never raises the units that money or grants pay for": changing,
   "splitting an event changes nothing": splitting,
   "usage that is refunded at once, or a failed job, changes nothing": undoing,
   "a job, an enforced event and a run cost the same": forms,

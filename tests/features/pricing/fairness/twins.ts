@@ -47,7 +47,7 @@ interface Line {
   readonly tiers?: { units: number; unitPrice: string }[];
 }
 
-const REFUSALS = ["limit_reached", "held_by_running_jobs", "no_plan"];
+export const REFUSALS = ["limit_reached", "held_by_running_jobs", "no_plan"];
 
 class Customer {
   private readonly own: ReturnType<Market["client"]>;
@@ -223,7 +223,7 @@ class Customer {
   }
 }
 
-function billedUnitsOfLine({ units, amount, tiers }: Line): number {
+export function billedUnitsOfLine({ units, amount, tiers }: Line): number {
   const paid = tiers?.filter(({ unitPrice }) => Number(unitPrice) > 0) ?? [{ units }];
   return Number(amount) > 0 ? paid.reduce((sum, tier) => sum + tier.units, 0) : 0;
 }
