@@ -1,3 +1,5 @@
+import { splitSlices } from "../../../lib/rules/gate/slices.ts";
+import type { HoldTerms } from "../../../lib/rules/gate/types.ts";
 import { agreementAt, type AgreementSpan } from "../../../lib/rules/ledger/meter.ts";
 import type { JobRow } from "./gate-rows.ts";
 import type { DatabaseMirror, Row } from "./mirror.ts";
@@ -16,22 +18,22 @@ export function keptFreeUnitsOf(mirror: DatabaseMirror, running: JobRow, ended: 
   );
   if (first === undefined || first === last) return 0;
 
-  const later = running["laterHolds"] as
-    | { firstUnits: number; freeUnits: number; pricedBy?: string }
-    | undefined;
+  const holds = (running["holdTerms"] as HoldTerms[]).filter(
+    ({ fromUnits }, index) => index === 0 || fromUnits < ended.usedUnits,
+  );
   const limit = rowsOf("limits").find(({ feature }) => feature === ended.feature);
   const isFreeNow =
     last === undefined || (limit?.["planKey"] === last["planKey"] && limit?.["isPriced"] === false);
-  let leftUnits = Math.min(ended.usedUnits, later?.firstUnits ?? Infinity);
-  const laterUnits = ended.usedUnits - leftUnits;
-  if (running["isUnpriced"] && !(laterUnits > 0 && later?.pricedBy) && isFreeNow) return 0;
+  if (isFreeNow && holds.every(({ isPriced }) => !isPriced)) return 0;
 
-  let keptUnits = Math.min(laterUnits, later?.freeUnits ?? 0);
-  for (const { units, grantId } of running["isUnpriced"]
-    ? (ended.slices ?? [{ units: ended.heldUnits }])
-    : []) {
-    if (grantId === undefined) keptUnits += Math.min(units, leftUnits);
-    leftUnits -= Math.min(units, leftUnits);
+  let keptUnits = 0;
+  for (const [index, { fromUnits, isPriced }] of holds.entries()) {
+    const { taken } = splitSlices(
+      [...(ended.slices ?? [{ units: ended.heldUnits }])],
+      holds[index + 1]?.fromUnits ?? ended.usedUnits,
+    );
+    for (const { units, grantId } of splitSlices(taken, fromUnits).rest)
+      if (!isPriced && grantId === undefined) keptUnits += units;
   }
   return keptUnits;
 }

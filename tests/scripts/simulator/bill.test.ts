@@ -40,15 +40,17 @@ const start: Operation = {
   feature: "tokens",
   parts: [{ units: 200, grantKey: null }],
 };
-const settle = (minute: number, units: number): Operation => ({
+const NO_UNITS = { units: 0, includedUnits: 0, prepaidUnits: 0, keptFreeUnits: 0, keptIncludedUnits: 0 };
+const settle = (planKey: string, split: object): Operation => ({
   kind: "settle",
   jobId: "job",
   feature: "tokens",
   member: undefined,
   startedAtMs: at(1),
-  atMs: at(minute),
-  reportedUnits: units,
+  atMs: at(3),
+  reportedUnits: 200,
   recorded: null,
+  entry: { planKey, split: { ...NO_UNITS, ...split } },
 });
 const decide = (carriedToMeterId: string | null): Operation => ({
   kind: "decide",
@@ -74,8 +76,19 @@ const late = [move(-5, "metered"), use(2, 100, -1)];
 test.each<[string, Operation[], number, number]>([
   ["backdated from Free to Pro", [move(0, "pro"), move(2, "free"), use(3, 500, 1)], 0, 0],
   ["backdated from Pro to Metered", [move(0, "metered"), move(2, "pro"), use(3, 500, 1)], 0, 25],
-  ["a job across an upgrade", [move(0, "free"), start, move(2, "pro"), settle(3, 200)], 0, 0],
-  ["a job whose plan was removed", [move(0, "metered"), start, move(2, null), settle(3, 200)], 0, 10],
+  ["a job across an upgrade", [move(0, "free"), start, move(2, "pro"), settle("free", { units: 200 })], 0, 0],
+  [
+    "a job whose plan was removed",
+    [move(0, "metered"), start, move(2, null), settle("metered", { units: 200 })],
+    0,
+    10,
+  ],
+  [
+    "a job without a change, whatever its entry says",
+    [move(0, "metered"), start, settle("pro", { includedUnits: 200 })],
+    0,
+    10,
+  ],
   ["dated before a grant expired", [move(0, "metered"), grant(2), use(3, 100, 1)], 0, 0],
   ["dated when a grant expired", [move(0, "metered"), grant(2), use(3, 100, 2)], 0, 5],
   ["a changed price", [move(0, "metered"), use(1, 100), plan(2, "metered", "0.10")], 0, 10],
@@ -94,6 +107,14 @@ test.each<[string, Operation[], number, number]>([
   ["refunded carried usage", [...late, decide("next"), refund], 0, 0],
 ])("the judge bills %s", (_, operations, closed, open) => {
   expect(dollarsOf(operations)).toEqual([closed, open]);
+});
+
+test.each([
+  ["a plan that it ran under", settle("pro", { units: 200 })],
+  ["no more free units than it held", settle("free", { includedUnits: 200, keptFreeUnits: 200 })],
+  ["no more included units than one of its plans has left", settle("metered", { includedUnits: 1 })],
+])("the judge allows a job across a change only %s", (rule, settlement) => {
+  expect(() => dollarsOf([move(0, "metered"), start, move(2, "free"), settlement])).toThrow(rule);
 });
 
 test("the judge rejects a carry-over to another price", () => {

@@ -3,8 +3,8 @@ import { DAY_MS } from "../../../../lib/shared/durations.ts";
 import { SumsByKey } from "../sums.ts";
 import { type Charge, Charges, type UnitParts, unlinkedLineOf } from "./charges.ts";
 import { DailyUnits } from "./days.ts";
-import { followsChange, type HoldWithTerms, lend, returnUnspent } from "./holds.ts";
-import { chooseJobPlan, type KeptUnits } from "./job-plan.ts";
+import { type HoldWithTerms, lend, returnUnspent } from "./holds.ts";
+import { termsOfJob } from "./job-terms.ts";
 import type {
   CapSetting,
   EventRequest,
@@ -12,10 +12,10 @@ import type {
   Hold,
   Operation,
   RecordedIds,
+  RecordedSplit,
   Settlement,
 } from "./operations.ts";
 import { sumHeldUnits, type Capacity, CapacityCalculator, windowName } from "./capacity.ts";
-import type { Claim, StayShare } from "./regainable.ts";
 import {
   cycleCapsOf,
   monthlyUnits,
@@ -35,15 +35,9 @@ interface Usage extends Capacity {
   readonly units: number;
   readonly nowMs: number;
   /** Set for a job that spans a change. */
-  readonly claim?: Claim;
-  /** An event's date, or a job's start. */
-  readonly datedMs?: number;
+  readonly split?: RecordedSplit;
   /** The cycle whose limit and included units apply. */
   readonly budgetCycle: string;
-  /** A job's units that count as included, because they were free when it held them. */
-  readonly kept?: KeptUnits;
-  /** A job's units that no grant pays for, because they were free when it held them. */
-  readonly heldFreeUnits?: number;
   /** The highest limit under which a job held its units. */
   readonly heldLimitUnits: number;
   /**
@@ -108,8 +102,6 @@ export class Bill {
         const { charge, parts, draws, budgetCycle } = this.refundable.get(operation.entryId)!;
         this.capacity.rollover.protectLater(charge.feature, timeline.cycleNamed(budgetCycle));
         const budget = `${charge.feature} ${budgetCycle}`;
-        const regainable = this.capacity.regainableIn(budget);
-        regainable.returnRoom(charge, parts.units, parts.includedUnits);
         const others = this.charges.reachOf(charge).filter((each) => each !== charge);
         const passableUnits = others.reduce(
           (sum, { units }) => sum + units,
@@ -122,13 +114,7 @@ export class Bill {
         for (const [name, units] of draws) this.spent.add(name, -units);
         this.spent.add(`included ${budget}`, -charge.includedUnits);
         const cycleUnits = charge.includedUnits - (charge.keptFreeUnits ?? 0) - dailyUnits;
-        const spentUnits = regainable.refund(
-          charge.startMs!,
-          cycleUnits,
-          charge.prepaidUnits,
-          charge.stayShares,
-        );
-        this.capacity.refund(charge, budgetCycle, cycleUnits - spentUnits);
+        this.capacity.refund(charge, budgetCycle, cycleUnits);
         return this.charges.refund(charge, operation.atMs);
       }
       case "accept":
@@ -145,24 +131,20 @@ export class Bill {
     const { timeline } = this;
     const { feature, atMs } = hold;
     const line = timeline.lineOf(timeline.current, feature, atMs);
-    const bought = timeline.included(feature, line.span, timeline.now(atMs)) ?? 0;
-    const { budgetCycle = line.cycle, atMs: startMs = Infinity } =
-      this.holds.find(({ jobId }) => jobId === hold.jobId) ?? {};
+    const { budgetCycle = line.cycle } = this.holds.find(({ jobId }) => jobId === hold.jobId) ?? {};
     this.capacity.hold(feature, budgetCycle, line.terms);
-    const budget = `${feature} ${budgetCycle}`;
-    const [regainable, costsMoney] = [this.capacity.regainableIn(budget), this.charges.costsMoney(line)];
-    const includedUnits = bought + timeline.addOns.unitsOf(feature, line.span);
-    if (!costsMoney && includedUnits > 0 && this.heldIn(budget) > 0)
-      regainable.open(atMs, timeline.planChangedAtMs);
+    const costsMoney = this.charges.costsMoney(line);
+    const { limitUnits, included, includedUnits } = this.capacity.of(feature, line.span, line.terms, atMs);
+    const includedLeft = Math.max(0, includedUnits - this.spent.of(`included ${feature} ${budgetCycle}`));
+    const grantUnits = sumHeldUnits([hold]) - sumHeldUnits([hold], null);
     this.holds.push({
       ...hold,
       terms: line.terms,
-      step: line.step,
       costsMoney,
-      stayAtMs: regainable.since(startMs).at(-1)?.atMs,
       budgetCycle: line.cycle,
-      limitUnits: this.capacity.of(feature, line.span, line.terms, atMs).limitUnits,
-      includedUnits,
+      limitUnits,
+      included,
+      freeUnits: Math.min(sumHeldUnits([hold]), costsMoney ? includedLeft + grantUnits : Infinity),
       revoked: new Set(this.revoked),
     });
   }
@@ -202,7 +184,6 @@ export class Bill {
       }),
       units,
       nowMs,
-      datedMs,
       budgetCycle: line.cycle,
       heldLimitUnits: 0,
       planWindows: new Map(
@@ -215,16 +196,8 @@ export class Bill {
     });
   }
 
-  private settle({
-    jobId,
-    partsLeft,
-    feature,
-    member,
-    startedAtMs,
-    atMs,
-    reportedUnits,
-    recorded,
-  }: Settlement): void {
+  private settle(job: Settlement): void {
+    const { jobId, partsLeft, feature, member, startedAtMs, atMs, reportedUnits, recorded } = job;
     this.holds = returnUnspent(this.holds, jobId, reportedUnits);
     if (partsLeft !== undefined)
       this.holds = this.holds.map((hold) => (hold.jobId === jobId ? { ...hold, parts: partsLeft } : hold));
@@ -233,24 +206,7 @@ export class Bill {
     const units = Math.min(reportedUnits, sumHeldUnits(holds));
     const maxDrawFrom = (grant: GrantRequest): number =>
       isOpen(grant, atMs, this.revoked) ? Infinity : sumHeldUnits(holds, grant.key);
-    const payableBy = (grant: GrantRequest): number =>
-      Math.min(maxDrawFrom(grant), Math.max(0, grant.units - this.spent.of(`grant ${grant.key}`)));
-    const prepaidUnits = this.grantsOf(feature).reduce((sum, grant) => sum + payableBy(grant), 0);
-    const holdsEndedGrant = this.grantsOf(feature).some(
-      (grant) => !isOpen(grant, atMs, this.revoked) && payableBy(grant) > 0,
-    );
-    const lapsedUnitsOf = (keys: readonly string[]): number =>
-      this.unheldGrantUnits(feature, (grant) =>
-        keys.includes(grant.key) && !isOpen(grant, atMs, this.revoked) ? Infinity : 0,
-      );
-    const { room, ...chosen } = chooseJobPlan(this, {
-      holds,
-      units,
-      prepaidUnits,
-      holdsEndedGrant,
-      lapsedUnitsOf,
-      atMs,
-    });
+    const chosen = termsOfJob(this, holds, job);
     const { line, terms } = chosen;
     const { budgetCycle } = first;
     this.holds = this.holds.filter((hold) => hold.jobId !== jobId);
@@ -286,10 +242,8 @@ export class Bill {
 
     const paidUnits = this.pay({
       ...chosen,
-      ...room,
       units,
       nowMs: atMs,
-      datedMs: first.atMs,
       budgetCycle,
       // Use the highest limit that the job was held under, so that lowering the limit does not make its usage free.
       heldLimitUnits: Math.max(...holds.map((hold) => hold.limitUnits)),
@@ -304,78 +258,9 @@ export class Bill {
     this.spent.add(`overCap ${feature} ${budgetCycle}`, reportedUnits - paidUnits);
   }
 
-  private heldIn(budget: string): number {
-    const holds = this.holds.filter((hold) => `${hold.feature} ${hold.budgetCycle}` === budget);
-    return sumHeldUnits(holds, null);
-  }
-
-  /** Returns the grants' units that usage can draw, and that no job holds. */
-  private unheldGrantUnits(feature: string, maxDrawFrom: Usage["maxDrawFrom"]): number {
-    return this.grantsOf(feature)
-      .map(
-        (grant) =>
-          Math.min(maxDrawFrom(grant), grant.units - this.spent.of(`grant ${grant.key}`)) -
-          sumHeldUnits(this.holds, grant.key),
-      )
-      .reduce((sum, units) => sum + Math.max(0, units), 0);
-  }
-
-  /** While a job from another plan runs, usage without a price takes the rest of its limit before held grants. */
-  private unitsBeforeHeldGrants({ line, budgetCycle, units, limitUnits, maxDrawFrom }: Usage): number {
-    const { feature, terms } = line;
-    const holds = this.holds.filter((hold) => hold.feature === feature);
-    const spansChange = holds.some((hold) => {
-      const admitted = holds.find(({ jobId }) => jobId === hold.jobId)!;
-      return (
-        admitted.terms.plan?.key !== terms.plan?.key || (hold !== admitted && followsChange(hold, admitted))
-      );
-    });
-    if (!spansChange || terms.plan === null || this.charges.costsMoney(line)) return 0;
-    const budget = `${feature} ${budgetCycle}`;
-    const roomUnits = limitUnits - this.spent.of(`used ${budget}`) - this.heldIn(budget);
-    return Math.min(units - this.unheldGrantUnits(feature, maxDrawFrom), roomUnits);
-  }
-
-  /** Counts the cycle's included units that `usage` has just spent. */
-  private countRegainable(
-    { line, budgetCycle, limitUnits, listedLimitUnits, rolledUnits, nowMs, claim }: Usage,
-    spentUnits: number,
-    otherUnits: number,
-    prepaidUnits: number,
-    isLimitFirst: boolean,
-  ): StayShare[] {
-    const budget = `${line.feature} ${budgetCycle}`;
-    const [heldUnits, regainable] = [this.heldIn(budget), this.capacity.regainableIn(budget)];
-    const costsMoney = this.charges.costsMoney(line);
-    if (claim) return regainable.settle(claim, spentUnits, prepaidUnits, costsMoney);
-    const roomUnits = limitUnits - this.spent.of(`used ${budget}`);
-    const openUnits = this.unheldGrantUnits(line.feature, (grant) =>
-      isOpen(grant, nowMs, this.revoked) ? Infinity : 0,
-    );
-    const crowdingUnits = isLimitFirst && openUnits > 0 && roomUnits < heldUnits ? otherUnits : 0;
-    const affectsJobs = heldUnits * (spentUnits + crowdingUnits) > 0 || regainable.since(0).length > 0;
-    if (costsMoney || rolledUnits > 0 || !affectsJobs)
-      return regainable.addWork(Infinity, spentUnits, costsMoney ? prepaidUnits : 0);
-    return regainable.addFree(regainable.open(nowMs, this.timeline.planChangedAtMs), {
-      spentUnits,
-      prepaidUnits,
-      heldUnits,
-      roomUnits,
-      openUnits,
-      isLimitFirst,
-      planKey: line.terms.plan?.key,
-      grantKeys: this.grantsOf(line.feature)
-        .filter((grant) => isOpen(grant, nowMs, this.revoked))
-        .filter((grant) => this.unheldGrantUnits(line.feature, (each) => (each === grant ? Infinity : 0)) > 0)
-        .map(({ key }) => key),
-      crowdingUnits: heldUnits && crowdingUnits,
-      isOverage: limitUnits < listedLimitUnits,
-    });
-  }
-
   /** Pays for usage from included units first, then grants, then the budget. Returns the number of units paid. */
   private pay(usage: Usage): number {
-    const { line, terms, included, kept, limitUnits, units, planWindows, budgetCycle, recorded } = usage;
+    const { line, terms, included, split, limitUnits, units, planWindows, budgetCycle, recorded } = usage;
     const { feature } = line;
     const budget = `${feature} ${budgetCycle}`;
     const draws: Draw[] = [];
@@ -390,72 +275,57 @@ export class Bill {
         ...[...planWindows].map(([name, size]) => left(name, size)),
       );
     const includedLeft =
-      Math.max(0, (included ?? 0) - this.capacity.givenOfCycle(feature, budgetCycle)) +
-      usage.dailyLeft +
-      (kept ? kept.freeUnits + kept.includedUnits : 0);
+      Math.max(0, (included ?? 0) - this.capacity.givenOfCycle(feature, budgetCycle)) + usage.dailyLeft;
     const costsMoney = this.charges.costsMoney(line);
     const isListed =
       (monthlyUnits(terms, feature, terms.own) ?? terms.plan?.includedPerDay?.[feature]) !== undefined;
-    // A fee correction can take a plan's listed units away. Any that are still left, such as a job's kept ones, pay first.
+    // A fee correction can take a plan's listed units away. Any that are still left pay first.
     const hasIncluded = (included !== undefined || includedLeft > 0) && isListed;
     const isLimitFree = !hasIncluded && !costsMoney && (limitUnits < Infinity || planWindows.size > 0);
-    const mostUnits = units - (usage.claim?.owedUnits ?? 0);
-    const firstUnits = Math.max(
-      Math.min(mostUnits, roomUnder(limitUnits), isLimitFree ? Infinity : includedLeft),
-      Math.min(mostUnits, usage.heldFreeUnits ?? this.unitsBeforeHeldGrants(usage), roomUnder(Infinity)),
-    );
+    const firstUnits = Math.min(units, roomUnder(limitUnits), isLimitFree ? Infinity : includedLeft);
 
     let prepaidUnits = 0;
     for (const grant of this.grantsOf(feature)) {
       const drawn = Math.min(
-        units - firstUnits - prepaidUnits,
+        (split?.prepaidUnits ?? units - firstUnits) - prepaidUnits,
         left(`grant ${grant.key}`, grant.units),
         usage.maxDrawFrom(grant),
       );
       draw(`grant ${grant.key}`, drawn);
       prepaidUnits += drawn;
     }
-    const shortUnits = this.unpaidUnitsOf(
-      usage.lapsed,
-      units - prepaidUnits - roomUnder(Math.max(limitUnits, usage.heldLimitUnits)),
-    );
+    const roomUnits = split
+      ? split.units + split.includedUnits
+      : roomUnder(Math.max(limitUnits, usage.heldLimitUnits));
+    const shortUnits = this.unpaidUnitsOf(usage.lapsed, units - prepaidUnits - roomUnits);
     const budgetUnits = units - prepaidUnits - shortUnits;
-    const includedUnits = Math.min(budgetUnits, includedLeft);
+    const includedUnits = Math.min(budgetUnits, split?.includedUnits ?? includedLeft);
     for (const name of [`used ${budget}`, ...planWindows.keys()]) draw(name, budgetUnits);
     // Do not add the included units to `draws`, the list of amounts that a refund returns exactly. Refunds can move
     // included units between charges, so a refund returns the amount that the charge has by then.
     this.spent.add(`included ${budget}`, includedUnits);
-    const freeUnits = Math.min(includedUnits, kept?.freeUnits ?? 0);
-    const keptFreeUnits = Math.min(freeUnits, kept ? kept.freeUnits - kept.regainedUnits : 0);
-    const keptIncludedUnits = Math.min(includedUnits - freeUnits, kept?.includedUnits ?? 0);
+    const { keptFreeUnits = 0, keptIncludedUnits = 0 } = split ?? {};
     draw(`kept ${budget}`, keptFreeUnits);
-    this.capacity.regainableIn(budget).regainedUnits += freeUnits - keptFreeUnits;
-    const { day, dailyLeft } =
-      kept?.includedUnits && (kept.daily.day?.units ?? -1) > (usage.day?.units ?? -1) ? kept.daily : usage;
-    const dailyUnits = Math.min(includedUnits - freeUnits, dailyLeft);
+    const day = split ? split.day && split.day.dayMs / DAY_MS : usage.day?.number;
+    const dailyUnits = split ? (split.day?.dailyUnits ?? 0) : Math.min(includedUnits, usage.dailyLeft);
     // Group usage by plan and Stripe link. When usage is refunded, only priced usage in the same group can take over
     // its daily included units.
     const plan = costsMoney && budgetCycle === line.cycle ? terms.plan?.key : undefined;
-    const share = day && {
-      feature,
-      cycle: budgetCycle,
-      day: day.number,
-      group: `${budget} ${day.number} ${plan === undefined ? "" : `${plan} ${stripeCustomerOfLine(line)}`}`,
-      units: (plan === undefined ? includedUnits : budgetUnits) - freeUnits,
-      ownUnits: plan === undefined ? 0 : dailyUnits,
-    };
+    const share =
+      day === undefined
+        ? undefined
+        : {
+            feature,
+            cycle: budgetCycle,
+            day,
+            group: `${budget} ${day} ${plan === undefined ? "" : `${plan} ${stripeCustomerOfLine(line)}`}`,
+            units: (plan === undefined ? includedUnits : budgetUnits) - keptFreeUnits,
+            ownUnits: plan === undefined ? 0 : dailyUnits,
+          };
     if (share) this.days.give(share, dailyUnits);
-    const cycleUnits = includedUnits - freeUnits - dailyUnits;
+    const cycleUnits = includedUnits - keptFreeUnits - dailyUnits;
     if (recorded !== null && usage.rolledUnits > 0)
       this.capacity.giveWithRollover(feature, budgetCycle, cycleUnits);
-    const hasFreeLimit = !hasIncluded && limitUnits < Infinity;
-    const stayShares = this.countRegainable(
-      usage,
-      cycleUnits,
-      budgetUnits - cycleUnits,
-      prepaidUnits,
-      hasFreeLimit,
-    );
     draw(`prepaid ${budget}`, prepaidUnits);
     for (const [name, counted] of usage.countOthers(units - shortUnits)) draw(name, counted);
 
@@ -466,13 +336,6 @@ export class Bill {
       share,
       keptFreeUnits,
       keptIncludedUnits,
-      keptRegainedUnits:
-        kept && kept.planKey === terms.plan?.key && kept.planUnits <= (included ?? 0)
-          ? 0
-          : freeUnits - keptFreeUnits,
-      stayShares,
-      spansChange: usage.claim !== undefined,
-      startMs: usage.datedMs ?? usage.nowMs,
       freeUnits: costsMoney ? 0 : parts.units,
     });
     if (recorded !== null) this.refundable.set(recorded.entryId, { charge, parts, draws, budgetCycle });

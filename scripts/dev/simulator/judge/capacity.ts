@@ -5,7 +5,6 @@ import { type Charge, type Charges, unlinkedLineOf } from "./charges.ts";
 import type { Cycle } from "./cycles.ts";
 import { type Day, dayAt, type DailyUnits } from "./days.ts";
 import type { Hold } from "./operations.ts";
-import { RegainableUnits } from "./regainable.ts";
 import { Rollover } from "./rollover.ts";
 import { limitOf, type Terms } from "./terms.ts";
 import type { TermsTimeline } from "./timeline.ts";
@@ -18,8 +17,6 @@ export interface Capacity {
   /** All of the cycle's included units so far, spent or not, with daily ones. */
   readonly includedUnits: number;
   readonly limitUnits: number;
-  /** The limit before rollover and `maxOverage`. */
-  readonly listedLimitUnits: number;
   /** The units rolled over from earlier cycles, or 0 if the terms have no rollover. */
   readonly rolledUnits: number;
 }
@@ -40,7 +37,6 @@ export class CapacityCalculator {
   private readonly givenWithRollover = new Map<string, number>();
   /** The features and cycles with a hold from a plan with daily units, since they last held nothing. */
   private readonly dailyHolds = new Set<string>();
-  private readonly regainable = new Map<string, RegainableUnits>();
 
   constructor(private readonly bill: BillState) {
     this.rollover = new Rollover(bill.timeline, (feature, cycle) => {
@@ -78,17 +74,8 @@ export class CapacityCalculator {
     const budget = `${feature} ${cycle}`;
     return Math.max(
       0,
-      spent.of(`included ${budget}`) - this.keptFreeUnits(budget) - days.givenIn(feature, cycle),
+      spent.of(`included ${budget}`) - spent.of(`kept ${budget}`) - days.givenIn(feature, cycle),
     );
-  }
-
-  regainableIn(budget: string): RegainableUnits {
-    if (!this.regainable.has(budget)) this.regainable.set(budget, new RegainableUnits());
-    return this.regainable.get(budget)!;
-  }
-
-  private keptFreeUnits(budget: string): number {
-    return this.bill.spent.of(`kept ${budget}`) + this.regainableIn(budget).regainedUnits;
   }
 
   /**
@@ -127,13 +114,11 @@ export class CapacityCalculator {
       rolls,
       perDay,
       datedMs,
-      keptUnits = 0,
     }: {
       bought: number | undefined;
       rolls?: boolean;
       perDay: number | undefined;
       datedMs?: number;
-      keptUnits?: number;
     } = {
       bought: this.bill.timeline.included(feature, cycle, terms),
       perDay: terms.plan?.includedPerDay?.[feature],
@@ -154,13 +139,12 @@ export class CapacityCalculator {
     const billable = spent.of(`used ${feature} ${cycle.name}`) - given;
     const maxOverage = this.costsMoney(feature, terms)
       ? this.maxOverageOf(feature, terms) + Math.min(billable, this.freeUnitsIn(feature, cycle))
-      : Math.max(0, this.maxOverageOf(feature, terms) - this.keptFreeUnits(`${feature} ${cycle.name}`));
+      : Math.max(0, this.maxOverageOf(feature, terms) - spent.of(`kept ${feature} ${cycle.name}`));
     const day = dayAt(Math.max(cycle.startMs, Math.min(atMs, cycle.endMs - 1)), perDay);
     const dailyLeft = this.dailyLeft(feature, cycle, terms, day);
     const isSet = bought !== undefined || added + rolled > 0;
     const cycleLeft = included - this.givenOfCycle(feature, cycle.name);
-    const own = day ? given + Math.max(0, cycleLeft) + dailyLeft : isSet ? given + cycleLeft : 0;
-    const all = keptUnits > 0 ? Math.max(own, given) + keptUnits : own;
+    const all = day ? given + Math.max(0, cycleLeft) + dailyLeft : isSet ? given + cycleLeft : 0;
     const hasRoom = given < all || billable < maxOverage;
     const most = hasRoom ? Math.max(given, all) + Math.max(billable, maxOverage) : all + maxOverage;
     const limit = limitOf(terms, feature, added);
@@ -169,7 +153,6 @@ export class CapacityCalculator {
       day,
       dailyLeft,
       includedUnits: all,
-      listedLimitUnits: limit,
       limitUnits: Math.min(most, limit && limit + rolled),
       rolledUnits: hasRollover ? rolled : 0,
     };

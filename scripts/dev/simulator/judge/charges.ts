@@ -3,7 +3,6 @@ import { checkInvariant } from "../violation.ts";
 import type { DailyUnitsShare } from "./days.ts";
 import type { Decision } from "./operations.ts";
 import { type Price, featurePriceOf } from "./plans.ts";
-import type { StayShare } from "./regainable.ts";
 import { type ExpectedStatementLine, stripeCustomerOfLine } from "./terms.ts";
 import type { TermsTimeline } from "./timeline.ts";
 
@@ -29,11 +28,6 @@ export interface Charge extends ExpectedStatementLine, UnitParts {
   /** The included units that a job kept from another plan, where they had no price or were included. */
   keptFreeUnits?: number;
   keptIncludedUnits?: number;
-  keptRegainedUnits?: number;
-  stayShares?: StayShare[];
-  /** An event's date, or a job's start. */
-  startMs?: number;
-  spansChange?: boolean;
   /** Whether the charge had included units when it was recorded. */
   readonly wasIncluded: boolean;
   /** The billable units that stay on this line, because a review has carried their refund over as a credit. */
@@ -81,11 +75,8 @@ export class Charges {
     const rankOf = ({ share }: Charge): number => (share && share.group === charge.share?.group ? 0 : 1);
     const others = this.reachOf(charge).filter((each) => each !== charge);
     const ownUnits = this.isFree(charge) ? charge.includedUnits - (charge.receivedUnits ?? 0) : 0;
-    const { keptFreeUnits = 0, keptIncludedUnits = 0, keptRegainedUnits = 0 } = charge;
-    const reservedUnits = Math.max(
-      ownUnits,
-      keptFreeUnits + keptRegainedUnits + Math.max(keptIncludedUnits, dailyUnits),
-    );
+    const { keptFreeUnits = 0, keptIncludedUnits = 0 } = charge;
+    const reservedUnits = Math.max(ownUnits, keptFreeUnits + Math.max(keptIncludedUnits, dailyUnits));
     for (const other of others.toSorted((one, another) => rankOf(one) - rankOf(another))) {
       const units = Math.min(charge.includedUnits - reservedUnits, other.units - (other.creditedUnits ?? 0));
       if (units <= 0) continue;

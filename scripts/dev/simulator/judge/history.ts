@@ -7,6 +7,8 @@ import type {
   Hold,
   Operation,
   PlanRequest,
+  RecordedSplit,
+  Settlement,
 } from "./operations.ts";
 
 export interface JobReports {
@@ -225,6 +227,17 @@ function readJob(
       atMs: job["endedAtMs"] as number,
       reportedUnits: Math.max(chargedUnits, isSettled ? reports!.settledUnits : 0),
       recorded: entry === undefined ? null : { entryId: entry._id, meterId: entry.meterId },
+      entry: entry && readEntry(mirror, entry),
     },
   ];
+}
+
+function readEntry(mirror: DatabaseMirror, entry: EntryRow): Settlement["entry"] {
+  const { units, includedUnits = 0, prepaidUnits = 0, keptFreeUnits = 0, keptIncludedUnits = 0 } = entry;
+  const lines = mirror.rows("meters").get(entry.meterId)!["lines"] as { planKey: string | null }[];
+  const day = entry["day"] as RecordedSplit["day"];
+  return {
+    planKey: lines[entry["line"] as number]!.planKey,
+    split: { units, includedUnits, prepaidUnits, keptFreeUnits, keptIncludedUnits, day },
+  };
 }

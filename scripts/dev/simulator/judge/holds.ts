@@ -5,32 +5,15 @@ import type { Terms } from "./terms.ts";
 
 export interface HoldWithTerms extends Hold {
   readonly terms: Terms;
-  /** The number of steps in the timeline before the hold. */
-  readonly step: number;
   /** Whether the feature cost money when the units were held. */
   readonly costsMoney: boolean;
-  /** When the latest work without a price since the job's admission had begun. */
-  readonly stayAtMs: number | undefined;
   readonly budgetCycle: string;
   readonly limitUnits: number;
-  /** The cycle's included units when the units were held, with those of add-ons. */
-  readonly includedUnits: number;
+  /** The cycle's included units when the units were held, with those of add-ons and rollover. */
+  readonly included: number | undefined;
+  /** The most units that then cost no money. */
+  readonly freeUnits: number;
   readonly revoked: ReadonlySet<string>;
-}
-
-export const perDayOf = ({ terms, feature }: HoldWithTerms): number =>
-  terms.plan?.includedPerDay?.[feature] ?? 0;
-
-/** Whether a job's hold was placed on other terms than the one that `admitted` the job. */
-export function followsChange(hold: HoldWithTerms, admitted: HoldWithTerms): boolean {
-  return (
-    hold.terms.plan?.key !== admitted.terms.plan?.key ||
-    (hold.costsMoney &&
-      (!admitted.costsMoney ||
-        hold.stayAtMs !== undefined ||
-        hold.includedUnits !== admitted.includedUnits ||
-        perDayOf(hold) < perDayOf(admitted)))
-  );
 }
 
 /** Moves parts of a parent's hold to a child, which keeps the parent's terms. Simulated parents never extend. */

@@ -1,6 +1,6 @@
 /**
- * The input of the billing model: the requested operations, in the order in which they took effect. An operation never
- * says which balance paid for usage, because the model has to work that out.
+ * The input of the billing model: the requested operations, in the order in which they took effect. The model
+ * works out which balance pays for usage, unless a job spans a change.
  */
 
 export interface CapSetting {
@@ -85,6 +85,16 @@ export interface RecordedIds {
   readonly meterId: string;
 }
 
+/** How a job's entry divides its usage. */
+export interface RecordedSplit {
+  readonly units: number;
+  readonly includedUnits: number;
+  readonly prepaidUnits: number;
+  readonly keptFreeUnits: number;
+  readonly keptIncludedUnits: number;
+  readonly day?: { readonly dayMs: number; readonly dailyUnits: number };
+}
+
 /**
  * A job's admission or extension. Each part is reserved in the grant with its `grantKey`, or in the budget if that is
  * null.
@@ -114,6 +124,8 @@ export interface Settlement {
   readonly atMs: number;
   readonly reportedUnits: number;
   readonly recorded: RecordedIds | null;
+  /** The model reads it only if the job spans a change. */
+  readonly entry?: { readonly planKey: string | null; readonly split: RecordedSplit };
 }
 
 export interface Decision {

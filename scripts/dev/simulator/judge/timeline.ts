@@ -65,12 +65,6 @@ export class TermsTimeline {
     this.versions.length > 1 ? this.cycles.at(atMs) : undefined,
   );
 
-  get planChangedAtMs(): number {
-    return (
-      this.versions.findLast(({ plan }, index, all) => plan?.key !== all[index - 1]?.plan?.key)?.fromMs ?? 0
-    );
-  }
-
   get current(): Terms {
     return this.versions.at(-1)!;
   }
