@@ -15,8 +15,10 @@ const PLANS: Record<string, string[]> = {
   foreign: ["seats"],
   unmetered: ["tokens", "images!"],
   no_allowance: ["tokens"],
+  flat: [],
+  flat_no_allowance: [],
 };
-const ALLOWANCES = "full=0,no_clicks=0,own=0,foreign=0,unmetered=0";
+const ALLOWANCES = "full=0,no_clicks=0,own=0,foreign=0,unmetered=0,flat=0";
 
 /** Starts a tenant with a customer on each of these plans. */
 async function openTenant(hasTeams: boolean, planKeys: readonly string[]) {
@@ -68,7 +70,10 @@ describe.each([
     [["no_clicks"], "ok"],
     [["own"], "ok"],
     [["foreign"], "feature_missing"],
-    [["full", "foreign", "full"], "feature_missing"],
+    [["foreign", "flat"], "feature_missing"],
+    [["flat", "full"], "ok"],
+    [["full", "foreign"], "ok"],
+    [["full", "flat_no_allowance"], "plan_unknown"],
     [["unmetered"], "meter_unreadable"],
     [["no_allowance"], "plan_unknown"],
   ])("customers on %j give %s", async (planKeys, expected) => {
