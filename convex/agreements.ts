@@ -5,7 +5,11 @@ import { must } from "../lib/shared/assert";
 import { internal } from "./_generated/api";
 import { internalMutation, internalQuery } from "./_generated/server";
 import { pagedMutation } from "./lib/background";
-import { followProviderPeriod, saveMissingPeriod } from "./model/customers/providerPeriod";
+import {
+  followProviderPeriod,
+  isReadForMeterOnly,
+  saveMissingPeriod,
+} from "./model/customers/providerPeriod";
 import { freezeAnchor, needsAnchorFromProvider, setAnchorFromSubscription } from "./model/ledger/cycleAnchor";
 import { agreementsOf } from "./lib/lookups";
 import { queueReopenedMeters } from "./model/ledger/meters";
@@ -18,7 +22,8 @@ import {
   agreementsFromEvents,
   reassignEntryBatch,
 } from "./model/ledger/agreements";
-import { listUnreadMeters, recordEarlierTotal } from "./model/metering/earlierUsage";
+import { recordEarlierTotal } from "./model/metering/earlierTotals";
+import { listUnreadMeters } from "./model/metering/earlierUsage";
 import { queueCustomerRollup } from "./model/records/customerIndex";
 
 export const experimental_reuseContext = true;
@@ -48,9 +53,10 @@ export const learn = internalMutation({
     /** The start of the provider's cycles, or null if the provider did not report it. */
     anchorMs: v.union(v.number(), v.null()),
     period: v.optional(providerPeriodValidator),
+    dueMeterId: v.optional(v.id("meters")),
   },
   returns: v.array(unreadMeterValidator),
-  handler: async (ctx, { accountId, sentAtMs, listed, anchorMs, period }) => {
+  handler: async (ctx, { accountId, sentAtMs, listed, anchorMs, period, dueMeterId }) => {
     const stored = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
     // Ignore the list if the account was merged into another while the request was in flight. The surviving account
     // makes its own request.
@@ -93,7 +99,10 @@ export const learn = internalMutation({
     }
     let { changedFromMs } = changes;
     if (period === undefined) await saveMissingPeriod(ctx, account, listed, sentAtMs);
-    else if (await followProviderPeriod(ctx, account, period, Date.now())) {
+    else if (
+      !(await isReadForMeterOnly(ctx, account, period, dueMeterId, Date.now())) &&
+      (await followProviderPeriod(ctx, account, period, Date.now()))
+    ) {
       account = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
       changedFromMs = Math.min(changedFromMs ?? Infinity, period.startMs);
     }
@@ -103,18 +112,20 @@ export const learn = internalMutation({
       if (next !== null)
         await ctx.scheduler.runAfter(0, internal.agreements.move, { accountId: account._id, ...next });
     }
-    return await listUnreadMeters(ctx, account, Date.now());
+    return await listUnreadMeters(ctx, account, Date.now(), dueMeterId);
   },
 });
 
-/** Records the usage that a meter had before Holdfast knew the customer. */
+/** Records the usage that the seller reported to a meter itself. */
 export const adoptTotal = internalMutation({
-  args: { meter: unreadMeterValidator, totalUnits: v.number(), untilMs: v.number() },
-  returns: v.null(),
-  handler: async (ctx, total) => {
-    await recordEarlierTotal(ctx, total, Date.now());
-    return null;
+  args: {
+    meter: unreadMeterValidator,
+    totalUnits: v.union(v.number(), v.null()),
+    untilMs: v.number(),
+    replacedAtMs: v.optional(v.number()),
   },
+  returns: v.union(v.string(), v.null()),
+  handler: (ctx, total) => recordEarlierTotal(ctx, total, Date.now()),
 });
 
 export const move = pagedMutation("agreements:move", {

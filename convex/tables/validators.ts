@@ -145,7 +145,7 @@ export const clickClassValidator = v.union(
 );
 
 export const earlierUsageFields = {
-  /** Set on the total that a provider's meter had before Holdfast knew the customer. */
+  /** Set on usage that a provider's meter had before Holdfast first wrote it. */
   isEarlierTotal: v.optional(v.literal(true)),
   /** The units of an imported event that such a total already counts. They are not part of the entry's units. */
   matchedUnits: v.optional(v.number()),

@@ -3,11 +3,11 @@ import { hasExternalProvider, type ProviderPeriod } from "../../../lib/rules/bil
 import { agreementAt } from "../../../lib/rules/ledger/meter";
 import { alignmentFor, sequenceOf, trialShownBy } from "../../../lib/rules/metering/provider-period";
 import { CYCLE_MISMATCH_MS_MAX, newUnconfirmedWrite } from "../../../lib/rules/metering/report-state";
-import type { Doc } from "../../_generated/dataModel";
+import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { agreementsOf } from "../../lib/lookups";
-import { canFollowPeriod } from "../ledger/cycleAnchor";
-import { metersOfAccount, reportStateOf, saveReportState } from "../ledger/meterState";
+import { canFollowPeriod, needsPeriodRead } from "../ledger/cycleAnchor";
+import { findAgreement, metersOfAccount, reportStateOf, saveReportState } from "../ledger/meterState";
 import { queueCustomerRollup } from "../records/customerIndex";
 import { setReviewFinding } from "../reviews/findings";
 import { moveAnchorAtCycleStart, saveRestartedCycle, withRestartedCycle } from "./planChanges";
@@ -48,6 +48,23 @@ export async function followProviderPeriod(
   await setReviewFinding(ctx, "cycle_differs", { subject: accountId, accountId }, null, nowMs);
   await queueCustomerRollup(ctx, accountId, [open.name]);
   return true;
+}
+
+/**
+ * Whether a known period was read only because a meter's first write is due. Such a read moves no cycles, so a
+ * difference that they already have keeps its `cycle_differs` review.
+ */
+export async function isReadForMeterOnly(
+  ctx: MutationCtx,
+  account: Doc<"accounts">,
+  { agreementId, startMs, endMs }: ProviderPeriod,
+  dueMeterId: Id<"meters"> | undefined,
+  nowMs: number,
+): Promise<boolean> {
+  const meter = dueMeterId && (await ctx.db.get(dueMeterId));
+  if (!meter || (await needsPeriodRead(ctx, account, meter, nowMs))) return false;
+  const known = (await findAgreement(ctx, agreementId))?.period;
+  return known?.startMs === startMs && known.endMs === endMs;
 }
 
 /** Records that the provider listed these agreements without a period, so that the start of one will be noticed. */

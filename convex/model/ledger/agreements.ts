@@ -43,8 +43,20 @@ export const unreadMeterValidator = v.object({
   cycle: v.string(),
   cycleStartMs: v.number(),
   cycleEndMs: v.number(),
+  /** False in a period that began after Holdfast knew the customer, whose meter may not have been reset yet. */
+  hasBegun: v.boolean(),
+  /** The write follows this read. */
+  isDue: v.boolean(),
 });
 export type UnreadMeter = Infer<typeof unreadMeterValidator>;
+
+/** The result of the reads that precede a write. */
+export const providerReadValidator = v.object({
+  areAgreementsRead: v.boolean(),
+  /** Why the meter's total is not in the ledger, or null if it is. Absent if the meter was not read. */
+  meterError: v.optional(v.union(v.string(), v.null())),
+});
+export type ProviderRead = Infer<typeof providerReadValidator>;
 
 export const accountProviderValidator = v.object({
   provider: providerValidator,

@@ -1,36 +1,27 @@
 import { cycleAt } from "../../../lib/rules/billing/cycle";
-import { FEATURE_CLICKS } from "../../../lib/rules/billing/features";
-import { hasExternalProvider } from "../../../lib/rules/billing/provider";
+import { hasExternalProvider, isFixedAgreement } from "../../../lib/rules/billing/provider";
 import { agreementAt } from "../../../lib/rules/ledger/meter";
-import { withFinalTotal } from "../../../lib/rules/metering/report-outcome";
-import { must } from "../../../lib/shared/assert";
 import { getOwnProperty } from "../../../lib/shared/own-value";
-import type { Doc } from "../../_generated/dataModel";
-import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import type { Doc, Id } from "../../_generated/dataModel";
+import type { QueryCtx } from "../../_generated/server";
 import { agreementsOf } from "../../lib/lookups";
 import { meteredFeatures } from "../catalog/features";
-import { inUnitOfWork, type UnitOfWork } from "../gate/unitOfWork";
 import type { UnreadMeter } from "../ledger/agreements";
-import { recordUsage } from "../ledger/ledger";
-import { getOrCreateMeter } from "../ledger/meters";
-import { findAgreement, reportStateOf, saveReportState } from "../ledger/meterState";
-import { termsAt } from "../pricing/terms";
-import { earlierTotalKey, importedUnitsOf } from "../usage/importedUsage";
+import { ledgerUnitsOf, reportStateOf } from "../ledger/meterState";
 
 /*
- * A seller may have reported usage to the provider before it switched to Holdfast, and Holdfast's first total would
- * replace that usage. So in a period that began before Holdfast knew the customer, each meter is read once before it is
- * written, and its total becomes an entry.
+ * A seller may report usage to the provider itself, and Holdfast's first total would replace that usage. So a meter is
+ * read at two moments, and earlierTotals.ts records what it has:
+ * 1. When Holdfast meets the customer, so that the usage counts toward the limit.
+ * 2. Just before the first write of its feature, which can be months later. Until then, the meter is left alone.
+ *
+ * There is no other read, because after a write, the seller's usage cannot be told from Holdfast's.
  */
 
 type Reader = Pick<QueryCtx, "db">;
 type MeterPlace = Pick<Doc<"meters">, "agreementId" | "feature" | "cycleStartMs">;
 
-export const UNREAD_METER_ERROR =
-  "the meter may have usage from before Holdfast knew the customer, and it could not be read. Check the scope " +
-  "read:meter_usage, and that the plan meters this feature";
-
-/** Whether a meter must still be read before its first write. */
+/** Whether the read at meeting the customer has not succeeded yet. */
 export async function isMeterUnread(
   ctx: Reader,
   account: Doc<"accounts">,
@@ -50,16 +41,9 @@ async function isUnreadAmong(
 ): Promise<boolean> {
   const agreement = agreements.find((each) => each.agreementId === agreementId);
   if (agreement === undefined || getOwnProperty(agreement.earlierUsage, feature) !== undefined) return false;
-  // An account can be older than Holdfast's knowledge of its billing, for example if a profile event created it.
-  const knownSinceMs = Math.min(...agreements.map(({ _creationTime }) => _creationTime));
-  const { fromMs, period } = agreement;
-  const periodStartMs = period === undefined || period.endMs === null ? cycleStartMs : period.startMs;
-  if (Math.max(fromMs, periodStartMs) > knownSinceMs) return false;
+  if (!isFirstPeriod(agreements, agreement, cycleStartMs)) return false;
   // Earlier releases wrote meters without reading them, and those totals are Holdfast's own.
-  const meters = ctx.db
-    .query("meters")
-    .withIndex("by_account_feature_cycle", (q) => q.eq("accountId", account._id).eq("feature", feature));
-  for await (const meter of meters) {
+  for await (const meter of queryMeters(ctx, account, feature)) {
     if (meter.agreementId !== agreementId) continue;
     const { confirmed, pending, unsure } = await reportStateOf(ctx, meter._id);
     if ((confirmed ?? pending ?? unsure) !== null) return false;
@@ -67,74 +51,83 @@ async function isUnreadAmong(
   return true;
 }
 
-/** Lists the unread meters of the current cycle, including those that have no row yet. */
+/** Whether the agreement's period began before Holdfast knew the customer. */
+function isFirstPeriod(
+  agreements: readonly Doc<"agreements">[],
+  { fromMs, period }: Doc<"agreements">,
+  cycleStartMs: number,
+): boolean {
+  // An account can be older than Holdfast's knowledge of its billing, for example if a profile event created it.
+  const knownSinceMs = Math.min(...agreements.map(({ _creationTime }) => _creationTime));
+  const periodStartMs = period === undefined || period.endMs === null ? cycleStartMs : period.startMs;
+  return Math.max(fromMs, periodStartMs) <= knownSinceMs;
+}
+
+function queryMeters(ctx: Reader, { _id }: Doc<"accounts">, feature: string): AsyncIterable<Doc<"meters">> {
+  return ctx.db
+    .query("meters")
+    .withIndex("by_account_feature_cycle", (q) => q.eq("accountId", _id).eq("feature", feature))
+    .order("desc");
+}
+
+/** Whether Holdfast has never tried to write this feature of the customer to the provider. */
+async function isFeatureUnwritten(
+  ctx: Reader,
+  account: Doc<"accounts">,
+  { agreementId, feature }: MeterPlace,
+): Promise<boolean> {
+  if (agreementId === null || !hasExternalProvider(account)) return false;
+  for await (const meter of queryMeters(ctx, account, feature))
+    if (!isFixedAgreement(meter.agreementId) && (await reportStateOf(ctx, meter._id)).version > 0)
+      return false;
+  return true;
+}
+
+/** Whether a write must follow a read of the meter, because the meter may have usage that the ledger lacks. */
+export async function needsMeterRead(
+  ctx: Reader,
+  account: Doc<"accounts">,
+  meter: MeterPlace,
+): Promise<boolean> {
+  return (await isFeatureUnwritten(ctx, account, meter)) || (await isMeterUnread(ctx, account, meter));
+}
+
+/** Whether the meter is still the seller's, because Holdfast has nothing to add to the total that it read. */
+export async function isLeftToSeller(
+  ctx: Reader,
+  account: Doc<"accounts">,
+  meter: Doc<"meters">,
+): Promise<boolean> {
+  const { version, confirmed } = await reportStateOf(ctx, meter._id);
+  if (version > 0 || !hasExternalProvider(account)) return false;
+  if ((await ledgerUnitsOf(ctx, meter._id)) !== (confirmed?.totalUnits ?? 0)) return false;
+  // A meter that was read stays the seller's, even if a later cycle has the feature's first write.
+  return (confirmed?.totalUnits ?? 0) > 0 || (await isFeatureUnwritten(ctx, account, meter));
+}
+
+/**
+ * Lists the meters of the current cycle to read: the unread ones, including those that have no row yet, and
+ * `dueMeterId`, whose first write is due.
+ */
 export async function listUnreadMeters(
   ctx: Reader,
   account: Doc<"accounts">,
   nowMs: number,
+  dueMeterId?: Id<"meters">,
 ): Promise<UnreadMeter[]> {
   if (!hasExternalProvider(account)) return [];
   const agreements = await agreementsOf(ctx, account._id);
   const agreementId = agreementAt(agreements, nowMs);
-  if (agreementId === null) return [];
+  const agreement = agreements.find((each) => each.agreementId === agreementId);
+  if (agreementId === null || agreement === undefined) return [];
   const { name: cycle, startMs: cycleStartMs, endMs: cycleEndMs } = cycleAt(account, nowMs);
+  const due = dueMeterId && (await ctx.db.get(dueMeterId));
+  const hasBegun = isFirstPeriod(agreements, agreement, cycleStartMs);
   const unread: UnreadMeter[] = [];
   for (const feature of await meteredFeatures(ctx)) {
-    const meter = { accountId: account._id, agreementId, feature, cycle, cycleStartMs, cycleEndMs };
-    if (await isUnreadAmong(ctx, account, agreements, meter)) unread.push(meter);
+    const meter = { accountId: account._id, agreementId, feature, cycle, cycleStartMs, cycleEndMs, hasBegun };
+    const isDue = due?.feature === feature && due.agreementId === agreementId && due.cycle === cycle;
+    if (isDue || (await isUnreadAmong(ctx, account, agreements, meter))) unread.push({ ...meter, isDue });
   }
   return unread;
-}
-
-/** Records the total that was read from an unread meter. */
-export async function recordEarlierTotal(
-  ctx: MutationCtx,
-  { meter, totalUnits, untilMs }: { meter: UnreadMeter; totalUnits: number; untilMs: number },
-  nowMs: number,
-): Promise<void> {
-  const account = must(await ctx.db.get(meter.accountId), `account ${meter.accountId} is missing`);
-  // Another read may have been recorded, or the cycle may have ended, while this one was in flight.
-  if (cycleAt(account, nowMs).name === meter.cycle && (await isMeterUnread(ctx, account, meter)))
-    await inUnitOfWork(ctx, account, nowMs, (unit) => adoptTotal(unit, meter, totalUnits, untilMs));
-}
-
-async function adoptTotal(
-  unit: UnitOfWork,
-  meter: UnreadMeter,
-  totalUnits: number,
-  untilMs: number,
-): Promise<void> {
-  const { ctx, account, nowMs } = unit;
-  const { agreementId, feature, cycleStartMs } = meter;
-  const agreement = must(await findAgreement(ctx, agreementId), `agreement ${agreementId} is missing`);
-  const span = {
-    cycleStartMs,
-    fromMs: Math.min(cycleStartMs, agreement.period?.startMs ?? Infinity),
-    untilMs,
-  };
-  const atMs = Math.max(cycleStartMs, agreement.fromMs);
-  const units = totalUnits && Math.max(0, totalUnits - (await importedUnitsOf(unit, feature, atMs, span)));
-  const earlierUsage = { ...agreement.earlierUsage, [feature]: { ...span, unmatchedUnits: units } };
-  await ctx.db.patch(agreement._id, { earlierUsage });
-  if (units > 0)
-    await recordEarlierUsage(unit, feature, { key: earlierTotalKey(agreement, feature), atMs }, units);
-  if (totalUnits === 0) return;
-  // The provider has this total. If the meter closes before another write, only the rest is late usage.
-  const { _id: meterId } = await getOrCreateMeter(ctx, account, meter);
-  await saveReportState(ctx, meterId, withFinalTotal(await reportStateOf(ctx, meterId), totalUnits, nowMs));
-}
-
-async function recordEarlierUsage(
-  unit: UnitOfWork,
-  feature: string,
-  { key, atMs }: { key: string; atMs: number },
-  units: number,
-): Promise<void> {
-  const entry = { key, atMs, origin: { kind: "event", isEarlierTotal: true } } as const;
-  // Clicks have no budget.
-  if (feature === FEATURE_CLICKS) return await recordUsage(unit, feature, [{ ...entry, units }]);
-  // The provider bills all of these units, so neither included units nor a grant may pay for them.
-  const terms = { ...(await termsAt(unit, feature, atMs)), includedUnits: null, addOnUnits: 0 };
-  const budget = await unit.budget(feature);
-  await unit.spend({ terms, budget, budgetUnits: units, grants: [], windows: [] }, entry);
 }

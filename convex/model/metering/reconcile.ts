@@ -23,6 +23,7 @@ import { withLeaseExpiry, withForcedRewrite } from "../../../lib/rules/metering/
 import { HOUR_MS } from "../../../lib/shared/durations";
 import { internalMutation, internalQuery } from "../../_generated/server";
 import { findLastReconciliation } from "../../lib/lookups";
+import { providerReadValidator } from "../ledger/agreements";
 import { reviewLateUsage, REVIEW_WITHDRAWAL_REASONS } from "../ledger/meterReviews";
 import { removeAcceptedDifference } from "../ledger/unreported";
 import { AccountReader } from "../pricing/reader";
@@ -41,7 +42,7 @@ import {
 } from "../providers/meterTarget";
 import { withdrawReview } from "../reviews/findings";
 import { hasReview } from "../reviews/reads";
-import { isMeterUnread, UNREAD_METER_ERROR } from "./earlierUsage";
+import { isLeftToSeller } from "./earlierUsage";
 import { type Comparison, comparisonValidator, resultValidator, saveReconciliationFinding } from "./evidence";
 import { updateLocalTotal } from "./localTotal";
 import {
@@ -51,7 +52,7 @@ import {
   outcomeValidator,
   meterReadingValidator,
 } from "./reportSteps";
-import { awaitsPeriod, needsPeriodRead } from "../ledger/cycleAnchor";
+import { findWriteObstacle, writeObstacleValidator } from "./writeObstacle";
 
 export const experimental_reuseContext = true;
 
@@ -68,7 +69,7 @@ const FINAL_AFTER_MS = HOUR_MS;
  * between.
  */
 export const inspect = internalQuery({
-  args: { nowMs: v.number(), meterId: v.id("meters") },
+  args: { nowMs: v.number(), meterId: v.id("meters"), read: v.optional(providerReadValidator) },
   returns: v.object({
     target: meterReportingContextValidator,
     accountName: v.string(),
@@ -80,11 +81,11 @@ export const inspect = internalQuery({
     isCustomerDeleted: v.boolean(),
     /** The closed meter matched the ledger, which has not changed since. */
     isVerified: v.boolean(),
-    /** The agreements must be read before a repair. */
-    needsAgreements: v.boolean(),
-    isPeriodAwaited: v.boolean(),
+    isLeftToSeller: v.boolean(),
+    /** Why a repair cannot be written yet. */
+    obstacle: v.union(writeObstacleValidator, v.null()),
   }),
-  handler: async (ctx, { nowMs, meterId }) => {
+  handler: async (ctx, { nowMs, meterId, read }) => {
     const { meter, account } = await meterAndAccount(ctx, meterId);
     const { version, pending } = withLeaseExpiry(await reportStateOf(ctx, meterId), nowMs);
     const target = await loadMeterReportingContext(ctx, meter, account);
@@ -96,9 +97,6 @@ export const inspect = internalQuery({
       last?.status === "proven" &&
       (last.seenAtMs ?? last.atMs) >= target.closesAtMs + FINAL_AFTER_MS &&
       last.ledgerUnits === (await ledgerUnitsOf(ctx, meterId));
-    const needsAgreements =
-      !isClosed &&
-      ((await needsPeriodRead(ctx, account, meter, nowMs)) || (await isMeterUnread(ctx, account, meter)));
     return {
       target,
       accountName: account.name,
@@ -107,8 +105,8 @@ export const inspect = internalQuery({
       isClosed,
       isCustomerDeleted,
       isVerified,
-      needsAgreements,
-      isPeriodAwaited: needsAgreements && (await awaitsPeriod(ctx, meter, nowMs)),
+      isLeftToSeller: await isLeftToSeller(ctx, account, meter),
+      obstacle: isClosed ? null : await findWriteObstacle(ctx, account, meter, read, nowMs),
     };
   },
 });
@@ -137,6 +135,7 @@ export const compare = internalMutation({
     /** The units that rebuilding the meter's counters has just added to them. */
     rebuiltUnits: v.number(),
     reading: meterReadingValidator,
+    read: v.optional(providerReadValidator),
   },
   returns: comparedValidator,
   handler: async (ctx, { meterId, version, wasClosed, rebuiltUnits, ...args }): Promise<ComparisonResult> => {
@@ -160,9 +159,10 @@ export const compare = internalMutation({
       isClosed || rebuiltUnits === 0 ? await updateLocalTotal(ctx, meter, account, nowMs) : null;
     let reading: MeterReading =
       localTotalUnits === null ? args.reading : { kind: "read", totalUnits: localTotalUnits };
+    const obstacle = isClosed ? null : await findWriteObstacle(ctx, account, meter, args.read, nowMs);
     // A repair would overwrite a total that is not in the ledger yet.
-    if (!isClosed && reading.kind === "read" && (await isMeterUnread(ctx, account, meter)))
-      reading = { kind: "unreadable", error: UNREAD_METER_ERROR };
+    if (obstacle?.kind === "unread_meter" && reading.kind === "read")
+      reading = { kind: "unreadable", error: obstacle.error };
     const stored = await reportStateOf(ctx, meterId);
     const state = confirmFromReading(withLeaseExpiry(stored, nowMs), reading, nowMs);
     if (!isClosed)

@@ -11,8 +11,8 @@ import type { MeterReportingContext } from "../providers/meterTarget";
 import type { Result } from "./evidence";
 import type { ComparisonResult } from "./reconcile";
 import { attemptWrite } from "./reportRun";
-import { UNREAD_PERIOD_ERROR } from "../ledger/cycleAnchor";
-import { syncAgreements } from "../providers/syncAgreements";
+import { readBeforeWrite } from "../providers/syncAgreements";
+import type { ProviderRead } from "../ledger/agreements";
 
 /** A meter with a report in flight is polled at this interval until the report's lease would have expired. */
 const POLL_MS = 250;
@@ -52,26 +52,31 @@ export async function reconcileMeter(
 ): Promise<void> {
   const { ctx } = run;
   const { inspect, compare } = internal.model.metering.reconcile;
-  let isPeriodUnread = false;
+  let read: ProviderRead | undefined;
   for (let waitedMs = 0; waitedMs < SEND_LEASE_MS; waitedMs += POLL_MS) {
-    const snapshot = await ctx.runQuery(inspect, { nowMs: Date.now(), meterId });
-    const { target, version, isClosed } = snapshot;
+    const snapshot = await ctx.runQuery(inspect, { nowMs: Date.now(), meterId, read });
+    const { target, version, isClosed, obstacle } = snapshot;
     if (target.agreementId === null) {
       await ctx.runMutation(internal.model.metering.unbilledUsage.review, { meterId });
       return run.count("unmetered");
     }
+    if (snapshot.isLeftToSeller && rebuiltUnits === 0) return;
     // In a run over all accounts, skip a closed meter that is already verified. Reading a closed meter from the
     // provider takes more pages every day, so only a single-account run reads it again.
     if (snapshot.isVerified && run.scope === "all" && rebuiltUnits === 0) {
       run.count("meters");
       return run.count("match");
     }
-    if (snapshot.needsAgreements && waitedMs === 0) {
-      isPeriodUnread = !(await syncAgreements(ctx, target.accountId));
+    if (obstacle !== null && read === undefined) {
+      read = await readBeforeWrite(
+        ctx,
+        target.accountId,
+        obstacle.kind === "unread_meter" ? meterId : undefined,
+      );
       // Inspect the meter again, because a restart of the cycle closes it.
       continue;
     }
-    if (snapshot.isPeriodAwaited) return run.count("deferred");
+    if (obstacle?.kind === "awaited_period") return run.count("deferred");
     if (!snapshot.isBusy) {
       const { reading, fault } = await readTotal(ctx, target, isClosed);
       if (fault === "deferred") return run.count("deferred");
@@ -81,6 +86,7 @@ export async function reconcileMeter(
         wasClosed: isClosed,
         rebuiltUnits,
         reading,
+        read,
       });
       if (compared.kind !== "changed") {
         // A retry cannot help with a deleted customer or a closed meter without a total, so these do not fail the run.
@@ -92,7 +98,7 @@ export async function reconcileMeter(
         const result =
           compared.kind === "recorded"
             ? compared.result
-            : await repair(ctx, target, compared, isPeriodUnread);
+            : await repair(ctx, target, compared, obstacle?.error);
         return record(run, target, snapshot.accountName, result);
       }
     }
@@ -106,12 +112,13 @@ async function repair(
   ctx: ActionCtx,
   target: MeterReportingContext,
   { comparison, totalUnits, version, startBeforeMs }: Extract<ComparisonResult, { kind: "repair" }>,
-  isPeriodUnread: boolean,
+  obstacleError: string | undefined,
 ): Promise<Result> {
   // Without the period, a trial's total could go to the first paid one.
-  const outcome = isPeriodUnread
-    ? ({ kind: "failed", retryAfterMs: null, error: UNREAD_PERIOD_ERROR } as const)
-    : (await attemptWrite(ctx, target, totalUnits, startBeforeMs)).outcome;
+  const outcome =
+    obstacleError !== undefined
+      ? ({ kind: "failed", retryAfterMs: null, error: obstacleError } as const)
+      : (await attemptWrite(ctx, target, totalUnits, startBeforeMs)).outcome;
   const mayBeApplied = outcome.kind === "confirmed" || outcome.kind === "unknown";
   const readSentAtMs = Date.now();
   const reading = mayBeApplied ? (await readTotal(ctx, target, false)).reading : null;

@@ -5,7 +5,7 @@ import { internal } from "../../_generated/api";
 import type { Id } from "../../_generated/dataModel";
 import type { ActionCtx } from "../../_generated/server";
 import { finishRun } from "../../lib/runs";
-import { syncAgreements } from "../providers/syncAgreements";
+import { readBeforeWrite, syncAgreements } from "../providers/syncAgreements";
 import { type DeltaSender, sendDelta } from "../providers/meters";
 import type { MeterReportingContext } from "../providers/meterTarget";
 import { prefetch } from "../providers/prefetch";
@@ -151,7 +151,7 @@ class Reporter {
     unmetered: 0,
     reviews: 0,
   };
-  /** Each account's billing agreements are read at most once per run. */
+  /** Each account's billing agreements are read at most once per run, except before a feature's first write. */
   private readonly agreementReads = new Map<Id<"accounts">, Promise<boolean>>();
   /**
    * The meters that this run has already reported. New usage queues a busy meter again at once, and the meter is then
@@ -212,8 +212,10 @@ class Reporter {
     counts.meters += 1;
     let claimed: Claim = await ctx.runMutation(claim, { meterId });
     if (claimed.kind === "read_agreements") {
-      const areAgreementsRead = await this.readAgreements(claimed.accountId);
-      claimed = await ctx.runMutation(claim, { meterId, areAgreementsRead });
+      const read = claimed.isMeterDue
+        ? await readBeforeWrite(ctx, claimed.accountId, meterId)
+        : { areAgreementsRead: await this.readAgreements(claimed.accountId) };
+      claimed = await ctx.runMutation(claim, { meterId, read });
     }
     if (
       claimed.kind === "send" ||

@@ -8,13 +8,8 @@ import { MINUTE_MS } from "../../../lib/shared/durations";
 import type { Doc } from "../../_generated/dataModel";
 import { internalMutation, type MutationCtx } from "../../_generated/server";
 import { agreementsOf } from "../../lib/lookups";
-import {
-  awaitsPeriod,
-  needsAnchorFromProvider,
-  needsPeriodRead,
-  UNREAD_PERIOD_ERROR,
-  reviewLongDeferral,
-} from "../ledger/cycleAnchor";
+import { providerReadValidator } from "../ledger/agreements";
+import { needsAnchorFromProvider, reviewLongDeferral } from "../ledger/cycleAnchor";
 import { setReportDueTime } from "../ledger/marks";
 import { meterClosesAtMs, ledgerUnitsOf, meterAndAccount, reportStateOf } from "../ledger/meterState";
 import { deltaClaimValidator, findDeltaMeter } from "../providers/meters";
@@ -24,7 +19,7 @@ import {
   reportWindowOf,
 } from "../providers/meterTarget";
 import { storedToken, storedTokenValidator } from "../providers/prefetch";
-import { isMeterUnread, UNREAD_METER_ERROR } from "./earlierUsage";
+import { needsMeterRead } from "./earlierUsage";
 import { updateLocalTotal } from "./localTotal";
 import {
   applyOutcome,
@@ -33,6 +28,7 @@ import {
   outcomeValidator,
   meterReadingValidator,
 } from "./reportSteps";
+import { findWriteObstacle } from "./writeObstacle";
 
 export const experimental_reuseContext = true;
 
@@ -53,9 +49,9 @@ const claimValidator = v.union(
   v.object({ kind: v.literal("read_back"), target: meterReportingContextValidator, version: v.number() }),
   /**
    * The usage may belong to a billing agreement or period that only the provider knows yet. Read the agreements,
-   * then claim again.
+   * and the meter if `isMeterDue`, then claim again.
    */
-  v.object({ kind: v.literal("read_agreements"), accountId: v.id("accounts") }),
+  v.object({ kind: v.literal("read_agreements"), accountId: v.id("accounts"), isMeterDue: v.boolean() }),
   /** The account has no provider, so the meter's total was stored in Holdfast instead. */
   v.object({ kind: v.literal("kept_here") }),
   v.object({
@@ -68,11 +64,11 @@ export type Claim = Infer<typeof claimValidator>;
 export const claim = internalMutation({
   args: {
     meterId: v.id("meters"),
-    /** Whether reading the account's billing agreements succeeded. Absent until this run has tried. */
-    areAgreementsRead: v.optional(v.boolean()),
+    /** Absent until this run has read the provider. */
+    read: v.optional(providerReadValidator),
   },
   returns: claimValidator,
-  handler: async (ctx, { meterId, areAgreementsRead }): Promise<Claim> => {
+  handler: async (ctx, { meterId, read }): Promise<Claim> => {
     const nowMs = Date.now();
     const { meter, account } = await meterAndAccount(ctx, meterId);
     const deltaMeter = await findDeltaMeter(ctx, meter);
@@ -93,29 +89,32 @@ export const claim = internalMutation({
         step.kind === "unmetered" && (ledgerUnits !== 0 || !needsAnchorFromProvider(account));
       const mayHaveSuccessor =
         step.kind === "review" && destination.closesAtMs < meter.cycleEndMs && hasExternalProvider(account);
-      const needsPeriod = step.kind === "send" && (await needsPeriodRead(ctx, account, meter, nowMs));
-      const isUnread =
-        step.kind === "send" && stored.confirmed === null && (await isMeterUnread(ctx, account, meter));
-      if ((lacksAgreement || mayHaveSuccessor || needsPeriod || isUnread) && areAgreementsRead === undefined)
-        return { kind: "read_agreements", accountId: account._id };
-      if (needsPeriod && (await awaitsPeriod(ctx, meter, nowMs))) {
+      const obstacle =
+        step.kind === "send" ? await findWriteObstacle(ctx, account, meter, read, nowMs) : null;
+      if ((lacksAgreement || mayHaveSuccessor || obstacle !== null) && read === undefined) {
+        // The agreements can reopen a closed meter, whose write would then be due at once.
+        const isMeterDue = await needsMeterRead(ctx, account, meter);
+        return { kind: "read_agreements", accountId: account._id, isMeterDue };
+      }
+      if (obstacle?.kind === "awaited_period") {
         await setReportDueTime(ctx, meterId, nowMs + FLUSH_EVERY_MS);
         return { kind: "wait" };
       }
-      if (isUnread || (needsPeriod && !areAgreementsRead)) {
-        const error = isUnread ? UNREAD_METER_ERROR : UNREAD_PERIOD_ERROR;
+      if (obstacle !== null && step.kind === "send") {
         // Count the wait as a failed write, so that it backs off, shows on the dashboard and opens a review.
-        const outcome = { kind: "failed", retryAfterMs: null, error } as const;
+        const outcome = { kind: "failed", retryAfterMs: null, error: obstacle.error } as const;
+        // The version stays, because it shows whether the meter may have been written.
+        const unsent = { ...step.state, version: stored.version };
         await setReportDueTime(ctx, meterId, null);
         await applyOutcome(
           ctx,
           meter,
-          applySendOutcome(step.state, step.version, outcome, destination, nowMs),
+          applySendOutcome(unsent, step.version, outcome, destination, nowMs),
           nowMs,
         );
         return { kind: "wait" };
       }
-      if (lacksAgreement && (!areAgreementsRead || (await awaitsListing(ctx, account)))) {
+      if (lacksAgreement && (!read?.areAgreementsRead || (await awaitsListing(ctx, account)))) {
         await setReportDueTime(ctx, meterId, nowMs + AGREEMENTS_RETRY_MS);
         return { kind: "wait" };
       }

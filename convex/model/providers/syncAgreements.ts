@@ -5,7 +5,8 @@ import { internal } from "../../_generated/api";
 import type { Id } from "../../_generated/dataModel";
 import type { ActionCtx } from "../../_generated/server";
 import { internalAction } from "../../lib/conflictRetry";
-import type { AccountProvider, UnreadMeter } from "../ledger/agreements";
+import type { AccountProvider, ProviderRead, UnreadMeter } from "../ledger/agreements";
+import { UNREAD_PERIOD_ERROR } from "../ledger/cycleAnchor";
 import { ADAPTERS } from "./providers";
 
 /** Kinde limits concurrent requests, and a customer's first job waits for the reads of its meters. */
@@ -17,38 +18,53 @@ const METER_READ_CONCURRENCY = 5;
  * recorded under the last known agreement, or under none.
  */
 export async function syncAgreements(ctx: ActionCtx, accountId: Id<"accounts">): Promise<boolean> {
+  return (await readBeforeWrite(ctx, accountId)).areAgreementsRead;
+}
+
+/** Like `syncAgreements`, but also records what the seller has added to `dueMeterId`, whose first write is due. */
+export async function readBeforeWrite(
+  ctx: ActionCtx,
+  accountId: Id<"accounts">,
+  dueMeterId?: Id<"meters">,
+): Promise<ProviderRead> {
   const account: AccountProvider = await ctx.runQuery(internal.agreements.providerOf, { accountId });
+  const failed = { areAgreementsRead: false, meterError: UNREAD_PERIOD_ERROR };
   try {
     const read: AgreementsReadResult | null = account.isLab
       ? { sentAtMs: Date.now(), listed: [], anchorMs: null }
       : await ADAPTERS[account.provider].readAgreements(ctx, accountId, account.isAnchorOpen);
-    if (read === null) return false;
+    if (read === null) return failed;
     const { readEarlierTotal, ...list } = read;
-    const unread: UnreadMeter[] = await ctx.runMutation(internal.agreements.learn, { accountId, ...list });
-    if (readEarlierTotal !== undefined) await adoptEarlierTotals(ctx, unread, readEarlierTotal);
-    return true;
+    const args = { accountId, dueMeterId, ...list };
+    const unread: UnreadMeter[] = await ctx.runMutation(internal.agreements.learn, args);
+    const meterError = readEarlierTotal && (await adoptEarlierTotals(ctx, unread, readEarlierTotal));
+    return { areAgreementsRead: true, meterError };
   } catch (error) {
     // oxlint-disable-next-line no-console -- The console is the function log on Convex.
     console.error(`Could not update the agreements of account ${accountId}: ${String(error)}`);
-    return false;
+    return failed;
   }
 }
 
-/** Records each meter's total. A meter that cannot be read is tried again by the drift check, and before its first write. */
+/**
+ * Records each meter's total, and returns the result for the one that is due. A meter that cannot be read is tried again
+ * by the drift check, and before its first write.
+ */
 async function adoptEarlierTotals(
   ctx: ActionCtx,
   meters: readonly UnreadMeter[],
   readEarlierTotal: NonNullable<AgreementsReadResult["readEarlierTotal"]>,
-): Promise<void> {
+): Promise<ProviderRead["meterError"]> {
+  let dueError: ProviderRead["meterError"];
   await forEachConcurrently(meters, METER_READ_CONCURRENCY, async (meter) => {
-    const read = await readEarlierTotal({ ...meter, hasBegun: false });
-    if (read.kind === "read")
-      await ctx.runMutation(internal.agreements.adoptTotal, {
-        meter,
-        totalUnits: read.totalUnits,
-        untilMs: read.untilMs,
-      });
+    const read = await readEarlierTotal(meter);
+    const error: string | null =
+      read.kind === "read"
+        ? await ctx.runMutation(internal.agreements.adoptTotal, { meter, ...read.total })
+        : `the meter could not be read before its first write: ${read.reason}`;
+    if (meter.isDue) dueError = error;
   });
+  return dueError;
 }
 
 /** Reads the agreements after a billing event has added one, because the event does not say when its period began. */

@@ -1,14 +1,16 @@
 import { hasExternalProvider } from "../../../lib/rules/billing/provider";
+import { sumUnits } from "../../../lib/rules/gate/audit";
 import { refundKey } from "../../../lib/rules/ledger/corrections";
 import { eventEntryKey, type UsageEvent } from "../../../lib/rules/usage/event";
 import { assert } from "../../../lib/shared/assert";
+import { SECOND_MS } from "../../../lib/shared/durations";
 import { getOwnProperty } from "../../../lib/shared/own-value";
 import type { Doc } from "../../_generated/dataModel";
 import type { UnitOfWork } from "../gate/unitOfWork";
 import { findEntryByKey } from "../ledger/entries";
 
 /*
- * A provider's earlier total (model/metering/earlierUsage.ts) and a seller's imported events describe the same usage.
+ * A provider's earlier total (model/metering/earlierTotals.ts) and a seller's imported events describe the same usage.
  * Whichever arrives second counts only with what it has beyond the other.
  */
 
@@ -17,8 +19,31 @@ type Span = Omit<NonNullable<Doc<"agreements">["earlierUsage"]>[string], "unmatc
 /** The most entries that are compared with an earlier total. This stays within Convex's limit on reads. */
 const IMPORTED_ENTRIES_MAX = 8_000;
 
-export function earlierTotalKey({ accountId, agreementId }: Doc<"agreements">, feature: string): string {
-  return eventEntryKey(accountId, true, `earlier-usage:${feature}:${agreementId}`);
+interface EarlierEntries {
+  readonly recorded: Doc<"entries">[];
+  readonly unrefunded: Doc<"entries">[];
+  nextKey: string;
+}
+
+/** Returns an agreement's entries of earlier usage from `fromMs` on. Their keys are numbered from the second on. */
+export function earlierEntriesOf(
+  unit: UnitOfWork,
+  { accountId, agreementId }: Doc<"agreements">,
+  feature: string,
+  fromMs: number,
+): Promise<EarlierEntries> {
+  const firstKey = eventEntryKey(accountId, true, `earlier-usage:${feature}:${agreementId}`);
+  return unit.once(`${firstKey} from ${fromMs}`, async () => {
+    const found: EarlierEntries = { recorded: [], unrefunded: [], nextKey: firstKey };
+    for (let number = 2; ; number += 1) {
+      const entry = await findEntryByKey(unit.ctx, found.nextKey);
+      if (entry === null) return found;
+      found.nextKey = `${firstKey}:${number}`;
+      if (entry.atMs < fromMs) continue;
+      found.recorded.push(entry);
+      if ((await findEntryByKey(unit.ctx, refundKey(entry._id))) === null) found.unrefunded.push(entry);
+    }
+  });
 }
 
 /**
@@ -29,13 +54,26 @@ function isImported({ account }: UnitOfWork, atMs: number, { cycleStartMs, fromM
   return atMs === cycleStartMs || (atMs >= fromMs && atMs <= untilMs && atMs < account.createdAtMs);
 }
 
-/** Returns the billable units of the current cycle that were imported with a time from `sinceMs` on. */
-export async function importedUnitsOf(
+/**
+ * Whether usage is taken to be in a total that replaced the meter's afterwards. After a restore, that total is
+ * Holdfast's own. The write's time is rounded down, so within its second, only usage that arrived later counts.
+ */
+function isReplaced(atMs: number, recordedAtMs: number, { fromMs, replacedAtMs }: Span): boolean {
+  if (replacedAtMs === undefined || atMs < fromMs) return false;
+  const latestMs = replacedAtMs + SECOND_MS;
+  return atMs < (recordedAtMs > latestMs ? latestMs : replacedAtMs);
+}
+
+/**
+ * Returns the billable units of the current cycle, from `sinceMs` on, that a meter's total counts too: those that were
+ * imported, and Holdfast's own from before the total was replaced.
+ */
+export async function unitsInTotalOf(
   unit: UnitOfWork,
   feature: string,
   sinceMs: number,
   span: Span,
-): Promise<number> {
+): Promise<{ importedUnits: number; overlapUnits: number }> {
   const { ctx, account, cycle } = unit;
   const entries = await ctx.db
     .query("entries")
@@ -45,20 +83,26 @@ export async function importedUnitsOf(
         .eq("feature", feature)
         .eq("cycle", cycle.name)
         .gte("atMs", sinceMs)
-        .lte("atMs", Math.max(account.createdAtMs, sinceMs)),
+        .lte("atMs", Math.max(account.createdAtMs, sinceMs, (span.replacedAtMs ?? 0) + SECOND_MS)),
     )
     .take(IMPORTED_ENTRIES_MAX + 1);
+  const isCut = entries.length > IMPORTED_ENTRIES_MAX;
   assert(
-    entries.length <= IMPORTED_ENTRIES_MAX,
+    !isCut || span.replacedAtMs !== undefined,
     `account ${account._id} has too many imported events to compare`,
   );
-  let units = 0;
-  for (const entry of entries) {
-    const atMs = entry.origin.kind === "event" ? entry.origin.reportedAtMs : undefined;
-    const isOfService = entry.key.startsWith(eventEntryKey(account._id, true, ""));
-    if (atMs !== undefined && isOfService && isImported(unit, atMs, span)) units += entry.units;
+  let importedUnits = 0;
+  // Usage that is too much to compare is taken to cover the whole total, which bills nothing twice.
+  let overlapUnits = isCut ? Infinity : 0;
+  for (const { origin, key, units, atMs, _creationTime } of entries) {
+    const reportedAtMs = origin.kind === "event" ? origin.reportedAtMs : undefined;
+    const isOfService = key.startsWith(eventEntryKey(account._id, true, ""));
+    if (reportedAtMs !== undefined && isOfService && isImported(unit, reportedAtMs, span))
+      importedUnits += units;
+    // Earlier usage and its refunds are dated at `sinceMs`.
+    else if (atMs > sinceMs && isReplaced(atMs, _creationTime, span)) overlapUnits += units;
   }
-  return units;
+  return { importedUnits, overlapUnits: Math.max(0, overlapUnits) };
 }
 
 /** Returns how many units of a service's event an earlier total already counts, and uses up that much of the total. */
@@ -69,9 +113,11 @@ export async function matchEarlierTotal(
   if (atMs === undefined || !hasExternalProvider(unit.account)) return 0;
   for (const agreement of await unit.agreements()) {
     const total = getOwnProperty(agreement.earlierUsage, feature);
-    if (!total?.unmatchedUnits || !isImported(unit, atMs, total)) continue;
-    if (await isRefunded(unit, agreement, feature)) continue;
-    const matchedUnits = Math.min(units, total.unmatchedUnits);
+    if (!total?.unmatchedUnits) continue;
+    if (!isImported(unit, atMs, total) && !isReplaced(atMs, unit.nowMs, total)) continue;
+    const refundedUnits = await refundedUnitsOf(unit, agreement, feature, total.fromMs);
+    if (refundedUnits >= total.unmatchedUnits) continue;
+    const matchedUnits = Math.min(units, total.unmatchedUnits - refundedUnits);
     // The row is shared by the transaction, so the next event of the batch sees this change.
     total.unmatchedUnits -= matchedUnits;
     await unit.ctx.db.patch(agreement._id, { earlierUsage: agreement.earlierUsage });
@@ -87,14 +133,11 @@ export async function isInEarlierTotal(
 ): Promise<boolean> {
   if (origin.kind !== "event" || origin.matchedUnits === undefined) return false;
   for (const agreement of await unit.agreements())
-    if (await isRefunded(unit, agreement, feature)) return false;
+    if ((await refundedUnitsOf(unit, agreement, feature, 0)) > 0) return false;
   return true;
 }
 
-function isRefunded(unit: UnitOfWork, agreement: Doc<"agreements">, feature: string): Promise<boolean> {
-  const key = earlierTotalKey(agreement, feature);
-  return unit.once(`refund of ${key}`, async () => {
-    const entry = await findEntryByKey(unit.ctx, key);
-    return entry !== null && (await findEntryByKey(unit.ctx, refundKey(entry._id))) !== null;
-  });
+async function refundedUnitsOf(...query: Parameters<typeof earlierEntriesOf>): Promise<number> {
+  const { recorded, unrefunded } = await earlierEntriesOf(...query);
+  return sumUnits(recorded) - sumUnits(unrefunded);
 }

@@ -71,7 +71,7 @@ export async function refundUsage(
     if (entry?.feature === FEATURE_CLICKS && entry.origin.kind === "event")
       refuse(
         "invalid",
-        "Clicks that were reported before Holdfast knew the customer cannot be refunded. Credit them at the provider",
+        "Clicks that were reported before Holdfast's first write cannot be refunded. Credit them at the provider",
       );
     if (entry !== null && (await isInEarlierTotal(unit, entry)))
       refuse(

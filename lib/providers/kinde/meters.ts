@@ -40,6 +40,8 @@ export interface MeterRecord {
   readonly usedAtMs: number;
   /** The meter's total after this write, for the cycle that was current at Kinde at the time. Null if Kinde omits it. */
   readonly totalAfterUnits: number | null;
+  /** Set if the write added to the total instead of replacing it. */
+  readonly isDelta?: true;
 }
 
 export interface FetchedMeter {

@@ -1,6 +1,6 @@
 import {
   type DeferredTotal,
-  type EarlierTotal,
+  type EarlierTotalRead,
   type LimitProvider,
   type MeterFailure,
   type MeterRef,
@@ -145,21 +145,27 @@ export async function readEarlierTotal(
   client: KindeClient,
   listed: FetchedAgreements,
   meter: MeterRef,
-): Promise<EarlierTotal | MeterFailure> {
+): Promise<EarlierTotalRead> {
+  const ofOtherCycle = { kind: "read", total: { totalUnits: null, untilMs: 0 } } as const;
   const period = judgePeriod(listed, meter);
   // The current total is invoiced as it is, because this cycle's total will be written in a later period.
-  if (period.kind === "deferred") return { kind: "read", totalUnits: 0, untilMs: 0 };
+  if (period.kind === "deferred") return ofOtherCycle;
   if (period.kind !== "current" || meter.agreementId === null)
-    return notWritten("the agreement has no current period");
+    return period.kind === "not_renewed" ? cycleNotStarted(meter) : notWritten("the agreement has ended");
   const read = await client.readMeter({ agreementId: meter.agreementId, featureKey: meter.feature });
-  if (read.kind === "failed") return meterFailure(read);
+  if (read.kind === "failed")
+    return notWritten(read.message + (read.code === "forbidden" ? ". Check the scope read:meter_usage" : ""));
+  // After a renewal, the meter may not have been reset yet. `setTotal` then decides whether the write must wait.
+  if (!meter.hasBegun && hasEarlierCycle(read, meter)) return ofOtherCycle;
   // Without the period's dates, only the records show whether the total is this cycle's.
   if (period.startBeforeMs === Infinity && hasEarlierCycle(read, meter)) return cycleNotStarted(meter);
   const total = currentCycleTotalOf(read);
   if (total.kind === "unknown") return notWritten(total.reason);
   // The newest record may be on a later page. Kinde's timestamps can be rounded down to the second.
   const lastMs = Math.max(0, ...read.records.map(({ usedAtMs }) => usedAtMs + SECOND_MS));
-  return { kind: "read", totalUnits: total.totalUnits, untilMs: read.truncated ? read.sentAtMs : lastMs };
+  const untilMs = read.truncated ? read.sentAtMs : lastMs;
+  const replacedAtMs = Math.max(0, ...read.records.map(({ usedAtMs, isDelta }) => (isDelta ? 0 : usedAtMs)));
+  return { kind: "read", total: { totalUnits: total.totalUnits, untilMs, replacedAtMs } };
 }
 
 function cycleNotStarted({ cycle }: MeterRef): MeterFailure {

@@ -104,11 +104,13 @@ const meterRecord = z
     id: name,
     meter_usage_timestamp: instantMs,
     current_cycle_absolute_usage: optionalTotalUnits,
+    meter_type_code: z.unknown().optional(),
   })
   .transform((row) => ({
     id: row.id,
     usedAtMs: row.meter_usage_timestamp,
     totalAfterUnits: row.current_cycle_absolute_usage,
+    ...(row.meter_type_code === "delta" && { isDelta: true as const }),
   }));
 
 export const tokenResponseSchema = z.object({

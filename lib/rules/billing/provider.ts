@@ -175,15 +175,19 @@ export interface AgreementsReadResult {
   /** The newest billing period, if the provider reports its exact start and end. */
   readonly period?: ProviderPeriod;
   /** Reads what others reported to a meter of one of these agreements. Absent if nobody else can write to it. */
-  readonly readEarlierTotal?: (meter: MeterRef) => Promise<EarlierTotal | MeterFailure>;
+  readonly readEarlierTotal?: (meter: MeterRef) => Promise<EarlierTotalRead>;
 }
+
+export type EarlierTotalRead = { readonly kind: "read"; readonly total: EarlierTotal } | MeterFailure;
 
 /** The total of a meter that Holdfast has not written yet. */
 export interface EarlierTotal {
-  readonly kind: "read";
-  readonly totalUnits: number;
+  /** Null if the meter's current total does not belong to this cycle. */
+  readonly totalUnits: number | null;
   /** The total contains no usage from after this time. */
   readonly untilMs: number;
+  /** When a write last replaced the total instead of adding to it, as Holdfast's writes do. */
+  readonly replacedAtMs?: number;
 }
 
 export interface ProviderPeriod {

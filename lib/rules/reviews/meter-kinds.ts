@@ -109,6 +109,24 @@ export const METER_REVIEW_DEFINITIONS = {
     describe: ({ meter, error }) => `The provider rejected a total of 0 for ${meter}: ${error}`,
     evidence: "meter",
   }),
+  earlier_total_lowered: defineReviewKind<{ meter: string; providerUnits: number; earlierUnits: number }>({
+    name: "Meter lowered before its first write",
+    about:
+      "Holdfast's usage is not reported until you decide. Accept this review to replace the earlier usage with the meter's total. If that total is wrong, raise it again at the provider. Holdfast reads the meter at least every 15 minutes.",
+    describe: ({ meter, providerUnits, earlierUnits }) =>
+      `${meter} shows ${providerUnits}, but ${earlierUnits} were recorded as its earlier usage`,
+    identity: ({ providerUnits }) => providerUnits,
+    evidence: "meter",
+  }),
+  earlier_total_overlap: defineReviewKind<{ meter: string; providerUnits: number; countedUnits: number }>({
+    name: "Usage counted once",
+    about:
+      "The meter was set to a total after this usage happened, so Holdfast did not add the usage to it. That is right after a restore. If your own code set a total without this usage, add it to the invoice at the provider.",
+    describe: ({ meter, providerUnits, countedUnits }) =>
+      `${meter} was set to ${providerUnits}, which is taken to include ${countedUnits} units of the ledger`,
+    identity: ({ providerUnits }) => providerUnits,
+    evidence: "meter",
+  }),
   broken_job: defineReviewKind<{ error: string }>({
     name: "Job cannot be settled",
     about: "The job's record is inconsistent, so the sweeper skips it. Inspect it in the database.",

@@ -164,7 +164,7 @@ function originText(facts: ExplanationFacts, formatTime: (instantMs: number) => 
       );
     case "event":
       if (origin.isEarlierTotal)
-        return `This is the cycle's usage up to ${formatTime(facts.entry.bookedAtMs)}. An earlier system recorded it, so only its total is known.`;
+        return `This usage is from before ${formatTime(facts.entry.bookedAtMs)}. An earlier system recorded it, so only its total is known.`;
       return (
         `Usage event ${origin.eventKey} occurred on ${time}.` +
         (origin.matchedUnits

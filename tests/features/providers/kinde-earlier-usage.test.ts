@@ -17,11 +17,6 @@ async function openSwitch(units = 60_000, feature = "tokens", options: SellerOpt
   return seller;
 }
 
-const usedUnits = async (seller: Seller, feature = "tokens"): Promise<number> =>
-  (await seller.product().service("GET /customers/acme")).usage.find(
-    (row: { feature: string }) => row.feature === feature,
-  ).usedUnits;
-
 describe.each([
   ["user", false],
   ["team", true],
@@ -31,7 +26,7 @@ describe.each([
     async (feature) => {
       const seller = await openSwitch(60_000, feature, { isTeam });
       await seller.link();
-      expect(await usedUnits(seller, feature)).toBe(60_000);
+      expect(await seller.usedUnits(feature)).toBe(60_000);
       await seller.use(1000, feature);
       await seller.report();
       expect(await seller.totals(feature)).toEqual([60_000, 61_000]);
@@ -85,26 +80,23 @@ test("the entry says what it is, and neither a grant nor included units pay for 
   expect(await seller.api("GET /usage")).toMatchObject({ prepaidUnits: 500 });
 });
 
-test.each(["status_500", "forbidden"])(
-  "while reads fail with %s, the first write waits",
-  { tags: ["slow"] },
-  async (fault) => {
-    const seller = await openSwitch();
-    await seller.breakMeterReads(fault);
-    await seller.link();
-    await seller.use(1000);
-    await seller.report();
-    await seller.reconcile();
-    expect(await seller.rows("reports")).toMatchObject([
-      { state: { error: expect.stringContaining("read:meter_usage") } },
-    ]);
-    await seller.endFaults();
-    expect(await seller.totals()).toEqual([60_000]);
-    await seller.wait(15 * MINUTE_MS);
-    await seller.report();
-    expect([await seller.totals(), await usedUnits(seller)]).toEqual([[60_000, 61_000], 61_000]);
-  },
-);
+test.each([
+  ["status_500", /HTTP 500[^.]*$/],
+  ["forbidden", /HTTP 403.*read:meter_usage/],
+])("while reads fail with %s, the first write waits", { tags: ["slow"] }, async (fault, error) => {
+  const seller = await openSwitch();
+  await seller.breakMeterReads(fault);
+  await seller.link();
+  await seller.use(1000);
+  await seller.report();
+  await seller.reconcile();
+  expect(await seller.rows("reports")).toMatchObject([{ state: { error: expect.stringMatching(error) } }]);
+  await seller.endFaults();
+  expect(await seller.totals()).toEqual([60_000]);
+  await seller.wait(15 * MINUTE_MS);
+  await seller.report();
+  expect([await seller.totals(), await seller.usedUnits()]).toEqual([[60_000, 61_000], 61_000]);
+});
 
 test(
   "the drift check reads a meter that failed, so that its usage counts before any job",
@@ -117,7 +109,7 @@ test(
     for (let check = 0; check < 3; check += 1) await seller.wait(HOUR_MS);
     await seller.endFaults();
     await seller.checkDrift();
-    expect(await usedUnits(seller)).toBe(60_000);
+    expect(await seller.usedUnits()).toBe(60_000);
   },
 );
 
@@ -153,7 +145,8 @@ test("the reconciler repairs no meter whose total it could not record", { tags: 
   await seller.control("/control/faults", {
     fault: "status_500",
     endpoint: "GET /api/v1/billing/agreements",
-    count: 3,
+    // Every attempt of one read fails.
+    count: 4,
   });
   await seller.reconcile();
   await seller.endFaults();
@@ -166,12 +159,13 @@ test("the reconciler repairs no meter whose total it could not record", { tags: 
 test.each([
   ["had a total", 60_000],
   ["was empty", 0],
-])("after the first read of a meter that %s, another writer is repaired", async (_name, units) => {
+])("after the first write of a meter that %s, another writer is repaired", async (_name, units) => {
   const seller = await openSwitch(units);
   await seller.link();
-  await seller.reportItself("tokens", 500);
   await seller.use(1000);
   await seller.report();
+  await seller.reportItself("tokens", 500);
+  await seller.reconcile();
   expect((await seller.totals()).at(-1)).toBe(units + 1000);
 });
 
@@ -185,7 +179,7 @@ test("a meter that an earlier release wrote is not read as earlier usage", async
   await seller
     .product()
     .backend.action("model/providers/syncAgreements:run", { accountId: await seller.accountId() });
-  expect(await usedUnits(seller)).toBe(1000);
+  expect(await seller.usedUnits()).toBe(1000);
 });
 
 test("an event that gives the agreement a later start leaves the earlier usage on its meter", async () => {
@@ -200,7 +194,7 @@ test("an event that gives the agreement a later start leaves the earlier usage o
 });
 
 test(
-  "a period that began after Holdfast knew the customer is Holdfast's alone",
+  "a meter that was never read keeps its total, and the next period does not count it",
   { tags: ["slow"] },
   async () => {
     const seller = await openSwitch();
@@ -211,7 +205,7 @@ test(
     await seller.reportItself("tokens", 500);
     await seller.use(1000);
     await seller.report();
-    expect(await seller.totals()).toEqual([60_000, 500, 1000]);
+    expect(await seller.totals()).toEqual([60_000, 500, 1500]);
   },
 );
 
@@ -223,7 +217,7 @@ test.each<[string, (seller: Seller) => Promise<void>]>([
   await seller.link();
   await end(seller);
   await seller.report();
-  expect(await seller.reconcile()).toMatchObject({ status: "good", meters: [{ verdict: "match" }] });
+  expect(await seller.reconcile()).toMatchObject({ status: "good", meters: [] });
   expect(await seller.openReviews()).toEqual([]);
 });
 
@@ -297,7 +291,7 @@ describe("usage that the seller also imports", async () => {
       await seller.endFaults();
       await seller.use(400);
       await seller.report();
-      expect([(await seller.totals()).at(-1), await usedUnits(seller)]).toEqual([total, total]);
+      expect([(await seller.totals()).at(-1), await seller.usedUnits()]).toEqual([total, total]);
     },
   );
 
@@ -311,7 +305,7 @@ describe("usage that the seller also imports", async () => {
     const { customer } = await seller.link();
     const send = isOwnKey ? await seller.product().ownKey(customer) : seller.api;
     await send("POST /usage/events", { events: ["a", "b"].map((key) => ({ key, units: 300, atMs })) });
-    expect(await usedUnits(seller)).toBe(total);
+    expect(await seller.usedUnits()).toBe(total);
   });
 
   test("a matched event can be refunded only after the earlier usage, which then matches no more", async () => {
@@ -344,7 +338,7 @@ describe("usage that the seller also imports", async () => {
     const events = ["a", "b", "c"].map((key) => ({ key, units: 300, atMs: at("2026-10-13") }));
     await seller.api("POST /usage/events", { events });
     await seller.api("POST /usage/events", { events: [{ ...events[0], key: "d" }] });
-    expect(await usedUnits(seller)).toBe(1200);
+    expect(await seller.usedUnits()).toBe(1200);
   });
 
   test(

@@ -7,7 +7,9 @@ import { PERIODIC_WORKERS } from "../../../lib/shared/periodic-workers.ts";
 import { SERVER_SECRET, type StoredRow } from "../../helpers/backend.ts";
 import { customerEvent, deliverToInbox, PRO } from "../../helpers/inbox.ts";
 import { METER_READ } from "../../helpers/kinde-ledger.ts";
+import type { Template } from "../../helpers/local-backend.ts";
 import { openProduct, PRODUCT_OPERATOR_KEY } from "../../helpers/product.ts";
+import { saveTemplate } from "../../helpers/templates.ts";
 import { controlCaller, machineCaller } from "../../lib/emulators/kinde/calls.ts";
 import { EMULATOR_ENV, openEmulator } from "../../lib/emulators/kinde/emulator-server.ts";
 
@@ -22,6 +24,11 @@ export interface SellerOptions {
   /** The price of a token, by plan. */
   readonly tokenCents?: Record<string, number>;
   readonly env?: Record<string, string>;
+}
+
+interface Backup {
+  readonly template: Template;
+  readonly secret: string;
 }
 
 export const at = (date: string, offsetMs = 0): number => Date.parse(`${date}T09:00:00Z`) + offsetMs;
@@ -49,8 +56,9 @@ export async function openSeller(options: SellerOptions = {}) {
       }));
   const { id: userId, code, customerId } = json.user ?? json.organization;
   const agreementIds: string[] = [json.agreement.id];
-  const install = () =>
+  const install = (backup?: Backup) =>
     openProduct({
+      ...backup,
       startMs: emulator.nowMs(),
       // Each test runs the drift check and the reconciler itself.
       skippedCrons: PERIODIC_WORKERS.flatMap(({ name, isWoken }) => (isWoken ? [] : name)),
@@ -75,9 +83,13 @@ export async function openSeller(options: SellerOptions = {}) {
     accountId,
     product: () => product,
     nowMs: emulator.nowMs,
-    /** Replaces Holdfast's data with data from before the customer, as a restore does. */
-    async restore(): Promise<void> {
-      product = await install();
+    backUp: async (): Promise<Backup> => ({
+      template: await saveTemplate(product.backend),
+      secret: product.secret,
+    }),
+    /** Replaces Holdfast's data with a backup, by default one from before the customer. */
+    async restore(backup?: Backup): Promise<void> {
+      product = await install(backup);
     },
     /** Moves both clocks at once, and runs the workers that are then due. */
     async jumpTo(atMs: number): Promise<void> {
@@ -89,6 +101,20 @@ export async function openSeller(options: SellerOptions = {}) {
     /** Reports usage to Kinde as the seller's own code does. */
     async reportItself(featureKey: string, deltaUnits: number): Promise<void> {
       await control("/control/meter", { agreementId: agreementIds.at(-1), featureKey, deltaUnits });
+    },
+    /** Replaces the meter's total, as a seller that reports totals does. */
+    async setTotalItself(featureKey: string, totalUnits: number): Promise<void> {
+      const call = await machineCaller(emulator.url);
+      await call("/api/v1/billing/meter_usage", {
+        customer_agreement_id: agreementIds.at(-1),
+        billing_feature_code: featureKey,
+        meter_value: String(totalUnits),
+        meter_type_code: "absolute",
+      });
+    },
+    async usedUnits(feature = "tokens"): Promise<number> {
+      const { usage } = await product.service("GET /customers/acme");
+      return usage.find((row: { feature: string }) => row.feature === feature).usedUnits;
     },
     link: () =>
       product.service("PUT /customers/acme", isTeam ? { kindeOrgCode: code } : { kindeUserId: userId }),

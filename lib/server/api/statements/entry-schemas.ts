@@ -39,7 +39,7 @@ const entryOrigin = z
       isEarlierTotal: z
         .literal(true)
         .optional()
-        .describe("Set on the total that Kinde's meter had before Holdfast knew the customer"),
+        .describe("Set on usage that Kinde's meter had before Holdfast first wrote it"),
       matchedUnits: z
         .int()
         .optional()

@@ -6,6 +6,9 @@ import type { StoredRow } from "../../../helpers/backend.ts";
 import { openKindeLedger, METER_READ, type KindeLedger } from "../../../helpers/kinde-ledger.ts";
 import { createTenant } from "../../../helpers/tenant.ts";
 
+/** The result of the reads that precede a first write, for tests that claim a meter themselves. */
+const FIRST_WRITE_READ = { areAgreementsRead: true, meterError: null };
+
 let kinde: KindeLedger;
 beforeEach(async () => {
   kinde = await openKindeLedger();
@@ -211,7 +214,7 @@ describe("a write with an unknown outcome", () => {
     await kinde.signIn();
     await clicks(7);
     const [meter] = await kinde.ledger.meters();
-    const claim = { meterId: meter!._id };
+    const claim = { meterId: meter!._id, read: FIRST_WRITE_READ };
     expect(await kinde.backend.mutation("model/metering/reports:claim", claim)).toMatchObject({
       kind: "send",
       totalUnits: 7,
@@ -228,7 +231,10 @@ describe("a write with an unknown outcome", () => {
     await kinde.signIn();
     await clicks(7);
     const [meter] = await kinde.ledger.meters();
-    await kinde.backend.mutation("model/metering/reports:claim", { meterId: meter!._id });
+    await kinde.backend.mutation("model/metering/reports:claim", {
+      meterId: meter!._id,
+      read: FIRST_WRITE_READ,
+    });
     await kinde.write(7);
     await kinde.advance(6 * 60_000);
     expect(await kinde.total()).toBe(7);
@@ -472,21 +478,13 @@ describe("a plan change", () => {
     }
   });
 
-  test("an unsent meter whose agreement has ended explains that nothing was reported and the provider refuses it", async () => {
+  test("an unsent meter whose agreement has ended explains that nothing was reported", async () => {
     await kinde.signIn();
     await clicks(5);
     await kinde.advance(1_000);
     await kinde.changePlan("customer_pro_plan");
     await kinde.advance(1_000);
-    expect(await reconcileOnlyMeter()).toMatchObject({
-      status: "error",
-      meterUnits: 0,
-      cause: MISMATCH_CAUSES.never_sent,
-    });
-    const [found] = await kinde.ledger.evidence();
-    expect(found?.error).toContain("the agreement has ended");
-    // Once the billing agreement's end is known, the meter is closed.
-    await kinde.signIn();
+    // The read before the first write finds the billing agreement's end, which closes the meter.
     const { meters } = await kinde.ledger.reconcile(kinde.accountId);
     expect(meters[0]).toMatchObject({ verdict: "closed_cycle_drift", cause: MISMATCH_CAUSES.closed_unsent });
   });

@@ -96,9 +96,10 @@ test("unreadable meters do not stop later accounts from being proven", { tags: [
     json(200, { ...ok, agreements: [agreement], has_more: false })(response);
   });
   server.always("/api/v1/billing/entitlements", { ...ok, plans: [], entitlements: [], has_more: false });
+  let shownUnits = 0;
   server.always("/api/v1/billing/meter_usage", (response, { method, query }) => {
     const isBroken = method === "GET" && query["customer_agreement_id"]!.startsWith("customer_silent");
-    json(isBroken ? 403 : 200, { ...ok, current_usage: 1, meter_usages: [] })(response);
+    json(isBroken ? 403 : 200, { ...ok, current_usage: shownUnits, meter_usages: [] })(response);
   });
   try {
     const ledger = ledgerHelpers(backend);
@@ -114,6 +115,7 @@ test("unreadable meters do not stop later accounts from being proven", { tags: [
     for (let index = 0; index < 38; index += 1) await signIn(`idle-${index}`);
     await ledger.clicks(await signIn("last"), 1);
     await ledger.report();
+    shownUnits = 1;
     expect(await ledger.reconcile()).toMatchObject({ status: "failed", counts: { accounts: 51, match: 2 } });
   } finally {
     await backend.close();
