@@ -22,7 +22,13 @@ const COUNTERS = {
   ],
   term_end: ["scheduled changes", "applied changes"],
   "add-ons": ["increases", "decreases", "changes that kept add-ons"],
-  Kinde: ["earlier totals", "overwritten earlier totals", "meters of ended trials", "meters at 1"],
+  Kinde: [
+    "earlier totals",
+    "overwritten earlier totals",
+    "overwritten later reports",
+    "meters of ended trials",
+    "meters at 1",
+  ],
   "refused customer changes": ["predicted refusals"],
 } as const;
 

@@ -12,7 +12,7 @@ import type { Customer } from "./provider.ts";
 import { SumsByKey } from "./sums.ts";
 import { hasOnlyUnbillableUsage } from "./unknown-agreements.ts";
 import { checkClickRefunds } from "./click-refunds.ts";
-import { checkKindeSwitch, isInHiddenTrial } from "./kinde-switch.ts";
+import { checkKindeSwitch, isInHiddenTrial, isSellersMeter } from "./kinde-switch.ts";
 import { checkInvariant } from "./violation.ts";
 import type { SimulatedWorld } from "./world.ts";
 import { outboxOf, stripeUnitsOf } from "./stripe.ts";
@@ -209,6 +209,7 @@ function checkMeter(
   // A trial is not invoiced, so a third party's write to it may stay.
   const isUnwritten = meterUnits === 0 || world.provider.isWrittenByOthers(agreementId, feature);
   if (sentUnits === 0 && isUnwritten && isInHiddenTrial(world, id)) return;
+  if (sentUnits === ledgerUnits && isSellersMeter(world, id)) return;
   if (isEqual || (isClosed(world, meter) && isReviewed(world, id, ledgerUnits, sentUnits))) return;
   checkInvariant(false, "final ledger, reported and meter totals match", describe);
 }

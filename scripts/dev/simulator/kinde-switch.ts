@@ -28,12 +28,49 @@ export async function arriveWithEarlierTotals<Result>(
   const chance = world.chance.fork(`earlier ${customer.givenName}`);
   for (const feature of ["clicks", ...FEATURES])
     if (chance.happens(0.4))
-      provider.reportEarlierTotal(customer, feature, chance.between(1, EARLIER_UNITS_MAX));
+      provider.reportEarlierTotal(customer, feature, chance.between(1, EARLIER_UNITS_MAX), "absolute");
   provider.areMetersUnreadable = chance.happens(0.3);
   const result = await arrive();
   provider.areMetersUnreadable = false;
   return result;
 }
+
+/** Adds to a meter as the seller's own code does, until the feature has moved to Holdfast. */
+export async function reportAsSeller(
+  { world, actors }: SimulationState,
+  chance: RandomChoices,
+): Promise<void> {
+  const { provider, trace } = world;
+  const own = entriesOf(world).filter(({ origin }) => !origin.isEarlierTotal);
+  const unmoved = actors.flatMap(({ accountId, customer }) =>
+    customer === null || provider.current(customer) === null
+      ? []
+      : ["clicks", ...FEATURES]
+          .filter(
+            (feature) => !own.some((entry) => entry.accountId === accountId && entry.feature === feature),
+          )
+          .map((feature) => ({ customer, feature })),
+  );
+  if (unmoved.length === 0) return;
+  const { customer, feature } = chance.pick(unmoved);
+  provider.reportEarlierTotal(customer, feature, chance.between(1, EARLIER_UNITS_MAX), "delta");
+  trace.note(`the seller reports ${customer.givenName}'s ${feature}`);
+}
+
+/** Whether Holdfast has no billable usage on a meter and never wrote it, so that its total is the seller's business. */
+export function isSellersMeter(world: SimulatedWorld, meterId: string): boolean {
+  const { provider, checks } = world;
+  const { agreementId, feature, cycleStartMs, cycleEndMs } = checks.mirror.rows("meters").get(meterId)!;
+  if (provider.find(String(agreementId)) === null) return false;
+  const own = entriesOf(world).filter((entry) => entry.meterId === meterId && !entry.origin.isEarlierTotal);
+  const isWritten = provider
+    .recordsOf(agreementId as string, feature as string)
+    .filter(({ usedAtMs }) => usedAtMs >= (cycleStartMs as number) && usedAtMs < (cycleEndMs as number))
+    .some((record) => provider.isWrittenByHoldfast(record));
+  return sumUnits(own) === 0 && !isWritten;
+}
+
+const sumUnits = (entries: readonly EntryRow[]): number => entries.reduce((sum, { units }) => sum + units, 0);
 
 /** Refunds every job and event on one of Kinde's meters. */
 export async function refundWholeMeter(
@@ -69,27 +106,28 @@ export function isInHiddenTrial({ provider, checks, clock }: SimulatedWorld, met
 export function checkKindeSwitch(world: SimulatedWorld): void {
   const { provider, checks, clock, coverage } = world;
   const meters = checks.mirror.rows("meters");
-  for (const { agreement, feature, units, atMs } of provider.earlierTotals) {
+  for (const { agreement, feature, record } of provider.earlierTotals) {
     const adopted = entriesOf(world).filter(
       (entry) =>
         entry.origin.isEarlierTotal &&
         entry.feature === feature &&
-        meters.get(entry.meterId)!["agreementId"] === agreement.id,
+        meters.get(entry.meterId)!["agreementId"] === agreement.id &&
+        periodAt(agreement, entry._creationTime as number).startMs === record.cycleStartMs,
     );
-    const [, ...later] = provider.recordsAt(agreement, feature, atMs);
-    const isOverwritten = later.some(({ type }) => type === "absolute");
+    const records = provider.recordsAt(agreement, feature, record.usedAtMs);
+    const firstWrite = records.findIndex((each) => provider.isWrittenByHoldfast(each));
+    const isOverwritten = firstWrite !== -1;
+    const totals = records.map(({ totalAfterUnits }) => totalAfterUnits);
     // A third party may have added to the total before it was read.
-    const totals = [
-      units,
-      ...later.filter(({ type }) => type === "delta").map((each) => each.totalAfterUnits),
-    ];
+    const rightTotals = isOverwritten ? totals.slice(records.indexOf(record), firstWrite) : [0, ...totals];
     checkInvariant(
-      adopted.length === 0 ? !isOverwritten : adopted.length === 1 && totals.includes(adopted[0]!.units),
+      rightTotals.includes(sumUnits(adopted)),
       "an earlier total is recorded once before it is overwritten",
-      () => JSON.stringify({ agreement, feature, units, adopted }),
+      () => JSON.stringify({ agreement, feature, record, records, adopted }),
     );
-    coverage.add("earlier totals");
-    if (isOverwritten) coverage.add("overwritten earlier totals");
+    if (record.type === "absolute") coverage.add("earlier totals");
+    if (isOverwritten)
+      coverage.add(record.type === "absolute" ? "overwritten earlier totals" : "overwritten later reports");
   }
   for (const meter of meters.values()) {
     const agreement = provider.find(String(meter["agreementId"]));

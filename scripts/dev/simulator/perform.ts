@@ -21,7 +21,7 @@ import {
 } from "./customer-steps.ts";
 import { changeShortLink, createOrCancelReminders } from "./tenant-steps.ts";
 import { catalogKeysOf, changeLocalPlan, changePricing, editPlan } from "./plan-steps.ts";
-import { refundWholeMeter } from "./kinde-switch.ts";
+import { refundWholeMeter, reportAsSeller } from "./kinde-switch.ts";
 import { grant, pickCustomer, pickLocalCustomer, pickMember, refund, revokeGrant } from "./pricing-steps.ts";
 import type { Step } from "./steps.ts";
 import type { Customer } from "./provider.ts";
@@ -102,6 +102,8 @@ export async function performStep(scene: SimulationState, step: Step): Promise<v
       return simulatePayment(scene, chance);
     case "come_back":
       return refreshOrSignIn(scene, chance);
+    case "seller_report":
+      return reportAsSeller(scene, chance);
     case "second_writer":
       return simulateThirdPartyMeterWrite(scene, chance);
     case "limit_change":

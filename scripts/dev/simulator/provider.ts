@@ -54,9 +54,8 @@ export class Provider {
   readonly agreements: ProviderAgreement[] = [];
   /** The billing agreements that an API response has listed with their up-to-date state. */
   readonly listed = new Set<string>();
-  /** What the seller reported before Holdfast knew each customer. */
-  readonly earlierTotals: { agreement: ProviderAgreement; feature: string; units: number; atMs: number }[] =
-    [];
+  /** What the seller reported itself, before Holdfast had usage of the feature. */
+  readonly earlierTotals: { agreement: ProviderAgreement; feature: string; record: MeterRecord }[] = [];
   /** While this is set, reads of meters fail. */
   areMetersUnreadable = false;
   /** Kinde's real behaviour is unknown, so this setting varies by seed. */
@@ -163,10 +162,14 @@ export class Provider {
   }
 
   /** Reports usage as the seller did before it switched to Holdfast. */
-  reportEarlierTotal(customer: Customer, feature: string, units: number): void {
+  reportEarlierTotal(customer: Customer, feature: string, units: number, type: MeterType): void {
     const agreement = this.current(customer)!;
-    this.write(agreement, feature, { units, type: "absolute" });
-    this.earlierTotals.push({ agreement, feature, units, atMs: this.nowMs() });
+    if (this.write(agreement, feature, { units, type }) === null)
+      this.earlierTotals.push({ agreement, feature, record: this.recordsOf(agreement.id, feature).at(-1)! });
+  }
+
+  isWrittenByHoldfast(record: MeterRecord): boolean {
+    return record.type === "absolute" && !this.earlierTotals.some((each) => each.record === record);
   }
 
   pay(customer: Customer): void {
@@ -244,7 +247,7 @@ export class Provider {
     return this.recordsOf(agreement.id, featureKey).filter(({ cycleStartMs }) => cycleStartMs === startMs);
   }
 
-  /** Whether a third party wrote to the meter, which the reporter cannot detect. Only the third party writes deltas. */
+  /** Whether a third party wrote to the meter, which the reporter cannot detect. Holdfast writes no deltas. */
   isWrittenByOthers(agreementId: string, featureKey: string): boolean {
     return this.recordsOf(agreementId, featureKey).some(({ type }) => type === "delta");
   }

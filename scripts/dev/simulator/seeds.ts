@@ -15,6 +15,9 @@ const FIRST_SEED_WITH_KEPT_HOLDS = 1_000_000_000;
 /** Only seeds from this one on have trials at Kinde, earlier totals and full refunds, for the same reason. */
 const FIRST_SEED_WITH_TRIALS = 1_010_000_000;
 
+/** Only in seeds from this one on does the seller go on reporting after the link, for the same reason. */
+const FIRST_SEED_WITH_STAGED_SWITCH = 1_030_000_000;
+
 /**
  * In two of every nine seeds, all plans but "free" have a yearly fee. The seed decides, because a plan with customers
  * cannot switch between monthly and yearly fees.
@@ -37,6 +40,8 @@ export const startsNewPeriods = ({ seed }: Seeded): boolean =>
   seed >= FIRST_SEED_WITH_KEPT_HOLDS && seed % 4 < 2;
 
 export const hasTrialsAndEarlierTotals = ({ seed }: Seeded): boolean => seed >= FIRST_SEED_WITH_TRIALS;
+
+export const hasStagedSwitch = ({ seed }: Seeded): boolean => seed >= FIRST_SEED_WITH_STAGED_SWITCH;
 
 interface Seeded {
   readonly seed: number;

@@ -1,6 +1,12 @@
 import { RandomChoices } from "./chance.ts";
 import { isHighWebhookLossSeed } from "./faults.ts";
-import { hasAddOns, hasClickRefunds, hasTrialsAndEarlierTotals, sendsTermEnd } from "./seeds.ts";
+import {
+  hasAddOns,
+  hasClickRefunds,
+  hasStagedSwitch,
+  hasTrialsAndEarlierTotals,
+  sendsTermEnd,
+} from "./seeds.ts";
 
 /**
  * One external action in a simulation. A step's random choices are seeded by its own number, so removing other steps
@@ -50,6 +56,7 @@ const WEIGHTS = {
   /** Only in the seeds that have it. */
   click_refund: 0,
   meter_refund: 0,
+  seller_report: 0,
 } as const;
 
 export type StepKind = keyof typeof WEIGHTS;
@@ -74,6 +81,7 @@ export function makeSteps(seed: number, count: number): Step[] {
     ...(hasAddOns({ seed }) && { local_plan_change: 24, plan_edit: 8 }),
     ...(hasClickRefunds({ seed }) && { click_refund: 5 }),
     ...(hasTrialsAndEarlierTotals({ seed }) && { meter_refund: 3 }),
+    ...(hasStagedSwitch({ seed }) && { seller_report: 5 }),
   };
   let atMs = 0;
   return Array.from({ length: count }, (_, index) => {
