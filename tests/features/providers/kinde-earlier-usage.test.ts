@@ -182,6 +182,19 @@ test("a meter that an earlier release wrote is not read as earlier usage", async
   expect(await seller.usedUnits()).toBe(1000);
 });
 
+test("a meter whose failed reads version 0.6.0 counted as writes is still read", async () => {
+  const seller = await openSwitch();
+  await seller.breakMeterReads("forbidden");
+  await seller.link();
+  await seller.use(1000);
+  await seller.report();
+  const [report] = await seller.rows<{ state: object }>("reports");
+  await seller.product().backend.patchRow(report!._id, { state: { ...report!.state, version: 3 } });
+  await seller.endFaults();
+  await seller.report();
+  expect(await seller.totals()).toEqual([60_000, 61_000]);
+});
+
 test("an event that gives the agreement a later start leaves the earlier usage on its meter", async () => {
   const seller = await openSwitch();
   await seller.link();
