@@ -12,19 +12,18 @@ import type { MutationCtx } from "../../_generated/server";
 import { findBudget } from "../../lib/lookups";
 import { meterFinderOf } from "../ledger/meters";
 import type { Charge } from "./payment";
-import type { BudgetRow, GateState } from "./state";
+import type { GateState } from "./state";
 
 /** Keeps a budget's `overagePhases` up to date. The rules are in lib/rules/gate/overage-phases.ts. */
 
-/** Counts a charge and returns its phase. `before` is its budget without it, and `sinceMs` is a job's start. */
+/** Counts a charge that was just applied, and returns its phase. `sinceMs` is a job's start. */
 export async function countInOveragePhase(
   state: GateState,
   { budget, terms }: Charge,
-  before: BudgetRow,
   parts: UsageParts,
   sinceMs?: number,
 ): Promise<number | undefined> {
-  const phase = phaseOf(before, parts);
+  const phase = phaseOf(budget, parts);
   if (phase === 0) return undefined;
   const findMeter = await meterFinderOf(state, state.account, terms.feature);
   const { meter, line } = findMeter(terms, terms.atMs, sinceMs);

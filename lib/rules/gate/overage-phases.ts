@@ -30,13 +30,13 @@ export function lineNameOf(
   return JSON.stringify([agreementId, cycle, lineKeyOf(line)]);
 }
 
-/** Returns the phase of usage that a budget is about to count, or 0 if it precedes the first. */
-export function phaseOf(budget: WithOverage, { includedUnits = 0 }: UsageParts): number {
+/** Returns the phase of usage that a budget has just counted, or 0 if it precedes the first. */
+export function phaseOf(budget: WithOverage, { units: addedUnits, includedUnits = 0 }: UsageParts): number {
   const { overagePhases = [] } = budget;
   const lastPhase = overagePhases.at(-1)?.phase ?? 0;
   const hasOverage =
     lastPhase === 0
-      ? budget.usedUnits > (budget.includedUnits ?? 0)
+      ? budget.usedUnits - addedUnits > (budget.includedUnits ?? 0)
       : overagePhases.some(({ phase, units }) => phase === lastPhase && units > 0);
   return includedUnits > 0 && hasOverage ? Math.min(PHASES_MAX, lastPhase + 1) : lastPhase;
 }
