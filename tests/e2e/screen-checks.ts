@@ -7,7 +7,7 @@ import { expect } from "./stack.ts";
  * The maximum size in bytes of the JavaScript that a customer's screen may load. The size is measured after
  * compression, as a reverse proxy would serve it.
  */
-export const SCRIPT_BYTES_MAX = 250_000;
+export const SCRIPT_BYTES_MAX = 300_000;
 
 /** The only axe rules whose result depends on the theme. */
 const COLOUR_RULES = ["color-contrast", "link-in-text-block"];

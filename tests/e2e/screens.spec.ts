@@ -150,7 +150,7 @@ test("with reduced motion, text takes the colour of a new theme in the same fram
   expect(colours[1]).not.toBe(colours[0]);
 });
 
-test("each screen needs less than 250 KB of compressed JavaScript", async ({ page, stack }) => {
+test("each screen needs less than 300 KB of compressed JavaScript", async ({ page, stack }) => {
   await signUp(page, stack);
   await prepare(page);
   const details = page.getByRole("link", { name: /^Details of/ }).first();

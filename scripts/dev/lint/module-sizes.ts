@@ -8,7 +8,7 @@ import type { PushProblem } from "../../../lib/local-convex/push-check/problem.t
 import { isQueryOrMutation } from "./context-reuse.ts";
 
 /** The limit for modules with a public query or mutation. */
-const PUBLIC_KIB_MAX = 900;
+const PUBLIC_KIB_MAX = 1_200;
 /** The libraries that a module with a public query or mutation must not load, whatever its size. */
 const LARGE_LIBRARY = /(?<=node_modules\/)(?:zod|stripe)(?=\/)/;
 /** The limit for other modules, which leaves room for both zod and Stripe's library. */

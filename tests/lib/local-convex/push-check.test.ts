@@ -350,7 +350,7 @@ test("invalid table, field and index names are reported", async () => {
 test("a large import is rejected in a module with a public query, and accepted in a module with only actions or internal functions", async () => {
   const large = 'export { text } from "../large";';
   write({
-    "large.ts": `export const text = "${"x".repeat(1_000_000)}";`,
+    "large.ts": `export const text = "${"x".repeat(1_400_000)}";`,
     "convex/small.ts": QUERY,
     "convex/validates.ts": 'export { string } from "zod";' + QUERY,
     "convex/reads.ts": large + QUERY,
