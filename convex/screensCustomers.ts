@@ -1,11 +1,12 @@
 import { stream } from "convex-helpers/server/stream";
-import { type Infer, v } from "convex/values";
+import { v } from "convex/values";
 import { limitUsageValidator, statusValidator } from "../lib/rules/dashboard/limit-status";
 import { packRevenueValidator } from "../lib/providers/stripe/purchases";
 import { operatorMutation, operatorQuery } from "./lib/functions";
 import { refuse } from "./lib/refuse";
 import { findAccount, findAccountByExternalId } from "./lib/lookups";
 import { readBoundedPage } from "./lib/pagination";
+import { changeCustomer } from "./model/customers/changeEffects";
 import { warningValidator } from "./model/customers/changeWarnings";
 import { saveCustomer } from "./model/customers/customers";
 import { planOf } from "./model/customers/view";
@@ -92,11 +93,8 @@ export const add = operatorMutation({
     const errors = newCustomerErrors(fields, (await findAccountByExternalId(ctx, externalId)) !== null);
     if (Object.keys(errors).length > 0) return { kind: "invalid" as const, errors };
     const change = { externalId, name: name || externalId, email: email || null, plan };
-    const created: { accountId: string; warnings: Infer<typeof warningValidator>[] } = await ctx.runMutation(
-      internal.model.operations.newCustomer.create,
-      { ...change, actor: ctx.actor },
-    );
-    return { kind: "created" as const, ...created };
+    const { customer, warnings } = await changeCustomer(ctx, change, ctx.actor, Date.now());
+    return { kind: "created" as const, accountId: customer.accountId, warnings };
   },
 });
 
