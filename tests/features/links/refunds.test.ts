@@ -230,7 +230,7 @@ describe("in a closed cycle", () => {
   test.each([
     ["carry_over", "122.00"],
     ["write_off", "2.00"],
-  ])("a refund reverses the decision %s", { tags: ["slow"] }, async (decision, november) => {
+  ])("a refund reverses the decision %s", async (decision, november) => {
     const { click, refund, total, jumpTo, reviews, operator } = await setUp();
     await click(1);
     await jumpTo("2026-11-12T00:00Z");

@@ -120,7 +120,7 @@ test.each([
 
 test(
   "a repeated read starts from a checkpoint, which stays exact for more links than are listed",
-  { tags: ["slow"], timeout: 120_000 },
+  { timeout: 120_000 },
   async () => {
     const { acme, backend, sale, click, parts, summary } = await setUp();
     const links = Array.from({ length: 510 }, (_, index) => `l${index},${target}`);

@@ -1,6 +1,6 @@
-/** @module-tag slow */
 import { expect, test } from "vitest";
 import { UNKNOWN_CUSTOMER, type CustomerState } from "../../../../lib/rules/inbox/effects.ts";
+import { sampleIfQuick } from "../../../helpers/slow.ts";
 import { apply, event, FREE, PRO, comparableState, STARTER } from "./model.ts";
 
 /*
@@ -121,7 +121,8 @@ function* choices(size: number): Generator<number[]> {
   }
 }
 
-test.each(Object.entries(POOLS))(
+// `npm test` runs only the last pool, which has the fewest states.
+test.each(sampleIfQuick(3, Object.entries(POOLS).toReversed()))(
   "every order of up to five events, each delivered once or twice, ends in one state: %s",
   (_, pool) => {
     const decisions = new Decisions(pool);
