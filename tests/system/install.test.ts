@@ -15,16 +15,19 @@ const RECORD = "node_modules/.package-lock.json";
 const CI = "npm ci --include=dev";
 const ADD = "npm install --no-save --include=dev";
 
-/** Returns the files that a finished install of these packages leaves. */
-function installed(...names: string[]): Files {
-  const folders = names.map((name) => `node_modules/${name}`);
+/** Returns the files that a finished install leaves, from each package's version. */
+function installed(versions: Record<string, string>): Files {
+  const packages = Object.entries(versions).map(
+    ([name, version]) => [`node_modules/${name}`, { version }] as const,
+  );
   return {
-    ...Object.fromEntries(folders.map((folder) => [`${folder}/package.json`, "{}"])),
-    [RECORD]: JSON.stringify({ packages: Object.fromEntries(folders.map((folder) => [folder, {}])) }),
+    ...Object.fromEntries(packages.map(([folder]) => [`${folder}/package.json`, "{}"])),
+    [RECORD]: JSON.stringify({ packages: Object.fromEntries(packages) }),
   };
 }
-const COMPLETE = installed("next", "vitest");
-const PRODUCTION = installed("next");
+const LOCKED = { next: "2", ws: "2", vitest: "2" };
+const COMPLETE = installed(LOCKED);
+const PRODUCTION = installed({ next: "2", ws: "2" });
 const { [RECORD]: _, ...INTERRUPTED } = COMPLETE;
 
 let root = "";
@@ -47,8 +50,8 @@ beforeEach(() => {
   write(COMPLETE, "registry");
   write({
     ...fakeNpm(),
-    "package.json": JSON.stringify({ dependencies: { next: "1" }, devDependencies: { vitest: "1" } }),
-    "package-lock.json": "{}",
+    "package.json": JSON.stringify({ dependencies: { next: "2" }, devDependencies: { vitest: "2" } }),
+    "package-lock.json": COMPLETE[RECORD]!,
     "scripts/start.mjs": "console.log(JSON.stringify(process.argv.slice(2)));",
     "bin/vitest": `#!/bin/sh\nprintf '%s\\n' "$NODE_ENV" "$@"\nexit "\${VITEST_EXIT_CODE:-0}"\n`,
     calls: "",
@@ -84,13 +87,47 @@ test.each<[string, string, Files, string[]]>([
   ["test", "a production install", PRODUCTION, [ADD]],
   ["test", "a production install with an interrupted addition", { ...INTERRUPTED, ...PRODUCTION }, [ADD]],
   ["start", "an install whose packages were deleted", { [RECORD]: COMPLETE[RECORD]! }, [ADD]],
+  [
+    "start",
+    "an install from before a pull that raised a dependency",
+    installed({ ...LOCKED, next: "1" }),
+    [ADD],
+  ],
+  [
+    "start",
+    "an install from before a pull that raised an indirect one",
+    installed({ ...LOCKED, ws: "1" }),
+    [ADD],
+  ],
+  [
+    "start",
+    "an install from before a pull that dropped a nested copy",
+    installed({ ...LOCKED, "next/node_modules/ws": "1" }),
+    [ADD],
+  ],
+  [
+    "start",
+    "an install with the user's own package",
+    installed({ ...LOCKED, own: "1", "own/node_modules/ws": "1" }),
+    [],
+  ],
   ["start", "a checkout that pnpm manages", { "pnpm-lock.yaml": "" }, []],
   ["start", "the installed package", { ".next/BUILD_ID": "1" }, []],
-])("npm %s in %s installs only what is missing, and says so", async (script, _place, files, calls) => {
-  write(files);
-  const { status, stdout, stderr } = await run(scripts[script]).ended;
-  expect([status, stdout === "", npmCalls()]).toEqual([0, false, calls]);
-  expect(stderr.split("\n").slice(0, -1)).toEqual(calls.map((call) => expect.stringContaining(call)));
+])(
+  "npm %s in %s installs only what is missing or outdated, and says so",
+  async (script, _place, files, calls) => {
+    write(files);
+    const { status, stdout, stderr } = await run(scripts[script]).ended;
+    expect([status, stdout === "", npmCalls()]).toEqual([0, false, calls]);
+    expect(stderr.split("\n").slice(0, -1)).toEqual(calls.map((call) => expect.stringContaining(call)));
+  },
+);
+
+test("a lockfile with a merge conflict stops the start with one line that names it", async () => {
+  write({ ...COMPLETE, "package-lock.json": "<<<<<<< HEAD" });
+  const { status, stdout, stderr } = await run(scripts.start).ended;
+  expect([status, stdout, npmCalls()]).toEqual([1, "", []]);
+  expect(stderr).toMatch(/^holdfast: package-lock\.json .*\n$/);
 });
 
 test("the holdfast command installs nothing, even in a checkout", async () => {
