@@ -113,27 +113,23 @@ test(
   },
 );
 
-test(
-  "a reading of a meter whose total is not recorded yet starts no repair",
-  { tags: ["slow"] },
-  async () => {
-    const seller = await openSwitch();
-    await seller.breakMeterReads();
-    await seller.link();
-    await seller.use(1000);
-    const { backend } = seller.product();
-    const meterId = (await seller.rows("meters"))[0]!._id;
-    const [report] = await seller.rows<{ state: { version: number } }>("reports");
-    const compared = await backend.mutation("model/metering/reconcile:compare", {
-      meterId,
-      version: report?.state.version ?? 0,
-      wasClosed: false,
-      rebuiltUnits: 0,
-      reading: { kind: "read", totalUnits: 60_000 },
-    });
-    expect(compared).toMatchObject({ kind: "recorded", result: { verdict: "unreadable" } });
-  },
-);
+test("a reading of a meter whose total is not recorded yet starts no repair", async () => {
+  const seller = await openSwitch();
+  await seller.breakMeterReads();
+  await seller.link();
+  await seller.use(1000);
+  const { backend } = seller.product();
+  const meterId = (await seller.rows("meters"))[0]!._id;
+  const [report] = await seller.rows<{ state: { version: number } }>("reports");
+  const compared = await backend.mutation("model/metering/reconcile:compare", {
+    meterId,
+    version: report?.state.version ?? 0,
+    wasClosed: false,
+    rebuiltUnits: 0,
+    reading: { kind: "read", totalUnits: 60_000 },
+  });
+  expect(compared).toMatchObject({ kind: "recorded", result: { verdict: "unreadable" } });
+});
 
 test("the reconciler repairs no meter whose total it could not record", { tags: ["slow"] }, async () => {
   const seller = await openSwitch();
