@@ -2,7 +2,6 @@ import { hasExternalProvider } from "../../../lib/rules/billing/provider";
 import { sumUnits } from "../../../lib/rules/gate/audit";
 import { refundKey } from "../../../lib/rules/ledger/corrections";
 import { eventEntryKey, type UsageEvent } from "../../../lib/rules/usage/event";
-import { assert } from "../../../lib/shared/assert";
 import { SECOND_MS } from "../../../lib/shared/durations";
 import { getOwnProperty } from "../../../lib/shared/own-value";
 import type { Doc } from "../../_generated/dataModel";
@@ -86,14 +85,9 @@ export async function unitsInTotalOf(
         .lte("atMs", Math.max(account.createdAtMs, sinceMs, (span.replacedAtMs ?? 0) + SECOND_MS)),
     )
     .take(IMPORTED_ENTRIES_MAX + 1);
-  const isCut = entries.length > IMPORTED_ENTRIES_MAX;
-  assert(
-    !isCut || span.replacedAtMs !== undefined,
-    `account ${account._id} has too many imported events to compare`,
-  );
   let importedUnits = 0;
   // Usage that is too much to compare is taken to cover the whole total, which bills nothing twice.
-  let overlapUnits = isCut ? Infinity : 0;
+  let overlapUnits = entries.length > IMPORTED_ENTRIES_MAX ? Infinity : 0;
   for (const { origin, key, units, atMs, _creationTime } of entries) {
     const reportedAtMs = origin.kind === "event" ? origin.reportedAtMs : undefined;
     const isOfService = key.startsWith(eventEntryKey(account._id, true, ""));
