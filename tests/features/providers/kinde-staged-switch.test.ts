@@ -59,7 +59,7 @@ test("a meter without usage in Holdfast stays the seller's, also after a later c
   await seller.reportItself("tokens", 10_000);
   await seller.use(10, "images");
   await seller.report();
-  await seller.reconcile();
+  expect(await seller.reconcile()).toMatchObject({ status: "good", meters: [{ feature: "images" }] });
   await seller.jumpTo(at("2026-11-10"));
   await seller.use(1000);
   await seller.report();
