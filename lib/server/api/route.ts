@@ -15,6 +15,11 @@ export type Scope = z.output<typeof scopeSchema>;
 export interface CallerBackend {
   /** The same key, acting for one of the developer's customers, or for none. */
   forCustomer(externalId: string | undefined): CallerBackend;
+  /**
+   * Runs one call of a summary, statement or export in its account's turn. Pass `accountId` if the request's path names
+   * the account.
+   */
+  inTurn<Result>(call: () => Promise<Result>, accountId?: string): Promise<Result>;
   query<F extends PublicFunction<"query">>(ref: F, args: CallArgs<F>): Promise<CallResult<F>>;
   mutation<F extends PublicFunction<"mutation">>(ref: F, args: CallArgs<F>): Promise<CallResult<F>>;
   action<F extends PublicFunction<"action">>(ref: F, args: CallArgs<F>): Promise<CallResult<F>>;

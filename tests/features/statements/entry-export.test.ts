@@ -34,6 +34,8 @@ function page(number: number, count: number, cursor: string | null) {
   return { value: { ...entryPage, entries, cursor } };
 }
 
+const pageCalls = () => api.convex.calls.filter(({ path }) => path === "entries:exportPage");
+
 let server: Server | undefined;
 afterEach(() => {
   server?.closeAllConnections();
@@ -42,6 +44,7 @@ afterEach(() => {
 
 /** Downloads an export through a real HTTP server, as a client would. */
 async function download(search: string, headers: Record<string, string> = {}): Promise<Response> {
+  api.convex.on("access/keys:owner", { value: UNKNOWN_ID });
   const rest = () => Promise.reject(new Error("not for Next"));
   const routes = [{ matches: () => true, handle: (request: PlainRequest) => handleApi(request, api.deps) }];
   server = createServer(createRequestListener({ routes, siteUrl: undefined, headers: {}, rest }));
@@ -77,13 +80,13 @@ describe("an export", () => {
       "3-0",
       "3-1",
     ]);
-    expect(api.convex.calls.map(({ args }) => args.cursor)).toEqual([null, "c1", "c2"]);
+    expect(pageCalls().map(({ args }) => args.cursor)).toEqual([null, "c1", "c2"]);
   });
 
   test("requests all later pages for the cycle of its first page", async () => {
     api.convex.on("entries:exportPage", page(1, 1, "c1"), page(2, 1, null));
     await (await download("?format=ndjson")).text();
-    expect(api.convex.calls.map(({ args }) => args.cycle)).toEqual([undefined, "2026-10"]);
+    expect(pageCalls().map(({ args }) => args.cycle)).toEqual([undefined, "2026-10"]);
   });
 
   test("in CSV has a header row and CRLF line ends, and only the header for an empty cycle", async () => {

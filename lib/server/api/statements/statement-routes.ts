@@ -175,7 +175,9 @@ export const callerStatementRoute = (
     async handle(context) {
       const { query, headers, backend, deps } = context;
       const read = () =>
-        backend.query(convexApi.usage.statement, { cycle: query.cycle, afterMs: deps.nowMs() });
+        backend.inTurn(() =>
+          backend.query(convexApi.usage.statement, { cycle: query.cycle, afterMs: deps.nowMs() }),
+        );
       // If a line has no amount, refresh the limits and read again. The billing provider's prices are fetched with its
       // limits, which may not have been read since a plan change.
       const found = await queryWithLimit(
@@ -202,11 +204,15 @@ const accountStatement = route({
   query: statementQuery,
   responses: { 200: { description: "The statement", schema: customerStatement, texts } },
   async handle({ params: { accountId = "" }, query, headers, backend, deps }) {
-    const found = await backend.query(convexApi.statements.ofAccount, {
+    const found = await backend.inTurn(
+      () =>
+        backend.query(convexApi.statements.ofAccount, {
+          accountId,
+          cycle: query.cycle,
+          afterMs: deps.nowMs(),
+        }),
       accountId,
-      cycle: query.cycle,
-      afterMs: deps.nowMs(),
-    });
+    );
     if (!wantsCsv(query, headers)) return jsonResponse(found);
     const text = CUSTOMER_CSV_HEADER + customerStatementCsvRows(found);
     return { status: 200, headers: downloadHeaders(CSV_TYPE, `statement-${found.cycle.name}.csv`), text };

@@ -1,7 +1,7 @@
 import { readSummary, type UsageSummary } from "../../../rules/usage/summary.ts";
 import { retryAbortedCall } from "../../backend/conflict-retry.ts";
 import { type CallResult, convexApi } from "../../backend/convex-functions.ts";
-import type { ServerDeps } from "../../deps.ts";
+import type { RouteContext } from "../route.ts";
 
 type Page = CallResult<typeof convexApi.usage.summaryPage>;
 
@@ -11,21 +11,26 @@ type Page = CallResult<typeof convexApi.usage.summaryPage>;
  */
 export async function readNamedSummary(
   groupBy: string,
-  readPage: (after?: number) => Promise<Page>,
-  deps: ServerDeps,
+  queryPage: (after?: number) => Promise<Page>,
+  { backend, deps, params }: Pick<RouteContext<unknown, unknown>, "backend" | "deps" | "params">,
 ): Promise<UsageSummary> {
   const { convex } = deps;
+  const inTurn = <Result>(call: () => Promise<Result>) => backend.inTurn(call, params.accountId);
+  const readPage = (after?: number): Promise<Page> => inTurn(() => queryPage(after));
   let first = await readPage();
   const { behind } = first;
   if (behind !== undefined) {
     for (let hasMore = true; hasMore;)
-      hasMore = await retryAbortedCall(() => convex.mutation(convexApi.usage.summarizeClicks, behind), deps);
+      hasMore = await inTurn(() =>
+        retryAbortedCall(() => convex.mutation(convexApi.usage.summarizeClicks, behind), deps),
+      );
     first = await readPage();
   }
   const summary = await readSummary(groupBy, async (after) =>
     after === undefined ? first : readPage(after),
   );
   if (groupBy !== "link") return summary;
-  const links = await convex.query(convexApi.links.names, { linkIds: summary.groups.map(({ key }) => key) });
+  const linkIds = summary.groups.map(({ key }) => key);
+  const links = await inTurn(() => convex.query(convexApi.links.names, { linkIds }));
   return { ...summary, groups: summary.groups.map((group, index) => ({ ...group, link: links[index] })) };
 }

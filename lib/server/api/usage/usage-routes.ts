@@ -114,13 +114,14 @@ export const usageRoutes: readonly Route[] = [
     scope: "usage:read",
     query: summaryQuery,
     responses: summaryResponses,
-    async handle({ query, backend, deps }) {
+    async handle(context) {
+      const { query, backend, deps } = context;
       const args = { ...query, afterMs: deps.nowMs() };
       return jsonResponse(
         await readNamedSummary(
           query.groupBy,
           (after) => backend.query(convexApi.usage.summaryPage, { ...args, after }),
-          deps,
+          context,
         ),
       );
     },
@@ -134,13 +135,14 @@ export const usageRoutes: readonly Route[] = [
     auth: "operator or service",
     query: summaryQuery,
     responses: summaryResponses,
-    async handle({ params: { accountId = "" }, query, backend, deps }) {
-      const args = { ...query, accountId, afterMs: deps.nowMs() };
+    async handle(context) {
+      const { params, query, backend, deps } = context;
+      const args = { ...query, accountId: params.accountId ?? "", afterMs: deps.nowMs() };
       return jsonResponse(
         await readNamedSummary(
           query.groupBy,
           (after) => backend.query(convexApi.usage.summaryPageOfAccount, { ...args, after }),
-          deps,
+          context,
         ),
       );
     },
