@@ -3,6 +3,7 @@
  * data that the query read. The query's subscribers are then notified, and the first subscriber that needs a result
  * reruns the query. Identical subscriptions by the same identity share their runs.
  */
+import { Turns } from "../../shared/turns.ts";
 import type { FunctionError } from "../errors.ts";
 import type { ReadTransactionRunner } from "../executor.ts";
 import type { Caller } from "../invocation.ts";
@@ -12,6 +13,7 @@ import type { WrittenKeys } from "../read-set.ts";
 import type { ChangeListener, LiveQueryRun, Runtime } from "../runtime.ts";
 import type { JsonObject } from "../values/json.ts";
 import { InvalidationIndex } from "./invalidation-index.ts";
+import { isLongRead, LongReadPasses } from "./long-reads.ts";
 
 export type LiveCaller = Pick<Caller, "admin" | "identity">;
 
@@ -32,6 +34,7 @@ export interface LiveQuery {
   readonly path: string;
   readonly args: JsonObject;
   readonly caller: LiveCaller;
+  readonly isLong: boolean;
   /** The newest result, null before the first run. */
   result: LiveResult | null;
   /** Whether `result` is up to date. */
@@ -51,6 +54,8 @@ export class LiveQueries implements ChangeListener {
   /** The entries that a new subscriber with the same key can share. */
   private readonly shared = new Map<string, Entry>();
   private readonly index = new InvalidationIndex<Entry>();
+  private readonly userTurns = new Turns();
+  private readonly engineTurns = new Turns();
 
   constructor(private readonly runtime: Runtime) {
     runtime.listeners.add(this);
@@ -79,6 +84,7 @@ export class LiveQueries implements ChangeListener {
         path,
         args,
         caller,
+        isLong: isLongRead(path),
         key,
         endCursor: journal,
         clockReadMs: null,
@@ -110,14 +116,34 @@ export class LiveQueries implements ChangeListener {
    * @param queries called again on each pass, because subscriptions can be added and removed in the meantime
    */
   async capture<T>(queries: () => Iterable<LiveQuery>, capture: () => T): Promise<T> {
-    if (firstStale(queries()) === null) return capture();
-    const captured = await this.runtime.executor.reads(async (read) => {
-      // With concurrent transactions, a commit may invalidate a query that was just rerun, so loop until none is stale.
-      while (firstStale(queries()) !== null)
-        for (const query of Array.from(queries())) if (!query.isCurrent) await this.run(read, query as Entry);
-      return capture();
-    });
-    return captured.value;
+    const passes = new LongReadPasses<LiveQuery>();
+    const stale = (): LiveQuery[] => Array.from(queries()).filter((query) => !query.isCurrent);
+    const staleLong = (): LiveQuery[] => stale().filter((query) => query.isLong);
+    const attempt = (hasTurn: boolean) =>
+      this.runtime.executor.reads(async (read) => {
+        if (hasTurn) for (const query of passes.next(staleLong())) await this.run(read, query as Entry);
+        // With concurrent transactions, a commit may invalidate a query that was just rerun, so loop until none is stale.
+        for (let due = stale(); due.length > 0; due = stale()) {
+          if (due.some((query) => query.isLong)) return null;
+          for (const query of due) if (!query.isCurrent) await this.run(read, query as Entry);
+        }
+        return { captured: capture() };
+      });
+    while (stale().length > 0) {
+      const [long] = staleLong();
+      const { value } = await (long ? this.inTurn(long.caller, () => attempt(true)) : attempt(false));
+      if (value !== null) return value.captured;
+    }
+    return capture();
+  }
+
+  /**
+   * The engine does not know accounts, so all subscribers' long reads take turns, and a job waits for one of them. A
+   * user has one place in that queue, however many connections it opens.
+   */
+  private inTurn<T>({ identity }: LiveCaller, task: () => Promise<T>): Promise<T> {
+    const user = JSON.stringify(identity?.["tokenIdentifier"] ?? null);
+    return this.userTurns.take(user, () => this.engineTurns.take("all", task));
   }
 
   committed(written: WrittenKeys): void {
@@ -151,9 +177,4 @@ export class LiveQueries implements ChangeListener {
     // subscriber's first page must have the requested size.
     if (endCursor !== null && this.shared.get(entry.key) === entry) this.shared.delete(entry.key);
   }
-}
-
-function firstStale(queries: Iterable<LiveQuery>): LiveQuery | null {
-  for (const query of queries) if (!query.isCurrent) return query;
-  return null;
 }
