@@ -26,6 +26,7 @@ import {
   createApiSender,
   throughput,
 } from "./gate-load.ts";
+import { fillReader, READER_MEASURES } from "./gate-readers.ts";
 import { BENCH_CONCURRENCY, callsPerSecond, measureInRounds } from "./measure.ts";
 import { treeCpuMs } from "./peak-memory.ts";
 import { withPostgres } from "./postgres.ts";
@@ -54,6 +55,10 @@ const OPTIONS = {
   "only-cpu": {
     type: "boolean",
     help: "measure only the CPU time of reads and of jobs that a grant pays for",
+  },
+  "only-readers": {
+    type: "boolean",
+    help: "measure only how long a job waits behind another customer's summaries",
   },
   against: BASELINE_CHECKOUT_OPTION,
   url: { type: "url", help: "benchmark a running server instead of starting one" },
@@ -106,7 +111,11 @@ await runCommand("bench:gate", USAGE, OPTIONS, async (options) => {
     throw usageError(
       "--only-cpu cannot be combined with --skip-http, --only-sustained, --replica-url or --url",
     );
+  const otherMode = options["skip-http"] || options["only-sustained"] || options["only-cpu"];
+  if (options["only-readers"] && (otherMode || (replicaUrl ?? options.url)))
+    throw usageError("--only-readers cannot be combined with another mode, --replica-url or --url");
   const figures = await withTempFolder((folder) => {
+    if (options["only-readers"]) return benchReaders(folder, options);
     if (replicaUrl !== undefined) return benchReplication(folder, replicaUrl, options);
     return options["skip-http"] ? benchEngine(folder, options) : benchHttp(options);
   });
@@ -181,6 +190,21 @@ function benchReplication(folder: string, replicaUrl: string, options: Options):
   });
 }
 
+function benchReaders(folder: string, { against, rounds }: Options): Promise<object> {
+  const other = resolveBaselineCheckout(against);
+  return withServers(async (started) => {
+    const open = async (name: string, checkout?: string): Promise<Callers> => {
+      const stack = await started(startTempStack(join(folder, name), { more: ["--api-only"], checkout }));
+      const callers = await createCallers(stack.url, stack.operatorKey, 2);
+      await fillReader(callers);
+      return callers;
+    };
+    const sides: Record<string, Callers> = { holdfast: await open("holdfast") };
+    if (other !== null) sides.against = await open("against", other);
+    return await compareSides(sides, READER_MEASURES, rounds);
+  });
+}
+
 function withBaseline(work: (baseline: ApiSender[] | null) => Promise<object>): Promise<object> {
   return withPostgres(async (postgresPort) => {
     if (postgresPort === null) return await work(null);
@@ -227,7 +251,7 @@ function withRatios(medians: Record<string, number>): object {
   };
 }
 
-async function compareJobs(
+function compareJobs(
   sides: Record<string, Callers>,
   { rounds, "jobs-per-second": arrivals }: Options,
 ): Promise<object> {
@@ -240,6 +264,14 @@ async function compareJobs(
     "lone admission, median ms": ({ customers }) => idleLatencyMs(customers),
     [`admission at ${arrivals} jobs/s, p99 ms`]: ({ customers }) => p99LatencyMs(customers, arrivals),
   };
+  return compareSides(sides, comparisons, rounds);
+}
+
+async function compareSides(
+  sides: Record<string, Callers>,
+  comparisons: Record<string, (callers: Callers) => Promise<number>>,
+  rounds: number,
+): Promise<object> {
   const figures: Record<string, object> = {};
   for (const [title, measure] of Object.entries(comparisons)) {
     const measures = mapValues(sides, (side) => () => measure(side));
