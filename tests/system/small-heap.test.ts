@@ -20,7 +20,7 @@ async function startSlowModel(): Promise<{ baseUrl: string; waiting: ServerRespo
 }
 
 test(
-  "a heap of 256 MB serves the waiting prompts that it can hold, and refuses the rest with 503",
+  "a heap of 256 MB serves the waiting prompts that it can hold, and refuses the rest and an import that cannot fit",
   { timeout: 300_000 },
   async () => {
     const stack = await runStack(tempFolder(), ["--api-only"], { NODE_OPTIONS: "--max-old-space-size=256" });
@@ -68,6 +68,24 @@ test(
     // 64 MiB hold 167 of them, less the overhead of their chunks.
     expect(served).toBeGreaterThan(150);
     expect(served).toBeLessThan(168);
+
+    // This file is within the limits of bytes and rows, but its million short links do not fit.
+    const rows = Array.from({ length: 99_999 }, (_, row) => {
+      const codes = Array.from({ length: 10 }, (__, index) => `/c${row}-${index}`);
+      return `https://example.com/,${codes.join(" ")}`;
+    });
+    const { account } = (await stack.operator("/accounts", { name: "links", limitUnits: null })).json;
+    const { secret } = (await stack.operator(`/accounts/${account.id}/keys`, { scopes: ["links:write"] }))
+      .json;
+    const imported = await fetch(`${stack.url}/api/v1/links/import`, {
+      method: "POST",
+      headers: { authorization: `Bearer ${secret}`, "content-type": "text/csv" },
+      body: ["Long URL,Custom links", ...rows].join("\n"),
+    });
+    expect(await imported.json()).toMatchObject({
+      status: 413,
+      detail: expect.stringContaining("more than 131072 short links"),
+    });
 
     // Bodies of many values wait for the lookup of their payer, because the engine is paused.
     const metadata = Object.fromEntries(

@@ -32,10 +32,10 @@ const CHUNK_OVERHEAD_BYTES = 512;
 /** The retry delay is short, because bodies are normally released within moments. */
 const RETRY_AFTER_MS = SECOND_MS;
 /** The heap that a web process needs for its code, its pages and its open connections. */
-const BASE_HEAP_BYTES = 128 * 1024 * 1024;
+export const BASE_HEAP_BYTES = 128 * 1024 * 1024;
 
 /** The limit of the heap's old generation. V8 reports only a total, which on Node 24 can be 192 MB more. */
-function heapBytesMax(): number {
+export function heapBytesMax(): number {
   const flags = [process.env.NODE_OPTIONS, ...process.execArgv].join(" ");
   const megabytes = [...flags.matchAll(/--max[-_]old[-_]space[-_]size=(\d+)/g)].at(-1)?.[1];
   return Math.min(Number(megabytes) * 1024 * 1024 || Infinity, getHeapStatistics().heap_size_limit);

@@ -3,11 +3,12 @@ import { guessMapping, hasCodeColumn, mappingError } from "../../../rules/links/
 import { ImportError } from "../../../rules/links/import/errors.ts";
 import { fileWarnings, readRows } from "../../../rules/links/import/rows.ts";
 import { type ImportedLink, type ImportRow, runImport } from "../../../rules/links/import/run.ts";
-import { IMPORT_BYTES_MAX, readSheet } from "../../../rules/links/import/sheet.ts";
+import { IMPORT_BYTES_MAX, IMPORT_ROWS_MAX, readSheet } from "../../../rules/links/import/sheet.ts";
 import { type Cell, csvRow } from "../../../shared/csv.ts";
 import { convexApi } from "../../backend/convex-functions.ts";
+import { BASE_HEAP_BYTES, heapBytesMax } from "../../rate-limit/body-budget.ts";
 import type { link } from "./link-schemas.ts";
-import { jsonResponse, problemResponse } from "../responses.ts";
+import { ApiProblem, jsonResponse, problemResponse } from "../responses.ts";
 import { invalidBody, readBytes } from "../body.ts";
 import { CSV_TYPE, downloadHeaders, streamPages, type TextPage } from "../download.ts";
 import { entriesQuery } from "../request-schemas.ts";
@@ -170,7 +171,7 @@ function readFile(
   bytes: Uint8Array,
   charset: string | undefined,
   nowMs: number,
-): { rows: Iterable<ImportRow>; warnings: string[] } {
+): { rows: ImportRow[]; warnings: string[] } {
   try {
     const sheet = readSheet(bytes, charset);
     const mapping = guessMapping(sheet.header);
@@ -184,8 +185,29 @@ function readFile(
           'add an empty "Code" column to generate codes.',
       );
     }
-    return { rows: readRows(sheet, mapping, nowMs), warnings: fileWarnings(sheet, mapping) };
+    return {
+      rows: collectWithinHeap(readRows(sheet, mapping, nowMs)),
+      warnings: fileWarnings(sheet, mapping),
+    };
   } catch (error) {
     throw error instanceof ImportError ? invalidBody(error.message) : error;
   }
+}
+
+/** The heap that an import needs for each short link or error. Measured at up to 800 bytes. */
+const HEAP_BYTES_PER_LINK = 1024;
+
+/** A row can have ten short links, so a file within the limits can still exhaust a small heap and end the process. */
+function collectWithinHeap(rows: Iterable<ImportRow>): ImportRow[] {
+  const fitCount = Math.floor((heapBytesMax() - BASE_HEAP_BYTES) / HEAP_BYTES_PER_LINK);
+  const linksMax = Math.max(IMPORT_ROWS_MAX, fitCount);
+  const collected: ImportRow[] = [];
+  for (const row of rows) {
+    if (collected.push(row) > linksMax)
+      throw new ApiProblem(
+        "too_large",
+        `The file has more than ${linksMax} short links, which is all that this server's memory can hold. Split it. No link was imported.`,
+      );
+  }
+  return collected;
 }
