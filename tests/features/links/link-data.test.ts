@@ -49,7 +49,7 @@ test.each<[string, [string[], number, number][]]>([
       [[RADIO], 0, 0],
     ],
   ],
-  ["equal rows make one link", [[[POSTER, POSTER, RADIO, RADIO], 2, 0]]],
+  ["equal rows make one link", [[[POSTER, POSTER, RADIO, RADIO], 2, 2]]],
   [
     "a new row creates a link wherever it stands",
     [
@@ -111,7 +111,7 @@ test.each([
   ["Cap", ["5", "6"], { created: 2 }],
   ["Active", ["yes", "no"], { created: 2 }],
   ["Created", ["2020-01-01", "2099-01-01"], { created: 2 }],
-  ["Tags", ["a|b", "b|a"], { created: 1, warnings: [] }],
+  ["Tags", ["a|b", "b|a"], { created: 1, warnings: [{ row: 3 }] }],
   ["Code,Title", ["sale,Poster", "sale,Radio"], { created: 1, warnings: [{ row: 3 }] }],
 ])("rows for one target with the %s %j give %j", async (header, rows, result) => {
   const ada = await (await openProduct()).customer("ada", {});
@@ -210,3 +210,12 @@ test.each([
     );
   },
 );
+
+test("rows that differ only in an ignored column give one link, and a warning for each skipped row", async () => {
+  const ada = await (await openProduct()).customer("ada", {});
+  const file = saleFile(["Poster,", "Newsletter,", "Radio,"], "Name,Code");
+  const skipped = (row: number) => ({ row, message: expect.stringMatching(/skipped.*row 2/) });
+  const warnings = [{ row: null }, skipped(3), skipped(4)];
+  expect(await ada("POST /links/import", file)).toMatchObject({ created: 1, skipped: 2, warnings });
+  expect(await ada("POST /links/import", file)).toMatchObject({ created: 0, skipped: 3, warnings });
+});

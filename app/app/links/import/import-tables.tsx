@@ -82,7 +82,7 @@ export function ImportReport({
         tone={errors.length + rowWarnings.length === 0 ? "good" : "warn"}
         title={`${formatCount(created, "link")} ${dryRun ? "would be created" : "created"}`}
       >
-        {formatUnits(skipped)} already imported, {formatCount(errors.length, "error")},{" "}
+        {formatUnits(skipped)} skipped, {formatCount(errors.length, "error")},{" "}
         {formatCount(rowWarnings.length, "row warning")}.
       </Notice>
       <RowIssues label="Errors" issues={errors} />

@@ -112,7 +112,13 @@ export async function runImport(
       batchChars += JSON.stringify(item.link).length;
     } else if (first.link.target === target) {
       result.skipped += 1;
-      if (detailsOf(first.link) !== detailsOf(item.link))
+      // The rows may differ in an ignored column, such as one campaign's name per row.
+      if (code === undefined)
+        result.warnings.push({
+          row: item.row,
+          message: `the row is skipped, because its imported columns equal those of row ${first.row}; for another link, give it a code or a title`,
+        });
+      else if (detailsOf(first.link) !== detailsOf(item.link))
         result.warnings.push({
           row: item.row,
           message: `the row is skipped, because code ${key} has other details in row ${first.row}`,
