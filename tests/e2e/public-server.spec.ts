@@ -102,6 +102,12 @@ test("a remote browser signs in and gets live updates, and admin paths stay priv
 
       const sockets = new Set<string>();
       page.on("websocket", (socket) => sockets.add(new URL(socket.url()).origin));
+      const encodings = new Set<string>();
+      page.on("response", (response) => {
+        const type = response.request().resourceType();
+        if (response.url().startsWith(siteUrl) && response.ok() && /document|script|stylesheet/.test(type))
+          encodings.add(`${type} ${response.headers()["content-encoding"]}`);
+      });
       await signUp(page, { ...stack, siteUrl });
       await expect(locateUsageFigure(page, "Used")).toHaveText("0");
       const otherTab = await context.newPage();
@@ -109,6 +115,7 @@ test("a remote browser signs in and gets live updates, and admin paths stay priv
       await startJob(otherTab, { units: 700, stepUnits: 700, steps: 1 });
       await expect(locateUsageFigure(page, "Used")).toHaveText("700");
       expect([...sockets]).toEqual([`wss://${HOST}:${tlsPort}`]);
+      expect(encodings).toEqual(new Set(["document gzip", "script gzip", "stylesheet gzip"]));
 
       const authorization = `Bearer ${backupKeyOf(openSecrets(join(folder, "data")))}`;
       for (const path of PRIVATE_PATHS) {

@@ -1,16 +1,13 @@
-import { spawn, spawnSync } from "node:child_process";
-import { once } from "node:events";
-import { readFileSync, writeFileSync } from "node:fs";
+import { spawnSync } from "node:child_process";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { REQUEST_TIMEOUTS } from "../../lib/server/http/node-http.ts";
 import { freePort } from "../../scripts/stack/ports.ts";
+import { hasCaddy, runCaddy } from "../helpers/caddy.ts";
 import { runStack, tempFolder } from "../helpers/running-stack.ts";
 import { send } from "../lib/emulators/kinde/calls.ts";
 import { runScript } from "../scripts/run-script.ts";
-
-/** Whether to run the tests that need Caddy. Always true in CI, so that the tests fail there if Caddy is missing. */
-const hasCaddy = Boolean(process.env["CI"]) || spawnSync("caddy", ["version"]).status === 0;
 
 /** The image's health check and its command. */
 const [HEALTH_CHECK, COMMAND] = Array.from(
@@ -31,36 +28,15 @@ test.skipIf(!hasCaddy)(
   "the image's command behind its Caddyfile passes the health check and the doctor",
   { timeout: 900_000 },
   async () => {
-    const folder = tempFolder();
-    const dataDir = join(folder, "data");
+    const dataDir = join(tempFolder(), "data");
     const [httpPort, tlsPort] = [await freePort(), await freePort()];
     const env = { KINDE_SITE_URL: `https://localhost:${tlsPort}`, HOLDFAST_TRUSTED_PROXIES: "1" };
     const flags = COMMAND!.slice(1).map((word) => word.replace("0.0.0.0", "127.0.0.1"));
     const stack = await runStack(dataDir, flags, env);
     const { port } = stack.ports;
 
-    const options = [
-      "admin off",
-      "skip_install_trust",
-      "default_bind 127.0.0.1",
-      `http_port ${httpPort}`,
-      `https_port ${tlsPort}`,
-    ];
-    const site = readFileSync("deploy/Caddyfile", "utf8").replace("holdfast:3000", `127.0.0.1:${port}`);
-    writeFileSync(join(folder, "Caddyfile"), `{\n${options.join("\n")}\n}\n${site}`);
-    const caddy = spawn("caddy", ["run"], {
-      cwd: folder,
-      env: { ...process.env, DOMAIN: "localhost", XDG_DATA_HOME: folder, XDG_CONFIG_HOME: folder },
-      stdio: ["ignore", "ignore", "pipe"],
-    });
-    const ended = once(caddy, "close");
-    onTestFinished(async () => {
-      caddy.kill();
-      await ended;
-    });
-    let log = "";
-    caddy.stderr.on("data", (chunk) => (log += String(chunk)));
-    await expect.poll(() => log).toContain("certificate obtained successfully");
+    const caddy = runCaddy("localhost", port, [`http_port ${httpPort}`, `https_port ${tlsPort}`]);
+    await expect.poll(caddy.log).toContain("certificate obtained successfully");
 
     const typed = await send(`http://localhost:${httpPort}/launch`);
     expect(typed.headers.get("location")).toMatch(/^https:\/\/localhost(?::\d+)?\/launch$/);
@@ -70,7 +46,7 @@ test.skipIf(!hasCaddy)(
         ...env,
         KINDE_ISSUER_URL: "",
         CONVEX_URL: "",
-        NODE_EXTRA_CA_CERTS: join(folder, "caddy/pki/authorities/local/root.crt"),
+        NODE_EXTRA_CA_CERTS: join(caddy.folder, "caddy/pki/authorities/local/root.crt"),
       },
     );
     expect(doctor).toMatchObject({ status: 0, stdout: expect.stringContaining("6 ok, 0 failed") });
