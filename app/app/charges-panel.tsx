@@ -17,7 +17,7 @@ function amountText(statement: Statement): string {
   // Usage under no billing agreement is never invoiced.
   const lines = statement.lines.filter(({ agreementId }) => agreementId !== null);
   const isFree = noChargesText({ ...statement, lines }, String) !== null;
-  return totalText(statement) ?? (isFree ? "No charges" : "Unknown");
+  return totalText(statement) ?? (isFree ? "No usage charges" : "Unknown");
 }
 
 interface Charges {
@@ -57,11 +57,11 @@ export function ChargesPanel({ statement, last, nameOfPlan }: Charges): ReactNod
       {!isEmptyStatement(statement) && (
         <StatementLines statement={statement} nameOfPlan={nameOfPlan} hasMeters={false} isBrief />
       )}
-      {amountText(statement) === "Unknown" && (
-        <p className="text-xs text-muted">
-          Your billing provider has not given every price. Its invoice shows the amount.
-        </p>
-      )}
+      <p className="text-xs text-muted">
+        {amountText(statement) === "Unknown"
+          ? "Your billing provider has not given every price. Its invoice shows the amount."
+          : `Amounts exclude ${statement.fees.length === 0 ? "subscription fees, " : ""}discounts and taxes.`}
+      </p>
     </Panel>
   );
 }

@@ -42,7 +42,11 @@ test.each([
 test.each([
   ["free usage", { plan: "Free" }, "No charges on Free"],
   ["only included usage", { plan: "Free", units: 0, reconciliation: "empty" }, "No charges on Free"],
-  ["only prepaid usage", { plan: null, units: 0, prepaidUnits: 5, reconciliation: "empty" }, "No charges"],
+  [
+    "only prepaid usage",
+    { plan: null, units: 0, prepaidUnits: 5, reconciliation: "empty" },
+    "No usage charges",
+  ],
   ["usage that Stripe prices", { plan: "Free", reconciliation: "proven" }, null],
   ["no usage yet on a plan of Kinde", { plan: null, units: 0, reconciliation: "empty" }, null],
 ])("a statement without a currency, with %s", (_, fields, text) => {
@@ -152,11 +156,21 @@ test.each([
     "priced clicks",
     "2.50",
     { total: "2.50", amount: "2.504", currency: "USD", unitPrice: "0.001" },
-    /^\$2\.50/,
+    /^\$2\.50.*exclude subscription fees/,
   ],
   ["an unknown price", null, {}, /^Unknown.*2,504.*has not given every price/],
-  ["a plan without a price", "0", { reconciliation: "kept_here" }, /^No charges/],
-  ["no agreement", "0", { agreementId: null, reconciliation: "unmetered" }, /^No charges/],
+  [
+    "a plan without a price",
+    "0",
+    { reconciliation: "kept_here" },
+    /^No usage charges.*exclude subscription fees/,
+  ],
+  [
+    "no agreement",
+    "0",
+    { agreementId: null, reconciliation: "unmetered" },
+    /^No usage charges.*exclude subscription fees/,
+  ],
 ])("the home page leads with the amount for %s", (_, total, fields, amount) => {
   const units = { units: 2504, includedUnits: 0, prepaidUnits: 0, correctionUnits: 0 };
   const clicks = { feature: "clicks", name: "Clicks", plan: null, amount: null, unitPrice: null, ...units };

@@ -129,7 +129,7 @@ test("subscribers, a pack buyer and a debtor see what they pay, and support sees
     await expect(region("Statement")).toContainText("$240.00 a year");
     await expect(region("Statement")).not.toContainText("Projected");
     await openHostedPage("packs");
-    await expect(region("Summary")).not.toContainText("No charges");
+    await expect(region("Summary")).not.toContainText("No usage charges");
     await openHostedPage("debtor");
     await expect(region("Summary")).toContainText("2 invoices are overdue: $65.00 in total");
     const oldest = stripe.invoices.find(({ status }) => status === "open")!;

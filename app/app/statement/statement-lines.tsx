@@ -70,7 +70,8 @@ function priceText(unitPrice: string, currency: string): string {
 
 /**
  * Returns a text such as "No charges on Free". Null if anything on the statement has a price, in Holdfast or at a
- * provider.
+ * provider. Without a local plan the text is "No usage charges", because a provider can charge a fee that Holdfast does
+ * not know.
  */
 export function noChargesText(
   { total, currency, lines }: Statement,
@@ -80,7 +81,7 @@ export function noChargesText(
     reconciliation === "kept_here" || (reconciliation === "empty" && (plan !== null || prepaidUnits > 0));
   if (total === null || currency !== null || !lines.every(isFree)) return null;
   const names = [...new Set(lines.flatMap(({ plan }) => (plan === null ? [] : nameOfPlan(plan))))];
-  return names.length === 0 ? "No charges" : `No charges on ${names.join(" and ")}`;
+  return names.length === 0 ? "No usage charges" : `No charges on ${names.join(" and ")}`;
 }
 
 function withNote(value: ReactNode, note: ReactNode): ReactNode {

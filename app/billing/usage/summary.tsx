@@ -82,7 +82,7 @@ export function PortalSummary(props: {
   );
 }
 
-/** The open statement's total, for a customer without a next payment. A pack buyer has its purchases instead of "No charges". */
+/** The open statement's total, for a customer without a next payment. A pack buyer has its purchases instead of "No usage charges". */
 function AmountSoFar({ token, hasPurchases }: { token: string; hasPurchases: boolean }): ReactNode {
   const read = usePortal<Statement>(token, "statement");
   const statement = read.kind === "read" ? read.value : null;
@@ -103,6 +103,6 @@ function AmountSoFar({ token, hasPurchases }: { token: string; hasPurchases: boo
 
 function amountText(statement: Statement | null): string {
   if (statement === null) return "Unavailable";
-  if (noChargesText(statement, String) !== null) return "No charges";
+  if (noChargesText(statement, String) !== null) return "No usage charges";
   return totalText(statement) ?? "See your invoice";
 }
