@@ -29,7 +29,7 @@ export function GettingStartedChecklist() {
       href: "/app/jobs",
       isDone: jobs.jobs.length === ROWS_READ || wereRequestedTogether(requestedAtMs),
       title: "Start five jobs at once",
-      text: "See which are admitted, which are refused, and why.",
+      text: "See which are admitted or refused, and why. The work is simulated, but its tokens are billed.",
     },
     {
       href: "/app/links",

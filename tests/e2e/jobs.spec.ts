@@ -219,6 +219,6 @@ for (const isOperator of [false, true])
     stack,
   }) => {
     await signUp(page, stack, { isOperator, target: "/app/jobs" });
-    await expect(page.getByText("This worker is simulated")).toBeVisible();
+    await expect(page.getByText(/This worker is simulated.*billed/)).toBeVisible();
     await expect(page.getByText("HOLDFAST_MODEL_URL")).toHaveCount(Number(isOperator));
   });

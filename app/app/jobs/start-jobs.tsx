@@ -19,7 +19,7 @@ import { type AdmissionArgs, useAdmission } from "./use-admission.ts";
 import { parseUnitsOrNaN } from "../../components/parse-units.ts";
 import { UnitsField } from "../../components/units-field.tsx";
 
-const SIMULATED = "This worker is simulated: it charges tokens on a timer and calls no model.";
+const SIMULATED = "This worker is simulated and calls no model, but its tokens are billed like any others.";
 const CONNECT_MODEL = "To run real prompts, set HOLDFAST_MODEL_URL and HOLDFAST_MODEL.";
 const AT_ONCE = 5;
 /**
