@@ -1,6 +1,6 @@
 import { LoaderCircle } from "lucide-react";
 import Link from "next/link";
-import type { ComponentProps, MouseEvent, ReactNode } from "react";
+import { Children, type ComponentProps, type MouseEvent, type ReactNode } from "react";
 
 export type ButtonVariant = "primary" | "secondary" | "ghost" | "danger";
 type Size = "md" | "sm";
@@ -60,8 +60,25 @@ export function Button({
       className={`${buttonClass(look, size)} ${className ?? ""}`}
     >
       {isBusy && <LoaderCircle aria-hidden className="size-4 animate-spin" />}
-      {children}
+      {wrapText(children)}
     </button>
+  );
+}
+
+/**
+ * Puts each run of text in an element. A browser's translator replaces text nodes, and React throws if it then inserts
+ * an icon before one of them.
+ */
+function wrapText(children: ReactNode): ReactNode[] {
+  const parts: ReactNode[] = [];
+  for (const child of Children.toArray(children)) {
+    const last = parts.at(-1);
+    if (typeof child === "object") parts.push(child);
+    else if (typeof last === "string") parts[parts.length - 1] = `${last}${child}`;
+    else parts.push(`${child}`);
+  }
+  return parts.map((part) =>
+    typeof part === "string" && part.trim() ? <span key={part}>{part}</span> : part,
   );
 }
 

@@ -2,7 +2,9 @@ import { endFade, slowFadeOut } from "./fade-out.ts";
 import {
   collectErrors,
   expect,
+  fillJobForm,
   locateLinkCards,
+  locateLiveJobCards,
   openMenuPage,
   locateTableRows,
   signUp,
@@ -190,4 +192,39 @@ test("a second Enter while the form fades out does not create a second link", as
   await page.getByRole("button", { name: "Create link" }).click();
   await expect(page.getByRole("link", { name: "Details of /made-after-it" })).toBeVisible();
   await expect(locateLinkCards(page)).toHaveCount(2);
+});
+
+/** Replaces every text node with an element, as a browser's translator does. */
+function translate(): void {
+  const walker = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
+  const nodes: Node[] = [];
+  while (walker.nextNode()) nodes.push(walker.currentNode);
+  for (const node of nodes) {
+    if (!node.textContent?.trim() || node.parentElement!.closest("script, style, option, textarea")) continue;
+    const font = Object.assign(document.createElement("font"), { textContent: node.textContent });
+    node.parentNode!.replaceChild(font, node);
+  }
+}
+
+test("a translated page creates a link and starts a job", async ({ page, context, stack }) => {
+  const errors = collectErrors(context);
+  await signUp(page, stack);
+  await expect(page.getByRole("region", { name: "Charges" })).toContainText(
+    /No usage charges.*exclude subscription fees/,
+  );
+  await expect(page.getByRole("link", { name: "Start five jobs at once" })).toContainText("billed");
+
+  await openMenuPage(page, "Links");
+  await page.getByRole("button", { name: "New link" }).first().click();
+  await page.getByLabel("Target", { exact: true }).fill("example.com/translated");
+  await page.evaluate(translate);
+  await page.getByRole("button", { name: "Create link" }).click();
+  await expect(locateLinkCards(page)).toHaveCount(1);
+
+  await openMenuPage(page, "Jobs");
+  await fillJobForm(page, { units: 100, stepUnits: 100, steps: 1 });
+  await page.evaluate(translate);
+  await page.getByRole("button", { name: "Start job" }).click();
+  await expect(locateLiveJobCards(page).first()).toContainText(/completed/i);
+  expect(errors).toEqual([]);
 });
