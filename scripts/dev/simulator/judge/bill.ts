@@ -11,6 +11,7 @@ import type {
   GrantRequest,
   Hold,
   Operation,
+  PlanEdit,
   RecordedIds,
   RecordedSplit,
   Settlement,
@@ -63,6 +64,7 @@ export class Bill {
   timeline: TermsTimeline = new TermsTimeline();
   readonly charges: Charges;
   readonly grants: GrantRequest[] = [];
+  readonly planEdits: PlanEdit[] = [];
   /** The units spent from each balance, by names such as `used tokens 2026-10` and `grant top-up`. */
   readonly spent: SumsByKey = new SumsByKey();
   readonly days: DailyUnits = new DailyUnits();
@@ -82,6 +84,7 @@ export class Bill {
   apply(operation: Operation): void {
     const { timeline } = this;
     if ("atMs" in operation) timeline.advance(operation.atMs);
+    if (operation.kind === "plan") this.planEdits.push(operation);
     switch (operation.kind) {
       case "time":
         return;

@@ -132,8 +132,11 @@ export class OperationHistory {
       decision: string;
     };
     switch (row["action"]) {
-      case "plan_saved":
-        return [{ kind: "plan", atMs, request: this.plans.get(details.name)! }];
+      case "plan_saved": {
+        const request = this.plans.get(details.name)!;
+        const saved = [...mirror.rows("plans").values()].find(({ key }) => key === request.key);
+        return [{ kind: "plan", atMs, request, priceRevision: Number(saved?.["priceRevision"] ?? 0) }];
+      }
       case "customer_saved": {
         const name = mirror.rows("accounts").get(row["accountId"] as string)!["name"] as string;
         return [{ kind: "customer", atMs, request: this.customers.get(name)! }];
@@ -234,10 +237,15 @@ function readJob(
 
 function readEntry(mirror: DatabaseMirror, entry: EntryRow): Settlement["entry"] {
   const { units, includedUnits = 0, prepaidUnits = 0, keptFreeUnits = 0, keptIncludedUnits = 0 } = entry;
-  const lines = mirror.rows("meters").get(entry.meterId)!["lines"] as { planKey: string | null }[];
+  const lines = mirror.rows("meters").get(entry.meterId)!["lines"] as {
+    planKey: string | null;
+    priceRevision: number;
+  }[];
+  const { planKey, priceRevision } = lines[entry["line"] as number]!;
   const day = entry["day"] as RecordedSplit["day"];
   return {
-    planKey: lines[entry["line"] as number]!.planKey,
+    planKey,
+    priceRevision,
     split: { units, includedUnits, prepaidUnits, keptFreeUnits, keptIncludedUnits, day },
   };
 }

@@ -6,7 +6,7 @@ import { checkInvariant } from "../violation.ts";
 import { type Capacity, type CapacityCalculator, sumHeldUnits } from "./capacity.ts";
 import type { Charges } from "./charges.ts";
 import type { HoldWithTerms } from "./holds.ts";
-import type { RecordedSplit, Settlement } from "./operations.ts";
+import type { PlanEdit, RecordedSplit, Settlement } from "./operations.ts";
 import { proratesIncludedUnits } from "./purchases.ts";
 import { type ExpectedStatementLine, monthlyUnits, type Terms } from "./terms.ts";
 import type { TermsTimeline } from "./timeline.ts";
@@ -15,6 +15,7 @@ interface BillState {
   readonly timeline: TermsTimeline;
   readonly charges: Charges;
   readonly capacity: CapacityCalculator;
+  readonly planEdits: readonly PlanEdit[];
 }
 
 interface JobTerms extends Capacity {
@@ -41,12 +42,19 @@ export function termsOfJob(bill: BillState, holds: readonly HoldWithTerms[], job
   if (!spansChange(bill, holds, versions, current)) return current;
   if (job.entry === undefined) return { ...current, split: NO_UNITS };
 
-  const { planKey, split } = job.entry;
-  const left = versions.filter(
-    ({ plan }, index) => index + 1 < versions.length && plan?.key !== versions[index + 1]!.plan?.key,
-  );
-  const plans = [...left.map((terms) => termsOn(bill, admitted, terms, job.atMs)), current];
-  const billed = plans.findLast(({ terms }) => (terms.plan?.key ?? null) === planKey);
+  const { planKey, priceRevision, split } = job.entry;
+  const stays = versions.flatMap((terms, index) => {
+    const next = versions[index + 1];
+    if (next === undefined) return { ...current, untilMs: job.atMs };
+    return next.plan?.key === terms.plan?.key
+      ? []
+      : { ...termsOn(bill, admitted, terms, job.atMs), untilMs: next.fromMs };
+  });
+  // The customer can have had the plan twice, with an edit in between.
+  const onPlan = stays.filter(({ terms }) => (terms.plan?.key ?? null) === planKey);
+  const revisionAt = (untilMs: number): number | undefined =>
+    bill.planEdits.findLast(({ atMs, request }) => request.key === planKey && atMs <= untilMs)?.priceRevision;
+  const billed = onPlan.findLast(({ untilMs }) => revisionAt(untilMs) === priceRevision) ?? onPlan.at(-1);
   checkInvariant(
     billed !== undefined,
     "a job is billed by a plan that it ran under",
@@ -58,7 +66,7 @@ export function termsOfJob(bill: BillState, holds: readonly HoldWithTerms[], job
     "a job keeps no more free units than it held",
     () => `${job.jobId} kept ${split.keptFreeUnits} of ${freeUnits}`,
   );
-  const allowances = [...holds, ...plans].map(({ included = 0 }) => included);
+  const allowances = [...holds, ...stays].map(({ included = 0 }) => included);
   const leftUnits = Math.max(...allowances) - bill.capacity.givenOfCycle(job.feature, admitted.budgetCycle);
   const spentUnits = split.includedUnits - split.keptFreeUnits - (split.day?.dailyUnits ?? 0);
   checkInvariant(

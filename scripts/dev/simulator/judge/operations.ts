@@ -125,7 +125,11 @@ export interface Settlement {
   readonly reportedUnits: number;
   readonly recorded: RecordedIds | null;
   /** The model reads it only if the job spans a change. */
-  readonly entry?: { readonly planKey: string | null; readonly split: RecordedSplit };
+  readonly entry?: {
+    readonly planKey: string | null;
+    readonly priceRevision?: number;
+    readonly split: RecordedSplit;
+  };
 }
 
 export interface Decision {
@@ -136,13 +140,21 @@ export interface Decision {
   readonly carriedToMeterId: string | null;
 }
 
+export interface PlanEdit {
+  readonly kind: "plan";
+  readonly atMs: number;
+  readonly request: PlanRequest;
+  /** The number by which entries refer to the plan's prices from now on. The model only compares it. */
+  readonly priceRevision?: number;
+}
+
 export type Operation =
   /** Records only that the clock has reached this time. */
   | { readonly kind: "time"; readonly atMs: number }
   | { readonly kind: "accept"; readonly atMs: number; readonly meterId: string }
   /** The reporter has looked at the meter, so its refunds have offset later usage at the price of that moment. */
   | { readonly kind: "report"; readonly meterId: string }
-  | { readonly kind: "plan"; readonly atMs: number; readonly request: PlanRequest }
+  | PlanEdit
   | { readonly kind: "customer"; readonly atMs: number; readonly request: CustomerRequest }
   | { readonly kind: "grant"; readonly request: GrantRequest }
   | { readonly kind: "revoke"; readonly key: string }
