@@ -7,6 +7,8 @@ import { getOwnProperty } from "../../../lib/shared/own-value";
 import type { Doc } from "../../_generated/dataModel";
 import type { UnitOfWork } from "../gate/unitOfWork";
 import { findEntryByKey } from "../ledger/entries";
+import { setReviewFinding } from "../reviews/findings";
+import { newestReview } from "../reviews/reads";
 
 /*
  * A provider's earlier total (model/metering/earlierTotals.ts) and a seller's imported events describe the same usage.
@@ -115,9 +117,22 @@ export async function matchEarlierTotal(
     // The row is shared by the transaction, so the next event of the batch sees this change.
     total.unmatchedUnits -= matchedUnits;
     await unit.ctx.db.patch(agreement._id, { earlierUsage: agreement.earlierUsage });
+    if (!isImported(unit, atMs, total)) await reviewLateEvent(unit, feature, matchedUnits);
     return matchedUnits;
   }
   return 0;
+}
+
+/** Adds an event's unbilled units to a review, because only the seller knows whether the total really has them. */
+async function reviewLateEvent(
+  { ctx, account, nowMs }: UnitOfWork,
+  feature: string,
+  units: number,
+): Promise<void> {
+  const about = { subject: `${account._id}:${feature}`, accountId: account._id };
+  const open = await newestReview(ctx, "earlier_total_late_events", about.subject, "open");
+  const countedUnits = Number(open?.facts?.["countedUnits"] ?? 0) + units;
+  await setReviewFinding(ctx, "earlier_total_late_events", about, { feature, countedUnits }, nowMs);
 }
 
 /** Whether an earlier total still counts a part of this event, which refunding the event would not return. */

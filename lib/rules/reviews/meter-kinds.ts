@@ -127,6 +127,13 @@ export const METER_REVIEW_DEFINITIONS = {
     identity: ({ providerUnits }) => providerUnits,
     evidence: "meter",
   }),
+  earlier_total_late_events: defineReviewKind<{ feature: string; countedUnits: number }>({
+    name: "Late events counted once",
+    about:
+      "These events are dated before the meter was set to a total, so Holdfast did not add them to it. That is right after a restore. If your own code set a total without them, add them to the invoice at the provider.",
+    describe: ({ feature, countedUnits }) =>
+      `The earlier total of ${feature} is taken to include ${countedUnits} units of events that arrived later`,
+  }),
   broken_job: defineReviewKind<{ error: string }>({
     name: "Job cannot be settled",
     about: "The job's record is inconsistent, so the sweeper skips it. Inspect it in the database.",

@@ -149,7 +149,9 @@ describe("after a restore from before the first write", () => {
     await seller.report();
     const totalUnits = units + 5000 + jobUnits + 7;
     expect([(await seller.totals()).at(-1), await seller.usedUnits()]).toEqual([totalUnits, totalUnits]);
-    expect(await seller.openReviews()).toEqual(jobUnits > 0 ? [] : ["earlier_total_overlap"]);
+    expect(await seller.openReviews()).toEqual([
+      jobUnits > 0 ? "earlier_total_late_events" : "earlier_total_overlap",
+    ]);
   });
 
   test("a late event is added if the seller's reports only added to the meter", async () => {
@@ -162,6 +164,27 @@ describe("after a restore from before the first write", () => {
     await seller.report();
     expect([await seller.totals(), await seller.openReviews()]).toEqual([[8000, 13_000], []]);
   });
+});
+
+test("late events that a seller's absolute total is taken to include get one review with their sum", async () => {
+  const seller = await openLinked();
+  const atMs = seller.nowMs();
+  await seller.wait(HOUR_MS);
+  await seller.setTotalItself("tokens", 8000);
+  await seller.use(10);
+  await seller.report();
+  const send = (key: string, units: number) =>
+    seller.api("POST /usage/events", { events: [{ key, units, atMs }] });
+  await send("a", 300);
+  await send("b", 200);
+  await acceptReview(seller, "earlier_total_late_events");
+  await send("c", 40);
+  expect(await seller.usedUnits()).toBe(8010);
+  const reviews = await seller.rows<{ kind: string }>("reviews");
+  expect(reviews.filter(({ kind }) => kind === "earlier_total_late_events")).toMatchObject([
+    { status: "decided", facts: { feature: "tokens", countedUnits: 500 } },
+    { status: "open", facts: { feature: "tokens", countedUnits: 40 } },
+  ]);
 });
 
 test("a new customer's first write costs two more calls than that of a later cycle", async () => {
