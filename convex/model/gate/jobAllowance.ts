@@ -4,7 +4,6 @@ import type { Allowance, JobPlan } from "../../../lib/rules/gate/job-price";
 import type { HoldTerms } from "../../../lib/rules/gate/types";
 import { keptFreeUnitsOf } from "../../../lib/rules/ledger/days";
 import { sumParts, type UsageParts } from "../../../lib/rules/ledger/parts";
-import { rolloverCycles } from "../../../lib/rules/pricing/allowance";
 import { monthlyFee } from "../../../lib/rules/pricing/fees";
 import { lastPeriodOfEachPlan } from "../../../lib/rules/pricing/job-plan";
 import type { Period } from "../../../lib/rules/pricing/timeline";
@@ -67,13 +66,13 @@ export async function allowanceOfHold(
   const found = hold.fromUnits === 0 ? 0 : periods.findIndex(({ planKey }) => planKey === hold.planKey);
   // The first plan stands in for one that a correction has removed from the history.
   const since = periods.slice(Math.max(0, found));
-  const last = lastPeriodOfEachPlan(since)[0]!;
-  const latest = await jobTermsOn(state, job, last);
+  const latest = await jobTermsOn(state, job, lastPeriodOfEachPlan(since)[0]);
   const terms = {
     ...latest,
     includedUnits: Math.max(hold.unitsPerCycle ?? 0, includedByPlan(state, latest)),
     dailyUnits: Math.max(hold.unitsPerDay ?? 0, latest.dailyUnits ?? 0) || undefined,
-    hasRollover: rolloverCycles(last, job.feature) > 0,
+    hasRollover: hold.hasRollover ?? false,
+    planMaxOverageUnits: Math.max(hold.maxOverageUnits ?? Infinity, latest.planMaxOverageUnits ?? Infinity),
   };
   const isPriced = hold.isPriced || (await isRepriced(state, job, since[0]!));
   const allowance = await allowanceUnder(state, job, terms, isPriced);

@@ -199,8 +199,10 @@ test.each<[string, string, (string | number)[], number, string[]]>([
   expect((await operator("GET /ops/reviews?status=open")).reviews).toMatchObject(
     reviewKinds.map((kind) => ({ kind })),
   );
-  // An older release could not open a job that kept this field.
-  expect(await backend.readAll("jobs")).toEqual([expect.not.objectContaining({ isUnpriced: true })]);
+  // An ended job no longer needs the terms of its hold.
+  expect(await backend.readAll("jobs")).toEqual([
+    expect.not.objectContaining({ holdTerms: expect.anything() }),
+  ]);
 });
 
 test.each([

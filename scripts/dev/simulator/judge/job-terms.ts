@@ -87,10 +87,12 @@ function spansChange(
   if (versions.length > 1 && holds[0]!.budgetCycle !== line.cycle) return true;
   if ([...versions, ...holds.map((hold) => hold.terms)].some(({ plan }) => plan?.key !== terms.plan?.key))
     return true;
+  const maxOverageOf = ({ plan }: Terms): number => plan?.maxOverage?.[line.feature] ?? Infinity;
   return holds.some(
     (hold) =>
       hold.costsMoney !== charges.costsMoney(line) ||
       (hold.included ?? 0) > included ||
+      (!hold.costsMoney && maxOverageOf(hold.terms) > maxOverageOf(terms)) ||
       (hold.terms.plan?.includedPerDay?.[hold.feature] ?? 0) > (day?.units ?? 0),
   );
 }
