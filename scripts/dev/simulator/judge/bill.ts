@@ -1,7 +1,7 @@
 /** One customer's bill, replayed from its operations by the rules in the docs. It uses none of the product's code. */
 import { DAY_MS } from "../../../../lib/shared/durations.ts";
 import { SumsByKey } from "../sums.ts";
-import { type Charge, Charges, type UnitParts, unlinkedLineOf } from "./charges.ts";
+import { type Charge, Charges, unlinkedLineOf } from "./charges.ts";
 import { DailyUnits } from "./days.ts";
 import { type HoldWithTerms, lend, returnUnspent } from "./holds.ts";
 import { termsOfJob } from "./job-terms.ts";
@@ -71,10 +71,7 @@ export class Bill {
   private readonly revoked = new Set<string>();
   /** The holds of running jobs. */
   holds: HoldWithTerms[] = [];
-  private readonly refundable = new Map<
-    string,
-    { charge: Charge; parts: UnitParts; draws: Draw[]; budgetCycle: string }
-  >();
+  private readonly refundable = new Map<string, { charge: Charge; draws: Draw[]; budgetCycle: string }>();
   readonly capacity: CapacityCalculator = new CapacityCalculator(this);
 
   constructor(stripeFeatures: readonly string[]) {
@@ -102,7 +99,7 @@ export class Bill {
       case "settle":
         return this.settle(operation);
       case "refund": {
-        const { charge, parts, draws, budgetCycle } = this.refundable.get(operation.entryId)!;
+        const { charge, draws, budgetCycle } = this.refundable.get(operation.entryId)!;
         this.capacity.rollover.protectLater(charge.feature, timeline.cycleNamed(budgetCycle));
         const budget = `${charge.feature} ${budgetCycle}`;
         const others = this.charges.reachOf(charge).filter((each) => each !== charge);
@@ -341,7 +338,7 @@ export class Bill {
       keptIncludedUnits,
       freeUnits: costsMoney ? 0 : parts.units,
     });
-    if (recorded !== null) this.refundable.set(recorded.entryId, { charge, parts, draws, budgetCycle });
+    if (recorded !== null) this.refundable.set(recorded.entryId, { charge, draws, budgetCycle });
     return units - shortUnits;
   }
 
