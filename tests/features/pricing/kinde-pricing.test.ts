@@ -35,6 +35,13 @@ async function openKinde(planKey: string = FREE) {
   return {
     ...product,
     advance,
+    /** Moves the clocks without running the workers in between. */
+    jumpTo: async (atMs: number): Promise<void> => {
+      await product.backend.engine.settled();
+      emulator.advance(atMs - emulator.nowMs());
+      product.backend.clock.setMs(atMs);
+      await product.backend.engine.settled();
+    },
     atKinde: (path: string, body?: object, method?: string) =>
       controlCaller(emulator.url)(`/control/users/${userId}/${path}`, body, method),
     link: async (fields: object = {}) => {
@@ -166,6 +173,23 @@ test("a refund lowers the Kinde meter by its billed part, once", async () => {
     expect(await meter()).toBe(40);
   }
   expect(await grantOf("pay_1")).toMatchObject({ freeUnits: 500 });
+});
+
+test("a priced job that outlasts its cycle leaves a pack to the free plan's job that holds it", async () => {
+  const { link, hold, settle, grant, atKinde, jumpTo, backend, acme } = await openKinde(PRICED);
+  const { accountId } = await link();
+  const { endMs } = (await acme("GET /usage")).cycle;
+  await jumpTo(endMs - 10 * MINUTE_MS);
+  const priced = await hold(5000, { keepForMs: DAY_MS });
+  await jumpTo(endMs + 10 * MINUTE_MS);
+  await atKinde("plan", { planKey: FREE });
+  await backend.action("limits:readInBackground", { accountId });
+  await jumpTo(endMs + 20 * MINUTE_MS);
+  await grant("pack", 5000);
+  const free = await hold(15_000);
+  await settle(priced, 5000);
+  await settle(free, 15_000);
+  expect(await acme("GET /usage")).toMatchObject({ usedUnits: 10_000, prepaidUnits: 0 });
 });
 
 /** Each step is a plan to change to, or a number of units to extend the job by. */

@@ -6,7 +6,7 @@ import { type Price, featurePriceOf } from "./plans.ts";
 import { type ExpectedStatementLine, stripeCustomerOfLine } from "./terms.ts";
 import type { TermsTimeline } from "./timeline.ts";
 
-export interface UnitParts {
+interface UnitParts {
   units: number;
   includedUnits: number;
   prepaidUnits: number;
