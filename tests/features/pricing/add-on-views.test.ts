@@ -135,7 +135,8 @@ test("a price list creates an add-on without warnings, repeats without a change,
 test.each([
   ["an admission", "POST /jobs", { key: "j", units: 1 }, 10],
   ["the entitlements", "GET /entitlements", undefined, 6],
-  ["a statement", "GET /usage/statement", undefined, 12],
+  // Two of these reads find the account whose turn the statement takes.
+  ["a statement", "GET /usage/statement", undefined, 14],
 ])("%s of a customer without add-ons reads nothing about them", async (_title, request, body, readCount) => {
   const story = await open({ plan: "pro" });
   const { shop } = story;
