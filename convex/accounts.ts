@@ -2,10 +2,10 @@ import { v } from "convex/values";
 import { JOBS_PER_MINUTE_DEFAULT } from "../lib/rules/gate/rate";
 import { internalQuery } from "./_generated/server";
 import { checkPageSize } from "./lib/pagination";
-import { requireFeature } from "./model/catalog/features";
+import { requireMeteredFeature } from "./model/catalog/features";
 import { readJobRateLimit } from "./model/pricing/rate";
 import { writeAuditLog } from "./model/records/auditLog";
-import { limitOverrideUnits } from "./model/pricing/limits";
+import { insertLimitOverride, limitOverrideUnits } from "./model/pricing/limits";
 import { customJobRateOf } from "./model/pricing/rate";
 import { recordSettingChange } from "./model/customers/latestChange";
 import { reviewOverrides } from "./model/customers/overrideReviews";
@@ -37,6 +37,7 @@ import {
   viewAccount,
 } from "./model/accounts/accounts";
 import { hasExternalProvider } from "../lib/rules/billing/provider";
+import { clickLimitWarnings, clickWarningValidator } from "./model/catalog/clickWarnings";
 
 export const experimental_reuseContext = true;
 
@@ -122,6 +123,7 @@ export const setLimit = operatorMutation({
       feature: v.string(),
       limitUnits: limitUnitsValidator,
       setAtMs: v.number(),
+      warnings: v.optional(v.array(clickWarningValidator)),
     }),
     v.object({ kind: v.literal("limit_of_plan") }),
     notFoundValidator,
@@ -130,7 +132,7 @@ export const setLimit = operatorMutation({
     const account = await findAccount(ctx, args.accountId);
     if (account === null) return { kind: "not_found" as const };
     if (hasExternalProvider(account)) return { kind: "limit_of_plan" as const };
-    const feature = await requireFeature(ctx, args.feature);
+    const feature = await requireMeteredFeature(ctx, args.feature);
     const { limitUnits } = args;
     checkLimitUnits(limitUnits);
     const nowMs = Date.now();
@@ -138,8 +140,7 @@ export const setLimit = operatorMutation({
     const fixed = await findLimitOverride(ctx, accountId, feature);
     if (fixed?.limitUnits !== limitUnits)
       await recordSettingChange(ctx, account, { limits: await limitOverrideUnits(ctx, accountId) }, nowMs);
-    if (fixed === null)
-      await ctx.db.insert("fixedLimits", { accountId, feature, limitUnits, setAtMs: nowMs });
+    if (fixed === null) await insertLimitOverride(ctx, { accountId, feature, limitUnits, setAtMs: nowMs });
     else await ctx.db.patch(fixed._id, { limitUnits, setAtMs: nowMs });
     const cached = await findLimit(ctx, accountId, feature);
     if (cached !== null) {
@@ -155,7 +156,14 @@ export const setLimit = operatorMutation({
     const details = { feature, before: fixed?.limitUnits ?? null, wasSet: fixed !== null, after: limitUnits };
     await writeAuditLog(ctx, { actor: ctx.actor, action: "limit_set", accountId, details, nowMs });
     await reviewOverrides(ctx, account, nowMs);
-    return { kind: "set" as const, feature, limitUnits, setAtMs: nowMs };
+    const warnings = await clickLimitWarnings(ctx, null, { limits: { [feature]: limitUnits } });
+    return {
+      kind: "set" as const,
+      feature,
+      limitUnits,
+      setAtMs: nowMs,
+      ...(warnings.length > 0 && { warnings }),
+    };
   },
 });
 
@@ -169,7 +177,7 @@ export const removeLimit = operatorMutation({
   handler: async (ctx, args) => {
     const account = await findAccount(ctx, args.accountId);
     if (account === null) return { kind: "not_found" as const };
-    const fixed = await findLimitOverride(ctx, account._id, await requireFeature(ctx, args.feature));
+    const fixed = await findLimitOverride(ctx, account._id, await requireMeteredFeature(ctx, args.feature));
     if (fixed !== null) {
       await recordSettingChange(
         ctx,

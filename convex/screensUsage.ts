@@ -18,6 +18,7 @@ import {
 } from "./model/metering/meterStatus";
 import { clickUsage } from "./model/usage/clickUsage";
 import { archivedBeforeMs, archiveCutoffFields } from "./model/records/archiveCut";
+import { limitViewValidator } from "../lib/rules/gate/validators";
 
 export const experimental_reuseContext = true;
 
@@ -153,9 +154,10 @@ export const clicks = accountQuery({
   returns: v.object({
     cycle: v.object({ name: v.string(), startMs: v.number(), endMs: v.number() }),
     usedUnits: v.number(),
+    limit: v.nullable(limitViewValidator),
   }),
   handler: async (ctx) => {
-    const { cycle, usedUnits } = await clickUsage(ctx, ctx.principal.account, Date.now());
-    return { cycle, usedUnits };
+    const { cycle, usedUnits, limit } = await clickUsage(ctx, ctx.principal.account, Date.now());
+    return { cycle, usedUnits, limit };
   },
 });

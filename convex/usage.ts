@@ -88,8 +88,10 @@ export const ofAccount = operatorQuery({
     const nowMs = Date.now();
     const rows = await usageOfAllFeatures(ctx, account, nowMs);
     const clicks = await clickUsage(ctx, account, nowMs);
-    // Include clicks only for a customer that can sign in, and so create links, or that already has clicks.
-    return account.kindeUserId !== null || clicks.usedUnits > 0 ? [...rows, clicks] : rows;
+    // Include clicks only for a customer that can sign in, and so create links, or that has clicks or a click limit.
+    return account.kindeUserId !== null || clicks.usedUnits > 0 || clicks.freeUnits !== null
+      ? [...rows, clicks]
+      : rows;
   },
 });
 

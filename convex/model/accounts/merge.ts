@@ -99,6 +99,8 @@ export async function mergeAccounts(
     externalId: survivor.externalId ?? merged.externalId,
     ...changedFields(ACCOUNT_FIELDS, merged, survivor),
     seats: survivor.seats ?? merged.seats,
+    hadOwnClickLimit: survivor.hadOwnClickLimit ?? merged.hadOwnClickLimit,
+    kindeClicks: survivor.kindeClicks ?? merged.kindeClicks,
     grantCounts: merged.grantCounts
       ? { ...merged.grantCounts, ...survivor.grantCounts }
       : survivor.grantCounts,

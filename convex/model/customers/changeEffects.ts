@@ -20,6 +20,7 @@ import {
 import { customerArgs, type CustomerChange, saveCustomer, savedCustomerValidator } from "./customers";
 import { describeChanges, viewLatestChange } from "./latestChange";
 import { applyDuePlan } from "./planChanges";
+import { clickLimitWarnings } from "../catalog/clickWarnings";
 
 export const experimental_reuseContext = true;
 
@@ -65,6 +66,7 @@ export async function changeCustomer(
       ...(await missingSubscriptionWarnings(reader, null)),
       ...(await ignoredMaxOverageWarnings(reader, change)),
       ...(await ownSettingWarnings(reader, saved.customer, change)),
+      ...(await clickLimitWarnings(ctx, null, saved.customer)),
     ];
     return { ...saved, warnings };
   }

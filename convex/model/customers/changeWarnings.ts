@@ -27,6 +27,7 @@ import { viewCustomer } from "./view";
 import { describeChanges, isPlainUndo, type LatestChange, latestChangeOf, settingsOf } from "./latestChange";
 import { removedNextPlanWarnings } from "./removedNextPlan";
 import { isYearBilledAgain, yearlyCorrectionWarning } from "./yearlyTerm";
+import { CLICK_WARNING_CODES, clickLimitWarnings } from "../catalog/clickWarnings";
 
 /** Warnings about effects of a customer change that may be unintended. */
 
@@ -47,6 +48,7 @@ export const warningValidator = v.object({
     "no_subscription",
     "year_billed_again",
     "add_on_overridden",
+    ...CLICK_WARNING_CODES,
   ),
   ...textFields,
 });
@@ -108,6 +110,7 @@ export async function warningsOf(
     ...(await ignoredMaxOverageWarnings(reader, isMoved ? customer : change)),
     ...(isMoved ? await droppedRolledUnits(before, reader) : []),
     ...(await ownSettingWarnings(reader, customer, change)),
+    ...(await clickLimitWarnings(reader.ctx, before.settings, customer)),
     ...(await feeWarnings(before, reader, change)),
     ...(change.correct ? [] : await addOnFeeWarnings(before.account, reader, change)),
     ...(isMoved && before.account.hadYearlyFee && (await isYearBilledAgain(reader))

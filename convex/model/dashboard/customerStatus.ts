@@ -15,6 +15,8 @@ import { lacksProviderPlan } from "../pricing/missingPlan";
 import { closedStatusOf } from "../records/customerIndex";
 import { withExhaustion } from "../usage/exhaustion";
 import { featureUsage } from "../usage/featureUsage";
+import { FEATURE_CLICKS } from "../../../lib/rules/billing/features";
+import { currentClickQuota } from "../links/clickLimit";
 
 /** Reads how close a customer is to its limits, with the same code that the gate uses. */
 
@@ -54,6 +56,16 @@ export async function readCustomerStatus(state: GateState): Promise<CustomerStat
       ...caps.filter((cap) => cap.usedUnits > 0 || cap.isExhausted).map((cap) => cap.resetsAtMs),
     );
   }
+  const clicks = await currentClickQuota(state);
+  if (clicks !== null)
+    balances.push({
+      feature: FEATURE_CLICKS,
+      ...clicks,
+      prepaidUsedUnits: 0,
+      prepaidLeftUnits: 0,
+      hadGrants: false,
+      caps: [],
+    });
   // Usage from before a cancellation is not over any limit.
   const gauge = mostUsedLimit(
     balances.filter(

@@ -104,11 +104,11 @@ export function configuredSignUpPlan(env: Readonly<Record<string, string | undef
   return first?.key;
 }
 
-function planOf({ key, name, fee, tokens, clickPrice = "0" }: KindePlan): Plan {
+function planOf({ key, name, fee, tokens, clicks = null, clickPrice = "0" }: KindePlan): Plan {
   const cents = (amount: string): number => Number(multiplyPrice(amount, 100));
   const features = [
     { key: FEATURE_TOKENS, name: "Tokens", limit: tokens, metered: true, unitAmountCents: 0 },
-    { key: FEATURE_CLICKS, name: "Clicks", limit: null, metered: true, unitAmountCents: cents(clickPrice) },
+    { key: FEATURE_CLICKS, name: "Clicks", limit: clicks, metered: true, unitAmountCents: cents(clickPrice) },
   ];
   return { key, name, monthlyPriceCents: cents(fee), features };
 }

@@ -26,6 +26,7 @@ const plan = z.strictObject({
   /** The monthly fee. */
   fee: price.refine((fee) => !/\.\d\d0*[1-9]/.test(fee), "must have at most two decimal places"),
   tokens: z.int(TOKENS_RULE).min(0, TOKENS_RULE).nullable(),
+  clicks: z.int(TOKENS_RULE).min(0, TOKENS_RULE).nullish(),
   clickPrice: price.optional(),
   description: text.optional(),
 });

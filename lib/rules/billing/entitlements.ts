@@ -22,6 +22,10 @@ export function limitOf(entitlements: readonly Entitlement[], featureKey: string
   return { kind: "limit", limitUnits: limits.reduce(larger) };
 }
 
+export function hasPrice(entitlements: readonly Entitlement[], feature: string): boolean {
+  return entitlements.some(({ featureKey, unitCents = 0 }) => featureKey === feature && unitCents > 0);
+}
+
 function larger(a: number | null, b: number | null): number | null {
   return a === null || b === null ? null : Math.max(a, b);
 }

@@ -91,7 +91,7 @@ export function meterFinder(
  * - Otherwise, a job counts at the end of the last agreement that was active while the job ran, so that cancelling does
  *   not make the job free.
  */
-function countedAtMs(agreements: readonly AgreementSpan[], atMs: number, sinceMs: number): number {
+export function countedAtMs(agreements: readonly AgreementSpan[], atMs: number, sinceMs: number): number {
   if (agreementAt(agreements, atMs) !== null) return atMs;
   const starts = agreements.flatMap(({ fromMs, untilMs, isStartRead }) =>
     fromMs > atMs && fromMs < (untilMs ?? Infinity) && !isStartRead ? fromMs : [],

@@ -113,11 +113,13 @@ export interface LinkState {
 /**
  * Returns a click's final class, which decides its units. The class depends on the time of the click and not the time
  * of recording, so a link that was disabled in between still counts as active. A click that was not redirected to the
- * target is never billed, even if the link would allow the redirect by now.
+ * target is never billed, even if the link would allow the redirect by now. `ownerRoomUnits` is what remains of the
+ * owner's click limit.
  */
 export function classifyClick(
   click: { readonly atMs: number; readonly served: ServedResponse; readonly seen: ClickVerdict },
   link: LinkState,
+  ownerRoomUnits: number = Infinity,
 ): ClickVerdict {
   const { inactiveSinceMs, capUnits, billedUnits } = link;
   if (wasBlockedAt(link.blocks ?? [], click.atMs)) return { class: "inactive", rule: "link blocked" };
@@ -132,6 +134,7 @@ export function classifyClick(
     return { class: "over_cap", rule: `cap: ${billedUnits} of ${capUnits} counted` };
   }
   if (click.served !== "target") return { class: "over_cap", rule: "cap: answered as over the cap" };
+  if (ownerRoomUnits <= 0) return { class: "over_cap", rule: "click limit: reached for this cycle" };
   return click.seen;
 }
 

@@ -5,6 +5,7 @@ import { checkUnits } from "../../shared/units.ts";
 import { type FeeBasis, isYearly } from "./fees.ts";
 import { FIELD_NAMES, type FieldName, type PlanTerms } from "./fields.ts";
 import { SEATS_MAX } from "./seats.ts";
+import { FEATURE_CLICKS } from "../billing/features.ts";
 
 /* An add-on is a plan that a customer has beside its own. It is billed like a plan per seat, with its count as the seats. */
 
@@ -63,6 +64,8 @@ export function addOnTermsError(terms: PlanTerms, quantities: readonly string[])
   if (terms.fee.perSeat)
     return "An add-on cannot have fee.perSeat. Its fee is charged for each one, so set its count in addOns";
   const metered = Object.keys(terms.limits).find((feature) => !quantities.includes(feature));
+  if (metered === FEATURE_CLICKS)
+    return "An add-on cannot have limits.clicks. Set it on a plan or a customer";
   if (metered !== undefined)
     return `An add-on cannot have limits.${metered}, which is metered. Use included.${metered}, which also raises the plan's limit`;
   const other = FIELD_NAMES.find(

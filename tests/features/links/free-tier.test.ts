@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { openPricedProduct } from "../../helpers/pricing.ts";
 import { recordClicks } from "./clicking.ts";
 
-test.each(["included", "includedPerSeat", "includedPerDay", "limits"])(
+test.each(["included", "includedPerSeat", "includedPerDay", "maxOverage"])(
   "a plan with clicks in %s is refused with a price that makes the first 1,000 free",
   async (field) => {
     const { operator, acme, backend } = await openPricedProduct({ limits: {}, currency: "USD" });

@@ -23,6 +23,8 @@ export interface SellerOptions {
   readonly signUp?: string;
   /** The price of a token, by plan. */
   readonly tokenCents?: Record<string, number>;
+  /** The click limit, by plan. With "absent", the plan has no clicks. */
+  readonly clickLimits?: Record<string, number | "absent">;
   readonly env?: Record<string, string>;
 }
 
@@ -40,8 +42,12 @@ export async function openSeller(options: SellerOptions = {}) {
   const pro = catalogue.plans.find(({ key }) => key === PRO)!;
   pro.features.push({ key: "images", name: "Images", limit: 100_000, metered: true, unitAmountCents: 5 });
   pro.trialDays = trialDays;
-  for (const { key, features } of catalogue.plans)
+  for (const { key, features } of catalogue.plans) {
     features[0]!.unitAmountCents = options.tokenCents?.[key] ?? 0;
+    const clickLimit = options.clickLimits?.[key] ?? null;
+    if (clickLimit === "absent") features.splice(1, 1);
+    else features[1]!.limit = clickLimit;
+  }
   const emulator = await openEmulator({ catalogue, env });
   onTestFinished(() => emulator.close());
   emulator.advance(at(signUp) - emulator.nowMs());

@@ -55,7 +55,7 @@ export const EVENTS = {
     usedUnits: units,
     limitUnits: units,
   }),
-  "usage.limit_reached": event("A request was refused with limit_reached", {
+  "usage.limit_reached": event("A request was refused with limit_reached, or short links were paused", {
     feature,
     cycle,
     requestedUnits: units,

@@ -252,3 +252,21 @@ describe("close", () => {
     expect(writer.metrics()).toMatchObject({ recorded: 1, lost: 1 });
   });
 });
+
+test("a customer with a click limit has one batch in flight, and delays no other customer", async () => {
+  const writer = makeWriter({ waitUntil });
+  const limited = { kind: "written", count: 1, isLimited: true } as const;
+  ledger.next = () => limited;
+  await writer.record(makeClick());
+  await time.pass(1000);
+  const replies: (() => void)[] = [];
+  ledger.next = () => new Promise((resolve) => void replies.push(() => resolve(limited)));
+  for (const linkId of ["a", "b"]) await writer.record(makeClick({ linkId }));
+  for (const linkId of ["c", "d"]) await writer.record(makeClick({ linkId, accountId: "other" }));
+  await time.pass(1000);
+  const sent = () => ledger.batches.slice(1).map(({ linkId }) => linkId);
+  expect(sent()).toEqual(["a", "c", "d"]);
+  replies[0]!();
+  await flushEventLoop();
+  expect(sent()).toEqual(["a", "c", "d", "b"]);
+});
