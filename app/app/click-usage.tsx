@@ -1,19 +1,18 @@
 "use client";
 
 import type { ReactNode } from "react";
-import { api } from "../../convex/_generated/api";
 import { FEATURE_CLICKS } from "../../lib/rules/billing/features.ts";
 import { cycleDates } from "../components/cycle-text.ts";
 import { formatUnits } from "../components/format.ts";
 import { Figure, Figures, Panel } from "../components/panel.tsx";
 import { Loading } from "../components/states.tsx";
-import { usePeriodQuery } from "../components/use-period-query.ts";
+import { useClickUsage } from "./links/click-limit-notice.tsx";
 import { MetersPanel } from "./meters-panel.tsx";
 import { UsageChart, useUsageByDay } from "./usage-chart.tsx";
 
-/** The cycle's clicks on all links. Clicks do not pass the gate, so they have no holds or limit. */
+/** The cycle's clicks on all links. Clicks do not pass the gate, so they have no holds. */
 export function ClickUsage(): ReactNode {
-  const usage = usePeriodQuery(api.screensUsage.clicks, {}, ({ cycle }) => cycle.endMs);
+  const usage = useClickUsage();
   const byDay = useUsageByDay(usage?.cycle ?? null, FEATURE_CLICKS);
   if (usage === undefined || byDay === undefined) return <Loading what="your clicks" rows={8} />;
   return (
@@ -25,7 +24,9 @@ export function ClickUsage(): ReactNode {
           </Figure>
         </Figures>
       </Panel>
-      {byDay !== null && <UsageChart byDay={byDay} limitUnits={null} limitName="Limit" />}
+      {byDay !== null && (
+        <UsageChart byDay={byDay} limitUnits={usage.limit?.limitUnits ?? null} limitName="Limit" />
+      )}
       <MetersPanel />
     </>
   );

@@ -22,6 +22,7 @@ import { ClickUsage } from "./click-usage.tsx";
 import { GettingStartedChecklist } from "./first-steps.tsx";
 import { HoldList } from "./hold-list.tsx";
 import { LimitNotice } from "./limit-notice.tsx";
+import { ClickLimitNotice, useClickUsage } from "./links/click-limit-notice.tsx";
 import { spentSoFarText } from "./limit-warning.ts";
 import { MetersPanel } from "./meters-panel.tsx";
 import { PlanChangeNotice } from "./plan-change-notice.tsx";
@@ -46,6 +47,7 @@ export function UsageScreen() {
   const byDay = useUsageByDay(usage?.cycle ?? null, feature);
   const me = useQuery(api.signIn.me, {});
   const charges = useCharges();
+  const clicks = useClickUsage();
   const totals = usage && usageTotalsWithGrants(usage);
   const limitUnits = totals?.limit?.limitUnits ?? null;
   return (
@@ -70,6 +72,7 @@ export function UsageScreen() {
       >
         Your charges and usage in the current billing cycle.
       </ScreenHeader>
+      <ClickLimitNotice usage={clicks} />
       {isClicks && charges !== undefined ? (
         <>
           <ChargesPanel {...charges} />

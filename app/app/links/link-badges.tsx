@@ -1,10 +1,13 @@
 "use client";
 
 import Link from "next/link";
-import type { ReactNode } from "react";
+import { createContext, type ReactNode, useContext } from "react";
 import type { LinkView } from "../../../convex/model/links/links.ts";
 import { Badge } from "../../components/badge.tsx";
 import { useDerivedFromNow } from "../../components/use-now.ts";
+
+/** Whether the owner of the links on the screen has reached its click limit. */
+export const AreLinksPaused = createContext(false);
 
 export function LinkState({
   link: { isActive, block, capUnits, billedUnits, expiresAtMs },
@@ -12,14 +15,12 @@ export function LinkState({
   link: LinkView;
 }): ReactNode {
   const isExpired = useDerivedFromNow((nowMs) => expiresAtMs !== null && nowMs >= expiresAtMs);
+  const isPaused = useContext(AreLinksPaused);
   if (block !== null) return <Badge tone="bad">blocked</Badge>;
   if (!isActive) return <Badge>disabled</Badge>;
   if (isExpired === true) return <Badge>expired</Badge>;
-  return capUnits !== null && billedUnits >= capUnits ? (
-    <Badge tone="warn">cap reached</Badge>
-  ) : (
-    <Badge tone="good">active</Badge>
-  );
+  if (capUnits !== null && billedUnits >= capUnits) return <Badge tone="warn">cap reached</Badge>;
+  return isPaused ? <Badge tone="bad">paused</Badge> : <Badge tone="good">active</Badge>;
 }
 
 /** A link's tags. Each tag opens the list of links that have it. */

@@ -14,6 +14,9 @@ import { useList, useSearch } from "../../components/use-list.ts";
 import { BlockedLinkNotice } from "./block-notice.tsx";
 import { LinkForm } from "./link-form.tsx";
 import { LinkCard } from "./link-card.tsx";
+import { isAtClickLimit } from "../../components/click-limit.ts";
+import { ClickLimitNotice, useClickUsage } from "./click-limit-notice.tsx";
+import { AreLinksPaused } from "./link-badges.tsx";
 
 const PAGE = 20;
 
@@ -21,6 +24,7 @@ const PAGE = 20;
 export function LinksScreen() {
   const [isMaking, setIsMaking] = useState(false);
   const [text, setText] = useTextFilter();
+  const clicks = useClickUsage();
   const isSearch = text !== "";
   const tag = useSearchParams().get("tag") || undefined;
   // This query also runs during a search, because its result says whether the account is blocked.
@@ -37,11 +41,12 @@ export function LinksScreen() {
     </Button>
   );
   return (
-    <>
+    <AreLinksPaused value={isAtClickLimit(clicks)}>
       <ScreenHeader title="Links" docs="for-your-customers#billed-clicks" action={make}>
         Known bots and prefetches are not billed, but a mail scanner posing as a browser is.
       </ScreenHeader>
       <BlockedLinkNotice block={block} />
+      <ClickLimitNotice usage={clicks} />
       <Panel
         id="links"
         title="Your links"
@@ -105,6 +110,6 @@ export function LinksScreen() {
         )}
       </Panel>
       <LinkForm isOpen={isMaking} onClose={() => setIsMaking(false)} link={null} />
-    </>
+    </AreLinksPaused>
   );
 }

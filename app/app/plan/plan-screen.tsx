@@ -43,7 +43,7 @@ export function PlanScreen({ currency }: { currency: string }) {
           )
         }
       >
-        Your plan sets your token limit. Upgrades apply immediately, and running jobs keep their holds.
+        Your plan sets your limits. Upgrades apply immediately, and running jobs keep their holds.
       </ScreenHeader>
       <BillingPermissionNotice action="change the plan" />
       <Panel id="current" title="Your plan">
@@ -103,7 +103,7 @@ function PlanCard(props: {
   creditUnits: number | undefined;
 }) {
   const { plan, currency, isCurrent, creditUnits } = props;
-  const { key, name, fee, tokens, clickPrice, description } = plan;
+  const { key, name, fee, tokens, clicks = null, clickPrice, description } = plan;
   return (
     <li
       aria-labelledby={`plan-${key}`}
@@ -134,10 +134,11 @@ function PlanCard(props: {
           </span>{" "}
           reminder credits per month
         </li>
-        {clickPrice !== undefined && (
+        {(clicks !== null || clickPrice !== undefined) && (
           <li>
-            Unlimited clicks,{" "}
-            {Number(clickPrice) === 0 ? "free of charge" : `${formatMoney(clickPrice, currency)} each`}
+            {clicks === null ? "Unlimited clicks" : `Up to ${formatUnits(clicks)} clicks per cycle`}
+            {clickPrice !== undefined &&
+              (Number(clickPrice) === 0 ? ", free of charge" : `, ${formatMoney(clickPrice, currency)} each`)}
           </li>
         )}
         {description !== undefined && <li className="text-muted">{description}</li>}

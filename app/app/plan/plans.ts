@@ -1,4 +1,4 @@
-import { FEATURE_TOKENS } from "../../../lib/rules/billing/features.ts";
+import { FEATURE_CLICKS, FEATURE_TOKENS } from "../../../lib/rules/billing/features.ts";
 import { hasExternalProvider, type ProviderName } from "../../../lib/rules/billing/provider.ts";
 import type { KindePlan } from "../../../lib/providers/kinde/plans.ts";
 
@@ -15,11 +15,12 @@ export function currentPlanKey(me: { readonly planKey: string; readonly hasNoPla
 }
 
 /**
- * The highest limit of a feature among the offered plans. These plans have limits only for tokens, so the result is 0
- * for any other feature.
+ * The highest limit of a feature among the offered plans. These plans have limits only for tokens and clicks, so the
+ * result is 0 for any other feature.
  */
 export function highestPlanLimit(plans: readonly KindePlan[], feature: string = FEATURE_TOKENS): number {
-  return feature === FEATURE_TOKENS ? Math.max(...plans.map(({ tokens }) => tokens ?? Infinity)) : 0;
+  if (feature !== FEATURE_TOKENS && feature !== FEATURE_CLICKS) return 0;
+  return Math.max(...plans.map((plan) => plan[feature] ?? Infinity));
 }
 
 /**

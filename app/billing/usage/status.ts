@@ -2,6 +2,7 @@ import { FEATURE_CLICKS } from "../../../lib/rules/billing/features.ts";
 import { featureBlockOf, type FeatureBlock, isMemberBlock } from "../../../lib/rules/dashboard/blocks.ts";
 import { describeCap } from "../../../lib/rules/gate/cap-text.ts";
 import type { PortalUsage } from "../../../lib/server/api/subscriptions/portal-routes.ts";
+import { clickLimitStatus } from "../../components/click-limit.ts";
 import { feeText } from "../../components/fee-text.ts";
 import { totalsText } from "../../components/payments/totals-text.ts";
 
@@ -90,6 +91,10 @@ export function portalStatusOf(
       text: `${requests}${isMemberBlock(block) ? " under this cap" : ""} are refused until ${until}.`,
     });
   }
+  const clicks = features.find(({ feature }) => feature === FEATURE_CLICKS);
+  const links = clicks && clickLimitStatus(clicks, formatTime);
+  if (links && links.tone !== "info")
+    found.push({ ...links, tone: links.tone, name: links.tone === "bad" ? "Limit reached" : "Near limit" });
   const notices = found.toSorted((a, b) => Number(a.tone === "warn") - Number(b.tone === "warn"));
   return { name: notices[0]?.name ?? "Active", tone: notices[0]?.tone ?? "good", notices };
 }

@@ -9,7 +9,7 @@ import { Panel, ScreenHeader } from "../../components/panel.tsx";
 import { EmptyState } from "../../components/states.tsx";
 import { useTextFilter } from "../../components/use-filter.ts";
 import { useList } from "../../components/use-list.ts";
-import { FallbacksPanel } from "./fallbacks-panel.tsx";
+import { LinkSettingPanel } from "./setting-panel.tsx";
 import { LINK_TABLE_PAGE_SIZE, LinkTable } from "./link-table.tsx";
 
 /** Searches the links of all customers, to find a link that was reported for abuse. */
@@ -60,7 +60,8 @@ export function LinkSearchScreen(): ReactNode {
           </ListBody>
         )}
       </Panel>
-      <FallbacksPanel />
+      <LinkSettingPanel name="allowLinkFallbacks" />
+      <LinkSettingPanel name="enforceKindeClickLimits" />
     </>
   );
 }

@@ -17,7 +17,7 @@ interface EndpointSettings {
 
 const EVENT_LABELS: Readonly<Record<WebhookEvent, string>> = {
   "usage.threshold_reached": "Usage reached a threshold",
-  "usage.limit_reached": "A limit or cap refused a request",
+  "usage.limit_reached": "A limit refused a request or paused short links",
   "grant.threshold_reached": "A prepaid grant is running low",
   "included.threshold_reached": "Usage reached a threshold of the included units",
   "balance.low": "The total prepaid balance is low",

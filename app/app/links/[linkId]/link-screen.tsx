@@ -18,6 +18,9 @@ import { ClickSources } from "./click-sources.tsx";
 import { ClickChart } from "./click-chart.tsx";
 import { LinkSummary } from "./link-summary.tsx";
 import { RecentClicks } from "./recent-clicks.tsx";
+import { isAtClickLimit } from "../../../components/click-limit.ts";
+import { ClickLimitNotice, useClickUsage } from "../click-limit-notice.tsx";
+import { AreLinksPaused } from "../link-badges.tsx";
 
 /** The dialogs are loaded when the first one opens, which keeps them out of the screen's initial bundle. */
 const LinkForm = lazy(async () => ({ default: (await import("../link-form.tsx")).LinkForm }));
@@ -28,6 +31,7 @@ const ConfirmDialog = lazy(async () => ({
 /** One link, with its click chart, its latest clicks and how they were classified, its QR code and its actions. */
 export function LinkScreen({ linkId, hasCountries }: { linkId: string; hasCountries: boolean }) {
   const choice = useCycleChoice();
+  const clicks = useClickUsage();
   const link = useQuery(api.links.get, { linkId });
   if (link === undefined) return <Loading what="the link" rows={6} />;
   if (link === null) {
@@ -42,7 +46,7 @@ export function LinkScreen({ linkId, hasCountries }: { linkId: string; hasCountr
     );
   }
   return (
-    <>
+    <AreLinksPaused value={isAtClickLimit(clicks)}>
       <div className="flex flex-col gap-3">
         <BackLink href="/app/links">All links</BackLink>
         <ScreenHeader
@@ -51,11 +55,12 @@ export function LinkScreen({ linkId, hasCountries }: { linkId: string; hasCountr
         />
       </div>
       <BlockedLinkNotice block={link.block} />
+      <ClickLimitNotice usage={clicks} />
       <LinkSummary link={link} />
       <ClickChart linkId={linkId} createdAtMs={link.createdAtMs} choice={choice} />
       <ClickSources linkId={linkId} hasCountries={hasCountries} />
       <RecentClicks linkId={linkId} choice={choice} />
-    </>
+    </AreLinksPaused>
   );
 }
 

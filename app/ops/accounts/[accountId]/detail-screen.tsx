@@ -4,7 +4,7 @@ import type { FunctionReturnType } from "convex/server";
 import { SearchX } from "lucide-react";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
-import { FEATURE_TOKENS } from "../../../../lib/rules/billing/features.ts";
+import { FEATURE_CLICKS, FEATURE_TOKENS } from "../../../../lib/rules/billing/features.ts";
 import { hasExternalProvider, NO_PLAN_REASON } from "../../../../lib/rules/billing/provider.ts";
 import { BackLink } from "../../../components/back-link.tsx";
 import { Button, ButtonLink } from "../../../components/button.tsx";
@@ -33,6 +33,9 @@ import { PaymentsPanels } from "./payments-panel.tsx";
 import { Refund } from "./refund.tsx";
 import { StatementPanel } from "./statement-panel.tsx";
 import { HostedPageLinkButton } from "./usage-link.tsx";
+import { ClickLimitNotice } from "../../../app/links/click-limit-notice.tsx";
+import { AreLinksPaused } from "../../../app/links/link-badges.tsx";
+import { isAtClickLimit } from "../../../components/click-limit.ts";
 
 export type AccountView = NonNullable<FunctionReturnType<typeof api.screensAccounts.get>>;
 export type CustomerStatusView = NonNullable<FunctionReturnType<typeof api.screensCustomers.standing>>;
@@ -124,6 +127,12 @@ export function CustomerDetailScreen({ accountId }: { accountId: string }): Reac
       onGrant={isOpen ? () => setIsGranting(true) : undefined}
     />
   );
+  const clicks = isOpen ? rows.find((each) => each.feature === FEATURE_CLICKS) : undefined;
+  const links = (
+    <AreLinksPaused value={isAtClickLimit(clicks)}>
+      <LinksPanel accountId={accountId} />
+    </AreLinksPaused>
+  );
   const keys = <KeysPanel accountId={accountId} />;
   const activity = <ActivityPanels accountId={accountId} cycle={cycle} />;
   return (
@@ -169,6 +178,7 @@ export function CustomerDetailScreen({ accountId }: { accountId: string }): Reac
         <Summary account={account} standing={standing} />
       </div>
       <Notices account={account} />
+      <ClickLimitNotice usage={clicks} isForOperator />
       {account.overdueSinceMs !== null && !isReadOnly && <SettleOverduePayment account={account} />}
       <div className="grid items-start gap-6 xl:grid-cols-[minmax(0,1fr)_17rem]">
         <Tabs
@@ -179,7 +189,7 @@ export function CustomerDetailScreen({ accountId }: { accountId: string }): Reac
             credits: ["Credits", credits],
             limits: ["Limits", limits],
             keys: ["Keys", keys],
-            links: ["Links", <LinksPanel key="links" accountId={accountId} />],
+            links: ["Links", links],
             activity: ["Activity", activity],
           }}
         />

@@ -18,6 +18,8 @@ import type { AccountView, CustomerDetailsView } from "./detail-screen.tsx";
 import { parseUnitsOrNaN } from "../../../components/parse-units.ts";
 import { UnitsField } from "../../../components/units-field.tsx";
 import { useFeatures } from "../../../components/use-features.ts";
+import { CLICK_LIMIT_HINT } from "../../../components/click-limit.ts";
+import { useIsFeatureOffered } from "../../../components/standalone.tsx";
 
 /** A customer's limit and job rate. Changes are written to the audit log. */
 export function LimitAndRatePanel({
@@ -188,7 +190,9 @@ function SetLimit({
   const readLimit = useAction(api.screensAccounts.readLimit);
   const [feature, setFeature] = useState<string>(FEATURE_TOKENS);
   const usage = useQuery(api.usage.ofAccount, { accountId: id });
-  const options = useFeatures().filter(({ key }) => key !== FEATURE_CLICKS);
+  const isOffered = useIsFeatureOffered();
+  const options = useFeatures().filter(({ key }) => isOffered(key));
+  const isClicks = feature === FEATURE_CLICKS;
   const limit =
     feature === FEATURE_TOKENS ? tokenLimit : usage?.find((row) => row.feature === feature)?.limit;
   // Show the configured limit in the field if there is one. The effective limit can differ, because it also depends on
@@ -198,11 +202,14 @@ function SetLimit({
   const name = options.find(({ key }) => key === feature)?.name ?? feature;
   const overageNote =
     overageUnits === undefined ? undefined : "A higher limit adds no room beyond the maximum overage.";
+  const effect = isClicks
+    ? CLICK_LIMIT_HINT
+    : (overageNote ?? "Applies to new jobs and does not change existing usage or holds.");
   return (
     <>
       <NumberSetting
         title="Set limit"
-        about={`Overrides the plan for this customer. ${overageNote ?? "Applies to new jobs and does not change existing usage or holds."}`}
+        about={`Overrides the plan for this customer. ${effect}`}
         label="Units per cycle"
         now={setting === undefined ? (limit?.limitUnits ?? null) : setting}
         maximum={Number.MAX_SAFE_INTEGER}
@@ -233,13 +240,17 @@ function SetLimit({
           ))}
         </SelectField>
       </NumberSetting>
-      {overageUnits !== undefined && (
+      {(overageUnits !== undefined || (isClicks && customer !== null)) && (
         <NumberSetting
           key={feature}
           title="Set maximum overage"
-          about={`Usage of ${name} stops this many units past the included ones, or at the limit if that is lower.`}
+          about={
+            isClicks
+              ? "A spending cap. Short links pause after this many clicks with a price, or at the limit if that is lower."
+              : `Usage of ${name} stops this many units past the included ones, or at the limit if that is lower.`
+          }
           label="Maximum overage"
-          now={overageUnits}
+          now={overageUnits ?? null}
           maximum={UNITS_MAX}
           onSave={async (units) => {
             await update({ accountId: id, maxOverage: { ...customer?.maxOverage, [feature]: units } });

@@ -18,6 +18,7 @@ import {
 import { EMPTY_TIER, type FeatureDraft } from "./draft.ts";
 import { Fold } from "../../../components/fold.tsx";
 import { featureOptionsState, featureState, FOLDED_FIELDS, type FoldedFieldName } from "./summaries.ts";
+import { CLICK_LIMIT_HINT } from "../../../components/click-limit.ts";
 
 const FEATURE_GRID_CLASS = "grid grid-cols-2 items-start gap-4 lg:grid-cols-4";
 
@@ -48,8 +49,8 @@ export function FeaturesSection(props: {
 }
 
 /**
- * One feature's limit, included units and price. Clicks have only a price, and a feature of kind `quantity` has only a
- * limit.
+ * One feature's limit, included units and price. Clicks have no included units, and a feature of kind `quantity` has
+ * only a limit.
  */
 function FeatureFields({ part }: { part: DraftPart<FeatureDraft> }): ReactNode {
   const { key, name, kind } = part.value.feature;
@@ -58,7 +59,7 @@ function FeatureFields({ part }: { part: DraftPart<FeatureDraft> }): ReactNode {
   return (
     <div className="flex flex-col gap-4 sm:pl-5.5">
       <div className={FEATURE_GRID_CLASS}>
-        {key !== FEATURE_CLICKS && <LimitField part={part} emptyText="Not available" />}
+        <LimitField part={part} emptyText={key === FEATURE_CLICKS ? "Unlimited" : "Not available"} />
         {hasAllowance && (
           <UnitsField
             label={`${name} included`}
@@ -69,6 +70,7 @@ function FeatureFields({ part }: { part: DraftPart<FeatureDraft> }): ReactNode {
         )}
         {!isQuantity && <PriceFields part={part} />}
       </div>
+      {key === FEATURE_CLICKS && <p className="text-sm text-muted">{CLICK_LIMIT_HINT}</p>}
       {["graduated", "volume"].includes(part.value.pricing) && <Tiers part={part} />}
       {hasAllowance && (
         <Fold

@@ -1,0 +1,49 @@
+"use client";
+
+import type { FunctionReturnType } from "convex/server";
+import type { ReactNode } from "react";
+import { api } from "../../../convex/_generated/api";
+import { FEATURE_CLICKS } from "../../../lib/rules/billing/features.ts";
+import { ButtonLink } from "../../components/button.tsx";
+import { clickLimitStatus } from "../../components/click-limit.ts";
+import { formatInstant } from "../../components/format.ts";
+import { useKindePlans } from "../../components/kinde-plans.tsx";
+import { Notice } from "../../components/notice.tsx";
+import { usePeriodQuery } from "../../components/use-period-query.ts";
+import { hasLargerPlan } from "../plan/plans.ts";
+
+type ClickUsage = FunctionReturnType<typeof api.screensUsage.clicks>;
+
+export function useClickUsage(): ClickUsage | undefined {
+  return usePeriodQuery(api.screensUsage.clicks, {}, ({ cycle }) => cycle.endMs);
+}
+
+/** Shows the clicks of a customer that has a click limit. */
+export function ClickLimitNotice({
+  usage,
+  isForOperator,
+}: {
+  usage: ClickUsage | undefined;
+  isForOperator?: true;
+}): ReactNode {
+  const canUpgrade = hasLargerPlan(useKindePlans(), FEATURE_CLICKS, usage?.limit ?? null);
+  const status = usage && clickLimitStatus(usage, formatInstant);
+  if (!status) return null;
+  const offersPlans = canUpgrade && !isForOperator && status.tone !== "info";
+  return (
+    <Notice
+      isAnnounced={status.tone === "bad"}
+      tone={status.tone}
+      title={status.title}
+      next={
+        offersPlans ? (
+          <ButtonLink href="/app/plan" size="sm">
+            View plans
+          </ButtonLink>
+        ) : undefined
+      }
+    >
+      {status.text}
+    </Notice>
+  );
+}

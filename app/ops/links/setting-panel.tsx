@@ -1,0 +1,64 @@
+"use client";
+
+import { useMutation, useQuery } from "convex/react";
+import { type ReactNode, useState } from "react";
+import { api } from "../../../convex/_generated/api";
+import { Button } from "../../components/button.tsx";
+import { CLICK_LIMIT_HINT } from "../../components/click-limit.ts";
+import { ConfirmDialog } from "../../components/dialog.tsx";
+import { Panel } from "../../components/panel.tsx";
+import { useLastDefined } from "../../components/use-last-defined.ts";
+import { AdminOnly } from "../read-only.tsx";
+
+const SETTINGS = {
+  allowLinkFallbacks: {
+    id: "fallbacks",
+    title: "Fallback URLs",
+    noun: "fallback URLs",
+    docs: "links#turn-fallbacks-off",
+    on: "A short link beyond its click cap or expiry can redirect to a URL that its owner chooses. Those redirects are free, and no click limit stops them.",
+    off: "A short link beyond its click cap or expiry shows a 410 Gone page. Saved fallback URLs are kept, but not used.",
+  },
+  enforceKindeClickLimits: {
+    id: "kinde-limits",
+    title: "Kinde's click limits",
+    noun: "Kinde's click limits",
+    docs: "links#limit-a-customers-clicks",
+    on: `The Maximum units of clicks on a Kinde plan are its customers' click limit. ${CLICK_LIMIT_HINT}`,
+    off: "The Maximum units of clicks on a Kinde plan are ignored, so clicks beyond them are billed.",
+  },
+} as const;
+
+/** Turns a setting of all short links on or off. */
+export function LinkSettingPanel({ name }: { name: keyof typeof SETTINGS }): ReactNode {
+  const { id, title, noun, docs, on, off } = SETTINGS[name];
+  const isOn = useQuery(api.settings.get, {})?.[name];
+  const save = useMutation(api.settings.save);
+  const [wanted, setWanted] = useState<boolean>();
+  const turnsOn = useLastDefined(wanted) ?? false;
+  if (isOn === undefined) return null;
+  return (
+    <Panel
+      id={id}
+      title={`${title} are ${isOn ? "on" : "off"}`}
+      docs={docs}
+      aside={
+        <AdminOnly>
+          <Button onClick={() => setWanted(!isOn)}>{isOn ? "Turn off" : "Turn on"}</Button>
+        </AdminOnly>
+      }
+    >
+      <p className="text-sm text-muted">{isOn ? on : off}</p>
+      <ConfirmDialog
+        isOpen={wanted !== undefined}
+        onClose={() => setWanted(undefined)}
+        title={`Turn ${noun} ${turnsOn ? "on" : "off"}?`}
+        confirm="Apply to all links"
+        look="primary"
+        action={async () => void (await save({ [name]: turnsOn }))}
+      >
+        <p>{turnsOn ? on : off}</p>
+      </ConfirmDialog>
+    </Panel>
+  );
+}
