@@ -53,6 +53,22 @@ test("detects a repeated step that is charged twice", async () => {
   expect(violation).toMatchObject({ rule: "steps sent in order do not conflict" });
 });
 
+test.each([
+  ["quota.limitUnits - quota.usedUnits + 1", "no click is billed beyond the click limit"],
+  ["quota.limitUnits - quota.usedUnits - 1", "no click is refused below the click limit"],
+])("detects a click limit whose room is %s", async (room, rule) => {
+  const steps = makeSteps(1, 60).map((step): Step => ({
+    ...step,
+    what: step.number <= 6 ? "click_limit" : "clicks",
+  }));
+  const { violation } = await simulate(
+    1,
+    steps,
+    withInjectedBug(functions, "quota.limitUnits - quota.usedUnits", room),
+  );
+  expect(violation).toMatchObject({ rule });
+});
+
 /** The bugs that only the long run simulates. */
 const LATE_BUGS = {
   sweeper: () =>

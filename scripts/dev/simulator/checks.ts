@@ -1,5 +1,6 @@
 import type { Engine } from "../../../lib/local-convex/engine.ts";
 import type { WrittenKeys } from "../../../lib/local-convex/read-set.ts";
+import { checkClickLimits } from "./click-limits.ts";
 import { GateChecks } from "./gate-checks.ts";
 import { InboxChecks } from "./inbox-checks.ts";
 import { OperationHistory } from "./judge/history.ts";
@@ -58,6 +59,7 @@ export class InvariantChecks {
       this.commits += 1;
       changes = this.mirror.follow(engine, written);
       this.apply(changes, true);
+      checkClickLimits(this.mirror, changes);
       this.history.committed(this.mirror, changes);
       this.refusals.committed(changes);
     });

@@ -1,4 +1,5 @@
 /** Counts the rarer situations that a seed reached, because a clean seed says nothing about those that it missed. */
+import { isDeepStrictEqual } from "node:util";
 import type { JobRow } from "./gate-rows.ts";
 import type { DatabaseMirror, MirroredRowChange, Row } from "./mirror.ts";
 
@@ -29,6 +30,7 @@ const COUNTERS = {
     "meters of ended trials",
     "meters at 1",
   ],
+  "click limits": ["reached click limits", "of them at Kinde"],
   "refused customer changes": ["predicted refusals"],
 } as const;
 
@@ -51,6 +53,10 @@ export class Coverage {
       if (table === "jobs" && before === null && after["parentJobId"]) this.add("children");
       if (table === "jobs" && after["children"] && !before?.["children"]) this.add("parents");
       if (table !== "accounts" || before === null) continue;
+      if (!isDeepStrictEqual(before["clickLimitMark"], after["clickLimitMark"])) {
+        this.add("reached click limits");
+        if (after["customerId"] !== null) this.add("of them at Kinde");
+      }
       const isMoved = ["localPlanKey", "planKey", "seats"].some((field) => before[field] !== after[field]);
       if (hasMoreAddOns(after, before)) this.add("increases");
       if (hasMoreAddOns(before, after)) this.add("decreases");

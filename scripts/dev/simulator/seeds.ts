@@ -18,6 +18,9 @@ const FIRST_SEED_WITH_TRIALS = 1_010_000_000;
 /** Only in seeds from this one on does the seller go on reporting after the link, for the same reason. */
 const FIRST_SEED_WITH_STAGED_SWITCH = 1_030_000_000;
 
+/** Only seeds from this one on have click limits, for the same reason. */
+const FIRST_SEED_WITH_CLICK_LIMITS = 1_040_000_000;
+
 /**
  * In two of every nine seeds, all plans but "free" have a yearly fee. The seed decides, because a plan with customers
  * cannot switch between monthly and yearly fees.
@@ -42,6 +45,8 @@ export const startsNewPeriods = ({ seed }: Seeded): boolean =>
 export const hasTrialsAndEarlierTotals = ({ seed }: Seeded): boolean => seed >= FIRST_SEED_WITH_TRIALS;
 
 export const hasStagedSwitch = ({ seed }: Seeded): boolean => seed >= FIRST_SEED_WITH_STAGED_SWITCH;
+
+export const hasClickLimits = ({ seed }: Seeded): boolean => seed >= FIRST_SEED_WITH_CLICK_LIMITS;
 
 interface Seeded {
   readonly seed: number;

@@ -2,6 +2,7 @@ import { RandomChoices } from "./chance.ts";
 import { isHighWebhookLossSeed } from "./faults.ts";
 import {
   hasAddOns,
+  hasClickLimits,
   hasClickRefunds,
   hasStagedSwitch,
   hasTrialsAndEarlierTotals,
@@ -57,6 +58,7 @@ const WEIGHTS = {
   click_refund: 0,
   meter_refund: 0,
   seller_report: 0,
+  click_limit: 0,
 } as const;
 
 export type StepKind = keyof typeof WEIGHTS;
@@ -82,6 +84,7 @@ export function makeSteps(seed: number, count: number): Step[] {
     ...(hasClickRefunds({ seed }) && { click_refund: 5 }),
     ...(hasTrialsAndEarlierTotals({ seed }) && { meter_refund: 3 }),
     ...(hasStagedSwitch({ seed }) && { seller_report: 5 }),
+    ...(hasClickLimits({ seed }) && { click_limit: 6, clicks: 26 }),
   };
   let atMs = 0;
   return Array.from({ length: count }, (_, index) => {
