@@ -1,6 +1,7 @@
 // `npm run bench:redirect -- --json`: measures the throughput and latency of redirects through Holdfast's HTTP server,
 // with every click recorded, at 20 and 100 concurrent requests. Runs alternate with a bare Next.js route that returns a
-// constant 302. It then floods one link, to measure the effect on another account's clicks and admissions.
+// constant 302, and with a customer whose click limit is never reached.
+// It then floods one link, to measure the effect on another account's clicks and admissions.
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createApiClient, callOrThrow, type ApiClient } from "../../support/api-client.mjs";
@@ -44,6 +45,8 @@ const ADMISSION_PAUSE_MS = 10;
 
 interface RunFigures {
   readonly "redirects a second": number;
+  /** Timed until the last click is in the ledger. The bare route records nothing. */
+  readonly "recorded a second"?: number;
   readonly "p50, ms": number;
   readonly "p99, ms": number;
 }
@@ -78,13 +81,13 @@ async function measure(
 ) {
   const bareNext = await started(startBareNext());
   const stacks: HoldfastServer[] = [];
-  const addStack = async (name: string, checkout?: string): Promise<HoldfastServer> => {
+  const addStack = async (name: string, checkout?: string, clickLimit?: number): Promise<HoldfastServer> => {
     const more = options.fsync ? ["--spool-fsync"] : [];
     const { url, operatorKey, ports } = await started(
       startTempStack(join(folder, `stack-${stacks.length}`), { more, checkout }),
     );
     const client = createApiClient({ url, connections: 2, timeoutMs: 60_000 });
-    const link = await createLink(client, operatorKey);
+    const link = await createLink(client, operatorKey, clickLimit);
     const server = { name, port: ports.port, path: `/${link.code}`, clicks: 0, client, link, operatorKey };
     stacks.push(server);
     return server;
@@ -92,6 +95,7 @@ async function measure(
   try {
     const holdfast = await addStack("front door");
     const { client, link, operatorKey } = holdfast;
+    await addStack("with a click limit", undefined, Number.MAX_SAFE_INTEGER);
     const other = resolveBaselineCheckout(options.against);
     if (other !== null) await addStack("against", other);
     const bare: Server = { name: "bare Next.js route", port: bareNext.port, path: "/code", clicks: 0 };
@@ -100,8 +104,6 @@ async function measure(
     for (let round = 0; round < options.rounds; round += 1) {
       for (const atATime of AT_A_TIME) {
         for (const server of [bare, ...(round % 2 === 0 ? stacks : stacks.toReversed())]) {
-          // Wait for the previous run's clicks to be recorded, so that those writes do not slow this run.
-          for (const each of stacks) await waitForClicks(each.client, each.link, each.clicks);
           const name = runName(server, atATime);
           runs.set(name, [...(runs.get(name) ?? []), await run(server, options.clicks, atATime)]);
         }
@@ -187,7 +189,7 @@ interface Link {
   readonly token: string;
 }
 
-async function createLink(client: ApiClient, token: string): Promise<Link> {
+async function createLink(client: ApiClient, token: string, clickLimit?: number): Promise<Link> {
   const post = (path: string, key: string, body: object) =>
     callOrThrow(client, { method: "POST", path, token: key, body }) as Promise<unknown>;
   const { account } = (await post("/accounts", token, {
@@ -197,6 +199,8 @@ async function createLink(client: ApiClient, token: string): Promise<Link> {
   })) as {
     account: { id: string };
   };
+  if (clickLimit !== undefined)
+    await post(`/accounts/${account.id}/limits`, token, { feature: "clicks", limitUnits: clickLimit });
   const { secret } = (await post(`/accounts/${account.id}/keys`, token, {})) as { secret: string };
   const { link } = (await post("/links", secret, { target: "https://example.com/" })) as {
     link: { id: string; code: string };
@@ -224,10 +228,15 @@ function runName({ name }: Server, atATime: number): string {
   return `${name}, ${atATime} at a time`;
 }
 
-async function run(server: Server, clicks: number, atATime: number): Promise<RunFigures> {
+async function run(server: Server | HoldfastServer, clicks: number, atATime: number): Promise<RunFigures> {
+  const startMs = performance.now();
   const { seconds, responseMs } = await sendClicks(server, clicks, atATime);
   server.clicks += responseMs.length;
+  if ("link" in server) await waitForClicks(server.client, server.link, server.clicks);
   return {
+    ...("link" in server && {
+      "recorded a second": (1000 * responseMs.length) / (performance.now() - startMs),
+    }),
     "redirects a second": responseMs.length / seconds,
     "p50, ms": quantile(responseMs, 0.5) ?? Number.NaN,
     "p99, ms": quantile(responseMs, 0.99) ?? Number.NaN,
@@ -235,9 +244,10 @@ async function run(server: Server, clicks: number, atATime: number): Promise<Run
 }
 
 function medianRun(runs: readonly RunFigures[]): RunFigures {
-  const middle = (name: keyof RunFigures) => rounded(median(runs.map((each) => each[name])), 2);
+  const middle = (name: keyof RunFigures) => rounded(median(runs.map((each) => each[name] ?? 0)), 2);
   return {
     "redirects a second": middle("redirects a second"),
+    "recorded a second": middle("recorded a second"),
     "p50, ms": middle("p50, ms"),
     "p99, ms": middle("p99, ms"),
   };

@@ -5,6 +5,7 @@ import { runCommand } from "../../support/cli.mjs";
 import { RESULT_OPTIONS } from "../../support/results.ts";
 import { quantile, rounded } from "../../support/statistics.mjs";
 import { withTempFolder } from "../../support/temp/engine.ts";
+import { type ClickLoad, measureClicks } from "./click-model.ts";
 import { reportBench } from "./results.ts";
 import {
   withSimulatedServers,
@@ -45,17 +46,31 @@ const LOADS: readonly Load[] = [
   ["events", 2, 50, "no queues"],
 ];
 
+const CLICK_LOADS = (["unlimited", "limited"] as const).flatMap((limit): ClickLoad[] => [
+  [limit, 1, 50],
+  [limit, 4, 50],
+  [limit, 1, 1000],
+]);
+/** A longer flood would overflow the writer's queue, because the model has no spool. */
+const CLICK_SECONDS_MAX = 10;
+
 await runCommand("bench:servers", USAGE, OPTIONS, async (options) => {
   const figures: Record<string, object> = {};
+  const addRow = async (name: string, work: (model: SimulatedServers) => Promise<object>): Promise<void> => {
+    if (name.includes(options.only))
+      figures[name] = await withTempFolder((folder) =>
+        withSimulatedServers(join(folder, "model.sqlite"), options.seed, work),
+      );
+  };
   for (const load of LOADS) {
     const [work, servers, callers, queues = "queues"] = load;
     const name = `model: ${work}, ${servers} servers, ${callers} callers, ${queues}`;
-    if (name.includes(options.only))
-      figures[name] = await withTempFolder((folder) =>
-        withSimulatedServers(join(folder, "model.sqlite"), options.seed, (model) =>
-          measure(model, load, options.seconds),
-        ),
-      );
+    await addRow(name, (model) => measure(model, load, options.seconds));
+  }
+  for (const load of CLICK_LOADS) {
+    const [limit, servers, perSecond] = load;
+    const name = `model: ${limit} clicks, ${servers} servers, ${perSecond} a second`;
+    await addRow(name, (model) => measureClicks(model, load, Math.min(options.seconds, CLICK_SECONDS_MAX)));
   }
   reportBench("servers", figures, options);
   return 0;
