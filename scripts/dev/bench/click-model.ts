@@ -6,9 +6,13 @@ import { must } from "../../../lib/shared/assert.ts";
 import { rounded } from "../../support/statistics.mjs";
 import { OPERATOR_KEY, type SimulatedServers } from "./server-model.ts";
 
-export type ClickLoad = readonly [limit: "limited" | "unlimited", servers: number, perSecond: number];
+export type ClickLoad = readonly [
+  limit: "limited" | "unlimited",
+  servers: number,
+  perSecond: number,
+  linkCount: number,
+];
 
-const LINKS = 12;
 const POLL_MS = 20;
 const VISIT = {
   accountId: "busy",
@@ -21,7 +25,7 @@ const VISIT = {
 
 export async function measureClicks(
   model: SimulatedServers,
-  [limit, servers, perSecond]: ClickLoad,
+  [limit, servers, perSecond, linkCount]: ClickLoad,
   seconds: number,
 ): Promise<object> {
   const send = model.addServer(true);
@@ -30,7 +34,7 @@ export async function measureClicks(
   const { secret } = await call<{ secret: string }>(OPERATOR_KEY, "POST /service-keys");
   await call(secret, "PUT /customers/busy", { limits: limit === "limited" ? { clicks: 1e12 } : {} });
   const links: { link: { id: string } }[] = [];
-  while (links.length < LINKS)
+  while (links.length < linkCount)
     links.push(await call(secret, "POST /links", { target: "https://example.com/" }, "busy"));
 
   const after: StartTimer = (ms, run) => {

@@ -47,9 +47,10 @@ const LOADS: readonly Load[] = [
 ];
 
 const CLICK_LOADS = (["unlimited", "limited"] as const).flatMap((limit): ClickLoad[] => [
-  [limit, 1, 50],
-  [limit, 4, 50],
-  [limit, 1, 1000],
+  [limit, 1, 50, 12],
+  [limit, 1, 50, 100],
+  [limit, 4, 50, 12],
+  [limit, 1, 1000, 12],
 ]);
 /** A longer flood would overflow the writer's queue, because the model has no spool. */
 const CLICK_SECONDS_MAX = 10;
@@ -68,8 +69,8 @@ await runCommand("bench:servers", USAGE, OPTIONS, async (options) => {
     await addRow(name, (model) => measure(model, load, options.seconds));
   }
   for (const load of CLICK_LOADS) {
-    const [limit, servers, perSecond] = load;
-    const name = `model: ${limit} clicks, ${servers} servers, ${perSecond} a second`;
+    const [limit, servers, perSecond, linkCount] = load;
+    const name = `model: ${limit} clicks, ${servers} servers, ${perSecond} a second, ${linkCount} links`;
     await addRow(name, (model) => measureClicks(model, load, Math.min(options.seconds, CLICK_SECONDS_MAX)));
   }
   reportBench("servers", figures, options);

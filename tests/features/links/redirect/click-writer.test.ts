@@ -253,7 +253,7 @@ describe("close", () => {
   });
 });
 
-test("a customer with a click limit has one batch in flight, and delays no other customer", async () => {
+test("a customer with a click limit has one billable batch in flight, and delays no other batch", async () => {
   const writer = makeWriter({ waitUntil });
   const limited = { kind: "written", count: 1, isLimited: true } as const;
   ledger.next = () => limited;
@@ -261,12 +261,13 @@ test("a customer with a click limit has one batch in flight, and delays no other
   await time.pass(1000);
   const replies: (() => void)[] = [];
   ledger.next = () => new Promise((resolve) => void replies.push(() => resolve(limited)));
+  await writer.record(makeClick({ linkId: "bot", class: "bot" }));
   for (const linkId of ["a", "b"]) await writer.record(makeClick({ linkId }));
   for (const linkId of ["c", "d"]) await writer.record(makeClick({ linkId, accountId: "other" }));
   await time.pass(1000);
   const sent = () => ledger.batches.slice(1).map(({ linkId }) => linkId);
-  expect(sent()).toEqual(["a", "c", "d"]);
-  replies[0]!();
+  expect(sent()).toEqual(["bot", "a", "c", "d"]);
+  replies[1]!();
   await flushEventLoop();
-  expect(sent()).toEqual(["a", "c", "d", "b"]);
+  expect(sent()).toEqual(["bot", "a", "c", "d", "b"]);
 });
