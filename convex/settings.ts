@@ -1,4 +1,6 @@
+import { v } from "convex/values";
 import { operatorMutation, operatorQuery } from "./lib/functions";
+import { clickWarningValidator, newClickLimitWarnings } from "./model/catalog/clickWarnings";
 import { changeSettings } from "./model/dashboard/unpaidReviews";
 import { readSettings, settingsArgs, settingsValidator } from "./model/records/settings";
 
@@ -15,8 +17,11 @@ export const get = operatorQuery({
 
 export const save = operatorMutation({
   args: settingsArgs,
-  returns: settingsValidator,
-  handler: (ctx, change) => changeSettings(ctx, change, ctx.actor, Date.now()),
+  returns: settingsValidator.extend({ warnings: v.optional(v.array(clickWarningValidator)) }),
+  handler: async (ctx, change) => ({
+    ...(await changeSettings(ctx, change, ctx.actor, Date.now())),
+    ...(change.enforceKindeClickLimits && { warnings: await newClickLimitWarnings(ctx) }),
+  }),
 });
 
 export const setOverdueBlockDays = operatorMutation({

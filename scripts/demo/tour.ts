@@ -2,7 +2,7 @@
 // can make.
 import { randomUUID } from "node:crypto";
 import { cycleAt, CYCLES_PER_MONTH_MAX } from "../../lib/rules/billing/cycle.ts";
-import { FEATURE_TOKENS } from "../../lib/rules/billing/features.ts";
+import { FEATURE_CLICKS, FEATURE_TOKENS } from "../../lib/rules/billing/features.ts";
 import { tourStep, type TourView } from "../../lib/server/demo.ts";
 import { DAY_MS, MINUTE_MS } from "../../lib/shared/durations.ts";
 import { getOwnProperty } from "../../lib/shared/own-value.ts";
@@ -101,7 +101,11 @@ async function read(
   // The tour's chat uses tokens. If the plan does not include tokens, show its first metered feature instead.
   const limits = { ...plans.find(({ key }) => key === customer.plan)?.limits, ...customer.limits };
   const sold = features.filter(
-    ({ key, kind }) => kind === undefined && getOwnProperty(limits, key) !== 0 && Object.hasOwn(limits, key),
+    ({ key, kind }) =>
+      kind === undefined &&
+      key !== FEATURE_CLICKS &&
+      getOwnProperty(limits, key) !== 0 &&
+      Object.hasOwn(limits, key),
   );
   const ownFeature = sold.some(({ key }) => key === FEATURE_TOKENS) ? null : (sold[0] ?? null);
   const usage = await service("getUsage", { customer: externalId, feature: ownFeature?.key });

@@ -9,7 +9,7 @@ test("f5b9140a: no customer gets a click limit, also after its plan is edited", 
   for (const { key, limits } of (await operator("GET /plans")).plans)
     expect(await operator(`PATCH /plans/${key}`, { name: "Edited", limits })).toMatchObject({ status: 200 });
   for (const id of Object.keys(recorded.billing.customers))
-    expect(await as(id)("GET /usage?feature=clicks"), id).toMatchObject({ limitState: "unlimited" });
+    expect.soft(await as(id)("GET /usage?feature=clicks"), id).toMatchObject({ limitState: "unlimited" });
   const owner = product.client(recorded.apiKey);
   const link = (await owner("GET /links")).links.find(({ code }: { code: string }) => code === recorded.code);
   await recordClicks(backend, link.id, 20);

@@ -34,6 +34,9 @@ export async function clickLimitWarnings(
     const units = after[field]?.[FEATURE_CLICKS];
     return typeof units === "number" && units !== before?.[field]?.[FEATURE_CLICKS];
   });
-  if (!isNew) return [];
+  return isNew ? await newClickLimitWarnings(ctx) : [];
+}
+
+export async function newClickLimitWarnings(ctx: Pick<QueryCtx, "db">): Promise<Warning[]> {
   return (await readSettings(ctx)).allowLinkFallbacks ? [FALLBACKS, VISITORS] : [VISITORS];
 }

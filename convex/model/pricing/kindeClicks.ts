@@ -1,9 +1,12 @@
 import { type Entitlement, hasPrice, limitOf } from "../../../lib/rules/billing/entitlements";
 import { FEATURE_CLICKS } from "../../../lib/rules/billing/features";
 import { agreementAt, countedAtMs } from "../../../lib/rules/ledger/meter";
+import { msOfNs } from "../../../lib/rules/inbox/event-time";
+import { isInTrial } from "../../../lib/rules/metering/provider-period";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { findSettings } from "../records/settings";
+import { findPlanFact } from "./missingPlan";
 import type { AccountReader } from "./reader";
 
 /*
@@ -22,7 +25,7 @@ const UNREAD: PlanClicks = { limitUnits: null, isPriced: true, readAtMs: 0 };
 /** Every request of the customer reads its account, so that row must stay small. */
 const PLANS_MAX = 8;
 
-export function clicksOfKindePlan(account: Doc<"accounts">, planKey: string | null): PlanClicks {
+function clicksOfKindePlan(account: Doc<"accounts">, planKey: string | null): PlanClicks {
   return account.kindeClicks?.find((each) => each.planKey === planKey) ?? UNREAD;
 }
 
@@ -45,28 +48,43 @@ export async function storeKindeClicks(
 
 /** Returns Kinde's limit at `atMs`, or null if there is none or the seller does not enforce it. */
 export async function kindeClickLimitAt(reader: AccountReader, atMs: number): Promise<number | null> {
-  if (!reader.account.kindeClicks?.some(({ limitUnits }) => limitUnits !== null)) return null;
-  const limits = (await plansAt(reader, atMs)).map(({ limitUnits }) => limitUnits ?? Infinity);
-  if (limits.length === 0 || limits.includes(Infinity)) return null;
-  const settings = await reader.once("settings", () => findSettings(reader.ctx));
-  return settings?.enforceKindeClickLimits ? Math.max(...limits) : null;
+  const { ctx, account } = reader;
+  if (!account.kindeClicks?.some(({ limitUnits }) => limitUnits !== null)) return null;
+  const agreement = await billingAgreementAt(reader, atMs);
+  const { limitUnits } = clicksOfKindePlan(account, agreement?.planKey ?? null);
+  if (agreement === undefined || limitUnits === null) return null;
+  if (!(await reader.once("settings", () => findSettings(ctx)))?.enforceKindeClickLimits) return null;
+  if (!(await hasNewerPlanEvent(reader, agreement))) return limitUnits;
+  const { limitUnits: announcedUnits } = clicksOfKindePlan(account, account.planKey);
+  return announcedUnits === null ? null : Math.max(limitUnits, announcedUnits);
+}
+
+/** An event can announce an upgrade without naming its agreement, which stays unknown while Kinde is down. */
+async function hasNewerPlanEvent(reader: AccountReader, agreement: Doc<"agreements">): Promise<boolean> {
+  const { ctx, account } = reader;
+  if (agreement.untilMs !== null || agreement.planKey === account.planKey) return false;
+  const fact = await reader.once("plan fact", () => findPlanFact(ctx, account));
+  return fact !== null && fact.planKey !== null && msOfNs(fact.atNs) > agreement.fromMs;
+}
+
+export function chargesForClicks(
+  account: Doc<"accounts">,
+  agreement: Doc<"agreements"> | undefined,
+  cycleEndMs: number,
+): boolean {
+  if (agreement === undefined || isInTrial(agreement.trial, cycleEndMs)) return false;
+  return clicksOfKindePlan(account, agreement.planKey).isPriced;
 }
 
 export async function areKindeClicksPriced(reader: AccountReader, atMs: number): Promise<boolean> {
-  const [billing] = await plansAt(reader, atMs);
-  return billing?.isPriced ?? false;
+  return chargesForClicks(reader.account, await billingAgreementAt(reader, atMs), reader.cycleAt(atMs).endMs);
 }
 
-/**
- * Returns the plan of the agreement that bills a click, and then the plan of the newest billing event. The two differ
- * while only one of them has followed a plan change, and the larger limit then applies.
- */
-async function plansAt(reader: AccountReader, atMs: number): Promise<PlanClicks[]> {
-  const { account } = reader;
+async function billingAgreementAt(
+  reader: AccountReader,
+  atMs: number,
+): Promise<Doc<"agreements"> | undefined> {
   const agreements = await reader.agreements();
-  const activeId = agreementAt(agreements, countedAtMs(agreements, atMs, atMs));
-  const agreement = agreements.find(({ agreementId }) => agreementId === activeId);
-  if (agreement === undefined) return [];
-  const announced = agreement.untilMs === null && account.planSetBy !== null ? [account.planKey] : [];
-  return [agreement.planKey, ...announced].map((planKey) => clicksOfKindePlan(account, planKey));
+  const billingId = agreementAt(agreements, countedAtMs(agreements, atMs, atMs));
+  return agreements.find(({ agreementId }) => agreementId === billingId);
 }

@@ -14,13 +14,7 @@ export async function lacksProviderPlan(
 ): Promise<boolean> {
   if (!hasExternalProvider(account)) return false;
   const { _id: accountId, planSetBy } = account;
-  if (planSetBy !== null) {
-    const fact = await ctx.db
-      .query("planChanges")
-      .withIndex("by_account_event", (q) => q.eq("accountId", accountId).eq("eventId", planSetBy))
-      .first();
-    if (fact?.planKey !== null) return false;
-  }
+  if (planSetBy !== null && (await findPlanFact(ctx, account))?.planKey !== null) return false;
   // The provider may list an agreement whose events were lost.
   const agreements = await agreementsOf(ctx, accountId);
   if (agreements.some(({ untilMs }) => untilMs === null)) return false;
@@ -30,4 +24,16 @@ export async function lacksProviderPlan(
     return true;
   const limit = await findLimit(ctx, accountId, FEATURE_TOKENS);
   return limit?.planKey === null && (limit.limitUnits === 0 || limit.refreshFailure === NO_PLAN_REASON);
+}
+
+/** Returns the billing event that set `account.planKey`. */
+export async function findPlanFact(
+  ctx: Pick<QueryCtx, "db">,
+  { _id: accountId, planSetBy }: Doc<"accounts">,
+): Promise<Doc<"planChanges"> | null> {
+  if (planSetBy === null) return null;
+  return await ctx.db
+    .query("planChanges")
+    .withIndex("by_account_event", (q) => q.eq("accountId", accountId).eq("eventId", planSetBy))
+    .first();
 }

@@ -133,7 +133,8 @@ export function classifyClick(
   if (capUnits !== null && billedUnits >= capUnits) {
     return { class: "over_cap", rule: `cap: ${billedUnits} of ${capUnits} counted` };
   }
-  if (click.served !== "target") return { class: "over_cap", rule: "cap: answered as over the cap" };
+  if (click.served !== "target")
+    return { class: "over_cap", rule: "cap: answered as over the click cap or limit" };
   if (ownerRoomUnits <= 0) return { class: "over_cap", rule: "click limit: reached for this cycle" };
   return click.seen;
 }

@@ -1,3 +1,4 @@
+import { jsonToConvex, type JSONValue } from "convex/values";
 import type { Doc, TableNames } from "../../../convex/_generated/dataModel";
 import type { RandomChoices } from "./chance.ts";
 import { KINDE_CLICK_LIMITS } from "./features.ts";
@@ -47,7 +48,7 @@ export function checkClickLimits(mirror: DatabaseMirror, changes: readonly Mirro
   }
 }
 
-/** `isKnown` is false for a plan at Kinde that Holdfast has not read, or that a billing event contradicts. */
+/** `isKnown` is false for a plan at Kinde that Holdfast has not read, or that a later billing event has replaced. */
 function limitOf(mirror: DatabaseMirror, click: Doc<"entries">): { limitUnits: number; isKnown: boolean } {
   const own = rowsOf(mirror, "fixedLimits").find(
     ({ accountId, feature }) => accountId === click.accountId && feature === "clicks",
@@ -56,10 +57,19 @@ function limitOf(mirror: DatabaseMirror, click: Doc<"entries">): { limitUnits: n
     return { limitUnits: own?.limitUnits ?? Infinity, isKnown: true };
   const account = rowsOf(mirror, "accounts").find(({ _id }) => _id === click.accountId)!;
   const billingId = mirror.rows("meters").get(click.meterId)!["agreementId"];
-  const planKey = rowsOf(mirror, "agreements").find(({ agreementId }) => agreementId === billingId)?.planKey;
+  const { planKey, fromMs = 0 } =
+    rowsOf(mirror, "agreements").find(({ agreementId }) => agreementId === billingId) ?? {};
+  const isReplaced = [...mirror.rows("planChanges").values()].some((row) => {
+    const fact = jsonToConvex(row as JSONValue) as Doc<"planChanges">;
+    return (
+      fact.accountId === account._id &&
+      (fact.planKey ?? planKey) !== planKey &&
+      Number(fact.atNs) / 1e6 > fromMs
+    );
+  });
   const isRead = account.kindeClicks?.some((each) => each.planKey === planKey) ?? false;
   return {
     limitUnits: KINDE_CLICK_LIMITS[planKey ?? ""] ?? Infinity,
-    isKnown: isRead && planKey === account.planKey,
+    isKnown: isRead && !isReplaced,
   };
 }

@@ -53,7 +53,8 @@ export class Coverage {
       if (table === "jobs" && before === null && after["parentJobId"]) this.add("children");
       if (table === "jobs" && after["children"] && !before?.["children"]) this.add("parents");
       if (table !== "accounts" || before === null) continue;
-      if (!isDeepStrictEqual(before["clickLimitMark"], after["clickLimitMark"])) {
+      const mark = after["clickLimitMark"] as { usedUnits: number; limitUnits: number } | undefined;
+      if (mark && mark.usedUnits >= mark.limitUnits && !isDeepStrictEqual(before["clickLimitMark"], mark)) {
         this.add("reached click limits");
         if (after["customerId"] !== null) this.add("of them at Kinde");
       }

@@ -3,8 +3,11 @@ import { portalStatusOf } from "../../../app/billing/usage/status.ts";
 import { convexApi } from "../../../lib/server/backend/convex-functions.ts";
 import { openPricedProduct } from "../../helpers/pricing.ts";
 import { openStripeShop } from "../../helpers/stripe-shop.ts";
-import { recordClicks, visitorOf } from "./clicking.ts";
+import { countDocumentsRead, recordClicks, visitorOf } from "./clicking.ts";
 import { makeClick } from "./redirect/helpers.ts";
+import { toPlanDraft } from "../../../app/ops/product/plan/draft.ts";
+import { parsePlanDraft } from "../../../app/ops/product/plan/read-draft.ts";
+import { BUILT_IN_FEATURES } from "../../../lib/rules/billing/features.ts";
 
 const target = "https://example.com/";
 const planOf = (clicks: number | null | undefined, price?: unknown) => ({
@@ -261,3 +264,32 @@ test.each([
     expect(await save(6)).toEqual(["click_limit_visitors"]);
   },
 );
+
+test("an operator's limit and the switch for Kinde's limits warn too", async () => {
+  const { operator, acme } = await setUp(null);
+  for (const saved of [
+    await operator(`PUT /accounts/${acme.accountId}/limits`, { feature: "clicks", limitUnits: 5 }),
+    await operator("PUT /ops/settings", { enforceKindeClickLimits: true }),
+  ])
+    expect(codesOf(saved)).toEqual(["click_limit_fallbacks", "click_limit_visitors"]);
+});
+
+test.each([1000, null])(
+  "after an upgrade to a limit of %s, a redirect reads only its link and account",
+  async (limit) => {
+    const { click, moveTo, convex } = await setUp(planOf(10));
+    await click(10);
+    await moveTo(planOf(limit));
+    await click(1);
+    expect(await countDocumentsRead(() => convex.query(convexApi.links.resolve, { code: "sale" }))).toBe(2);
+  },
+);
+
+test.each([undefined, null, 0, 1000])("the plan editor saves a click limit of %s unchanged", (clicks) => {
+  const limits: Record<string, number | null> = clicks === undefined ? {} : { clicks };
+  const plan = { key: "pro", name: "Pro", limits, currency: "USD", prices: { clicks: "1" } };
+  expect(parsePlanDraft(toPlanDraft(plan, BUILT_IN_FEATURES), plan, [])).toEqual({
+    plan: expect.objectContaining({ limits }),
+    errors: {},
+  });
+});

@@ -122,3 +122,38 @@ test("a slow read replaces neither a newer limit nor another plan's", async () =
     });
   expect(await click(20)).toBe(10);
 });
+
+test("a downgrade applies once its agreement is read, although its webhook is late", async () => {
+  const { seller, click } = await setUp({ clickLimits: { [STARTER]: 10 } });
+  await click(1);
+  await seller.changePlan(PRO);
+  await click(1);
+  await seller.wait(60 * MINUTE_MS);
+  let billedUnits = 0;
+  await seller.changePlan(STARTER, async () => {
+    await seller.use(1);
+    billedUnits = await click(50);
+  });
+  expect(billedUnits).toBe(10);
+});
+
+test("a cancellation that names no agreement leaves the billing plan's limit in force", async () => {
+  const { seller, click } = await setUp({ clickLimits: { [STARTER]: 10 } });
+  await click(1);
+  await seller.deliver("agreement_cancelled");
+  expect(await click(50)).toBe(10);
+});
+
+test("a spending cap does not stop the free clicks of a trial", async () => {
+  const { click } = await setUp({ planKey: PRO, trialDays: 14 }, { maxOverage: { clicks: 5 } });
+  expect(await click(50)).toBe(50);
+});
+
+test.each([
+  [{}, "kinde"],
+  [{ limits: { clicks: 3 } }, "fixed"],
+  [{ maxOverage: { clicks: 3 } }, "fixed"],
+])("with the settings %j, the limit's provider is %s", async (own, provider) => {
+  const { seller } = await setUp({ clickLimits: { [STARTER]: 10 } }, own);
+  expect(await seller.api("GET /usage?feature=clicks")).toMatchObject({ limit: { provider } });
+});

@@ -246,7 +246,7 @@ function SetLimit({
           title="Set maximum overage"
           about={
             isClicks
-              ? "A spending cap. Short links pause after this many clicks with a price, or at the limit if that is lower."
+              ? "A spending cap. On a plan that charges for clicks, short links pause after this many, including the free tiers."
               : `Usage of ${name} stops this many units past the included ones, or at the limit if that is lower.`
           }
           label="Maximum overage"

@@ -5,6 +5,7 @@ import { jsonResponse, problemResponse } from "../responses.ts";
 import { route, type Route } from "../route.ts";
 import * as responses from "../response-schemas.ts";
 import * as requests from "../request-schemas.ts";
+import { clickLimitWarnings } from "../catalog/pricing-schemas.ts";
 
 const { accounts, apiKeys, ops } = convexApi;
 
@@ -40,7 +41,7 @@ const setLimit = (method: "PUT" | "POST", operationId: string): Route =>
     responses: {
       200: {
         description: "The limit was set. Only accounts created by an operator can have a fixed limit",
-        schema: responses.limitSetResponse,
+        schema: responses.limitSetResponse.extend({ warnings: clickLimitWarnings }),
       },
     },
     problems: ["out_of_range", "not_found", "limit_of_plan"],
@@ -48,8 +49,8 @@ const setLimit = (method: "PUT" | "POST", operationId: string): Route =>
       const id = accountId(params);
       const result = await backend.mutation(accounts.setLimit, { accountId: id, ...body });
       if (result.kind === "limit_of_plan") return problemResponse("limit_of_plan", LIMIT_OF_PLAN);
-      return found(result, NO_ACCOUNT, ({ feature, limitUnits, setAtMs }) => {
-        return { accountId: id, feature, limitUnits, setAtMs };
+      return found(result, NO_ACCOUNT, ({ feature, limitUnits, setAtMs, warnings }) => {
+        return { accountId: id, feature, limitUnits, setAtMs, warnings };
       });
     },
   });
