@@ -16,6 +16,8 @@ async function setUp(options: SellerOptions, own?: object) {
   if (own) await service("PUT /customers/acme", own);
   expect(await seller.link()).toMatchObject({ created: own === undefined });
   const { link } = await seller.api("POST /links", { target, code: "sale" });
+  // Let the background read of a new customer finish, so that it cannot overlap a test.
+  await seller.wait(0);
   const visit = visitorOf(seller.product());
   return {
     seller,
