@@ -38,8 +38,8 @@ export default async function StartPage() {
           title="Your account was deleted"
           next="To use Holdfast again, sign up with a different email address."
         >
-          You are signed out. Your keys, links and reminders are disabled, and your name and email address are
-          erased from the account. The ledger is retained for accounting.
+          You are signed out. Your keys, short links and reminders are disabled, and your name and email
+          address are erased from the account. The ledger is retained for accounting.
         </Notice>
       )}
       <header className="flex flex-col items-start gap-6">

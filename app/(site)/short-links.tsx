@@ -11,8 +11,8 @@ const POINTS = [
     "It gets an entry of -1, and the next report lowers the provider’s meter.",
   ],
   [
-    "Customers manage their own links",
-    "They get QR codes, caps, expiry dates, click sources and CSV import.",
+    "Customers manage their own short links",
+    "They get QR codes, click caps, expiry dates, click sources and CSV import.",
   ],
 ];
 

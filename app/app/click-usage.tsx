@@ -19,7 +19,7 @@ export function ClickUsage(): ReactNode {
     <>
       <Panel id="usage" title="This cycle" about={`${cycleDates(usage.cycle)} (UTC).`}>
         <Figures>
-          <Figure name="Billed clicks" note="on all links, after refunds">
+          <Figure name="Billed clicks" note="on all short links, after refunds">
             {formatUnits(usage.usedUnits)}
           </Figure>
         </Figures>

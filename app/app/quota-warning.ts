@@ -76,11 +76,11 @@ function capWarnings({ caps, prepaidUnits, feature }: Usage, formatTime: FormatT
     .toSorted((a, b) => (b.resetsAtMs ?? 0) - (a.resetsAtMs ?? 0))
     .map((cap): LimitWarning => {
       const { units, usedUnits, heldUnits, freeUnits, resetsAtMs } = cap;
-      const detail = `${formatAmount(usedUnits, feature)} used and ${formatUnits(heldUnits)} held under the cap of ${describeCap(cap)}.`;
+      const detail = `${formatAmount(usedUnits, feature)} used and ${formatUnits(heldUnits)} held under the usage cap of ${describeCap(cap)}.`;
       const next =
         units === 0 || resetsAtMs === null
-          ? "Ask the operator to raise the cap."
-          : `The cap resets on ${formatTime(resetsAtMs)}.`;
+          ? "Ask the operator to raise the usage cap."
+          : `The usage cap resets on ${formatTime(resetsAtMs)}.`;
       const warning = { detail, next, offersPlans: false };
       if (usedUnits >= units) return { ...warning, tone: "bad", title: "Usage cap reached" };
       return freeUnits === 0

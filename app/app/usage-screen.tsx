@@ -65,7 +65,7 @@ export function UsageScreen() {
               onChange={choose}
             />
             <ButtonLink href={isClicks ? "/app/links" : "/app/jobs"} look="primary">
-              {isClicks ? "View links" : "Start a job"}
+              {isClicks ? "View short links" : "Start a job"}
             </ButtonLink>
           </div>
         }
@@ -118,7 +118,7 @@ export function UsageScreen() {
             </dl>
           </Panel>
           {hasBalances(usage) && (
-            <Panel id="balances" title="Balances and caps">
+            <Panel id="balances" title="Balances and usage caps">
               <Balances usage={usage} />
             </Panel>
           )}

@@ -119,7 +119,7 @@ function AccountDeleted({ deletedAtMs }: { deletedAtMs: number }) {
       <h1 className="text-2xl font-semibold tracking-tight">This account was deleted</h1>
       <p className="text-muted">
         The account was permanently deleted on <LocalTimestamp ms={deletedAtMs} />. Its keys are revoked and
-        its links are disabled. The ledger is retained for accounting.
+        its short links are disabled. The ledger is retained for accounting.
       </p>
       <p className="text-muted">
         To use Holdfast again, sign out and sign up with a different email address.

@@ -75,7 +75,7 @@ export function Balances({ usage, isPlain = false }: { usage: BalancesData; isPl
       {caps.map((cap) => (
         <Balance
           key={JSON.stringify([cap.key, cap.value])}
-          name={`Cap of ${describeCap(cap)}`}
+          name={`Usage cap of ${describeCap(cap)}`}
           amounts={shown(cap)}
           isBlocking={cap.isExhausted ?? cap.usedUnits >= cap.units}
           note={cap.counts === "plan" ? "Prepaid units not counted" : undefined}

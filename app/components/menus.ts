@@ -110,7 +110,7 @@ export const CUSTOMER_MENU: readonly MenuSection[] = [
     ],
   },
   { name: "Jobs", icon: Play, pages: [{ href: "/app/jobs", name: "Jobs" }] },
-  { name: "Links", icon: Link2, pages: [{ href: "/app/links", name: "Links" }] },
+  { name: "Short links", icon: Link2, pages: [{ href: "/app/links", name: "Short links" }] },
   { name: "Reminders", icon: BellRing, pages: [{ href: "/app/reminders", name: "Reminders" }] },
   {
     name: "Billing",

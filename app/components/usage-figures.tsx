@@ -44,7 +44,9 @@ export function UsageFigures(props: {
       </Figure>
       <Figure
         name="Limit"
-        note={isPaused ? "the customer is paused" : usage.caps.length > 0 ? "caps also apply" : undefined}
+        note={
+          isPaused ? "the customer is paused" : usage.caps.length > 0 ? "usage caps also apply" : undefined
+        }
       >
         {withUnit(formatLimitValue(usage.limit))}
       </Figure>

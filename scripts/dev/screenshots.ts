@@ -113,7 +113,7 @@ async function customer(page: Page): Promise<void> {
 }
 
 async function link(page: Page): Promise<void> {
-  await openMenuPage(page, "Links");
+  await openMenuPage(page, "Short links");
   await take(page, "links");
   await page.getByRole("link", { name: "Details of /launch" }).click();
   await page.getByRole("img", { name: /^QR code/ }).waitFor();

@@ -29,12 +29,12 @@ async function makeKey(page: Page): Promise<string> {
 }
 
 async function makeLink(page: Page): Promise<string> {
-  await openMenuPage(page, "Links");
-  await page.getByRole("button", { name: "New link" }).first().click();
+  await openMenuPage(page, "Short links");
+  await page.getByRole("button", { name: "New short link" }).first().click();
   await page.getByLabel("Target", { exact: true }).fill("https://example.com/export");
   await page.getByRole("button", { name: "More options" }).click();
   await page.getByLabel("Title").fill("A link to export");
-  await page.getByRole("button", { name: "Create link" }).click();
+  await page.getByRole("button", { name: "Create short link" }).click();
   const code = await locateLinkCards(page).getByRole("link").first().innerText();
   return code.split("/").at(-1)!;
 }

@@ -36,7 +36,7 @@ test("an operator creates an add-on, corrects a mistyped count and schedules its
   await page.getByLabel("Currency").fill("USD");
   await page.getByLabel("Monthly fee").fill("39");
   await page.getByLabel("Tokens included").fill("3900");
-  await expect(main).not.toContainText(/Per seat|Caps|Trial seats|Jobs per minute|priced per/);
+  await expect(main).not.toContainText(/Per seat|Usage caps|Trial seats|Jobs per minute|priced per/);
   await expectAccessible(page, "the add-on's editor");
   await press("Save");
   await expect(locateTableRows(page, "Add-ons")).toHaveText([/Premium seat.*3,900 tokens.*\$39\.00/]);

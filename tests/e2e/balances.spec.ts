@@ -27,11 +27,11 @@ test("balances and caps follow usage, expiry and refunds", async ({ page, stack,
   await use("first", 150);
 
   await signIn(page, stack, person);
-  const balances = page.getByRole("region", { name: "Balances and caps" }).getByRole("listitem");
+  const balances = page.getByRole("region", { name: "Balances and usage caps" }).getByRole("listitem");
   const expected = [
     /^Included 100 of 100 usedUsed up.*Resets/,
     /^Prepaid top-up50 of 500 used.*Does not expire/,
-    /^Cap of 1,000 per 5 hours 150 of 1,000 used.*Resets/,
+    /^Usage cap of 1,000 per 5 hours 150 of 1,000 used.*Resets/,
   ];
   await expect(balances).toHaveText(expected);
   await expect(locateUsageFigure(page, "Used")).toHaveText("150");
@@ -77,7 +77,7 @@ test("balances and caps follow usage, expiry and refunds", async ({ page, stack,
     .toMatchObject([{ name: "Renamed", ...pricing }]);
   await ops.goto(`${stack.siteUrl}/ops/accounts/${customer.accountId}`);
   await expect(locateUsageFigure(ops, "Prepaid left")).toHaveText("450");
-  await expect(ops.getByRole("region", { name: "Balances and caps" }).getByRole("listitem")).toHaveText(
+  await expect(ops.getByRole("region", { name: "Balances and usage caps" }).getByRole("listitem")).toHaveText(
     expected,
   );
 });

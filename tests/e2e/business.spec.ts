@@ -56,12 +56,12 @@ test("an operator prices a plan, adds a customer, finds it blocked and unblocks 
   await expect(planField("Currency")).toHaveAccessibleDescription(/currency code/);
   await planField("Currency").fill("usd");
   await expect(planField("Preview")).toContainText("1M tokens included, then $3 per million");
-  await press("Add cap");
+  await press("Add usage cap");
   await press("Add flag");
   await planField("Images priced per").selectOption("Volume tiers");
   await check("the plan editor");
   await planField("Images priced per").selectOption("Unit");
-  await press("Remove Cap 1");
+  await press("Remove Usage cap 1");
   await press("Remove flag 1");
   await press("Save");
   await expect(locateTableRows(page, "Local plans").last()).toContainText(

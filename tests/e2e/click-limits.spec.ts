@@ -22,15 +22,15 @@ test("a customer reaches its click limit, sees the pause, and resumes its links 
     const press = (name: string) => page.getByRole("button", { name }).first().click();
     await signUp(page, stack, { isOperator: true, target: "/ops/links" });
     await press("Turn on");
-    await press("Apply to all links");
+    await press("Apply to all short links");
     await expect(page.getByText("Kinde's click limits are on")).toBeVisible();
 
     await page.goto(`${stack.siteUrl}/app/links`);
     await expect(page.getByText("0 of 10 clicks used")).toBeVisible();
-    await press("New link");
+    await press("New short link");
     await page.getByLabel("Target", { exact: true }).fill("example.com/video");
     await page.getByLabel("Code", { exact: true }).fill("viral");
-    await press("Create link");
+    await press("Create short link");
     await expect(locateLinkCards(page)).toContainText("active");
     await Promise.all(Array.from({ length: 8 }, visit));
     await expect(page.getByText("80% of the click limit is used")).toBeVisible();

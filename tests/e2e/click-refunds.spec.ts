@@ -11,16 +11,16 @@ test("an operator refunds one click, and then exactly the clicks that the dialog
   const visit = () => fetch(`${stack.url}/scanned`, { redirect: "manual", headers });
   const press = (name: string) => page.getByRole("button", { name }).first().click();
   const person = await signUp(page, stack, { isOperator: true, target: "/app/links" });
-  await press("New link");
+  await press("New short link");
   await page.getByLabel("Target", { exact: true }).fill("example.com/newsletter");
   await page.getByLabel("Code", { exact: true }).fill("scanned");
-  await press("Create link");
-  await expect(page.getByRole("dialog", { name: "New link" })).toBeHidden();
+  await press("Create short link");
+  await expect(page.getByRole("dialog", { name: "New short link" })).toBeHidden();
   await Promise.all(Array.from({ length: 61 }, visit));
 
   await page.goto(`${stack.siteUrl}/ops/links`);
-  await page.getByLabel("Search links").fill("scanned");
-  const billed = locateTableRows(page, "Links").getByRole("cell");
+  await page.getByLabel("Search short links").fill("scanned");
+  const billed = locateTableRows(page, "Short links").getByRole("cell");
   await expect(billed.filter({ hasText: /^\D*61$/ })).toBeVisible();
   await page.getByRole("link", { name: person.name }).click();
   await openTab(page, "Activity");
@@ -31,7 +31,7 @@ test("an operator refunds one click, and then exactly the clicks that the dialog
   await press("Done");
   await expect(locateTableRows(page, "Entries").getByText("Refunded", { exact: true })).toHaveCount(1);
 
-  await openTab(page, "Links");
+  await openTab(page, "Short links");
   await page.setViewportSize({ width: 360, height: 740 });
   await press("Refund clicks on /scanned");
   await dialog.getByLabel("Before").fill("2020-01-01T00:00");

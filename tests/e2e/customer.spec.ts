@@ -57,11 +57,11 @@ test("an operator manages a customer, which upgrades on the hosted page", async 
     expect([await use(100), await use(1)]).toEqual(["recorded", "refused"]);
     await press("Grant credits");
     await dialog.getByLabel("Amount").fill("50");
-    await dialog.getByLabel("Override the cap").check();
+    await dialog.getByLabel("Override the usage cap").check();
     await submit("Grant");
     expect([await use(50), await use(1)]).toEqual(["recorded", "refused"]);
-    await press("Edit caps");
-    await dialog.getByLabel("Cap 1 units").fill("500");
+    await press("Edit usage caps");
+    await dialog.getByLabel("Usage cap 1 units").fill("500");
     await expectAccessible(page, "the caps dialog");
     await submit("Save");
     await press("Pause");

@@ -73,7 +73,7 @@ test("the tour leads to links with a refunded click, a repaired meter and both l
   await expect(locateLinkCards(page)).toHaveCount(5);
   await expectAccessible(page, "links");
   await page.getByRole("link", { name: "Details of /launch" }).click();
-  await expect(page.getByRole("region", { name: "Link", exact: true })).toContainText(/Refunded1\D/);
+  await expect(page.getByRole("region", { name: "Short link", exact: true })).toContainText(/Refunded1\D/);
   await expect(page.getByLabel("Time range")).toHaveValue("7 days");
   await expect(page.getByRole("list", { name: "Clicks" }).getByRole("listitem")).toHaveCount(10);
   await expect(page.getByRole("list", { name: "Clicks" }).getByText("Refunded")).toHaveCount(1);
@@ -372,10 +372,10 @@ for (const width of [1280, 390]) {
       .textContent();
     await expectUsable("the statement");
     await page.getByRole("link", { name: "View by link and day" }).click();
-    await expect(totalOf("Clicks by link")).toHaveText(clicks!);
+    await expect(totalOf("Clicks by short link")).toHaveText(clicks!);
     await expect(totalOf("Clicks by day")).toHaveText(clicks!);
     await expectUsable("the billed clicks");
-    await page.getByRole("table", { name: "Clicks by link" }).getByRole("link").first().click();
+    await page.getByRole("table", { name: "Clicks by short link" }).getByRole("link").first().click();
     await expect(page.getByRole("heading", { level: 1 })).toHaveText("Launch announcement");
     await expect(page.getByRole("region", { name: "Clicks over time" })).toContainText(/6\d\d in .*\(UTC\)/);
     await expect(page.getByRole("list", { name: "Clicks" }).getByRole("listitem")).toHaveCount(10);
@@ -385,7 +385,7 @@ for (const width of [1280, 390]) {
     const cycle = new URL(page.url()).searchParams.get("cycle");
     await page.goto((await serviceCall()("createPortalSession", { externalId: "demo-user" })).url);
     await page.getByLabel("Billing cycle").selectOption(cycle);
-    await expect(totalOf("Clicks by link")).toHaveText(clicks!);
+    await expect(totalOf("Clicks by short link")).toHaveText(clicks!);
     await expectUsable("the hosted page");
   });
 }
@@ -397,9 +397,9 @@ test("jobs, links and the labs work after the clock has moved", async ({ page })
   await expect(page.getByText("Completed. 300 used")).toBeVisible();
 
   await page.goto(`${stack.siteUrl}/app/links`);
-  await page.getByRole("button", { name: "New link" }).first().click();
+  await page.getByRole("button", { name: "New short link" }).first().click();
   await page.getByLabel("Target", { exact: true }).fill("https://example.com/spring");
-  await press(page, "Create link");
+  await press(page, "Create short link");
   const [path] = (await page.getByText(/^\/\S+ created$/).innerText()).split(" ");
   const { headers } = await fetch(stack.siteUrl + path, { redirect: "manual" });
   expect(headers.get("location")).toBe("https://example.com/spring");

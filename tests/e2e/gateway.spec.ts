@@ -63,8 +63,8 @@ test("in standalone mode, an operator sells a model without an operator request"
       "Tokens price": "10",
       Currency: "USD",
     });
-    await press("Add cap");
-    await fill({ "Cap 1 units": "2100" });
+    await press("Add usage cap");
+    await fill({ "Usage cap 1 units": "2100" });
     await press("Save");
     await expect(locateTableRows(page, "Local plans")).toContainText("2,100 tokens per day");
 

@@ -32,7 +32,7 @@ test("a customer that cancels has no plan and unbilled clicks, until it chooses 
   expect((await fetch(`${stack.url}/${link.code}`, { redirect: "manual", headers })).status).toBe(302);
   await page.goto(`${stack.siteUrl}/ops/accounts/${account.id}`);
   await expect(page.getByText("No plan (change it in Kinde)")).toBeVisible();
-  await openTab(page, "Links");
+  await openTab(page, "Short links");
   await expect(page.getByText("1 unbilled click")).toBeVisible();
 
   const service = bearerCaller(`${stack.url}/api/v1`, (await operator("/service-keys", {})).json.secret);

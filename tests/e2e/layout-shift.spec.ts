@@ -82,10 +82,10 @@ test("the layout is stable while screens with data load", async ({ page, stack }
   // Over 80% of the limit, so that the usage screen has a notice as well.
   await startJob(page, { units: 9_000, stepUnits: 8_500, steps: 1 });
   await expect(locateLiveJobCards(page).getByText("Completed. 8,500 used")).toBeVisible();
-  await openMenuPage(page, "Links");
-  await page.getByRole("button", { name: "New link" }).first().click();
+  await openMenuPage(page, "Short links");
+  await page.getByRole("button", { name: "New short link" }).first().click();
   await page.getByLabel("Target", { exact: true }).fill("https://example.com/");
-  await page.getByRole("button", { name: "Create link" }).click();
+  await page.getByRole("button", { name: "Create short link" }).click();
   const linkPath = await page
     .getByRole("link", { name: /^Details of/ })
     .first()

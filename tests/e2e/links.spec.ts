@@ -18,28 +18,28 @@ test("a link is created and clicked, and the click appears with the reason it wa
 }) => {
   const errors = collectErrors(context);
   await signUp(page, stack);
-  await openMenuPage(page, "Links");
-  await page.getByRole("button", { name: "New link" }).first().click();
-  const dialog = page.getByRole("dialog", { name: "New link" });
+  await openMenuPage(page, "Short links");
+  await page.getByRole("button", { name: "New short link" }).first().click();
+  const dialog = page.getByRole("dialog", { name: "New short link" });
   await dialog.getByLabel("Target", { exact: true }).fill("https://https://example.com");
-  await dialog.getByRole("button", { name: "Create link" }).click();
+  await dialog.getByRole("button", { name: "Create short link" }).click();
   await expect(dialog.getByRole("alert")).toBeVisible();
   await dialog.getByLabel("Target", { exact: true }).fill("\u200E example.com/autumn \u200B");
   await expect(dialog.getByRole("textbox")).toHaveCount(2);
   await page.getByRole("button", { name: "More options" }).click();
   await dialog.getByLabel("Title").fill("Autumn sale");
   await dialog.getByLabel("Code").fill("autumn-sale");
-  const cap = dialog.getByLabel("Cap on billed clicks");
+  const cap = dialog.getByLabel("Click cap", { exact: true });
   await cap.pressSequentially("40k");
   await expect(cap).toHaveAccessibleDescription(/40,000/);
   await cap.fill("40.000");
-  await dialog.getByRole("button", { name: "Create link" }).click();
+  await dialog.getByRole("button", { name: "Create short link" }).click();
   await expect(dialog.getByText("40 or 40000")).toBeVisible();
   await cap.fill("1");
   // Folded fields keep their values.
   await page.getByRole("button", { name: "More options" }).click();
   await expect(cap).toBeHidden();
-  await dialog.getByRole("button", { name: "Create link" }).click();
+  await dialog.getByRole("button", { name: "Create short link" }).click();
   await expect(locateLinkCards(page)).toContainText("Autumn sale");
 
   await page.getByRole("link", { name: "Details of /autumn-sale" }).click();
@@ -79,7 +79,7 @@ test("a link is created and clicked, and the click appears with the reason it wa
   await clicks.getByRole("button", { name: "Why?" }).click();
   const why = page.getByRole("dialog", { name: "Why was this counted?" });
   await expect(why.getByText("Counted: 1 click")).toBeVisible();
-  await expect(why.getByText("The link's cap is 1 click; 1 is counted.")).toBeVisible();
+  await expect(why.getByText("The short link's click cap is 1 click; 1 is counted.")).toBeVisible();
   await page.keyboard.press("Escape");
   await page.getByLabel("Include uncounted").check();
   await expect(locateTableRows(page, "Entries")).toHaveCount(2);
@@ -108,11 +108,11 @@ test("disabling and deleting a link need confirmation, and a deleted link leaves
   stack,
 }) => {
   await signUp(page, stack);
-  await openMenuPage(page, "Links");
-  await page.getByRole("button", { name: "New link" }).first().click();
+  await openMenuPage(page, "Short links");
+  await page.getByRole("button", { name: "New short link" }).first().click();
   await page.getByLabel("Target", { exact: true }).fill("https://example.com/");
   await page.getByLabel("Code").fill("to-be-deleted");
-  await page.getByRole("button", { name: "Create link" }).click();
+  await page.getByRole("button", { name: "Create short link" }).click();
   await page.getByRole("link", { name: "Details of /to-be-deleted" }).click();
 
   await page.getByRole("button", { name: "Disable" }).click();
@@ -129,12 +129,12 @@ test("disabling and deleting a link need confirmation, and a deleted link leaves
   await page.getByRole("button", { name: "Delete" }).click();
   await page.getByRole("alertdialog").getByRole("button", { name: "Delete permanently" }).click();
   await page.waitForURL(`${stack.siteUrl}/app/links`);
-  await expect(page.getByText("No links yet")).toBeVisible();
+  await expect(page.getByText("No short links yet")).toBeVisible();
 
-  await page.getByRole("button", { name: "New link" }).first().click();
+  await page.getByRole("button", { name: "New short link" }).first().click();
   await page.getByLabel("Target", { exact: true }).fill("https://example.com/");
   await page.getByLabel("Code").fill("to-be-deleted");
-  await page.getByRole("button", { name: "Create link" }).click();
+  await page.getByRole("button", { name: "Create short link" }).click();
   await expect(page.getByText(/The code to-be-deleted is taken/)).toBeVisible();
 });
 
@@ -146,18 +146,18 @@ test("while fallbacks are off, the form hides them, and an edit keeps the stored
   const turnFallbacks = async (state: string) => {
     await page.goto(`${stack.siteUrl}/ops/links`);
     await press(`Turn ${state}`);
-    await press("Apply to all links");
+    await press("Apply to all short links");
     await expect(page.getByText(`Fallback URLs are ${state}`)).toBeVisible();
     await page.goto(`${stack.siteUrl}/app/links`);
     await locateLinkCards(page).click();
   };
   await signUp(page, stack, { isOperator: true, target: "/app/links" });
-  await press("New link");
+  await press("New short link");
   await page.getByLabel("Target", { exact: true }).fill("example.com");
   await press("More options");
-  await page.getByLabel("Cap on billed clicks").fill("1");
-  await page.getByLabel("Target over the cap").fill("example.com/sold-out");
-  await press("Create link");
+  await page.getByLabel("Click cap", { exact: true }).fill("1");
+  await page.getByLabel("Target over the click cap").fill("example.com/sold-out");
+  await press("Create short link");
   await expect(locateLinkCards(page)).toHaveCount(1);
 
   await turnFallbacks("off");
@@ -173,10 +173,10 @@ test("while fallbacks are off, the form hides them, and an edit keeps the stored
 
 test("a second Enter while the form fades out does not create a second link", async ({ page, stack }) => {
   await signUp(page, stack);
-  await openMenuPage(page, "Links");
-  await page.getByRole("button", { name: "New link" }).first().click();
+  await openMenuPage(page, "Short links");
+  await page.getByRole("button", { name: "New short link" }).first().click();
   await expect(page.getByLabel("Target", { exact: true })).toBeFocused();
-  const popup = page.locator("[role=dialog]", { hasText: "Create link" });
+  const popup = page.locator("[role=dialog]", { hasText: "Create short link" });
   await slowFadeOut(popup);
   await page.keyboard.type("https://example.com/");
   await page.keyboard.press("Enter");
@@ -186,10 +186,10 @@ test("a second Enter while the form fades out does not create a second link", as
 
   // Create another link before counting the rows. A page's mutations run in order, so if the second Enter had created a
   // duplicate, the duplicate would be listed by the time the new link is.
-  await page.getByRole("button", { name: "New link" }).first().click();
+  await page.getByRole("button", { name: "New short link" }).first().click();
   await page.getByLabel("Target", { exact: true }).fill("https://example.com/");
   await page.getByLabel("Code").fill("made-after-it");
-  await page.getByRole("button", { name: "Create link" }).click();
+  await page.getByRole("button", { name: "Create short link" }).click();
   await expect(page.getByRole("link", { name: "Details of /made-after-it" })).toBeVisible();
   await expect(locateLinkCards(page)).toHaveCount(2);
 });
@@ -214,11 +214,11 @@ test("a translated page creates a link and starts a job", async ({ page, context
   );
   await expect(page.getByRole("link", { name: "Start five jobs at once" })).toContainText("billed");
 
-  await openMenuPage(page, "Links");
-  await page.getByRole("button", { name: "New link" }).first().click();
+  await openMenuPage(page, "Short links");
+  await page.getByRole("button", { name: "New short link" }).first().click();
   await page.getByLabel("Target", { exact: true }).fill("example.com/translated");
   await page.evaluate(translate);
-  await page.getByRole("button", { name: "Create link" }).click();
+  await page.getByRole("button", { name: "Create short link" }).click();
   await expect(locateLinkCards(page)).toHaveCount(1);
 
   await openMenuPage(page, "Jobs");

@@ -12,11 +12,11 @@ test("a confirmation dialog can be closed while offline, and the confirmed actio
     else ends.push(socket, socket.connectToServer());
   });
   await signUp(page, stack);
-  await openMenuPage(page, "Links");
-  await page.getByRole("button", { name: "New link" }).first().click();
+  await openMenuPage(page, "Short links");
+  await page.getByRole("button", { name: "New short link" }).first().click();
   await page.getByLabel("Target", { exact: true }).fill("https://example.com/");
   await page.getByLabel("Code").fill("left-offline");
-  await page.getByRole("button", { name: "Create link" }).click();
+  await page.getByRole("button", { name: "Create short link" }).click();
   await page.getByRole("link", { name: "Details of /left-offline" }).click();
   await page.getByRole("button", { name: "Disable" }).click();
 
@@ -62,15 +62,15 @@ test("a live query that times out is tried again, and the page stays", async ({ 
     for (const end of ends.splice(0)) await end.close();
   };
   await signUp(page, stack);
-  await openMenuPage(page, "Links");
-  await page.getByRole("button", { name: "New link" }).first().click();
+  await openMenuPage(page, "Short links");
+  await page.getByRole("button", { name: "New short link" }).first().click();
   const target = page.getByLabel("Target", { exact: true });
   await target.fill("https://example.com/typed");
 
   await fail(3);
   await expect.poll(() => failuresLeft).toBe(0);
   await expect(target).toHaveValue("https://example.com/typed");
-  await page.getByRole("button", { name: "Create link" }).click();
+  await page.getByRole("button", { name: "Create short link" }).click();
   await expect(page.getByRole("link", { name: /^Details of/ })).toBeVisible();
 
   await fail(Infinity);

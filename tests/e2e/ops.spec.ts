@@ -77,10 +77,10 @@ async function openCustomer(page: Page, { name, email }: TestUser): Promise<void
 
 /** Creates a link on the Links screen, which must already be open. */
 async function makeLink(page: Page, code: string): Promise<void> {
-  await page.getByRole("button", { name: "New link" }).first().click();
+  await page.getByRole("button", { name: "New short link" }).first().click();
   await page.getByLabel("Target", { exact: true }).fill("https://example.com/");
   await page.getByLabel("Code").fill(code);
-  await page.getByRole("button", { name: "Create link" }).click();
+  await page.getByRole("button", { name: "Create short link" }).click();
   await expect(page.getByRole("link", { name: `Details of /${code}` })).toBeVisible();
 }
 
@@ -104,7 +104,7 @@ test("a customer with an overdue invoice sees a notice on every screen, until an
   const { userId } = await idsOf(stack, person);
   await control(stack, "POST", `/users/${userId}/events`, { type: "customer.invoice_overdue" });
   await expect(notice).toBeVisible();
-  await openMenuPage(page, "Links");
+  await openMenuPage(page, "Short links");
   await expect(notice).toBeVisible();
   const customer = await page.context().newPage();
   await customer.goto(`${stack.siteUrl}/app`);
@@ -128,7 +128,7 @@ test("a meter that was changed externally is detected, repaired and read back, e
 }) => {
   const errors = collectErrors(context);
   const person = await signUp(page, stack, { isOperator: true });
-  await openMenuPage(page, "Links");
+  await openMenuPage(page, "Short links");
   await makeLink(page, "to-reconcile");
   await click(stack, "to-reconcile", 3);
   await openMenuPage(page, "Entries");
@@ -193,7 +193,7 @@ test("an account's page shows why a job was refused and why a click was counted"
   await fillJobForm(page, { units: 4_000, stepUnits: 100, steps: 20, pace: "every 5 s" });
   await page.getByRole("button", { name: "Start five at once" }).click();
   await expect(page.getByText(/of 5 refused/)).toBeVisible();
-  await openMenuPage(page, "Links");
+  await openMenuPage(page, "Short links");
   await makeLink(page, "asked-about");
   await click(stack, "asked-about", 1);
 

@@ -187,8 +187,8 @@ test("in standalone mode, an operator goes from the sign-in to a customer's host
       };
       for (const [label, value] of Object.entries(plan)) await field(label).fill(value);
       await expect(page.getByRole("main")).not.toContainText("Clicks");
-      await press("Add cap");
-      await field("Cap 1 units").fill("500");
+      await press("Add usage cap");
+      await field("Usage cap 1 units").fill("500");
       await press("Save");
       await expect(page.getByRole("table", { name: "Local plans" })).toContainText("500 tokens per day");
       await openMenuPage(page, "Get started");
@@ -227,7 +227,7 @@ test("in standalone mode, an operator goes from the sign-in to a customer's host
       expect(await scrollWidth(phone)).toBeLessThanOrEqual(390);
       await expectAccessible(phone, "the hosted page");
       await phone.goto(url.slice(0, -1));
-      await expect(phone.getByText("This link has expired or is not valid")).toBeVisible();
+      await expect(phone.getByText("This usage link has expired or is not valid")).toBeVisible();
       await phone.close();
 
       await openMenuPage(page, "Concurrency Lab");

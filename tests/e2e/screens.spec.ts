@@ -15,7 +15,7 @@ import {
 const SECTIONS = [
   "Usage",
   "Jobs",
-  "Links",
+  "Short links",
   "Entries",
   "Statement",
   "Reminders",
@@ -31,14 +31,14 @@ async function prepare(page: Page): Promise<void> {
     await startJob(page, { units: 900, stepUnits: 100, steps });
     await expect(locateLiveJobCards(page).getByText(`Completed. ${steps * 100} used`)).toBeVisible();
   }
-  await openMenuPage(page, "Links");
-  await page.getByRole("button", { name: "New link" }).first().click();
+  await openMenuPage(page, "Short links");
+  await page.getByRole("button", { name: "New short link" }).first().click();
   await page
     .getByLabel("Target", { exact: true })
     .fill("https://example.com/a/rather/long/address?with=a&query=too");
   await page.getByRole("button", { name: "More options" }).click();
   await page.getByLabel("Title").fill("A link with a title that is long enough to need more than one line");
-  await page.getByRole("button", { name: "Create link" }).click();
+  await page.getByRole("button", { name: "Create short link" }).click();
   await expect(locateLinkCards(page)).toBeVisible();
   await openMenuPage(page, "Reminders");
   await page
@@ -72,7 +72,7 @@ test("axe finds nothing serious on any screen or dialog, in both themes", async 
   await page.getByRole("button", { name: "New key" }).first().click();
   await expectAccessible(page, "new key");
   await page.keyboard.press("Escape");
-  await openMenuPage(page, "Links");
+  await openMenuPage(page, "Short links");
   await page.getByRole("link", { name: /^Details of/ }).click();
   await expect(page.getByRole("img", { name: /^QR code/ })).toBeVisible();
   await expectAccessible(page, "link");
@@ -91,7 +91,7 @@ test("on a phone no screen scrolls sideways or logs an error", async ({ page, co
     await expect(page.getByText(/^Loading/)).toHaveCount(0);
     await expect.poll(() => scrollWidth(page), section).toBeLessThanOrEqual(390);
   }
-  await openMenuPage(page, "Links");
+  await openMenuPage(page, "Short links");
   await page.getByRole("link", { name: /^Details of/ }).click();
   await expect(page.getByRole("img", { name: /^QR code/ })).toBeVisible();
   await expect.poll(() => scrollWidth(page), "link").toBeLessThanOrEqual(390);
@@ -155,7 +155,7 @@ test("each screen needs less than 300 KB of compressed JavaScript", async ({ pag
   await prepare(page);
   const details = page.getByRole("link", { name: /^Details of/ }).first();
   const eventPath = await details.getAttribute("href");
-  await openMenuPage(page, "Links");
+  await openMenuPage(page, "Short links");
   const linkPath = await details.getAttribute("href");
   const paths = [
     "/app",

@@ -66,7 +66,9 @@ export async function signIn(page: Page, stack: TempStack, person: TestUser): Pr
 
 /** Opens a page of the customer app or the dashboard by clicking through the menu and its tabs. */
 export async function openMenuPage(page: Page, section: string): Promise<void> {
-  const item = [...DASHBOARD_MENU, ...CUSTOMER_MENU].find(({ pages }) =>
+  // Both menus have a page named "Short links", so the open menu comes first.
+  const open = new URL(page.url()).pathname.startsWith("/app") ? CUSTOMER_MENU : [];
+  const item = [...open, ...DASHBOARD_MENU, ...CUSTOMER_MENU].find(({ pages }) =>
     pages.some(({ name }) => name === section),
   );
   if (item === undefined) throw new Error(`No menu has a page named ${section}`);
@@ -105,7 +107,7 @@ export function locateTableRows(page: Page, table: string) {
 
 /** Locates the cards on the customer's Links screen. */
 export function locateLinkCards(page: Page) {
-  return page.getByRole("list", { name: "Links" }).getByRole("listitem");
+  return page.getByRole("list", { name: "Short links" }).getByRole("listitem");
 }
 
 export interface JobForm {

@@ -84,7 +84,7 @@ test("an open form does not undo an edit that was made elsewhere", async ({
     ],
     [
       `accounts/${accountId}`,
-      "Edit caps",
+      "Edit usage caps",
       (units) => service("/customers/acme", { caps: [{ key: "daily", per: "day", units }] }, "PUT"),
     ],
   ];

@@ -32,7 +32,7 @@ test("a click on an imported link is priced on the statement and matches the pro
   await page.getByRole("button", { name: "Choose Pro" }).click();
   await expect(page.getByText("Plan Pro")).toBeVisible();
 
-  await openMenuPage(page, "Links");
+  await openMenuPage(page, "Short links");
   await expect(page.getByText(/mail scanner/)).toBeVisible();
   await page.getByRole("link", { name: "Import CSV" }).click();
   await page
@@ -40,12 +40,12 @@ test("a click on an imported link is priced on the statement and matches the pro
     .setInputFiles({ name: "links.csv", mimeType: "text/csv", buffer: Buffer.from(FILE, "utf16le") });
   await page.getByLabel("Ziel").selectOption("target");
   await expect(locateTableRows(page, "First rows")).toHaveCount(3);
-  await page.getByRole("button", { name: "Import links" }).click();
-  await expect(page.getByText("2 links created")).toBeVisible();
+  await page.getByRole("button", { name: "Import short links" }).click();
+  await expect(page.getByText("2 short links created")).toBeVisible();
   await expect(locateTableRows(page, "Errors")).toContainText(["Row 4"]);
   await expectAccessible(page, "Import");
 
-  await openMenuPage(page, "Links");
+  await openMenuPage(page, "Short links");
   await expect(locateLinkCards(page)).toContainText(["xn--pple-43d.test", "shop.test"]);
   await page.getByRole("link", { name: "autumn" }).click();
   await expect(locateLinkCards(page)).toHaveCount(1);

@@ -29,25 +29,25 @@ test("an operator finds and blocks a link, its owner sees why, and only the oper
   }
 
   const person = await signUp(owner, stack);
-  await openMenuPage(owner, "Links");
+  await openMenuPage(owner, "Short links");
   for (const code of ["prize", "recipes"]) {
-    await owner.getByRole("button", { name: "New link" }).first().click();
+    await owner.getByRole("button", { name: "New short link" }).first().click();
     await owner
       .getByLabel("Target", { exact: true })
       .fill(`https://${code}.example/a/long/path?campaign=winter`);
     await owner.getByLabel("Code").fill(code);
-    await owner.getByRole("button", { name: "Create link" }).click();
-    await expect(owner.getByRole("dialog", { name: "New link" })).toBeHidden();
+    await owner.getByRole("button", { name: "Create short link" }).click();
+    await expect(owner.getByRole("dialog", { name: "New short link" })).toBeHidden();
   }
   expect(await visit("prize", "GET")).toBe(302);
 
   await signUp(operator, stack, { isOperator: true, target: "/ops" });
   await openMenuPage(operator, "Short links");
-  const search = operator.getByLabel("Search links");
+  const search = operator.getByLabel("Search short links");
   await search.fill("recipes.example");
-  await expect(locateTableRows(operator, "Links")).toHaveText([/\/recipes/]);
+  await expect(locateTableRows(operator, "Short links")).toHaveText([/\/recipes/]);
   await search.fill(`${stack.siteUrl}/prize/?utm_source=mail`);
-  await expect(locateTableRows(operator, "Links")).toHaveText([/\/prize/]);
+  await expect(locateTableRows(operator, "Short links")).toHaveText([/\/prize/]);
   await block("Block /prize", "Phishing for <b>bank</b> passwords");
   await statuses().toEqual([410, 302]);
   expect(await visit("prize", "GET")).toBe(410);
@@ -57,20 +57,22 @@ test("an operator finds and blocks a link, its owner sees why, and only the oper
   for (const name of ["Edit", "Delete"]) await expect(owner.getByRole("button", { name })).toBeDisabled();
   await expectAccessible(owner, "a blocked link");
 
-  await openMenuPage(owner, "Links");
-  await owner.getByRole("button", { name: "New link" }).click();
+  await openMenuPage(owner, "Short links");
+  await owner.getByRole("button", { name: "New short link" }).click();
   await owner.getByLabel("Target", { exact: true }).fill("https://prize.example");
   await operator.getByRole("link", { name: person.name }).click();
-  await expect(locateTableRows(operator, "Links")).toHaveCount(2);
-  await block("Block all links", "Repeated phishing");
+  await expect(locateTableRows(operator, "Short links")).toHaveCount(2);
+  await block("Block all short links", "Repeated phishing");
   await statuses().toEqual([410, 410]);
-  await owner.getByRole("button", { name: "Create link" }).click();
-  await expect(owner.getByRole("dialog", { name: "New link" })).toContainText("Reason: Repeated phishing");
+  await owner.getByRole("button", { name: "Create short link" }).click();
+  await expect(owner.getByRole("dialog", { name: "New short link" })).toContainText(
+    "Reason: Repeated phishing",
+  );
   await owner.keyboard.press("Escape");
-  await expect(owner.getByRole("button", { name: "New link" })).toHaveCount(0);
+  await expect(owner.getByRole("button", { name: "New short link" })).toHaveCount(0);
   await expectAccessible(operator, "a customer's links");
 
-  await lift("Lift block of all links");
+  await lift("Lift block of all short links");
   await statuses().toEqual([410, 302]);
   await lift("Lift block of /prize");
   await statuses().toEqual([302, 302]);
@@ -83,10 +85,10 @@ test("an operator finds and blocks a link, its owner sees why, and only the oper
   await expect(clicks.getByRole("cell").nth(1)).toHaveText(/^\D*1$/);
   await openMenuPage(operator, "Audit");
   for (const action of [
-    "Link blocked",
-    "All links blocked",
-    "Block of all links lifted",
-    "Link block lifted",
+    "Short link blocked",
+    "All short links blocked",
+    "Block of all short links lifted",
+    "Short link block lifted",
   ])
     await expect(operator.getByRole("table").getByText(action, { exact: true })).toBeVisible();
   // The Convex client logs the refusal of the new link.

@@ -64,13 +64,13 @@ export function DeleteAccount({ standing }: { standing: AccountDeletionInfo }) {
         <Points title="Erased">
           <li>Account name and email address</li>
           <li>Reminder messages</li>
-          <li>Link titles</li>
+          <li>Short link titles</li>
         </Points>
         <Points title="Retained for accounting">
           <li>Ledger entries, which are still billed</li>
           <li>Credits and jobs, including job keys and kinds</li>
           <li>API key names, prefixes and permissions</li>
-          <li>Link codes, targets and hourly click counts</li>
+          <li>Short link codes, targets and hourly click counts</li>
           <li>Reminder due dates</li>
           <li>Signed billing events, which may include your name and email address</li>
           <li>Your provider IDs and the log of operator actions</li>
@@ -184,9 +184,9 @@ function DeleteDialog(props: { standing: AccountDeletionInfo; isOpen: boolean; o
       }
     >
       <p>
-        Keys, links and reminders are disabled immediately. Your name, email address, reminder messages and
-        link titles are erased. The ledger, API key names, job keys, link targets and signed billing events
-        are retained.
+        Keys, short links and reminders are disabled immediately. Your name, email address, reminder messages
+        and short link titles are erased. The ledger, API key names, job keys, short link targets and signed
+        billing events are retained.
       </p>
       <p>You will be signed out. To use Holdfast again, you must sign up with a different email address.</p>
     </ConfirmDialog>

@@ -68,7 +68,7 @@ export function EntryFilters(props: {
     <ListControls>
       <SearchField
         label="Search entries"
-        placeholder="Job ID, key or link code…"
+        placeholder="Job ID, key or short link code…"
         value={filter.text ?? ""}
         onSearch={choose.text}
       />

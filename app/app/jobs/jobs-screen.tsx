@@ -76,7 +76,7 @@ function QuotaSummary() {
             <span className="ml-auto first-letter:uppercase">
               {formatLimitWithLabel(usage.limit)}
               {prepaidTotalOf(usage) > 0 && ` + ${formatUnits(prepaidTotalOf(usage))} prepaid`}
-              {usage.caps.length > 0 && ", caps apply"}
+              {usage.caps.length > 0 && ", usage caps apply"}
             </span>
           </>
         )}

@@ -8,7 +8,7 @@ export function BlockedLinkNotice({ block }: { block: BlockView }): ReactNode {
   return (
     <Notice
       tone="bad"
-      title={`An operator blocked ${block.scope === "link" ? "this link" : "all links of this account"}`}
+      title={`An operator blocked ${block.scope === "link" ? "this short link" : "all short links of this account"}`}
       next="Visitors get a 410 Gone page, and no click is billed. Only an operator can lift the block."
     >
       <p className="wrap-anywhere">Reason: {block.reason}</p>

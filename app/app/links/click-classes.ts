@@ -16,6 +16,6 @@ export const CLICK_CLASSES: Readonly<Record<StatsClass, Look>> = {
   prefetch: { name: "Prefetch", tone: "neutral", color: 3 },
   head: { name: "Headers only", tone: "neutral", color: 6 },
   over_cap: { name: "Over the click cap or limit", tone: "warn", color: 2 },
-  inactive: { name: "Link inactive", tone: "neutral", color: 5 },
+  inactive: { name: "Short link inactive", tone: "neutral", color: 5 },
   throttled: { name: "Over the visitor limit", tone: "warn", color: 7 },
 };

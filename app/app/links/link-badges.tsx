@@ -19,7 +19,7 @@ export function LinkState({
   if (block !== null) return <Badge tone="bad">blocked</Badge>;
   if (!isActive) return <Badge>disabled</Badge>;
   if (isExpired === true) return <Badge>expired</Badge>;
-  if (capUnits !== null && billedUnits >= capUnits) return <Badge tone="warn">cap reached</Badge>;
+  if (capUnits !== null && billedUnits >= capUnits) return <Badge tone="warn">click cap reached</Badge>;
   return isPaused ? <Badge tone="bad">paused</Badge> : <Badge tone="good">active</Badge>;
 }
 

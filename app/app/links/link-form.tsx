@@ -22,8 +22,8 @@ const LABELS = {
   target: "Target",
   code: "Code",
   title: "Title",
-  capUnits: "Cap on billed clicks",
-  overCapTarget: "Target over the cap",
+  capUnits: "Click cap",
+  overCapTarget: "Target over the click cap",
   expiresAtMs: "Expires",
   expiredTarget: "Target after expiry",
   tags: "Tags",
@@ -52,7 +52,7 @@ export function LinkForm({
       isOpen={isOpen}
       onClose={sending.close}
       sending={sending}
-      title={link === null ? "New link" : `Edit /${link.code}`}
+      title={link === null ? "New short link" : `Edit /${link.code}`}
       description={
         link === null ? undefined : "The code cannot be changed. Edits take up to 5 seconds to apply."
       }
@@ -124,7 +124,7 @@ function Form(props: {
       case "invalid":
         return toFormErrors(result.errors, LABELS);
       case "not_found":
-        return { [FORM_ERROR_KEY]: "This link has been deleted." };
+        return { [FORM_ERROR_KEY]: "This short link has been deleted." };
     }
   }
 
@@ -138,7 +138,7 @@ function Form(props: {
         onDone,
         onLateError: (lateErrors) =>
           toast.failed(
-            link === null ? "The link was not created" : `/${link.code} was not changed`,
+            link === null ? "The short link was not created" : `/${link.code} was not changed`,
             Object.values(lateErrors).join(" "),
           ),
       },
@@ -183,7 +183,7 @@ function Form(props: {
         keepsFields
         title="More options"
         summary={[]}
-        emptyText="Title, tags, cap and expiry"
+        emptyText="Title, tags, click cap and expiry"
         isOpenAtFirst={link !== null}
         hasError={hasFoldedError}
       >
@@ -206,7 +206,7 @@ function Form(props: {
           <UnitsField
             label={LABELS.capUnits}
             name="capUnits"
-            hint="Optional. The link stops working at its cap."
+            hint="Optional. The short link stops working at its click cap."
             value={capText}
             onChange={(event) => setCapText(event.target.value)}
             error={errors["capUnits"]}
@@ -234,7 +234,7 @@ function Form(props: {
           {link === null || sending.isWaitingOffline ? "Close" : "Cancel"}
         </Button>
         <Button type="submit" look="primary" isBusy={sending.isBusy}>
-          {link === null ? "Create link" : "Save"}
+          {link === null ? "Create short link" : "Save"}
         </Button>
       </DialogActions>
     </form>

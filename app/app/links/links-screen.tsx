@@ -37,19 +37,19 @@ export function LinksScreen() {
   const make = block === null && (
     <Button look="primary" onClick={() => setIsMaking(true)}>
       <Plus aria-hidden className="size-4" />
-      New link
+      New short link
     </Button>
   );
   return (
     <AreLinksPaused value={isAtClickLimit(clicks)}>
-      <ScreenHeader title="Links" docs="for-your-customers#billed-clicks" action={make}>
+      <ScreenHeader title="Short links" docs="for-your-customers#billed-clicks" action={make}>
         Known bots and prefetches are not billed, but a mail scanner posing as a browser is.
       </ScreenHeader>
       <BlockedLinkNotice block={block} />
       <ClickLimitNotice usage={clicks} />
       <Panel
         id="links"
-        title="Your links"
+        title="Your short links"
         about={
           tag === undefined || isSearch ? undefined : (
             <>
@@ -75,7 +75,7 @@ export function LinksScreen() {
       >
         <FilteredList
           search={{
-            label: "Search links",
+            label: "Search short links",
             placeholder: "Code, title, tag or target…",
             value: text,
             onSearch: setText,
@@ -83,22 +83,23 @@ export function LinksScreen() {
           list={list}
           isFiltered={isSearch || tag !== undefined}
           rows={list.page?.links}
-          what="links"
+          what="short links"
           loadingRows={5}
           noMatches={
-            <EmptyState icon={SearchX} title="No matching links">
-              {isCut && "The search covers your newest 1,000 links. Find an older one by its exact code."}
+            <EmptyState icon={SearchX} title="No matching short links">
+              {isCut &&
+                "The search covers your newest 1,000 short links. Find an older one by its exact code."}
               {list.hasMore && "The next page may have some."}
             </EmptyState>
           }
           emptyState={
-            <EmptyState icon={Link2} title="No links yet" action={make}>
+            <EmptyState icon={Link2} title="No short links yet" action={make}>
               A short link redirects visitors and counts each click.
             </EmptyState>
           }
         >
           {(links) => (
-            <ul aria-label="Links" className="flex flex-col gap-2">
+            <ul aria-label="Short links" className="flex flex-col gap-2">
               {links.map((link) => (
                 <LinkCard key={link.id} link={link} />
               ))}

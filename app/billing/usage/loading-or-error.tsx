@@ -14,7 +14,7 @@ export function LoadingOrError({
   if (kind === "loading") return <Loading what={what} rows={5} />;
   if (kind === "invalid") {
     return (
-      <Notice isAnnounced tone="warn" title="This link has expired or is not valid">
+      <Notice isAnnounced tone="warn" title="This usage link has expired or is not valid">
         Return to the application that sent you here, and open your usage again.
       </Notice>
     );

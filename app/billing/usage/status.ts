@@ -85,10 +85,10 @@ export function portalStatusOf(
     const hasRemainder = (block.reason === "cap" ? block.cap : feature).isExhausted === true;
     const requests = hasRemainder ? "Requests of that size" : "New requests";
     found.push({
-      name: hasRemainder ? "Too little left" : block.reason === "cap" ? "Cap reached" : "Limit reached",
+      name: hasRemainder ? "Too little left" : block.reason === "cap" ? "Usage cap reached" : "Limit reached",
       tone: isMemberBlock(block) ? "warn" : "bad",
       title: `${feature.name}: ${hasRemainder ? `too little of ${allowanceOf(block)} is left for your recent requests` : reasonOf(block)}`,
-      text: `${requests}${isMemberBlock(block) ? " under this cap" : ""} are refused until ${until}.`,
+      text: `${requests}${isMemberBlock(block) ? " under this usage cap" : ""} are refused until ${until}.`,
     });
   }
   const clicks = features.find(({ feature }) => feature === FEATURE_CLICKS);
@@ -133,7 +133,7 @@ export function subscriptionNotice(
 }
 
 function allowanceOf(block: FeatureBlock): string {
-  if (block.reason === "cap") return `the cap of ${describeCap(block.cap)}`;
+  if (block.reason === "cap") return `the usage cap of ${describeCap(block.cap)}`;
   return block.reason === "limit"
     ? `${block.isDaily ? "today's" : "this cycle's"} limit`
     : "your prepaid balance";

@@ -88,7 +88,7 @@ export async function postPortal<Value>(
 ): Promise<Value | string> {
   try {
     const response = await portalRequest(token, path, { method, body: JSON.stringify(fields) });
-    if (response.status === 401) return "This link has expired. Ask for a new one.";
+    if (response.status === 401) return "This usage link has expired. Ask for a new one.";
     const body: unknown = await response.json();
     return response.ok ? (body as Value) : (body as { detail: string }).detail;
   } catch {

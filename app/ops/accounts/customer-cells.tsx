@@ -100,7 +100,7 @@ export function formatLimitUsage(gauge: LimitUsage, unit: string): string {
     return `${formatAmount(usedUnits, unit)}, ${kind === "unknown" ? "limit not known" : "unlimited"}`;
   if (gauge.overdrawnUnits !== undefined)
     return `${formatAmount(usedUnits, unit)}, ${formatUnits(gauge.overdrawnUnits)} over the limit, ${formatUnits(limitUnits - usedUnits)} prepaid left`;
-  if (cap !== undefined) return `${formatAmount(usedUnits, unit)}, cap of ${describeCap(cap)}`;
+  if (cap !== undefined) return `${formatAmount(usedUnits, unit)}, usage cap of ${describeCap(cap)}`;
   if (limitUnits === 0)
     return kind === "prepaid"
       ? `No prepaid ${unit} left`

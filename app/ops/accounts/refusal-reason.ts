@@ -7,7 +7,7 @@ import { formatUnits } from "../../components/format.ts";
 export function refusalReason(refusal: Refusal): string {
   switch (refusal.code) {
     case "limit_reached": {
-      const what = refusal.cap === undefined ? "the limit" : `the cap of ${describeCap(refusal.cap)}`;
+      const what = refusal.cap === undefined ? "the limit" : `the usage cap of ${describeCap(refusal.cap)}`;
       return `Exceeds ${what}: ${formatUnits(refusal.freeUnits)} left`;
     }
     case "held_by_running_jobs":

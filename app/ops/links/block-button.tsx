@@ -67,7 +67,8 @@ export function BlockButton(props: {
         action={lift}
       >
         <p>
-          Redirects resume within 5 seconds, unless the owner disabled the link or another block covers it.
+          Redirects resume within 5 seconds, unless the owner disabled the short link or another block covers
+          it.
         </p>
       </ConfirmDialog>
     </>

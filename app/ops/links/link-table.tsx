@@ -22,7 +22,7 @@ type OwnedLink = FunctionReturnType<typeof api.takedown.search>["links"][number]
 function Targets({ link }: { link: OwnedLink }): ReactNode {
   const targets = {
     "": link.target,
-    "Over the cap: ": link.overCapTarget,
+    "Over the click cap: ": link.overCapTarget,
     "After expiry: ": link.expiredTarget,
   };
   return Object.entries(targets).map(
@@ -43,7 +43,7 @@ function Status({ link }: { link: OwnedLink }): ReactNode {
       {deletedAtMs === null ? <LinkState link={link} /> : <Badge>deleted</Badge>}
       {block !== null && (
         <span className="mt-1 line-clamp-3 max-w-48 text-xs wrap-anywhere text-muted" title={block.reason}>
-          {block.scope === "account" && "All links: "}
+          {block.scope === "account" && "All short links: "}
           {block.reason}
         </span>
       )}
@@ -64,7 +64,7 @@ function BlockLink({ link: { id: linkId, code, block } }: { link: OwnedLink }): 
         </>
       }
       isBlocked={isBlocked}
-      effect="The customer cannot edit, enable or delete the link."
+      effect="The customer cannot edit, enable or delete the short link."
       save={(reason) => blockLink({ linkId, reason })}
     />
   );
@@ -77,7 +77,7 @@ const OWNER: Column<OwnedLink> = {
 
 const COLUMNS: readonly Column<OwnedLink>[] = [
   {
-    name: "Link",
+    name: "Short link",
     cell: (link) => (
       <>
         <span className="block font-mono font-medium wrap-anywhere">/{link.code}</span>
@@ -124,7 +124,7 @@ export function LinkTable(props: { links: readonly OwnedLink[]; hasOwners?: bool
   return (
     <>
       <Table
-        label="Links"
+        label="Short links"
         columns={[...columns, actionsColumn(setRefunding)]}
         rows={props.links}
         keyOf={({ id }) => id}

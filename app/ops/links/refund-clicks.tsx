@@ -89,8 +89,8 @@ function Steps({
   return (
     <>
       <p className="text-sm text-muted">
-        A refunded click leaves the statement, and no longer counts toward the link’s cap. If its cycle has
-        closed, or its plan at Kinde has ended, a review opens. This cannot be undone.
+        A refunded click leaves the statement, and no longer counts toward the short link’s click cap. If its
+        cycle has closed, or its plan at Kinde has ended, a review opens. This cannot be undone.
       </p>
       {clickKey === undefined ? <Period linkId={linkId} actions={actions} /> : actions({ units: 1 })}
     </>

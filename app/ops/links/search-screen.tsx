@@ -19,13 +19,14 @@ export function LinkSearchScreen(): ReactNode {
   const error = list.page?.error;
   return (
     <>
-      <ScreenHeader title="Short links" docs="links#take-down-a-link">
-        Find a link to block it or refund its clicks. To block all of a customer’s links, open the customer.
+      <ScreenHeader title="Short links" docs="links#take-down-a-short-link">
+        Find a short link to block it or refund its clicks. To block all of a customer’s short links, open the
+        customer.
       </ScreenHeader>
-      <Panel id="links" title="Links of all customers">
+      <Panel id="links" title="Short links of all customers">
         <ListControls>
           <SearchField
-            label="Search links"
+            label="Search short links"
             placeholder="Code, short URL or target…"
             value={query}
             onSearch={setQuery}
@@ -33,22 +34,22 @@ export function LinkSearchScreen(): ReactNode {
         </ListControls>
         {list.page?.isIndexing && (
           <p className="text-sm text-warn">
-            Older links are still being indexed, so some subdomains may be missing.
+            Older short links are still being indexed, so some subdomains may be missing.
           </p>
         )}
         {query === "" ? (
-          <EmptyState icon={Link2} title="Search for a link">
-            Paste a short URL, or enter a domain such as example.com to find the links to it and its
+          <EmptyState icon={Link2} title="Search for a short link">
+            Paste a short URL, or enter a domain such as example.com to find the short links to it and its
             subdomains.
           </EmptyState>
         ) : (
           <ListBody
             list={list}
             rows={list.page?.links}
-            what="links"
-            loading="links"
+            what="short links"
+            loading="short links"
             noMatches={
-              <EmptyState icon={SearchX} title="No matching links">
+              <EmptyState icon={SearchX} title="No matching short links">
                 {error === undefined
                   ? "Enter the whole code or domain. Paths are case-sensitive, so also try the domain alone."
                   : `${error}.`}

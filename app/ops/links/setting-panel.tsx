@@ -53,7 +53,7 @@ export function LinkSettingPanel({ name }: { name: keyof typeof SETTINGS }): Rea
         isOpen={wanted !== undefined}
         onClose={() => setWanted(undefined)}
         title={`Turn ${noun} ${turnsOn ? "on" : "off"}?`}
-        confirm="Apply to all links"
+        confirm="Apply to all short links"
         look="primary"
         action={async () => void (await save({ [name]: turnsOn }))}
       >

@@ -117,7 +117,7 @@ export function planTermsColumns(unitName: UnitName): Column<LocalPlan>[] {
     },
     { name: "Prices", cell: (plan) => lines(priceTexts(plan, unitName)) },
     {
-      name: "Caps",
+      name: "Usage caps",
       isWide: true,
       cell: ({ caps = [], jobsPerMinute }) =>
         lines([

@@ -191,7 +191,7 @@ function Form(props: { page: HostedPage; plans: Item[]; packs: Item[]; onReload:
         </div>
       </fieldset>
       <p className="text-xs text-muted">
-        Only links that allow purchases offer these, and only to customers that can buy them.
+        Only usage links that allow purchases offer these, and only to customers that can buy them.
       </p>
       {isStale && !sending.isBusy && <StaleNotice what="The hosted page" onReload={onReload} />}
       <FormError error={sending.error} />

@@ -97,5 +97,5 @@ function capNote(usage: FeatureState): string {
   // report the limit instead of the cap.
   return featureBlockOf({ ...usage, caps, limit: { limitUnits: null }, isExhausted: undefined }) === null
     ? "Prepaid units count toward your usage cap, and cannot lift it."
-    : "This does not lift the cap that you have reached.";
+    : "This does not lift the usage cap that you have reached.";
 }

@@ -10,7 +10,7 @@ const KEYS: Readonly<Record<string, string>> = {
   accountKey: "an account API key",
   serviceKey: "a service key",
   operatorKey: "the operator key",
-  portalToken: "the token of a usage page link",
+  portalToken: "the token of a usage link",
   session: "a browser session",
 };
 

@@ -80,9 +80,9 @@ content-type: application/problem+json
       <Text>
         Requests with a <Code>key</Code> are idempotent, so you can retry them after any error or lost
         response. Charges use <Code>step</Code> for this, and extensions use <Code>heldUnits</Code>. Creating
-        a link, account or API key is not idempotent: after a 500, a 503 or a lost response, check whether it
-        exists before retrying. A link with a custom <Code>code</Code> is created only once, and a retry
-        returns <Code>code_taken</Code>.
+        a short link, account or API key is not idempotent: after a 500, a 503 or a lost response, check
+        whether it exists before retrying. A short link with a custom <Code>code</Code> is created only once,
+        and a retry returns <Code>code_taken</Code>.
       </Text>
       <PageSection id="codes" title="Codes">
         <dl className="flex flex-col divide-y divide-line">

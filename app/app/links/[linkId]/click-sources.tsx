@@ -21,7 +21,7 @@ export function ClickSources({ linkId, hasCountries }: { linkId: string; hasCoun
     <Panel
       id="sources"
       title="Click sources"
-      about="Billed clicks since the link was created, including refunded ones."
+      about="Billed clicks since the short link was created, including refunded ones."
     >
       <div className={`grid gap-6 ${hasCountries ? "sm:grid-cols-2" : "sm:grid-cols-3"}`}>
         <Shares title="Referrers" shares={found?.referrers} />

@@ -33,22 +33,22 @@ export function LinkScreen({ linkId, hasCountries }: { linkId: string; hasCountr
   const choice = useCycleChoice();
   const clicks = useClickUsage();
   const link = useQuery(api.links.get, { linkId });
-  if (link === undefined) return <Loading what="the link" rows={6} />;
+  if (link === undefined) return <Loading what="the short link" rows={6} />;
   if (link === null) {
     return (
       <EmptyState
         icon={Link2Off}
-        title="Link not found"
-        action={<ButtonLink href="/app/links">All links</ButtonLink>}
+        title="Short link not found"
+        action={<ButtonLink href="/app/links">All short links</ButtonLink>}
       >
-        Check the URL. If the link was deleted, its clicks are still on your statement.
+        Check the URL. If the short link was deleted, its clicks are still on your statement.
       </EmptyState>
     );
   }
   return (
     <AreLinksPaused value={isAtClickLimit(clicks)}>
       <div className="flex flex-col gap-3">
-        <BackLink href="/app/links">All links</BackLink>
+        <BackLink href="/app/links">All short links</BackLink>
         <ScreenHeader
           title={link.title === "" ? `/${link.code}` : link.title}
           action={<LinkActions link={link} />}
@@ -135,7 +135,7 @@ function LinkActions({ link }: { link: LinkView }) {
             confirm="Disable"
             action={() => setEnabled(false)}
           >
-            <p>Visitors will see a 410 Gone page. You can enable the link again later.</p>
+            <p>Visitors will see a 410 Gone page. You can enable the short link again later.</p>
           </ConfirmDialog>
           <ConfirmDialog
             isOpen={open === "delete"}

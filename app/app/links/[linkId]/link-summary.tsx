@@ -20,7 +20,7 @@ export function LinkSummary({ link }: { link: LinkView }): ReactNode {
   const fallback = (target: string | null): string => (hasFallbacks && target) || "410 Gone page";
   return (
     <section
-      aria-label="Link"
+      aria-label="Short link"
       className="grid grid-cols-1 gap-x-8 gap-y-5 rounded-xl border border-line bg-card p-4 shadow-xs sm:p-6 md:grid-cols-[minmax(0,1fr)_auto]"
     >
       <div className="flex flex-col gap-1">
@@ -47,7 +47,7 @@ export function LinkSummary({ link }: { link: LinkView }): ReactNode {
             {formatUnits(billedUnits)}
           </Figure>
           <Figure name="Refunded">{formatUnits(link.refundedUnits)}</Figure>
-          {capUnits !== null && <Figure name="Cap">{formatUnits(capUnits)}</Figure>}
+          {capUnits !== null && <Figure name="Click cap">{formatUnits(capUnits)}</Figure>}
         </Figures>
         {capUnits !== null && (
           <>
@@ -60,8 +60,8 @@ export function LinkSummary({ link }: { link: LinkView }): ReactNode {
               ]}
             />
             <p className="text-xs text-pretty text-muted">
-              Visitors may still reach the target for 5 seconds after the cap is hit. Those clicks are not
-              billed.
+              Visitors may still reach the target for 5 seconds after the click cap is hit. Those clicks are
+              not billed.
             </p>
           </>
         )}
@@ -74,7 +74,7 @@ export function LinkSummary({ link }: { link: LinkView }): ReactNode {
           {expiresAtMs === null ? "Never" : <LocalTimestamp ms={expiresAtMs} />}
         </Setting>
         {expiresAtMs !== null && <Setting name="After expiry">{fallback(link.expiredTarget)}</Setting>}
-        {capUnits !== null && <Setting name="Over the cap">{fallback(link.overCapTarget)}</Setting>}
+        {capUnits !== null && <Setting name="Over the click cap">{fallback(link.overCapTarget)}</Setting>}
         <Setting name="Query parameters">{link.forwardQuery ? "Forwarded" : "Dropped"}</Setting>
         {link.tags.length > 0 && (
           <Setting name="Tags">

@@ -42,7 +42,7 @@ export function RecentClicks({
           <EmptyState icon={MousePointerClick} title="No recent clicks">
             {list.hasMore
               ? "The next page may have some."
-              : isCurrent && "Open the link, and the click appears within a second."}
+              : isCurrent && "Open the short link, and the click appears within a second."}
           </EmptyState>
         }
       >

@@ -112,9 +112,10 @@ export function ImportScreen(): ReactNode {
   return (
     <>
       <div className="flex flex-col gap-3">
-        <BackLink href="/app/links">All links</BackLink>
-        <ScreenHeader title="Import links">
-          Links keep their codes. Existing links are skipped, and old click counts are never billed.
+        <BackLink href="/app/links">All short links</BackLink>
+        <ScreenHeader title="Import short links">
+          Short links keep their codes. Existing short links are skipped, and old click counts are never
+          billed.
         </ScreenHeader>
       </div>
       <Panel
@@ -162,7 +163,7 @@ export function ImportScreen(): ReactNode {
           <FileWarnings sheet={sheet} mapping={mapping} />
           <div className="flex flex-wrap gap-2">
             <Button look="primary" disabled={isRunning} onClick={() => void run(sheet, false)}>
-              Import links
+              Import short links
             </Button>
             <Button disabled={isRunning} onClick={() => void run(sheet, true)}>
               Check without importing

@@ -80,7 +80,7 @@ export function ImportReport({
       <Notice
         isAnnounced
         tone={errors.length + rowWarnings.length === 0 ? "good" : "warn"}
-        title={`${formatCount(created, "link")} ${dryRun ? "would be created" : "created"}`}
+        title={`${formatCount(created, "short link")} ${dryRun ? "would be created" : "created"}`}
       >
         {formatUnits(skipped)} skipped, {formatCount(errors.length, "error")},{" "}
         {formatCount(rowWarnings.length, "row warning")}.

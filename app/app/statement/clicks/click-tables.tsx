@@ -44,12 +44,12 @@ export function ClickTables(props: {
   const hidden = showsAll ? [] : links.splice(LINKS_SHOWN);
   const date = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeZone: "UTC" });
   const days = byDay.groups.map((day) => ({ ...day, name: date.format(Date.parse(day.key)) }));
-  const others = { key: "other", name: "Other links", units: byLink.otherUnits + sumUnits(hidden) };
+  const others = { key: "other", name: "Other short links", units: byLink.otherUnits + sumUnits(hidden) };
   return (
     <div className="grid items-start gap-6 lg:grid-cols-2">
-      <Panel id="clicks-by-link" title="Clicks by link" about={`${cycleDates(byLink.cycle)} (UTC)`}>
-        <ClickTable by="Link" rows={[...links, others]} summary={byLink} />
-        {hidden.length > 0 && <Button onClick={() => setShowsAll(true)}>Show more links</Button>}
+      <Panel id="clicks-by-link" title="Clicks by short link" about={`${cycleDates(byLink.cycle)} (UTC)`}>
+        <ClickTable by="Short link" rows={[...links, others]} summary={byLink} />
+        {hidden.length > 0 && <Button onClick={() => setShowsAll(true)}>Show more short links</Button>}
       </Panel>
       <Panel id="clicks-by-day" title="Clicks by day" about="Days are in UTC.">
         <ClickTable by="Day" rows={days} summary={byDay} />

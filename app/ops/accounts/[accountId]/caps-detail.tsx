@@ -44,7 +44,7 @@ export function CapsDetail(props: {
     const read = parseCapDrafts(drafts, errors);
     for (const [index, cap] of read.entries())
       if (read.findIndex((other) => isSameCap(cap, other)) < index)
-        errors[`cap ${index} key`] = "Another cap has this key.";
+        errors[`cap ${index} key`] = "Another usage cap has this key.";
     if (Object.keys(errors).length > 0) return errors;
     const kept = read.filter(
       (cap) =>
@@ -52,16 +52,16 @@ export function CapsDetail(props: {
         !ofPlan.some((each) => isSameCap(cap, each) && termsOf(cap) === termsOf(each)),
     );
     await update({ accountId, caps: kept.length === 0 ? null : kept });
-    toast.done("Caps saved");
+    toast.done("Usage caps saved");
     return null;
   }
 
   const actions = (
-    <DialogButton label="Edit caps">
+    <DialogButton label="Edit usage caps">
       {({ isOpen, onClose }) => (
         <FieldsDialog
           isWide
-          title="Edit caps"
+          title="Edit usage caps"
           record={caps}
           isOpen={isOpen}
           submit={submit}
@@ -73,8 +73,8 @@ export function CapsDetail(props: {
           {(errors) => (
             <>
               <p className="text-sm text-muted">
-                Changes apply to this customer only. To return to the plan&apos;s cap, reset its override
-                under Limits.
+                Changes apply to this customer only. To return to the plan&apos;s usage cap, reset its
+                override under Limits.
               </p>
               {draftPartsOfList({ value: drafts, onChange: setEdited, errors }).map((cap) => (
                 <CapFields
@@ -85,7 +85,7 @@ export function CapsDetail(props: {
                 />
               ))}
               <Button className="self-start" onClick={() => setEdited(withNewCap(drafts))}>
-                Add cap
+                Add usage cap
               </Button>
             </>
           )}
@@ -94,7 +94,7 @@ export function CapsDetail(props: {
     </DialogButton>
   );
   return (
-    <CustomerDetailItem name="Caps" actions={actions}>
+    <CustomerDetailItem name="Usage caps" actions={actions}>
       {caps.length === 0 && "None"}
       {caps.map((cap) => (
         <span key={`${cap.feature} ${cap.key}`} className="block">

@@ -189,7 +189,7 @@ export function CustomerDetailScreen({ accountId }: { accountId: string }): Reac
             credits: ["Credits", credits],
             limits: ["Limits", limits],
             keys: ["Keys", keys],
-            links: ["Links", links],
+            links: ["Short links", links],
             activity: ["Activity", activity],
           }}
         />

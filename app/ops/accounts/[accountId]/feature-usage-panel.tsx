@@ -154,7 +154,7 @@ export function FeatureUsagePanel({
         <Panel
           key={usage.feature}
           id={`balances-${usage.feature}`}
-          title={`Balances and caps: ${nameOf(usage.feature)}`}
+          title={`Balances and usage caps: ${nameOf(usage.feature)}`}
         >
           <Balances usage={usage} />
         </Panel>

@@ -105,12 +105,12 @@ function Fields({ first, rows, errors }: { first: string; rows: Rows; errors: Fi
             <CheckboxField
               name="pastCaps"
               value={cap.key}
-              label="Override the cap, so that prepaid credits pass it. The override stays until you reset it, also after a plan change"
+              label="Override the usage cap, so that prepaid credits pass it. The override stays until you reset it, also after a plan change"
             />
           }
         >
-          It has reached the cap of {describeCap(cap)}, which also counts prepaid credits.
-          {cap.resetsAtMs !== null && ` The cap resets on ${formatInstant(cap.resetsAtMs)}.`}
+          It has reached the usage cap of {describeCap(cap)}, which also counts prepaid credits.
+          {cap.resetsAtMs !== null && ` The usage cap resets on ${formatInstant(cap.resetsAtMs)}.`}
         </Notice>
       ))}
       <TextField

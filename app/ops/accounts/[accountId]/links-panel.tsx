@@ -24,20 +24,20 @@ export function LinksPanel({ accountId }: { accountId: string }): ReactNode {
       title="Short links"
       about={
         unbilledClicks > 0
-          ? "This customer has no plan, so its clicks are not billed. Its links redirect unless you block them."
+          ? "This customer has no plan, so its clicks are not billed. Its short links redirect unless you block them."
           : "Newest first."
       }
-      docs="links#take-down-a-link"
+      docs="links#take-down-a-short-link"
       aside={
         list.page !== undefined && (
           <div className="flex flex-wrap items-center gap-3">
             {unbilledClicks > 0 && <Badge tone="warn">{formatCount(unbilledClicks, "unbilled click")}</Badge>}
             <AdminOnly>
               <BlockButton
-                what="all links"
-                label={block === null ? "Block all links" : "Lift block of all links"}
+                what="all short links"
+                label={block === null ? "Block all short links" : "Lift block of all short links"}
                 isBlocked={block !== null}
-                effect="The customer cannot create, import, edit, enable or delete links."
+                effect="The customer cannot create, import, edit, enable or delete short links."
                 save={(reason) => blockAll({ accountId, reason })}
               />
             </AdminOnly>
@@ -49,9 +49,9 @@ export function LinksPanel({ accountId }: { accountId: string }): ReactNode {
       <ListBody
         list={list}
         rows={list.page?.links}
-        what="links"
-        loading="links"
-        noMatches={<p className="text-sm text-muted">This customer has no links.</p>}
+        what="short links"
+        loading="short links"
+        noMatches={<p className="text-sm text-muted">This customer has no short links.</p>}
       >
         {(links) => <LinkTable links={links} />}
       </ListBody>

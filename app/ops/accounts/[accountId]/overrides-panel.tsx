@@ -65,7 +65,7 @@ function rowsOf(
       const { feature, key } = cap;
       const replaced = plan?.caps?.find((each) => each.feature === feature && each.key === key);
       return {
-        name: `Cap ${key}`,
+        name: `Usage cap ${key}`,
         override: { kind: "cap", feature, key },
         own: capTermsText(cap, unitName),
         inherited: replaced === undefined ? "none" : capTermsText(replaced, unitName),

@@ -56,7 +56,7 @@ function Choices({ accountId, cycle, isSubscriber }: Props): ReactNode {
     <>
       <p className="text-sm text-muted">
         Returns the units of one job or event and removes their charge from the statement. This cannot be
-        undone. To refund clicks, use the Links tab.
+        undone. To refund clicks, use the Short links tab.
         {isSubscriber &&
           " Stripe still bills usage that it has received, unless later usage in the cycle offsets it. What remains gets a review, where you can credit it."}
       </p>

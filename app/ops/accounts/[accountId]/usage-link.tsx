@@ -65,7 +65,7 @@ export function HostedPageLinkButton({
       const created = await createLink(accountId, { allowPurchases, allowBilling });
       setLink({ ...created, allowPurchases, allowBilling, isCopied: await copy(created.url) });
     } catch (error) {
-      toast.failed("Could not create the link", (error as Error).message);
+      toast.failed("Could not create the usage link", (error as Error).message);
     } finally {
       setIsBusy(false);
       setIsChoosing(false);
@@ -81,7 +81,7 @@ export function HostedPageLinkButton({
         isOpen={isChoosing}
         onClose={() => setIsChoosing(false)}
         title="Copy usage link"
-        description="The link shows this customer's usage and statements for 24 hours."
+        description="The usage link shows this customer's usage and statements for 24 hours."
       >
         <CheckboxField
           label="Allow purchases of upgrades and top-ups"
@@ -105,7 +105,7 @@ export function HostedPageLinkButton({
           isOpen={link !== undefined}
           onClose={() => setLink(undefined)}
           title={shown.isCopied ? "Usage link copied" : "Usage link"}
-          description={`Anyone who has this link can see the customer's usage and statements${shown.allowPurchases ? ", and buy upgrades and top-ups for it," : ""} until ${formatInstant(shown.expiresAtMs)}.${shown.allowBilling ? " They can also open its invoices, change its payment method and cancel its subscription." : ""}`}
+          description={`Anyone who has this usage link can see the customer's usage and statements${shown.allowPurchases ? ", and buy upgrades and top-ups for it," : ""} until ${formatInstant(shown.expiresAtMs)}.${shown.allowBilling ? " They can also open its invoices, change its payment method and cancel its subscription." : ""}`}
         >
           <code className="rounded-md bg-sunken p-3 font-mono text-xs break-all select-all">{shown.url}</code>
           <WarningList warnings={shown.warnings ?? []} />

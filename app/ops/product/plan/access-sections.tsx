@@ -35,10 +35,10 @@ export function CapsSection({ part }: { part: DraftPart<PlanDraft> }): ReactNode
   return (
     <Panel
       id="caps"
-      title="Caps"
+      title="Usage caps"
       about="Smaller limits within a cycle, for the customer or for each member."
       docs="pricing"
-      aside={<Button onClick={() => caps.onChange(withNewCap(caps.value))}>Add cap</Button>}
+      aside={<Button onClick={() => caps.onChange(withNewCap(caps.value))}>Add usage cap</Button>}
     >
       {draftPartsOfList(caps).map((cap) => (
         <CapFields key={cap.index} cap={cap} features={features} />
@@ -64,7 +64,7 @@ export function CapFields(props: {
   isInherited?: boolean;
 }): ReactNode {
   const { cap, features, isInherited = false } = props;
-  const [label, field] = [`Cap ${cap.index + 1}`, `cap ${cap.index}`];
+  const [label, field] = [`Usage cap ${cap.index + 1}`, `cap ${cap.index}`];
   const { per, counts, overrides = [] } = cap.value;
   return (
     <div className="grid grid-cols-2 items-start gap-4 border-t border-line pt-4 xl:grid-cols-3">
@@ -85,7 +85,7 @@ export function CapFields(props: {
       </SelectField>
       <TextField
         label={`${label} key`}
-        hint="Names the cap in refusals."
+        hint="Names the usage cap in refusals."
         disabled={isInherited}
         {...bindTextField(cap, "key", `${field} key`)}
       />

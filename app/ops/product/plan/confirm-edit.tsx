@@ -182,9 +182,9 @@ function LoweredFee(change: PlanChange): ReactNode {
   const owed = `${fee ? "at most " : ""}${planFeeText(change)}`;
   return (
     <p>
-      Customers {fee?.per === "year" && "whose term has the previous fee "}will owe <strong>{owed}</strong>{" "}
-      for all their time {isAddOn ? "with this add-on" : "on this plan"} in the open cycle. Closed cycles need
-      an adjustment.
+      Customers {fee?.per === "year" && "whose paid year has the previous fee "}will owe{" "}
+      <strong>{owed}</strong> for all their time {isAddOn ? "with this add-on" : "on this plan"} in the open
+      cycle. Closed cycles need an adjustment.
     </p>
   );
 }

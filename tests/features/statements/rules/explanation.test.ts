@@ -46,7 +46,7 @@ test("a counted click's explanation gives its class, rule, time, meter, cycle, c
     title: "Counted: 1 click",
     reasons: [
       expect.stringMatching(/LoKE2 on 2026-11-19T12:00.*it counts.*No exclusion/),
-      "The link's cap is 1,000 clicks; 12 are counted.",
+      "The short link's click cap is 1,000 clicks; 12 are counted.",
       'The entry is in the meter "clicks" of the plan PRO, in the cycle from 2026-10-20T15:29 up to 2026-11-20T15:29.',
       "The provider last confirmed a total of 8,457 clicks on 2026-11-19T12:01. The ledger total is 8,460 clicks.",
       NOT_PROVEN,
@@ -60,11 +60,11 @@ test("a single counted click is described in the singular", () => {
     formatTime,
     planName,
   );
-  expect(reasons[1]).toBe("The link's cap is 1 click; 1 is counted.");
+  expect(reasons[1]).toBe("The short link's click cap is 1 click; 1 is counted.");
 });
 
 test.each([
-  ["inactive", "link inactive", "The link was blocked, disabled, deleted or expired"],
+  ["inactive", "link inactive", "The short link was blocked, disabled, deleted or expired"],
   ["head", "method: HEAD", "HEAD request"],
   ["prefetch", "sec-purpose: prefetch", "browser prefetch"],
   ["bot", "isbot: Googlebot", "from a bot"],
