@@ -50,7 +50,7 @@ export const RELEASES: readonly Release[] = [
   { commit: "ff699ed6", version: "0.4.0", ...sixth },
   { commit: "ab7ad5e3", version: "0.4.0", ...seventh },
   { commit: "148021f2", version: "0.5.0", ...eighth },
-  { commit: "f5b9140a", ...ninth },
+  { commit: "f5b9140a", version: "0.6.0", ...ninth },
 ];
 
 export const findRemovedNames = (released: readonly string[], current: readonly string[]): string[] =>
