@@ -37,7 +37,7 @@ export function FeaturesSection(props: {
             key={part.value.feature.key}
             className="border-t border-line pt-4"
             title={<span className="font-semibold">{part.value.feature.name}</span>}
-            emptyText="Not in this plan"
+            emptyText={part.value.feature.key === FEATURE_CLICKS ? "Unlimited, no price" : "Not in this plan"}
             isOpenAtFirst={isOpen(part)}
             {...featureState(part.value, part.errors)}
           >
