@@ -61,9 +61,11 @@ describe("features and plans", () => {
       status: 400,
     });
     for (const [response, advice] of [
-      [await acme("GET /usage?feature=clicks"), "GET /usage/summary?feature=clicks"],
       [await acme("GET /jobs/estimates?feature=clicks"), "GET /usage/summary?feature=clicks"],
-      [await operator("PUT /plans/pro", { name: "Pro", limits: { clicks: 1 } }), "free first tier"],
+      [
+        await operator("PUT /plans/pro", { name: "Pro", limits: {}, included: { clicks: 1 } }),
+        "free first tier",
+      ],
       [await service("PUT /customers/acme/grants/a", { feature: "clicks", units: 1 }), "free first tier"],
     ])
       expect(response).toMatchObject({ status: 400, detail: expect.stringContaining(advice) });

@@ -293,3 +293,8 @@ test.each([undefined, null, 0, 1000])("the plan editor saves a click limit of %s
     errors: {},
   });
 });
+
+test("the error for a misspelled limit lists clicks", async () => {
+  const { operator } = await setUp(planOf(10));
+  expect((await operator("PATCH /plans/pro", { limits: { click: 5 } })).detail).toContain("clicks, images");
+});
