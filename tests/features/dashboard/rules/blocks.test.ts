@@ -80,8 +80,8 @@ test.each<[string, object, RegExp]>([
     { limit: null, grants, isExhausted: true },
     /too little of your prepaid balance/,
   ],
-  ["half of a cap", { caps: [cap(1, { usedUnits: 1, isExhausted: true })] }, /too little of the cap/],
-  ["a spent cap", { isExhausted: true, caps: [cap(33)] }, /the cap of .* is reached/],
+  ["half of a cap", { caps: [cap(1, { usedUnits: 1, isExhausted: true })] }, /too little of the usage cap/],
+  ["a spent cap", { isExhausted: true, caps: [cap(33)] }, /the usage cap of .* is reached/],
 ])("the hosted page says whether anything is left of %s", (_name, state, expected) => {
   const usage = {
     plan: "pro",
