@@ -371,7 +371,7 @@ for (const width of [1280, 390]) {
       .last()
       .textContent();
     await expectUsable("the statement");
-    await page.getByRole("link", { name: "View by link and day" }).click();
+    await page.getByRole("link", { name: "View by short link and day" }).click();
     await expect(totalOf("Clicks by short link")).toHaveText(clicks!);
     await expect(totalOf("Clicks by day")).toHaveText(clicks!);
     await expectUsable("the billed clicks");

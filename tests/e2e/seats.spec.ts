@@ -116,7 +116,7 @@ test("support sends a Checkout link, previews a seat change and reverses a mista
     await page.getByRole("link", { name: "Birch Books" }).click();
     await expect(details).toContainText("Stripe does not invoice it for Team");
     await press("Create Checkout link");
-    await expect(details.getByRole("button", { name: "Copy link" })).toBeVisible();
+    await expect(details.getByRole("button", { name: "Copy URL" })).toBeVisible();
     expect(await scrollWidth(page)).toBeLessThanOrEqual(390);
     for (const [button, count] of [
       ["Mark as contract", 0],

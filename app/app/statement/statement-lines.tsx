@@ -180,7 +180,7 @@ function usageItem(line: Line, props: Props, nameOfPlan: PlanNameLookup): Statem
             href={`/app/statement/clicks?cycle=${cycle.name}`}
             className={`${linkClass} basis-full text-sm print:hidden`}
           >
-            View by link and day
+            View by short link and day
           </Link>
         )}
       </>

@@ -43,7 +43,7 @@ export function CheckoutLink(props: { externalId: string; plan: string; seats: n
       ) : (
         <>
           <code className="line-clamp-2 font-mono text-xs break-all select-all">{url}</code>
-          <CopyButton text={url} label="Copy link" />
+          <CopyButton text={url} label="Copy URL" />
           <p className="wrap-anywhere text-muted">
             Send this to the customer. It lasts 24 hours. After paying, the customer subscribes to {plan.name}{" "}
             and goes to {hostedPage.returnUrl ?? "a page that says “Thank you”"}.

@@ -33,7 +33,7 @@ export function LinkSummary({ link }: { link: LinkView }): ReactNode {
           >
             {withoutScheme(url)}
           </a>
-          <CopyButton text={url} label="Copy link" />
+          <CopyButton text={url} label="Copy URL" />
           <LinkState link={link} />
         </div>
         <LinkTarget target={link.target} />

@@ -110,7 +110,7 @@ export function HostedPageLinkButton({
           <code className="rounded-md bg-sunken p-3 font-mono text-xs break-all select-all">{shown.url}</code>
           <WarningList warnings={shown.warnings ?? []} />
           <DialogActions>
-            <CopyButton text={shown.url} label="Copy link" />
+            <CopyButton text={shown.url} label="Copy URL" />
             <a href={shown.url} target="_blank" rel="noreferrer" className={buttonClass("secondary", "sm")}>
               Open page
             </a>

@@ -35,7 +35,7 @@ export const COLUMNS = {
   },
   expiredTarget: { label: "Target after expiry", headers: ["expiredtarget", "expiredurl", "expirationurl"] },
   cap: { label: "Click cap", headers: ["cap", "capunits", "clicklimit", "maxclicks", "maxvisits"] },
-  overCapTarget: { label: "Target over the cap", headers: ["overcaptarget"] },
+  overCapTarget: { label: "Target over the click cap", headers: ["overcaptarget", "targetoverthecap"] },
   forwardQuery: { label: "Forward query", headers: ["forwardquery"] },
 } as const;
 
