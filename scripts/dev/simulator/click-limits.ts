@@ -1,5 +1,5 @@
 import { jsonToConvex, type JSONValue } from "convex/values";
-import type { Doc, TableNames } from "../../../convex/_generated/dataModel";
+import type { Doc } from "../../../convex/_generated/dataModel";
 import type { RandomChoices } from "./chance.ts";
 import { KINDE_CLICK_LIMITS } from "./features.ts";
 import type { DatabaseMirror, MirroredRowChange } from "./mirror.ts";
@@ -24,17 +24,14 @@ export async function changeClickLimit(
   world.trace.note(`click limit of ${name}: ${path} ${JSON.stringify(args)}`);
 }
 
-function rowsOf<Table extends TableNames>(mirror: DatabaseMirror, table: Table): Doc<Table>[] {
-  return [...mirror.rows(table).values()] as unknown as Doc<Table>[];
-}
-
 /** Checks a commit's clicks against the limit at that commit. The total comes from the entries, and not the counters. */
 export function checkClickLimits(mirror: DatabaseMirror, changes: readonly MirroredRowChange[]): void {
   for (const { table, after } of changes) {
     const click = table === "entries" ? (after as unknown as Doc<"entries"> | null) : null;
     if (click?.origin.kind !== "click") continue;
     const { limitUnits, isKnown } = limitOf(mirror, click);
-    const totalUnits = rowsOf(mirror, "entries")
+    const totalUnits = mirror
+      .docs("entries")
       .filter(
         ({ accountId, feature, cycle }) =>
           accountId === click.accountId && feature === "clicks" && cycle === click.cycle,
@@ -50,15 +47,15 @@ export function checkClickLimits(mirror: DatabaseMirror, changes: readonly Mirro
 
 /** `isKnown` is false for a plan at Kinde that Holdfast has not read, or that a later billing event has replaced. */
 function limitOf(mirror: DatabaseMirror, click: Doc<"entries">): { limitUnits: number; isKnown: boolean } {
-  const own = rowsOf(mirror, "fixedLimits").find(
-    ({ accountId, feature }) => accountId === click.accountId && feature === "clicks",
-  );
-  if (own !== undefined || !rowsOf(mirror, "settings")[0]?.enforceKindeClickLimits)
+  const own = mirror
+    .docs("fixedLimits")
+    .find(({ accountId, feature }) => accountId === click.accountId && feature === "clicks");
+  if (own !== undefined || !mirror.docs("settings")[0]?.enforceKindeClickLimits)
     return { limitUnits: own?.limitUnits ?? Infinity, isKnown: true };
-  const account = rowsOf(mirror, "accounts").find(({ _id }) => _id === click.accountId)!;
+  const account = mirror.docs("accounts").find(({ _id }) => _id === click.accountId)!;
   const billingId = mirror.rows("meters").get(click.meterId)!["agreementId"];
   const { planKey, fromMs = 0 } =
-    rowsOf(mirror, "agreements").find(({ agreementId }) => agreementId === billingId) ?? {};
+    mirror.docs("agreements").find(({ agreementId }) => agreementId === billingId) ?? {};
   const isReplaced = [...mirror.rows("planChanges").values()].some((row) => {
     const fact = jsonToConvex(row as JSONValue) as Doc<"planChanges">;
     return (

@@ -1,4 +1,3 @@
-import type { Doc } from "../../../convex/_generated/dataModel";
 import type { RandomChoices } from "./chance.ts";
 import { mutate } from "./pricing-steps.ts";
 import { OPERATOR_KEY_HASH } from "./server.ts";
@@ -9,15 +8,13 @@ const PERIOD_MS_MAX = 60_000;
 /** A row's creation time is when its transaction began, which can be this long before others see the row. */
 const COMMIT_MS_MAX = 2_000;
 
-function rowsOf<Table extends "entries" | "clickRefunds">(world: SimulatedWorld, table: Table): Doc<Table>[] {
-  return [...world.checks.mirror.rows(table).values()] as unknown as Doc<Table>[];
-}
-
 /** Refunds one click, a period, or all clicks of a link. Sometimes the request is sent twice at once. */
 export async function refundClicks(world: SimulatedWorld, chance: RandomChoices): Promise<void> {
-  const clicks = rowsOf(world, "entries").flatMap(({ origin, key, atMs }) =>
-    origin.kind === "click" ? { linkId: origin.linkId, key, atMs } : [],
-  );
+  const clicks = world.checks.mirror
+    .docs("entries")
+    .flatMap(({ origin, key, atMs }) =>
+      origin.kind === "click" ? { linkId: origin.linkId, key, atMs } : [],
+    );
   if (clicks.length === 0) return;
   const { linkId, key, atMs } = chance.pick(clicks);
   const period = { fromMs: atMs - chance.below(PERIOD_MS_MAX), toMs: atMs + 1 };
@@ -30,7 +27,7 @@ export async function refundClicks(world: SimulatedWorld, chance: RandomChoices)
 }
 
 export function checkClickRefunds(world: SimulatedWorld): void {
-  const [refunds, entries] = [rowsOf(world, "clickRefunds"), rowsOf(world, "entries")];
+  const [refunds, entries] = [world.checks.mirror.docs("clickRefunds"), world.checks.mirror.docs("entries")];
   const refunded = new Set(
     entries.map(({ origin, correctsEntryId }) => origin.kind === "take_back" && correctsEntryId),
   );

@@ -1,5 +1,6 @@
 /** A copy of the committed rows, kept outside the engine to compute what each commit changed. */
 import { isDeepStrictEqual } from "node:util";
+import type { Doc, TableNames } from "../../../convex/_generated/dataModel";
 import type { Engine } from "../../../lib/local-convex/engine.ts";
 import type { WrittenKeys } from "../../../lib/local-convex/read-set.ts";
 
@@ -29,6 +30,11 @@ export class DatabaseMirror {
 
   rows(table: string): ReadonlyMap<string, Row> {
     return this.table(table);
+  }
+
+  /** Lists a table's rows with the schema's types. A bigint field keeps its JSON form. */
+  docs<Table extends TableNames>(table: Table): Doc<Table>[] {
+    return [...this.rows(table).values()] as unknown as Doc<Table>[];
   }
 
   /** Copies a commit's writes into the mirror, and returns them as changes. */
