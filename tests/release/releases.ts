@@ -10,6 +10,7 @@ import fifth from "./6b028155.json" with { type: "json" };
 import first from "./89bf7d2.json" with { type: "json" };
 import third from "./99a81782.json" with { type: "json" };
 import seventh from "./ab7ad5e3.json" with { type: "json" };
+import tenth from "./b35cf7bc.json" with { type: "json" };
 import second from "./dd609f6e.json" with { type: "json" };
 import ninth from "./f5b9140a.json" with { type: "json" };
 import sixth from "./ff699ed6.json" with { type: "json" };
@@ -51,6 +52,7 @@ export const RELEASES: readonly Release[] = [
   { commit: "ab7ad5e3", version: "0.4.0", ...seventh },
   { commit: "148021f2", version: "0.5.0", ...eighth },
   { commit: "f5b9140a", version: "0.6.0", ...ninth },
+  { commit: "b35cf7bc", ...tenth },
 ];
 
 export const findRemovedNames = (released: readonly string[], current: readonly string[]): string[] =>

@@ -11,84 +11,90 @@ import { startProxiedHoldfast } from "../lib/sdk/holdfast-server.ts";
 import { startModel, WORD } from "../lib/sdk/model-server.ts";
 import { unpack } from "./releases.ts";
 
-test.each(["dd609f6e", "99a81782", "5cf0195e", "6b028155", "ff699ed6", "ab7ad5e3", "148021f2", "f5b9140a"])(
-  "the packed SDK of %s works against the current server",
-  { tags: ["slow"] },
-  async (commit) => {
-    const folder = unpack(`${commit}-sdk.tgz`);
-    const sdk = (await import(join(folder, "package/dist/index.js"))) as typeof Sdk;
-    const { holdfastMiddleware } = (await import(join(folder, "package/dist/ai/index.js"))) as typeof AiSdk;
-    const [server, modelServer, receiver] = await Promise.all([
-      startProxiedHoldfast(),
-      startModel(),
-      openReceiver(),
-    ]);
-    onTestFinished(() => server.close());
-    onTestFinished(() => modelServer.close());
-    const endpoint = { url: receiver.url, events: ["usage.threshold_reached" as const], thresholds: [80] };
-    const { secret } = await server.operator.call("createWebhookEndpoint", endpoint);
+test.each([
+  "dd609f6e",
+  "99a81782",
+  "5cf0195e",
+  "6b028155",
+  "ff699ed6",
+  "ab7ad5e3",
+  "148021f2",
+  "f5b9140a",
+  "b35cf7bc",
+])("the packed SDK of %s works against the current server", { tags: ["slow"] }, async (commit) => {
+  const folder = unpack(`${commit}-sdk.tgz`);
+  const sdk = (await import(join(folder, "package/dist/index.js"))) as typeof Sdk;
+  const { holdfastMiddleware } = (await import(join(folder, "package/dist/ai/index.js"))) as typeof AiSdk;
+  const [server, modelServer, receiver] = await Promise.all([
+    startProxiedHoldfast(),
+    startModel(),
+    openReceiver(),
+  ]);
+  onTestFinished(() => server.close());
+  onTestFinished(() => modelServer.close());
+  const endpoint = { url: receiver.url, events: ["usage.threshold_reached" as const], thresholds: [80] };
+  const { secret } = await server.operator.call("createWebhookEndpoint", endpoint);
 
-    const errors: unknown[] = [];
-    const { baseUrl, apiKey } = server;
-    const client = new sdk.Holdfast({ baseUrl, apiKey, onError: (error) => errors.push(error) });
-    const customer = "team_42";
-    await client.customers.upsert(customer, { name: "Team", limits: { tokens: 1000 } });
-    expect(await client.customers.list()).toMatchObject({
-      customers: [{ externalId: customer, name: "Team" }],
-    });
+  const errors: unknown[] = [];
+  const { baseUrl, apiKey } = server;
+  const client = new sdk.Holdfast({ baseUrl, apiKey, onError: (error) => errors.push(error) });
+  const customer = "team_42";
+  await client.customers.upsert(customer, { name: "Team", limits: { tokens: 1000 } });
+  expect(await client.customers.list()).toMatchObject({
+    customers: [{ externalId: customer, name: "Team" }],
+  });
 
-    // The second charge extends the hold.
-    await client.run({ customer, units: 100 }, async (job) => [await job.charge(80), await job.charge(70)]);
-    const model = wrapLanguageModel({
-      model: createOpenAICompatible({ name: "test", baseURL: modelServer.url, includeUsage: true })("tiny"),
-      middleware: holdfastMiddleware({ client, customer }),
-    });
-    expect(await streamText({ model, prompt: "Hello", maxOutputTokens: 100 }).text).toBe(WORD.repeat(30));
-    await client.flush();
-    expect(await client.jobs.list({ customer })).toMatchObject({
-      jobs: [50, 150].map((usedUnits) => ({ status: "completed", usedUnits })),
-    });
+  // The second charge extends the hold.
+  await client.run({ customer, units: 100 }, async (job) => [await job.charge(80), await job.charge(70)]);
+  const model = wrapLanguageModel({
+    model: createOpenAICompatible({ name: "test", baseURL: modelServer.url, includeUsage: true })("tiny"),
+    middleware: holdfastMiddleware({ client, customer }),
+  });
+  expect(await streamText({ model, prompt: "Hello", maxOutputTokens: 100 }).text).toBe(WORD.repeat(30));
+  await client.flush();
+  expect(await client.jobs.list({ customer })).toMatchObject({
+    jobs: [50, 150].map((usedUnits) => ({ status: "completed", usedUnits })),
+  });
 
-    const event = { customer, key: "import", units: 700, metadata: { member: "u1" } };
-    const over = { customer, key: "over", units: 101, enforce: true };
-    expect(resultStatuses(await client.events.record([event, over]))).toEqual(["recorded", "refused"]);
-    expect(resultStatuses(await client.events.record([event]))).toEqual(["duplicate"]);
-    expect(await client.usage.get({ customer })).toMatchObject({
-      usedUnits: 900,
-      heldUnits: 0,
-      freeUnits: 100,
-    });
-    expect(await client.usage.summary({ customer, groupBy: "metadata.member" })).toMatchObject({
-      groups: [{ key: "u1", units: 700 }],
-    });
-    const refusal = await client.start({ customer, units: 101 }).catch((error: unknown) => error);
-    expect(sdk.isApiError(refusal, "limit_reached")).toBe(true);
-    expect(refusal).toMatchObject({ status: 402, problem: { freeUnits: 100 } });
+  const event = { customer, key: "import", units: 700, metadata: { member: "u1" } };
+  const over = { customer, key: "over", units: 101, enforce: true };
+  expect(resultStatuses(await client.events.record([event, over]))).toEqual(["recorded", "refused"]);
+  expect(resultStatuses(await client.events.record([event]))).toEqual(["duplicate"]);
+  expect(await client.usage.get({ customer })).toMatchObject({
+    usedUnits: 900,
+    heldUnits: 0,
+    freeUnits: 100,
+  });
+  expect(await client.usage.summary({ customer, groupBy: "metadata.member" })).toMatchObject({
+    groups: [{ key: "u1", units: 700 }],
+  });
+  const refusal = await client.start({ customer, units: 101 }).catch((error: unknown) => error);
+  expect(sdk.isApiError(refusal, "limit_reached")).toBe(true);
+  expect(refusal).toMatchObject({ status: 402, problem: { freeUnits: 100 } });
 
-    await expect.poll(() => receiver.requests).toHaveLength(1);
-    const delivery = { ...receiver.requests[0]!, secret, nowMs: server.nowMs() };
-    expect(await sdk.verifyWebhook(delivery)).toMatchObject({
-      data: { customer, threshold: 80, usedUnits: 900 },
-    });
+  await expect.poll(() => receiver.requests).toHaveLength(1);
+  const delivery = { ...receiver.requests[0]!, secret, nowMs: server.nowMs() };
+  expect(await sdk.verifyWebhook(delivery)).toMatchObject({
+    data: { customer, threshold: 80, usedUnits: 900 },
+  });
 
-    // SDKs before release ff699ed6 do not know the event type `customer.updated`.
-    const newer = await server.operator.call("createWebhookEndpoint", {
-      url: receiver.url,
-      events: ["customer.updated"],
-    });
-    await client.customers.upsert(customer, { name: "The team" });
-    await expect.poll(() => receiver.requests).toHaveLength(2);
-    const unknown = { ...receiver.requests[1]!, secret: newer.secret, nowMs: server.nowMs() };
-    expect(await sdk.verifyWebhook(unknown)).toMatchObject({ type: "customer.updated", data: { customer } });
+  // SDKs before release ff699ed6 do not know the event type `customer.updated`.
+  const newer = await server.operator.call("createWebhookEndpoint", {
+    url: receiver.url,
+    events: ["customer.updated"],
+  });
+  await client.customers.upsert(customer, { name: "The team" });
+  await expect.poll(() => receiver.requests).toHaveLength(2);
+  const unknown = { ...receiver.requests[1]!, secret: newer.secret, nowMs: server.nowMs() };
+  expect(await sdk.verifyWebhook(unknown)).toMatchObject({ type: "customer.updated", data: { customer } });
 
-    const { link } = await client.links.create({ customer, target: "https://example.com/" });
-    await client.links.update(link.id, { customer, title: "Home" });
-    expect(await client.links.list({ customer })).toMatchObject({ links: [{ id: link.id, title: "Home" }] });
-    await client.customers.delete(customer);
-    await expect(client.customers.get(customer)).rejects.toMatchObject({ code: "not_found" });
-    expect(errors).toEqual([]);
-  },
-);
+  const { link } = await client.links.create({ customer, target: "https://example.com/" });
+  await client.links.update(link.id, { customer, title: "Home" });
+  expect(await client.links.list({ customer })).toMatchObject({ links: [{ id: link.id, title: "Home" }] });
+  await client.customers.delete(customer);
+  await expect(client.customers.get(customer)).rejects.toMatchObject({ code: "not_found" });
+  expect(errors).toEqual([]);
+});
 
 test("the packed SDK of ab7ad5e3 shares a run's budget, and refunds the run", async () => {
   const sdk = (await import(join(unpack("ab7ad5e3-sdk.tgz"), "package/dist/index.js"))) as typeof Sdk;
