@@ -60,6 +60,11 @@ export function UsageFigures(props: {
           {withUnit(formatUnits(usage.prepaidUnits))}
         </Figure>
       )}
+      {usage.setAsideUnits !== undefined && (
+        <Figure name="Set aside" note="for earlier jobs, so not available">
+          {withUnit(formatUnits(usage.setAsideUnits))}
+        </Figure>
+      )}
     </Figures>
   );
 }

@@ -8,6 +8,7 @@ export interface FeatureUsage extends BalancesData {
   readonly freeUnits: number | null;
   readonly prepaidUnits: number;
   readonly prepaidUsedUnits: number;
+  readonly setAsideUnits?: number;
   readonly overdraftUnits?: number;
   readonly limit: { readonly limitUnits: number | null } | null;
 }

@@ -1,9 +1,8 @@
-import { cyclesBetween } from "../../../lib/rules/dashboard/months";
-import { JOB_MS_MAX } from "../../../lib/rules/gate/lease";
 import { isAfterFirstRestart } from "../../../lib/rules/billing/cycle";
 import { chargeOfGroup, groupsOf, isCharged, pricedLinesOf, unitsOfGroup } from "../ledger/lines";
 import { metersOfCycle } from "../ledger/meterState";
 import { freeTierUnitsOf, type Terms, usesCustomerMaxOverage } from "../pricing/terms";
+import { earlierCyclesOf } from "./otherHolds";
 import type { GateState } from "./state";
 
 /**
@@ -53,16 +52,14 @@ function usageOnOtherPlans(
 
 /** Returns the most billable units that the jobs of earlier cycles have added to this cycle's statement, or still can. */
 async function unitsOfEarlierJobs(state: GateState, { feature, budgetCycle: cycle }: Terms): Promise<number> {
-  const { account } = state;
-  const first = state.cycleAt(Math.max(account.createdAtMs, cycle.startMs - JOB_MS_MAX) - 1);
   let [heldUnits, billableUnits, settledUnits] = [0, 0, 0];
-  for (const name of cyclesBetween(account, first.name, cycle.name).slice(0, -1)) {
+  for (const name of earlierCyclesOf(state, cycle)) {
     const budget = await state.budget(feature, name);
     heldUnits += budget.heldUnits;
     billableUnits += budget.usedUnits - (budget.includedUnits ?? 0);
     settledUnits = budget.nextCycleUnits ?? 0;
   }
-  if (isAfterFirstRestart(account, cycle))
+  if (isAfterFirstRestart(state.account, cycle))
     settledUnits = (await state.budget(feature, cycle.name)).earlierCycleUnits ?? 0;
   // `settledUnits` also counts included and prepaid units. Those pay first, so a cycle's last units are the billable ones.
   return heldUnits + Math.min(settledUnits, billableUnits);

@@ -7,6 +7,7 @@ import {
   freeUnitsWithoutHolds,
   prepaidUnitsOf,
   remainingUnits,
+  setAsideUnitsOf,
   viewCap,
 } from "../../../lib/rules/gate/quota";
 import { capViewValidator, limitViewValidator } from "../../../lib/rules/gate/validators";
@@ -67,6 +68,8 @@ export const featureUsageValidator = v.object({
   prepaidUnits: v.number(),
   /** Usage of this cycle that grants paid for. It is not part of `usedUnits`. */
   prepaidUsedUnits: v.number(),
+  /** Units that earlier jobs need or have used beyond `heldUnits`, and that `freeUnits` leaves out. Absent if none. */
+  setAsideUnits: v.optional(v.number()),
   grants: v.array(grantValidator),
   caps: v.array(v.object({ ...capViewValidator.fields, freeUnits: v.number(), resetsAtMs: nullableNumber })),
 });
@@ -122,6 +125,7 @@ export async function featureUsage(state: GateState, feature: string): Promise<F
     limitResetsAtMs: await dailyLimitResetTimeOf(state, feature),
     prepaidUnits: prepaidUnitsOf(sources.grants),
     prepaidUsedUnits: budget.prepaidUnits ?? 0,
+    setAsideUnits: (quota && setAsideUnitsOf(quota)) || undefined,
     grants: await activeGrants(state, feature),
     caps: windows.flat().map((window) => ({
       ...viewCap(window),

@@ -46,6 +46,8 @@ export interface QuotaSources {
   /** Soonest expiry first, then oldest. */
   readonly grants: readonly GrantBalance[];
   readonly windows: readonly CapWindow[];
+  /** The `excessUnits` of ended cycles and of other cap windows, whose running jobs need that much from the grants. */
+  readonly otherExcessUnits?: number;
 }
 
 export interface Quota extends QuotaSources {
@@ -104,7 +106,7 @@ export function unspentUnits(units: number, { usedUnits }: Balance): number {
  * Returns how far the holds on a budget, grant or cap window exceed its unspent units. This happens when other usage
  * spends held units. The jobs with those holds will need capacity elsewhere.
  */
-function excessUnits(units: number, balance: Balance): number {
+export function excessUnits(units: number, balance: Balance): number {
   return Math.max(0, balance.heldUnits - unspentUnits(units, balance));
 }
 
@@ -123,6 +125,13 @@ export function prepaidUnitsOf(grants: readonly GrantBalance[]): number {
     grants.map((grant) => ({ units: freeInGrant(grant) - excessUnits(grant.units, grant) })),
   );
   return Math.max(0, Math.min(UNITS_MAX, netUnits));
+}
+
+/** Returns how much lower `freeUnitsOf` is than the budget, the cap windows and `prepaidUnitsOf` would suggest. */
+export function setAsideUnitsOf(quota: Quota): number {
+  const grants = prepaidUnitsOf(quota.grants) > 0 ? quota.grants : [];
+  const budget = { ...quota.budget, owedUnits: 0 };
+  return available({ ...quota, budget, grants, otherExcessUnits: 0 }) - available(quota);
 }
 
 function freeInGrant(grant: GrantBalance): number {
@@ -148,6 +157,7 @@ export function decideQuota(quota: Quota, request: QuotaRequest, nextCycleStartM
   const fitsLater = available(released) >= neededUnits;
   const blocking = blockingWindow(fitsLater ? quota : released, neededUnits);
   const window = quota.windows.find(({ cap }) => cap === blocking?.cap);
+  const setAsideUnits = setAsideUnitsOf(quota);
   const refusal: QuotaRefusal = {
     code: fitsLater ? "held_by_running_jobs" : "limit_reached",
     // A request with `wait` is a model call, whose `units` Holdfast chose itself. Report the amount that would have been
@@ -159,6 +169,7 @@ export function decideQuota(quota: Quota, request: QuotaRequest, nextCycleStartM
     freeUnits,
     nextCycleStartMs,
     ...(quota.grants.length > 0 && { prepaidUnits: prepaidUnitsOf(quota.grants) }),
+    ...(setAsideUnits > 0 && { setAsideUnits }),
     ...(window && { cap: viewCap(window), resetsAtMs: window.endMs }),
   };
   return { kind: "refused", refusal };
@@ -217,12 +228,29 @@ function allocate(quota: Quota, units: number): HoldPortion[] {
   for (const grant of grants) heldExcessUnits += excessUnits(grant.units, grant);
   const hasPlanCap = quota.windows.some(({ cap }) => cap.counts === "plan");
   const firstUnits = Math.min(budgetUnits, freeUnitsBeforeGrants(quota, hasPlanCap, budget.heldUnits));
-  const rows: HoldPortion[] = [
-    { units: firstUnits },
-    ...grants.map((grant) => ({ units: freeInGrant(grant), grantId: grant.id })),
-    { units: budgetUnits - firstUnits },
-  ];
+  const { inGrants, standInUnits } = leaveRoomForOtherJobs(quota);
+  const restUnits = Math.min(budgetUnits, remainingUnits(limitUnits - standInUnits, budget)) - firstUnits;
+  const rows: HoldPortion[] = [{ units: firstUnits }, ...inGrants, { units: Math.max(0, restUnits) }];
   return takeUnitsInOrder(rows, Math.min(wantedUnits, sumUnits(rows) - heldExcessUnits));
+}
+
+/**
+ * Returns what is free in each grant after `otherExcessUnits`. If this cycle has already spent the grants that those
+ * jobs need, `standInUnits` of its limit take their place.
+ */
+function leaveRoomForOtherJobs(quota: Quota): { inGrants: HoldPortion[]; standInUnits: number } {
+  let neededUnits = quota.otherExcessUnits ?? 0;
+  const inGrants = quota.grants.map((grant) => {
+    const leftUnits = Math.min(neededUnits, freeInGrant(grant));
+    neededUnits -= leftUnits;
+    return { units: freeInGrant(grant) - leftUnits, grantId: grant.id };
+  });
+  return { inGrants, standInUnits: owedAfter(quota.budget, neededUnits) };
+}
+
+/** Returns a budget's `owedUnits` after earlier jobs have lacked `units`. A cycle owes at most what grants paid for it. */
+export function owedAfter({ owedUnits = 0, prepaidUnits = 0 }: Budget, units: number): number {
+  return Math.max(0, owedUnits + Math.min(units, Math.max(0, prepaidUnits - owedUnits)));
 }
 
 /** Takes up to `units` from the rows in order, using up each row before the next. Returns the amount taken from each. */
@@ -267,6 +295,7 @@ function withoutOtherHolds(quota: Quota, own: readonly Slice[]): Quota {
   });
   return {
     ...quota,
+    otherExcessUnits: 0,
     budget: holding(quota.budget, ({ grantId }) => grantId === undefined),
     grants: quota.grants.map((grant) => holding(grant, ({ grantId }) => grantId === grant.id)),
     windows: quota.windows.map((window) =>

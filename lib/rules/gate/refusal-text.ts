@@ -24,6 +24,8 @@ export function refusalText(
 ): RefusalText {
   if ("cap" in refusal && refusal.cap !== undefined) return capText(refusal, refusal.cap, formatTime);
   if ("parentJobId" in refusal && refusal.parentJobId !== undefined) return runText(refusal);
+  if ("setAsideUnits" in refusal && refusal.setAsideUnits !== undefined)
+    return setAsideText(refusal, refusal.setAsideUnits, formatTime);
   switch (refusal.code) {
     case "limit_reached":
       if (refusal.prepaidUnits !== undefined) return prepaidText(refusal, formatTime);
@@ -160,6 +162,18 @@ function prepaidText(numbers: QuotaNumbers, formatTime: (instantMs: number) => s
     detail: `You requested ${count(requestedUnits)}; ${count(freeUnits)} are available, including ${count(prepaidUnits)} prepaid.`,
     next: `Add prepaid units${reset}.`,
   };
+}
+
+function setAsideText(
+  refusal: QuotaNumbers & { readonly code: string },
+  setAsideUnits: number,
+  formatTime: (instantMs: number) => string,
+): RefusalText {
+  const { code, requestedUnits, freeUnits } = refusal;
+  const detail = `You requested ${count(requestedUnits)}; ${count(freeUnits)} are available, and ${count(setAsideUnits)} are set aside for earlier jobs.`;
+  return code === "held_by_running_jobs"
+    ? { title: "Your running jobs are holding the remaining quota", detail, next: "Wait for a job to end." }
+    : { ...prepaidText(refusal, formatTime), detail };
 }
 
 /**

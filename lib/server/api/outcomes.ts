@@ -42,7 +42,10 @@ const requestOf = (refused: { feature?: string; requestedUnits: number }): strin
   `${formatAmount(refused.requestedUnits, "units")} of ${featureOf(refused)}`;
 
 export function refusalDetail(refused: Refusal): string {
-  if ("freeUnits" in refused && (refused.cap ?? refused.prepaidUnits ?? refused.parentJobId) !== undefined)
+  if (
+    "freeUnits" in refused &&
+    (refused.cap ?? refused.prepaidUnits ?? refused.setAsideUnits ?? refused.parentJobId) !== undefined
+  )
     return refusalText(refused, String).detail;
   switch (refused.code) {
     case "limit_reached":

@@ -153,6 +153,14 @@ export const capWindow = z
 
 const feature = z.string().optional();
 
+const setAsideUnits = z
+  .number()
+  .int()
+  .optional()
+  .describe(
+    "Units of the grants or the limit that earlier jobs need or have used, beyond heldUnits. They are not in freeUnits. Absent if there are none",
+  );
+
 const quotaNumbers = {
   feature,
   requestedUnits: z.number().int(),
@@ -162,6 +170,7 @@ const quotaNumbers = {
   freeUnits: z.number().int().describe("The most that could be held now, including grants and caps"),
   nextCycleStartMs: z.number(),
   prepaidUnits: z.number().int().optional().describe("Free units in active grants, if there are any"),
+  setAsideUnits,
   parentJobId: z
     .string()
     .optional()
@@ -337,6 +346,7 @@ export const usage = z.object({
   ).optional(),
   prepaidUnits: z.number().int().describe("Free units in active grants"),
   prepaidUsedUnits: z.number().int().describe("Usage of this cycle that grants paid for"),
+  setAsideUnits,
   overdraftUnits: z
     .number()
     .int()

@@ -282,7 +282,20 @@ export class Bill {
     // A fee correction can take a plan's listed units away. Any that are still left pay first.
     const hasIncluded = (included !== undefined || includedLeft > 0) && isListed;
     const isLimitFree = !hasIncluded && !costsMoney && (limitUnits < Infinity || planWindows.size > 0);
-    const firstUnits = Math.min(units, roomUnder(limitUnits), isLimitFree ? Infinity : includedLeft);
+    const freeUnits = Math.min(roomUnder(limitUnits), isLimitFree ? Infinity : includedLeft);
+    // A hold in a grant that has ended pays before the free units that other jobs hold.
+    const endedUnits = this.grantsOf(feature)
+      .filter((grant) => usage.maxDrawFrom(grant) < Infinity)
+      .reduce(
+        (sum, grant) => sum + Math.min(usage.maxDrawFrom(grant), left(`grant ${grant.key}`, grant.units)),
+        0,
+      );
+    const others = this.holds.filter((hold) => hold.feature === feature && hold.budgetCycle === budgetCycle);
+    const firstUnits = Math.min(
+      units,
+      freeUnits,
+      Math.max(0, units - endedUnits, freeUnits - sumHeldUnits(others, null)),
+    );
 
     let prepaidUnits = 0;
     for (const grant of this.grantsOf(feature)) {

@@ -1,0 +1,161 @@
+// A grant is shared by the jobs of every cycle and cap window, and pays once.
+import { expect, test } from "vitest";
+import { DAY_MS } from "../../../lib/shared/durations.ts";
+import { openPricedProduct } from "../../helpers/pricing.ts";
+import { countDocumentsRead } from "../links/clicking.ts";
+
+const priced = { currency: "USD", prices: { tokens: "0.05" } };
+const limitOf = (tokens: number | null) => ({ limits: { tokens } });
+const memberCap = { caps: [{ key: "member", units: 1000, per: "cycle", by: "member", counts: "plan" }] };
+const as = (member: string) => ({ metadata: { member } });
+
+/** Opens the product an hour before the customer's first cycle ends. */
+async function open(plan: object, customer: object = {}) {
+  const product = await openPricedProduct(plan, customer);
+  await product.jumpTo("2026-11-10T11:00Z");
+  return {
+    ...product,
+    keep: (units: number, fields = {}) => product.hold(units, { keepForMs: DAY_MS, ...fields }),
+    endCycle: () => product.jumpTo("2026-11-10T13:00Z"),
+    /** Returns the usage, after checking that its figures add up to the available units. */
+    async usage(this: void) {
+      const usage = await product.usage();
+      const { limit, usedUnits, heldUnits, prepaidUnits, setAsideUnits = 0, freeUnits } = usage;
+      expect(limit.limitUnits - usedUnits - heldUnits + prepaidUnits - setAsideUnits).toBe(freeUnits);
+      return usage;
+    },
+  };
+}
+
+test.each([
+  ["a limit", limitOf(500), {}],
+  [
+    "included units",
+    { ...limitOf(null), ...priced, included: { tokens: 500 } },
+    { maxOverage: { tokens: 0 } },
+  ],
+])("with %s, the next cycle leaves a job the pack that it needs", async (_what, plan, customer) => {
+  const { grant, keep, use, hold, settle, endCycle, usage, acme } = await open(plan, customer);
+  await grant("pack", 500);
+  const job = await keep(500);
+  await use(500);
+  await endCycle();
+  expect(await usage()).toMatchObject({
+    freeUnits: 500,
+    remainingUnits: 1000,
+    prepaidUnits: 500,
+    grants: [{ freeUnits: 500 }],
+  });
+  expect(await hold(1000)).toMatchObject({
+    code: "held_by_running_jobs",
+    setAsideUnits: 500,
+    detail: expect.stringContaining("500 are set aside"),
+  });
+  await use(500);
+  await settle(job, 500);
+  expect(await usage()).toMatchObject({ freeUnits: 0, prepaidUnits: 0 });
+  expect(Number((await acme("GET /usage/statement")).total)).toBe(0);
+});
+
+test.each(["uses less", "expires"])("the pack is available again when the job %s", async (how) => {
+  const { grant, keep, use, settle, endCycle, usage, jumpTo } = await open(limitOf(500));
+  await grant("pack", 500);
+  const job = await keep(500);
+  await use(500);
+  await endCycle();
+  await (how === "expires" ? jumpTo("2026-11-12") : settle(job, 200));
+  expect(await usage()).toMatchObject({ freeUnits: how === "expires" ? 1000 : 800 });
+});
+
+test("a debt is taken from the limit once, and not from every member's cap", async () => {
+  const { grant, keep, use, hold, settle, endCycle, usage, jumpTo } = await open({
+    ...limitOf(3000),
+    ...priced,
+    ...memberCap,
+  });
+  for (const member of ["a", "b"]) await use(1000, as(member));
+  await grant("pack", 1000);
+  const job = await keep(2000, as("c"));
+  await endCycle();
+  await use(1000, as("a"));
+  await settle(job, 2000);
+  await jumpTo("2026-11-20");
+  expect(await usage()).toMatchObject({ freeUnits: 2000, setAsideUnits: 1000 });
+  expect(await hold(1000, as("b"))).toMatchObject({ job: { heldUnits: 1000 } });
+});
+
+test("nothing stays set aside for a job that a pack paid", async () => {
+  const { event, grant, keep, use, settle, endCycle, usage } = await open({
+    ...limitOf(1000),
+    ...priced,
+  });
+  await event(1500);
+  await grant("pack", 1000);
+  const job = await keep(500);
+  await endCycle();
+  await settle(job, 500);
+  await use(500);
+  expect(await usage()).toMatchObject({ freeUnits: 1000 });
+});
+
+test.each([
+  ["releases its hold", 0, null, 1000],
+  ["uses a part of the pack's units", 1200, null, 800],
+  ["uses all", 1500, null, 500],
+  ["is refunded", 1500, "job", 1000],
+  ["uses all, and the new cycle's usage is refunded", 1500, "usage", 1000],
+])("the limit stands in for a spent pack: the job %s", async (_what, usedUnits, refunded, freeUnits) => {
+  const { grant, keep, use, hold, settle, endCycle, usage, acme } = await open({
+    ...limitOf(1000),
+    ...priced,
+  });
+  await grant("pack", 500);
+  const job = await keep(1500);
+  await endCycle();
+  const later = await use(500);
+  expect(await usage()).toMatchObject({ freeUnits: 500, remainingUnits: 1000 });
+  await settle(job, usedUnits);
+  if (refunded) await acme("POST /usage/refunds", { jobId: (refunded === "job" ? job : later).job.id });
+  expect(await usage()).toMatchObject({ freeUnits, remainingUnits: freeUnits });
+  expect(await hold(freeUnits + 1)).toMatchObject({ code: "limit_reached", freeUnits });
+});
+
+test("a pack stays whole if the job that came to need it uses little", async () => {
+  const { grant, grantOf, keep, use, settle } = await open({
+    ...limitOf(null),
+    ...priced,
+    included: { tokens: 1000 },
+  });
+  await grant("pack", 500);
+  const job = await keep(1000);
+  await use(500);
+  await settle(job, 100);
+  expect(await grantOf("pack")).toMatchObject({ freeUnits: 500 });
+});
+
+test("one batch of events leaves a member's job the pack that it needs", async () => {
+  const { grant, keep, acme } = await open({ ...limitOf(null), ...memberCap });
+  await grant("pack", 500);
+  await keep(1000, as("a"));
+  const events = ["a", "b", "b", "b"].map((member, index) => ({
+    key: `e${index}`,
+    units: 500,
+    enforce: true,
+    ...as(member),
+  }));
+  const { results } = await acme("POST /usage/events", { events });
+  expect(results).toMatchObject(
+    ["recorded", "recorded", "recorded", "refused"].map((status) => ({ status })),
+  );
+});
+
+test("without a pack, an admission reads nothing of other cycles and members", async () => {
+  const readsBeside = async (members: string[]) => {
+    const { keep, use, hold, endCycle } = await open({ ...limitOf(5000), ...memberCap });
+    for (const member of members) await keep(10, as(member));
+    await endCycle();
+    await use(1);
+    return await countDocumentsRead(() => hold(1));
+  };
+  expect(await readsBeside(["a", "b"])).toBe(await readsBeside([]));
+});
