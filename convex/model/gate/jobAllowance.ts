@@ -1,6 +1,7 @@
 import { cyclesBetween } from "../../../lib/rules/dashboard/months";
 import { sumUnits } from "../../../lib/rules/gate/audit";
 import type { Allowance, JobPlan } from "../../../lib/rules/gate/job-price";
+import { termsStartMs } from "../../../lib/rules/gate/lease";
 import type { HoldTerms } from "../../../lib/rules/gate/types";
 import { keptFreeUnitsOf } from "../../../lib/rules/ledger/days";
 import { sumParts, type UsageParts } from "../../../lib/rules/ledger/parts";
@@ -14,7 +15,7 @@ import { countedLinesOf } from "../ledger/lines";
 import { metersOfCycle } from "../ledger/meterState";
 import { jobTermsOn } from "../pricing/jobTerms";
 import { lastKnownUnits } from "../pricing/limits";
-import { currentPurchase, freeTierUnitsOf, type Terms } from "../pricing/terms";
+import { currentPurchase, freeTierUnitsOf, isLinkedAt, type Terms } from "../pricing/terms";
 import type { GateState } from "./state";
 import { priceInBudgetCycle } from "./unpricedUsage";
 
@@ -36,10 +37,13 @@ export async function describePlan(state: GateState, job: Job, earlier?: Period)
   const { usedUnits } = await state.budget(job.feature, job.cycle);
   // The job held nothing in this plan's caps. If only they restrict free usage, the plan must not take the job.
   const canSell = isPriced || limitUnits !== null || terms.caps.length === 0;
+  const listsPrice = getOwnProperty(purchase.terms?.prices, job.feature) !== undefined;
+  // `isPriced` uses today's link to Stripe, so it is also true of the free plan that a new subscriber has left.
+  const sinceMs = Math.max(earlier?.fromMs ?? state.nowMs, termsStartMs(job));
   return {
     ...(await allowanceUnder(state, job, terms, isPriced)),
     terms,
-    hasPrice: canSell && getOwnProperty(purchase.terms?.prices, job.feature) !== undefined,
+    hasPrice: listsPrice ? canSell : isPriced && (await isLinkedAt(state, sinceMs)),
     hasFee: canSell && Number(monthlyFee(purchase)) > 0,
     hasPlanCap,
     roomUnits: Math.max(0, (limitUnits ?? Infinity) - usedUnits),

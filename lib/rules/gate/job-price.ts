@@ -32,7 +32,7 @@ export interface UsedHold extends HeldUsage {
 }
 
 export interface JobPlan extends Allowance {
-  /** Whether it lists a price for the feature, even "0". */
+  /** Whether it has a price for the feature, even "0" or one that only Stripe knows. */
   readonly hasPrice: boolean;
   readonly hasFee: boolean;
   /** Whether it has a cap with `counts: "plan"`. */
