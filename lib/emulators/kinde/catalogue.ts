@@ -16,8 +16,8 @@ const feature = z.strictObject({
   limit: z.int().min(0).nullable(),
   /** Whether usage is reported to a meter. On/off features have no meter. */
   metered: z.boolean().default(true),
-  /** Price of one unit, in cents. */
-  unitAmountCents: z.number().min(0).default(0),
+  /** Price of one unit, in cents. Null if there is no single price, as with tiers. */
+  unitAmountCents: z.number().min(0).nullable().default(0),
 });
 
 const plan = z.strictObject({

@@ -24,7 +24,7 @@ export function serializeEntitlement(
   return {
     id,
     fixed_charge: 0,
-    price_name: feature.unitAmountCents > 0 ? feature.name : null,
+    price_name: feature.unitAmountCents === 0 ? null : feature.name,
     unit_amount: feature.unitAmountCents,
     [keyField]: feature.key,
     feature_name: feature.name,

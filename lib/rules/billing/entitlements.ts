@@ -22,8 +22,9 @@ export function limitOf(entitlements: readonly Entitlement[], featureKey: string
   return { kind: "limit", limitUnits: limits.reduce(larger) };
 }
 
+/** Only an amount of 0 means free, because a price with tiers may have no amount. */
 export function hasPrice(entitlements: readonly Entitlement[], feature: string): boolean {
-  return entitlements.some(({ featureKey, unitCents = 0 }) => featureKey === feature && unitCents > 0);
+  return entitlements.some(({ featureKey, unitCents }) => featureKey === feature && unitCents !== 0);
 }
 
 function larger(a: number | null, b: number | null): number | null {

@@ -67,6 +67,15 @@ test("a plan without clicks is unlimited, and a spending cap on it warns", async
   expect([await click(20), await status()]).toEqual([20, 302]);
 });
 
+test("a spending cap applies to features whose amount Kinde does not state", async () => {
+  const { seller, click, status } = await setUp({ tieredPlan: STARTER });
+  const maxOverage = { clicks: 5, tokens: 7 };
+  const { warnings } = await seller.product().service("PUT /customers/acme", { maxOverage });
+  expect(warnings).not.toContainEqual(expect.objectContaining({ code: "max_overage_ignored" }));
+  expect([await click(20), await status()]).toEqual([5, 429]);
+  expect(await seller.api("GET /usage")).toMatchObject({ freeUnits: 7 });
+});
+
 test("a customer's own limit survives its link to Kinde, and overrides the plan's", async () => {
   const { click, status } = await setUp({ clickLimits: { [STARTER]: 10 } }, { limits: { clicks: 3 } });
   expect([await click(20), await status()]).toEqual([3, 429]);

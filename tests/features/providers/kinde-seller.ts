@@ -23,6 +23,8 @@ export interface SellerOptions {
   readonly signUp?: string;
   /** The price of a token, by plan. */
   readonly tokenCents?: Record<string, number>;
+  /** Makes Kinde state no amount for any feature of this plan. */
+  readonly tieredPlan?: string;
   /** The click limit, by plan. With "absent", the plan has no clicks. */
   readonly clickLimits?: Record<string, number | "absent">;
   readonly env?: Record<string, string>;
@@ -44,6 +46,7 @@ export async function openSeller(options: SellerOptions = {}) {
   pro.trialDays = trialDays;
   for (const { key, features } of catalogue.plans) {
     features[0]!.unitAmountCents = options.tokenCents?.[key] ?? 0;
+    if (key === options.tieredPlan) for (const feature of features) feature.unitAmountCents = null;
     const clickLimit = options.clickLimits?.[key] ?? null;
     if (clickLimit === "absent") features.splice(1, 1);
     else features[1]!.limit = clickLimit;
@@ -62,10 +65,12 @@ export async function openSeller(options: SellerOptions = {}) {
       }));
   const { id: userId, code, customerId } = json.user ?? json.organization;
   const agreementIds: string[] = [json.agreement.id];
+  const logged: string[] = [];
   const install = (backup?: Backup) =>
     openProduct({
       ...backup,
       startMs: emulator.nowMs(),
+      onReport: (_source, text) => void logged.push(text),
       // Each test runs the drift check and the reconciler itself.
       skippedCrons: PERIODIC_WORKERS.flatMap(({ name, isWoken }) => (isWoken ? [] : name)),
       env: {
@@ -84,6 +89,7 @@ export async function openSeller(options: SellerOptions = {}) {
 
   const seller = {
     control,
+    logged,
     api,
     rows,
     accountId,
