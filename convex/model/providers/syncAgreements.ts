@@ -63,6 +63,11 @@ async function adoptEarlierTotals(
         ? await ctx.runMutation(internal.agreements.adoptTotal, { meter, ...read.total })
         : `the meter could not be read before its first write: ${read.reason}`;
     if (meter.isDue) dueError = error;
+    else if (read.kind === "failed")
+      // oxlint-disable-next-line no-console -- The console is the function log on Convex.
+      console.error(
+        `kinde_meter_unread: account ${meter.accountId}, feature ${meter.feature}: ${read.reason}`,
+      );
   });
   return dueError;
 }

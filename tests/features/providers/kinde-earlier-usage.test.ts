@@ -113,6 +113,19 @@ test(
   },
 );
 
+test("a job starts although the read at linking failed, and the log says why", async () => {
+  const seller = await openSwitch(95_000);
+  await seller.breakMeterReads();
+  await seller.link();
+  expect(await seller.api("POST /jobs", { key: "job", units: 100_000 })).toMatchObject({
+    job: { status: "running" },
+  });
+  const event = new RegExp(
+    `kinde_meter_unread: account ${await seller.accountId()}, feature tokens: .*HTTP 500`,
+  );
+  expect(seller.logged).toContainEqual(expect.stringMatching(event));
+});
+
 test("a reading of a meter whose total is not recorded yet starts no repair", async () => {
   const seller = await openSwitch();
   await seller.breakMeterReads();
