@@ -1,4 +1,4 @@
-import { assert } from "./assert.ts";
+import { assert, AssertionError } from "./assert.ts";
 
 /** The largest safe integer in JavaScript: 2^53 - 1. */
 export const UNITS_MAX = Number.MAX_SAFE_INTEGER;
@@ -36,6 +36,13 @@ export function checkUnits(field: string, value: unknown, range: UnitsRange = {}
 export function assertUnits(field: string, units: number): number {
   assert(Number.isSafeInteger(units) && units >= 0, `${field} is not an amount of units: ${units}`);
   return units;
+}
+
+/** Checks that `parts` are amounts of units, and add up to `units`. Throws `AssertionError` otherwise. */
+export function assertSplit(what: string, units: number, parts: readonly number[]): void {
+  const areAmounts = parts.every((part) => Number.isSafeInteger(part) && part >= 0);
+  if (!areAmounts || parts.reduce((sum, part) => sum + part, 0) !== units)
+    throw new AssertionError(`${what} splits ${units} units into ${parts.join(", ")}`);
 }
 
 /** The sum of two amounts. Throws `AssertionError` if it exceeds 2^53 - 1. */

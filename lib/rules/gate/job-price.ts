@@ -1,6 +1,9 @@
+import { assertSplit } from "../../shared/units.ts";
+
 /*
  * Prices a job whose terms changed while it ran. The numbered steps are the four sentences of "A plan change during a
- * job" in docs/billing-rules.md. The gate's README lists what must hold for every input.
+ * job" in docs/billing-rules.md. The gate's README defines kept, lost, taken and replaced units, and lists what must
+ * hold for every input.
  */
 
 export interface FreeUnits {
@@ -92,10 +95,19 @@ export function priceJob<Plan extends JobPlan>(job: JobFacts<Plan>): JobPrice<Pl
   const seller = job.endedPlan ?? lastPlanWithRoom(job, free, grantUnits);
   // Replaced units are not the first plan's, so a job that has some cannot stay there.
   const stays = totalOf(free) === totalOf(held.free) && staysOnFirstPlan(job, free, grantUnits, seller);
+  const kept = stays ? keptOnFirstPlan(job, free) : keptOn(seller, free, job.holds);
+  const freeUnits = totalOf(free);
+  assertSplit("A job's price", job.units, [
+    kept.includedUnits,
+    kept.tierUnits,
+    kept.unpricedUnits,
+    freeUnits - totalOf(kept),
+    job.units - freeUnits,
+  ]);
   return {
     plan: stays ? job.plans[0]! : seller,
-    freeUnits: totalOf(free),
-    kept: stays ? keptOnFirstPlan(job, free) : keptOn(seller, free, job.holds),
+    freeUnits,
+    kept,
     replacedUnits: free.unpricedUnits - held.free.unpricedUnits,
     grantUnits,
   };

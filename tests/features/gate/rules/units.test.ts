@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 
-import { addUnits, checkUnits, UNITS_MAX } from "../../../../lib/shared/units.ts";
+import { addUnits, assertSplit, checkUnits, UNITS_MAX } from "../../../../lib/shared/units.ts";
 
 describe("checkUnits", () => {
   test.each([0, 1, 40_000, 9_007_199_254_740_991])("%s is accepted unchanged", (units) => {
@@ -33,4 +33,11 @@ describe("sums", () => {
     expect(addUnits(UNITS_MAX - 1, 1)).toBe(UNITS_MAX);
     expect(() => addUnits(UNITS_MAX, 1)).toThrow("not an amount");
   });
+});
+
+test.each([[[4, 5]], [[11, -1]], [[9.5, 0.5]], [[10, Number.NaN]]])("%j is no split of 10 units", (parts) => {
+  expect(() => assertSplit("A payment", 10, [4, 6])).not.toThrow();
+  expect(() => assertSplit("A payment", 10, parts)).toThrow(
+    `A payment splits 10 units into ${parts.join(", ")}`,
+  );
 });
