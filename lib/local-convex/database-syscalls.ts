@@ -9,7 +9,7 @@ import { QueryRun, resolveRange, type SerializedQuery } from "./query.ts";
 import type { Runtime } from "./runtime.ts";
 import type { Transaction } from "./transaction.ts";
 import { decodeId, decodeIdOrError } from "./values/doc-id.ts";
-import type { JsonObject, JsonValue } from "./values/json.ts";
+import { encodeInt64, type JsonObject, type JsonValue } from "./values/json.ts";
 
 /** Handles the synchronous database syscalls. */
 export function handleSyncDatabaseSyscall(
@@ -26,6 +26,12 @@ export function handleSyncDatabaseSyscall(
     }
     case "1.0/queryCleanup":
       return String(invocation.queries.delete(args["queryId"] as number));
+    case "1.0/getSnapshotTs": {
+      const tx = transaction(invocation);
+      // Convex caches a query that reads the timestamp like one that reads the clock.
+      tx.hasReadClock = true;
+      return JSON.stringify(encodeInt64(tx.snapshotTs));
+    }
     case "1.0/db/normalizeId": {
       const decoded = decodeId(args["idString"] as string);
       const table = decoded === null ? null : runtime.catalog.findByNumber(decoded.tableNumber);

@@ -104,6 +104,7 @@ export class Engine {
         CONVEX_CLOUD_URL: "http://127.0.0.1",
         CONVEX_SITE_URL: "http://127.0.0.1",
         ...options.env,
+        LOCAL_CONVEX_CONCURRENCY: String(options.concurrency ?? 1),
       };
       const sink = options.onReport ?? (() => undefined);
       const latency = options.inject?.syscallLatencyMs ?? (() => 0);
@@ -353,7 +354,7 @@ function makeExecutor(runtime: Runtime, options: EngineOptions, ids: InternalIds
     concurrency: options.concurrency ?? 1,
     host: runtime.host,
     storage,
-    beginTransaction: () => new Transaction(host, clock.nowMs()),
+    beginTransaction: () => new Transaction(host, clock.nowMs(), executor.timestamp),
     nowMs: () => clock.nowMs(),
     random: () => random.next(),
     onCommit: (written) => {

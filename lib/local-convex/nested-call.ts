@@ -17,7 +17,6 @@ import type { JsonObject } from "./values/json.ts";
  */
 export async function callNested(runtime: Runtime, parent: Invocation, args: JsonObject): Promise<string> {
   const kind = args["udfType"];
-  if (kind === "snapshotQuery") throw notSupported("useStaleSnapshot");
   if ((args["transactionLimits"] ?? null) !== null) throw notSupported("transactionLimits");
   if (kind === "mutation" && parent.kind === "query") {
     throw new Error("Cannot call a mutation function from a query function");
@@ -32,7 +31,7 @@ export async function callNested(runtime: Runtime, parent: Invocation, args: Jso
     true,
   );
   const argsText = checkArguments(runtime, record, args["args"] as JsonObject);
-  const tx = parent.tx!;
+  const tx = kind === "snapshotQuery" ? parent.tx!.snapshotReader() : parent.tx!;
   const child = newInvocation({
     runtime,
     kind: record.kind,

@@ -60,7 +60,7 @@ export class Transaction {
   /** Whether user code has read the clock, in which case its result can become stale without a commit. */
   hasReadClock = false;
   readonly reads = new ReadSet();
-  readonly limits = new LimitCounters();
+  readonly limits: LimitCounters;
   readonly beganAtCount: number;
   /** The pending writes, by internal id, which is unique in the database. */
   private readonly pending = new Map<string, PendingDocument>();
@@ -76,8 +76,21 @@ export class Transaction {
   constructor(
     private readonly host: TransactionHost,
     readonly nowMs: number,
+    /** The timestamp of the newest commit that the transaction sees, in nanoseconds. */
+    readonly snapshotTs: bigint,
+    parent?: Transaction,
   ) {
-    this.beganAtCount = host.commitCount();
+    this.beganAtCount = parent?.beganAtCount ?? host.commitCount();
+    this.limits = parent?.limits ?? new LimitCounters();
+    if (parent !== undefined) this.snapshot = parent.snapshot ??= new Snapshot();
+  }
+
+  /**
+   * Returns a reader of the same snapshot, for `useStaleSnapshot`. It sees none of this transaction's writes. Its reads
+   * count toward this transaction's limits, but cause no conflict.
+   */
+  snapshotReader(): Transaction {
+    return new Transaction(this.host, this.nowMs, this.snapshotTs, this);
   }
 
   get hasWrites(): boolean {

@@ -74,6 +74,23 @@ test("a query that runs during transfers sees one snapshot", async () => {
   expect(await backend.query("faults:sumSlowly", { names })).toBe(400);
 });
 
+test.each([
+  [true, 1, 0],
+  [false, 2, 1],
+])(
+  "with useStaleSnapshot %s, a read beside a write sees %i after %i conflicts",
+  async (useStaleSnapshot, seen, conflicts) => {
+    await open({ concurrency: 2, inject: { syscallLatencyMs: () => 1 } });
+    const increment = () => backend.mutation("faults:increment", { name: "p" });
+    await increment();
+    const [reads] = await Promise.all([
+      backend.mutation("faults:noteCounters", { useStaleSnapshot }),
+      increment(),
+    ]);
+    expect([reads, backend.engine.counts.conflicts]).toEqual([[seen, seen], conflicts]);
+  },
+);
+
 test("mutations that run one at a time never conflict", async () => {
   await open({});
   await Promise.all(Array.from({ length: 100 }, () => backend.mutation("faults:increment", { name: "p" })));

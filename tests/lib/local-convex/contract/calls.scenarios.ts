@@ -40,6 +40,15 @@ export const callScenarios: Scenario[] = [
     },
   },
   {
+    name: "a query on a stale snapshot has its parent's timestamp, and sees none of its writes",
+    async run(engine) {
+      const first = await engine.mutation("calls:staleRead");
+      const { stale, own } = await engine.mutation("calls:staleRead");
+      expect([stale.count, own.count, stale.ts]).toEqual([1, 2, own.ts]);
+      expect(own.ts).toBeGreaterThan(first.own.ts);
+    },
+  },
+  {
     name: "a query may call a query, an internal one too",
     async run(engine) {
       await engine.mutation("documents:insert", { value: {} });

@@ -54,6 +54,18 @@ export const withdraw = mutation({
   },
 });
 
+/** Reads the counters twice, with other reads in between, and returns both results. */
+export const noteCounters = mutation({
+  args: { useStaleSnapshot: v.boolean() },
+  handler: async (ctx, options) => {
+    const read = () => ctx.runQuery(makeFunctionReference<"query">("faults:counters"), {}, options);
+    const first = await read();
+    for (let count = 0; count < 10; count++) await ctx.db.query("notes").first();
+    await ctx.db.insert("notes", { text: "read" });
+    return [first, await read()].map((rows) => rows[0].units);
+  },
+});
+
 export const setCounter = mutation({
   args: { name: v.string(), units: v.number() },
   handler: async (ctx, { name, units }) => ctx.db.insert("counters", { name, units }),

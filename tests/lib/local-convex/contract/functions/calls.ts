@@ -63,6 +63,23 @@ export const parallelNested = mutation({
   },
 });
 
+export const countAtSnapshot = internalQuery({
+  args: {},
+  handler: async (ctx) => ({
+    count: (await ctx.db.query("things").collect()).length,
+    ts: ctx.meta.getSnapshotTs(),
+  }),
+});
+
+export const staleRead = mutation({
+  args: {},
+  handler: async (ctx) => {
+    await ctx.db.insert("things", { a: 0, b: "mine" });
+    const stale = await ctx.runQuery(q("countAtSnapshot"), {}, { useStaleSnapshot: true });
+    return { stale, own: await ctx.runQuery(q("countAtSnapshot"), {}) };
+  },
+});
+
 export const queryInQuery = query({
   args: {},
   handler: async (ctx) => ({ nested: await ctx.runQuery(q("hiddenCount"), {}) }),
