@@ -1,6 +1,8 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import type { LogEvent } from "../../../../lib/server/deps.ts";
+import { ClickBatchSender } from "../../../../lib/server/redirect/click-lanes.ts";
 import { createClickWriter, type ClickWriterOptions } from "../../../../lib/server/redirect/click-writer.ts";
+import type { WriteOutcome } from "../../../../lib/server/redirect/click.ts";
 import { FakeLedger, makeClick, ManualTime, flushEventLoop } from "./helpers.ts";
 
 let time = new ManualTime();
@@ -270,4 +272,62 @@ test("a customer with a click limit has one billable batch in flight, and delays
   replies[1]!();
   await flushEventLoop();
   expect(sent()).toEqual(["bot", "a", "c", "d", "b"]);
+});
+
+describe("links that wait for their limited customer's batch", () => {
+  /** Sends a batch of link "a", which is in flight until `reply`. */
+  async function startBatch() {
+    const writer = makeWriter({ allowsLoss: false });
+    ledger.next = () => ({ kind: "written", count: 1, isLimited: true });
+    await writer.record(makeClick());
+    const replies: ((outcome: WriteOutcome) => void)[] = [];
+    ledger.next = () => new Promise((resolve) => void replies.push(resolve));
+    const visit = (linkId: string) => void writer.record(makeClick({ linkId }));
+    visit("a");
+    return {
+      visit,
+      async reply(this: void, isLimited?: true) {
+        replies.shift()!({ kind: "written", count: 1, isLimited });
+        await flushEventLoop();
+        return ledger.batches.slice(2).map(({ linkId }) => linkId);
+      },
+    };
+  }
+
+  test("go in order, and together once the batches no longer conflict", async () => {
+    const { visit, reply } = await startBatch();
+    for (const linkId of ["b", "a", "c", "d"]) visit(linkId);
+    expect([await reply(true), await reply(true), await reply()]).toEqual([
+      ["b"],
+      ["b", "c"],
+      ["b", "c", "d", "a"],
+    ]);
+  });
+
+  test("are not held up by a link whose visitor gave up", async () => {
+    const { visit, reply } = await startBatch();
+    visit("b");
+    await time.pass(1500);
+    visit("c");
+    await time.pass(1000);
+    expect(await reply(true)).toEqual(["c"]);
+  });
+});
+
+test("the rest of a batch that the ledger cut is sent without waiting for more clicks", async () => {
+  ledger.next = ({ clicks }) => ({ kind: "written", count: Math.min(4, clicks.length) });
+  const sender = new ClickBatchSender({
+    write: ledger.write,
+    batchMax: 64,
+    inFlightMax: 4,
+    flushAfterMs: 200,
+    after: time.after,
+    random: () => 0,
+    log: () => undefined,
+    settled: () => undefined,
+  });
+  for (let count = 0; count < 10; count += 1)
+    sender.add({ click: makeClick(), bytes: 0, segment: null, isUrgent: false, settle: null });
+  await time.pass(200);
+  expect(ledger.batches.map(({ clicks }) => clicks.length)).toEqual([10, 6, 2]);
 });
