@@ -1,12 +1,14 @@
 import { mkdtempSync } from "node:fs";
 import { join } from "node:path";
 import { Readable } from "node:stream";
-import { expect, inject, test } from "vitest";
+import { describe, expect, inject, onTestFinished, test, vi } from "vitest";
 import {
   OPERATOR_KEY,
   type SimulatedServers,
   withSimulatedServers,
 } from "../../scripts/dev/bench/server-model.ts";
+import { isConflict } from "../../scripts/dev/simulator/deployment.ts";
+import { Transaction } from "../../lib/local-convex/transaction.ts";
 import { apiServer } from "../../lib/rules/archive/api-server.ts";
 import { type ArchiveStore, runArchive } from "../../lib/rules/archive/run.ts";
 import { hashApiKey } from "../../lib/server/auth/api-keys.ts";
@@ -88,6 +90,131 @@ test("1,000 clicks are refunded while ten links get 20 clicks a second", { timeo
     expect(result).toMatchObject({ refund: { refundedUnits: 1000 }, progress: { isDone: true } });
     expect(count).toBeGreaterThan(20);
     expect((await busy("GET /usage/statement")).lines).toMatchObject([{ feature: "clicks", units: count }]);
+  });
+});
+
+describe("a customer with a click limit", { timeout: 180_000 }, () => {
+  const WRITERS = 8;
+
+  async function openLinks({ model, busy, service }: World, limit: number) {
+    const setLimit = (clicks: number) => service("PUT /customers/busy", { limits: { clicks } });
+    await setLimit(limit);
+    const ids: string[] = [];
+    while (ids.length < WRITERS)
+      ids.push((await busy("POST /links", { target: "https://example.com/" })).link.id);
+    // A web server retries a batch that has lost all its conflicts.
+    const mutation = (path: string, args: never): Promise<unknown> =>
+      model
+        .mutation(path, args)
+        .catch((error) => (isConflict(error) ? mutation(path, args) : Promise.reject(error)));
+    return {
+      ids,
+      setLimit,
+      /** Divides the clicks among the writers, which have a link each. */
+      flood: (count: number) =>
+        Promise.all(
+          ids.map((id, index) =>
+            recordClicks({ ...model, mutation }, id, Math.floor((count + index) / WRITERS)),
+          ),
+        ),
+      used: async () => (await busy("GET /usage?feature=clicks")).usedUnits,
+    };
+  }
+
+  test.each([
+    [700, 100],
+    [1201, 50],
+    [4503, 80],
+  ])(
+    "is billed exactly %i clicks from eight writers, and gets each webhook once, the first at %i percent",
+    async (limit, percent) => {
+      await onConvex(async (world) => {
+        const { operator } = world;
+        const { endpoint } = await operator("POST /webhook-endpoints", {
+          url: "http://127.0.0.1:9/",
+          events: ["usage.threshold_reached", "usage.limit_reached"],
+          thresholds: [...new Set([percent, 100])],
+        });
+        // A disabled endpoint still gets its deliveries stored.
+        await operator(`PATCH /webhook-endpoints/${endpoint.id}`, { enabled: false });
+        const { storage, catalog } = world.model.engine.engine.runtime;
+        const events = () =>
+          storage
+            .scanDocuments(catalog.find("alerts")!.number, "", null, "asc", 10)
+            .map(([, { value }]) => JSON.parse(value["detail"] as string).data)
+            .map(({ threshold = "limit", usedUnits }) => `${threshold} at ${usedUnits}`);
+        const { flood, used } = await openLinks(world, limit);
+        const firstUnits = percent === 100 ? 0 : Math.ceil((limit * percent) / 100);
+        const first = percent === 100 ? [] : [`${percent} at ${firstUnits}`];
+        await flood(Math.max(0, firstUnits - WRITERS));
+        // These clicks reach the threshold only together.
+        if (firstUnits > 0) await flood(WRITERS);
+        expect(events()).toEqual(first);
+        await flood(limit - firstUnits + 400);
+        expect([await used(), ...events()]).toEqual([
+          limit,
+          ...first,
+          `100 at ${limit}`,
+          `limit at ${limit}`,
+        ]);
+      });
+    },
+  );
+
+  test("is billed exactly a limit that was lowered since its last batch", async () => {
+    await onConvex(async (world) => {
+      const { flood, used, setLimit } = await openLinks(world, 20_000);
+      await flood(1);
+      await setLimit(300);
+      await flood(800);
+      expect(await used()).toBe(300);
+    });
+  });
+
+  test.each([
+    ["its batch's snapshot", 0n, false],
+    ["an older snapshot", 1n, true],
+  ])(
+    "conflicts far from the limit only if the total is not from the batch's snapshot: %s",
+    async (_what, ageNs, conflicts) => {
+      // oxlint-disable-next-line typescript/unbound-method -- it is called with its `this`
+      const { snapshotReader } = Transaction.prototype;
+      const spy = vi.spyOn(Transaction.prototype, "snapshotReader").mockImplementation(function (
+        this: Transaction,
+      ) {
+        return Object.assign(snapshotReader.call(this), { snapshotTs: this.snapshotTs - ageNs });
+      });
+      onTestFinished(() => spy.mockRestore());
+      await onConvex(async (world) => {
+        const { flood } = await openLinks(world, 20_000);
+        await flood(1);
+        const before = world.model.conflicts();
+        await flood(WRITERS);
+        // Two batches can pick the same counter. If all read the total, all but one lose their first try.
+        expect(world.model.conflicts() - before >= WRITERS - 1).toBe(conflicts);
+      });
+    },
+  );
+
+  test("has clicks from before an upgrade recorded beside 100 newer ones a second", async () => {
+    await onConvex(async (world) => {
+      const { model, beside, operator, service } = world;
+      const { ids, flood, used } = await openLinks(world, 0);
+      for (const clicks of [10, 20_000])
+        await operator(`PUT /plans/p${clicks}`, { name: "Plan", limits: { clicks } });
+      await service("PUT /customers/busy", { plan: "p10", limits: {} });
+      await flood(10);
+      const atMs = Math.floor(model.nowMs());
+      await model.sleep(1000);
+      await service("PUT /customers/busy", { plan: "p20000" });
+      await flood(1);
+      const { count } = await beside(
+        100,
+        () => flood(1),
+        () => recordClicks(model, ids[0]!, 5, { atMs }),
+      );
+      expect(await used()).toBe(11 + count);
+    });
   });
 });
 

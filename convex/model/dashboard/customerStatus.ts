@@ -60,7 +60,8 @@ export async function readCustomerStatus(state: GateState): Promise<CustomerStat
   if (clicks !== null)
     balances.push({
       feature: FEATURE_CLICKS,
-      ...clicks,
+      usedUnits: clicks.usedUnits,
+      limitUnits: clicks.limitUnits,
       prepaidUsedUnits: 0,
       prepaidLeftUnits: 0,
       hadGrants: false,

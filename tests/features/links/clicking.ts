@@ -28,13 +28,12 @@ export async function recordClicks(
     agent: "Mozilla/5.0",
     ...fields,
   }));
-  for (let start = 0; start < count; start += CLICKS_PER_BATCH_MAX) {
+  for (let start = 0; start < count;) {
     const batch = clicks.slice(start, start + CLICKS_PER_BATCH_MAX);
     const args = { serverSecret: SERVER_SECRET, linkId, accountId: "", clicks: batch };
-    expect(await backend.mutation("clicks:record", args as never)).toMatchObject({
-      kind: "written",
-      count: batch.length,
-    });
+    const result = (await backend.mutation("clicks:record", args as never)) as { count: number };
+    expect(result).toMatchObject({ kind: "written", count: expect.toSatisfy((taken) => taken > 0) });
+    start += result.count;
   }
   return clicks.map(({ key }) => key);
 }
