@@ -11,7 +11,7 @@ import { ManualClock } from "../../../lib/local-convex/clock.ts";
 import { createServiceKey } from "../../../lib/server/auth/api-keys.ts";
 import { CLICK_BATCH_MAX } from "../../../lib/server/redirect/click-writer.ts";
 import { assert } from "../../../lib/shared/assert.ts";
-import { HOUR_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
+import { MINUTE_MS } from "../../../lib/shared/durations.ts";
 import { runCommand } from "../../support/cli.mjs";
 import { formatTable } from "../../support/progress.mjs";
 import {
@@ -20,6 +20,7 @@ import {
   openEngine,
   withTempFolder,
 } from "../../support/temp/engine.ts";
+import { countCosts } from "./cost-counter.ts";
 import { gatewayCost } from "./cost-gateway.ts";
 import { holdsCost } from "./cost-holds.ts";
 import { countWorkerCalls } from "./cost-workers.ts";
@@ -30,6 +31,7 @@ import { flattenFigures } from "./results.ts";
 const OPTIONS = {
   "only-gateway": { type: "boolean", help: "count only a million gateway calls a day" },
   "only-workers": { type: "boolean", help: "count only the workers' calls per active customer" },
+  "only-month": { type: "boolean", help: "count only a small deployment's month" },
   "only-holds": { type: "boolean", help: "count only kept jobs and a long wait in a run" },
   json: { type: "boolean", help: "print the result as JSON on the last line" },
 } as const;
@@ -45,16 +47,22 @@ const KINDE_ENV = {
 };
 const HOURS_PER_MONTH = 31 * 24;
 const CLICKS = 20_000;
+/** The minutes between one Kinde customer's clicks. Null means no customer. */
+const MONTHS = { idle: null, "a click every 10 minutes": 10, "a click every minute": 1 } as const;
+const SAMPLE_HOURS = 2;
+/** A month's clicks soon create all of a meter's counters, which each report reads. So do these, before the sample. */
+const WARM_UP_CLICKS = 600;
+const WARM_UP_MINUTES = 10;
 
 const USAGE = "npm run bench:cost -- [options]: counts calls, reads and storage";
 
 await runCommand("bench:cost", USAGE, OPTIONS, async (options) => {
   const { "only-gateway": onlyGateway, "only-workers": onlyWorkers, "only-holds": onlyHolds } = options;
-  const isAll = !onlyGateway && !onlyWorkers && !onlyHolds;
+  const isAll = !onlyGateway && !onlyWorkers && !onlyHolds && !options["only-month"];
   const small = !isAll
     ? {}
     : await withTempFolder(async (folder) => ({
-        ...(await countCalls(folder)),
+        ...(await withKinde(folder, countCalls)),
         "bytes on disk per click": {
           "one link, batches of 100": await bytesPerClick(join(folder, "hundreds.sqlite"), 1, 100),
           "one link, full batches": await bytesPerClick(join(folder, "flood.sqlite"), 1, CLICK_BATCH_MAX),
@@ -63,6 +71,7 @@ await runCommand("bench:cost", USAGE, OPTIONS, async (options) => {
       }));
   const figures = {
     ...small,
+    ...((options["only-month"] || isAll) && (await countMonths())),
     ...((onlyWorkers || isAll) && (await countWorkerCalls())),
     ...((onlyGateway || isAll) && (await gatewayCost())),
     ...((onlyHolds || isAll) && (await holdsCost())),
@@ -71,7 +80,13 @@ await runCommand("bench:cost", USAGE, OPTIONS, async (options) => {
   return 0;
 });
 
-async function countCalls(folder: string): Promise<object> {
+interface Deployment {
+  readonly local: LocalEngine;
+  readonly clock: ManualClock;
+  readonly issuer: string;
+}
+
+async function withKinde<T>(folder: string, work: (deployment: Deployment) => Promise<T>): Promise<T> {
   const clock = new ManualClock(Date.UTC(2026, 9, 10, 12));
   const nowMs = (): number => clock.nowMs();
   const storage = Storage.open(join(folder, "kinde.sqlite"));
@@ -89,15 +104,51 @@ async function countCalls(folder: string): Promise<object> {
     clock,
     env: { ...engineEnvironment.env, ...KINDE_ENV, KINDE_ISSUER_URL: kinde.issuer },
   });
+  try {
+    return await work({ local, clock, issuer: kinde.issuer });
+  } finally {
+    await local.close();
+    await kinde.close();
+    storage.close();
+  }
+}
+
+async function countMonths(): Promise<object> {
+  const figures: Record<string, object> = {};
+  for (const [name, everyMinutes] of Object.entries(MONTHS))
+    figures[`31 days, ${name}`] = await withTempFolder((folder) =>
+      withKinde(folder, (deployment) => countMonth(deployment, everyMinutes)),
+    );
+  return figures;
+}
+
+/** Scales the calls, and the documents read and written, from a sample to 31 days. */
+async function countMonth(
+  { local, clock, issuer }: Deployment,
+  everyMinutes: number | null,
+): Promise<object> {
+  const click = everyMinutes && (await clicker(local, await createKindeCustomer(local, issuer)));
+  const pass = async (minutes: number): Promise<void> => {
+    for (let minute = 0; minute < minutes; minute += 1) {
+      if (click && minute % everyMinutes === 0) await click(1, clock.nowMs());
+      await local.engine.advance(clock, MINUTE_MS);
+    }
+  };
+  if (click) for (let count = 0; count < WARM_UP_CLICKS; count += 1) await click(1, clock.nowMs());
+  await pass(WARM_UP_MINUTES);
+  const costs = [...(await countCosts(local.engine.runtime, () => pass(60 * SAMPLE_HOURS))).values()];
+  const perMonth = (field: "calls" | "movedBytes"): number =>
+    (costs.reduce((sum, cost) => sum + cost[field], 0) * HOURS_PER_MONTH) / SAMPLE_HOURS;
+  return { calls: perMonth("calls"), MB: Math.round(perMonth("movedBytes") / 1e6) };
+}
+
+async function countCalls({ local, clock, issuer }: Deployment): Promise<object> {
   const { runtime } = local.engine;
-  const count = async (
-    ms: number,
-    work?: () => Promise<unknown>,
-  ): Promise<{ calls: number; bytes: number }> => {
-    const { functionCalls, bytesRead } = runtime;
+  const count = async (ms: number, work?: () => Promise<unknown>): Promise<number> => {
+    const before = runtime.functionCalls;
     await work?.();
     await local.engine.advance(clock, ms);
-    return { calls: runtime.functionCalls - functionCalls, bytes: runtime.bytesRead - bytesRead };
+    return runtime.functionCalls - before;
   };
   /**
    * Counts the function calls that `work` causes, by subtracting the calls of an equally long idle interval. The count
@@ -106,41 +157,28 @@ async function countCalls(folder: string): Promise<object> {
    */
   const isolated = async (work: () => Promise<unknown>): Promise<number> => {
     await count(3 * MINUTE_MS, work);
-    return (await count(2 * MINUTE_MS, work)).calls - (await count(2 * MINUTE_MS)).calls;
+    return (await count(2 * MINUTE_MS, work)) - (await count(2 * MINUTE_MS));
   };
-  try {
-    await count(5 * MINUTE_MS);
-    const hour = await count(HOUR_MS);
-    const figures: Record<string, object> = {
-      "idle month": {
-        calls: hour.calls * HOURS_PER_MONTH,
-        "MB read": Math.round((hour.bytes * HOURS_PER_MONTH) / 1e6),
-      },
+  await count(5 * MINUTE_MS);
+  const figures: Record<string, object> = {};
+  for (const [name, auth] of Object.entries(await createCustomers(local, issuer))) {
+    const click = await clicker(local, auth);
+    const job = async (): Promise<void> => {
+      const { id: jobId, fence } = await engineAccountClient(local, auth).admit(`job-${clock.nowMs()}`, 10);
+      await local.mutation("gate:charge", { ...auth, jobId, fence, step: 1, units: 5 });
+      await local.mutation("gate:settle", { ...auth, jobId, fence, outcome: "completed" });
     };
-    for (const [name, auth] of Object.entries(await createCustomers(local, kinde.issuer))) {
-      const click = await clicker(local, auth);
-      const job = async (): Promise<void> => {
-        const { id: jobId, fence } = await engineAccountClient(local, auth).admit(`job-${nowMs()}`, 10);
-        await local.mutation("gate:charge", { ...auth, jobId, fence, step: 1, units: 5 });
-        await local.mutation("gate:settle", { ...auth, jobId, fence, outcome: "completed" });
-      };
-      figures[name] = {
-        "calls per isolated job": await isolated(job),
-        "calls per isolated click": await isolated(() => click(1, nowMs())),
-      };
-    }
-    return figures;
-  } finally {
-    await local.close();
-    await kinde.close();
-    storage.close();
+    figures[name] = {
+      "calls per isolated job": await isolated(job),
+      "calls per isolated click": await isolated(() => click(1, clock.nowMs())),
+    };
   }
+  return figures;
 }
 
-async function createCustomers(
-  local: LocalEngine,
-  issuer: string,
-): Promise<Record<string, EngineAuth & { onBehalfOf?: string }>> {
+type CustomerAuth = EngineAuth & { onBehalfOf?: string };
+
+async function createKindeCustomer(local: LocalEngine, issuer: string): Promise<CustomerAuth> {
   const { keyHash, prefix } = createServiceKey();
   await local.mutation("apiKeys:createService", {
     ...local.operator,
@@ -156,9 +194,15 @@ async function createCustomers(
   });
   const { organization } = (await response.json()) as { organization: { code: string } };
   await local.action("customers:putLinked", { ...service, externalId: "kinde", ownerId: organization.code });
+  return { ...service, onBehalfOf: "kinde" };
+}
+
+async function createCustomers(local: LocalEngine, issuer: string): Promise<Record<string, CustomerAuth>> {
+  const kinde = await createKindeCustomer(local, issuer);
+  const service = { serverSecret: kinde.serverSecret, keyHash: kinde.keyHash };
   await local.mutation("customers:put", { ...service, externalId: "local", limits: { tokens: null } });
   return {
-    "Kinde customer": { ...service, onBehalfOf: "kinde" },
+    "Kinde customer": kinde,
     "local customer": { ...service, onBehalfOf: "local" },
     "operator-created account": await makeEngineAccount(local, "bench"),
   };
