@@ -57,10 +57,11 @@ export function sendClicks(
   { port, path }: { readonly port: number; readonly path: string },
   count: number,
   atATime: number,
+  pathOf: (index: number) => string = () => path,
 ): Promise<RequestBatchResult> {
-  const requestOf = (_index: number, lane: number): string =>
+  const requestOf = (index: number, lane: number): string =>
     [
-      `GET ${path} HTTP/1.1`,
+      `GET ${pathOf(index)} HTTP/1.1`,
       "host: 127.0.0.1",
       "user-agent: Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/141.0.0.0 Safari/537.36",
       "accept: text/html,application/xhtml+xml,application/xml;q=0.9,image/avif,image/webp,*/*;q=0.8",

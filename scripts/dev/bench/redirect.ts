@@ -1,9 +1,13 @@
 // `npm run bench:redirect -- --json`: measures the throughput and latency of redirects through Holdfast's HTTP server,
 // with every click recorded, at 20 and 100 concurrent requests. Runs alternate with a bare Next.js route that returns a
 // constant 302, and with a customer whose click limit is never reached.
-// It then floods one link, to measure the effect on another account's clicks and admissions.
+// It then floods one link, to measure the effect on another account's clicks and admissions. With `--links`, it also
+// measures the web process's CPU time for one click on each of a customer's links, until all are recorded.
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { forEachConcurrently } from "../../../lib/shared/concurrently.ts";
+import { must } from "../../../lib/shared/assert.ts";
+import { WEB_SERVER_BUNDLE } from "../../build/serve-bundle.ts";
 import { createApiClient, callOrThrow, type ApiClient } from "../../support/api-client.mjs";
 import { CliError, runCommand } from "../../support/cli.mjs";
 import { RESULT_OPTIONS } from "../../support/results.ts";
@@ -13,6 +17,7 @@ import { withTempFolder } from "../../support/temp/engine.ts";
 import { startTempStack } from "../../support/temp/stack.ts";
 import { BASELINE_CHECKOUT_OPTION, resolveBaselineCheckout } from "./against.ts";
 import { startBareNext } from "./bare-next.ts";
+import { processTree, treeCpuMs } from "./peak-memory.ts";
 import { sendClicks } from "./raw-http.ts";
 import { reportBench, ROUNDS_OPTION } from "./results.ts";
 
@@ -26,6 +31,7 @@ const OPTIONS = {
     default: 100_000,
     help: "clicks in the flood test; 0 skips it",
   },
+  links: { type: "integer", minimum: 0, maximum: 100_000, default: 0, help: "links that get one click each" },
   fsync: { type: "boolean", help: "flush each click to disk before responding" },
   against: BASELINE_CHECKOUT_OPTION,
   ...RESULT_OPTIONS,
@@ -40,6 +46,8 @@ const WARM_UP_CLICKS = 3000;
  */
 const DRAIN_TIMEOUT_MS = 300_000;
 const DRAIN_POLL_MS = 25;
+/** Polling uses the CPU time that `--links` measures, so it is rare there. */
+const LINKS_POLL_MS = 250;
 const IDLE_ADMISSIONS = 500;
 const ADMISSION_PAUSE_MS = 10;
 
@@ -62,6 +70,7 @@ interface HoldfastServer extends Server {
   readonly client: ApiClient;
   readonly link: Link;
   readonly operatorKey: string;
+  readonly pid: number;
 }
 
 const USAGE = "npm run bench:redirect -- [options]: measures redirect throughput and latency";
@@ -76,19 +85,28 @@ await runCommand("bench:redirect", USAGE, OPTIONS, async (options) => {
 
 async function measure(
   folder: string,
-  options: { rounds: number; clicks: number; flood: number; fsync: boolean; against?: string },
+  options: { rounds: number; clicks: number; flood: number; links: number; fsync: boolean; against?: string },
   started: TrackServer,
 ) {
   const bareNext = await started(startBareNext());
   const stacks: HoldfastServer[] = [];
   const addStack = async (name: string, checkout?: string, clickLimit?: number): Promise<HoldfastServer> => {
     const more = options.fsync ? ["--spool-fsync"] : [];
-    const { url, operatorKey, ports } = await started(
+    const { url, operatorKey, ports, pid } = await started(
       startTempStack(join(folder, `stack-${stacks.length}`), { more, checkout }),
     );
     const client = createApiClient({ url, connections: 2, timeoutMs: 60_000 });
     const link = await createLink(client, operatorKey, clickLimit);
-    const server = { name, port: ports.port, path: `/${link.code}`, clicks: 0, client, link, operatorKey };
+    const server = {
+      name,
+      port: ports.port,
+      path: `/${link.code}`,
+      clicks: 0,
+      client,
+      link,
+      operatorKey,
+      pid,
+    };
     stacks.push(server);
     return server;
   };
@@ -97,7 +115,10 @@ async function measure(
     const { client, link, operatorKey } = holdfast;
     await addStack("with a click limit", undefined, Number.MAX_SAFE_INTEGER);
     const other = resolveBaselineCheckout(options.against);
-    if (other !== null) await addStack("against", other);
+    if (other !== null) {
+      await addStack("against", other);
+      await addStack("against, with a click limit", other, Number.MAX_SAFE_INTEGER);
+    }
     const bare: Server = { name: "bare Next.js route", port: bareNext.port, path: "/code", clicks: 0 };
     const runs = new Map<string, RunFigures[]>();
     for (const server of [bare, ...stacks]) await run(server, WARM_UP_CLICKS, AT_A_TIME[1]);
@@ -111,8 +132,12 @@ async function measure(
     }
     const recorded = await waitForClicks(client, link, holdfast.clicks);
     const medians = new Map([...runs].map(([name, each]) => [name, medianRun(each)]));
+    const webCpu: Record<string, number> = {};
+    for (const server of options.links > 0 ? stacks : [])
+      webCpu[server.name] = await clickEachLink(server, options.links);
     return {
       ...Object.fromEntries(medians),
+      ...(options.links > 0 && { [`web CPU for ${options.links} links, s`]: webCpu }),
       "beside the bare route": Object.fromEntries(
         AT_A_TIME.flatMap((each) => ratiosToBare(medians, bare, holdfast, each)),
       ),
@@ -123,6 +148,29 @@ async function measure(
     };
   } finally {
     for (const { client } of stacks) client.close();
+  }
+}
+
+/** Creates `count` links and clicks each once. Returns the web process's CPU seconds until the clicks are recorded. */
+async function clickEachLink(server: HoldfastServer, count: number): Promise<number> {
+  const call = (method: "GET" | "POST", path: string, body?: object): Promise<unknown> =>
+    callOrThrow(server.client, { method, path, token: server.link.token, body });
+  const codes = Array.from({ length: count }, (_, index) => `bench${index}`);
+  await forEachConcurrently(codes, AT_A_TIME[0], async (code) => {
+    await call("POST", "/links", { code, target: "https://example.com/" });
+  });
+  const web = must(
+    processTree(server.pid).find(({ command }) => command.includes(WEB_SERVER_BUNDLE)),
+    "the stack has no web process",
+  );
+  const [beforeMs, deadlineMs] = [treeCpuMs(web.pid), performance.now() + DRAIN_TIMEOUT_MS];
+  await sendClicks(server, count, AT_A_TIME[1], (index) => `/${codes[index]}`);
+  for (;;) {
+    const { usedUnits } = (await call("GET", "/usage?feature=clicks")) as { usedUnits: number };
+    if (usedUnits === server.clicks + count) return rounded((treeCpuMs(web.pid) - beforeMs) / 1000);
+    if (performance.now() > deadlineMs)
+      throw new CliError(`${server.clicks + count} redirected, ${usedUnits} recorded`);
+    await sleep(LINKS_POLL_MS);
   }
 }
 
