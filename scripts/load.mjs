@@ -16,7 +16,8 @@ import {
 import { progressBar } from "./support/progress.mjs";
 
 // These modules use the SDK, which is TypeScript, so they load after tsx has registered.
-const { createApiClient, callOrThrow, readOperatorKey } = await import("./support/api-client.mjs");
+const { createApiClient, callOrThrow, openingRead, readOperatorKey } =
+  await import("./support/api-client.mjs");
 const { localServerUrl, runningDataDir } = await import("./support/server-options.ts");
 const { runClickLoadTest } = await import("./load/clicks.mjs");
 const { emptyTally, runInParallel, runJob } = await import("./load/jobs.mjs");
@@ -86,8 +87,10 @@ async function main(argv) {
 async function run(client, options) {
   const runId = randomBytes(5).toString("hex");
   const token = await prepare(client, options, runId);
-  const before = await readUsage(client, token);
-  await openConnections(client, token, Math.min(options.concurrency, options.jobs));
+  /** @type {() => Promise<Usage>} */
+  const readFirst = () => openingRead(client, "/usage", token, options["retry-seconds"]);
+  const before = await readFirst();
+  await openConnections(readFirst, Math.min(options.concurrency, options.jobs));
 
   const tally = emptyTally();
   const requestsBefore = client.requests;
@@ -139,12 +142,11 @@ async function prepare(client, options, runId) {
 /**
  * Opens every connection with a read before timing starts, because real workers keep theirs open. A Node server accepts
  * one new connection per event loop turn, so opening 50 at once would measure that delay instead of the gate.
- * @param {ApiClient} client
- * @param {string} token
+ * @param {() => Promise<unknown>} read
  * @param {number} count
  */
-async function openConnections(client, token, count) {
-  await Promise.all(Array.from({ length: count }, () => readUsage(client, token)));
+async function openConnections(read, count) {
+  await Promise.all(Array.from({ length: count }, read));
 }
 
 /**

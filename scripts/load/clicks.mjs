@@ -5,7 +5,7 @@
 // meter. With a real Kinde tenant, `new` creates no billable customer, and checks the total stored in Holdfast instead.
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { createApiClient, callOrThrow, readOperatorKey } from "../support/api-client.mjs";
+import { createApiClient, callOrThrow, openingRead, readOperatorKey } from "../support/api-client.mjs";
 import { helpText, parseOptions, usageError } from "../support/cli.mjs";
 import { createClickClient, emptyClickTally, emptyRecordedClicks } from "./follow-clicks.mjs";
 import { runInParallel } from "./jobs.mjs";
@@ -166,7 +166,7 @@ async function run(client, follower, code, options) {
 async function findTarget(client, operatorKey, code, apiKey, runId) {
   const nothing = () => Promise.resolve();
   if (code !== NEW && apiKey !== undefined) {
-    const { accountId } = await callOrThrow(client, { method: "GET", path: "/usage", token: apiKey });
+    const { accountId } = await openingRead(client, "/usage", apiKey);
     return { accountId, code, token: apiKey, close: nothing };
   }
   const accountId =
@@ -206,7 +206,7 @@ async function createAccount(client, operatorKey, runId) {
     await callOrThrow(client, { method: "PUT", path, token, body: { ...body, kindeUserId } });
     // Read the customer once, which loads its plan from the provider. The first click then already has a billing
     // agreement to be billed under.
-    return (await callOrThrow(client, { method: "GET", path, token })).customer.accountId;
+    return (await openingRead(client, path, token)).customer.accountId;
   } finally {
     await callOrThrow(client, {
       method: "DELETE",
@@ -224,7 +224,7 @@ async function createAccount(client, operatorKey, runId) {
  */
 async function ownerOf(client, operatorKey, code) {
   const path = `/ops/links?code=${encodeURIComponent(code)}`;
-  return (await callOrThrow(client, { method: "GET", path, token: operatorKey })).accountId;
+  return (await openingRead(client, path, operatorKey)).accountId;
 }
 
 /**
@@ -233,7 +233,7 @@ async function ownerOf(client, operatorKey, code) {
  * @returns {Promise<string>}
  */
 async function currentCycle(client, token) {
-  const page = await callOrThrow(client, { method: "GET", path: "/usage/entries?limit=1", token });
+  const page = await openingRead(client, "/usage/entries?limit=1", token);
   return page.cycle.name;
 }
 

@@ -88,6 +88,25 @@ export async function callOrThrow(client, call) {
   return response.body;
 }
 
+/** A cold Convex deployment loads a function's module within its time limit, so a first read can get 503. */
+const OPENING_RETRY_SECONDS = 10;
+
+/**
+ * Makes a read that precedes a measurement, and retries it for at least `OPENING_RETRY_SECONDS`.
+ * @param {ApiClient} client
+ * @param {string} path
+ * @param {string} token
+ * @returns {Promise<any>} the response body
+ */
+export function openingRead(client, path, token, retrySeconds = 0) {
+  return callOrThrow(client, {
+    method: "GET",
+    path,
+    token,
+    retrySeconds: Math.max(retrySeconds, OPENING_RETRY_SECONDS),
+  });
+}
+
 /**
  * Returns the given operator key, or else reads it from the local data directory.
  * @param {{operatorKey: string | undefined, dataDir: string, otherwise?: string}} from

@@ -141,6 +141,14 @@ describe("a load run", () => {
     expect(run.status).toBe(0);
   });
 
+  test("retries its opening reads, but counts a job's 503 as a failure", async () => {
+    const counts = { "GET /usage": 0, "POST /jobs": 0 } as Record<string, number>;
+    gate.fault = (method, path) => ([1, 3].includes(++counts[`${method} ${path}`]!) ? 503 : null);
+    const run = await load("--jobs", "5", "--json");
+    expect(JSON.parse(lastLine(run.stdout))).toMatchObject({ started: 3, failed: 2, spent: 3000 });
+    expect(run.status).toBe(1);
+  });
+
   test("says in one line that the server is down", async () => {
     const url = `http://localhost:${await freePort()}`;
     const run = await runScript(["scripts/load.mjs", "--url", url, "--operator-key", "hf_op_test"]);
