@@ -7,6 +7,7 @@ import { join } from "node:path";
 const COMMANDS = [
   { name: "start", script: "./start.mjs", help: "run Holdfast with its data in ./.holdfast" },
   { name: "doctor", script: "./doctor.ts", help: "check the configuration, Kinde, Convex and Stripe" },
+  { name: "env", script: "./env.ts", help: "write the variables for Convex and a host such as Vercel" },
   { name: "push", script: "./push.ts", help: "apply a file of features, plans and models" },
   { name: "stripe-sync", script: "./stripe-sync.ts", help: "create the plans' prices in Stripe" },
   { name: "backup", script: "./backup.ts", help: "back up the data, even while Holdfast is running" },

@@ -81,10 +81,10 @@ function selfHostedSteps(env: Environment): DoctorStep[] {
 }
 
 /**
- * Variables that the Convex functions read, so they must be set on the deployment. The web server also needs the
- * customer type and the currency.
+ * The optional variables that the Convex functions read, so they must be set on the deployment. The web server also
+ * needs the customer type, the currency and Stripe's webhook secret.
  */
-const DEPLOYMENT_VARIABLES = [
+export const DEPLOYMENT_VARIABLES = [
   "HOLDFAST_ALERT_URL",
   "HOLDFAST_ALERT_SECRET",
   "HOLDFAST_WEBHOOK_SILENCE_HOURS",
@@ -92,7 +92,9 @@ const DEPLOYMENT_VARIABLES = [
   "HOLDFAST_CUSTOMER_TYPE",
   "HOLDFAST_CURRENCY",
   "HOLDFAST_STRIPE_KEY",
+  "HOLDFAST_STRIPE_WEBHOOK_SECRET",
   "HOLDFAST_STRIPE_URL",
+  "HOLDFAST_ALLOWANCES",
   "HOLDFAST_RESTORED_AT",
 ];
 

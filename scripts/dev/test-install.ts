@@ -89,7 +89,7 @@ async function checkCommands(project: string): Promise<void> {
   holdfast("export", "--to", "snapshot.zip");
   holdfast("doctor");
   holdfast("lab");
-  for (const command of ["stripe-sandbox", "kinde-sandbox"]) holdfast(command, "--help");
+  for (const command of ["env", "stripe-sandbox", "kinde-sandbox"]) holdfast(command, "--help");
   await withServer(project, ["--demo"], (url) => checkDemo(project, url));
 }
 

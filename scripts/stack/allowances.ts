@@ -7,7 +7,7 @@ import { configuredKindePlans } from "../../lib/providers/kinde/plans.ts";
  * free plan first, because only customers on the first plan can delete their account. Both settings must already be
  * valid.
  */
-export function allowancesMismatch(env: NodeJS.ProcessEnv): string | null {
+export function allowancesMismatch(env: Readonly<Record<string, string | undefined>>): string | null {
   const plans = configuredKindePlans(env) ?? [];
   const setting = env["HOLDFAST_ALLOWANCES"] ?? "";
   const { freePlanKey, unitsByPlan } = setting === "" ? DEFAULT_ALLOWANCES : parseAllowances(setting);

@@ -3,10 +3,10 @@ import { existsSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { quoteForShell } from "../../lib/doctor/convex-commands.ts";
 import type { Environment } from "../../lib/doctor/variables.ts";
-import { hashApiKey } from "../../lib/server/auth/api-keys.ts";
 import { PRIVATE_FILE_MODE } from "../../lib/shared/private-files.ts";
 import { CliError } from "../support/cli.mjs";
-import { readEnvFile } from "./env-file.ts";
+import { convexVariables } from "./deployment-env.ts";
+import { formatEnvFile, readEnvFile } from "./env-file.ts";
 import type { KindeStack } from "./kinde.ts";
 import type { CallerSecrets } from "./secrets.ts";
 
@@ -32,21 +32,13 @@ export function devEnvironment(folder: string, env: Environment): Environment {
  */
 export function devSetupError(
   dataDir: string,
+  env: Environment,
   secrets: CallerSecrets,
   kinde: KindeStack,
   cause: unknown,
 ): CliError {
-  const variables = {
-    HOLDFAST_SERVER_SECRETS: secrets.serverSecret,
-    HOLDFAST_OPERATOR_KEY_HASH: hashApiKey(secrets.operatorKey),
-    HOLDFAST_SHORT_URL: kinde.shortUrl,
-    ...kinde.functionsEnv,
-  };
-  const lines = Object.entries(variables).flatMap(([name, value]) =>
-    value === "" ? [] : [`${name}=${JSON.stringify(value)}\n`],
-  );
   const file = join(dataDir, "convex-dev.env");
-  writeFileSync(file, lines.join(""), { mode: PRIVATE_FILE_MODE });
+  writeFileSync(file, formatEnvFile(convexVariables(env, secrets, kinde)), { mode: PRIVATE_FILE_MODE });
   const [reason] = (cause instanceof Error ? cause.message : String(cause)).split(";");
   return new CliError(
     `the Convex dev deployment is not ready (${reason}); keep npx convex dev running and set its variables with: ` +

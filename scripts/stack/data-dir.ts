@@ -12,7 +12,7 @@ import { requireOwner, requireUsableEntries } from "./owner.ts";
 
 /** Matches the files that Holdfast's processes keep in a data directory. Other files are never touched. */
 const OWN_FILE =
-  /^(?:(?:convex|kinde)\.sqlite(?:-wal|-shm|-journal|-lock|-closed)?|convex\.flushed|clock\.json|convex-dev\.env|supervisor\.lock|server-secret|operator-key|kinde-(?:client-secret|m2m-secret|control-key))$/;
+  /^(?:(?:convex|kinde)\.sqlite(?:-wal|-shm|-journal|-lock|-closed)?|convex\.flushed|clock\.json|(?:convex-dev|convex|host)\.env|supervisor\.lock|server-secret|operator-key|kinde-(?:client-secret|m2m-secret|control-key))$/;
 const SPOOL = "spool";
 const LOCK_FILE = "supervisor.lock";
 const isOwnEntry = (name: string): boolean =>

@@ -44,6 +44,22 @@ export function readEnvFile(file: string): Record<string, string> {
   return Object.fromEntries(values);
 }
 
+/**
+ * Returns the text of an env file without the empty variables. Such files have no escape for a quote, so each value gets
+ * a kind of quote that it lacks. Throws CliError if there is none.
+ */
+export function formatEnvFile(variables: Readonly<Record<string, string | undefined>>): string {
+  const lines = Object.entries(variables).flatMap(([name, value = ""]) => {
+    if (value === "") return [];
+    // Within double quotes, readers interpret a backslash.
+    const quote = [...(value.includes("\\") ? [] : ['"']), "'", "`"].find((each) => !value.includes(each));
+    if (quote === undefined)
+      throw new CliError(`${name} has too many kinds of quotes for an env file; remove one kind`);
+    return [`${name}=${quote}${value}${quote}\n`];
+  });
+  return lines.join("");
+}
+
 /** One warning for each HOLDFAST_* name that .env.example does not document, which is usually a typo. */
 export function unknownVariableWarnings(env: Readonly<Record<string, string | undefined>>): string[] {
   const example = join(ROOT, ".env.example");

@@ -35,11 +35,18 @@ test("a deployment without variables gets them from a private file", () => {
     kindePort: 3220,
     convexUrl: DEV_URL,
   });
-  const { message } = devSetupError(folder, secrets, kinde, new Error("refused"));
+  const { message } = devSetupError(
+    folder,
+    { HOLDFAST_CUSTOMER_TYPE: "organization" },
+    secrets,
+    kinde,
+    new Error("refused"),
+  );
   const file = message.split("--from-file ")[1]!;
   expect(readEnvFile(file)).toMatchObject({
     HOLDFAST_SERVER_SECRETS: secrets.serverSecret,
     KINDE_ISSUER_URL: kinde.issuerUrl,
+    HOLDFAST_CUSTOMER_TYPE: "organization",
   });
   expect(statSync(file).mode & 0o077).toBe(0);
   expect(message).not.toContain(secrets.serverSecret);

@@ -2,8 +2,9 @@ import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { parseEnv } from "node:util";
 import { expect, onTestFinished, test } from "vitest";
-import { readEnvFile, unknownVariableWarnings } from "../../scripts/stack/env-file.ts";
+import { formatEnvFile, readEnvFile, unknownVariableWarnings } from "../../scripts/stack/env-file.ts";
 
 test("an empty variable is ignored, and a missing file or a variable with two values is an error that names it", () => {
   const folder = mkdtempSync(join(tmpdir(), "holdfast-env-"));
@@ -51,6 +52,18 @@ test.each<[string, string | Buffer]>([
   ["export, spaces, quotes and comments", "  export A = 'März=1' # it's\n  # C=3\nB=2 # two\nD= # none"],
 ])("a file with %s is read like a clean one", (_name, content) => {
   expect(read(content)).toEqual({ A: "März=1", B: "2" });
+});
+
+test.each(['[{"key":"pro"}]', `[{"name":"Joe's"}]`, String.raw`^\n\.$`, " a #b", "one\ntwo"])(
+  "the value %j is written so that Holdfast and Node read it unchanged",
+  (value) => {
+    const text = formatEnvFile({ A: value, B: "", C: undefined });
+    expect([read(text), { ...parseEnv(text) }]).toEqual([{ A: value }, { A: value }]);
+  },
+);
+
+test("a value with every kind of quote is refused by its name", () => {
+  expect(() => formatEnvFile({ A: "\"'`canary" })).toThrow(/^A (?!.*canary)/);
 });
 
 test("a quoted value keeps #, spaces and line breaks", () => {

@@ -9,7 +9,7 @@ import { runStack, tempFolder } from "../helpers/running-stack.ts";
 const holdfast = (...args: string[]) =>
   spawnSync(join(ROOT, "scripts/holdfast.mjs"), args, { cwd: tmpdir(), encoding: "utf8" });
 
-test.each(["start", "doctor", "push", "backup", "restore", "export", "load", "lab", "kinde-sandbox"])(
+test.each(["start", "doctor", "env", "push", "backup", "restore", "export", "load", "lab", "kinde-sandbox"])(
   "holdfast %s runs from any directory",
   (command) => {
     expect(holdfast(command, "--help")).toMatchObject({

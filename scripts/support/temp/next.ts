@@ -1,5 +1,6 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import type { Environment } from "../../../lib/doctor/variables.ts";
 import { resolveKindeSettings } from "../../stack/kinde.ts";
 import { freePort } from "../../stack/ports.ts";
 import { ROOT } from "../root.ts";
@@ -23,21 +24,24 @@ export async function startTempNextServer(
   standalone = false,
 ): Promise<TempNextServer> {
   const port = await freePort();
-  const argv = ["start", "--hostname", "127.0.0.1", "--port", String(port)];
   const secrets = openSecrets(dataDir);
   // No emulator listens on this port. The sign-in library only needs its settings to be present.
   const address = { host: "127.0.0.1", port, kindePort: await freePort() };
   const { webEnv } = resolveKindeSettings({ ...address, env: {}, secrets, convexUrl, standalone });
+  return await startNextWith(port, {
+    ...process.env,
+    CONVEX_URL: convexUrl,
+    HOLDFAST_SERVER_SECRET: secrets.serverSecret,
+    ...webEnv,
+  });
+}
+
+/** Runs `next start` with only these variables. */
+export async function startNextWith(port: number, env: Environment): Promise<TempNextServer> {
+  const argv = ["start", "--hostname", "127.0.0.1", "--port", String(port)];
   const child = spawn(process.execPath, ["node_modules/next/dist/bin/next", ...argv], {
     cwd: ROOT,
-    env: {
-      ...process.env,
-      NODE_ENV: "production",
-      NEXT_TELEMETRY_DISABLED: "1",
-      CONVEX_URL: convexUrl,
-      HOLDFAST_SERVER_SECRET: secrets.serverSecret,
-      ...webEnv,
-    },
+    env: { ...env, NODE_ENV: "production", NEXT_TELEMETRY_DISABLED: "1" },
     stdio: "ignore",
   });
   const ended = once(child, "close");

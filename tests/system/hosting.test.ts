@@ -1,0 +1,105 @@
+import { spawnSync } from "node:child_process";
+import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { ensureBuilt } from "../../scripts/build/next-build.ts";
+import { ChildProcesses } from "../../scripts/stack/children.ts";
+import { formatEnvFile, readEnvFile } from "../../scripts/stack/env-file.ts";
+import { ROOT } from "../../scripts/support/root.ts";
+import { startNextWith } from "../../scripts/support/temp/next.ts";
+import { freePorts } from "../../scripts/support/temp/stack.ts";
+import { startEngineProcess } from "../helpers/engine-process.ts";
+import { tempFolder } from "../helpers/running-stack.ts";
+import { runDoctorCommand } from "../lib/doctor/doctor-run.ts";
+import { EMULATOR_ENV, openEmulator } from "../lib/emulators/kinde/emulator-server.ts";
+
+const { KINDE_EMULATOR_CONTROL_KEY: _key, ...CREDENTIALS } = EMULATOR_ENV;
+const SITE = { KINDE_SITE_URL: "http://localhost:3000", CONVEX_URL: "http://127.0.0.1:3210" };
+const TENANT = { ...CREDENTIALS, ...SITE, KINDE_ISSUER_URL: "http://127.0.0.1:3220" };
+
+function writeFiles(variables: Record<string, string>, flags: string[] = [], folder = tempFolder()) {
+  const [file, dataDir] = [join(folder, ".env.production"), join(folder, "data")];
+  writeFileSync(file, formatEnvFile(variables));
+  const args = ["--env-file", file, "--data-dir", dataDir, ...flags];
+  const run = spawnSync(process.execPath, ["--", "scripts/holdfast.mjs", "env", ...args], {
+    env: { NODE_ENV: "test" },
+    encoding: "utf8",
+  });
+  return { ...run, args, folder, dataDir, read: (name: string) => readEnvFile(join(dataDir, name)) };
+}
+
+test.each(["Kinde", "standalone"])(
+  "with %s, a deployment and a host start from the two files alone, and the doctor finds no fault",
+  { timeout: 300_000 },
+  async (mode) => {
+    const { port, convexPort } = await freePorts();
+    const KINDE_SITE_URL = `http://localhost:${port}`;
+    const emulator = await openEmulator({
+      env: { KINDE_SITE_URL, KINDE_EMULATOR_WEBHOOK_URL: `${KINDE_SITE_URL}/api/webhooks/kinde` },
+    });
+    onTestFinished(() => emulator.close());
+    const tenant = { ...CREDENTIALS, KINDE_ISSUER_URL: emulator.url, HOLDFAST_CURRENCY: "EUR" };
+    const { status, stdout, stderr, args, dataDir, read } = writeFiles(
+      {
+        ...(mode === "Kinde" && tenant),
+        KINDE_SITE_URL: `${KINDE_SITE_URL}/`,
+        CONVEX_URL: `http://127.0.0.1:${convexPort}/`,
+        CONVEX_DEPLOY_KEY: "prod:otter|key",
+        HOLDFAST_SHORT_URL: "https://go.example.com/",
+      },
+      mode === "Kinde" ? [] : ["--standalone"],
+    );
+    expect({ status, stderr }).toEqual({ status: 0, stderr: "" });
+    const [convex, host] = [read("convex.env"), read("host.env")];
+    const operatorKey = readFileSync(join(dataDir, "operator-key"), "utf8").trim();
+    for (const value of [
+      operatorKey,
+      ...Object.values({ ...convex, ...host }).filter(({ length }) => length > 9),
+    ])
+      expect(stdout).not.toContain(value);
+    for (const name of ["convex.env", "host.env"]) expect(statSync(join(dataDir, name)).mode & 0o077).toBe(0);
+
+    await ensureBuilt(ROOT, new ChildProcesses(ROOT));
+    const options = {
+      "data-file": join(tempFolder(), "convex.sqlite"),
+      functions: "convex",
+      port: String(convexPort),
+    };
+    const engine = await startEngineProcess(options, convex);
+    onTestFinished(() => engine.kill());
+    const next = await startNextWith(port, host);
+    onTestFinished(() => next.stop());
+    const noCredentials = Object.fromEntries(Object.keys(CREDENTIALS).map((name) => [name, ""]));
+    const { steps } = JSON.parse((await runDoctorCommand(noCredentials, [...args, "--json"])).stdout);
+    const named = (kind: string) => steps.filter((step: { kind: string }) => step.kind === kind);
+    expect(named("failed")).toEqual([]);
+    const last = mode === "Kinde" ? "auth config of Convex" : "operator sessions";
+    expect(named("ok").map(({ name }: { name: string }) => name)).toEqual(
+      expect.arrayContaining(["server secret", "deployment variables", "operator key", "site", last]),
+    );
+  },
+);
+
+test("a second run keeps the secrets, and warns about what is left out", () => {
+  const first = writeFiles(TENANT);
+  const before = first.read("convex.env");
+  const second = writeFiles({ ...TENANT, OPENAI_API_KEY: "canary" }, [], first.folder);
+  expect(second.read("convex.env")).toEqual(before);
+  expect(second.stderr.match(/\b[A-Z_]{9,}|canary/g)).toEqual([
+    "OPENAI_API_KEY",
+    "HOLDFAST_CURRENCY",
+    "CONVEX_DEPLOY_KEY",
+  ]);
+});
+
+test.each([
+  ["KINDE_M2M_CLIENT_SECRET", { ...TENANT, KINDE_M2M_CLIENT_SECRET: "" }, []],
+  ["CONVEX_URL", { ...TENANT, CONVEX_URL: "" }, []],
+  ["KINDE_SITE_URL", { ...SITE, KINDE_SITE_URL: "" }, ["--standalone"]],
+  ["HOLDFAST_STRIPE_KEY", { ...TENANT, HOLDFAST_STRIPE_WEBHOOK_SECRET: "whsec_canary" }, []],
+  ["HOLDFAST_MODEL", { ...TENANT, HOLDFAST_MODEL_URL: "https://canary.example/v1" }, []],
+])("without %s, the command names it and writes nothing", (name, variables, flags) => {
+  const { status, stderr, dataDir } = writeFiles(variables, flags);
+  expect([status, existsSync(dataDir)]).toEqual([1, false]);
+  expect(stderr).toMatch(new RegExp(`^env: (?!.*canary)${name} .*\\n$`));
+});
