@@ -16,18 +16,22 @@ const RETRY_MS_MAX = 3_000;
 
 const CLASSES = { billable: 10, bot: 1, head: 1, prefetch: 1 } as const;
 
-/** Records a batch of clicks, and retries with the same keys until every click is acknowledged. */
+/**
+ * Records a batch of clicks, and retries with the same keys until every click is acknowledged. A step with several
+ * batches passes `part`, which keeps their keys apart.
+ */
 export async function recordClicks(
   world: SimulatedWorld,
   link: SimulatedShortLink,
   step: number,
   chance: RandomChoices,
+  part?: { readonly firstIndex: number; readonly count: number },
 ): Promise<void> {
   const lateMs = chance.happens(0.15) ? chance.below(LATE_MS_MAX) : chance.below(200);
   // A click cannot be older than its link.
   const atMs = Math.max(link.sinceMs, Math.floor(world.clock.nowMs()) - lateMs);
-  const clicks = Array.from({ length: chance.between(1, BATCH_MAX) }, (_, index) => ({
-    key: `${step.toString(16).padStart(16, "0")}${index.toString(16).padStart(16, "0")}`,
+  const clicks = Array.from({ length: part?.count ?? chance.between(1, BATCH_MAX) }, (_, index) => ({
+    key: `${step.toString(16).padStart(16, "0")}${((part?.firstIndex ?? 0) + index).toString(16).padStart(16, "0")}`,
     linkId: link.linkId,
     accountId: link.accountId,
     atMs: atMs + index,

@@ -31,6 +31,7 @@ const COUNTERS = {
     "meters at 1",
   ],
   "click limits": ["reached click limits", "of them at Kinde"],
+  "parallel clicks": ["lowered batch sizes", "of them to one batch at a time", "raised batch sizes"],
   "refused customer changes": ["predicted refusals"],
 } as const;
 
@@ -58,6 +59,11 @@ export class Coverage {
         this.add("reached click limits");
         if (after["customerId"] !== null) this.add("of them at Kinde");
       }
+      const [from = 0, to = 0] = [before, after].map(
+        (row) => row["parallelClickUnits"] as number | undefined,
+      );
+      if (to !== from) this.add(to < from ? "lowered batch sizes" : "raised batch sizes");
+      if (to === 0 && from > 0) this.add("of them to one batch at a time");
       const isMoved = ["localPlanKey", "planKey", "seats"].some((field) => before[field] !== after[field]);
       if (hasMoreAddOns(after, before)) this.add("increases");
       if (hasMoreAddOns(before, after)) this.add("decreases");

@@ -1,6 +1,6 @@
 import { FEATURE_TOKENS } from "../../../lib/rules/billing/features.ts";
 import type { RandomChoices } from "./chance.ts";
-import { changeClickLimit } from "./click-limits.ts";
+import { changeClickLimit, floodClickLimit } from "./click-limits.ts";
 import { refundClicks } from "./click-refunds.ts";
 import { recordClicks, type SimulatedShortLink } from "./clicks.ts";
 import { FEATURES } from "./features.ts";
@@ -95,6 +95,8 @@ export async function performStep(scene: SimulationState, step: Step): Promise<v
       return refundClicks(world, chance);
     case "click_limit":
       return changeClickLimit(scene, chance);
+    case "click_flood":
+      return floodClickLimit(scene, step.number, chance);
     case "link_change":
       return changeShortLink(scene, chance);
     case "reminder":

@@ -2,6 +2,7 @@ import { RandomChoices } from "./chance.ts";
 import { isHighWebhookLossSeed } from "./faults.ts";
 import {
   hasAddOns,
+  hasClickFloods,
   hasClickLimits,
   hasClickRefunds,
   hasStagedSwitch,
@@ -59,6 +60,7 @@ const WEIGHTS = {
   meter_refund: 0,
   seller_report: 0,
   click_limit: 0,
+  click_flood: 0,
 } as const;
 
 export type StepKind = keyof typeof WEIGHTS;
@@ -85,6 +87,7 @@ export function makeSteps(seed: number, count: number): Step[] {
     ...(hasTrialsAndEarlierTotals({ seed }) && { meter_refund: 3 }),
     ...(hasStagedSwitch({ seed }) && { seller_report: 5 }),
     ...(hasClickLimits({ seed }) && { click_limit: 6, clicks: 26 }),
+    ...(hasClickFloods({ seed }) && { click_flood: 0.35 }),
   };
   let atMs = 0;
   return Array.from({ length: count }, (_, index) => {
