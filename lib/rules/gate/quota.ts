@@ -129,9 +129,11 @@ export function prepaidUnitsOf(grants: readonly GrantBalance[]): number {
 
 /** Returns how much lower `freeUnitsOf` is than the budget, the cap windows and `prepaidUnitsOf` would suggest. */
 export function setAsideUnitsOf(quota: Quota): number {
+  const freeUnits = freeUnitsOf(quota);
+  if (freeUnits === null) return 0;
   const grants = prepaidUnitsOf(quota.grants) > 0 ? quota.grants : [];
   const budget = { ...quota.budget, owedUnits: 0 };
-  return available({ ...quota, budget, grants, otherExcessUnits: 0 }) - available(quota);
+  return available({ ...quota, budget, grants, otherExcessUnits: 0 }) - freeUnits;
 }
 
 function freeInGrant(grant: GrantBalance): number {
@@ -199,10 +201,9 @@ function unitsAlone(quota: Quota, request: QuotaRequest, freeUnits: number): num
   const { units, acceptUnits, wait } = request;
   const acceptedUnits = acceptUnits ?? units;
   if (wait === undefined || freeUnits >= wait.belowUnits) return acceptedUnits;
-  const aloneUnits = usefulPart(
-    request,
-    available(withoutOtherHolds(quota, request.others?.lastingSlices ?? [])),
-  );
+  const alone = withoutOtherHolds(quota, request.others?.lastingSlices ?? []);
+  // The counters of other cycles and windows do not show whether their jobs end soon, so nobody waits for them.
+  const aloneUnits = usefulPart(request, available({ ...alone, otherExcessUnits: quota.otherExcessUnits }));
   return Math.max(acceptedUnits, Math.min(wait.belowUnits, aloneUnits));
 }
 

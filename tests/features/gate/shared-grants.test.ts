@@ -149,6 +149,35 @@ test("one batch of events leaves a member's job the pack that it needs", async (
   );
 });
 
+test.each([
+  ["of the last cycle", limitOf(1000), "a"],
+  ["of another member", { ...limitOf(null), ...memberCap }, "b"],
+])("a model call does not wait for the pack that a kept job %s needs", async (_what, plan, member) => {
+  const { grant, keep, use, hold, endCycle } = await open(plan);
+  await grant("pack", 500);
+  await keep(1000, as("a"));
+  await use(500, as("a"));
+  if (member === "a") await endCycle();
+  const call = { acceptUnits: 10, wait: { belowUnits: 1500, willRetry: true }, ...as(member) };
+  expect(await hold(1500, call)).toMatchObject({ job: { heldUnits: 1000 } });
+});
+
+test("nothing is shown as set aside after an upgrade to an unlimited plan", async () => {
+  const { grant, keep, use, settle, endCycle, operator, service, acme } = await open({
+    ...limitOf(1000),
+    ...priced,
+  });
+  await operator("PUT /plans/big", { name: "Big", ...limitOf(null), ...priced });
+  await grant("pack", 500);
+  const job = await keep(1500);
+  await endCycle();
+  await use(500);
+  await settle(job, 1500);
+  await service("PUT /customers/acme", { plan: "big" });
+  const { freeUnits, setAsideUnits } = await acme("GET /usage");
+  expect([freeUnits, setAsideUnits]).toEqual([null, undefined]);
+});
+
 test("without a pack, an admission reads nothing of other cycles and members", async () => {
   const readsBeside = async (members: string[]) => {
     const { keep, use, hold, endCycle } = await open({ ...limitOf(5000), ...memberCap });
