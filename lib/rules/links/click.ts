@@ -74,3 +74,8 @@ export function checkClick(sent: SentClick): CheckedClick | null {
   const seen = { class: sent.class as ClickClass, rule };
   return { key, atMs, served: served as ServedResponse, seen, referrer, agent, country };
 }
+
+/** Whether the ledger can bill a click. The link's click cap and its owner's limit can still prevent that. */
+export function mayBeBilled(clickClass: string, served: ServedResponse): boolean {
+  return clickClass === "billable" && served === "target";
+}

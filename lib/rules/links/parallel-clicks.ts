@@ -1,4 +1,4 @@
-import type { CheckedClick } from "./click.ts";
+import { type CheckedClick, mayBeBilled } from "./click.ts";
 
 /*
  * Far from a click limit, batches read the total from a snapshot, so they do not conflict. The limit stays exact:
@@ -45,6 +45,6 @@ export function leadingParallelClicks(
   clicks: readonly CheckedClick[],
   parallelUnits: number,
 ): readonly CheckedClick[] {
-  const next = clicks.filter(({ seen }) => seen.class === "billable")[parallelUnits];
+  const next = clicks.filter(({ seen, served }) => mayBeBilled(seen.class, served))[parallelUnits];
   return parallelUnits === 0 || next === undefined ? clicks : clicks.slice(0, clicks.indexOf(next));
 }

@@ -22,12 +22,24 @@ async function setUp(clicks: number, concurrency = 2) {
       convex.mutation(convexApi.clicks.record, {
         linkId,
         accountId: "",
-        clicks: classes.map((each) => makeClick({ linkId, class: each, atMs: Math.floor(backend.nowMs()) })),
+        clicks: classes.map((each) =>
+          makeClick({
+            linkId,
+            atMs: Math.floor(backend.nowMs()),
+            ...(each === "inactive_page" ? { class: "billable", served: each } : { class: each }),
+          }),
+        ),
       }),
     account: async () => (await backend.readAll("accounts"))[0],
   };
 }
 const billable = (count: number) => Array<string>(count).fill("billable");
+
+test("visits that were not sent to the target do not cut a batch", async () => {
+  const { send } = await setUp(600);
+  await send("billable");
+  expect(await send(...Array<string>(64).fill("inactive_page"))).toMatchObject({ count: 64 });
+});
 
 test("a batch is cut after its share of billable clicks, and is whole again for the last 512", async () => {
   const { send } = await setUp(520);
