@@ -53,6 +53,8 @@ const SOURCES = ["app/page.tsx", "convex/schema.ts", "docs/convex.md", "package.
 const PRIVATE = [
   ".env.production",
   "lib/.env.local",
+  "prod.env",
+  "snapshot.zip",
   ...[".holdfast", "data", "scripts/data"].flatMap((folder) =>
     ["server-secret", "operator-key", "convex.env", "host.env", "convex.sqlite"].map(
       (name) => `${folder}/${name}`,
