@@ -15,7 +15,7 @@ import { convexVariables, hostVariables } from "./stack/deployment-env.ts";
 import { formatEnvFile, readEnvFile, unknownVariableWarnings } from "./stack/env-file.ts";
 import { hasRealKindeTenant, resolveKindeSettings } from "./stack/kinde.ts";
 import { LOOPBACK } from "./stack/processes.ts";
-import { openDeploymentSecrets, previewSecrets, type Secrets } from "./stack/secrets.ts";
+import { isServerSecret, openDeploymentSecrets, previewSecrets, type Secrets } from "./stack/secrets.ts";
 import { CliError, runCommand } from "./support/cli.mjs";
 
 const OPTIONS = {
@@ -45,8 +45,11 @@ await runCommand("env", USAGE, OPTIONS, (options) => {
   const hostFile = writePrivateFile(join(dataDir, "host.env"), host);
 
   const written = { ...readEnvFile(convexFile), ...readEnvFile(hostFile) };
-  const unused = Object.keys(given).filter((name) => !Object.hasOwn(written, name));
-  for (const warning of warningsFor(env, unused)) console.error(`env: warning: ${warning}`);
+  const warnings = [
+    ...(options["env-file"] === undefined ? [] : sourceWarnings(given, written)),
+    ...settingWarnings(env),
+  ];
+  for (const warning of warnings) console.error(`env: warning: ${warning}`);
   if (!hadKey)
     console.log(`Created the secrets in ${dataDir}. Back them up: the operator key is stored nowhere else.`);
   const command = `npx convex env set --prod --from-file ${quoteForShell(convexFile)}`;
@@ -85,7 +88,22 @@ function divideVariables(env: Environment, secrets: Secrets): { convex: string; 
   const address = { host: LOOPBACK, port: 0, kindePort: 0 };
   const convexUrl = host["CONVEX_URL"] ?? null;
   const kinde = resolveKindeSettings({ ...address, env, secrets, convexUrl, standalone: isStandalone(env) });
-  return { convex: formatEnvFile(convexVariables(env, secrets, kinde)), host: formatEnvFile(host) };
+  const convex = {
+    ...convexVariables(env, secrets, kinde),
+    HOLDFAST_SERVER_SECRETS: acceptedSecrets(env, secrets),
+  };
+  return { convex: formatEnvFile(convex), host: formatEnvFile(host) };
+}
+
+/** Returns the server secrets that the deployment accepts. During a rotation, the env file lists two. */
+function acceptedSecrets(env: Environment, { serverSecret }: Secrets): string {
+  if (!isServerSecret(serverSecret)) throw new CliError("HOLDFAST_SERVER_SECRET must be 64 hex digits");
+  const listed = env["HOLDFAST_SERVER_SECRETS"] || serverSecret;
+  const all = listed.split(",").map((secret) => secret.trim());
+  if (all.includes(serverSecret) && all.every(isServerSecret)) return listed;
+  throw new CliError(
+    "HOLDFAST_SERVER_SECRETS must list secrets of 64 hex digits, including the server's own",
+  );
 }
 
 function writePrivateFile(file: string, text: string): string {
@@ -97,11 +115,25 @@ function writePrivateFile(file: string, text: string): string {
   }
 }
 
-function warningsFor(env: Environment, unused: readonly string[]): string[] {
-  const warnings = unused.map((name) => `${name} is in neither file; if the host needs it, add it there`);
+/** Names the variables of the env file that were not written, and the written ones that are from the shell. */
+function sourceWarnings(given: Environment, written: Environment): string[] {
+  const unused = Object.keys(given).filter((name) => !Object.hasOwn(written, name));
+  const inherited = Object.keys(written).filter((name) => process.env[name] && !Object.hasOwn(given, name));
+  return [
+    ...unused.map((name) => `${name} is in neither file`),
+    ...inherited.map((name) => `${name} is taken from the shell, because the env file does not set it`),
+  ];
+}
+
+function settingWarnings(env: Environment): string[] {
+  const warnings: string[] = [];
   if (hasRealKindeTenant(env) && !env["HOLDFAST_CURRENCY"])
     warnings.push("HOLDFAST_CURRENCY is not set, so statements of Kinde customers show no amounts");
-  if (!env["CONVEX_DEPLOY_KEY"] && !env["CONVEX_SELF_HOSTED_URL"])
+  const key = env["CONVEX_DEPLOY_KEY"];
+  if (!key && !env["CONVEX_SELF_HOSTED_URL"])
     warnings.push("CONVEX_DEPLOY_KEY is not set, and a build on Vercel needs it to deploy the functions");
+  const deployment = /^https:\/\/([^./]+)\.(?:[^./]+\.)?convex\.cloud/.exec(env["CONVEX_URL"] ?? "")?.[1];
+  if (key && deployment && !key.replace(/^prod:/, "").startsWith(`${deployment}|`))
+    warnings.push("CONVEX_DEPLOY_KEY is not a production key of the deployment in CONVEX_URL");
   return warnings;
 }

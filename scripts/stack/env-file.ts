@@ -51,8 +51,8 @@ export function readEnvFile(file: string): Record<string, string> {
 export function formatEnvFile(variables: Readonly<Record<string, string | undefined>>): string {
   const lines = Object.entries(variables).flatMap(([name, value = ""]) => {
     if (value === "") return [];
-    // Within double quotes, readers interpret a backslash.
-    const quote = [...(value.includes("\\") ? [] : ['"']), "'", "`"].find((each) => !value.includes(each));
+    // Within double quotes, readers interpret a backslash, and a shell also a dollar sign.
+    const quote = ["'", ...(value.includes("\\") ? [] : ['"']), "`"].find((each) => !value.includes(each));
     if (quote === undefined)
       throw new CliError(`${name} has too many kinds of quotes for an env file; remove one kind`);
     return [`${name}=${quote}${value}${quote}\n`];

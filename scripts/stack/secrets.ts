@@ -40,6 +40,8 @@ const SERVER_SECRET: SecretKind = {
   shape: /^[0-9a-f]{64}$/,
   make: () => randomBytes(32).toString("hex"),
 };
+export const isServerSecret = (text: string): boolean => SERVER_SECRET.shape.test(text.toLowerCase());
+
 const OPERATOR_KEY: SecretKind = {
   file: "operator-key",
   shape: /^hf_op_[A-Za-z0-9_-]{43}$/,

@@ -62,6 +62,10 @@ test.each(['[{"key":"pro"}]', `[{"name":"Joe's"}]`, String.raw`^\n\.$`, " a #b",
   },
 );
 
+test("a value with $ is written in single quotes, so that a shell does not expand it", () => {
+  expect(formatEnvFile({ A: "ab$cd" })).toBe("A='ab$cd'\n");
+});
+
 test("a value with every kind of quote is refused by its name", () => {
   expect(() => formatEnvFile({ A: "\"'`canary" })).toThrow(/^A (?!.*canary)/);
 });

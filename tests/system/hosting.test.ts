@@ -16,13 +16,19 @@ import { EMULATOR_ENV, openEmulator } from "../lib/emulators/kinde/emulator-serv
 const { KINDE_EMULATOR_CONTROL_KEY: _key, ...CREDENTIALS } = EMULATOR_ENV;
 const SITE = { KINDE_SITE_URL: "http://localhost:3000", CONVEX_URL: "http://127.0.0.1:3210" };
 const TENANT = { ...CREDENTIALS, ...SITE, KINDE_ISSUER_URL: "http://127.0.0.1:3220" };
+const [OLD, NEW] = ["a".repeat(64), "b".repeat(64)];
 
-function writeFiles(variables: Record<string, string>, flags: string[] = [], folder = tempFolder()) {
+function writeFiles(
+  variables: Record<string, string>,
+  flags: string[] = [],
+  folder = tempFolder(),
+  shell = {},
+) {
   const [file, dataDir] = [join(folder, ".env.production"), join(folder, "data")];
   writeFileSync(file, formatEnvFile(variables));
   const args = ["--env-file", file, "--data-dir", dataDir, ...flags];
   const run = spawnSync(process.execPath, ["--", "scripts/holdfast.mjs", "env", ...args], {
-    env: { NODE_ENV: "test" },
+    env: { NODE_ENV: "test", ...shell },
     encoding: "utf8",
   });
   return { ...run, args, folder, dataDir, read: (name: string) => readEnvFile(join(dataDir, name)) };
@@ -80,25 +86,60 @@ test.each(["Kinde", "standalone"])(
   },
 );
 
-test("a second run keeps the secrets, and warns about what is left out", () => {
+test("a second run keeps the secrets, and warns about what is left out or comes from the shell", () => {
   const first = writeFiles(TENANT);
   const before = first.read("convex.env");
-  const second = writeFiles({ ...TENANT, OPENAI_API_KEY: "canary" }, [], first.folder);
+  const second = writeFiles({ ...TENANT, OPENAI_API_KEY: "canary" }, [], first.folder, {
+    HOLDFAST_LOG_REQUESTS: "1",
+  });
   expect(second.read("convex.env")).toEqual(before);
   expect(second.stderr.match(/\b[A-Z_]{9,}|canary/g)).toEqual([
     "OPENAI_API_KEY",
+    "HOLDFAST_LOG_REQUESTS",
     "HOLDFAST_CURRENCY",
     "CONVEX_DEPLOY_KEY",
   ]);
 });
 
+test("during a rotation, the deployment gets both server secrets", () => {
+  const { read } = writeFiles({
+    ...TENANT,
+    HOLDFAST_SERVER_SECRET: NEW,
+    HOLDFAST_SERVER_SECRETS: `${OLD}, ${NEW}`,
+  });
+  expect([read("convex.env")["HOLDFAST_SERVER_SECRETS"], read("host.env")["HOLDFAST_SERVER_SECRET"]]).toEqual(
+    [`${OLD}, ${NEW}`, NEW],
+  );
+});
+
 test.each([
+  ["prod:otter-1|canary", false],
+  ["prod:other-1|canary", true],
+  ["dev:otter-1|canary", true],
+  ["...", true],
+])("the deploy key %s of otter-1 gets a warning: %s", (CONVEX_DEPLOY_KEY, isWarned) => {
+  const { stderr } = writeFiles({
+    ...TENANT,
+    CONVEX_URL: "https://otter-1.eu-west-1.convex.cloud",
+    CONVEX_DEPLOY_KEY,
+  });
+  expect([stderr.includes("CONVEX_DEPLOY_KEY"), stderr.includes("canary")]).toEqual([isWarned, false]);
+});
+
+test.each([
+  ["HOLDFAST_SERVER_SECRET", { ...TENANT, HOLDFAST_SERVER_SECRET: "canary" }, []],
+  ["HOLDFAST_SERVER_SECRETS", { ...TENANT, HOLDFAST_SERVER_SECRETS: OLD }, []],
+  [
+    "HOLDFAST_SERVER_SECRETS",
+    { ...TENANT, HOLDFAST_SERVER_SECRET: NEW, HOLDFAST_SERVER_SECRETS: `canary,${NEW}` },
+    [],
+  ],
   ["KINDE_M2M_CLIENT_SECRET", { ...TENANT, KINDE_M2M_CLIENT_SECRET: "" }, []],
   ["CONVEX_URL", { ...TENANT, CONVEX_URL: "" }, []],
   ["KINDE_SITE_URL", { ...SITE, KINDE_SITE_URL: "" }, ["--standalone"]],
   ["HOLDFAST_STRIPE_KEY", { ...TENANT, HOLDFAST_STRIPE_WEBHOOK_SECRET: "whsec_canary" }, []],
   ["HOLDFAST_MODEL", { ...TENANT, HOLDFAST_MODEL_URL: "https://canary.example/v1" }, []],
-])("without %s, the command names it and writes nothing", (name, variables, flags) => {
+])("without a valid %s, the command names it and writes nothing", (name, variables, flags) => {
   const { status, stderr, dataDir } = writeFiles(variables, flags);
   expect([status, existsSync(dataDir)]).toEqual([1, false]);
   expect(stderr).toMatch(new RegExp(`^env: (?!.*canary)${name} .*\\n$`));
