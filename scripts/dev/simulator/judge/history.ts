@@ -79,16 +79,18 @@ export class OperationHistory {
       })),
     );
     // Order a commit's operations by their ledger entries, which show the order of payment. A job without an entry is
-    // placed right after the previous job.
-    let last = -1;
+    // placed right after the previous job of its feature, because entries are written meter by meter.
+    const lastPlaces = new Map<unknown, number>();
     const placed = facts.map((fact) => {
       const { operation } = fact;
       // A batch runs its extensions first and its admissions last.
       if (operation.kind === "hold" && fact.proof.before === null) return { fact, place: entries.length };
       if (!("recorded" in operation)) return { fact, place: -1 };
       const { recorded } = operation;
+      const feature = fact.proof.after!["feature"];
+      const last = lastPlaces.get(feature) ?? -1;
       const place = recorded === null ? last : entries.findIndex(({ _id }) => _id === recorded.entryId);
-      if (operation.kind === "settle") last = place;
+      if (operation.kind === "settle") lastPlaces.set(feature, place);
       return { fact, place };
     });
     this.facts.push(...placed.toSorted((one, other) => one.place - other.place).map(({ fact }) => fact));
