@@ -197,7 +197,8 @@ export async function sendHandlerResponse(
     else endAfterBody(outgoing, text, bytes === text.length ? "latin1" : "utf8");
   } catch {
     // The headers may already be sent, so the connection is closed, which shows the client that the response is
-    // incomplete.
+    // incomplete. HTTP/1.0 needs a reset for that, because there a close marks the end of the body.
+    if (outgoing.req.httpVersion === "1.0") outgoing.socket?.resetAndDestroy();
     outgoing.destroy();
   }
 }

@@ -201,6 +201,22 @@ describe("a running server", () => {
   });
 });
 
+test("a stream that fails resets an HTTP/1.0 connection, where a close would mark its end", async () => {
+  let source!: ReadableStreamDefaultController<Uint8Array>;
+  const body = new ReadableStream<Uint8Array>({ start: (controller) => void (source = controller) });
+  source.enqueue(Buffer.from("row\n"));
+  const { port } = await run(
+    createWebServer(
+      (_incoming, outgoing) => void sendHandlerResponse(new Response(body), outgoing, commonHeaders({})),
+    ),
+  );
+  const client = connect(port, "127.0.0.1");
+  client.write("GET / HTTP/1.0\r\n\r\n");
+  await once(client, "data");
+  source.error(new Error("the engine crashed"));
+  await expect(once(client, "close")).rejects.toMatchObject({ code: "ECONNRESET" });
+});
+
 describe("a large body that is rejected midway", () => {
   const MEGABYTE = "a".repeat(1024 * 1024);
   /** The size of the request body. It is more than the OS can buffer before the server starts reading. */
