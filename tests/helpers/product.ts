@@ -85,7 +85,7 @@ export async function openProduct(
         response instanceof Response
           ? [response.headers.get("content-type"), await response.text()]
           : [new Headers(response.headers).get("content-type"), response.text ?? ""];
-      if (type?.startsWith("text/csv")) return { text: content };
+      if (!type?.includes("json")) return { text: content };
       const json = JSON.parse(content);
       const schema =
         response.status < 300

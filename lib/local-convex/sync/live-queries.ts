@@ -3,6 +3,7 @@
  * data that the query read. The query's subscribers are then notified, and the first subscriber that needs a result
  * reruns the query. Identical subscriptions by the same identity share their runs.
  */
+import { isLongRead } from "../../shared/long-reads.ts";
 import { Turns } from "../../shared/turns.ts";
 import type { FunctionError } from "../errors.ts";
 import type { ReadTransactionRunner } from "../executor.ts";
@@ -13,7 +14,7 @@ import type { WrittenKeys } from "../read-set.ts";
 import type { ChangeListener, LiveQueryRun, Runtime } from "../runtime.ts";
 import type { JsonObject } from "../values/json.ts";
 import { InvalidationIndex } from "./invalidation-index.ts";
-import { isLongRead, LongReadPasses } from "./long-reads.ts";
+import { LongReadPasses } from "./long-reads.ts";
 
 export type LiveCaller = Pick<Caller, "admin" | "identity">;
 
@@ -84,7 +85,7 @@ export class LiveQueries implements ChangeListener {
         path,
         args,
         caller,
-        isLong: isLongRead(path),
+        isLong: isLongRead(canonicalPath(path).replace(".js:", ":"), args),
         key,
         endCursor: journal,
         clockReadMs: null,

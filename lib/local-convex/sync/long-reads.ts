@@ -3,18 +3,11 @@
  * one snapshot. With dozens of summaries, that slot would keep every job waiting, so long reads get a slot each.
  */
 import { RequestError } from "../errors.ts";
-import { canonicalPath } from "../modules.ts";
-
-/** The summaries, statements and exports that a customer's browser can subscribe to. */
-const LONG_READ =
-  /^(?:usage\.js:(?:summaryPage|statement)|screensUsage\.js:byDay|entries\.js:exportPage|dataExport\.js:\w+)$/;
 
 /** A job invalidates at most this many long reads of one screen: two statements, a chart and a breakdown. */
 const TOGETHER_MAX = 4;
 /** How often a transition may run its long reads one by one. One commit, such as a rename, can invalidate them all. */
 const PASSES_MAX = 3;
-
-export const isLongRead = (path: string): boolean => LONG_READ.test(canonicalPath(path));
 
 /** The progress of one transition's long reads. */
 export class LongReadPasses<Query extends object> {

@@ -16,8 +16,8 @@ export interface CallerBackend {
   /** The same key, acting for one of the developer's customers, or for none. */
   forCustomer(externalId: string | undefined): CallerBackend;
   /**
-   * Runs one call of a summary, statement or export in its account's turn. Pass `accountId` if the request's path names
-   * the account.
+   * Runs an operator's or the server's long call in its account's turn. Pass `accountId` if the request's path names the
+   * account. A customer's long `query` takes a turn by itself, so it must not be passed here.
    */
   inTurn<Result>(call: () => Promise<Result>, accountId?: string): Promise<Result>;
   query<F extends PublicFunction<"query">>(ref: F, args: CallArgs<F>): Promise<CallResult<F>>;

@@ -1,5 +1,5 @@
 /**
- * Makes one account's summaries, statements and exports take turns. Each of their calls can read thousands of rows, so a
+ * Makes one account's long reads, such as summaries and exports, take turns. Each of their calls can read thousands of rows, so a
  * burst of them would otherwise fill the backend's queue ahead of other customers' jobs. A turn is one call, so a slow
  * download delays nobody.
  */

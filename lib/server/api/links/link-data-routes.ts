@@ -129,9 +129,7 @@ export const linkDataRoutes: readonly Route[] = [
     },
     async handle({ query, backend, deps }) {
       const readPage = async (cursor: string | null, prefix = ""): Promise<TextPage> => {
-        const page = await backend.inTurn(() =>
-          backend.query(links.list, { cursor, limit: 100, oldestFirst: true }),
-        );
+        const page = await backend.query(links.list, { cursor, limit: 100, oldestFirst: true });
         const lines = page.links.map((row) => csvRow(Object.values(EXPORTED).map((cellOf) => cellOf(row))));
         return { text: prefix + lines.join(""), cursor: page.cursor };
       };

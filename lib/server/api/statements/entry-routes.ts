@@ -58,9 +58,12 @@ export const entryRoutes: readonly Route[] = [
       // Later pages request the first page's cycle by name, because the current cycle may end during the export.
       let cycle = filter.cycle;
       const readPage = async (after: string | null) => {
-        const page = await backend.inTurn(() =>
-          backend.query(entries.exportPage, { ...filter, cycle, cursor: after, afterMs: deps.nowMs() }),
-        );
+        const page = await backend.query(entries.exportPage, {
+          ...filter,
+          cycle,
+          cursor: after,
+          afterMs: deps.nowMs(),
+        });
         if (page.archivedBeforeMs !== undefined && partial !== true) {
           const message = `Entries recorded before ${dayName(page.archivedBeforeMs)} (UTC) are archived. Send partial=true to export the rest of this cycle.`;
           throw new ApiProblem("invalid", message, { errors: [{ path: "partial", message }] });

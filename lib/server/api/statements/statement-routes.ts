@@ -175,9 +175,7 @@ export const callerStatementRoute = (
     async handle(context) {
       const { query, headers, backend, deps } = context;
       const read = () =>
-        backend.inTurn(() =>
-          backend.query(convexApi.usage.statement, { cycle: query.cycle, afterMs: deps.nowMs() }),
-        );
+        backend.query(convexApi.usage.statement, { cycle: query.cycle, afterMs: deps.nowMs() });
       // If a line has no amount, refresh the limits and read again. The billing provider's prices are fetched with its
       // limits, which may not have been read since a plan change.
       const found = await queryWithLimit(

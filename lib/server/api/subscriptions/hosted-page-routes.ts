@@ -98,7 +98,7 @@ export const hostedPageRoutes: readonly Route[] = [
         return jsonResponse({ groups: [], otherUnits: 0 });
       const args = { ...query, groupBy, afterMs: deps.nowMs() };
       const summary = await readSummary(groupBy, (after) =>
-        backend.inTurn(() => backend.query(convexApi.usage.summaryPage, { ...args, after })),
+        backend.query(convexApi.usage.summaryPage, { ...args, after }),
       );
       const groups = summary.groups
         .flatMap(({ key, units, count }) => (units > 0 ? { key, units, count } : []))

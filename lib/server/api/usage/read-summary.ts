@@ -11,12 +11,11 @@ type Page = CallResult<typeof convexApi.usage.summaryPage>;
  */
 export async function readNamedSummary(
   groupBy: string,
-  queryPage: (after?: number) => Promise<Page>,
+  readPage: (after?: number) => Promise<Page>,
   { backend, deps, params }: Pick<RouteContext<unknown, unknown>, "backend" | "deps" | "params">,
 ): Promise<UsageSummary> {
   const { convex } = deps;
   const inTurn = <Result>(call: () => Promise<Result>) => backend.inTurn(call, params.accountId);
-  const readPage = (after?: number): Promise<Page> => inTurn(() => queryPage(after));
   let first = await readPage();
   const { behind } = first;
   if (behind !== undefined) {

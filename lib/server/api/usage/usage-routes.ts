@@ -141,7 +141,11 @@ export const usageRoutes: readonly Route[] = [
       return jsonResponse(
         await readNamedSummary(
           query.groupBy,
-          (after) => backend.query(convexApi.usage.summaryPageOfAccount, { ...args, after }),
+          (after) =>
+            backend.inTurn(
+              () => backend.query(convexApi.usage.summaryPageOfAccount, { ...args, after }),
+              args.accountId,
+            ),
           context,
         ),
       );

@@ -62,7 +62,7 @@ test("jobs, cheap reads, refusals and another customer's summary do not wait for
   expect(await bob("POST /jobs", { key: "a", units: 1 })).toMatchObject({ status: 201 });
   expect(await ada("POST /jobs", { key: "a", units: 1 })).toMatchObject({ status: 201 });
   expect(await bob("GET /usage/summary")).toMatchObject({ status: 200 });
-  expect(await own("GET /usage/entries")).toMatchObject({ status: 200 });
+  expect(await own("GET /usage/entries?all=true")).toMatchObject({ status: 200 });
   const cheap = await Promise.all(Array.from({ length: 200 }, () => own("GET /usage")));
   expect(new Set(cheap.map(({ status }) => status))).toEqual(new Set([200]));
   expect(await client(`hf_live_${"x".repeat(43)}`)("GET /usage/summary")).toMatchObject({ status: 401 });
