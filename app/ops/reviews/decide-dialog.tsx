@@ -27,6 +27,7 @@ import {
   LATE_USAGE_DECISIONS,
   alreadyResolvedText,
   OVERRIDE_CHOICES,
+  resolutionEffectOf,
   type ReviewView,
 } from "./labels.ts";
 
@@ -187,12 +188,9 @@ export function ResolveReviewDialog(props: {
           onChange={(event) => setStripeText(event.target.value)}
         />
       )}
-      {needsNote &&
-        corrections.length === 0 &&
-        review.kind !== "stripe_paused" &&
-        review.kind !== "stripe_mismatch" && (
-          <p className="text-sm">Resolving saves your note without changing the ledger or the provider.</p>
-        )}
+      {needsNote && corrections.length === 0 && review.kind !== "stripe_mismatch" && (
+        <p className="text-sm">{resolutionEffectOf(review.kind)}</p>
+      )}
       <TextField
         label={needsNote ? "Resolution note" : "Note (optional)"}
         value={note}

@@ -12,6 +12,14 @@ export function reviewKindLabels(kind: string): Pick<ReviewKind<never>, "name" |
   return REVIEW_KINDS[kind as ReviewKindName] ?? { name: kind };
 }
 
+/** Says what happens when an operator accepts a review that offers no other choice. */
+export function resolutionEffectOf(kind: string): string {
+  return (
+    REVIEW_KINDS[kind as ReviewKindName]?.effect ??
+    "Resolving saves your note without changing the ledger or the provider."
+  );
+}
+
 export const DECISION_LABELS: Record<AnyDecision, { name: string; done: string }> = {
   correct: { name: "Put on the next invoice", done: "Put on the next invoice" },
   carry_over: { name: "Carry over", done: "Carried over" },

@@ -30,6 +30,8 @@ export interface ReviewKind<Facts> extends ReviewTitle {
    * new review.
    */
   identity?(facts: Facts): Value | undefined;
+  /** What accepting the review does, if it does more than save the note. */
+  readonly effect?: string;
   /** By default, an operator can only accept the review. */
   readonly decisions?: readonly ReviewDecision[];
   readonly withdrawal?: ReviewWithdrawal;

@@ -113,6 +113,8 @@ export const METER_REVIEW_DEFINITIONS = {
     name: "Meter lowered before its first write",
     about:
       "Holdfast's usage is not reported until you decide. Accept this review to replace the earlier usage with the meter's total. If that total is wrong, raise it again at the provider. Holdfast reads the meter at least every 15 minutes.",
+    effect:
+      "Resolving lowers the earlier usage in the ledger to the meter's total, at the next read of the meter. Holdfast then reports its own usage on top of that.",
     describe: ({ meter, providerUnits, earlierUnits }) =>
       `${meter} shows ${providerUnits}, but ${earlierUnits} were recorded as its earlier usage`,
     identity: ({ providerUnits }) => providerUnits,
@@ -150,6 +152,7 @@ export const METER_REVIEW_DEFINITIONS = {
     name: "Archive stopped at a wrong total",
     about:
       "The entries were not deleted. Run the audit and reconciliation, which repair recent totals. If you resolve this review, the next run archives the entries even if the total still differs.",
+    effect: "Resolving lets the next run archive and delete these entries, even if the total still differs.",
     describe: ({ table, total, difference }) =>
       `The ${table} ${total} differs from the sum of its entries: ${difference}.`,
     identity: ONE_REVIEW_PER_SUBJECT,
