@@ -265,6 +265,18 @@ test.each([
   },
 );
 
+test.each([
+  [10, undefined, ["click_limit_removed"]],
+  [0, undefined, ["click_limit_removed"]],
+  [10, null, []],
+  [null, undefined, []],
+])("a plan whose click limit of %s becomes %s warns with %j", async (before, after, codes) => {
+  const { operator } = await setUp(planOf(before));
+  const plans = { pro: planOf(after) };
+  expect(codesOf(await operator("PUT /price-list", { plans, dryRun: true }))).toEqual(codes);
+  expect(codesOf(await operator("PUT /plans/pro", plans.pro))).toEqual(codes);
+});
+
 test("an operator's limit and the switch for Kinde's limits warn too", async () => {
   const { operator, acme } = await setUp(null);
   for (const saved of [
