@@ -2,10 +2,13 @@ import { v } from "convex/values";
 
 import { allowances } from "./model/accounts/allowances";
 import { accountQuery } from "./lib/functions";
+import { readSettings } from "./model/records/settings";
+import { clickUsage } from "./model/usage/clickUsage";
+import { featureUsageValidator, usageOfAllFeatures } from "./model/usage/featureUsage";
 
 export const experimental_reuseContext = true;
 
-/** Plan allowances, for the screen that offers the plans. */
+/** Queries for the screen that offers the plans. */
 
 /** Returns the monthly reminder credits of each plan, by plan key. */
 export const reminderCredits = accountQuery({
@@ -14,4 +17,24 @@ export const reminderCredits = accountQuery({
   returns: v.record(v.string(), v.number()),
   // oxlint-disable-next-line require-await -- the builder takes promises
   handler: async () => ({ ...allowances().unitsByPlan }),
+});
+
+/** Returns the usage and the limit of every feature. `afterMs` works as in `screensUsage.meters`. */
+export const limits = accountQuery({
+  scope: "usage:read",
+  args: { afterMs: v.optional(v.number()) },
+  returns: v.object({
+    features: v.array(featureUsageValidator),
+    /** The features for which the customer has a spending cap. */
+    capped: v.array(v.string()),
+    enforcesClickLimits: v.boolean(),
+  }),
+  handler: async (ctx) => {
+    const [{ account }, nowMs] = [ctx.principal, Date.now()];
+    return {
+      features: [...(await usageOfAllFeatures(ctx, account, nowMs)), await clickUsage(ctx, account, nowMs)],
+      capped: Object.keys(account.maxOverage ?? {}),
+      enforcesClickLimits: (await readSettings(ctx)).enforceKindeClickLimits,
+    };
+  },
 });

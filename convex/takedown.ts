@@ -2,13 +2,14 @@ import { stream } from "convex-helpers/server/stream";
 import { type Infer, v } from "convex/values";
 import { parseLinkSearch } from "../lib/rules/links/search";
 import { must } from "../lib/shared/assert";
-import type { Doc } from "./_generated/dataModel";
+import type { Doc, Id } from "./_generated/dataModel";
 import type { QueryCtx } from "./_generated/server";
 import { operatorMutation, operatorQuery } from "./lib/functions";
 import { refuse } from "./lib/refuse";
 import { findAccountFollowingMerge } from "./lib/lookups";
 import { checkPageSize, readBoundedPage } from "./lib/pagination";
 import { accountBlockOf, blockValidator, setAccountBlock, setLinkBlock } from "./model/links/blocks";
+import { areLinksPaused } from "./model/links/clickLimit";
 import { findLink } from "./model/links/clicks";
 import { shortLinks } from "./model/links/counters";
 import { linkValidator, toLinkView } from "./model/links/links";
@@ -31,9 +32,13 @@ const textOrNull = v.union(v.string(), v.null());
 const pageArgs = { cursor: textOrNull, limit: v.number() };
 const pageFields = { links: v.array(ownedLinkValidator), cursor: textOrNull };
 
+async function ownerOf(ctx: QueryCtx, accountId: Id<"accounts">): Promise<Doc<"accounts">> {
+  return must(await ctx.db.get(accountId), `account ${accountId} is missing`);
+}
+
 async function viewOwned(ctx: QueryCtx, link: Doc<"links">): Promise<Infer<typeof ownedLinkValidator>> {
   const { accountId, deletedAtMs } = link;
-  const account = must(await ctx.db.get(accountId), `account ${accountId} is missing`);
+  const account = await ownerOf(ctx, accountId);
   return { ...(await toLinkView(ctx, link, account)), accountId, accountName: account.name, deletedAtMs };
 }
 
@@ -50,6 +55,8 @@ export const search = operatorQuery({
   args: { query: v.string(), ...pageArgs },
   returns: v.object({
     ...pageFields,
+    /** The owners on this page whose short links are paused by a click limit. */
+    pausedAccountIds: v.optional(v.array(v.string())),
     error: v.optional(v.string()),
     isIndexing: v.optional(v.literal(true)),
   }),
@@ -60,7 +67,11 @@ export const search = operatorQuery({
     const { rows, cursor } = await searchLinks(ctx, parsed, request);
     const links = await Promise.all(rows.map((link) => viewOwned(ctx, link)));
     const isIndexing = ("domainKey" in parsed && (await isOriginScanPending(ctx))) || undefined;
-    return { links, cursor, isIndexing };
+    const pausedAccountIds: string[] = [];
+    for (const accountId of new Set(rows.map((link) => link.accountId)))
+      if (await areLinksPaused(ctx, await ownerOf(ctx, accountId), Date.now))
+        pausedAccountIds.push(accountId);
+    return { links, cursor, isIndexing, pausedAccountIds };
   },
 });
 

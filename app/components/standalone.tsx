@@ -11,9 +11,9 @@ export function StandaloneModeProvider({ children }: { children: ReactNode }): R
 
 /**
  * Returns a function that says whether to offer a feature or a webhook event. Standalone mode has no customer app, so
- * it offers neither clicks nor reminders.
+ * it offers clicks and reminders only where they are already `inUse`.
  */
-export function useIsFeatureOffered(): (key: string) => boolean {
+export function useIsFeatureOffered(inUse: readonly (string | undefined)[] = []): (key: string) => boolean {
   const isStandalone = useContext(IsStandalone);
-  return (key) => !isStandalone || (key !== FEATURE_CLICKS && key !== "reminder.due");
+  return (key) => !isStandalone || inUse.includes(key) || (key !== FEATURE_CLICKS && key !== "reminder.due");
 }

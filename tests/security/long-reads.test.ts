@@ -113,7 +113,7 @@ function queryCases({ linkId, quietLinkId, jobId, parentJobId, entryId, eventId 
   const withoutArguments = `access/entitlements:get accountDeletion:standing apiKeys:listOwn catalog:featureNames
     credits:balance gate:usage gateway:names links:allowsFallbacks portal:breakdownBy portal:planNames portal:usage
     screensEntries:firstCycle screensEntries:extraCycles screensEstimates:ended screensPlans:reminderCredits
-    screensReminders:arrivals screensUsage:meters screensUsage:clicks signIn:me`;
+    screensPlans:limits screensReminders:arrivals screensUsage:meters screensUsage:clicks signIn:me`;
   const exported = "grants capWindows links events credits refusals planChanges payments agreements";
   return [
     ...withoutArguments.split(/\s+/).map((path) => [path, {}, FREE]),

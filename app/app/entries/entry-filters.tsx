@@ -59,8 +59,8 @@ export function EntryFilters(props: {
 }) {
   const { current, first } = props;
   const { filter, choose } = props.chosen;
-  const isOffered = useIsFeatureOffered();
-  const features = useFeatures().filter(({ key }) => isOffered(key) || key === filter.feature);
+  const isOffered = useIsFeatureOffered([filter.feature]);
+  const features = useFeatures().filter(({ key }) => isOffered(key));
   const cycles = current === undefined ? [] : listEarlierCycles(current, first);
   // Also offer the cycle that the URL names, however old it is.
   const offered = [...new Set([...cycles, ...(filter.cycle === undefined ? [] : [filter.cycle])])];

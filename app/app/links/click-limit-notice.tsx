@@ -21,15 +21,15 @@ export function useClickUsage(): ClickUsage | undefined {
 /** Shows the clicks of a customer that has a click limit. */
 export function ClickLimitNotice({
   usage,
-  isForOperator,
+  hidesPlans,
 }: {
   usage: ClickUsage | undefined;
-  isForOperator?: true;
+  hidesPlans?: true;
 }): ReactNode {
   const canUpgrade = hasLargerPlan(useKindePlans(), FEATURE_CLICKS, usage?.limit ?? null);
   const status = usage && clickLimitStatus(usage, formatInstant);
   if (!status) return null;
-  const offersPlans = canUpgrade && !isForOperator && status.tone !== "info";
+  const offersPlans = canUpgrade && !hidesPlans && status.tone !== "info";
   return (
     <Notice
       isAnnounced={status.tone === "bad"}

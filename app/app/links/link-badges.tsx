@@ -10,17 +10,18 @@ import { useDerivedFromNow } from "../../components/use-now.ts";
 export const AreLinksPaused = createContext(false);
 
 export function LinkState({
-  link: { isActive, block, capUnits, billedUnits, expiresAtMs },
+  link: { isActive, block, capUnits, billedUnits, expiresAtMs, isPaused },
 }: {
-  link: LinkView;
+  /** `isPaused` is for a screen with the links of several owners. */
+  link: LinkView & { readonly isPaused?: boolean };
 }): ReactNode {
   const isExpired = useDerivedFromNow((nowMs) => expiresAtMs !== null && nowMs >= expiresAtMs);
-  const isPaused = useContext(AreLinksPaused);
+  const areAllPaused = useContext(AreLinksPaused);
   if (block !== null) return <Badge tone="bad">blocked</Badge>;
   if (!isActive) return <Badge>disabled</Badge>;
   if (isExpired === true) return <Badge>expired</Badge>;
   if (capUnits !== null && billedUnits >= capUnits) return <Badge tone="warn">click cap reached</Badge>;
-  return isPaused ? <Badge tone="bad">paused</Badge> : <Badge tone="good">active</Badge>;
+  return (isPaused ?? areAllPaused) ? <Badge tone="bad">paused</Badge> : <Badge tone="good">active</Badge>;
 }
 
 /** A link's tags. Each tag opens the list of links that have it. */

@@ -1,20 +1,27 @@
 "use client";
 
 import { useQuery } from "convex/react";
+import type { ReactNode } from "react";
 import { api } from "../../../convex/_generated/api";
 import { Badge } from "../../components/badge.tsx";
 import { buttonClass } from "../../components/button.tsx";
 import { formatUnits } from "../../components/format.ts";
 import { formatLimitSuffix } from "../../components/limit-text.ts";
+import { isExhausted, limitedFeatures } from "../../components/limited-features.ts";
 import { Notice } from "../../components/notice.tsx";
 import { Figure, Figures, Panel, ScreenHeader } from "../../components/panel.tsx";
 import { Loading } from "../../components/states.tsx";
 import { LocalTimestamp } from "../../components/time.tsx";
+import { type FeatureUsage, nextChangeMs, usageTotalsWithGrants } from "../../components/usage-totals.ts";
+import { useFeatures } from "../../components/use-features.ts";
+import { usePeriodQuery } from "../../components/use-period-query.ts";
 import { BillingPermissionNotice } from "../billing-permission.tsx";
+import { ClickLimitNotice } from "../links/click-limit-notice.tsx";
 import { UsageBar } from "../usage-bar.tsx";
 import { CHANGE_PLAN_HREF } from "./portal-page.ts";
 import { currentPlanKey, planNameLookup } from "./plans.ts";
 import { useUsage } from "../use-usage.ts";
+import { FEATURE_CLICKS } from "../../../lib/rules/billing/features.ts";
 import { hasExternalProvider } from "../../../lib/rules/billing/provider.ts";
 import { useKindePlans } from "../../components/kinde-plans.tsx";
 import type { KindePlan } from "../../../lib/providers/kinde/plans.ts";
@@ -27,8 +34,21 @@ export function PlanScreen({ currency }: { currency: string }) {
   const me = useQuery(api.signIn.me, {});
   const usage = useUsage();
   const credits = useQuery(api.screensPlans.reminderCredits, {});
-  if (me == null || usage === undefined) return <Loading what="your plan" rows={6} />;
-  const { provider } = me;
+  const limits = usePeriodQuery(api.screensPlans.limits, {}, ({ features }) =>
+    Math.min(...features.map(nextChangeMs)),
+  );
+  const features = useFeatures();
+  if (me == null || usage === undefined || limits === undefined) return <Loading what="your plan" rows={6} />;
+  const nameOf = (feature: string): string => features.find(({ key }) => key === feature)?.name ?? feature;
+  const limited = limitedFeatures(limits.features);
+  const shown = limited.some(({ feature }) => feature === usage.feature) ? limited : [...limited, usage];
+  // Without a provider, every limit is an operator's, including the 0 of each feature that the customer lacks.
+  const ownNames = (hasExternalProvider(me) ? limits.features : shown)
+    .filter(
+      ({ feature, limit }) =>
+        limits.capped.includes(feature) || (limit?.limitUnits != null && !hasExternalProvider(limit)),
+    )
+    .map(({ feature }) => nameOf(feature));
   const planKey = currentPlanKey(me);
   const isOffered = plans.some(({ key }) => key === planKey);
   return (
@@ -43,28 +63,35 @@ export function PlanScreen({ currency }: { currency: string }) {
           )
         }
       >
-        Your plan sets your limits. Upgrades apply immediately, and running jobs keep their holds.
+        {ownNames.length === 0 && "Your plan sets your limits. "}
+        Upgrades apply immediately, and running jobs keep their holds.
       </ScreenHeader>
       <BillingPermissionNotice action="change the plan" />
+      <ClickLimitNotice
+        usage={limited.filter(isExhausted).find(({ feature }) => feature === FEATURE_CLICKS)}
+        hidesPlans
+      />
+      {ownNames.length > 0 && (
+        <Notice
+          tone="warn"
+          title={`An upgrade does not change your own limit for ${new Intl.ListFormat("en-GB").format(ownNames)}`}
+        >
+          An operator has set it for your account, and it applies on every plan. Ask for it to be raised or
+          removed before you upgrade for more.
+        </Notice>
+      )}
       <Panel id="current" title="Your plan">
         <Figures>
           <Figure name="Plan">{planNameLookup(plans)(planKey)}</Figure>
-          <Figure name="Used this cycle">
-            {formatUnits(usage.usedUnits)}
-            <span className="text-base font-normal text-muted"> {formatLimitSuffix(usage.limit)}</span>
-          </Figure>
           <Figure name="Next cycle">
             <span className="text-base">
               <LocalTimestamp ms={usage.cycle.endMs} />
             </span>
           </Figure>
         </Figures>
-        <UsageBar isSmall usage={usage} />
-        {!hasExternalProvider({ provider }) && (
-          <Notice tone="info" title="Your limit is set by an operator">
-            Changing plans does not affect it.
-          </Notice>
-        )}
+        {shown.map((row) => (
+          <UsedThisCycle key={row.feature} name={nameOf(row.feature)} usage={row} />
+        ))}
         {planKey !== null && !isOffered && (
           <Notice tone="info" title="Your plan is not listed here">
             See the billing provider for details of the <code className="font-mono">{planKey}</code> plan.
@@ -79,7 +106,7 @@ export function PlanScreen({ currency }: { currency: string }) {
           {plans.map((plan) => (
             <PlanCard
               key={plan.key}
-              plan={plan}
+              plan={limits.enforcesClickLimits ? plan : { ...plan, clicks: null }}
               isCurrent={plan.key === planKey}
               currency={currency}
               creditUnits={credits && (getOwnProperty(credits, plan.key) ?? 0)}
@@ -92,6 +119,28 @@ export function PlanScreen({ currency }: { currency: string }) {
         </p>
       </section>
     </>
+  );
+}
+
+function UsedThisCycle({
+  name,
+  usage,
+}: {
+  name: string;
+  usage: FeatureUsage & { readonly feature: string };
+}): ReactNode {
+  const totals = usageTotalsWithGrants(usage);
+  return (
+    <div className="flex flex-col gap-1.5">
+      <p className="flex flex-wrap justify-between gap-x-4 text-sm wrap-anywhere">
+        <span className="text-muted">{name} used this cycle</span>
+        <span className="tabular-nums">
+          <span className="font-medium">{formatUnits(totals.usedUnits)}</span>{" "}
+          {formatLimitSuffix(totals.limit)}
+        </span>
+      </p>
+      <UsageBar isSmall usage={{ ...totals, feature: usage.feature }} />
+    </div>
   );
 }
 

@@ -16,7 +16,8 @@ import { RefundClicksDialog, type RefundTarget } from "./refund-clicks.tsx";
 
 export const LINK_TABLE_PAGE_SIZE = 20;
 
-type OwnedLink = FunctionReturnType<typeof api.takedown.search>["links"][number];
+type Found = FunctionReturnType<typeof api.takedown.search>["links"][number];
+type OwnedLink = Found & { readonly isPaused?: boolean };
 
 /** Shows a link's target URLs as plain text, because they may be malicious. */
 function Targets({ link }: { link: OwnedLink }): ReactNode {
@@ -118,7 +119,11 @@ const actionsColumn = (onRefund: (target: RefundTarget) => void): Column<OwnedLi
   ),
 });
 
-export function LinkTable(props: { links: readonly OwnedLink[]; hasOwners?: boolean }): ReactNode {
+export function LinkTable(props: {
+  links: readonly Found[];
+  pausedAccountIds?: readonly string[];
+  hasOwners?: boolean;
+}): ReactNode {
   const [refunding, setRefunding] = useState<RefundTarget>();
   const columns = COLUMNS.filter((column) => props.hasOwners === true || column !== OWNER);
   return (
@@ -126,7 +131,10 @@ export function LinkTable(props: { links: readonly OwnedLink[]; hasOwners?: bool
       <Table
         label="Short links"
         columns={[...columns, actionsColumn(setRefunding)]}
-        rows={props.links}
+        rows={props.links.map((link) => ({
+          ...link,
+          isPaused: props.pausedAccountIds?.includes(link.accountId),
+        }))}
         keyOf={({ id }) => id}
       />
       <RefundClicksDialog target={refunding} onClose={() => setRefunding(undefined)} />

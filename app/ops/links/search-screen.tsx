@@ -57,7 +57,7 @@ export function LinkSearchScreen(): ReactNode {
               </EmptyState>
             }
           >
-            {(links) => <LinkTable links={links} hasOwners />}
+            {(links) => <LinkTable links={links} pausedAccountIds={list.page?.pausedAccountIds} hasOwners />}
           </ListBody>
         )}
       </Panel>

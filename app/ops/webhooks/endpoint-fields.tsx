@@ -33,7 +33,7 @@ const EVENT_LABELS: Readonly<Record<WebhookEvent, string>> = {
 
 /** The form fields of a new or existing endpoint. */
 export function EndpointFields({ endpoint }: { endpoint?: EndpointSettings }): ReactNode {
-  const isOffered = useIsFeatureOffered();
+  const isOffered = useIsFeatureOffered(endpoint?.events);
   return (
     <>
       <TextField
@@ -46,7 +46,7 @@ export function EndpointFields({ endpoint }: { endpoint?: EndpointSettings }): R
       />
       <fieldset className="flex flex-col gap-2">
         <legend className="mb-2 text-sm font-medium">Events</legend>
-        {WEBHOOK_EVENTS.filter((type) => isOffered(type) || endpoint?.events.includes(type)).map((type) => (
+        {WEBHOOK_EVENTS.filter(isOffered).map((type) => (
           <CheckboxField
             key={type}
             name={type}

@@ -110,7 +110,7 @@ export function CustomerDetailScreen({ accountId }: { accountId: string }): Reac
   );
   const limits = (
     <>
-      {!isReadOnly && <LimitAndRatePanel account={account} details={details} />}
+      {!isReadOnly && <LimitAndRatePanel account={account} details={details} rows={rows} />}
       {isOpen && (
         <OverridesPanel
           accountId={accountId}
@@ -178,7 +178,7 @@ export function CustomerDetailScreen({ accountId }: { accountId: string }): Reac
         <Summary account={account} standing={standing} />
       </div>
       <Notices account={account} />
-      <ClickLimitNotice usage={clicks} isForOperator />
+      <ClickLimitNotice usage={clicks} hidesPlans />
       {account.overdueSinceMs !== null && !isReadOnly && <SettleOverduePayment account={account} />}
       <div className="grid items-start gap-6 xl:grid-cols-[minmax(0,1fr)_17rem]">
         <Tabs

@@ -1,6 +1,7 @@
 "use client";
 
-import { useAction, useMutation, useQuery } from "convex/react";
+import { useAction, useMutation } from "convex/react";
+import type { FunctionReturnType } from "convex/server";
 import { type FormEvent, type ReactNode, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
 import { FEATURE_CLICKS, FEATURE_TOKENS } from "../../../../lib/rules/billing/features.ts";
@@ -12,6 +13,7 @@ import { UNITS_MAX } from "../../../../lib/shared/units.ts";
 import { Button } from "../../../components/button.tsx";
 import { SelectField, TextField } from "../../../components/field.tsx";
 import { formatUnits } from "../../../components/format.ts";
+import { isExhausted, limitedFeatures } from "../../../components/limited-features.ts";
 import { Panel } from "../../../components/panel.tsx";
 import { toast } from "../../../components/toast.tsx";
 import type { AccountView, CustomerDetailsView } from "./detail-screen.tsx";
@@ -21,21 +23,22 @@ import { useFeatures } from "../../../components/use-features.ts";
 import { CLICK_LIMIT_HINT } from "../../../components/click-limit.ts";
 import { useIsFeatureOffered } from "../../../components/standalone.tsx";
 
+interface LimitProps {
+  readonly account: AccountView;
+  readonly details: CustomerDetailsView;
+  readonly rows: FunctionReturnType<typeof api.usage.ofAccount>;
+}
+
 /** A customer's limit and job rate. Changes are written to the audit log. */
-export function LimitAndRatePanel({
-  account,
-  details,
-}: {
-  account: AccountView;
-  details: CustomerDetailsView;
-}) {
+export function LimitAndRatePanel(props: LimitProps) {
+  const { account } = props;
   const isAtProvider = PROVIDERS[account.provider].isExternal;
   return (
     <Panel id="acts" title="Limit and rate">
       <ul className="flex flex-col divide-y divide-line">
         {(isAtProvider || account.externalId === null) && <ReadLimit account={account} />}
         {isAtProvider && <CheckPlan account={account} />}
-        {!isAtProvider && <SetLimit account={account} details={details} />}
+        {!isAtProvider && <SetLimit {...props} />}
         <SetRate account={account} />
       </ul>
     </Panel>
@@ -178,23 +181,16 @@ function CheckPlan({ account: { id } }: { account: AccountView }) {
   );
 }
 
-function SetLimit({
-  account: { id, limit: tokenLimit },
-  details: { customer, plan },
-}: {
-  account: AccountView;
-  details: CustomerDetailsView;
-}) {
+function SetLimit({ account: { id, limit: tokenLimit }, details: { customer, plan }, rows }: LimitProps) {
   const update = useMutation(api.dashboard.customer.update);
   const setLimit = useMutation(api.accounts.setLimit);
   const readLimit = useAction(api.screensAccounts.readLimit);
-  const [feature, setFeature] = useState<string>(FEATURE_TOKENS);
-  const usage = useQuery(api.usage.ofAccount, { accountId: id });
-  const isOffered = useIsFeatureOffered();
+  const limited = limitedFeatures(rows);
+  const [feature, setFeature] = useState(limited.find(isExhausted)?.feature ?? FEATURE_TOKENS);
+  const isOffered = useIsFeatureOffered([feature, ...limited.map((row) => row.feature)]);
   const options = useFeatures().filter(({ key }) => isOffered(key));
   const isClicks = feature === FEATURE_CLICKS;
-  const limit =
-    feature === FEATURE_TOKENS ? tokenLimit : usage?.find((row) => row.feature === feature)?.limit;
+  const limit = feature === FEATURE_TOKENS ? tokenLimit : rows.find((row) => row.feature === feature)?.limit;
   // Show the configured limit in the field if there is one. The effective limit can differ, because it also depends on
   // rollover and overage.
   const setting = getOwnProperty({ ...plan?.limits, ...customer?.limits }, feature);

@@ -53,7 +53,7 @@ export const takedownRoutes: readonly Route[] = [
     },
     async handle({ query, backend }) {
       const args = { ...query, cursor: query.cursor ?? null };
-      const { error, ...page } = await backend.query(takedown.search, args);
+      const { error, pausedAccountIds: _paused, ...page } = await backend.query(takedown.search, args);
       return error === undefined ? jsonResponse(page) : invalidResponse([{ path: "query", message: error }]);
     },
   }),
