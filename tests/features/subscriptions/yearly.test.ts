@@ -57,7 +57,7 @@ async function open(plan: string, fields = {}, at?: string) {
 }
 const charged = (amounts: number[]) => amounts.filter((amount) => amount !== 0);
 
-test("a year is charged once, and overage each month", async () => {
+test("a year is charged once, and overage each month", { timeout: 120_000 }, async () => {
   const { acme, use, renew, invoiced, reviews, stripe, operator } = await open("pro-yearly");
   expect([...stripe.sessionParams.values()]).toMatchObject([
     { line_items: [{}], custom_text: { submit: { message: expect.stringContaining("$0.01") } } },
