@@ -52,7 +52,7 @@ export const RELEASES: readonly Release[] = [
   { commit: "ab7ad5e3", version: "0.4.0", ...seventh },
   { commit: "148021f2", version: "0.5.0", ...eighth },
   { commit: "f5b9140a", version: "0.6.0", ...ninth },
-  { commit: "b35cf7bc", ...tenth },
+  { commit: "b35cf7bc", version: "0.7.0", ...tenth },
 ];
 
 export const findRemovedNames = (released: readonly string[], current: readonly string[]): string[] =>
