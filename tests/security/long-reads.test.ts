@@ -7,8 +7,10 @@ import { routes } from "../../lib/server/api/router.ts";
 import { DAY_MS, HOUR_MS } from "../../lib/shared/durations.ts";
 import { Turns } from "../../lib/shared/turns.ts";
 import { countDocumentsRead, recordClicks } from "../features/links/clicking.ts";
+import type { StoredRow } from "../helpers/backend.ts";
 import { dashboardHelpers } from "../helpers/dashboard.ts";
 import { openStripeShop } from "../helpers/stripe-shop.ts";
+import type { Fields } from "../release/upgrade.ts";
 import { listFunctions } from "./function-list.ts";
 
 /** The most documents that a request may read without a turn. docs/security.md states it. */
@@ -22,14 +24,14 @@ async function openLargeCustomer() {
   await shop.deliver();
   await ok(put({ limits: { clicks: 1_000_000 } }));
   await ok(operator("PATCH /ops/hosted-page", { breakdownBy: "kind" }));
-  const rows = async (table: string) => await backend.readAll<any>(table);
-  const insert = async (table: string, { _id, _creationTime, ...row }: any, times = 1) =>
+  const rows = async (table: string) => await backend.readAll<StoredRow & Fields>(table);
+  const insert = async (table: string, { _id, _creationTime, ...row }: Fields, times = 1) =>
     await backend.mutation<string[]>("testRows:insert", { table, row, times });
 
   const targets = Array.from({ length: 1000 }, (_, index) => `https://example.com/${index}`);
   await ok(server("POST /links/import", Buffer.from(["target", ...targets].join("\n"))));
   const links = await rows("links");
-  const [linkId, quietLinkId] = [links.at(-1)._id, links[0]._id];
+  const [linkId, quietLinkId] = [links.at(-1)!._id, links[0]!._id];
   // A list of billed entries must skip the bots, from either end.
   for (const kind of ["bot", "billable", "bot"]) {
     await recordClicks(backend, linkId, 1100, { class: kind });
@@ -40,7 +42,7 @@ async function openLargeCustomer() {
     await insert("linkTotals", { ...counter, linkId: _id }, 16);
   const [stats] = await rows("linkStats");
   for (let hour = 1; hour <= 30 * 24; hour += 1)
-    await insert("linkStats", { ...stats, hourMs: stats.hourMs - hour * HOUR_MS });
+    await insert("linkStats", { ...stats, hourMs: stats!.hourMs - hour * HOUR_MS });
 
   const start = async (key: string, fields = {}) =>
     (await ok(server("POST /jobs", { key, units: 10, ...fields }))).job.id as string;
@@ -51,7 +53,7 @@ async function openLargeCustomer() {
   const entry = (await rows("entries")).find(({ key }) => key === childId);
   for (let batch = 0; batch < 10; batch += 1) {
     const [jobId] = await insert("jobs", { ...child, key: `copy${batch}` }, 500);
-    await insert("entries", { ...entry, key: jobId, atMs: entry.atMs - batch }, 500);
+    await insert("entries", { ...entry, key: jobId, atMs: entry!.atMs - batch }, 500);
   }
   const nowMs = backend.nowMs();
   const reminder = {
@@ -95,8 +97,8 @@ async function openLargeCustomer() {
       parentJobId,
       offerId,
       reminderId,
-      entryId: entry._id,
-      eventId: event._id,
+      entryId: entry!._id,
+      eventId: event!._id,
     },
   };
 }
@@ -251,7 +253,7 @@ test(
       const { isLong } = live.acquire({ invalidated: () => undefined }, path, args, session, null);
       expect.soft(isLong, name).toBe(takesTurn);
       const count = await countDocumentsRead(() => backend.as(session).query(path, args));
-      if (!isLong) expect.soft(count, name).toBeLessThanOrEqual(FREE_DOCUMENTS_MAX);
+      expect.soft(count, name).toBeLessThanOrEqual(isLong ? Infinity : FREE_DOCUMENTS_MAX);
     }
     live.close();
 
@@ -265,11 +267,11 @@ test(
       await backend.engine.settled();
       const count = await countReadsWithoutTurn(async () => {
         const response = await client(
-          line.replace(/\{(\w+)\}/, (_, name: keyof Ids) => ids[name]),
+          line.replace(/\{(\w+)\}/, (_, name: keyof Ids) => ids[name]!),
           body,
         );
-        if (status !== undefined || response.status >= 300)
-          expect.soft(response, line).toMatchObject({ status });
+        const errorStatus = response.status >= 300 ? response.status : undefined;
+        expect.soft(errorStatus, `${line} ${JSON.stringify(response.error)}`).toBe(status);
       });
       expect.soft(count, line).toBeLessThanOrEqual(FREE_DOCUMENTS_MAX);
     }
