@@ -2,6 +2,7 @@ import { v } from "convex/values";
 
 import { allowances } from "./model/accounts/allowances";
 import { accountQuery } from "./lib/functions";
+import { limitOverrideUnits } from "./model/pricing/limits";
 import { readSettings } from "./model/records/settings";
 import { clickUsage } from "./model/usage/clickUsage";
 import { featureUsageValidator, usageOfAllFeatures } from "./model/usage/featureUsage";
@@ -25,15 +26,17 @@ export const limits = accountQuery({
   args: { afterMs: v.optional(v.number()) },
   returns: v.object({
     features: v.array(featureUsageValidator),
-    /** The features for which the customer has a spending cap. */
-    capped: v.array(v.string()),
+    /** The features for which the customer's own limit replaces every plan's. */
+    ownLimits: v.array(v.string()),
+    spendingCaps: v.record(v.string(), v.number()),
     enforcesClickLimits: v.boolean(),
   }),
   handler: async (ctx) => {
     const [{ account }, nowMs] = [ctx.principal, Date.now()];
     return {
       features: [...(await usageOfAllFeatures(ctx, account, nowMs)), await clickUsage(ctx, account, nowMs)],
-      capped: Object.keys(account.maxOverage ?? {}),
+      ownLimits: Object.keys(await limitOverrideUnits(ctx, account._id)),
+      spendingCaps: account.maxOverage ?? {},
       enforcesClickLimits: (await readSettings(ctx)).enforceKindeClickLimits,
     };
   },

@@ -75,7 +75,9 @@ test("a customer reaches its click limit, sees the pause, and resumes its links 
     await page.goto(`${stack.siteUrl}/app/plan`);
     await expect(ownLimit).toHaveText(/limit for Clicks$/);
     await service("/customers/viral", { limits: { clicks: 11, tokens: 500 } }, "PUT");
-    await expect(ownLimit).toHaveText(/limit for Tokens and Clicks$/);
+    await expect(ownLimit).toHaveText(/limit for Clicks and Tokens$/);
+    await service("/customers/viral", { limits: {}, maxOverage: { clicks: 2000 } }, "PUT");
+    await expect(ownLimit).toHaveText(/spending cap for Clicks \(2,000\)$/);
   } finally {
     await stack.stop();
     rmSync(folder, { recursive: true, force: true });

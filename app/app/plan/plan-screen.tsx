@@ -28,6 +28,8 @@ import type { KindePlan } from "../../../lib/providers/kinde/plans.ts";
 import { formatMoney } from "../../../lib/rules/billing/money.ts";
 import { getOwnProperty } from "../../../lib/shared/own-value.ts";
 
+const LIST = new Intl.ListFormat("en-GB");
+
 /** Shows the account's plan and the other available plans. */
 export function PlanScreen({ currency }: { currency: string }) {
   const plans = useKindePlans();
@@ -42,13 +44,11 @@ export function PlanScreen({ currency }: { currency: string }) {
   const nameOf = (feature: string): string => features.find(({ key }) => key === feature)?.name ?? feature;
   const limited = limitedFeatures(limits.features);
   const shown = limited.some(({ feature }) => feature === usage.feature) ? limited : [...limited, usage];
-  // Without a provider, every limit is an operator's, including the 0 of each feature that the customer lacks.
-  const ownNames = (hasExternalProvider(me) ? limits.features : shown)
-    .filter(
-      ({ feature, limit }) =>
-        limits.capped.includes(feature) || (limit?.limitUnits != null && !hasExternalProvider(limit)),
-    )
-    .map(({ feature }) => nameOf(feature));
+  // An account without a provider has no plan that could set its limit.
+  const ownNames = (hasExternalProvider(me) ? limits.ownLimits : [usage.feature]).map(nameOf);
+  const capNames = Object.entries(limits.spendingCaps).map(
+    ([feature, units]) => `${nameOf(feature)} (${formatUnits(units)})`,
+  );
   const planKey = currentPlanKey(me);
   const isOffered = plans.some(({ key }) => key === planKey);
   return (
@@ -72,12 +72,17 @@ export function PlanScreen({ currency }: { currency: string }) {
         hidesPlans
       />
       {ownNames.length > 0 && (
+        <Notice tone="warn" title={`An upgrade does not change your own limit for ${LIST.format(ownNames)}`}>
+          An operator has set it for your account, and it applies on every plan. To get a plan’s limit, ask
+          for yours to be removed.
+        </Notice>
+      )}
+      {capNames.length > 0 && (
         <Notice
-          tone="warn"
-          title={`An upgrade does not change your own limit for ${new Intl.ListFormat("en-GB").format(ownNames)}`}
+          tone="info"
+          title={`An upgrade does not change your spending cap for ${LIST.format(capNames)}`}
         >
-          An operator has set it for your account, and it applies on every plan. Ask for it to be raised or
-          removed before you upgrade for more.
+          It limits the units that you are charged for in a cycle, on every plan that charges for them.
         </Notice>
       )}
       <Panel id="current" title="Your plan">

@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { SYSTEM_CALLER } from "../../../lib/local-convex/invocation.ts";
 import { MINUTE_MS } from "../../../lib/shared/durations.ts";
 import { FREE, PRO, STARTER } from "../../helpers/inbox.ts";
 import { openSeller, type SellerOptions } from "../providers/kinde-seller.ts";
@@ -168,3 +169,23 @@ test.each([
   const { seller } = await setUp({ clickLimits: { [STARTER]: 10 } }, own);
   expect(await seller.api("GET /usage?feature=clicks")).toMatchObject({ limit: { provider } });
 });
+
+test.each([
+  ["no setting", {}, [], {}],
+  ["a click limit equal to its plan's", { limits: { clicks: 10 } }, ["clicks"], {}],
+  ["unlimited tokens", { limits: { tokens: null } }, ["tokens"], {}],
+  ["a spending cap", { maxOverage: { clicks: 500 } }, [], { clicks: 500 }],
+])(
+  "the plan page learns what an upgrade keeps for a customer with %s",
+  async (_what, own, ownLimits, spendingCaps) => {
+    const { seller } = await setUp({ clickLimits: { [STARTER]: 10, [PRO]: 30 } });
+    const { backend, service } = seller.product();
+    await service("PUT /customers/acme", own);
+    const subject = (await seller.rows<{ kindeUserId: string }>("accounts"))[0]!.kindeUserId;
+    const identity = { tokenIdentifier: subject, issuer: "https://issuer.test", subject };
+    const session = backend.as({ ...SYSTEM_CALLER, admin: false, identity });
+    expect(await session.query("screensPlans:limits", {})).toEqual(
+      expect.objectContaining({ ownLimits, spendingCaps }),
+    );
+  },
+);
