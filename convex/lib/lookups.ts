@@ -7,8 +7,8 @@ import type { QueryCtx } from "../_generated/server";
 
 /** Indexed lookups and list helpers that several features share. */
 
-/** The maximum number of running jobs that are scanned when filtering by feature. */
-const RUNNING_READ_MAX = 2_000;
+/** The most running jobs that are scanned for one feature. It is low because `GET /usage` takes no turn. */
+const RUNNING_READ_MAX = 400;
 
 type Reader = Pick<QueryCtx, "db">;
 

@@ -77,6 +77,9 @@ async function openLargeCustomer() {
 
   const account = await shop.ownKey({ accountId });
   const jobId: string = (await ok(account("POST /jobs", { key: "running", units: 10 }))).job.id;
+  // A list of one feature's running jobs must skip these.
+  const running = (await rows("jobs")).find(({ _id }) => _id === jobId);
+  await insert("jobs", { ...running, key: "other", feature: "images" }, 1000);
   const { url } = await service("POST /customers/acme/portal-sessions", {
     allowBilling: true,
     allowPurchases: true,

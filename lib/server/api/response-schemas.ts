@@ -365,7 +365,9 @@ export const usage = z.object({
     .describe("One window per cap. A cap with `by` also lists up to 100 values that have an open window"),
   running: z
     .array(job)
-    .describe("Up to 100 running jobs, earliest lease expiry first. GET /jobs?status=running lists all"),
+    .describe(
+      "Up to 100 running jobs, earliest lease expiry first, from the first 400 of all features. GET /jobs?status=running lists all",
+    ),
 });
 export const estimate = z.object({
   kind: z.string(),
