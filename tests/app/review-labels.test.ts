@@ -1,9 +1,5 @@
 import { expect, test } from "vitest";
-import {
-  describeLateUsageDecision,
-  alreadyResolvedText,
-  resolutionEffectOf,
-} from "../../app/ops/reviews/labels.ts";
+import { describeLateUsageDecision, alreadyResolvedText } from "../../app/ops/reviews/labels.ts";
 import { decideLateUsage, type LateUsageDecision } from "../../lib/rules/metering/late-usage.ts";
 
 test.each(
@@ -59,14 +55,4 @@ test.each([
   ],
 ])("%s", (_name, decidedBy, note, said) => {
   expect(alreadyResolvedText({ decidedBy, note }, "ada", "credited")).toEqual(said);
-});
-
-test.each([
-  "earlier_total_lowered",
-  "archive_mismatch",
-  "scheduled_function_failed",
-  "stripe_paused",
-  "stripe_adjustment_failed",
-])("accepting %s has an effect, so it is not described like a review that only takes a note", (kind) => {
-  expect(resolutionEffectOf(kind)).not.toBe(resolutionEffectOf("dead_event"));
 });

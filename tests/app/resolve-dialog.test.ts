@@ -1,0 +1,36 @@
+import { createElement, type ReactNode } from "react";
+import { renderToStaticMarkup } from "react-dom/server";
+import { expect, test, vi } from "vitest";
+import { ResolveReviewDialog } from "../../app/ops/reviews/decide-dialog.tsx";
+import { resolutionEffectOf, type ReviewView } from "../../app/ops/reviews/labels.ts";
+
+vi.mock("convex/react", () => ({
+  useAction: () => {},
+  useConvex: () => {},
+  useMutation: () => {},
+  useQuery: () => {},
+}));
+vi.mock("next/navigation", () => ({ usePathname: () => "/ops/reviews" }));
+// A dialog's portal renders only in a browser.
+vi.mock("../../app/components/dialog.tsx", () => ({
+  Dialog: ({ children }: { children: ReactNode }) => children,
+  DialogActions: () => null,
+}));
+
+const NO_EFFECT = resolutionEffectOf("dead_event");
+
+test.each([
+  ["dead_event", false],
+  ["earlier_total_lowered", true],
+  ["archive_mismatch", true],
+  ["scheduled_function_failed", true],
+  ["stripe_paused", true],
+  ["stripe_adjustment_failed", true],
+])("the dialog of %s says whether resolving has an effect: %s", (kind, hasEffect) => {
+  const empty = { late: null, read: null, difference: null, correction: null, url: null };
+  const review = { kind, detail: "", ...empty } as ReviewView;
+  const props = { review, userId: "ada", isOpen: true, onClose: () => {} };
+  const html = renderToStaticMarkup(createElement(ResolveReviewDialog, props));
+  expect(html).toContain(renderToStaticMarkup(resolutionEffectOf(kind)));
+  expect(html.includes(NO_EFFECT)).toBe(!hasEffect);
+});
