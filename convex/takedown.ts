@@ -8,8 +8,9 @@ import { operatorMutation, operatorQuery } from "./lib/functions";
 import { refuse } from "./lib/refuse";
 import { findAccountFollowingMerge } from "./lib/lookups";
 import { checkPageSize, readBoundedPage } from "./lib/pagination";
+import { GateState } from "./model/gate/state";
 import { accountBlockOf, blockValidator, setAccountBlock, setLinkBlock } from "./model/links/blocks";
-import { areLinksPaused } from "./model/links/clickLimit";
+import { hasUsedUpClicks } from "./model/links/clickLimit";
 import { findLink } from "./model/links/clicks";
 import { shortLinks } from "./model/links/counters";
 import { linkValidator, toLinkView } from "./model/links/links";
@@ -69,7 +70,7 @@ export const search = operatorQuery({
     const isIndexing = ("domainKey" in parsed && (await isOriginScanPending(ctx))) || undefined;
     const pausedAccountIds: string[] = [];
     for (const accountId of new Set(rows.map((link) => link.accountId)))
-      if (await areLinksPaused(ctx, await ownerOf(ctx, accountId), Date.now))
+      if (await hasUsedUpClicks(new GateState(ctx, await ownerOf(ctx, accountId), Date.now())))
         pausedAccountIds.push(accountId);
     return { links, cursor, isIndexing, pausedAccountIds };
   },

@@ -1,7 +1,10 @@
 import { describe, expect, test } from "vitest";
 import { portalStatusOf } from "../../../app/billing/usage/status.ts";
 import { convexApi } from "../../../lib/server/backend/convex-functions.ts";
+import { hashApiKey } from "../../../lib/server/auth/api-keys.ts";
+import { SERVER_SECRET } from "../../helpers/backend.ts";
 import { openPricedProduct } from "../../helpers/pricing.ts";
+import { PRODUCT_OPERATOR_KEY } from "../../helpers/product.ts";
 import { openStripeShop } from "../../helpers/stripe-shop.ts";
 import { countDocumentsRead, recordClicks, visitorOf } from "./clicking.ts";
 import { makeClick } from "./redirect/helpers.ts";
@@ -276,6 +279,21 @@ test.each([
   expect(codesOf(await operator("PUT /price-list", { plans, dryRun: true }))).toEqual(codes);
   expect(codesOf(await operator("PUT /plans/pro", plans.pro))).toEqual(codes);
 });
+
+test.each([
+  [5, 1],
+  [6, 0],
+])(
+  "after 5 clicks and a new limit of %d, the operator's search finds %d paused owners",
+  async (clicks, count) => {
+    const { backend, service, click } = await setUp(planOf(100));
+    await click(5);
+    await service("PUT /customers/acme", { limits: { clicks } });
+    const operator = { serverSecret: SERVER_SECRET, keyHash: hashApiKey(PRODUCT_OPERATOR_KEY) };
+    const request = { ...operator, query: "sale", cursor: null, limit: 20 };
+    expect(await backend.query("takedown:search", request)).toHaveProperty("pausedAccountIds.length", count);
+  },
+);
 
 test("an operator's limit and the switch for Kinde's limits warn too", async () => {
   const { operator, acme } = await setUp(null);
