@@ -120,7 +120,8 @@ export function PlanScreen({ currency }: { currency: string }) {
         </ul>
         <p className="text-sm text-muted">
           Plan changes and payments go through the billing provider. If you downgrade below your current
-          usage, new jobs are refused until the next cycle.
+          usage, new jobs are refused{limits.enforcesClickLimits && " or short links pause"} until the next
+          cycle.
         </p>
       </section>
     </>
