@@ -8,7 +8,6 @@ const api = await stubbedApi();
 
 test.each([
   ["/jobs?status=running&limit=2", "gate:listJobs", { status: "running", limit: 2, cursor: null }],
-  ["/jobs/estimates?kind=default", "gate:estimates", { kind: "default" }],
   ["/customers?limit=2", "customers:list", { limit: 2, afterMs: expect.any(Number) }],
   ["/links?limit=2", "links:list", { limit: 2 }],
   ["/reminders?status=waiting", "reminders:list", { status: "waiting" }],
@@ -28,6 +27,19 @@ test.each([
   ]);
   expect(api.convex.calls).toMatchObject([
     { path, args: { ...args, serverSecret: SERVER_SECRET, keyHash: hashApiKey(API_KEY) } },
+  ]);
+});
+
+test("GET /jobs/estimates looks up whose turn it takes, and passes on its filters and credentials", async () => {
+  api.convex.on("access/keys:owner", { value: UNKNOWN_ID });
+  api.convex.on("gate:estimates", { value: { kinds: [] } });
+  expect(await api.call("/jobs/estimates?kind=default")).toMatchObject({ status: 200 });
+  expect(api.convex.calls).toMatchObject([
+    { path: "access/keys:owner" },
+    {
+      path: "gate:estimates",
+      args: { kind: "default", serverSecret: SERVER_SECRET, keyHash: hashApiKey(API_KEY) },
+    },
   ]);
 });
 

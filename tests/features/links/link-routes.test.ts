@@ -96,5 +96,8 @@ test("statistics end at the server's current time, so they include clicks from a
   vi.stubEnv("HOLDFAST_TEST_CLOCK", file);
   onTestFinished(() => void vi.unstubAllEnvs());
   expect((await call(`/links/${link.id}/stats`)).status).toBe(200);
-  expect(calls()[0]?.args).toMatchObject({ fromMs: virtualMs - 7 * 86_400_000, untilMs: virtualMs });
+  expect(calls().find(({ path }) => path === "links:stats")?.args).toMatchObject({
+    fromMs: virtualMs - 7 * 86_400_000,
+    untilMs: virtualMs,
+  });
 });

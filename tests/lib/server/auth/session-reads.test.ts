@@ -1,4 +1,4 @@
-import { describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test } from "vitest";
 import { NextRequest } from "next/server";
 import { handleApi } from "../../../../lib/server/api/router.ts";
 import { readSessionToken } from "../../../../lib/server/auth/session-token.ts";
@@ -41,14 +41,22 @@ describe("the token in the cookies", () => {
 });
 
 describe("a read that a page links to", () => {
+  // A list of entries first looks up whose turn it takes.
+  beforeEach(() => {
+    api.convex.on("signIn:me", { value: { id: "account" } });
+    api.convex.on("access/keys:owner", { value: "account" });
+  });
+
   test("is authorized by the session's token, and the server secret is not sent to Convex", async () => {
     api.convex.on("entries:list", { value: { entries: [], cursor: null } });
     const answer = await api.call("/usage/entries", asSession({ "sec-fetch-site": "same-origin" }));
     expect(answer.status).toBe(200);
-    const [call] = api.convex.calls;
-    expect(call?.authorization).toBe(`Bearer ${TOKEN}`);
-    expect(JSON.stringify(call?.args)).not.toContain(SERVER_SECRET);
-    expect(call?.args).not.toHaveProperty("keyHash");
+    expect(api.convex.calls.map(({ path }) => path)).toEqual(["signIn:me", "entries:list"]);
+    for (const call of api.convex.calls) {
+      expect(call.authorization).toBe(`Bearer ${TOKEN}`);
+      expect(JSON.stringify(call.args)).not.toContain(SERVER_SECRET);
+      expect(call.args).not.toHaveProperty("keyHash");
+    }
   });
 
   test.each(["cross-site", "same-site"])("is rejected when another site started it: %s", async (site) => {
@@ -60,15 +68,16 @@ describe("a read that a page links to", () => {
   test("an Authorization header takes precedence over the cookies, even if it is wrong", async () => {
     api.convex.on("entries:list", { value: { entries: [], cursor: null } });
     await api.call("/usage/entries", { headers: { cookie: COOKIE }, key: API_KEY });
-    expect(api.convex.calls[0]?.args).toHaveProperty("keyHash");
-    expect(api.convex.calls[0]?.authorization).toBeUndefined();
+    expect(api.convex.calls.at(-1)?.args).toHaveProperty("keyHash");
+    expect(api.convex.calls.at(-1)?.authorization).toBeUndefined();
     const wrong = await api.call("/usage/entries", { headers: { cookie: COOKIE, authorization: "Basic x" } });
     expect(wrong.status).toBe(401);
   });
 
   test("an expired sign-in returns 401, a sign-in without an account 403, and neither contains the token", async () => {
     const message = `Could not verify ${TOKEN}`;
-    api.convex.on("entries:list", { status: 401, code: "InvalidAuthHeader", message });
+    for (const path of ["signIn:me", "entries:list"])
+      api.convex.on(path, { status: 401, code: "InvalidAuthHeader", message });
     const ended = await api.call("/usage/entries", asSession());
     expect(ended).toMatchObject({
       status: 401,
