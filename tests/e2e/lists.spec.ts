@@ -120,8 +120,9 @@ async function twoPagesOfJobs(page: Page) {
     await page.getByRole("button", { name: "Start five at once" }).click();
     await expect(page.getByText("5 of 5 started")).toBeVisible();
   }
-  // Wait for a second page, which proves that the last five jobs have started. The "5 of 5 started" message does not
-  // prove it, because the message may be left over from the previous five.
+  // Only the quota proves that the last five jobs have run. "5 of 5 started" may be left over from the previous five,
+  // and exactly 20 rows already enable the button.
+  await expect(page.getByRole("region", { name: "Quota" })).toContainText("25 used0 held");
   await expect(older).toBeEnabled();
   await expect(page.getByRole("table", { name: "Jobs" }).getByText("running")).toHaveCount(0);
   return { pages, older };
