@@ -1,5 +1,5 @@
 // Prints "N passed, N failed" as counted from test reports (Vitest's and Playwright's JSON): node scripts/dev/count-tests.mjs <report>...
-// Vitest's failures are repeated above that line, because a CI service may keep only the end of its log.
+// The first failures of each report are repeated above that line, because a CI service may keep only the end of its log.
 // Exit 1 when a test or a whole file failed, when no test was executed, or when a report is missing.
 import { readFileSync } from "node:fs";
 
@@ -11,15 +11,35 @@ function countReport(report) {
   // Playwright's report has its own totals. A flaky test, which passed only on a retry, counts as failed.
   if (report.stats !== undefined) {
     const { expected, unexpected, flaky } = report.stats;
+    repeatFailures(browserFailuresOf(report));
     return { passed: expected, failed: unexpected + flaky + (report.errors ?? []).length };
   }
   /** @type {any[]} */
   const files = report.testResults ?? [];
   const tests = files.flatMap((file) => file.assertionResults ?? []);
   const failures = files.flatMap(failuresOf);
+  repeatFailures(failures);
+  return { passed: tests.filter(({ status }) => status === "passed").length, failed: failures.length };
+}
+
+/** @param {readonly string[]} failures */
+function repeatFailures(failures) {
   for (const failure of failures.slice(0, FAILURES_SHOWN))
     console.error(`FAIL ${failure.slice(0, FAILURE_LENGTH_MAX)}\n`);
-  return { passed: tests.filter(({ status }) => status === "passed").length, failed: failures.length };
+}
+
+/**
+ * Describes the failures of a Playwright suite and the suites inside it.
+ * @param {{ specs?: { file: string, title: string, tests: any[] }[], suites?: any[] }} suite
+ * @returns {string[]}
+ */
+function browserFailuresOf({ specs = [], suites = [] }) {
+  const own = specs.flatMap(({ file, title, tests }) =>
+    tests
+      .filter(({ status }) => status === "unexpected" || status === "flaky")
+      .map(({ results }) => `${file} > ${title}\n${results[0]?.errors.at(-1)?.message ?? ""}`),
+  );
+  return [...own, ...suites.flatMap(browserFailuresOf)];
 }
 
 /**

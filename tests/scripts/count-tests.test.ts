@@ -54,6 +54,20 @@ describe("the count of tests", () => {
     expect(runOn({ testResults }).stderr).toMatch(/a.test.ts > adds\n1 is not 2.*b.test.ts\nno such module/s);
   });
 
+  test("repeats a browser failure, even after many other failures", () => {
+    const vitest = { testResults: [file("failed", ...Array.from({ length: 9 }, () => "failed"))] };
+    const spec = (title: string, status: string, errors: object[]) => ({
+      file: "a.spec.ts",
+      title,
+      tests: [{ status, results: [{ errors }] }],
+    });
+    const specs = [spec("opens", "expected", []), spec("pages", "unexpected", [{ message: "1 is not 5" }])];
+    const browser = { stats: { expected: 1, unexpected: 1, flaky: 0 }, suites: [{ suites: [{ specs }] }] };
+    const { stderr } = runOn(vitest, browser);
+    expect(stderr).toContain("a.spec.ts > pages\n1 is not 5");
+    expect(stderr).not.toContain("opens");
+  });
+
   test("counts a file that does not load as failed", () => {
     const report = { testResults: [file("passed", "passed"), file("failed")] };
     expect(count(report)).toEqual({ line: "1 passed, 1 failed", status: 1 });
