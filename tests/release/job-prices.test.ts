@@ -155,15 +155,18 @@ const SETTLED: Row[] = [
   ],
 ];
 
-test.each(["f5b9140a", "b35cf7bc"])("%s: its jobs and statements are unchanged", async (commit) => {
-  const { recorded, as, statement } = await upgrade(commit);
-  for (const [id, { accountId, jobs, statement: released }] of Object.entries<Fields>(
-    recorded.billing.customers,
-  )) {
-    expect.soft(await statement(accountId, released.cycle.name), id).toMatchObject(billOf(released));
-    for (const job of jobs) expect.soft(await as(id)(`GET /jobs/${job.id}`), id).toMatchObject({ job });
-  }
-});
+test.each(["f5b9140a", "b35cf7bc", "8d27c030"])(
+  "%s: its jobs and statements are unchanged",
+  async (commit) => {
+    const { recorded, as, statement } = await upgrade(commit);
+    for (const [id, { accountId, jobs, statement: released }] of Object.entries<Fields>(
+      recorded.billing.customers,
+    )) {
+      expect.soft(await statement(accountId, released.cycle.name), id).toMatchObject(billOf(released));
+      for (const job of jobs) expect.soft(await as(id)(`GET /jobs/${job.id}`), id).toMatchObject({ job });
+    }
+  },
+);
 
 test.each([
   ["running jobs settle", RUNNING],

@@ -8,6 +8,7 @@ import eighth from "./148021f2.json" with { type: "json" };
 import fourth from "./5cf0195e.json" with { type: "json" };
 import fifth from "./6b028155.json" with { type: "json" };
 import first from "./89bf7d2.json" with { type: "json" };
+import eleventh from "./8d27c030.json" with { type: "json" };
 import third from "./99a81782.json" with { type: "json" };
 import seventh from "./ab7ad5e3.json" with { type: "json" };
 import tenth from "./b35cf7bc.json" with { type: "json" };
@@ -53,6 +54,7 @@ export const RELEASES: readonly Release[] = [
   { commit: "148021f2", version: "0.5.0", ...eighth },
   { commit: "f5b9140a", version: "0.6.0", ...ninth },
   { commit: "b35cf7bc", version: "0.7.0", ...tenth },
+  { commit: "8d27c030", ...eleventh },
 ];
 
 export const findRemovedNames = (released: readonly string[], current: readonly string[]): string[] =>

@@ -2,6 +2,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
+import { webProcessSettingsErrors } from "../../lib/server/start-check.ts";
 import { ensureBuilt } from "../../scripts/build/next-build.ts";
 import { ChildProcesses } from "../../scripts/stack/children.ts";
 import { formatEnvFile, readEnvFile } from "../../scripts/stack/env-file.ts";
@@ -12,6 +13,7 @@ import { startEngineProcess } from "../helpers/engine-process.ts";
 import { tempFolder } from "../helpers/running-stack.ts";
 import { runDoctorCommand } from "../lib/doctor/doctor-run.ts";
 import { EMULATOR_ENV, openEmulator } from "../lib/emulators/kinde/emulator-server.ts";
+import { unpack } from "../release/releases.ts";
 
 const { KINDE_EMULATOR_CONTROL_KEY: _key, ...CREDENTIALS } = EMULATOR_ENV;
 const SITE = { KINDE_SITE_URL: "http://localhost:3000", CONVEX_URL: "http://127.0.0.1:3210" };
@@ -99,6 +101,15 @@ test("a second run keeps the secrets, and warns about what is left out or comes 
     "HOLDFAST_CURRENCY",
     "CONVEX_DEPLOY_KEY",
   ]);
+});
+
+test("release 8d27c030's two files are accepted, and a new run keeps their values", () => {
+  const folder = unpack("8d27c030-data.tar.gz");
+  const [convex, host] = ["convex.env", "host.env"].map((name) => readEnvFile(join(folder, "data", name)));
+  expect(webProcessSettingsErrors(host!)).toEqual([]);
+  const { status, stderr, read } = writeFiles(readEnvFile(join(folder, "production.env")), [], folder);
+  expect({ status, stderr }).toEqual({ status: 0, stderr: "" });
+  expect([read("convex.env"), read("host.env")]).toMatchObject([convex, host]);
 });
 
 test("during a rotation, the deployment gets both server secrets", () => {
