@@ -29,6 +29,13 @@ const anotherMemberHas =
     expect.soft(await product.as(id)("POST /jobs", job), label).toMatchObject({ status: 402, freeUnits });
   };
 
+/** The release responded with `duplicate`, which let the work run again for free. */
+const keyIsRefused: Step = async (customer) => {
+  const events = [{ key: "event-0", units: 100, enforce: true }];
+  const { results } = await call(customer, "POST /usage/events", { events });
+  expect.soft(results, customer.label).toMatchObject([{ status: "conflict" }]);
+};
+
 const clicksStopAt =
   (usedUnits: number): Step =>
   async (customer) => {
@@ -78,6 +85,7 @@ const ROWS: Row[] = [
     anotherMemberHas(1500),
   ],
   ["ended-window", "the same, then a new cycle", anotherMemberHas(1000), settle(1000), packHas(0)],
+  ["refunded-key", "an enforced event of 100 on Small was refunded", keyIsRefused, hasFree(500)],
   ["parallel-clicks", "1 click under a limit of 600, recorded as on Convex", clicksStopAt(600)],
 ];
 

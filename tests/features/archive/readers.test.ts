@@ -97,6 +97,20 @@ test.each(["before", "after"])(
   },
 );
 
+test("after archiving, an enforced event's key is charged again, or is still refused if it was refunded", async () => {
+  const { acme, event, passDays, archive, usage } = await openArchive();
+  const enforce = (key: string) => event(5, { key, enforce: true });
+  for (const key of ["archived", "refunded"]) await enforce(key);
+  await acme("POST /usage/refunds", { eventKey: "refunded" });
+  await passDays(41);
+  await archive();
+  expect([await enforce("archived"), await enforce("refunded")]).toMatchObject([
+    { status: "recorded" },
+    { status: "conflict" },
+  ]);
+  expect(await usage()).toMatchObject({ usedUnits: 5 });
+});
+
 test("refunded usage is not archived, even if refunded after its file was written, and other refunds name the window", async () => {
   const { acme, use, event, passDays, archive, server, line, expectWhole } = await openArchive();
   const [gone, early, late] = [await use(150), await use(20), await use(30)];

@@ -38,6 +38,25 @@ test("a refunded event restores included units and a used-up grant, and its key 
   expect(await usage()).toEqual(before);
 });
 
+test("a refunded event's key permits no more enforced work, also within a batch", async () => {
+  const { event, use, usage, acme } = await openPricedProduct({ limits: { tokens: 100 } });
+  const enforced = { key: "refunded", units: 100, enforce: true };
+  await event(100, enforced);
+  await acme("POST /usage/refunds", { eventKey: "refunded" });
+  await event(60, { key: "paid", enforce: true });
+  await use(40);
+  const events = [
+    enforced,
+    { ...enforced, enforce: false },
+    { key: "paid", units: 60, enforce: true },
+    enforced,
+  ];
+  const conflict = { status: "conflict", reason: expect.stringMatching(/refunded.*new key/) };
+  const { results } = await acme("POST /usage/events", { events });
+  expect(results).toEqual([conflict, { status: "duplicate" }, { status: "duplicate" }, conflict]);
+  expect(await usage()).toMatchObject({ usedUnits: 100 });
+});
+
 test("a refund revives no expired grant and credits no newer window or cycle", async () => {
   const caps = [{ key: "daily", units: 100, per: "day" }];
   const { use, grant, usage, line, acme, jumpTo } = await openPricedProduct({ limits: { tokens: 50 }, caps });

@@ -42,6 +42,9 @@ def test_enforce_raises_unless_the_event_is_recorded(either, customer):
         enforce("c", 1, feature="unknown")
     assert unknown.value.code == "usage_not_recorded"
     assert customer.used_and_held() == (LIMIT - 1, 0)
+    customer.request("POST", "/usage/refunds", json={"eventKey": "a"})
+    with pytest.raises(HoldfastError, match="refunded"):
+        enforce("a", LIMIT - 1)
 
 
 def test_attach_starts_checkout(either, customer, server):

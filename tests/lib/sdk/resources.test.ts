@@ -109,9 +109,11 @@ test.each<[string, object, string]>([
   ["a misspelt feature", { feature: "tokns" }, "throws usage_not_recorded"],
   ["an unknown customer", { customer: "nobody" }, "throws usage_not_recorded"],
   ["a reused key", { key: "first", units: 2 }, "throws usage_not_recorded"],
+  ["a refunded key", { key: "refunded" }, "throws usage_not_recorded"],
 ])("events.enforce returns only for recorded usage: %s", async (_name, fields, expected) => {
   const { client, customer } = await holdfast.createCustomer(10);
-  await client.events.enforce({ customer, key: "first", units: 1 });
+  for (const key of ["first", "refunded"]) await client.events.enforce({ customer, key, units: 1 });
+  await client.usage.refund({ customer, eventKey: "refunded" });
   const outcome = client.events.enforce({ customer, key: "second", units: 1, ...fields });
   expect(
     await outcome.then(
