@@ -253,3 +253,15 @@ describe("extend", () => {
     });
   });
 });
+
+test("a repeated key shows a job as expired once its lease has ended, before the sweeper has run", async () => {
+  const request = { key: "k", units: 100, leaseMs: 10_000 };
+  const job = await tenant.start(request);
+  await tenant.charge({ jobId: job.id, step: 1, units: 30, fence: 1 });
+  backend.setClockMs(job.leaseExpiresAtMs + 1000);
+  expect(await tenant.admit(request)).toMatchObject({
+    replayed: true,
+    job: { id: job.id, status: "expired", usedUnits: 30 },
+  });
+  expect(await tenant.usage()).toMatchObject({ usedUnits: 30, heldUnits: 0 });
+});
