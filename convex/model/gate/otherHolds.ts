@@ -9,7 +9,7 @@ import { must } from "../../../lib/shared/assert";
 import type { Doc } from "../../_generated/dataModel";
 import { lastKnownUnits } from "../pricing/limits";
 import { termsAt } from "../pricing/terms";
-import type { GateState } from "./state";
+import type { BudgetRow, GateState } from "./state";
 
 /*
  * Grants are shared with running jobs of ended cycles and of other cap windows. This file reads their counters and not
@@ -52,6 +52,17 @@ export async function addOwedUnits(state: GateState, feature: string, units: num
   const budget = await state.budget(feature);
   const owedUnits = owedAfter(budget, units) || undefined;
   if (owedUnits !== budget.owedUnits) state.changedBudgets.add(Object.assign(budget, { owedUnits }));
+}
+
+/**
+ * Whether a job of this budget can have added to the current cycle's `owedUnits`. Without this check, refunding 500 units
+ * of April would free the 500 that June owes for a job of May.
+ */
+export function mayHaveLeftDebt({ account, cycle }: GateState, budget: BudgetRow): boolean {
+  const { endMs } = must(cycleByName(account, budget.cycle), `cycle ${budget.cycle} does not exist`);
+  const gapMs = cycle.startMs - endMs;
+  // After a restart, a cycle can be so short that a job outlasts it.
+  return gapMs === 0 || (gapMs > 0 && gapMs < JOB_MS_MAX && Boolean(budget.nextCycleUnits));
 }
 
 /** Includes the windows that this transaction has changed, which the index does not show yet. */

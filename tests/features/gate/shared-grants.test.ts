@@ -1,6 +1,6 @@
 // A grant is shared by the jobs of every cycle and cap window, and pays once.
 import { expect, test } from "vitest";
-import { DAY_MS } from "../../../lib/shared/durations.ts";
+import { DAY_MS, HOUR_MS } from "../../../lib/shared/durations.ts";
 import { openPricedProduct } from "../../helpers/pricing.ts";
 import { countDocumentsRead } from "../links/clicking.ts";
 
@@ -119,6 +119,91 @@ test.each([
   expect(await usage()).toMatchObject({ freeUnits, remainingUnits: freeUnits });
   expect(await hold(freeUnits + 1)).toMatchObject({ code: "limit_reached", freeUnits });
 });
+
+test.each([
+  ["in its own cycle", "2026-11-10T12:00Z", -1, "2026-12-10T12:00Z"],
+  ["in a February of 28 days", "2027-02-10T12:00Z", 1, "2027-03-10T12:00Z"],
+])(
+  "nothing set aside is freed by refunding a job from two cycles ago that ended %s",
+  async (_when, start, settledHours, end) => {
+    const { grant, keep, use, settle, usage, acme, jumpTo } = await open({ ...limitOf(1000), ...priced });
+    const hoursFrom = (instant: string, hours: number) =>
+      jumpTo(new Date(Date.parse(instant) + hours * HOUR_MS).toISOString());
+    await hoursFrom(start, -1);
+    const oldest = await keep(500);
+    await hoursFrom(start, settledHours);
+    await settle(oldest, 500);
+    await hoursFrom(end, -1);
+    await grant("pack", 500);
+    const job = await keep(1500);
+    await hoursFrom(end, 1);
+    await use(500);
+    await settle(job, 1500);
+    await acme("POST /usage/refunds", { jobId: oldest.job.id });
+    expect(await usage()).toMatchObject({ freeUnits: 500, setAsideUnits: 500 });
+  },
+);
+
+test("a refund from before a restarted cycle frees nothing that is set aside", async () => {
+  const plan = { ...limitOf(1000), ...priced };
+  const { grant, keep, use, settle, usage, acme, operator, service, jumpTo } = await open(plan);
+  await operator("PUT /plans/twin", { name: "Twin", ...plan });
+  const oldest = await use(500);
+  await jumpTo("2026-11-12");
+  await grant("pack", 500);
+  const job = await keep(1500);
+  await jumpTo("2026-11-12T01:00Z");
+  await service("PUT /customers/acme", { plan: "twin", restartCycle: true });
+  await use(500);
+  await settle(job, 1500);
+  await acme("POST /usage/refunds", { jobId: oldest.job.id });
+  expect(await usage()).toMatchObject({ freeUnits: 500, setAsideUnits: 500 });
+});
+
+const smallCap = (per: string) => ({ caps: [{ ...memberCap.caps[0], units: 500, per }] });
+const CYCLE_END_MS = Date.parse("2026-11-10T12:00Z");
+
+test.each([
+  ["a grant that ends with the cycle", "cycle", { expiresAtMs: CYCLE_END_MS }, false, 500],
+  ["a lasting grant", "cycle", {}, false, 500],
+  ["a grant that ends with the day", "day", { expiresAtMs: Date.parse("2026-11-11") }, false, 500],
+  ["a grant, and its earlier usage is refunded", "cycle", { expiresAtMs: CYCLE_END_MS }, true, 0],
+])(
+  "a job leaves the next cap window whole if a member at its cap holds %s",
+  async (_what, per, expiry, isRefunded, grantUnits) => {
+    const { grant, grantOf, keep, use, hold, settle, jumpTo, acme } = await open({
+      ...limitOf(1000),
+      ...smallCap(per),
+    });
+    const earlier = await use(500, as("a"));
+    await grant("pack", 500, expiry);
+    const job = await keep(500, as("a"));
+    if (isRefunded) await acme("POST /usage/refunds", { jobId: earlier.job.id });
+    await jumpTo("2026-11-11T01:00Z");
+    await settle(job, 500);
+    expect(await grantOf("pack")).toMatchObject({ usedUnits: grantUnits });
+    expect(await hold(501, as("a"))).toMatchObject({ code: "limit_reached", freeUnits: 500 });
+  },
+);
+
+test.each([
+  ["was full", "use"],
+  ["is held by another job", "keep"],
+] as const)(
+  "the next cap window stands in for a grant that it spent, if the job's own window %s",
+  async (_how, fill) => {
+    const product = await open({ ...limitOf(5000), ...priced, ...smallCap("day") });
+    const { grant, keep, use, hold, settle, jumpTo } = product;
+    await jumpTo("2026-11-12T23:00Z");
+    await product[fill](500, as("a"));
+    await grant("pack", 500);
+    const job = await keep(500, as("a"));
+    await jumpTo("2026-11-13T01:00Z");
+    await use(500, as("a"));
+    await settle(job, 500);
+    expect(await hold(1, as("a"))).toMatchObject({ status: 402, freeUnits: 0 });
+  },
+);
 
 test("a pack stays whole if the job that came to need it uses little", async () => {
   const { grant, grantOf, keep, use, settle } = await open({

@@ -148,3 +148,26 @@ test.each([
 ])("the judge renews the year with %j if that is scheduled for the term's end", (next, renewal) => {
   expect(yearlyDollars({ nextPlan: { ...next, at: "term_end" } })).toEqual([[], [], renewal]);
 });
+
+test("the judge lets a grant pay for the job of a member whose cap was used up in the last cycle", () => {
+  const caps = [{ key: "seat", feature: "tokens", units: 500, per: "cycle", counts: "plan" as const }];
+  const capped = {
+    key: "capped",
+    fee: null,
+    includedPerSeat: {},
+    limits: { tokens: 1000 },
+    prices: {},
+    caps,
+  };
+  const operations: Operation[] = [
+    { kind: "plan", atMs: at(-9), request: { ...capped, included: {} } },
+    move(-5, "capped"),
+    use(-4, 500),
+    grant(0),
+    { ...start, atMs: at(-1), parts: [{ units: 200, grantKey: "grant" }] },
+    settle("capped", {}),
+  ];
+  const bill = new Bill([]);
+  for (const operation of operations) bill.apply(operation);
+  expect([bill.spent.of("grant grant"), bill.spent.of("cap tokens seat 2026-11 ")]).toEqual([200, 0]);
+});

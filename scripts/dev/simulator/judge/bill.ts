@@ -46,6 +46,11 @@ interface Usage extends Capacity {
    * grants.
    */
   readonly planWindows: ReadonlyMap<string, number>;
+  /**
+   * For a job that holds only grants and outlasts its cycle: the free units of the window in which it started, by the
+   * name of the window in `planWindows` that has followed it.
+   */
+  readonly startWindows?: ReadonlyMap<string, Draw>;
   /** Returns the maximum number of units that this usage can take from a grant. */
   readonly maxDrawFrom: (grant: GrantRequest) => number;
   /**
@@ -217,13 +222,19 @@ export class Bill {
     const held = holds
       .filter((hold) => sumHeldUnits([hold], null) > 0)
       .flatMap((hold) => cycleCapsOf(hold.terms, feature));
+    const planCaps = cycleCapsOf(terms, feature).filter(({ counts }) => counts === "plan");
     const planWindows = new Map(
-      cycleCapsOf(terms, feature)
-        .filter(({ counts }) => counts === "plan")
-        .map((cap) => [
-          nameOf(cap, held.some(({ key }) => key === cap.key) ? budgetCycle : line.cycle),
-          cap.units,
-        ]),
+      planCaps.map((cap) => [
+        nameOf(cap, held.some(({ key }) => key === cap.key) ? budgetCycle : line.cycle),
+        cap.units,
+      ]),
+    );
+    const isLateOnGrants = sumHeldUnits(holds, null) === 0 && budgetCycle !== line.cycle;
+    const startWindows = new Map(
+      (isLateOnGrants ? planCaps : []).map((cap): [string, Draw] => [
+        nameOf(cap, line.cycle),
+        [nameOf(cap), this.freeUnitsIn(nameOf(cap), cap.units)],
+      ]),
     );
     // Charge the remaining cap windows. Each counts the units that the job held in it, even if the cap has since been
     // removed.
@@ -248,6 +259,7 @@ export class Bill {
       // Use the highest limit that the job was held under, so that lowering the limit does not make its usage free.
       heldLimitUnits: Math.max(...holds.map((hold) => hold.limitUnits)),
       planWindows,
+      startWindows,
       maxDrawFrom,
       lapsed: this.grantsOf(feature).filter(
         (grant) => isOpen(grant, startedAtMs, first.revoked) && !isOpen(grant, atMs, this.revoked),
@@ -256,6 +268,16 @@ export class Bill {
       recorded,
     });
     this.spent.add(`overCap ${feature} ${budgetCycle}`, reportedUnits - paidUnits);
+  }
+
+  /** Returns the units of a window of a cap with `counts: "plan"` that are neither used nor held. */
+  private freeUnitsIn(window: string, size: number): number {
+    const holds = this.holds.filter(({ terms, feature, budgetCycle, member }) =>
+      cycleCapsOf(terms, feature).some(
+        (cap) => windowName(feature, cap.key, budgetCycle, cap.by && member) === window,
+      ),
+    );
+    return Math.max(0, size - this.spent.of(window) - sumHeldUnits(holds, null));
   }
 
   /** Pays for usage from included units first, then grants, then the budget. Returns the number of units paid. */
@@ -269,11 +291,18 @@ export class Bill {
       this.spent.add(name, drawn);
     };
     const left = (name: string, size: number): number => Math.max(0, size - this.spent.of(name));
+    const grantUnits = this.grantsOf(feature).reduce(
+      (sum, grant) => sum + Math.min(usage.maxDrawFrom(grant), left(`grant ${grant.key}`, grant.units)),
+      0,
+    );
+    // A window that began after the job started takes only what neither the job's own window nor a grant can pay.
+    const windowRooms = [...planWindows].map(([name, size]) => {
+      const [, startUnits] = usage.startWindows?.get(name) ?? [];
+      if (startUnits === undefined) return left(name, size);
+      return startUnits + Math.min(left(name, size), Math.max(0, units - grantUnits - startUnits));
+    });
     const roomUnder = (limitUnits: number): number =>
-      Math.min(
-        left(`used ${budget}`, limitUnits),
-        ...[...planWindows].map(([name, size]) => left(name, size)),
-      );
+      Math.min(left(`used ${budget}`, limitUnits), ...windowRooms);
     const includedLeft =
       Math.max(0, (included ?? 0) - this.capacity.givenOfCycle(feature, budgetCycle)) + usage.dailyLeft;
     const costsMoney = this.charges.costsMoney(line);
@@ -313,7 +342,12 @@ export class Bill {
     const shortUnits = this.unpaidUnitsOf(usage.lapsed, units - prepaidUnits - roomUnits);
     const budgetUnits = units - prepaidUnits - shortUnits;
     const includedUnits = Math.min(budgetUnits, split?.includedUnits ?? includedLeft);
-    for (const name of [`used ${budget}`, ...planWindows.keys()]) draw(name, budgetUnits);
+    draw(`used ${budget}`, budgetUnits);
+    for (const name of planWindows.keys()) {
+      const [startName, startUnits] = usage.startWindows?.get(name) ?? [name, 0];
+      draw(startName, Math.min(budgetUnits, startUnits));
+      draw(name, Math.max(0, budgetUnits - startUnits));
+    }
     // Do not add the included units to `draws`, the list of amounts that a refund returns exactly. Refunds can move
     // included units between charges, so a refund returns the amount that the charge has by then.
     this.spent.add(`included ${budget}`, includedUnits);

@@ -212,6 +212,7 @@ function readJob(
       jobId,
       parentJobId,
       feature,
+      member: job.metadata?.["member"],
       parts: partsAfter(before?.heldUnits ?? 0),
     });
   if (job.status === "running" || (before !== null && before.status !== "running")) return operations;

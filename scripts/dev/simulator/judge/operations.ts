@@ -107,6 +107,7 @@ export interface Hold {
   /** Set if the parts are taken from this job's hold. */
   readonly parentJobId?: string;
   readonly feature: string;
+  readonly member?: string;
   readonly parts: readonly { readonly units: number; readonly grantKey: string | null }[];
 }
 
