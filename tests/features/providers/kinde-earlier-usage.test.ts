@@ -126,6 +126,13 @@ test("a job starts although the read at linking failed, and the log says why", a
   expect(seller.logged).toContainEqual(expect.stringMatching(event));
 });
 
+test("a feature that the customer's plan lacks logs no error, and the other meters are read", async () => {
+  const seller = await openSwitch(60_000, "tokens", { clickLimits: { [PRO]: "absent" } });
+  await seller.link();
+  await seller.checkDrift();
+  expect([seller.logged, await seller.usedUnits()]).toEqual([[], 60_000]);
+});
+
 test("a reading of a meter whose total is not recorded yet starts no repair", async () => {
   const seller = await openSwitch();
   await seller.breakMeterReads();
