@@ -138,6 +138,24 @@ test.each([
 });
 
 test.each([
+  ["KINDE_POST_LOGOUT_REDIRECT_URL", "http://localhost:3000", true],
+  ["KINDE_POST_LOGIN_REDIRECT_URL", "http://127.0.0.1:3000/app", true],
+  ["HOLDFAST_SHORT_URL", "http://[::1]:3000", true],
+  ["KINDE_ISSUER_URL", "http://127.0.0.1:3220", true],
+  ["KINDE_POST_LOGOUT_REDIRECT_URL", "https://localhost.example", false],
+  ["KINDE_POST_LOGOUT_REDIRECT_URL", "/goodbye", false],
+  ["KINDE_SITE_URL", "http://localhost:3000", true],
+])("for a public site, %s=%s gets a warning: %s", (name, url, isWarned) => {
+  const remote = {
+    KINDE_SITE_URL: "https://app.example",
+    KINDE_ISSUER_URL: "https://tenant.example",
+    CONVEX_URL: "https://otter-1.convex.cloud",
+  };
+  const { status, stderr } = writeFiles({ ...TENANT, ...remote, [name]: url });
+  expect([status, stderr.match(/\w+(?= is a loopback)/g)]).toEqual([0, isWarned ? [name] : null]);
+});
+
+test.each([
   ["HOLDFAST_SERVER_SECRET", { ...TENANT, HOLDFAST_SERVER_SECRET: "canary" }, []],
   ["HOLDFAST_SERVER_SECRETS", { ...TENANT, HOLDFAST_SERVER_SECRETS: OLD }, []],
   [
