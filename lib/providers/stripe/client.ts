@@ -183,8 +183,11 @@ export async function requireOkResponse<Result>(request: Promise<Stripe.Response
   return response;
 }
 
-/** Whether Stripe rejected a request because it has no such customer or price. */
-export function isMissingResourceError(thrown: unknown, name: "customer" | "price"): boolean {
+/** Whether Stripe rejected a request because it has no such customer, price or subscription. */
+export function isMissingResourceError(
+  thrown: unknown,
+  name: "customer" | "price" | "subscription",
+): boolean {
   return (
     thrown instanceof Stripe.errors.StripeError &&
     thrown.code === "resource_missing" &&

@@ -110,6 +110,7 @@ test("a trial ends without a charge or an unused fee", { tags: ["slow"] }, async
 
 test.each<[string, string, (s: Subscriber) => Promise<object | void>]>([
   ["the request names none", "invalid", async () => ({})],
+  ["Stripe has no such subscription", "not_found", async () => ({ subscriptionId: "sub_typo" })],
   [
     "the request names that of another customer",
     "customer_conflict",

@@ -1,7 +1,7 @@
 import type { ObjectType } from "convex/values";
 import type { Stripe } from "stripe";
 import { cancelNow, withdrawUnpaidChange } from "../../../../lib/providers/stripe/changes";
-import { requireOkResponse } from "../../../../lib/providers/stripe/client";
+import { isMissingResourceError, requireOkResponse } from "../../../../lib/providers/stripe/client";
 import { expandedObject, idOf } from "../../../../lib/providers/stripe/expandable";
 import { readUnusedFee } from "../../../../lib/providers/stripe/unused-fee";
 import { internal } from "../../../_generated/api";
@@ -37,7 +37,13 @@ async function end(
     subscriptionId ?? customer.subscription?.id ?? refuse("not_found", "This customer has no subscription");
   const subscription = await requireOkResponse(
     stripe.subscriptions.retrieve(id, { expand: ["latest_invoice"] }),
-  );
+  ).catch((error: unknown) => {
+    if (!isMissingResourceError(error, "subscription")) throw error;
+    return refuse(
+      "not_found",
+      `Stripe has no subscription ${id}. Send the subscriptionId that dryRun returns`,
+    );
+  });
   if (idOf(subscription.customer) === customer.stripeCustomerId && subscription.status === "canceled")
     return { customer, quote: null };
   checkEndable(buyer, subscription);
