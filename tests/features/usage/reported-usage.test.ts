@@ -81,6 +81,8 @@ test('units: "auto" holds the fallback, then what the kind has cost, and a repla
   expect(await auto("first")).toMatchObject({ replayed: true, job: { heldUnits: 800 } });
   expect(await acme("POST /jobs", { key: "x", units: "auto" })).toMatchObject({
     status: 400,
+    code: "out_of_range",
     field: "fallbackUnits",
+    detail: expect.stringContaining('"auto" needs fallbackUnits'),
   });
 });
