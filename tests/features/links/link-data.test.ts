@@ -219,3 +219,12 @@ test("rows that differ only in an ignored column give one link, and a warning fo
   expect(await ada("POST /links/import", file)).toMatchObject({ created: 1, skipped: 2, warnings });
   expect(await ada("POST /links/import", file)).toMatchObject({ created: 0, skipped: 3, warnings });
 });
+
+test.each([
+  ["no values is ignored", "", { created: 1, warnings: [] }],
+  ["values is refused, because they may be codes", "winter", { status: 400, code: "invalid" }],
+])("without a code column, a column with no name and %s", async (_what, cell, expected) => {
+  const ada = await (await openProduct()).customer("ada", {});
+  const file = Buffer.from(`target,title,\nhttps://shop.example/a,Winter,${cell}\n`);
+  expect(await ada("POST /links/import", file)).toMatchObject(expected);
+});

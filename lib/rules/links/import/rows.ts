@@ -22,14 +22,19 @@ const CELL_CHARS_MAX = 2_500;
 const QUOTED_CHARS_MAX = 80;
 const ADDRESSES_MAX = 10;
 
-/** Warnings about the whole file: an uncertain encoding, and ignored columns. */
-export function fileWarnings({ header, rows, encodingWarning }: Sheet, mapping: ColumnMapping): string[] {
-  const ignored = header.flatMap((name, index) =>
+/** Names the columns that are not imported. A trailing separator gives one with no name and no values, which is left out. */
+export function ignoredColumns({ header, rows }: Sheet, mapping: ColumnMapping): string[] {
+  return header.flatMap((name, index) =>
     mapping[index] === null && (name !== "" || rows.some(({ cells }) => isFilled(cells[index] ?? "")))
-      ? [`The ${columnName(header, index)} is ignored.`]
+      ? [columnName(header, index)]
       : [],
   );
-  return encodingWarning === undefined ? ignored : [encodingWarning, ...ignored];
+}
+
+/** Warnings about the whole file: an uncertain encoding, and ignored columns. */
+export function fileWarnings(sheet: Sheet, mapping: ColumnMapping): string[] {
+  const ignored = ignoredColumns(sheet, mapping).map((column) => `The ${column} is ignored.`);
+  return sheet.encodingWarning === undefined ? ignored : [sheet.encodingWarning, ...ignored];
 }
 
 /** The links in a sheet, read lazily. A row with two short links gives two. */

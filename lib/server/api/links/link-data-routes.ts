@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { guessMapping, hasCodeColumn, mappingError } from "../../../rules/links/import/columns.ts";
 import { ImportError } from "../../../rules/links/import/errors.ts";
-import { fileWarnings, readRows } from "../../../rules/links/import/rows.ts";
+import { fileWarnings, ignoredColumns, readRows } from "../../../rules/links/import/rows.ts";
 import { type ImportedLink, type ImportRow, runImport } from "../../../rules/links/import/run.ts";
 import { IMPORT_BYTES_MAX, IMPORT_ROWS_MAX, readSheet } from "../../../rules/links/import/sheet.ts";
 import { type Cell, csvRow } from "../../../shared/csv.ts";
@@ -177,7 +177,7 @@ function readFile(
     if (error !== null) throw invalidBody(error);
     // Refuse a file that has no code column but has an unrecognized column. That column may hold the short codes, which
     // must not be silently replaced with generated ones.
-    if (!hasCodeColumn(mapping) && mapping.includes(null)) {
+    if (!hasCodeColumn(mapping) && ignoredColumns(sheet, mapping).length > 0) {
       throw invalidBody(
         'The code column is missing. Name it "Code" or "Short link", or ' +
           'add an empty "Code" column to generate codes.',
