@@ -96,6 +96,25 @@ test("saving a plan warns about units that its limits make unusable", async () =
   }
 });
 
+test.each([
+  ["included units", {}, true],
+  ["daily units", { included: {}, includedPerDay: { tokens: 50 } }, true],
+  ["a maximum overage", { maxOverage: { tokens: 0 } }, false],
+  ["a price", { prices: { tokens: "0" } }, false],
+  ["a limit", { limits: { tokens: 2000 } }, false],
+  ["no included units", { included: {} }, false],
+])("a paid plan with %s is saved, and warns only if its overage is free", async (_what, terms, isWarned) => {
+  const { operator } = await openPricedProduct(null);
+  const paid = { name: "Paid", currency: "USD", fee: { amount: "20" }, prorateIncluded: true };
+  const plan = { ...paid, limits: { tokens: null }, included: { tokens: 2000 }, ...terms };
+  const message = expect.stringMatching(/maxOverage\.tokens to 0.*prices\.tokens/);
+  expect(await operator("PUT /plans/paid", plan)).toMatchObject({
+    status: 200,
+    plan: { key: "paid" },
+    warnings: isWarned ? [{ code: "price_missing", feature: "tokens", message }] : [],
+  });
+});
+
 test("adding and removing items is idempotent, and items survive new cycles and downgrades", async () => {
   const { add, remove, domains, service, jumpTo } = await openDomains(2);
   expect(await add("a")).toMatchObject({ status: 201, count: 1, item: { feature: "domains", itemId: "a" } });
