@@ -85,10 +85,12 @@ export function problemResponsesOf(route: Route): Json {
   );
 }
 
-/** Lists the error codes that a route can return: its own, and those implied by its authentication, path and body. */
+/** Lists the error codes that a route can return: its own, and those implied by its authentication, path, query and body. */
 function problemsOf(route: Route): ProblemCode[] {
   const codes = new Set<ProblemCode>(["invalid", ...route.problems, "internal"]);
-  if (route.path.includes("{") || route.auth === "account") codes.add("not_found");
+  const query = Object.keys(route.query.shape);
+  if (route.body || query.length > 0) codes.add("out_of_range");
+  if (route.path.includes("{") || route.auth === "account" || query.includes("cycle")) codes.add("not_found");
   if (route.body) codes.add("too_large");
   if (route.auth !== "none") {
     for (const code of ["unauthorized", "forbidden", "too_many_requests", "busy", "unavailable"] as const)

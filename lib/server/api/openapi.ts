@@ -1,6 +1,7 @@
 import { z } from "zod";
 import { CUSTOMER_HEADER } from "./caller.ts";
 import { customerSchema } from "./customers/customer-routes.ts";
+import { adjustForGenerators } from "./openapi-generators.ts";
 import { problemResponses, problemResponsesOf, problemSchemas, schemaUri } from "./openapi-problems.ts";
 import { PROBLEM_SCHEMAS } from "./problem-schemas.ts";
 import type { Route } from "./route.ts";
@@ -63,7 +64,7 @@ export function buildOpenApi(routes: readonly Route[], prefix: string): Json {
     const path = (paths[route.path] ??= pathItem(route.path));
     path[route.method.toLowerCase()] = operation(route, schemas);
   }
-  return {
+  return adjustForGenerators({
     openapi: OPENAPI_VERSION,
     info: {
       title: "Holdfast API",
@@ -107,7 +108,7 @@ export function buildOpenApi(routes: readonly Route[], prefix: string): Json {
         },
       },
     },
-  };
+  });
 }
 
 interface Schemas {

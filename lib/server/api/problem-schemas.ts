@@ -1,8 +1,11 @@
 import { z } from "zod";
 import { type ProblemCode, PROBLEMS } from "../../shared/problem.ts";
+import { reminder } from "./accounts/reminder-schemas.ts";
+import { billingEvent } from "./inbox/event-schemas.ts";
 import { job, refusal } from "./response-schemas.ts";
 
 const retry = { retryAfterMs: z.number().optional() };
+const cause = { reason: z.string().optional().describe("A code for the cause") };
 
 /** The extra fields of each error code, in addition to the fields that all error responses have. */
 export const PROBLEM_FIELDS: Readonly<Partial<Record<ProblemCode, z.ZodRawShape>>> = {
@@ -33,6 +36,16 @@ export const PROBLEM_FIELDS: Readonly<Partial<Record<ProblemCode, z.ZodRawShape>
       .describe("If the last step was repeated with a different amount: the first amount"),
     requestedUnits: z.number().int().optional(),
   },
+  forbidden: { event: billingEvent.optional() },
+  event_running: { event: billingEvent.optional() },
+  no_credits: {
+    balanceUnits: z.number().int().optional(),
+    allowanceUnits: z.number().int().optional(),
+    nextPeriodStartMs: z.number().optional(),
+  },
+  too_late: { reminder: reminder.optional() },
+  review_conflict: cause,
+  webhook_refused: cause,
   too_large: { maximumBytes: z.number().int() },
   too_many_requests: retry,
   busy: retry,

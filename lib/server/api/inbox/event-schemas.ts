@@ -37,6 +37,7 @@ export const eventDetail = z.object({
       z.object({
         atMs: z.number(),
         webhookId: z.string().nullable(),
+        provider: z.literal("stripe").optional().describe("Absent for a delivery from Kinde"),
         kid: z.string().describe("The key that signed the delivery"),
         isCopy: z.boolean(),
         flags: z.array(z.string()),

@@ -10,6 +10,7 @@ import { openApiDocument, routes } from "../../../../lib/server/api/router.ts";
 import type { EVENTS } from "../../../../lib/server/api/webhooks/event-schemas.ts";
 import { makeProblem, PROBLEMS } from "../../../../lib/shared/problem.ts";
 import { SERVER_SECRET, stubbedApi } from "../helpers/api.ts";
+import { apiFields } from "../../../release/api-fields.ts";
 import { runRoutes } from "../../../../lib/server/api/operations/run-routes.ts";
 
 type Json = Record<string, unknown>;
@@ -135,6 +136,38 @@ test("a refusal's code selects one schema, which types its numbers and the commo
   });
 });
 
+const fieldsByName = apiFields(document, false);
+const nodes = [...walk(document)];
+const typesOf = (schema: Json): unknown[] =>
+  [schema.type, ...((schema.anyOf ?? []) as Json[]).map(typesOf)].flat();
+
+test("no type lists several types besides null, for which Go's generator writes nothing", () => {
+  const mixed = nodes.filter(
+    ([, { type }]) => Array.isArray(type) && type.filter((name) => name !== "null").length > 1,
+  );
+  expect(mixed.map(([place]) => place)).toEqual([]);
+});
+
+test.each([
+  ["integer", "int64"],
+  ["number", "double"],
+])("every %s has the format %s, so that a time keeps its milliseconds", (name, format) => {
+  const numbers = nodes.filter(([, { type }]) => [type].flat().includes(name));
+  expect(new Set(numbers.map(([, schema]) => schema.format))).toEqual(new Set([format]));
+});
+
+test("a generated client omits each optional field that can be null, because null removes a value", () => {
+  const nullable = nodes.flatMap(([place, { properties = {}, required = [] }]) =>
+    Object.entries(properties as Record<string, Json>)
+      .filter(([, field]) => typesOf(field).includes("null"))
+      .map(([name, field]) => ({ place, name, field, isRequired: (required as string[]).includes(name) })),
+  );
+  expect(nullable.filter(({ field, isRequired }) => (field["x-omitempty"] === true) === isRequired)).toEqual(
+    [],
+  );
+  expect(nullable).toContainEqual(expect.objectContaining({ name: "plan", isRequired: false }));
+});
+
 const ajv = new Ajv2020({ strict: false, validateFormats: false });
 ajv.addSchema({ ...document, $id: "holdfast" });
 const compile = (pointer: string) => ajv.compile({ $ref: `holdfast${pointer}` });
@@ -194,6 +227,34 @@ describe("the response schemas accept real responses and reject an empty value",
       expect(validate.errors).toBeNull();
       expect(validate(operationId === "getOpenApi" ? [] : {})).toBe(false);
     }
+  });
+
+  test.each([
+    ["put", "/customers/{externalId}", "out_of_range", { field: "seats", minimum: 1, maximum: 9 }],
+    ["get", "/jobs", "out_of_range", { field: "limit", minimum: 1, maximum: 9 }],
+    ["get", "/portal/history", "not_found", {}],
+    ["get", "/portal/statement", "not_found", {}],
+    ["get", "/portal/breakdown", "not_found", {}],
+  ] as const)("%s %s lists the error %s", (method, path, code, fields) => {
+    const { status } = PROBLEMS[code];
+    const place =
+      paths[path]![method]!.responses[status]?.$ref ??
+      `#/paths/${escape(path)}/${method}/responses/${status}`;
+    const validate = compile(`${place as string}/content/${escape("application/problem+json")}/schema`);
+    expect(validate(makeProblem(code, "", fields))).toBe(true);
+  });
+
+  test.each([
+    ["reconcile", "meters.accountName"],
+    ["getEvent", "receipts.provider"],
+    ["ReviewConflictProblem", "reason"],
+    ["WebhookRefusedProblem", "reason"],
+    ["EventRunningProblem", "event"],
+    ["ForbiddenProblem", "event"],
+    ["TooLateProblem", "reminder"],
+    ["NoCreditsProblem", "balanceUnits"],
+  ])("%s describes its field %s", (name, field) => {
+    expect(fieldsByName[name]).toContain(field);
   });
 
   test("each error requires its own fields", () => {
