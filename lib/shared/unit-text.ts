@@ -21,9 +21,54 @@ export function unitNameForCount(count: number | null, plural: string): string {
   });
 }
 
-/** Formats a count with its unit, such as "1 token" or "1,200 tokens". */
-export function formatAmount(count: number, plural: string): string {
-  return `${count.toLocaleString("en-US")} ${unitNameForCount(count, plural)}`;
+/** How people read a feature's units: divided by 10^decimals, and as money if there is a currency. */
+export type Display = { readonly decimals: number; readonly currency?: string };
+
+/** What an amount is counted in: a plural name, with the feature's `display` if it has one. */
+export type Unit = string | { readonly name: string; readonly display?: Display };
+
+/** What is `left` rounds down, and what is `used` rounds to the nearest. Terms, such as a pack's size, are `exact`. */
+export type Rounding = "left" | "used" | "exact";
+
+export const nameOfUnit = (unit: Unit): string => (typeof unit === "string" ? unit : unit.name);
+export const displayOf = (unit: Unit): Display | undefined =>
+  typeof unit === "string" ? undefined : unit.display;
+
+/**
+ * Formats whole units without a name, such as "1,164.25" or "$6.87". A rounded figure has two decimal places, or those of
+ * its currency. A small one keeps two significant digits, so that only zero reads as zero: "$0.0012".
+ */
+export function formatFigure(units: number, display?: Display, rounding: Rounding = "exact"): string {
+  if (display === undefined) return units.toLocaleString("en-US");
+  const { decimals, currency } = display;
+  const style = currency === undefined ? {} : ({ style: "currency", currency } as const);
+  const usual = currency && new Intl.NumberFormat("en-US", style).resolvedOptions().maximumFractionDigits;
+  const needed = rounding === "exact" ? decimals : decimals - String(Math.abs(units)).length + 2;
+  const format = new Intl.NumberFormat("en-US", {
+    ...style,
+    maximumFractionDigits: Math.max(typeof usual === "number" ? usual : 2, needed),
+    roundingMode: rounding === "left" ? "floor" : "halfExpand",
+  });
+  // Intl formats a decimal string exactly, whereas dividing would lose the last digits of a large amount.
+  return format.format(`${units}e-${decimals}` as `${number}`);
+}
+
+/** Formats whole units with their unit, such as "1 token", "1,164.25 credits" or "$6.87". */
+export function formatAmount(units: number, unit: Unit, rounding?: Rounding): string {
+  const display = displayOf(unit);
+  const figure = formatFigure(units, display, rounding);
+  if (display?.currency !== undefined) return figure;
+  return `${figure} ${unitNameForCount(Number(figure), nameOfUnit(unit))}`;
+}
+
+/** Converts whole units to a number in the shown unit, for a chart. It can be inexact, so do not use it for text. */
+export function shownNumber(units: number, display?: Display): number {
+  return units / 10 ** (display?.decimals ?? 0);
+}
+
+/** The unit of a feature's amounts. */
+export function featureUnit({ name, display }: { readonly name: string; readonly display?: Display }): Unit {
+  return { name: unitName(name), display };
 }
 
 /** A feature's name as the unit after a number: "Tokens" becomes "tokens", and "API calls" stays as it is. */

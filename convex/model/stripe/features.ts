@@ -2,12 +2,17 @@ import { type Infer, type ObjectType, v } from "convex/values";
 import { type Feature, FEATURE_KINDS } from "../../../lib/rules/billing/features";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/refuse";
+import { displayValidator } from "../../tables/catalog";
 import { allFeatures, saveFeature } from "../catalog/features";
 import { listFeaturesSentToStripe, setEventName } from "./eventNames";
 
 /** Features as operators configure them, which includes their Stripe event names. */
 
-export const featureValidator = v.object({ key: v.string(), name: v.string() });
+export const featureValidator = v.object({
+  key: v.string(),
+  name: v.string(),
+  display: v.optional(displayValidator),
+});
 
 export const configuredFeatureValidator = v.object({
   ...featureValidator.fields,
@@ -20,6 +25,7 @@ export const featureArgs = {
   key: v.string(),
   name: v.optional(v.string()),
   kind: v.optional(v.union(...FEATURE_KINDS.map((kind) => v.literal(kind)))),
+  display: v.optional(v.union(displayValidator, v.null())),
   stripeEventName: v.optional(v.union(v.string(), v.null())),
 };
 
@@ -43,13 +49,15 @@ export async function configureFeature(
     change.name ??
     known?.name ??
     (change.kind ? key : refuse("invalid", "name is required for a new feature"));
+  const display = change.display === undefined ? known?.display : change.display;
   const feature: Feature = {
     key,
     name,
     ...((change.kind ?? known?.kind) === "quantity" && { kind: "quantity" }),
+    ...(display && { display }),
   };
   await saveFeature(ctx, feature, actor, nowMs);
-  if (stripeEventName === undefined) return { ...known, ...feature };
+  if (stripeEventName === undefined) return { ...feature, stripeEventName: known?.stripeEventName };
   if (feature.kind === "quantity" && stripeEventName !== null)
     refuse(
       "invalid",

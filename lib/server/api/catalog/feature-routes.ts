@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { FEATURE_KINDS } from "../../../rules/billing/features.ts";
+import { DISPLAY_DECIMALS_MAX, FEATURE_KINDS } from "../../../rules/billing/features.ts";
 import { convexApi } from "../../backend/convex-functions.ts";
 import { jsonResponse } from "../responses.ts";
 import { NAME_LENGTH_MAX, text } from "../request-schemas.ts";
@@ -8,24 +8,43 @@ import { type Route, route } from "../route.ts";
 const { catalog } = convexApi;
 
 const name = text(NAME_LENGTH_MAX);
+const displayFields = {
+  decimals: z
+    .number()
+    .int()
+    .min(0)
+    .max(DISPLAY_DECIMALS_MAX)
+    .describe("With 3, 1,500 units are shown as 1.5"),
+  currency: z.string().optional().describe("An ISO 4217 code, such as USD. Shows the amount as money"),
+};
+export const displaySchema = z
+  .object(displayFields)
+  .optional()
+  .describe("How to show the feature's units to people. Every amount in the API is in whole units");
 const feature = z.object({
   key: z.string(),
   name: z.string(),
   kind: z.literal("quantity").optional().describe("Absent on a metered feature"),
+  display: displaySchema,
   stripeEventName: z.string().optional(),
 });
 export const featureBody = z
   .strictObject({
     name: name
       .optional()
-      .describe(
-        "Required unless you send kind or stripeEventName. With kind, a new feature's defaults to its key",
-      ),
+      .describe("Required unless you send another field. With kind, a new feature's defaults to its key"),
     kind: z
       .enum(FEATURE_KINDS)
       .optional()
       .describe(
         "A quantity counts items, never resets and is not billed. Defaults to metered, and cannot change later",
+      ),
+    display: z
+      .strictObject(displayFields)
+      .nullable()
+      .optional()
+      .describe(
+        "How customers read the units of a metered feature other than clicks. It changes no amount. null removes it; omit it to keep it",
       ),
     stripeEventName: z
       .string()
@@ -36,13 +55,10 @@ export const featureBody = z
         "The event name of the Stripe meter that receives billable usage. null removes it; omit it to keep it",
       ),
   })
-  .refine(
-    (body) => body.name !== undefined || body.kind !== undefined || body.stripeEventName !== undefined,
-    {
-      path: ["name"],
-      message: "name is required",
-    },
-  );
+  .refine((body) => Object.values(body).some((value) => value !== undefined), {
+    path: ["name"],
+    message: "name is required",
+  });
 
 export const featureRoutes: readonly Route[] = [
   route({
