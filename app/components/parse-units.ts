@@ -1,3 +1,6 @@
+import { multiplyPrice } from "../../lib/rules/billing/money.ts";
+import { parseAmountInput } from "../../lib/rules/dashboard/typed-price.ts";
+import { type Display, formatFigure } from "../../lib/shared/unit-text.ts";
 import { formatUnits } from "./format.ts";
 
 export type ParsedUnits =
@@ -42,6 +45,22 @@ export function parseUnits(typed: string): ParsedUnits {
 export function parseUnitsOrNaN(typed: string): number {
   const parsed = parseUnits(typed);
   return parsed.kind === "units" ? parsed.units : Number.NaN;
+}
+
+/** Parses an amount that is typed in a feature's shown unit, such as "$2.50" or "1,164.25", to whole units. */
+export function parseShownUnits(typed: string, display: Display): ParsedUnits {
+  if (typed.trim() === "") return { kind: "empty" };
+  if (/^\D*[-−]/.test(typed)) return invalid("The amount cannot be negative.");
+  // Without a currency, "$5" could be mistaken for five dollars' worth.
+  if (display.currency === undefined && /[\p{Sc}\p{L}]/u.test(typed))
+    return invalid("Enter only a number, such as 2.5.");
+  const read = parseAmountInput(typed, display.currency ?? "");
+  if ("error" in read) return invalid(read.error);
+  const units = multiplyPrice(read.price, 10 ** display.decimals);
+  if (units.includes(".")) return invalid(`Enter a multiple of ${formatFigure(1, display)}.`);
+  return Number.isSafeInteger(Number(units))
+    ? { kind: "units", units: Number(units) }
+    : invalid(`Enter at most ${formatFigure(Number.MAX_SAFE_INTEGER, display)}.`);
 }
 
 function safe(units: number): ParsedUnits {

@@ -1,6 +1,7 @@
 "use client";
 
 import type { ComponentProps, ReactNode } from "react";
+import { displayOf, formatAmount, type Unit } from "../../lib/shared/unit-text.ts";
 import { TextField } from "./field.tsx";
 import { formatUnits } from "./format.ts";
 import { parseUnits } from "./parse-units.ts";
@@ -8,15 +9,24 @@ import { parseUnits } from "./parse-units.ts";
 type UnitsFieldProps = Omit<ComponentProps<typeof TextField>, "type" | "value" | "defaultValue"> & {
   /** The typed text. Read the amount with `parseUnitsOrNaN`. */
   readonly value: string;
+  /** The unit of the feature that the number counts. If it has a display, the field shows what customers read. */
+  readonly unit?: Unit;
 };
 
 /**
  * The input for whole numbers. It shows how it parsed the text before the form is saved. A native `type="number"` input
  * is not used, because it drops characters silently and turns "40k" into 40.
  */
-export function UnitsField({ hint, error, ...rest }: UnitsFieldProps): ReactNode {
+export function UnitsField({ hint, error, unit = "", ...rest }: UnitsFieldProps): ReactNode {
   const parsed = parseUnits(rest.value);
-  const isRewritten = parsed.kind === "units" && String(parsed.units) !== rest.value.trim();
+  const units = parsed.kind === "units" ? parsed.units : null;
+  const readings =
+    units === null
+      ? []
+      : [
+          ...(String(units) === rest.value.trim() ? [] : [`= ${formatUnits(units)}`]),
+          ...(displayOf(unit) ? [`Shown as ${formatAmount(units, unit)}`] : []),
+        ];
   return (
     <TextField
       {...rest}
@@ -24,9 +34,9 @@ export function UnitsField({ hint, error, ...rest }: UnitsFieldProps): ReactNode
       spellCheck={false}
       error={parsed.kind === "invalid" ? parsed.message : error}
       hint={
-        isRewritten ? (
+        readings.length > 0 ? (
           <>
-            <span className="block font-medium text-ink tabular-nums">= {formatUnits(parsed.units)}</span>
+            <span className="block font-medium text-ink tabular-nums">{readings.join(" · ")}</span>
             {hint}
           </>
         ) : (

@@ -3,7 +3,8 @@
 import { useQuery } from "convex/react";
 import { usePathname } from "next/navigation";
 import { api } from "../../convex/_generated/api.js";
-import { BUILT_IN_FEATURES, type Feature } from "../../lib/rules/billing/features.ts";
+import { BUILT_IN_FEATURES, type Feature, unitLookup } from "../../lib/rules/billing/features.ts";
+import type { Unit } from "../../lib/shared/unit-text.ts";
 
 /** Returns the metered features, or only the built-in features until the list has loaded. */
 export function useFeatures(): readonly Feature[] {
@@ -21,4 +22,9 @@ export function useAllFeatures(): readonly Feature[] {
 
 export function useFeatureName(key: string): string {
   return useAllFeatures().find((feature) => feature.key === key)?.name ?? key;
+}
+
+/** Returns a function that finds a feature's unit, to format its amounts as customers read them. */
+export function useFeatureUnit(): (key: string) => Unit {
+  return unitLookup(useAllFeatures());
 }

@@ -61,6 +61,12 @@ export function formatAmount(units: number, unit: Unit, rounding?: Rounding): st
   return `${figure} ${unitNameForCount(Number(figure), nameOfUnit(unit))}`;
 }
 
+/** Like `formatAmount`, but money names its feature too, where nothing else does: "$10.00 of credits". */
+export function formatNamedAmount(units: number, unit: Unit): string {
+  const amount = formatAmount(units, unit);
+  return displayOf(unit)?.currency === undefined ? amount : `${amount} of ${nameOfUnit(unit)}`;
+}
+
 /** Converts whole units to a number in the shown unit, for a chart. It can be inexact, so do not use it for text. */
 export function shownNumber(units: number, display?: Display): number {
   return units / 10 ** (display?.decimals ?? 0);

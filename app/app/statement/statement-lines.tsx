@@ -7,10 +7,16 @@ import type { Adjustment } from "../../../lib/rules/statements/adjustments.ts";
 import type { FeeLine } from "../../../lib/rules/pricing/fee-lines.ts";
 import { FEATURE_CLICKS } from "../../../lib/rules/billing/features.ts";
 import { formatMoney, formatTotal, roundAmount, multiplyPrice } from "../../../lib/rules/billing/money.ts";
-import { quotedPrice } from "../../../lib/rules/dashboard/price-per.ts";
+import { shownPrice } from "../../../lib/rules/dashboard/price-per.ts";
 import { sortLargestFirst, sumByKey } from "../../../lib/rules/dashboard/totals.ts";
 import type { MeterSyncState } from "../../../lib/rules/metering/standing.ts";
-import { formatAmount } from "../../../lib/shared/unit-text.ts";
+import {
+  type Display,
+  featureUnit,
+  formatAmount,
+  formatFigure,
+  type Unit,
+} from "../../../lib/shared/unit-text.ts";
 import { countedName } from "../../components/add-on-text.ts";
 import { Badge, type Tone } from "../../components/badge.tsx";
 import { linkClass } from "../../components/button.tsx";
@@ -63,8 +69,8 @@ export function totalText({ total, amount, currency, lines, fees, adjustments }:
   return totals.length > 1 ? totals.map(([key, value]) => moneyText(value, key)).join(" and ") : null;
 }
 
-function priceText(unitPrice: string, currency: string): string {
-  const { price, per } = quotedPrice(unitPrice);
+function priceText(unitPrice: string, currency: string, display: Display | undefined): string {
+  const { price, per } = shownPrice(unitPrice, display);
   return `${formatMoney(price, currency)}${per === "unit" ? "" : ` per ${per}`}`;
 }
 
@@ -93,19 +99,23 @@ function withNote(value: ReactNode, note: ReactNode): ReactNode {
   );
 }
 
+/** The word "units" means whole units, so a line with a display names its feature instead. */
+const unitOf = (line: Line): Unit => (line.display ? featureUnit(line) : "units");
+
 /** Shows the unit price, packages or tiers of a statement line. */
-function pricesOf({ unitPrice, tiers, packages, currency }: Line): ReactNode {
+function pricesOf(line: Line): ReactNode {
+  const { unitPrice, tiers, packages, currency, display } = line;
   if (currency === null) return null;
-  if (unitPrice !== null) return priceText(unitPrice, currency);
+  if (unitPrice !== null) return priceText(unitPrice, currency, display);
   if (packages !== undefined)
     return withNote(
       `${formatUnits(packages.count)} × ${formatMoney(packages.price, currency)}`,
-      `per ${formatAmount(packages.perUnits, "units")}`,
+      `per ${formatAmount(packages.perUnits, unitOf(line))}`,
     );
   if (tiers?.length === 0) return "In tiers";
   return tiers?.map(({ upTo, units, unitPrice: tierPrice }) => (
     <span key={upTo} className="block">
-      {formatUnits(units)} × {priceText(tierPrice, currency)}
+      {formatFigure(units, display)} × {priceText(tierPrice, currency, display)}
     </span>
   ));
 }
@@ -130,6 +140,8 @@ function usageItem(line: Line, props: Props, nameOfPlan: PlanNameLookup): Statem
   const { hasLinks = true, hasMeters = true, hasCorrections = true, hasProjection = !props.isBrief } = props;
   const { cycle, isOpen, isProjectionEarly, amount, total } = props.statement;
   const { feature, name, plan, includedUnits, prepaidUnits, correctionUnits, providerUnits } = line;
+  // Figures are exact, so that a quantity times its price gives the amount.
+  const figure = (units: number): string => formatFigure(units, line.display);
   const isLocal = line.reconciliation === "kept_here";
   // A statement line without a price shows "No charge" if no provider bills the line, or if the statement has a total
   // without it.
@@ -152,27 +164,27 @@ function usageItem(line: Line, props: Props, nameOfPlan: PlanNameLookup): Statem
       plan !== null && `${nameOfPlan(plan)} plan`,
       includedUnits + prepaidUnits !== 0 &&
         [
-          `${formatUnits(line.units + includedUnits + prepaidUnits)} in total`,
-          includedUnits !== 0 && `${formatUnits(includedUnits)} included`,
-          prepaidUnits !== 0 && `${formatUnits(prepaidUnits)} prepaid`,
+          `${figure(line.units + includedUnits + prepaidUnits)} in total`,
+          includedUnits !== 0 && `${figure(includedUnits)} included`,
+          prepaidUnits !== 0 && `${figure(prepaidUnits)} prepaid`,
         ]
           .filter(Boolean)
           .join(", "),
       hasCorrections &&
         correctionUnits !== 0 &&
-        `With corrections of ${formatCount(correctionUnits, "unit")} (${money(line.correctionAmount)})`,
+        `With corrections of ${formatAmount(correctionUnits, unitOf(line))} (${money(line.correctionAmount)})`,
       isOpen &&
         hasProjection &&
         !isProjectionEarly &&
         !(isLocal && line.amount === null) &&
-        `Projected: ${formatCount(line.projectedUnits, "unit")} (${money(line.projectedAmount)})`,
+        `Projected: ${formatAmount(line.projectedUnits, unitOf(line), "used")} (${money(line.projectedAmount)})`,
     ],
     extra: (
       <>
         {hasMeters && !isLocal && (
           <>
             Meter <Badge tone={tone}>{verdict}</Badge>
-            {providerUnits !== null && <span>{formatUnits(providerUnits)} at the last check</span>}
+            {providerUnits !== null && <span>{figure(providerUnits)} at the last check</span>}
           </>
         )}
         {hasLinks && feature === FEATURE_CLICKS && (
@@ -185,7 +197,7 @@ function usageItem(line: Line, props: Props, nameOfPlan: PlanNameLookup): Statem
         )}
       </>
     ),
-    quantity: formatUnits(line.units),
+    quantity: figure(line.units),
     price: pricesOf(line),
     amount: money(line.amount),
   };

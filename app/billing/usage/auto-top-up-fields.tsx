@@ -2,15 +2,15 @@
 
 import { type ReactNode, useState } from "react";
 import { formatMoney } from "../../../lib/rules/billing/money.ts";
-import { formatAmount } from "../../../lib/shared/unit-text.ts";
+import { displayOf, formatAmount, formatFigure, type Unit } from "../../../lib/shared/unit-text.ts";
 import {
   TOP_UPS_PER_MONTH_MAX,
   termsText,
   type TopUpTrigger,
 } from "../../../lib/providers/stripe/auto-top-up.ts";
 import type { Pack } from "../../../lib/providers/stripe/purchases.ts";
-import { CheckboxField } from "../../components/field.tsx";
-import { parseUnits } from "../../components/parse-units.ts";
+import { CheckboxField, TextField } from "../../components/field.tsx";
+import { type ParsedUnits, parseShownUnits, parseUnits } from "../../components/parse-units.ts";
 import { UnitsField } from "../../components/units-field.tsx";
 
 /**
@@ -19,11 +19,10 @@ import { UnitsField } from "../../components/units-field.tsx";
  */
 export interface TopUpPack {
   readonly pack: Pack;
-  readonly unit: string;
+  readonly unit: Unit;
 }
 
-function wholeNumber(text: string, maximum: number): number | null {
-  const parsed = parseUnits(text);
+function wholeNumber(parsed: ParsedUnits, maximum: number): number | null {
   return parsed.kind === "units" && parsed.units >= 1 && parsed.units <= maximum ? parsed.units : null;
 }
 
@@ -38,13 +37,18 @@ interface AutoTopUpForm {
 /** Returns the form fields and the value for a purchase's `autoTopUp` option. */
 export function useAutoTopUp(refill: TopUpPack | undefined): AutoTopUpForm {
   const [isOn, setIsOn] = useState(false);
-  const [below, setBelow] = useState(String(Math.ceil((refill?.pack.units ?? 1) / 5)));
+  const display = refill && displayOf(refill.unit);
+  const fifth = Math.ceil((refill?.pack.units ?? 1) / 5);
+  const [below, setBelow] = useState(display ? formatFigure(fifth, display, "left") : String(fifth));
   const [most, setMost] = useState("3");
   if (refill === undefined) return { fields: null };
   const { pack, unit } = refill;
+  const parsed = display ? parseShownUnits(below, display) : parseUnits(below);
+  const range = `Enter ${formatFigure(1, display)} to ${formatAmount(pack.units, unit)}`;
+  const BelowField = display ? TextField : UnitsField;
   const [belowUnits, maxPerMonth] = [
-    wholeNumber(below, pack.units),
-    wholeNumber(most, TOP_UPS_PER_MONTH_MAX),
+    wholeNumber(parsed, pack.units),
+    wholeNumber(parseUnits(most), TOP_UPS_PER_MONTH_MAX),
   ];
   const trigger = belowUnits === null || maxPerMonth === null ? null : { belowUnits, maxPerMonth };
   const fields = (
@@ -56,11 +60,12 @@ export function useAutoTopUp(refill: TopUpPack | undefined): AutoTopUpForm {
       />
       {isOn && (
         <div className="grid items-start gap-4 sm:grid-cols-2">
-          <UnitsField
+          <BelowField
+            autoComplete="off"
             label="When the balance is below"
             value={below}
             onChange={({ target }) => setBelow(target.value)}
-            error={belowUnits === null ? `Enter 1 to ${formatAmount(pack.units, unit)}` : undefined}
+            error={parsed.kind === "invalid" ? parsed.message : belowUnits === null ? range : undefined}
           />
           <UnitsField
             label="Maximum packs per month"

@@ -41,9 +41,13 @@ export function StatusBadge({ status }: { status: CustomerStatus | null }): Reac
   return <Badge tone={tone}>{name}</Badge>;
 }
 
+/** Names whole units. With a display, 500 of them are not 500 credits, so they are "units of credits". */
 export function useUnitName(): (feature: string) => string {
   const features = useAllFeatures();
-  return (feature) => unitName(features.find(({ key }) => key === feature)?.name ?? feature);
+  return (feature) => {
+    const { name = feature, display } = features.find(({ key }) => key === feature) ?? {};
+    return display ? `units of ${unitName(name)}` : unitName(name);
+  };
 }
 
 /** The plans that a customer can be on, which leaves out add-ons. */

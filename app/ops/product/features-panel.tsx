@@ -1,9 +1,9 @@
 "use client";
 
 import { useMutation } from "convex/react";
-import { type ReactNode, useState } from "react";
+import { Fragment, type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api.js";
-import { type Feature, FEATURES_MAX } from "../../../lib/rules/billing/features.ts";
+import { type Feature, FEATURE_CLICKS, FEATURES_MAX } from "../../../lib/rules/billing/features.ts";
 import { Button } from "../../components/button.tsx";
 import { type FieldErrors, FieldsDialog } from "../../components/fields-dialog.tsx";
 import { readFormText } from "../../components/form-dialog.tsx";
@@ -12,6 +12,7 @@ import { useIsFeatureOffered } from "../../components/standalone.tsx";
 import { Table } from "../../components/table.tsx";
 import { useAllFeatures } from "../../components/use-features.ts";
 import { useLastDefined } from "../../components/use-last-defined.ts";
+import { DisplayFields, hasUnknownCurrency, readDisplay } from "./display-fields.tsx";
 import { KeyAndName, keyAndNameColumns } from "./key-and-name.tsx";
 import { keyAndNameErrors } from "./key-errors.ts";
 
@@ -27,8 +28,10 @@ export function FeaturesPanel(): ReactNode {
     const feature = { key: readFormText(form, "key"), name: readFormText(form, "name") };
     const errors = keyAndNameErrors(feature, taken);
     if (taken.length >= FEATURES_MAX) errors["key"] = `You can have at most ${FEATURES_MAX} features.`;
+    const display = readDisplay(readFormText(form, "decimals"), readFormText(form, "currency"));
+    if (hasUnknownCurrency(display)) errors["currency"] = "Enter a currency code, such as USD, or nothing.";
     if (Object.keys(errors).length > 0) return errors;
-    await save(feature);
+    await save({ ...feature, display });
     return null;
   }
 
@@ -51,7 +54,14 @@ export function FeaturesPanel(): ReactNode {
         onClose={() => setEditing(undefined)}
         submit={submit}
       >
-        {(errors) => <KeyAndName key={shown?.key} value={shown} errors={errors} />}
+        {(errors) => (
+          <Fragment key={shown?.key}>
+            <KeyAndName value={shown} errors={errors} />
+            {shown?.key !== FEATURE_CLICKS && shown?.kind === undefined && (
+              <DisplayFields value={shown?.display} errors={errors} />
+            )}
+          </Fragment>
+        )}
       </FieldsDialog>
     </Panel>
   );

@@ -7,7 +7,7 @@ import { api } from "../../../convex/_generated/api";
 import { FEATURE_CLICKS, FEATURE_TOKENS } from "../../../lib/rules/billing/features.ts";
 import { formatMoney } from "../../../lib/rules/billing/money.ts";
 import type { Pack } from "../../../lib/providers/stripe/purchases.ts";
-import { formatAmount } from "../../../lib/shared/unit-text.ts";
+import { formatNamedAmount } from "../../../lib/shared/unit-text.ts";
 import { parseAmountInput } from "../../../lib/rules/dashboard/typed-price.ts";
 import { Button } from "../../components/button.tsx";
 import { ConfirmDialog } from "../../components/dialog.tsx";
@@ -21,9 +21,8 @@ import { EmptyState, Loading } from "../../components/states.tsx";
 import { type Column, Table } from "../../components/table.tsx";
 import { toast } from "../../components/toast.tsx";
 import { UnitsField } from "../../components/units-field.tsx";
-import { useFeatures } from "../../components/use-features.ts";
+import { useFeatures, useFeatureUnit } from "../../components/use-features.ts";
 import { useLastDefined } from "../../components/use-last-defined.ts";
-import { useUnitName } from "../accounts/customer-cells.tsx";
 import { KeyAndName, keyAndNameColumns } from "../product/key-and-name.tsx";
 import { keyAndNameErrors } from "../product/key-errors.ts";
 
@@ -37,7 +36,7 @@ export function PacksPanel(): ReactNode {
   const remove = useMutation(api.billing.packs.remove);
   const [deleting, setDeleting] = useState<Pack>();
   const deleted = useLastDefined(deleting) ?? NEW_PACK;
-  const unitName = useUnitName();
+  const unitName = useFeatureUnit();
 
   async function submit(form: FormData): Promise<FieldErrors | null> {
     const text = (name: string): string => readFormText(form, name);
@@ -71,7 +70,7 @@ export function PacksPanel(): ReactNode {
     );
 
   const columns: Column<Pack>[] = [
-    { name: "Grants", cell: ({ units, feature }) => formatAmount(units, unitName(feature)) },
+    { name: "Grants", cell: ({ units, feature }) => formatNamedAmount(units, unitName(feature)) },
     { name: "Price", isNumber: true, cell: ({ amount, currency }) => formatMoney(amount, currency) },
     {
       name: "Expires",
@@ -125,12 +124,19 @@ export function PacksPanel(): ReactNode {
 function PackFields({ pack, errors }: { pack: Pack; errors: FieldErrors }): ReactNode {
   const features = useFeatures().filter(({ key }) => key !== FEATURE_CLICKS);
   const [units, setUnits] = useState(String(pack.units || ""));
+  const [feature, setFeature] = useState(pack.feature);
+  const unit = useFeatureUnit()(feature);
   const [days, setDays] = useState(String(pack.expiresAfterDays ?? ""));
   return (
     <>
       <KeyAndName key={pack?.key} value={pack} errors={errors} />
-      <div className="grid grid-cols-2 gap-4">
-        <SelectField label="Feature" name="feature" defaultValue={pack.feature}>
+      <div className="grid grid-cols-2 items-start gap-4">
+        <SelectField
+          label="Feature"
+          name="feature"
+          value={feature}
+          onChange={({ target }) => setFeature(target.value)}
+        >
           {features.map(({ key, name }) => (
             <option key={key} value={key}>
               {name}
@@ -141,6 +147,7 @@ function PackFields({ pack, errors }: { pack: Pack; errors: FieldErrors }): Reac
           label="Units"
           name="units"
           value={units}
+          unit={unit}
           error={errors["units"]}
           onChange={({ target }) => setUnits(target.value)}
         />

@@ -8,7 +8,8 @@ import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/refuse";
-import { formatAmount, unitName } from "../../../lib/shared/unit-text";
+import { unitLookup } from "../../../lib/rules/billing/features";
+import { formatNamedAmount } from "../../../lib/shared/unit-text";
 import { isAgreedPack } from "../../../lib/providers/stripe/auto-top-up";
 import { writeAuditLog } from "../records/auditLog";
 import { checkKeyAndName, listFeatures, NAME_LENGTH_MAX, requireFeature } from "./features";
@@ -82,9 +83,9 @@ export async function requirePack(ctx: Reader, key: string, field?: string): Pro
 
 /** Returns the name that Checkout and invoices show for a pack that has none, such as "500 bot credits". */
 async function defaultName(ctx: Reader, units: number, feature: string): Promise<string> {
-  const name = (await listFeatures(ctx)).find(({ key }) => key === feature)?.name ?? feature;
+  const unit = unitLookup(await listFeatures(ctx))(feature);
   // The feature's name can itself have the maximum length. Cutting it must not leave half of a character.
-  return formatAmount(units, unitName(name))
+  return formatNamedAmount(units, unit)
     .slice(0, NAME_LENGTH_MAX)
     .replace(/\p{Surrogate}$/u, "");
 }

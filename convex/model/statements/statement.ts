@@ -1,5 +1,6 @@
 import { type Infer, v } from "convex/values";
 import { adjustmentValidator, netAdjustments } from "../../../lib/rules/statements/adjustments";
+import { displayValidator } from "../../../lib/rules/billing/display";
 import { FEATURE_CLICKS } from "../../../lib/rules/billing/features";
 import { feeLineValidator } from "../../../lib/rules/pricing/fee-lines";
 import { roundAmount, sum, multiplyPrice } from "../../../lib/rules/billing/money";
@@ -50,6 +51,7 @@ export const statementValidator = v.object({
     v.object({
       ...billedLineFields,
       name: v.string(),
+      display: v.optional(displayValidator),
       total: nullableString,
       correctionUnits: v.number(),
       projectedUnits: v.number(),
@@ -105,10 +107,12 @@ export async function readBilledStatement(
   const cycle = requireCycle(account, cycleName, nowMs);
   const lines: (Line & { name: string; isHidden: boolean })[] = [];
   const cycleDifferences: Statement["cycleDifferences"] = [];
-  for (const { key: feature, name } of await listFeatures(ctx)) {
+  for (const { key: feature, name, display } of await listFeatures(ctx)) {
     const meters = await metersOfCycle(ctx, account._id, feature, cycle.name);
     for (const meter of meters.toSorted((a, b) => a._creationTime - b._creationTime))
-      lines.push(...(await linesOfMeter(state, meter)).map((line) => ({ ...line, name })));
+      lines.push(
+        ...(await linesOfMeter(state, meter)).map((line) => ({ ...line, name, ...(display && { display }) })),
+      );
     const difference = await cycleDifferenceOf(ctx, account, feature, cycle);
     if (Object.values(difference).some((units) => units !== 0))
       cycleDifferences.push({ feature, ...difference });

@@ -1,8 +1,8 @@
 import { type Infer, type ObjectType, v } from "convex/values";
+import { displayValidator } from "../../../lib/rules/billing/display";
 import { type Feature, FEATURE_KINDS } from "../../../lib/rules/billing/features";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { refuse } from "../../lib/refuse";
-import { displayValidator } from "../../tables/catalog";
 import { allFeatures, saveFeature } from "../catalog/features";
 import { listFeaturesSentToStripe, setEventName } from "./eventNames";
 

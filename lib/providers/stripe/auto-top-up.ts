@@ -2,7 +2,8 @@ import { literals } from "convex-helpers/validators";
 import { type Infer, v } from "convex/values";
 import { formatMoney } from "../../rules/billing/money.ts";
 import { checkUnits } from "../../shared/units.ts";
-import { formatAmount } from "../../shared/unit-text.ts";
+import { displayValidator } from "../../rules/billing/display.ts";
+import { formatAmount, formatNamedAmount, type Unit } from "../../shared/unit-text.ts";
 import { type Pack, packValidator, purchaseValidator } from "./purchases.ts";
 
 /*
@@ -28,7 +29,7 @@ export type TopUpTrigger = Infer<typeof topUpTriggerValidator>;
  * amount of the feature, such as "tokens".
  */
 export const consentRequestValidator = topUpTriggerValidator.extend({
-  unit: v.string(),
+  unit: v.union(v.string(), v.object({ name: v.string(), display: v.optional(displayValidator) })),
   openedAtMs: v.number(),
 });
 export type ConsentRequest = Infer<typeof consentRequestValidator>;
@@ -148,8 +149,8 @@ export function isAgreedPack(agreed: Consent["pack"], pack: Pack | null): pack i
 
 type Terms = TopUpTrigger & Pick<Pack, "units" | "amount" | "currency">;
 
-export function termsText({ units, amount, currency, belowUnits, maxPerMonth }: Terms, unit: string): string {
-  return `Automatic top-up buys ${formatAmount(units, unit)} for ${formatMoney(amount, currency)} plus any tax when the prepaid balance is below ${formatAmount(belowUnits, unit)} or too low for a request, at most ${maxPerMonth === 1 ? "once" : `${maxPerMonth} times`} per calendar month (UTC).`;
+export function termsText({ units, amount, currency, belowUnits, maxPerMonth }: Terms, unit: Unit): string {
+  return `Automatic top-up buys ${formatNamedAmount(units, unit)} for ${formatMoney(amount, currency)} plus any tax when the prepaid balance is below ${formatAmount(belowUnits, unit)} or too low for a request, at most ${maxPerMonth === 1 ? "once" : `${maxPerMonth} times`} per calendar month (UTC).`;
 }
 
 /** The consent text that Checkout shows above its pay button. */

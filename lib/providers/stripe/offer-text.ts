@@ -8,7 +8,7 @@ import {
   type UnitName,
 } from "../../rules/dashboard/price-sentence.ts";
 import { feeFor } from "../../rules/pricing/fees.ts";
-import { formatAmount } from "../../shared/unit-text.ts";
+import { formatAmount, formatNamedAmount } from "../../shared/unit-text.ts";
 import type { Pack } from "./purchases.ts";
 
 /* The sentences of an offer, for the hosted page and for GET /offers. */
@@ -41,7 +41,7 @@ function planPrice({ plan, seats }: QuotedPlan): string {
 
 function prorationNote(offer: QuotedPlan, unitOf: UnitName): string {
   const prorated = Object.entries(offer.proratedIncluded ?? {})
-    .map(([feature, units]) => formatAmount(units, unitOf(feature)))
+    .map(([feature, units]) => formatNamedAmount(units, unitOf(feature)))
     .join(" and ");
   return (
     prorated &&
@@ -85,7 +85,7 @@ export function packCardText(pack: Pack, unitOf: UnitName, usage: FeatureState |
   const life = days === undefined ? "with no expiry" : `valid for ${formatAmount(days, "days")}`;
   return {
     price: `${formatMoney(amount, currency)} once`,
-    lines: [`${formatAmount(units, unitOf(feature))} prepaid, ${life}`],
+    lines: [`${formatNamedAmount(units, unitOf(feature))} prepaid, ${life}`],
     note: usage ? capNote(usage) : "",
   };
 }

@@ -1,3 +1,4 @@
+import { type Display, formatFigure } from "../../shared/unit-text.ts";
 import { PRICE_PATTERN, multiplyPrice } from "../billing/money.ts";
 
 /** Prices are stored per unit, but small prices are usually quoted per thousand or per million units. */
@@ -23,3 +24,12 @@ export function quotedPrice(unitPrice: string): { price: string; per: QuotedPric
     ? { price: multiplyPrice(unitPrice, 1_000_000), per: "million" }
     : { price: unitPrice, per: "unit" };
 }
+
+/** Like `quotedPrice`, for the unit that customers read. If that unit is money, `per` is its amount, such as "$1". */
+export function shownPrice(unitPrice: string, display?: Display): { price: string; per: string } {
+  const price = display === undefined ? unitPrice : multiplyPrice(unitPrice, 10 ** display.decimals);
+  if (display?.currency === undefined) return quotedPrice(price);
+  return { price, per: withoutZeroCents(formatFigure(10 ** display.decimals, display)) };
+}
+
+export const withoutZeroCents = (money: string): string => money.replace(/\.0+$/, "");

@@ -12,7 +12,7 @@ import {
 import { ExternalLink } from "../../../components/external-link.tsx";
 import { FormDialog } from "../../../components/form-dialog.tsx";
 import { toast } from "../../../components/toast.tsx";
-import { useUnitName } from "../customer-cells.tsx";
+import { useFeatureUnit } from "../../../components/use-features.ts";
 import type { Customer } from "./detail-screen.tsx";
 import { CustomerDetailItem, DialogButton } from "./detail.tsx";
 
@@ -25,7 +25,7 @@ export function AutoTopUpDetail(props: {
 }): ReactNode {
   const { customer, obstacle } = props;
   const stop = useMutation(api.billing.autoTopUps.stop);
-  const unitOf = useUnitName();
+  const unitOf = useFeatureUnit();
   const { externalId, autoTopUp: rule } = customer;
   if (rule === undefined) return null;
   async function submit(): Promise<null> {

@@ -9,13 +9,12 @@ import type { Cap } from "../../../../lib/rules/gate/types.ts";
 import { Button } from "../../../components/button.tsx";
 import { FieldsDialog } from "../../../components/fields-dialog.tsx";
 import { toast } from "../../../components/toast.tsx";
-import { useFeatures } from "../../../components/use-features.ts";
+import { useFeatures, useFeatureUnit } from "../../../components/use-features.ts";
 import type { Errors } from "../../product/key-errors.ts";
 import { CapFields, withNewCap } from "../../product/plan/access-sections.tsx";
 import { draftPartsOfList } from "../../product/plan/bind.ts";
 import { type CapDraft, capDraftOf } from "../../product/plan/draft.ts";
 import { parseCapDrafts } from "../../product/plan/read-draft.ts";
-import { useUnitName } from "../customer-cells.tsx";
 import { CustomerDetailItem, DialogButton } from "./detail.tsx";
 
 const isSameCap = (a: Cap, b: Cap): boolean => a.feature === b.feature && a.key === b.key;
@@ -30,7 +29,7 @@ export function CapsDetail(props: {
 }): ReactNode {
   const { accountId, ofPlan, own } = props;
   const update = useMutation(api.dashboard.customer.update);
-  const unitName = useUnitName();
+  const unitName = useFeatureUnit();
   const features = useFeatures().filter(({ key }) => key !== FEATURE_CLICKS);
   const caps = [
     ...ofPlan.map((cap) => own.find((each) => isSameCap(cap, each)) ?? cap),

@@ -7,7 +7,7 @@ import { api } from "../../../../convex/_generated/api";
 import { FEATURE_CLICKS, FEATURE_TOKENS } from "../../../../lib/rules/billing/features.ts";
 import { describeCap } from "../../../../lib/rules/gate/cap-text.ts";
 import { DAY_MS } from "../../../../lib/shared/durations.ts";
-import { formatAmount } from "../../../../lib/shared/unit-text.ts";
+import { displayOf, formatNamedAmount } from "../../../../lib/shared/unit-text.ts";
 import { CheckboxField, SelectField, TextField } from "../../../components/field.tsx";
 import { type FieldErrors, FieldsDialog } from "../../../components/fields-dialog.tsx";
 import { readFormText } from "../../../components/form-dialog.tsx";
@@ -16,9 +16,8 @@ import { Notice } from "../../../components/notice.tsx";
 import { parseUnitsOrNaN } from "../../../components/parse-units.ts";
 import { toast } from "../../../components/toast.tsx";
 import { UnitsField } from "../../../components/units-field.tsx";
-import { useFeatures } from "../../../components/use-features.ts";
+import { useFeatures, useFeatureUnit } from "../../../components/use-features.ts";
 import { currentServerTimeMs } from "../../../components/use-now.ts";
-import { useUnitName } from "../customer-cells.tsx";
 import type { DialogState } from "./detail.tsx";
 
 export const newManualIdempotencyKey = (): string =>
@@ -31,7 +30,7 @@ export function GrantCreditsDialog(
 ): ReactNode {
   const { accountId, feature, rows, isOpen, onClose } = props;
   const grant = useMutation(api.screensCustomers.grant);
-  const unitName = useUnitName();
+  const unitName = useFeatureUnit();
   // The idempotency key is kept until the grant is confirmed, even if the dialog is closed while offline, so that a
   // retry cannot grant twice.
   const [key, setKey] = useState(newManualIdempotencyKey);
@@ -51,7 +50,7 @@ export function GrantCreditsDialog(
       expiresAtMs,
       pastCaps: form.getAll("pastCaps") as string[],
     });
-    if (saved.created) toast.done(`Granted ${formatAmount(units, unitName(saved.grant.feature))}`);
+    if (saved.created) toast.done(`Granted ${formatNamedAmount(units, unitName(saved.grant.feature))}`);
     setKey(newManualIdempotencyKey());
     return null;
   }
@@ -67,6 +66,7 @@ function Fields({ first, rows, errors }: { first: string; rows: Rows; errors: Fi
   const features = useFeatures().filter(({ key }) => key !== FEATURE_CLICKS);
   const [units, setUnits] = useState("");
   const [feature, setFeature] = useState(first === FEATURE_CLICKS ? FEATURE_TOKENS : first);
+  const unit = useFeatureUnit()(feature);
   const reached = (rows.find((row) => row.feature === feature)?.caps ?? [])
     .filter(
       (cap) =>
@@ -80,6 +80,7 @@ function Fields({ first, rows, errors }: { first: string; rows: Rows; errors: Fi
         label="Amount"
         name="units"
         value={units}
+        unit={unit}
         onChange={({ target }) => setUnits(target.value)}
         error={errors["units"]}
         hint="Prepaid units. They are added to the plan's limit and are not billed."
@@ -109,7 +110,8 @@ function Fields({ first, rows, errors }: { first: string; rows: Rows; errors: Fi
             />
           }
         >
-          It has reached the usage cap of {describeCap(cap)}, which also counts prepaid credits.
+          It has reached the usage cap of {describeCap(cap, displayOf(unit))}, which also counts prepaid
+          credits.
           {cap.resetsAtMs !== null && ` The usage cap resets on ${formatInstant(cap.resetsAtMs)}.`}
         </Notice>
       ))}

@@ -4,19 +4,18 @@ import { useMutation } from "convex/react";
 import type { FunctionReturnType } from "convex/server";
 import { type ReactNode, useState } from "react";
 import { formatMoney, roundAmount } from "../../../../lib/rules/billing/money.ts";
-import { formatAmount, unitNameForCount } from "../../../../lib/shared/unit-text.ts";
+import { displayOf, formatFigure, formatNamedAmount, type Unit } from "../../../../lib/shared/unit-text.ts";
 import { api } from "../../../../convex/_generated/api";
 import { Badge } from "../../../components/badge.tsx";
 import { Button } from "../../../components/button.tsx";
 import { ConfirmDialog } from "../../../components/dialog.tsx";
-import { formatUnits } from "../../../components/format.ts";
 import { ListBody } from "../../../components/list-body.tsx";
 import { Panel } from "../../../components/panel.tsx";
 import { type Column, Table } from "../../../components/table.tsx";
 import { LocalTimestamp } from "../../../components/time.tsx";
 import { useLastDefined } from "../../../components/use-last-defined.ts";
 import { useList } from "../../../components/use-list.ts";
-import { useUnitName } from "../customer-cells.tsx";
+import { useFeatureUnit } from "../../../components/use-features.ts";
 
 type Grant = FunctionReturnType<typeof api.screensCustomers.grants>["grants"][number];
 
@@ -48,7 +47,7 @@ function Origin({ grant }: { grant: Grant }): ReactNode {
 
 /** `onRevoke` is null for a deleted customer or a read-only key. */
 function columnsOf(
-  unitName: (feature: string) => string,
+  unitName: (feature: string) => Unit,
   onRevoke: ((grant: Grant) => void) | null,
 ): Column<Grant>[] {
   return [
@@ -56,9 +55,13 @@ function columnsOf(
     {
       name: "Amount",
       isNumber: true,
-      cell: ({ units, feature }) => formatAmount(units, unitName(feature)),
+      cell: ({ units, feature }) => formatNamedAmount(units, unitName(feature)),
     },
-    { name: "Unused", isNumber: true, cell: ({ freeUnits }) => formatUnits(freeUnits) },
+    {
+      name: "Unused",
+      isNumber: true,
+      cell: ({ freeUnits, feature }) => formatFigure(freeUnits, displayOf(unitName(feature)), "left"),
+    },
     {
       name: "Status",
       cell: ({ status }) => (
@@ -95,7 +98,7 @@ export function GrantsPanel(props: {
   const { accountId } = props;
   const list = useList(api.screensCustomers.grants, { accountId, afterMs: props.changesAtMs });
   const revoke = useMutation(api.screensCustomers.revoke);
-  const unitName = useUnitName();
+  const unitName = useFeatureUnit();
   const [revoking, setRevoking] = useState<Grant>();
   const shown = useLastDefined(revoking);
   const columns = columnsOf(unitName, props.canRevoke ? setRevoking : null);
@@ -120,8 +123,8 @@ export function GrantsPanel(props: {
           action={async () => void (await revoke({ accountId, key: shown.key }))}
         >
           <p>
-            The customer loses {formatUnits(shown.freeUnits)} unused{" "}
-            {unitNameForCount(shown.freeUnits, unitName(shown.feature))}. This cannot be undone.
+            The customer loses the unused {formatNamedAmount(shown.freeUnits, unitName(shown.feature))}. This
+            cannot be undone.
           </p>
         </ConfirmDialog>
       )}

@@ -9,6 +9,7 @@ import { PROVIDERS } from "../../../../lib/rules/billing/provider.ts";
 import { SETTLE_NOTE_LENGTH_MAX } from "../../../../lib/rules/gate/overdue.ts";
 import { JOBS_PER_MINUTE_MAX } from "../../../../lib/rules/gate/rate.ts";
 import { getOwnProperty } from "../../../../lib/shared/own-value.ts";
+import type { Unit } from "../../../../lib/shared/unit-text.ts";
 import { UNITS_MAX } from "../../../../lib/shared/units.ts";
 import { Button } from "../../../components/button.tsx";
 import { SelectField, TextField } from "../../../components/field.tsx";
@@ -19,7 +20,7 @@ import { toast } from "../../../components/toast.tsx";
 import type { AccountView, CustomerDetailsView } from "./detail-screen.tsx";
 import { parseUnitsOrNaN } from "../../../components/parse-units.ts";
 import { UnitsField } from "../../../components/units-field.tsx";
-import { useFeatures } from "../../../components/use-features.ts";
+import { useFeatures, useFeatureUnit } from "../../../components/use-features.ts";
 import { CLICK_LIMIT_HINT } from "../../../components/click-limit.ts";
 import { useIsFeatureOffered } from "../../../components/standalone.tsx";
 
@@ -189,6 +190,7 @@ function SetLimit({ account: { id, limit: tokenLimit }, details: { customer, pla
   const [feature, setFeature] = useState(limited.find(isExhausted)?.feature ?? FEATURE_TOKENS);
   const isOffered = useIsFeatureOffered([feature, ...limited.map((row) => row.feature)]);
   const options = useFeatures().filter(({ key }) => isOffered(key));
+  const unit = useFeatureUnit()(feature);
   const isClicks = feature === FEATURE_CLICKS;
   const limit = feature === FEATURE_TOKENS ? tokenLimit : rows.find((row) => row.feature === feature)?.limit;
   // Show the configured limit in the field if there is one. The effective limit can differ, because it also depends on
@@ -207,6 +209,7 @@ function SetLimit({ account: { id, limit: tokenLimit }, details: { customer, pla
         title="Set limit"
         about={`Overrides the plan for this customer. ${effect}`}
         label="Units per cycle"
+        unit={unit}
         now={setting === undefined ? (limit?.limitUnits ?? null) : setting}
         maximum={Number.MAX_SAFE_INTEGER}
         onSave={async (limitUnits) => {
@@ -246,6 +249,7 @@ function SetLimit({ account: { id, limit: tokenLimit }, details: { customer, pla
               : `Usage of ${name} stops this many units past the included ones, or at the limit if that is lower.`
           }
           label="Maximum overage"
+          unit={unit}
           now={overageUnits ?? null}
           maximum={UNITS_MAX}
           onSave={async (units) => {
@@ -281,6 +285,7 @@ function NumberSetting(props: {
   title: string;
   about: string;
   label: string;
+  unit?: Unit;
   now: number | null;
   maximum: number;
   onSave: (value: number) => Promise<void>;
@@ -314,6 +319,7 @@ function NumberSetting(props: {
         <UnitsField
           hideLabel
           label={props.label}
+          unit={props.unit}
           value={text}
           onChange={(event) => setTyped(event.target.value)}
           error={value > props.maximum ? `Enter at most ${formatUnits(props.maximum)}.` : undefined}

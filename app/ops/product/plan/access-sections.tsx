@@ -1,7 +1,12 @@
 "use client";
 
 import type { ReactNode } from "react";
-import { type Feature, FEATURE_CLICKS, FEATURE_TOKENS } from "../../../../lib/rules/billing/features.ts";
+import {
+  type Feature,
+  FEATURE_CLICKS,
+  FEATURE_TOKENS,
+  unitLookup,
+} from "../../../../lib/rules/billing/features.ts";
 import { capWindowHoursOf } from "../../../../lib/rules/gate/caps.ts";
 import { Button } from "../../../components/button.tsx";
 import { CheckboxField, SelectField, TextField } from "../../../components/field.tsx";
@@ -75,7 +80,11 @@ export function CapFields(props: {
           </option>
         ))}
       </SelectField>
-      <UnitsField label={`${label} units`} {...bindTextField(cap, "units", `${field} units`)} />
+      <UnitsField
+        label={`${label} units`}
+        unit={unitLookup(features)(cap.value.feature)}
+        {...bindTextField(cap, "units", `${field} units`)}
+      />
       <SelectField label={`${label} window`} {...bindTextField(cap, "per")}>
         {[...new Set([...WINDOWS, per])].map((each) => (
           <option key={each} value={each}>

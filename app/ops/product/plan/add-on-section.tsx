@@ -2,6 +2,7 @@
 
 import type { ReactNode } from "react";
 import { FEATURE_CLICKS } from "../../../../lib/rules/billing/features.ts";
+import { featureUnit } from "../../../../lib/shared/unit-text.ts";
 import { Panel } from "../../../components/panel.tsx";
 import { UnitsField } from "../../../components/units-field.tsx";
 import { bindTextField, type DraftPart, FIELD_GRID_CLASS } from "./bind.ts";
@@ -27,6 +28,7 @@ export function AddOnSection({ features }: { features: readonly DraftPart<Featur
             <UnitsField
               key={key}
               label={`${name} included`}
+              unit={featureUnit(part.value.feature)}
               placeholder="None"
               hint="Per cycle. They also raise the plan's limit."
               {...bindTextField(part, "included", `${key} included`)}

@@ -3,6 +3,7 @@
 import type { ReactNode } from "react";
 import { FEATURE_CLICKS } from "../../../../lib/rules/billing/features.ts";
 import { TIERS_MAX } from "../../../../lib/rules/billing/prices.ts";
+import { featureUnit } from "../../../../lib/shared/unit-text.ts";
 import { Button } from "../../../components/button.tsx";
 import { CheckboxField, SelectField, TextField } from "../../../components/field.tsx";
 import { Panel } from "../../../components/panel.tsx";
@@ -54,6 +55,7 @@ export function FeaturesSection(props: {
  */
 function FeatureFields({ part }: { part: DraftPart<FeatureDraft> }): ReactNode {
   const { key, name, kind } = part.value.feature;
+  const unit = featureUnit(part.value.feature);
   const isQuantity = kind === "quantity";
   const hasAllowance = !isQuantity && key !== FEATURE_CLICKS;
   return (
@@ -63,6 +65,7 @@ function FeatureFields({ part }: { part: DraftPart<FeatureDraft> }): ReactNode {
         {hasAllowance && (
           <UnitsField
             label={`${name} included`}
+            unit={unit}
             placeholder="None"
             hint="The free part of the limit."
             {...bindTextField(part, "included", `${key} included`)}
@@ -89,6 +92,7 @@ function FeatureFields({ part }: { part: DraftPart<FeatureDraft> }): ReactNode {
                 label={`${name} ${label.toLowerCase()}`}
                 placeholder={placeholder}
                 hint={hint}
+                unit={field === "rollover" ? undefined : unit}
                 {...bindTextField(part, field as FoldedFieldName, `${key} ${field}`)}
               />
             ))}
@@ -114,6 +118,7 @@ export function LimitField({
         label={`${name} ${kind === "quantity" ? "at a time" : "per cycle"}`}
         placeholder={isUnlimited ? "Unlimited" : emptyText}
         disabled={isUnlimited}
+        unit={featureUnit(feature)}
         {...bindTextField(part, "limit", `${key} limit`)}
         value={isUnlimited ? "" : limit}
       />
@@ -151,7 +156,11 @@ function PriceFields({ part }: { part: DraftPart<FeatureDraft> }): ReactNode {
         <option value="volume">Volume tiers</option>
       </SelectField>
       {pricing === "package" && (
-        <UnitsField label={`${name} per package`} {...bindTextField(part, "perUnits", `${key} perUnits`)} />
+        <UnitsField
+          label={`${name} per package`}
+          unit={featureUnit(feature)}
+          {...bindTextField(part, "perUnits", `${key} perUnits`)}
+        />
       )}
     </>
   );
@@ -178,6 +187,7 @@ function Tiers({ part }: { part: DraftPart<FeatureDraft> }): ReactNode {
           <div key={tier.index} className={`${FEATURE_GRID_CLASS} w-full`}>
             <UnitsField
               label={`${label} up to`}
+              unit={featureUnit(feature)}
               disabled={isLast}
               placeholder={isLast ? "The rest" : undefined}
               {...bindTextField(tier, "upTo", `${field} upTo`)}

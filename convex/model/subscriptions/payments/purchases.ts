@@ -1,8 +1,9 @@
 import { literals } from "convex-helpers/validators";
 import { type Infer, v } from "convex/values";
+import { unitLookup } from "../../../../lib/rules/billing/features";
 import { multiplyPrice, roundAmount, sum } from "../../../../lib/rules/billing/money";
 import { amountsValidator, type Amounts, sumByCurrency } from "../../../../lib/rules/dashboard/totals";
-import { formatAmount, unitName } from "../../../../lib/shared/unit-text";
+import { formatNamedAmount } from "../../../../lib/shared/unit-text";
 import type { Doc } from "../../../_generated/dataModel";
 import { listFeatures } from "../../catalog/features";
 import type { AccountReader } from "../../pricing/reader";
@@ -67,7 +68,7 @@ export async function readPurchases(reader: AccountReader): Promise<Purchases> {
     .filter(({ key, createdAtMs }) => createdAtMs > stripeTestUntilMs || key.startsWith("cs_live_"))
     .flatMap((grant) => (grant.sale === undefined ? [] : { ...grant, sale: grant.sale }))
     .toSorted((a, b) => b._creationTime - a._creationTime);
-  const names = new Map((await listFeatures(reader.ctx)).map(({ key, name }) => [key, unitName(name)]));
+  const unitOf = unitLookup(await listFeatures(reader.ctx));
   return {
     count: sold.length,
     totals: totalsByCurrency(sold.map(({ sale }) => ({ ...sale, amount: sale.netAmount }))),
@@ -76,7 +77,7 @@ export async function readPurchases(reader: AccountReader): Promise<Purchases> {
       return {
         grantKey: key,
         source: key.startsWith("in_") ? "auto_top_up" : "checkout",
-        description: formatAmount(units, names.get(feature) ?? feature),
+        description: formatNamedAmount(units, unitOf(feature)),
         feature,
         units,
         currency,

@@ -4,7 +4,7 @@ import { addedTexts } from "../../../../lib/rules/dashboard/price-sentence";
 import { asSeatTerms, isBilledAlike } from "../../../../lib/rules/pricing/add-ons";
 import { must } from "../../../../lib/shared/assert";
 import { sortPlansForDisplay } from "../../../../lib/providers/stripe/offers";
-import { unitName } from "../../../../lib/shared/unit-text";
+import { unitLookup } from "../../../../lib/rules/billing/features";
 import { allFeatures } from "../../catalog/features";
 import type { LocalPlan } from "../../catalog/plans";
 import { currentAddOnsAsPaid } from "../../pricing/addOns";
@@ -34,8 +34,7 @@ export async function listAddOnOffers(
   const fitting = addOns.filter((each) => versions.every((own) => isBilledAlike(own, each)));
   if (fitting.length === 0) return [];
   const [held, features] = [await currentAddOnsAsPaid(reader), await allFeatures(ctx)];
-  const unitOf = (feature: string): string =>
-    unitName(features.find(({ key }) => key === feature)?.name ?? feature);
+  const unitOf = unitLookup(features);
   return sortPlansForDisplay(fitting, 1).map((listed) => {
     const { key, name, description = null } = listed;
     const own = held.find(({ planKey }) => planKey === key);

@@ -1,4 +1,5 @@
 import { type Infer, v } from "convex/values";
+import { displayValidator } from "../../../../lib/rules/billing/display";
 import { roundAmount } from "../../../../lib/rules/billing/money";
 import { isProrated } from "../../../../lib/rules/pricing/allowance";
 import { topUpTriggerValidator } from "../../../../lib/providers/stripe/auto-top-up";
@@ -42,6 +43,7 @@ export const offersValidator = v.object({
   ),
   packs: v.array(packOfferValidator.extend({ id: v.string() })),
   featureNames: v.record(v.string(), v.string()),
+  featureDisplays: v.optional(v.record(v.string(), displayValidator)),
   allowsAutoTopUp: v.optional(v.literal(true)),
 });
 type Offers = Infer<typeof offersValidator>;
@@ -92,7 +94,11 @@ export async function listOffers(ctx: QueryCtx, account: Doc<"accounts">, nowMs:
     ]),
     ...offers.packs.map(({ pack }) => pack.feature),
   ]);
-  for (const { key, name } of await listFeatures(ctx)) if (named.has(key)) offers.featureNames[key] = name;
+  for (const { key, name, display } of await listFeatures(ctx)) {
+    if (!named.has(key)) continue;
+    offers.featureNames[key] = name;
+    if (display) offers.featureDisplays = { ...offers.featureDisplays, [key]: display };
+  }
   return offers;
 }
 

@@ -1,7 +1,7 @@
 import { type Infer, type ObjectType, v } from "convex/values";
 import { fromScaled } from "../../../../lib/rules/billing/money";
 import { yearlyFee } from "../../../../lib/rules/pricing/fees";
-import { unitName } from "../../../../lib/shared/unit-text";
+import { unitLookup } from "../../../../lib/rules/billing/features";
 import {
   type PurchaseContext,
   PURCHASE_OBSTACLE_TEXTS,
@@ -112,8 +112,7 @@ export async function readPricingPage(
   const known = state && (await readPurchaseEligibility(ctx, state, plans));
   const chooser = known ?? visitor();
   const next = known?.customer.nextPlan;
-  const unitOf = (feature: string): string =>
-    unitName(features.find(({ key }) => key === feature)?.name ?? feature);
+  const unitOf = unitLookup(features);
   const page: PricingPage = {
     plans: [],
     addOns: state ? await listAddOnOffers(state, addOns) : [],

@@ -1,5 +1,5 @@
 import { DAY_MS, SECOND_MS } from "../../../../lib/shared/durations";
-import { unitName } from "../../../../lib/shared/unit-text";
+import { unitLookup } from "../../../../lib/rules/billing/features";
 import {
   type Consent,
   type ConsentRequest,
@@ -54,10 +54,9 @@ export async function requestConsent(
   const error = topUpTriggerError(trigger, pack);
   if (error !== null) refuse("invalid", error);
   const { feature } = must(pack, "a valid trigger has no pack");
-  const name = (await listFeatures(ctx)).find(({ key }) => key === feature)?.name ?? feature;
   return {
     ...trigger,
-    unit: unitName(name),
+    unit: unitLookup(await listFeatures(ctx))(feature),
     openedAtMs: checkoutOpenedAtMs(await findTopUpRule(ctx, account), nowMs),
   };
 }

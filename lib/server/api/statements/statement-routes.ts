@@ -12,6 +12,7 @@ import { queryWithLimit } from "../../backend/admission.ts";
 import { convexApi } from "../../backend/convex-functions.ts";
 import type { PlainRequest } from "../../http/messages.ts";
 import { cycleDifferenceSchemas, usage } from "../response-schemas.ts";
+import { displaySchema } from "../catalog/feature-routes.ts";
 import { jsonResponse } from "../responses.ts";
 import { CSV_TYPE, downloadHeaders, streamPages } from "../download.ts";
 import { wantedFormat } from "./entry-export.ts";
@@ -28,6 +29,7 @@ const amounts = { currency: z.string().nullable(), amount: money, projectedAmoun
 const line = z.object({
   feature: z.string(),
   name: z.string(),
+  display: displaySchema,
   plan: z.string().nullable(),
   agreementId: z.string().nullable(),
   units: z.number().int().describe("Billable units: the meter's total, including corrections"),

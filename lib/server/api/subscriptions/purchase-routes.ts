@@ -2,6 +2,7 @@ import { z } from "zod";
 import { portalPageUrl } from "../../auth/portal-link.ts";
 import { convexApi } from "../../backend/convex-functions.ts";
 import { unbilledUsage } from "./checkout-routes.ts";
+import { displaySchema } from "../catalog/feature-routes.ts";
 import { ApiProblem, jsonResponse } from "../responses.ts";
 import { autoTopUpRequest } from "./auto-top-up-schemas.ts";
 import { readPortalSession } from "../caller.ts";
@@ -73,6 +74,10 @@ const offers = z.object({
     }),
   ),
   featureNames: z.record(z.string(), z.string()),
+  featureDisplays: z
+    .record(z.string(), displaySchema.unwrap())
+    .optional()
+    .describe("For the features that have a display"),
   allowsAutoTopUp: z.literal(true).optional().describe("The purchase of a pack can have autoTopUp"),
 });
 
