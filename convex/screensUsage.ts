@@ -9,7 +9,7 @@ import type { Id } from "./_generated/dataModel";
 import type { QueryCtx } from "./_generated/server";
 import { accountQuery, operatorQuery } from "./lib/functions";
 import { findAccount } from "./lib/lookups";
-import { meteredFeatures } from "./model/catalog/features";
+import { meteredFeatures, requireFeature } from "./model/catalog/features";
 import { findAgreement, ledgerSumOf, reportStateOf } from "./model/ledger/meterState";
 import {
   lastSentValidator,
@@ -17,6 +17,9 @@ import {
   readCustomerMeterView,
 } from "./model/metering/meterStatus";
 import { clickUsage } from "./model/usage/clickUsage";
+import { usagePriceFields, usagePriceOf } from "./model/usage/usagePrice";
+import { AccountReader } from "./model/pricing/reader";
+import { cacheBustingArgs } from "./tables/validators";
 import { archivedBeforeMs, archiveCutoffFields } from "./model/records/archiveCut";
 import { limitViewValidator } from "../lib/rules/gate/validators";
 
@@ -94,6 +97,18 @@ async function readDays(
   );
   return { days: [...days], nextFromMs, archivedBeforeMs: await archivedBeforeMs(ctx, fromMs) };
 }
+
+/** Separate from `gate:usage`, so that programs that poll their usage do not read prices. */
+export const price = accountQuery({
+  scope: "usage:read",
+  args: { feature: v.string(), ...cacheBustingArgs },
+  returns: v.object(usagePriceFields),
+  handler: async (ctx, { feature }) =>
+    await usagePriceOf(
+      new AccountReader(ctx, ctx.principal.account, Date.now()),
+      await requireFeature(ctx, feature),
+    ),
+});
 
 /**
  * Returns the current cycle's meters, clicks first. Each has the ledger's total, the last total sent to the provider,

@@ -17,6 +17,8 @@ import { recordEventsWithinRate } from "./model/usage/overLimit";
 import { recordArgs, recordReturns } from "./model/usage/events";
 import { clickUsage } from "./model/usage/clickUsage";
 import { featureUsageValidator, usageOfAllFeatures } from "./model/usage/featureUsage";
+import { usagePriceFields, usagePriceOf } from "./model/usage/usagePrice";
+import { AccountReader } from "./model/pricing/reader";
 import { addSummaryPage, readSummaryPage, summaryPageValidator } from "./model/ledger/summaries";
 import { cacheBustingArgs } from "./tables/validators";
 import { readStatement, statementValidator } from "./model/statements/statement";
@@ -81,7 +83,7 @@ export const statement = accountQuery({
 export const ofAccount = operatorQuery({
   allowReadOnly: true,
   args: { accountId: v.string(), ...cacheBustingArgs },
-  returns: v.array(featureUsageValidator),
+  returns: v.array(featureUsageValidator.extend(usagePriceFields)),
   handler: async (ctx, { accountId }) => {
     const account = await findAccount(ctx, accountId);
     if (account === null) return [];
@@ -89,9 +91,11 @@ export const ofAccount = operatorQuery({
     const rows = await usageOfAllFeatures(ctx, account, nowMs);
     const clicks = await clickUsage(ctx, account, nowMs);
     // Include clicks only for a customer that can sign in, and so create links, or that has clicks or a click limit.
-    return account.kindeUserId !== null || clicks.usedUnits > 0 || clicks.freeUnits !== null
-      ? [...rows, clicks]
-      : rows;
+    if (account.kindeUserId !== null || clicks.usedUnits > 0 || clicks.freeUnits !== null) rows.push(clicks);
+    const reader = new AccountReader(ctx, account, nowMs);
+    return await Promise.all(
+      rows.map(async (row) => ({ ...row, ...(await usagePriceOf(reader, row.feature)) })),
+    );
   },
 });
 

@@ -4,6 +4,7 @@ import { useConvex } from "convex/react";
 import { type ReactNode, useEffect, useRef, useState } from "react";
 import { api } from "../../convex/_generated/api.js";
 import { readSummary, type UsageSummary } from "../../lib/rules/usage/summary.ts";
+import type { Display } from "../../lib/shared/unit-text.ts";
 import { CycleDifference } from "../components/cycle-difference.tsx";
 import { FormError } from "../components/field.tsx";
 import { FilterField } from "../components/list-controls.tsx";
@@ -16,10 +17,12 @@ export function BreakdownPanel({
   feature,
   cycle,
   usedUnits,
+  display,
 }: {
   feature: string;
   cycle: string;
   usedUnits: number;
+  display?: Display;
 }): ReactNode {
   const [groupBy, setGroupBy] = useState("kind");
   const { summary, hasFailed } = useSummary(feature, cycle, groupBy, usedUnits);
@@ -46,7 +49,7 @@ export function BreakdownPanel({
         !hasFailed && <Loading what="the breakdown" rows={1} />
       ) : (
         <>
-          <UsageBars summary={summary} />
+          <UsageBars summary={summary} display={display} />
           <CycleDifference {...summary} />
         </>
       )}

@@ -76,7 +76,7 @@ function Tip({ data, pointed: { index, leftPx, isLeft } }: { data: ChartData; po
           <span className="size-2 rounded-sm" style={{ background: `var(--chart-${color})` }} />
           {name}
           <span className="ml-auto pl-3 text-ink tabular-nums">
-            {formatChartValue(values[index], data.currency) ?? "–"}
+            {formatChartValue(values[index], data) ?? "–"}
           </span>
         </p>
       ))}
@@ -170,7 +170,7 @@ function optionsOf(data: ChartData, width: number, onCursor: (plot: uPlot) => vo
         incrs: [1, 2, 5]
           .flatMap((step) => Array.from({ length: 21 }, (_, power) => step * 10 ** power))
           .toSorted((a, b) => a - b),
-        values: (_plot, splits) => splits.map((split) => formatTick(split, data.currency)),
+        values: (_plot, splits) => splits.map((split) => formatTick(split, data)),
       },
     ],
     series: [{}, ...inDrawingOrder(data).map((one) => seriesOf(one, data))],

@@ -2,6 +2,7 @@
 
 import dynamic from "next/dynamic";
 import { useId } from "react";
+import type { Display } from "../../lib/shared/unit-text.ts";
 import { formatChartValue } from "./chart-values.ts";
 
 /** One data series, drawn as bars (stacked if `isStacked` is set) or as a line over the bars. */
@@ -22,6 +23,8 @@ export interface ChartData {
   readonly isStacked?: boolean;
   /** Set if the values are money. */
   readonly currency?: string;
+  /** Set if the values are whole units of a feature with a `display`. */
+  readonly display?: Display;
   /** A horizontal reference line, such as the limit. */
   readonly mark?: { readonly name: string; readonly value: number };
 }
@@ -53,7 +56,7 @@ export function Chart({ label, data }: { label: string; data: ChartData }) {
         {data.mark !== undefined && (
           <li className="flex items-center gap-1.5">
             <span aria-hidden className="w-4 border-t-2 border-dashed border-[var(--chart-5)]" />
-            {data.mark.name} {data.mark.value.toLocaleString("en-US")}
+            {data.mark.name} {formatChartValue(data.mark.value, data)}
           </li>
         )}
       </ul>
@@ -90,7 +93,7 @@ export function Chart({ label, data }: { label: string; data: ChartData }) {
                   </th>
                   {data.series.map(({ name, values }) => (
                     <td key={name} className="px-3 py-1 text-right">
-                      {formatChartValue(values[index], data.currency) ?? ""}
+                      {formatChartValue(values[index], data) ?? ""}
                     </td>
                   ))}
                 </tr>

@@ -59,3 +59,25 @@ export function Fold(props: {
     </div>
   );
 }
+
+/** A section of a screen that shows only its title and `about` until the user opens it. */
+export function FoldedPanel(props: {
+  title: string;
+  about: string;
+  hasError?: boolean;
+  isOpenAtFirst?: boolean;
+  children: ReactNode;
+}): ReactNode {
+  const { title, about, hasError = false, ...rest } = props;
+  return (
+    <section aria-label={title} className="rounded-xl border border-line bg-card p-4 shadow-xs sm:p-6">
+      <Fold
+        title={<span className="text-base/5 font-semibold">{title}</span>}
+        summary={[]}
+        emptyText={about}
+        hasError={hasError}
+        {...rest}
+      />
+    </section>
+  );
+}

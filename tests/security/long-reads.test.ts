@@ -144,6 +144,7 @@ function queryCases({ linkId, quietLinkId, jobId, parentJobId, entryId, eventId 
     ["links:list", full, TURN],
     ["links:list", { ...first, limit: 1, tag: "none" }, TURN],
     ["links:stats", { linkId, fromMs: nowMs - 30 * DAY_MS, untilMs: nowMs }, TURN],
+    ["portal:recentUsage", first, FREE],
     ["reminders:list", { ...full, status: "delivered" }, FREE],
     ["screensEntries:ofLink", { ...first, linkId: quietLinkId }, TURN],
     ["screensEntries:recent", { ...clicks, all: true }, FREE],
@@ -165,6 +166,7 @@ function queryCases({ linkId, quietLinkId, jobId, parentJobId, entryId, eventId 
     ["screensReminders:recent", { ...first, isUnread: true }, TURN],
     ["screensReminders:recent", { ...first, isUnread: false, text: "none" }, TURN],
     ["screensUsage:byDay", { cycle, fromMs: cycle.startMs, untilMs: null }, TURN],
+    ["screensUsage:price", { feature: "tokens" }, FREE],
     ["usage:statement", {}, TURN],
     ["usage:summaryPage", { groupBy: "kind" }, TURN],
   ] as [path: string, args: Record<string, never>, takesTurn: boolean][];
@@ -184,7 +186,7 @@ const routeCases = ({ offerId }: Ids, nowMs: number): [line: string, body?: unkn
   ...["", `/stats?fromMs=${nowMs - 30 * DAY_MS}&untilMs=${nowMs}`, "/breakdown", "/qr.svg", "/qr.png"].map(
     (part): [string] => [`GET /links/{linkId}${part}`],
   ),
-  ...["usage", "history", "statement", "breakdown", "offers", "invoices", "payments"].map(
+  ...["usage", "history", "statement", "breakdown", "recent-usage", "offers", "invoices", "payments"].map(
     (name): [string] => [`GET /portal/${name}`],
   ),
   ["GET /reminders?limit=100"],

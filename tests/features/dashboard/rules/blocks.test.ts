@@ -1,10 +1,6 @@
 import { expect, test } from "vitest";
-import {
-  formatCompactNumber,
-  portalStatusOf,
-  subscriptionNotice,
-} from "../../../../app/billing/usage/status.ts";
-import { featureBlockOf } from "../../../../lib/rules/dashboard/blocks.ts";
+import { portalStatusOf, subscriptionNotice } from "../../../../app/billing/usage/status.ts";
+import { featureBlockOf, ownFeatures } from "../../../../lib/rules/dashboard/blocks.ts";
 
 const STATE = {
   feature: "tokens",
@@ -46,15 +42,6 @@ test.each<[string, object, string | null]>([
   expect(block && `${block.reason} ${block.untilMs}`).toBe(expected);
 });
 
-test("an abbreviated figure never rounds up", () => {
-  expect([99_999, 9_302_018, 19_999_999, 20e6].map(formatCompactNumber)).toEqual([
-    "99,999",
-    "9.3M",
-    "19.9M",
-    "20M",
-  ]);
-});
-
 test.each([
   [null, "bad"],
   ["flags-only", "good"],
@@ -73,15 +60,15 @@ test.each<[string, object, RegExp]>([
   [
     "half of a limit",
     { usedUnits: 50, isExhausted: true },
-    /too little of this cycle's limit.* Requests of that size/,
+    /Too little of this cycle's limit.* Requests of that size/,
   ],
   [
     "a small prepaid balance",
     { limit: null, grants, isExhausted: true },
-    /too little of your prepaid balance/,
+    /Too little of your prepaid balance/,
   ],
-  ["half of a cap", { caps: [cap(1, { usedUnits: 1, isExhausted: true })] }, /too little of the usage cap/],
-  ["a spent cap", { isExhausted: true, caps: [cap(33)] }, /the usage cap of .* is reached/],
+  ["half of a cap", { caps: [cap(1, { usedUnits: 1, isExhausted: true })] }, /Too little of the usage cap/],
+  ["a spent cap", { isExhausted: true, caps: [cap(33)] }, /The usage cap of .* is reached/],
 ])("the hosted page says whether anything is left of %s", (_name, state, expected) => {
   const usage = {
     plan: "pro",
@@ -122,4 +109,20 @@ test("the hosted page announces a cancellation that follows a scheduled change",
     change: { planName: "Max", atMs: 7 },
   };
   expect(JSON.stringify(subscriptionNotice({ subscription }, String))).toMatch(/Max on 7.*ends on 9/);
+});
+
+// oxfmt-ignore
+test.each<[string, object[], object, string[]]>([
+  ["a limit", [{ limit: { limitUnits: 5 } }, {}], { tokens: 5, credits: 0 }, ["tokens"]],
+  ["earlier usage", [{}, { prepaidUsedUnits: 1 }], {}, ["credits"]],
+  ["a prepaid plan before the first pack", [{}, {}], { credits: 0 }, ["credits"]],
+  ["a prepaid plan with a pack of another feature", [{ grants }, {}], { credits: 0 }, ["tokens"]],
+  ["no plan", [{ limit: null }, { limit: null }], {}, []],
+])("the features that a page shows for %s", (_name, states, planLimits, expected) => {
+  const unused = { ...STATE, usedUnits: 0, heldUnits: 0, prepaidUsedUnits: 0, limit: { limitUnits: 0 } };
+  const all = [
+    ...["tokens", "credits"].map((feature, index) => ({ ...unused, feature, ...states[index] })),
+    { ...unused, feature: "clicks", limit: { limitUnits: null } },
+  ];
+  expect(ownFeatures(all, { ...planLimits }).map(({ feature }) => feature)).toEqual(expected);
 });
