@@ -1,7 +1,7 @@
 import {
   collectErrors,
   expect,
-  locateUsageFigure,
+  expectUsageFigure,
   openMenuPage,
   signIn,
   signUp,
@@ -16,7 +16,7 @@ test("a new customer signs up, sees the account live, upgrades, and the next job
 }) => {
   const errors = collectErrors(context);
   await signUp(page, stack);
-  await expect(locateUsageFigure(page, "Limit")).toHaveText("10,000");
+  await expectUsageFigure(page, "Limit", "10,000");
   await expect(page.getByText("Plan Free")).toBeVisible();
 
   await openMenuPage(page, "Jobs");
@@ -31,7 +31,7 @@ test("a new customer signs up, sees the account live, upgrades, and the next job
   await page.waitForURL(`${stack.siteUrl}/app`);
   await expect(page.getByText("You are now on Pro")).toBeVisible();
   await expect(page.getByText("now 100,000 tokens")).toBeVisible();
-  await expect(locateUsageFigure(page, "Limit")).toHaveText("100,000");
+  await expectUsageFigure(page, "Limit", "100,000");
   await expect(page.getByText("Plan Pro")).toBeVisible();
   await openMenuPage(page, "Plan");
   await expect(page.getByText("You are now on Pro")).toHaveCount(0);
@@ -46,10 +46,10 @@ test("a new customer signs up, sees the account live, upgrades, and the next job
   await startJob(page, { units: 50_000, stepUnits: 100, steps: 5 });
   await expect(page.getByText("50,000 tokens held.")).toBeVisible();
   await openMenuPage(page, "Usage");
-  await expect(locateUsageFigure(page, "Held")).toHaveText("50,000");
+  await expectUsageFigure(page, "Held", "50,000");
   // The job charges five steps of 100, one per second, and the page updates live.
-  await expect(locateUsageFigure(page, "Used")).toHaveText("500");
-  await expect(locateUsageFigure(page, "Held")).toHaveText("0");
+  await expectUsageFigure(page, "Used", "500");
+  await expectUsageFigure(page, "Held", "0");
   expect(errors).toEqual([]);
 });
 
@@ -58,16 +58,16 @@ test("two browsers see each other's changes", async ({ page, browser, stack }) =
   const other = await browser.newContext();
   const second = await other.newPage();
   await signIn(second, stack, person);
-  await expect(locateUsageFigure(second, "Held")).toHaveText("0");
+  await expectUsageFigure(second, "Held", "0");
 
   await openMenuPage(page, "Jobs");
   await startJob(page, { units: 4_000, stepUnits: 100, steps: 30 });
-  await expect(locateUsageFigure(second, "Held")).toHaveText("4,000");
+  await expectUsageFigure(second, "Held", "4,000");
   await openMenuPage(second, "Jobs");
   await second.getByRole("button", { name: "Cancel", exact: true }).click();
   await second.getByRole("button", { name: "Cancel job" }).click();
   await expect(page.getByText("Cancelled.")).toBeVisible();
   await openMenuPage(page, "Usage");
-  await expect(locateUsageFigure(page, "Held")).toHaveText("0");
+  await expectUsageFigure(page, "Held", "0");
   await other.close();
 });

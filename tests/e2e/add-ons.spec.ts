@@ -1,6 +1,6 @@
 import { expect } from "@playwright/test";
 import { expectAccessible, scrollWidth } from "./screen-checks.ts";
-import { locateTableRows, openTab } from "./stack.ts";
+import { locateTableRows, openTab, locateCustomerDetails } from "./stack.ts";
 import { test } from "./standalone.ts";
 
 // demo.spec.ts covers a Stripe subscriber's add-ons.
@@ -13,7 +13,7 @@ test("an operator creates an add-on, corrects a mistyped count and schedules its
   const pro = { name: "Pro", currency: "USD", fee: { amount: "199" }, limits: { tokens: 10_000 } };
   await operator("/plans/pro", pro, "PUT");
   const [dialog, main] = [page.getByRole("dialog"), page.getByRole("main")];
-  const details = page.getByRole("region", { name: "Details" });
+  const details = locateCustomerDetails(page);
   const press = (name: string) => page.getByRole("button", { name, exact: true }).click();
   const leave = async (name: string) => {
     await press(name);
@@ -46,7 +46,7 @@ test("an operator creates an add-on, corrects a mistyped count and schedules its
   await press("Add customer");
   await expect(dialog.getByRole("option")).toHaveText(["No plan", "Pro"]);
   const { accountId } = (await service("/customers/globex", { plan: "pro" }, "PUT")).json.customer;
-  await page.goto(`${stack.siteUrl}/ops/accounts/${accountId}`);
+  await page.goto(`${stack.siteUrl}/ops/accounts/${accountId}?tab=details`);
   await press("Change plan");
   await expect(dialog.getByRole("listitem")).toHaveText([/^Pro/, /^No plan/]);
   await page.keyboard.press("Escape");
@@ -64,6 +64,7 @@ test("an operator creates an add-on, corrects a mistyped count and schedules its
   await openTab(page, "Statement");
   await expect(locateTableRows(page, "Charges")).toHaveText([/^Pro plan/, /^Premium seat add-on × 2/]);
 
+  await openTab(page, "Plan and details");
   await press("Schedule change");
   await dialog.getByLabel("Next plan").selectOption("pro");
   await dialog.getByLabel("Premium seat").fill("0");

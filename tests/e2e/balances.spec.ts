@@ -1,6 +1,15 @@
 import { bearerCaller } from "../lib/emulators/kinde/calls.ts";
 import { expectAccessible } from "./screen-checks.ts";
-import { expect, locateUsageFigure, openMenuPage, locateTableRows, signIn, signUp, test } from "./stack.ts";
+import {
+  expect,
+  expectUsageFigure,
+  openMenuPage,
+  locateTableRows,
+  signIn,
+  signUp,
+  test,
+  locateBalance,
+} from "./stack.ts";
 
 test("balances and caps follow usage, expiry and refunds", async ({ page, stack, browser }) => {
   const operator = bearerCaller(`${stack.url}/api/v1`, stack.operatorKey);
@@ -23,26 +32,26 @@ test("balances and caps follow usage, expiry and refunds", async ({ page, stack,
   const grant = (key: string, body: object) => service(`/customers/prepaid/grants/${key}`, body, "PUT");
   const use = (key: string, units: number) =>
     service("/usage/events", { events: [{ key, units, customer: "prepaid", enforce: true }] });
-  await grant("top-up", { feature: "tokens", units: 500 });
+  await grant("top-up", { feature: "tokens", units: 500, expiresAtMs: Number.MAX_SAFE_INTEGER });
   await use("first", 150);
 
   await signIn(page, stack, person);
-  const balances = page.getByRole("region", { name: "Balances and usage caps" }).getByRole("listitem");
+  const balances = locateBalance(page).getByRole("listitem");
   const expected = [
-    /^Included 100 of 100 usedUsed up.*Resets/,
-    /^Prepaid top-up50 of 500 used.*Does not expire/,
-    /^Usage cap of 1,000 per 5 hours 150 of 1,000 used.*Resets/,
+    /^Included 0 of 100 leftResets/,
+    /^Prepaid 450 of 500 leftDoes not expire/,
+    /^Usage cap per 5 hours 150 of 1,000 usedResets/,
   ];
   await expect(balances).toHaveText(expected);
-  await expect(locateUsageFigure(page, "Used")).toHaveText("150");
-  await expect(locateUsageFigure(page, "Prepaid left")).toHaveText("450");
+  await expectUsageFigure(page, "Used", "150");
+  await expectUsageFigure(page, "Left", "450");
   await expect(page.getByText("You are using prepaid units")).toBeVisible();
   await expectAccessible(page, "balances");
 
   // The page must update when a grant expires, although the expiry changes no database row.
   await grant("trial", { feature: "tokens", units: 900, expiresAtMs: Date.now() + 6_000 });
-  await expect(locateUsageFigure(page, "Prepaid left")).toHaveText("1,350");
-  await expect(locateUsageFigure(page, "Prepaid left")).toHaveText("450");
+  await expect(locateBalance(page)).toContainText("850 tokens left under the usage cap");
+  await expectUsageFigure(page, "Left", "450");
   await expect(balances).toHaveText(expected);
 
   await use("second", 40);
@@ -76,8 +85,6 @@ test("balances and caps follow usage, expiry and refunds", async ({ page, stack,
     .poll(async () => (await operator("/plans")).json.plans)
     .toMatchObject([{ name: "Renamed", ...pricing }]);
   await ops.goto(`${stack.siteUrl}/ops/accounts/${customer.accountId}`);
-  await expect(locateUsageFigure(ops, "Prepaid left")).toHaveText("450");
-  await expect(ops.getByRole("region", { name: "Balances and usage caps" }).getByRole("listitem")).toHaveText(
-    expected,
-  );
+  await expectUsageFigure(ops, "Left", "450");
+  await expect(locateBalance(ops).getByRole("listitem")).toHaveText(expected);
 });

@@ -4,12 +4,13 @@ import { expectAccessible, scrollWidth } from "./screen-checks.ts";
 import {
   collectErrors,
   expect,
-  locateUsageFigure,
+  expectUsageFigure,
   openMenuPage,
   openTab,
   locateTableRows,
   signUp,
   test,
+  locateBalance,
 } from "./stack.ts";
 
 // This file needs its own stack, because the overview counts every customer. Playwright starts a separate stack for
@@ -103,13 +104,14 @@ test("an operator prices a plan, adds a customer, finds it blocked and unblocks 
   await expect(dialog).toHaveCount(0);
   await openTab(page, "Credits");
   await expect(locateTableRows(page, "Grants")).toHaveText([/2,000,000 tokens/]);
-  await openTab(page, "Usage");
+  await openTab(page, "Statement");
   await press("Refund");
   await dialog.getByRole("radio", { name: /mistake/ }).check();
   await dialog.getByRole("button", { name: "Refund" }).click();
-  await expect(locateUsageFigure(page, "Used")).toHaveText("4,000,000");
-  await openTab(page, "Statement");
   await expect(region("Statement")).toContainText("$9.00");
+  await expect(dialog).toHaveCount(0);
+  await openTab(page, "Usage");
+  await expectUsageFigure(page, "Used", "4,000,000");
   await check("a customer");
   await openMenuPage(page, "Overview");
   await press("Refresh");
@@ -135,6 +137,7 @@ test("an operator prices a plan, adds a customer, finds it blocked and unblocks 
   await openTab(page, "Limits");
   await press("Reset Limit of images");
   await press("Reset override");
-  await expect(page.getByText("97 images, not in the plan")).toBeVisible();
+  await openTab(page, "Usage");
+  await expect(locateBalance(page, "Images")).toContainText(/^0 images left97 used/);
   expect(errors).toEqual([]);
 });

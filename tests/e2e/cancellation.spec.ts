@@ -6,6 +6,7 @@ import { startTempStack } from "../../scripts/support/temp/stack.ts";
 import { serveStripe } from "../../lib/emulators/stripe/server.ts";
 import { bearerCaller } from "../lib/emulators/kinde/calls.ts";
 import { expectAccessible, scrollWidth } from "./screen-checks.ts";
+import { openTab } from "./stack.ts";
 
 test("a buyer cancels a year and takes that back, and support ends it now", async ({ page }) => {
   test.slow();
@@ -35,7 +36,8 @@ test("a buyer cancels a year and takes that back, and support ends it now", asyn
     const submit = (name: string) => dialog.getByRole("button", { name, exact: true }).click();
     await page.setViewportSize({ width: 390, height: 844 });
     await page.goto((await service("/customers/acme/portal-sessions", { allowBilling: true })).json.url);
-    const panel = page.getByRole("region", { name: "Subscription", exact: true });
+    await openTab(page, "Billing");
+    const panel = page.getByRole("region", { name: "Pro plan" });
     for (const [name, status, isEnding] of [
       ["Cancel subscription", "Canceled", true],
       ["Keep subscription", "renews", false],
@@ -50,7 +52,7 @@ test("a buyer cancels a year and takes that back, and support ends it now", asyn
     expect(await scrollWidth(page)).toBeLessThanOrEqual(390);
 
     await page.setViewportSize({ width: 1280, height: 900 });
-    await page.goto(`${stack.siteUrl}/ops/accounts/${accountId}`);
+    await page.goto(`${stack.siteUrl}/ops/accounts/${accountId}?tab=details`);
     await page.getByLabel("Operator key").fill(stack.operatorKey);
     await page.getByRole("button", { name: "Sign in", exact: true }).click();
     await expect(page.getByRole("link", { name: "Refund or add a coupon" })).toHaveAttribute(

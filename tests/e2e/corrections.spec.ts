@@ -31,7 +31,7 @@ test("an operator sees what a change costs, and undoes each mistake", async ({
   };
   const editor = `${stack.siteUrl}/ops/product/plan?key=starter`;
 
-  await page.goto(`${stack.siteUrl}/ops/accounts/${accountId}`);
+  await page.goto(`${stack.siteUrl}/ops/accounts/${accountId}?tab=statement`);
   await page.getByLabel("Operator key").fill(stack.operatorKey);
   await press("Sign in");
   await press("Adjust statement");
@@ -39,11 +39,11 @@ test("an operator sees what a change costs, and undoes each mistake", async ({
   await dialog.getByLabel("Reason").fill("Outage");
   await expectAccessible(page, "the adjustment dialog");
   await confirm("Add adjustment", "$20.00", "2.60");
-  await openTab(page, "Statement");
   await press("Reverse");
   await confirm("Reverse", "$17.40", "20.00");
   await expect(locateTableRows(page, "Charges").filter({ hasText: "Adjustment of" })).toHaveCount(2);
 
+  await openTab(page, "Plan and details");
   await press("Change plan");
   await press("Switch to Big");
   await confirm("Confirm", "$40.00", "40.00");
@@ -159,7 +159,7 @@ test("an operator sees what a change costs, and undoes each mistake", async ({
   await dialog.getByLabel("from the next cycle").check();
   await confirm("Confirm", "from 10 to 50", "20.00");
 
-  await page.goto(`${stack.siteUrl}/ops/accounts/${accountId}`);
+  await page.goto(`${stack.siteUrl}/ops/accounts/${accountId}?tab=statement`);
   await press("Adjust statement");
   await dialog.getByLabel("Amount").fill("1740");
   await dialog.getByLabel("Reason").fill("Outage");

@@ -6,7 +6,7 @@ import { startTempStack } from "../../scripts/support/temp/stack.ts";
 import { serveStripe } from "../../lib/emulators/stripe/server.ts";
 import { bearerCaller } from "../lib/emulators/kinde/calls.ts";
 import { expectAccessible, scrollWidth } from "./screen-checks.ts";
-import { openMenuPage, openTab, locateTableRows } from "./stack.ts";
+import { openMenuPage, openTab, locateTableRows, locateCustomerDetails, locateBalance } from "./stack.ts";
 
 test("an operator manages a customer, which upgrades on the hosted page", async ({ page }) => {
   test.slow();
@@ -37,7 +37,7 @@ test("an operator manages a customer, which upgrades on the hosted page", async 
         })
       ).json.results[0].status;
     const dialog = page.getByRole("dialog");
-    const details = page.getByRole("region", { name: "Details" });
+    const details = locateCustomerDetails(page);
     const press = (name: string) => page.getByRole("button", { name, exact: true }).click();
     const submit = async (name: string) => {
       await dialog.getByRole("button", { name, exact: true }).click();
@@ -47,10 +47,10 @@ test("an operator manages a customer, which upgrades on the hosted page", async 
     await page.goto(`${stack.siteUrl}/ops/accounts/${accountId}`);
     await page.getByLabel("Operator key").fill(stack.operatorKey);
     await press("Sign in");
+    await openTab(page, "Keys");
     await press("Create key");
     await dialog.getByRole("button", { name: "Create key" }).click();
     await submit("Done");
-    await openTab(page, "Keys");
     await page.reload();
     await expect(page.getByRole("region", { name: "API keys" })).toContainText("models:use");
 
@@ -60,6 +60,7 @@ test("an operator manages a customer, which upgrades on the hosted page", async 
     await dialog.getByLabel("Override the usage cap").check();
     await submit("Grant");
     expect([await use(50), await use(1)]).toEqual(["recorded", "refused"]);
+    await openTab(page, "Plan and details");
     await press("Edit usage caps");
     await dialog.getByLabel("Usage cap 1 units").fill("500");
     await expectAccessible(page, "the caps dialog");
@@ -73,6 +74,7 @@ test("an operator manages a customer, which upgrades on the hosted page", async 
     await openTab(page, "Limits");
     await expect(locateTableRows(page, "Overrides")).toHaveText([/500 tokens per day.*100 tokens per day/]);
 
+    await openTab(page, "Plan and details");
     await press("Edit seats");
     await dialog.getByLabel("Seats").fill("3");
     await submit("Save");
@@ -125,7 +127,9 @@ test("an operator manages a customer, which upgrades on the hosted page", async 
     await hosted.setViewportSize({ width: 390, height: 844 });
     await expect(hosted.getByRole("link", { name: "Return to Rocket <AI>" })).toBeVisible();
     await expect(hosted.getByRole("img", { name: "Logo" })).toHaveJSProperty("naturalHeight", 96);
-    await expect(hosted.getByRole("region", { name: "Tokens", exact: true })).toContainText("151 of 1,050");
+    await expect(locateBalance(hosted)).toContainText(/^349 tokens left under the usage cap151 used/);
+    await hosted.getByRole("button", { name: "Get more tokens" }).press("Enter");
+    await expectAccessible(hosted, "the offers");
     await hosted.getByRole("button", { name: "Upgrade to Pro" }).click();
     await expect(hosted.getByRole("dialog")).toContainText("$20.00 a month");
     await hosted.getByRole("button", { name: "Continue to payment" }).dblclick();
@@ -133,13 +137,15 @@ test("an operator manages a customer, which upgrades on the hosted page", async 
     await hosted.waitForURL(/\/billing\/usage/);
     expect(stripe.sessions).toMatchObject([{ status: "complete" }]);
     await deliver(stack.url);
-    const summary = hosted.getByRole("region", { name: "Summary" });
-    await expect(summary).toContainText(/Active.*\$20\.00.*Pro/, { timeout: 30_000 });
-    await hosted.getByRole("button", { name: "Upgrade to Max" }).click();
+    const summary = hosted.getByRole("main");
+    await openTab(hosted, "Billing");
+    await expect(summary).toContainText(/Pro plan Active.*\$20\.00/, { timeout: 30_000 });
+    // With one offer, the button opens it at once.
+    await hosted.getByRole("button", { name: "Change plan" }).click();
     await expect(hosted.getByRole("dialog")).toContainText("about $5.00");
     await hosted.getByRole("button", { name: "Pay and upgrade" }).click();
     await hosted.getByRole("button", { name: "Done" }).click();
-    await expect(summary).toContainText("Max");
+    await expect(summary).toContainText("Max plan");
     await service("/customers/acme", { jobsPerMinute: 0 }, "PUT");
     await hosted.reload();
     await expect(summary).toContainText(/Paused.*until Rocket <AI> resumes/);

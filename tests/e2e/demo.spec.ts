@@ -9,7 +9,14 @@ import { startTempStack, type TempStack } from "../../scripts/support/temp/stack
 import { sizeForRun } from "../helpers/size.ts";
 import { withChatExample } from "./chat-example.ts";
 import { expectAccessible, scrollWidth } from "./screen-checks.ts";
-import { locateLinkCards, locateTableRows, startJob } from "./stack.ts";
+import {
+  locateLinkCards,
+  locateTableRows,
+  startJob,
+  locateBalance,
+  locateCustomerDetails,
+  openTab,
+} from "./stack.ts";
 
 const OWN = {
   name: "Own",
@@ -108,6 +115,65 @@ test("the dashboard marks Kinde's plans, and lists meters on a phone", async ({ 
   await expectAccessible(page, "meters");
   await row.getByRole("link").click();
   await page.waitForURL(/reconciliation\/\w+/);
+});
+
+const isLoaded = (page: Page) => expect(page.getByText(/^Loading/)).toHaveCount(0);
+const pageHeight = (page: Page) => page.evaluate(() => document.documentElement.scrollHeight);
+
+test("every sample customer's hosted page is short, and opens on its balance", async ({ page }) => {
+  const call = serviceCall();
+  for (const { name, externalId } of (await call("listCustomers", { limit: 100 })).customers) {
+    const options = { externalId, allowPurchases: true, allowBilling: true };
+    // Only the fragment differs, so the page loads its scripts once.
+    await page.goto((await call("createPortalSession", options)).url);
+    await expect(page.getByRole("heading", { level: 1 }).locator("..")).toContainText(name);
+    for (const tab of ["Billing", "Usage"]) {
+      await openTab(page, tab);
+      await isLoaded(page);
+      for (const [width, heightMax] of [
+        [1280, 1_300],
+        [390, 1_800],
+      ] as const) {
+        await page.setViewportSize({ width, height: 800 });
+        const what = `${tab} of ${name} at ${width}`;
+        await expect.poll(() => scrollWidth(page), what).toBeLessThanOrEqual(width);
+        expect.soft(await pageHeight(page), what).toBeLessThanOrEqual(heightMax);
+        if (tab === "Billing") continue;
+        // The first balance contains its reset and its button.
+        const box = (await locateBalance(page).boundingBox())!;
+        expect.soft(box.y + box.height + (await page.evaluate(() => scrollY)), what).toBeLessThanOrEqual(800);
+        await expect.soft(locateBalance(page), what).toContainText(/Resets|Cycle ends/);
+      }
+    }
+  }
+});
+
+test("a subscriber sees its fee twice, and its operator sees only its balances", async ({ page }) => {
+  // This customer has paid one fee of $5, and stays within its included units.
+  const [call, externalId] = [serviceCall(), "pebble-notes"];
+  await page.goto(
+    (await call("createPortalSession", { externalId, allowPurchases: true, allowBilling: true })).url,
+  );
+  await expect(locateBalance(page).getByRole("button", { name: /^Get more/ })).toBeVisible();
+  await expect(page.getByRole("main")).not.toContainText("$5.00");
+  await openTab(page, "Billing");
+  await expect(page.getByRole("main")).toContainText(/Next payment\$5\.00.*paid\$5\.00/);
+  expect((await page.getByRole("main").innerText()).match(/\$5\.00/g)).toHaveLength(2);
+
+  await page.setViewportSize({ width: 1280, height: 800 });
+  await enter(page, `/ops/accounts/${(await call("getCustomer", { externalId })).customer.accountId}`);
+  const main = page.getByRole("main");
+  await expect(main.getByRole("figure", { name: "Usage over the cycle" })).toBeVisible();
+  await expect(main.getByRole("region", { name: "Balances" }).getByRole("heading")).toHaveText([
+    /images left/,
+    /tokens left/,
+  ]);
+  expect(await main.getByRole("button").count()).toBeLessThanOrEqual(5);
+  await openTab(page, "Activity");
+  const entries = locateTableRows(page, "Entries");
+  await expect(entries.first()).toBeVisible();
+  const heights = await entries.evaluateAll((rows) => rows.map((row) => row.getBoundingClientRect().height));
+  expect(Math.max(...heights)).toBeLessThanOrEqual(64);
 });
 
 test("the warning about a higher fee counts no subscribers", async ({ page }) => {
@@ -210,7 +276,7 @@ test("support adds two premium seats to a subscriber, removes one, and the invoi
   const invoices = async () => (await call("listInvoices", { externalId })).invoices;
   const earlier = new Set((await invoices()).map(({ id }) => id));
   const newInvoices = async () => (await invoices()).filter(({ id }) => !earlier.has(id)).toReversed();
-  const [dialog, details] = [page.getByRole("dialog"), page.getByRole("region", { name: "Details" })];
+  const [dialog, details] = [page.getByRole("dialog"), locateCustomerDetails(page)];
   const change = async (count: string, expected: RegExp) => {
     await press(page, "Edit add-ons");
     await dialog.getByLabel("Premium seat").fill(count);
@@ -224,7 +290,7 @@ test("support adds two premium seats to a subscriber, removes one, and the invoi
     return text;
   };
 
-  await enter(page, `/ops/accounts/${customer.accountId}`);
+  await enter(page, `/ops/accounts/${customer.accountId}?tab=details`);
   const quote = await change("2", /The fee is \$50\.00 a month, starting now\. It was \$20\.00/);
   await expect(details).toContainText("Premium seat × 2");
   await expect.poll(newInvoices).toMatchObject([{ status: "paid" }]);
@@ -241,11 +307,9 @@ test("support adds two premium seats to a subscriber, removes one, and the invoi
   await removeOne();
   await expect(details).toContainText(/Premium seat × 2.*Changes to 1 on/);
   await page.goto((await call("createPortalSession", { externalId, allowPurchases: true })).url);
-  await expect(page.getByRole("list", { name: "Add-ons" })).toContainText(
-    /Premium seat × 2.*Changes to 1 on.*\$30\.00 a month/,
-  );
-  await expect(page.getByRole("list", { name: "Next payment" })).toContainText(
-    /Premium seat add-on.*\$15\.00.*Due on.*\$35\.00/,
+  await openTab(page, "Billing");
+  await expect(page.getByRole("region", { name: "Pro plan" })).toContainText(
+    /Premium seat × 2.*Changes to 1 on.*Next payment\$35\.00.*Premium seat add-on.*\$15\.00/,
   );
 
   await page.goto(`${stack.siteUrl}/ops/demo?customer=${externalId}`);
@@ -269,7 +333,7 @@ test("the hosted page compares today's usage with the daily allowance", async ({
   await call("putCustomer", { externalId, plan: "daily" });
   await call("recordUsageEvents", { events: [{ key: "all", customer: externalId, units: 100 }] });
   await page.goto((await call("createPortalSession", { externalId })).url);
-  await expect(page.getByText("100 of 100 used today")).toBeVisible();
+  await expect(locateBalance(page)).toContainText(/^0 tokens left.*Included today 0 of 100 left/);
   await expect(page.getByText("today's limit is reached")).toBeVisible();
 });
 
@@ -287,7 +351,7 @@ test("a customer turns on automatic top-up, gets a pack, and stops it", async ({
   await expectAccessible(page, "top-up terms");
   await press(page, "Continue to payment");
   await press(page, "Pay $10.00");
-  const panel = page.getByRole("region", { name: "Automatic top-up" });
+  const panel = page.getByRole("region", { name: "Balances" });
   await expect(panel).toContainText("0 of 1 bought", { timeout: 30_000 });
 
   const use = (key: string) =>
@@ -298,14 +362,14 @@ test("a customer turns on automatic top-up, gets a pack, and stops it", async ({
   await use("second");
   await expect.poll(rule).toMatchObject({ reason: "maximum_reached" });
   await page.reload();
-  await expect(panel).toContainText("Paused");
+  await expect(panel).toContainText("Automatic top-up is paused");
   await expectAccessible(page, "paused top-up");
 
-  await enter(page, `/ops/accounts/${customer.accountId}`);
+  await enter(page, `/ops/accounts/${customer.accountId}?tab=details`);
   await expect(page.getByText("Paused, 1 of 1 bought this month")).toBeVisible();
   await page.goto(url);
   await press(page, "Stop automatic top-up");
-  await expect(panel).toContainText("Off.");
+  await expect(panel).toContainText("Automatic top-up is off.");
   expect(await rule()).toMatchObject({ status: "stopped" });
 });
 
@@ -315,12 +379,15 @@ test("a customer buys a year and turns on top-up, and every invoice is right", a
   const customer = async () => (await call("getCustomer", { externalId })).customer;
   await call("putCustomer", { externalId });
   await page.goto((await call("createPortalSession", { externalId, allowPurchases: true })).url);
+  await press(page, "Get more tokens");
   await page.getByRole("button", { name: "Yearly", exact: true }).click();
   await press(page, "Upgrade to Pro yearly");
   await press(page, "Continue to payment");
   await expect(page.getByText("Usage is invoiced each month")).toBeVisible();
   await press(page, "Pay $200.00");
-  await expect(page.getByText(/^Renews on .* for \$200\.00$/)).toBeVisible({ timeout: 30_000 });
+  await openTab(page, "Billing");
+  await expect(page.getByText(/renews on .* for \$200\.00/)).toBeVisible({ timeout: 30_000 });
+  await press(page, "Buy a pack");
   await press(page, "Buy Small pack");
   await page.getByLabel("Buy this pack again automatically").check();
   await page.getByLabel("When the balance is below").fill("1m");
@@ -470,6 +537,7 @@ test("the chat example sells an upgrade at its paywall", async ({ page }) => {
       await press(page, "Upgrade to Max");
       await press(page, "Continue to payment");
       await press(page, "Pay $40.00");
+      await openTab(page, "Billing");
       await expect(page.getByRole("button", { name: "Cancel subscription" })).toBeVisible({
         timeout: 30_000,
       });

@@ -9,7 +9,7 @@ import { promisify } from "node:util";
 import { expect, test } from "@playwright/test";
 import { startTempStack } from "../../scripts/support/temp/stack.ts";
 import { expectAccessible, scrollWidth } from "./screen-checks.ts";
-import { collectErrors, openMenuPage, locateTableRows } from "./stack.ts";
+import { collectErrors, openMenuPage, locateTableRows, openTab } from "./stack.ts";
 
 const UPSTREAM_KEY = "sk-upstream-secret";
 const ANSWER = {
@@ -88,6 +88,7 @@ test("in standalone mode, an operator sells a model without an operator request"
     await page.getByRole("link", { name: "View the call" }).click();
     await locateTableRows(page, "Calls").getByRole("link", { name: "First customer" }).click();
 
+    await openTab(page, "Keys");
     await press("Create key");
     await dialog.getByRole("button", { name: "Create key" }).click();
     const key = await dialog
@@ -106,6 +107,7 @@ test("in standalone mode, an operator sells a model without an operator request"
     expect(await (await call()).json()).toMatchObject({
       error: { code: "limit_reached", cap: { per: "day" } },
     });
+    await openTab(page, "Statement");
     const margin = page.getByRole("region", { name: "Model cost and margin" });
     await expect(margin).toContainText(/Cost\$0\.01Margin\$0\.0160%/);
 

@@ -33,15 +33,20 @@ test("an operator sees a run's unbilled usage, and what ending a job bills", asy
   await expect(dialog).toContainText(/bills the 3 tokens.*releases 17 tokens/);
   await expectAccessible(page, "end job");
   await dialog.getByRole("button", { name: "End job" }).click();
-  await expect(panel(page, "Holds")).toContainText("No running jobs");
+  await expect(panel(page, "Holds")).toHaveCount(0);
   expect(await client.usage.get({ customer })).toMatchObject({ usedUnits: 103, heldUnits: 0 });
 });
 
-test("the hosted page shows a breakdown that the settings keep, and no error for clicks", async ({
+test("the hosted page shows a breakdown that the settings keep, daily clicks and recent usage", async ({
   page,
   stack,
 }) => {
   const { operator, client, customer } = await openCustomer(stack, "itemized");
+  const record = (keys: readonly string[]) =>
+    client.call("recordUsageEvents", { events: keys.map((key) => ({ key, customer, units: 1 })) });
+  await record(["refunded"]);
+  await client.call("refundUsage", { customer, eventKey: "refunded" });
+  await record(Array.from({ length: 23 }, (_, index) => `e${index}`));
   for (const [kind, units] of Object.entries({ Images: 1_000, Videos: 1_500 }))
     await client.run({ customer, kind, units }, (job) => job.report(units));
   const { link } = await client.links.create({ customer, target: "https://example.com/" });
@@ -55,14 +60,34 @@ test("the hosted page shows a breakdown that the settings keep, and no error for
   await expect(page.getByText("Hosted page saved")).toBeVisible();
   await expectAccessible(page, "hosted settings");
 
-  await page.goto((await client.customers.createPortalSession(customer)).url, { waitUntil: "networkidle" });
-  await expect(panel(page, "Tokens by use").getByRole("listitem")).toHaveText([
-    /Videos\s*1,500/,
-    /Images\s*1,000/,
-  ]);
+  await page.goto((await client.customers.createPortalSession(customer)).url);
+  await expect(
+    panel(page, "Tokens used")
+      .getByRole("listitem")
+      .filter({ has: page.getByRole("img") }),
+  ).toHaveText([/Videos\s*1,500/, /Images\s*1,000/, /other.*23/]);
+  await page.getByLabel("Feature").selectOption("Clicks");
+  await page.getByText("View data").click();
+  await expect(
+    page.getByRole("region", { name: "Data: Clicks per day" }).getByRole("cell", { name: "1" }),
+  ).toHaveCount(1);
+
+  // The keyboard alone opens the list, turns its page and reaches the other tab.
+  await page.keyboard.press("Tab");
+  await page.keyboard.press("Tab");
+  await expect(page.getByRole("button", { name: "Recent usage" })).toBeFocused();
+  await page.keyboard.press("Enter");
+  const recent = page.getByRole("list", { name: "Recent usage" }).getByRole("listitem");
+  await expect(recent).toHaveCount(25);
+  await expect(recent.first()).toHaveText(/Videos\s*1,500 tokens$/);
+  await expectAccessible(page, "breakdown and recent usage");
+  await page.getByRole("button", { name: "Older" }).press("Enter");
+  await expect(recent).toHaveText([/Refund\s*-1 token$/, /\d\s*1 token$/]);
+  await page.getByRole("tab", { name: "Usage" }).press("ArrowRight");
+  await page.keyboard.press("Enter");
+  await page.getByRole("button", { name: "Statement" }).press("Enter");
   await expect(panel(page, "Statement")).toContainText(/clicks/i);
   await expect(page.getByText("Could not load")).toHaveCount(0);
-  await expectAccessible(page, "breakdown");
   await operator.call("updateHostedPage", { breakdownBy: null });
 });
 

@@ -9,7 +9,7 @@ import { clockFile, replaceClock } from "../../scripts/stack/test-clock.ts";
 import { startTempStack } from "../../scripts/support/temp/stack.ts";
 import { bearerCaller } from "../lib/emulators/kinde/calls.ts";
 import { expectAccessible, scrollWidth } from "./screen-checks.ts";
-import { openMenuPage, locateTableRows } from "./stack.ts";
+import { openMenuPage, locateTableRows, openTab } from "./stack.ts";
 
 const PRO = {
   name: "Pro",
@@ -73,7 +73,8 @@ test("a customer goes from Checkout to a paid renewal, and its statement matches
 
     await page.goto(await link());
     for (const name of ["Upgrade to Pro", "Continue to payment", "Pay $20.00"]) await press(name);
-    await expect(region("Invoices")).toContainText(/paid\$20\.00/, { timeout: 45_000 });
+    await openTab(page, "Billing");
+    await expect(region("Invoices and purchases")).toContainText(/paid\$20\.00/, { timeout: 45_000 });
     expect([...stripe.sessionParams.values()]).toMatchObject([{ allow_promotion_codes: true }]);
     await service("/usage/events", { events: [{ key: "e", customer: "acme", units: 6000 }] });
     await operator("/ops/report", {});
@@ -91,7 +92,7 @@ test("a customer goes from Checkout to a paid renewal, and its statement matches
       })
       .toBe("open");
     await page.goto(await link());
-    await expect(region("Summary")).toContainText("$70.00 is overdue");
+    await expect(page.getByRole("main")).toContainText("$70.00 is overdue");
     await check("debt");
     const [invoice] = await Promise.all([
       page.context().waitForEvent("page"),
@@ -100,10 +101,11 @@ test("a customer goes from Checkout to a paid renewal, and its statement matches
     await invoice.getByRole("button", { name: "Pay $70.00" }).click();
     await expect(invoice.getByText(", paid")).toBeVisible();
     await invoice.close();
+    await openTab(page, "Billing");
     for (const name of ["Manage billing", "Use a working card", "Cancel subscription"]) await press(name);
     await page.getByRole("link", { name: "Back" }).click();
-    await expect(region("Summary")).toContainText(/Active.*subscription ends on/, { timeout: 45_000 });
-    for (const name of ["Buy Small", "Continue to payment", "Pay $10.00"]) await press(name);
+    await expect(page.getByRole("main")).toContainText(/Active.*subscription ends on/, { timeout: 45_000 });
+    for (const name of ["Buy a pack", "Continue to payment", "Pay $10.00"]) await press(name);
     await expect.poll(async () => (await service("/customers/acme/grants")).json.grants).toHaveLength(1);
 
     await signIn();
@@ -114,15 +116,20 @@ test("a customer goes from Checkout to a paid renewal, and its statement matches
     await expect(locateTableRows(page, "Grants")).toContainText(
       /Pack for \$10\.00.*unused part cost \$10\.00/,
     );
-    await page.getByRole("tab", { name: "Statement" }).click();
+    await openTab(page, "Plan and details");
+    await expect(page.getByRole("tabpanel")).toContainText("$20.00 a month");
+    await openTab(page, "Statement");
     await page.getByLabel("Statement cycle").selectOption({ index: 1 });
     await expect(locateTableRows(page, "Charges")).toHaveText([
       /Pro plan.*\$20\.00$/,
       /Tokens.*5,000.*\$50\.00$/,
     ]);
     await expect(region("Invoiced usage")).toContainText(/Matches.*\$50\.00.*\$50\.00/);
-    await expect(region("Invoices").getByRole("listitem")).toHaveText([/paid\$70\.00/, /paid\$20\.00/]);
-    await expect(region("Details")).toContainText("$20.00 a month");
+    await expect(region("Invoices and purchases").getByRole("listitem")).toHaveText([
+      /Prepaid pack.*\$10\.00/,
+      /paid\$70\.00/,
+      /paid\$20\.00/,
+    ]);
     await check("statement");
     expect((await operator("/ops/reviews?status=open")).json.reviews).toEqual([]);
 
@@ -181,7 +188,7 @@ test("a customer goes from Checkout to a paid renewal, and its statement matches
     await signIn();
     await page.goto(`${stack.siteUrl}/ops/accounts/${accountId}?tab=statement`);
     await expect(items).toHaveText([/On the invoice TEST/, /On the invoice TEST/], { timeout: 45_000 });
-    await expect(region("Invoices")).toContainText("credit-$55.00");
+    await expect(region("Invoices and purchases")).toContainText("credit-$55.00");
   } finally {
     await stack.stop();
     await close();

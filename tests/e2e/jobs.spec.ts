@@ -1,7 +1,7 @@
 import {
   collectErrors,
   expect,
-  locateUsageFigure,
+  expectUsageFigure,
   fillJobForm,
   locateLiveJobCards,
   openMenuPage,
@@ -46,7 +46,7 @@ test("of five concurrent jobs, those that fit start, and the others are refused 
   await expect(refused.last()).toContainText("4,000");
 
   await openMenuPage(page, "Usage");
-  await expect(locateUsageFigure(page, "Held")).toHaveText("8,000");
+  await expectUsageFigure(page, "Held", "8,000");
   await expect(locateTableRows(page, "Holds")).toHaveCount(2);
   expect(errors).toEqual([]);
 });
@@ -121,12 +121,12 @@ test("a killed worker's hold is released when its lease expires", async ({ page,
   await page.getByRole("button", { name: "Kill worker" }).click();
   await expect(locateLiveJobCards(page).getByText("no worker")).toBeVisible();
   await openMenuPage(page, "Usage");
-  await expect(locateUsageFigure(page, "Held")).toHaveText("3,000");
+  await expectUsageFigure(page, "Held", "3,000");
   await openMenuPage(page, "Jobs");
   const ended = locateLiveJobCards(page).getByText(/^The lease expired/);
   await expect(ended).toBeVisible({ timeout: 40_000 });
   await openMenuPage(page, "Usage");
-  await expect(locateUsageFigure(page, "Held")).toHaveText("0");
+  await expectUsageFigure(page, "Held", "0");
 });
 
 test("heartbeats, extensions and caps are shown live", async ({ page, stack }) => {

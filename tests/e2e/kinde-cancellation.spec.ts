@@ -1,6 +1,6 @@
 import { bearerCaller } from "../lib/emulators/kinde/calls.ts";
 import { expectAccessible } from "./screen-checks.ts";
-import { collectErrors, expect, locateUsageFigure, openMenuPage, openTab, signUp, test } from "./stack.ts";
+import { collectErrors, expect, expectUsageFigure, openMenuPage, openTab, signUp, test } from "./stack.ts";
 
 test("a customer that cancels has no plan and unbilled clicks, until it chooses a plan", async ({
   page,
@@ -10,7 +10,7 @@ test("a customer that cancels has no plan and unbilled clicks, until it chooses 
   const kinde = bearerCaller(stack.kindeUrl, stack.kindeControlKey);
   const operator = bearerCaller(`${stack.url}/api/v1`, stack.operatorKey);
   const person = await signUp(page, stack, { isOperator: true });
-  await expect(locateUsageFigure(page, "Limit")).toHaveText("10,000");
+  await expectUsageFigure(page, "Limit", "10,000");
   const isOwn = ({ email }: { email: string }) => email === person.email;
   const user = (await kinde("/control/state")).json.users.find(isOwn);
   const account = (await operator("/accounts")).json.accounts.find(isOwn);
@@ -19,7 +19,7 @@ test("a customer that cancels has no plan and unbilled clicks, until it chooses 
   const { link } = (await own("/links", { target: "https://example.com/" })).json;
 
   await kinde(`/control/users/${user.id}/agreement`, undefined, "DELETE");
-  await expect(locateUsageFigure(page, "Limit")).toHaveText("0");
+  await expectUsageFigure(page, "Left", "0");
   for (const screen of ["Reminders", "Your data", "Plan", "Usage"]) {
     await openMenuPage(page, screen);
     await expect(page.getByText("No plan", { exact: true })).toBeVisible();
@@ -45,7 +45,7 @@ test("a customer that cancels has no plan and unbilled clicks, until it chooses 
   await page.getByRole("link", { name: "Choose a plan" }).click();
   await page.getByRole("button", { name: "Choose Free" }).click();
   await expect(page.getByText("You are now on Free")).toBeVisible();
-  await expect(locateUsageFigure(page, "Limit")).toHaveText("10,000");
+  await expectUsageFigure(page, "Limit", "10,000");
   await expect(page.getByText("You have no plan")).toHaveCount(0);
   expect(errors).toEqual([]);
 });

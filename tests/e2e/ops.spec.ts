@@ -380,6 +380,7 @@ test("no screen has serious axe violations in either theme, or scrolls sideways 
   await openMenuPage(page, "Customers");
   await openCustomer(page, person);
   await check("an account");
+  await openTab(page, "Plan and details");
   await page.getByRole("link", { name: "Meters and evidence" }).click();
   await expect(page.getByRole("heading", { name: "Evidence" })).toBeVisible();
   await check("evidence");

@@ -4,13 +4,14 @@ import { bearerCaller } from "../lib/emulators/kinde/calls.ts";
 import { expectAccessible } from "./screen-checks.ts";
 import {
   expect,
-  locateUsageFigure,
+  expectUsageFigure,
   openMenuPage,
   openTab,
   locateTableRows,
   signIn,
   signUp,
   test,
+  locateBalance,
 } from "./stack.ts";
 
 // This file needs its own stack, because the features that it adds show on every customer's screens. Playwright starts
@@ -91,7 +92,7 @@ test("an operator sets up a product, and a team sees its usage by model", async 
   await page.getByRole("button", { name: "Send test event" }).click();
   await expect(locateTableRows(page, "Deliveries").first()).toContainText(/webhook\.test.*Delivered/s);
   await page.goto(`${stack.siteUrl}/ops/accounts/${customer.accountId}`);
-  await expect(locateTableRows(page, "Usage by feature").first()).toContainText("85");
+  await expect(locateBalance(page, "Images")).toContainText("85 used");
 
   const local = (await service("/customers/local", { plan: "pro" }, "PUT")).json.customer;
   await page.goto(`${stack.siteUrl}/ops/accounts/${local.accountId}?tab=limits`);
@@ -102,10 +103,8 @@ test("an operator sets up a product, and a team sees its usage by model", async 
   await limit.fill("250");
   await limit.press("Enter");
   await openTab(page, "Usage");
-  await expect(locateTableRows(page, "Usage by feature")).toContainText([
-    /Images.*Override 250/,
-    /Tokens.*40,000/,
-  ]);
+  await expect(locateBalance(page, "Images")).toContainText(/^250 images left.*Limit override/);
+  await expect(locateBalance(page, "Tokens")).toContainText(/^40,000 tokens left/);
   // Give tokens a price, because a customer's own maximum overage applies only to usage that has a price.
   await operator("/plans/pro", { currency: "USD", prices: { tokens: "0.01" } }, "PATCH");
   await service(
@@ -120,7 +119,9 @@ test("an operator sets up a product, and a team sees its usage by model", async 
   await overage.fill("900");
   await overage.press("Enter");
   await openTab(page, "Usage");
-  await expect(locateTableRows(page, "Usage by feature").last()).toContainText("910");
+  await expect(locateBalance(page, "Tokens")).toContainText(
+    /^10 tokens leftThen \$0\.01 each.*0 of 910 used/,
+  );
   expect((await service("/customers/local")).json.customer.maxOverage).toEqual({ tokens: 900, images: 7 });
 
   const member = async (email: string, managesBilling: boolean) => {
@@ -132,7 +133,7 @@ test("an operator sets up a product, and a team sees its usage by model", async 
   };
   const viewer = await member("member@example.org", false);
   await viewer.getByLabel("Feature").selectOption("Images");
-  await expect(locateUsageFigure(viewer, "Used")).toHaveText("85");
+  await expectUsageFigure(viewer, "Used", "85");
   await viewer.getByLabel("Group by").selectOption("model");
   await expect(viewer.getByRole("region", { name: "Breakdown" }).getByRole("listitem")).toHaveText([
     "large60",

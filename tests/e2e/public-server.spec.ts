@@ -16,7 +16,15 @@ import { freePorts, startTempStack } from "../../scripts/support/temp/stack.ts";
 import { startProcess } from "../lib/emulators/kinde/emulator-process.ts";
 import { EMULATOR_ENV } from "../lib/emulators/kinde/emulator-server.ts";
 import { expectAccessible, scrollWidth } from "./screen-checks.ts";
-import { collectErrors, locateUsageFigure, openMenuPage, openTab, signUp, startJob } from "./stack.ts";
+import {
+  collectErrors,
+  expectUsageFigure,
+  openMenuPage,
+  openTab,
+  signUp,
+  startJob,
+  locateBalance,
+} from "./stack.ts";
 
 const HOST = "app.holdfast.test";
 const PRIVATE_PATHS = [
@@ -109,11 +117,11 @@ test("a remote browser signs in and gets live updates, and admin paths stay priv
           encodings.add(`${type} ${response.headers()["content-encoding"]}`);
       });
       await signUp(page, { ...stack, siteUrl });
-      await expect(locateUsageFigure(page, "Used")).toHaveText("0");
+      await expectUsageFigure(page, "Used", "0");
       const otherTab = await context.newPage();
       await otherTab.goto(`${siteUrl}/app/jobs`);
       await startJob(otherTab, { units: 700, stepUnits: 700, steps: 1 });
-      await expect(locateUsageFigure(page, "Used")).toHaveText("700");
+      await expectUsageFigure(page, "Used", "700");
       expect([...sockets]).toEqual([`wss://${HOST}:${tlsPort}`]);
       expect(encodings).toEqual(new Set(["document gzip", "script gzip", "stylesheet gzip"]));
 
@@ -218,14 +226,12 @@ test("in standalone mode, an operator goes from the sign-in to a customer's host
       );
       const phone = await browser.newPage({ ignoreHTTPSErrors: true, viewport: { width: 390, height: 844 } });
       await phone.goto(url);
-      await expect(phone.getByRole("region", { name: "Summary" })).toContainText(/Active.*\$0\.25/);
-      await expect(phone.getByRole("region", { name: "Tokens", exact: true })).toContainText(
-        "0 of 5,000 used",
-      );
-      await expect(phone.getByRole("region", { name: "Statement" })).toContainText("$0.25");
+      await expect(locateBalance(phone)).toContainText(/^5,000 tokens left\$0\.25 so far/);
       await expect(phone.getByRole("figure", { name: "Tokens per day" })).toBeVisible();
       expect(await scrollWidth(phone)).toBeLessThanOrEqual(390);
       await expectAccessible(phone, "the hosted page");
+      await openTab(phone, "Billing");
+      await expect(phone.getByRole("region", { name: "Statement" })).toContainText("$0.25");
       await phone.goto(url.slice(0, -1));
       await expect(phone.getByText("This usage link has expired or is not valid")).toBeVisible();
       await phone.close();

@@ -6,6 +6,7 @@ import { serveStripe } from "../../lib/emulators/stripe/server.ts";
 import { startTempStack } from "../../scripts/support/temp/stack.ts";
 import { bearerCaller } from "../lib/emulators/kinde/calls.ts";
 import { expectAccessible, scrollWidth } from "./screen-checks.ts";
+import { locateCustomerDetails, expectNextPayment, openTab } from "./stack.ts";
 
 test("an operator's edit keeps what a subscriber has scheduled", async ({ page }) => {
   test.slow();
@@ -28,7 +29,7 @@ test("an operator's edit keeps what a subscriber has scheduled", async ({ page }
     await deliver(stack.url);
 
     const dialog = page.getByRole("dialog", { name: /^Change|^Cancel/ });
-    const [details, payments] = ["Details", "Payments"].map((name) => page.getByRole("region", { name }));
+    const details = locateCustomerDetails(page);
     const press = (name: string) => page.getByRole("button", { name, exact: true }).click();
     const edit = async (button: string, field: string, value: string, expected: RegExp) => {
       await press(button);
@@ -41,33 +42,34 @@ test("an operator's edit keeps what a subscriber has scheduled", async ({ page }
       await expect(dialog).toHaveCount(0);
     };
     await page.setViewportSize({ width: 390, height: 844 });
-    await page.goto(`${stack.siteUrl}/ops/accounts/${accountId}`);
+    await page.goto(`${stack.siteUrl}/ops/accounts/${accountId}?tab=details`);
     await page.getByLabel("Operator key").fill(stack.operatorKey);
     await press("Sign in");
-    await expect(details!).toContainText(/Collected by\s*Stripe/, { timeout: 30_000 });
+    await expect(details).toContainText(/Collected by\s*Stripe/, { timeout: 30_000 });
 
     await edit("Edit add-ons", "SSO", "0", /\$120\.00 a month, starting on/);
     await edit("Edit add-ons", "Boost", "5", /starting now.*It renews on Team with 10 seats, for \$125\.00/);
-    await expect(payments!).toContainText("for $125.00");
+    await expectNextPayment(page, "Next payment$125.00");
     await sell("team", { name: "Team", fee: { amount: "12", perSeat: true } });
     expect((await operator("/plans/team/move-subscribers", {})).json).toMatchObject({
       subscribers: [{ status: "scheduled" }],
     });
     await deliver(stack.url);
-    await expect(details!).toContainText(/Next prices\s*\$145\.00 a month with add-ons/);
+    await expect(details).toContainText(/Next prices\s*\$145\.00 a month with add-ons/);
     await expectAccessible(page, "a subscriber with next prices");
 
     await service("/customers/acme/subscription", undefined, "DELETE");
-    await expect(details!).toContainText(/Next plan\s*No plan/);
+    await expect(details).toContainText(/Next plan\s*No plan/);
     await edit("Edit seats", "Seats", "11", /The subscription still ends/);
     expect(subscription.cancel_at).not.toBeNull();
     await press("Cancel change");
     await press("Keep current plan");
-    await expect(payments!).toContainText("for $157.00");
+    await expectNextPayment(page, "Next payment$157.00");
 
     stripe.portalConfigurations = [{ id: "bpc_0", features: { subscription_cancel: { enabled: false } } }];
     await page.goto((await service("/customers/acme/portal-sessions", { allowBilling: true })).json.url);
-    const panel = page.getByRole("region", { name: "Subscription", exact: true });
+    await openTab(page, "Billing");
+    const panel = page.getByRole("region", { name: "Team plan" });
     await panel.getByRole("button", { name: "Cancel subscription" }).click();
     await dialog.getByRole("button", { name: "Cancel subscription" }).click();
     await expect(dialog).toContainText("Contact the seller");

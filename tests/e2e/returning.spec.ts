@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { startTempStack } from "../../scripts/support/temp/stack.ts";
 import { runScript } from "../scripts/run-script.ts";
-import { expect, locateUsageFigure, openMenuPage, signUp, test } from "./stack.ts";
+import { expect, expectUsageFigure, openMenuPage, signUp, test } from "./stack.ts";
 
 /**
  * How long to wait for a stack to start, including a possible build. The test starts its own stack because it moves the
@@ -26,10 +26,10 @@ test("a customer who returns after ten minutes sees the limit on every screen th
   };
   try {
     await signUp(page, stack);
-    await expect(locateUsageFigure(page, "Limit")).toHaveText("10,000");
+    await expectUsageFigure(page, "Limit", "10,000");
     await comeBackTo("/app");
-    await expect(locateUsageFigure(page, "Limit")).toHaveText("10,000");
-    await expect(locateUsageFigure(page, "Used")).toHaveText("0");
+    await expectUsageFigure(page, "Limit", "10,000");
+    await expectUsageFigure(page, "Used", "0");
     await comeBackTo("/app/plan");
     await expect(page.getByText("0 of 10,000")).toBeVisible();
     await comeBackTo("/app/jobs");

@@ -6,7 +6,7 @@ import { serveStripe } from "../../lib/emulators/stripe/server.ts";
 import { startTempStack } from "../../scripts/support/temp/stack.ts";
 import { bearerCaller } from "../lib/emulators/kinde/calls.ts";
 import { expectAccessible, scrollWidth } from "./screen-checks.ts";
-import { locateTableRows, openTab } from "./stack.ts";
+import { locateTableRows, openTab, locateCustomerDetails, expectNextPayment } from "./stack.ts";
 import { test } from "./standalone.ts";
 
 test("support sends a Checkout link, previews a seat change and reverses a mistaken increase", async ({
@@ -27,7 +27,7 @@ test("support sends a Checkout link, previews a seat change and reverses a mista
     const { accountId } = (await service("/customers/globex", { name: "Globex", seats: 8 }, "PUT")).json
       .customer;
     const dialog = page.getByRole("dialog");
-    const details = page.getByRole("region", { name: "Details" });
+    const details = locateCustomerDetails(page);
     const press = (name: string) => page.getByRole("button", { name, exact: true }).click();
     const leave = async (name: string) => {
       await press(name);
@@ -42,7 +42,7 @@ test("support sends a Checkout link, previews a seat change and reverses a mista
     };
     const totals = () => stripe.invoices.map(({ total }) => total);
 
-    await page.goto(`${stack.siteUrl}/ops/accounts/${accountId}`);
+    await page.goto(`${stack.siteUrl}/ops/accounts/${accountId}?tab=details`);
     await page.getByLabel("Operator key").fill(stack.operatorKey);
     await press("Sign in");
     await expect(details).toContainText(/Collected by\s*You/);
@@ -83,20 +83,19 @@ test("support sends a Checkout link, previews a seat change and reverses a mista
     const [, charge] = totals();
     expect(totals()).toEqual([24_000, charge, -charge!]);
 
-    const payments = page.getByRole("region", { name: "Payments" });
     await operator("/plans/team", { fee: { amount: "300", perSeat: true } }, "PATCH");
     await operator("/plans/team/stripe-sync", {});
     await press("Move to current prices");
     await expect(dialog).toContainText("$300.00 per seat a month");
     await leave("Move");
-    await expect(payments).toContainText("for $2,400.00");
+    await expectNextPayment(page, "$2,400.00");
     await expect(details).toContainText(/Next prices\s*\$2,400\.00 a month/);
     await preview("9");
     await expect(dialog).toContainText("A price move stays scheduled");
     await leave("Cancel");
     await press("Cancel price move");
     await leave("Keep prices");
-    await expect(payments).toContainText("for $240.00");
+    await expectNextPayment(page, "$240.00");
     await expect(details).not.toContainText("Next prices");
     expect(totals()).toHaveLength(3);
 
@@ -114,6 +113,7 @@ test("support sends a Checkout link, previews a seat change and reverses a mista
     await page.getByRole("link", { name: "1 uninvoiced paid plan" }).click();
     await expect(locateTableRows(page, "Customers")).toHaveText([/Birch Books/]);
     await page.getByRole("link", { name: "Birch Books" }).click();
+    await openTab(page, "Plan and details");
     await expect(details).toContainText("Stripe does not invoice it for Team");
     await press("Create Checkout link");
     await expect(details.getByRole("button", { name: "Copy URL" })).toBeVisible();
@@ -158,7 +158,7 @@ test("support corrects too few seats, and credits the overage that the mistake c
   const press = (name: string) => page.getByRole("button", { name, exact: true }).click();
 
   await page.setViewportSize({ width: 390, height: 844 });
-  await page.goto(`${stack.siteUrl}/ops/accounts/${accountId}`);
+  await page.goto(`${stack.siteUrl}/ops/accounts/${accountId}?tab=details`);
   await page.getByLabel("Operator key").fill(stack.operatorKey);
   await press("Sign in");
   await press("Edit seats");

@@ -1,5 +1,5 @@
 import type { BrowserContext, Route } from "@playwright/test";
-import { expect, locateUsageFigure, signIn, signUp, test } from "./stack.ts";
+import { expect, expectUsageFigure, signIn, signUp, test } from "./stack.ts";
 
 async function tokenCookies(context: BrowserContext): Promise<string[]> {
   return (await context.cookies()).map(({ name }) => name).filter((name) => /token/.test(name));
@@ -26,7 +26,7 @@ test("a sign-in that starts at 127.0.0.1 continues at the site's own host", asyn
   await page.getByLabel("Email").fill("other.host@example.org");
   await page.getByRole("button", { name: "Create and continue" }).click();
   await page.waitForURL(`${stack.siteUrl}/app`);
-  await expect(locateUsageFigure(page, "Limit")).toHaveText("10,000");
+  await expectUsageFigure(page, "Limit", "10,000");
 });
 
 test("signing out ends the session, and the next visit requires a new sign-in", async ({
@@ -39,7 +39,7 @@ test("signing out ends the session, and the next visit requires a new sign-in", 
   await page.waitForURL(`${stack.siteUrl}/`);
   expect(await tokenCookies(context)).toEqual([]);
   await signIn(page, stack, person);
-  await expect(locateUsageFigure(page, "Limit")).toHaveText("10,000");
+  await expectUsageFigure(page, "Limit", "10,000");
 });
 
 test("a token renewal in flight in another tab does not restore the session after sign-out", async ({
@@ -81,7 +81,7 @@ test("opening a page does not use a refresh token", async ({ page, stack }) => {
     if (request.url().endsWith("/api/session")) asked.push(request.postData());
   });
   await page.reload();
-  await expect(locateUsageFigure(page, "Limit")).toHaveText("10,000");
+  await expectUsageFigure(page, "Limit", "10,000");
   expect(new Set(asked)).toEqual(new Set(['{"force":false}']));
 });
 

@@ -87,11 +87,40 @@ export function openTab(page: Page, name: string): Promise<void> {
   return page.getByRole("tab", { name }).click();
 }
 
-/** Locates one of the figures beside the usage bar, without its unit. */
-export function locateUsageFigure(page: Page, name: "Used" | "Held" | "Prepaid left" | "Limit") {
+/** Locates the settings on the operator's page of a customer. Their tab must be open. */
+export function locateCustomerDetails(page: Page) {
+  return page.getByRole("tabpanel", { name: "Plan and details" });
+}
+
+/** Checks the fee in a subscriber's next payment, and returns to the tab with the customer's settings. */
+export async function expectNextPayment(page: Page, amount: string): Promise<void> {
+  await openTab(page, "Statement");
+  await expect(page.getByRole("region", { name: "Payments" })).toContainText(amount);
+  await openTab(page, "Plan and details");
+}
+
+/** How a balance words each of its figures. */
+const FIGURES = {
+  Used: (figure: string) => `(?<!of |[\\d,])${figure}(?: \\w+)? used`,
+  Held: (figure: string) => `(?<![\\d,])${figure} held`,
+  Left: (figure: string) => `^${figure} \\w+ left`,
+  Limit: (figure: string) => `Limit\\s[\\d,]+ of ${figure} `,
+};
+
+/** Locates the balance of one feature, or the first balance. */
+export function locateBalance(page: Page, name?: string) {
   return page
-    .locator("dt", { hasText: new RegExp(`^${name}$`) })
-    .locator("xpath=following-sibling::dd[1]/descendant-or-self::*[not(*)][1]");
+    .getByRole("group", { name })
+    .filter({ has: page.getByRole("heading", { level: 2 }) })
+    .first();
+}
+
+export async function expectUsageFigure(
+  page: Page,
+  name: keyof typeof FIGURES,
+  figure: string,
+): Promise<void> {
+  await expect(locateBalance(page)).toContainText(new RegExp(FIGURES[name](figure)), { useInnerText: true });
 }
 
 /**

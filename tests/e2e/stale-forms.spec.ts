@@ -60,12 +60,12 @@ test("an open form does not undo an edit that was made elsewhere", async ({
 
   const { accountId } = (await service("/customers/acme", { plan: "team" }, "PUT")).json.customer;
   await operator("/plans/team", { currency: "USD", fee: { amount: "10", perSeat: true } }, "PATCH");
-  await open(`accounts/${accountId}`);
+  await open(`accounts/${accountId}?tab=details`);
   await press("Edit seats");
   await page.getByRole("dialog").getByLabel("Seats").fill("3");
   await press("Save");
   await expect(page.getByRole("button", { name: "Confirm", exact: true })).toBeVisible();
-  await service("/customers/acme", { limits: { tokens: 888 } }, "PUT");
+  await service("/customers/acme", { limits: { tokens: 888 }, name: "Acme 888" }, "PUT");
   await expect(page.locator("main")).toContainText("888");
   await press("Confirm");
   await expect(page.getByRole("dialog")).toContainText("changed elsewhere");
@@ -83,7 +83,7 @@ test("an open form does not undo an edit that was made elsewhere", async ({
       (n) => operator(`/webhook-endpoints/${endpoint.id}`, { url: `http://127.0.0.1:9/${n}` }, "PATCH"),
     ],
     [
-      `accounts/${accountId}`,
+      `accounts/${accountId}?tab=details`,
       "Edit usage caps",
       (units) => service("/customers/acme", { caps: [{ key: "daily", per: "day", units }] }, "PUT"),
     ],

@@ -1,5 +1,14 @@
 import { expectAccessible, scrollWidth } from "./screen-checks.ts";
-import { collectErrors, expect, openMenuPage, openTab, locateTableRows, signUp, test } from "./stack.ts";
+import {
+  collectErrors,
+  expect,
+  locateBalance,
+  openMenuPage,
+  openTab,
+  locateTableRows,
+  signUp,
+  test,
+} from "./stack.ts";
 
 test("an operator finds and blocks a link, its owner sees why, and only the operator can unblock it", async ({
   page: owner,
@@ -81,8 +90,7 @@ test("an operator finds and blocks a link, its owner sees why, and only the oper
   await operator.setViewportSize({ width: 1280, height: 720 });
 
   await openTab(operator, "Usage");
-  const clicks = locateTableRows(operator, "Usage by feature").filter({ hasText: "Clicks" });
-  await expect(clicks.getByRole("cell").nth(1)).toHaveText(/^\D*1$/);
+  await expect(locateBalance(operator, "Clicks")).toContainText(/^1 click used/);
   await openMenuPage(operator, "Audit");
   for (const action of [
     "Short link blocked",

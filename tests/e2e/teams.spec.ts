@@ -1,6 +1,6 @@
 import {
   expect,
-  locateUsageFigure,
+  expectUsageFigure,
   locateLiveJobCards,
   openMenuPage,
   signUp,
@@ -20,11 +20,11 @@ test("two unrelated users who sign up each get a team, and can manage its plan",
   await startJob(page, { units: 100, stepUnits: 100, steps: 1 });
   await locateLiveJobCards(page).first().waitFor();
   await page.goto(`${stack.siteUrl}/app`);
-  await expect(locateUsageFigure(page, "Used")).toHaveText("100");
+  await expectUsageFigure(page, "Used", "100");
 
   const stranger = await (await browser.newContext()).newPage();
   await signUp(stranger, stack);
-  await expect(locateUsageFigure(stranger, "Used")).toHaveText("0");
+  await expectUsageFigure(stranger, "Used", "0");
   await stranger.goto(`${stack.siteUrl}/app/plan/change`);
   await expect(stranger.getByRole("button", { name: "Choose Pro" })).toBeVisible();
   // Without org_name, the emulator names an organization "Team".
