@@ -28,7 +28,9 @@ export function FeaturesPanel(): ReactNode {
     const feature = { key: readFormText(form, "key"), name: readFormText(form, "name") };
     const errors = keyAndNameErrors(feature, taken);
     if (taken.length >= FEATURES_MAX) errors["key"] = `You can have at most ${FEATURES_MAX} features.`;
-    const display = readDisplay(readFormText(form, "decimals"), readFormText(form, "currency"));
+    const display = form.has("decimals")
+      ? readDisplay(readFormText(form, "decimals"), readFormText(form, "currency"))
+      : null;
     if (hasUnknownCurrency(display)) errors["currency"] = "Enter a currency code, such as USD, or nothing.";
     if (Object.keys(errors).length > 0) return errors;
     await save({ ...feature, display });
