@@ -34,6 +34,10 @@ export const nameOfUnit = (unit: Unit): string => (typeof unit === "string" ? un
 export const displayOf = (unit: Unit): Display | undefined =>
   typeof unit === "string" ? undefined : unit.display;
 
+/** Names whole units. With a display, 500 of them are not 500 credits, so they are "units of credits". */
+export const wholeUnitName = (unit: Unit): string =>
+  `${displayOf(unit) ? "units of " : ""}${nameOfUnit(unit)}`;
+
 /**
  * Formats whole units without a name, such as "1,164.25" or "$6.87". A rounded figure has two decimal places, or those of
  * its currency. A small one keeps two significant digits, so that only zero reads as zero: "$0.0012".

@@ -4,7 +4,8 @@ import type { FunctionReturnType } from "convex/server";
 import { SearchX } from "lucide-react";
 import { api } from "../../../convex/_generated/api";
 import type { RefusedJobView } from "../../../convex/screensRefusals.ts";
-import { formatAmount } from "../../../lib/shared/unit-text.ts";
+import { requestedUnitsOf } from "../../../lib/rules/gate/refusal-text.ts";
+import { formatAmount, wholeUnitName } from "../../../lib/shared/unit-text.ts";
 import { Badge } from "../../components/badge.tsx";
 import { formatUnits } from "../../components/format.ts";
 import { ListBody } from "../../components/list-body.tsx";
@@ -12,6 +13,7 @@ import { Panel } from "../../components/panel.tsx";
 import { EmptyState } from "../../components/states.tsx";
 import { type Column, Table } from "../../components/table.tsx";
 import { LocalTimestamp } from "../../components/time.tsx";
+import { useFeatureUnit } from "../../components/use-features.ts";
 import { type List, useList } from "../../components/use-list.ts";
 import { customerRefusalText } from "../customer-refusal-text.ts";
 import { useKindePlans } from "../../components/kinde-plans.tsx";
@@ -33,8 +35,7 @@ const COLUMNS: readonly Column<RefusedJobView>[] = [
   {
     name: "Requested",
     isNumber: true,
-    cell: ({ requestedUnits, refusal }) =>
-      formatAmount(requestedUnits, ("feature" in refusal && refusal.feature) || ""),
+    cell: (row) => <RequestedAmount row={row} />,
   },
   {
     name: "Reason",
@@ -79,6 +80,15 @@ export function RefusedJobsPanel({ list, about }: { list: List<RefusedPage>; abo
       </ListBody>
     </Panel>
   );
+}
+
+export function RequestedAmount({
+  row,
+}: {
+  row: Pick<RefusedJobView, "requestedUnits" | "refusal">;
+}): string {
+  const unit = useFeatureUnit()(("feature" in row.refusal && row.refusal.feature) || "");
+  return formatAmount(requestedUnitsOf(row), wholeUnitName(unit));
 }
 
 /** Explains a past refusal. It gives no advice, because the quota has changed since. */

@@ -13,11 +13,11 @@ import {
 } from "../../../lib/rules/dashboard/limit-status.ts";
 import { type Amounts, sortLargestFirst } from "../../../lib/rules/dashboard/totals.ts";
 import { describeCap } from "../../../lib/rules/gate/cap-text.ts";
-import { formatAmount, unitNameForCount, unitName } from "../../../lib/shared/unit-text.ts";
+import { formatAmount, unitNameForCount, wholeUnitName } from "../../../lib/shared/unit-text.ts";
 import { Badge, type Tone } from "../../components/badge.tsx";
 import { formatUnits } from "../../components/format.ts";
 import { MeterBar, usedSegmentStyle } from "../../components/meter-bar.tsx";
-import { useAllFeatures } from "../../components/use-features.ts";
+import { useFeatureUnit } from "../../components/use-features.ts";
 import { OwnerLink } from "../owner-link.tsx";
 import { useKindePlanName } from "../../components/kinde-plans.tsx";
 
@@ -41,13 +41,9 @@ export function StatusBadge({ status }: { status: CustomerStatus | null }): Reac
   return <Badge tone={tone}>{name}</Badge>;
 }
 
-/** Names whole units. With a display, 500 of them are not 500 credits, so they are "units of credits". */
 export function useUnitName(): (feature: string) => string {
-  const features = useAllFeatures();
-  return (feature) => {
-    const { name = feature, display } = features.find(({ key }) => key === feature) ?? {};
-    return display ? `units of ${unitName(name)}` : unitName(name);
-  };
+  const unitOf = useFeatureUnit();
+  return (feature) => wholeUnitName(unitOf(feature));
 }
 
 /** The plans that a customer can be on, which leaves out add-ons. */

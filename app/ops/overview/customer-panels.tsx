@@ -3,22 +3,16 @@
 import { useQuery } from "convex/react";
 import type { FunctionReturnType } from "convex/server";
 import type { ReactNode } from "react";
-import { unitNameForCount } from "../../../lib/shared/unit-text.ts";
+import { RequestedAmount } from "../../app/jobs/refused-jobs.tsx";
 import { api } from "../../../convex/_generated/api";
 import type { CustomerRow } from "../../../convex/model/dashboard/customerList.ts";
 import { ButtonLink } from "../../components/button.tsx";
-import { formatCount, formatUnits } from "../../components/format.ts";
+import { formatCount } from "../../components/format.ts";
 import { Panel } from "../../components/panel.tsx";
 import { Loading } from "../../components/states.tsx";
 import { type Column, Table } from "../../components/table.tsx";
 import { LocalTimestamp } from "../../components/time.tsx";
-import {
-  Charges,
-  CustomerName,
-  LimitUsageText,
-  StatusBadge,
-  useUnitName,
-} from "../accounts/customer-cells.tsx";
+import { Charges, CustomerName, LimitUsageText, StatusBadge } from "../accounts/customer-cells.tsx";
 import { refusalReason } from "../accounts/refusal-reason.ts";
 import { OwnerLink } from "../owner-link.tsx";
 
@@ -97,24 +91,19 @@ export function LimitsPanel({ rows }: { rows: readonly CustomerRow[] }): ReactNo
 
 type Refused = FunctionReturnType<typeof api.screensOverview.refusals>[number];
 
-function refusalColumns(unitName: (feature: string) => string): Column<Refused>[] {
-  return [
-    { name: "Customer", cell: ({ account }) => <OwnerLink account={account} /> },
-    { name: "Reason", isWide: true, cell: ({ refusal }) => refusalReason(refusal) },
-    {
-      name: "Requested",
-      isNumber: true,
-      cell: ({ requestedUnits, refusal }) =>
-        `${formatUnits(requestedUnits)} ${"feature" in refusal && refusal.feature !== undefined ? unitNameForCount(requestedUnits, unitName(refusal.feature)) : ""}`,
-    },
-    { name: "Time", cell: ({ atMs }) => <LocalTimestamp ms={atMs} /> },
-  ];
-}
+const REFUSAL_COLUMNS: readonly Column<Refused>[] = [
+  { name: "Customer", cell: ({ account }) => <OwnerLink account={account} /> },
+  { name: "Reason", isWide: true, cell: ({ refusal }) => refusalReason(refusal) },
+  {
+    name: "Requested",
+    isNumber: true,
+    cell: (row) => <RequestedAmount row={row} />,
+  },
+  { name: "Time", cell: ({ atMs }) => <LocalTimestamp ms={atMs} /> },
+];
 
 export function RefusalsPanel(): ReactNode {
   const rows = useQuery(api.screensOverview.refusals, {});
-  const unitName = useUnitName();
-  const columns = refusalColumns(unitName);
   return (
     <Panel id="refusals" title="Recent refusals" about="The latest refused request of each customer.">
       {rows === undefined ? (
@@ -122,7 +111,7 @@ export function RefusalsPanel(): ReactNode {
       ) : rows.length === 0 ? (
         <p className="text-sm text-muted">No recent refusals.</p>
       ) : (
-        <Table label="Recent refusals" columns={columns} rows={rows} keyOf={({ id }) => id} />
+        <Table label="Recent refusals" columns={REFUSAL_COLUMNS} rows={rows} keyOf={({ id }) => id} />
       )}
     </Panel>
   );

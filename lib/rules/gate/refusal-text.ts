@@ -12,6 +12,14 @@ export interface RefusalText {
 }
 
 /**
+ * Returns the amount that a refusal's text names. For a model call that is the least that would have been admitted, and
+ * not the larger hold that Holdfast tried first.
+ */
+export function requestedUnitsOf(refused: { requestedUnits: number; refusal: Refusal }): number {
+  return "requestedUnits" in refused.refusal ? refused.refusal.requestedUnits : refused.requestedUnits;
+}
+
+/**
  * Describes a refusal for a user. The text omits when the earliest lease ends, because that time changes with every
  * heartbeat.
  * @param formatTime formats an instant in the reader's time zone

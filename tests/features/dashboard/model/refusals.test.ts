@@ -3,6 +3,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import type { RefusedJobView } from "../../../../convex/screensRefusals";
 import { type Backend, createBackend, type StoredRow } from "../../../helpers/backend.ts";
 import { REFUSALS_PER_MINUTE_MAX } from "../../../../lib/rules/gate/refusal-rows.ts";
+import { refusalText, requestedUnitsOf } from "../../../../lib/rules/gate/refusal-text.ts";
 import { createTenant, operatorCaller, type Tenant } from "../../../helpers/tenant.ts";
 
 interface Page {
@@ -47,6 +48,16 @@ test("a refused job is listed with its requested units and the same reason as in
     },
   ]);
   expect(refused[0]?.refusal.code).toBe("limit_reached");
+});
+
+test.each([
+  ["a job", {}, 5_000],
+  ["a model call", { acceptUnits: 2_000, wait: { belowUnits: 5_000, willRetry: false } }, 2_000],
+])("the amount that is listed for %s is the one that its reason names", async (_, more, units) => {
+  await refuse("a", more);
+  const row = (await read(null)).refused[0]!;
+  expect(requestedUnitsOf(row)).toBe(units);
+  expect(refusalText(row.refusal, String).detail).toContain(units.toLocaleString("en-US"));
 });
 
 test("refusals are listed newest first, each once across pages", async () => {
