@@ -8,22 +8,29 @@ export const formatUnits = (units: number): string => units.toLocaleString("en-U
 export const formatCount = (count: number, one: string, many = `${one}s`): string =>
   `${formatUnits(count)} ${count === 1 ? one : many}`;
 
+/** Whether `Date` can hold a time. Programs send a larger one, such as 2^53 - 1, to mean "never". */
+export const isShowableTime = (instantMs: number): boolean => !Number.isNaN(new Date(instantMs).getTime());
+
+function formatTime(instantMs: number, options: Intl.DateTimeFormatOptions): string {
+  return isShowableTime(instantMs)
+    ? new Date(instantMs).toLocaleString(undefined, options)
+    : "a distant date";
+}
+
 const DAY_AND_TIME: Intl.DateTimeFormatOptions = { dateStyle: "medium", timeStyle: "short" };
 
 /**
  * Formats a timestamp in the browser's time zone. Call it only after hydration, because the server does not know that
  * zone.
  */
-export const formatInstant = (instantMs: number): string =>
-  new Date(instantMs).toLocaleString(undefined, DAY_AND_TIME);
+export const formatInstant = (instantMs: number): string => formatTime(instantMs, DAY_AND_TIME);
 
 /** Like `formatInstant`, but without the time of day. */
-export const formatDate = (instantMs: number): string =>
-  new Date(instantMs).toLocaleDateString(undefined, { dateStyle: "medium" });
+export const formatDate = (instantMs: number): string => formatTime(instantMs, { dateStyle: "medium" });
 
-/** A bare date counts only after "until", because it can also be part of a key. */
+/** A bare date counts only after "until" or "before", because it can also be part of a key. */
 const QUOTED_OR_TIME =
-  /"[^"]*"|\d{4}-\d\d-\d\d(?:T\d\d:\d\d:\d\d\.\d{3}Z| \d\d:\d\d UTC)|(?<=until )\d{4}-\d\d-\d\d\b/g;
+  /"[^"]*"|\d{4}-\d\d-\d\d(?:T\d\d:\d\d:\d\d\.\d{3}Z| \d\d:\d\d UTC)|(?<=until |before )\d{4}-\d\d-\d\d\b/g;
 
 /** Formats the times in a text from the server. Quoted text is user input, and is left unchanged. */
 export function withLocalTimes(text: string): string {
@@ -46,8 +53,7 @@ export function toSentence({ message, summary = message }: Text): string {
 const TO_THE_SECOND: Intl.DateTimeFormatOptions = { dateStyle: "medium", timeStyle: "medium" };
 
 /** Like `formatInstant`, but with seconds, to distinguish rows from the same minute. */
-export const formatInstantSeconds = (instantMs: number): string =>
-  new Date(instantMs).toLocaleString(undefined, TO_THE_SECOND);
+export const formatInstantSeconds = (instantMs: number): string => formatTime(instantMs, TO_THE_SECOND);
 
 /** Formats a duration, rounded down, such as "3 min 20 s" or "4 days". A negative duration is "0 s". */
 export function formatDuration(ms: number): string {

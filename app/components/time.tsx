@@ -1,7 +1,7 @@
 "use client";
 
 import { DAY_MS, MINUTE_MS } from "../../lib/shared/durations.ts";
-import { formatDuration, formatInstant, formatInstantSeconds } from "./format.ts";
+import { formatDuration, formatInstant, formatInstantSeconds, isShowableTime } from "./format.ts";
 import { useNow, useDerivedFromNow } from "./use-now.ts";
 
 /**
@@ -12,12 +12,15 @@ import { useNow, useDerivedFromNow } from "./use-now.ts";
 /** Keeps a timestamp on one line if it fits, and otherwise wraps it into two balanced lines: the date, then the time. */
 const FITTING = "inline-block text-balance @4xl:whitespace-nowrap";
 
+const dateTimeOf = (ms: number): string | undefined =>
+  isShowableTime(ms) ? new Date(ms).toISOString() : undefined;
+
 /** A timestamp in the browser's time zone. Seconds are shown for the last 24 hours, and otherwise only in the tooltip. */
 export function LocalTimestamp({ ms }: { ms: number }) {
   // Treat a timestamp up to a minute in the future as recent. Otherwise, with a slow browser clock, a new row would
   // change its format once the clock caught up.
   const isRecent = useDerivedFromNow((nowMs) => ms - nowMs < MINUTE_MS && nowMs - ms < DAY_MS);
-  const dateTime = new Date(ms).toISOString();
+  const dateTime = dateTimeOf(ms);
   if (isRecent === null) return <time dateTime={dateTime} />;
   return (
     <time dateTime={dateTime} title={formatInstantSeconds(ms)} className={FITTING}>
@@ -33,14 +36,10 @@ export function LocalTimestamp({ ms }: { ms: number }) {
 export function TimeAgo({ ms, nowMs: givenNowMs }: { ms: number; nowMs?: number }) {
   const pageNowMs = useNow();
   const nowMs = givenNowMs ?? pageNowMs;
-  if (nowMs === null) return <time dateTime={new Date(ms).toISOString()} />;
+  if (nowMs === null) return <time dateTime={dateTimeOf(ms)} />;
   const ageMs = nowMs - ms;
   return (
-    <time
-      dateTime={new Date(ms).toISOString()}
-      title={formatInstantSeconds(ms)}
-      className="whitespace-nowrap"
-    >
+    <time dateTime={dateTimeOf(ms)} title={formatInstantSeconds(ms)} className="whitespace-nowrap">
       {ageMs < 1000 ? "just now" : `${formatDuration(ageMs)} ago`}
     </time>
   );
@@ -63,7 +62,7 @@ export function Countdown({ untilMs, over }: { untilMs: number; over: string }) 
  */
 export function TimeUntil({ ms, over }: { ms: number; over: string }) {
   const nowMs = useNow();
-  const dateTime = new Date(ms).toISOString();
+  const dateTime = dateTimeOf(ms);
   if (nowMs === null) return <time dateTime={dateTime} />;
   return (
     // This may be inside a live region, and screen readers must not announce it every second.

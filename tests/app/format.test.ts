@@ -1,6 +1,9 @@
+import { createElement } from "react";
+import { renderToStaticMarkup } from "react-dom/server";
 import { expect, test } from "vitest";
 import { cycleDates, cycleMonth } from "../../app/components/cycle-text.ts";
-import { formatCount, formatInstant, formatInstantSeconds } from "../../app/components/format.ts";
+import { formatCount, formatDate, formatInstant, formatInstantSeconds } from "../../app/components/format.ts";
+import { LocalTimestamp, TimeAgo, TimeUntil } from "../../app/components/time.tsx";
 import { formatTotal } from "../../lib/rules/billing/money.ts";
 
 test("a count of one uses the singular", () => {
@@ -38,4 +41,17 @@ test("a cycle's dates end on its last day, also if it has no length", () => {
   const startMs = Date.UTC(2027, 0, 1);
   expect(cycleDates({ startMs, endMs: Date.UTC(2027, 1, 1) })).toContain("31");
   expect(cycleDates({ startMs, endMs: startMs })).not.toContain("31");
+});
+
+test.each([
+  [8.64e15, true],
+  [8.64e15 + 1, false],
+  [Number.MAX_SAFE_INTEGER, false],
+])("the time %i is shown without an error, and as a date: %s", (ms, isDate) => {
+  for (const format of [formatDate, formatInstant, formatInstantSeconds]) {
+    expect(format(ms)).not.toContain("Invalid");
+    expect(format(ms).includes("275760")).toBe(isDate);
+  }
+  for (const component of [LocalTimestamp, TimeAgo, TimeUntil])
+    expect(renderToStaticMarkup(createElement(component, { ms, over: "" })).includes("275760")).toBe(isDate);
 });

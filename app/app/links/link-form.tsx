@@ -3,6 +3,7 @@
 import { useMutation, useQuery } from "convex/react";
 import { type FormEvent, type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api";
+import { CLICK_TIME_MS_MAX } from "../../../lib/rules/links/click.ts";
 import type { LinkView } from "../../../convex/model/links/links.ts";
 import { Button } from "../../components/button.tsx";
 import { Dialog, DialogActions } from "../../components/dialog.tsx";
@@ -29,11 +30,13 @@ const LABELS = {
   tags: "Tags",
 };
 
-/** The value of a datetime-local input, which is in the browser's time zone. */
+/** The value of a datetime-local input, which is in the browser's time zone and cannot be after the year 9999. */
 function localTime(ms: number | null = null): string {
   return ms === null
     ? ""
-    : new Date(ms - new Date(ms).getTimezoneOffset() * 60_000).toISOString().slice(0, 16);
+    : new Date(Math.min(ms - new Date(ms).getTimezoneOffset() * 60_000, CLICK_TIME_MS_MAX))
+        .toISOString()
+        .slice(0, 16);
 }
 
 /** Creates or edits a link. */

@@ -9,6 +9,7 @@ import { api } from "../../../../convex/_generated/api";
 import { Badge } from "../../../components/badge.tsx";
 import { Button } from "../../../components/button.tsx";
 import { ConfirmDialog } from "../../../components/dialog.tsx";
+import { isShowableTime } from "../../../components/format.ts";
 import { ListBody } from "../../../components/list-body.tsx";
 import { Panel } from "../../../components/panel.tsx";
 import { type Column, Table } from "../../../components/table.tsx";
@@ -70,7 +71,8 @@ function columnsOf(
     },
     {
       name: "Expires",
-      cell: ({ expiresAtMs }) => (expiresAtMs === null ? "Never" : <LocalTimestamp ms={expiresAtMs} />),
+      cell: ({ expiresAtMs }) =>
+        expiresAtMs === null || !isShowableTime(expiresAtMs) ? "Never" : <LocalTimestamp ms={expiresAtMs} />,
     },
     {
       name: "Actions",
