@@ -132,10 +132,28 @@ test.each([
   [`Started at ${AT}, not at ${AT}.`, `at ${LOCAL_TIME}, not at ${LOCAL_TIME}.`],
   [
     "tokens 2026-12, of pro until 2026-12-11 20:38 UTC, has closed",
-    `2026-12, of pro until ${LOCAL_TIME}, has`,
+    `tokens (Dec 2026), of pro until ${LOCAL_TIME}, has`,
   ],
   ["Paid until 2027-11-01.", new Date(2027, 10, 1).toLocaleDateString(undefined, { dateStyle: "medium" })],
   ["The event import-2026-12-11 failed", "import-2026-12-11"],
+  ['The adjustment "fee 2026-12" failed', '"fee 2026-12"'],
+  [
+    detailOf("earlier_total_lowered", {
+      meter: "tokens 2027-01",
+      providerUnits: 50_000,
+      earlierUnits: 60_000,
+    }),
+    "tokens (Jan 2027) shows 50,000, but 60,000",
+  ],
+  [detailOf("overdraft", { feature: "tokens", cycle: "2027-01.2", units: 5 }), "In Jan 2027 (2nd), the"],
+  [
+    detailOf("closed_cycle_drift", { meter: "tokens 2027-01", providerUnits: null, ledgerUnits: 1_200 }),
+    "no total, the ledger 1,200",
+  ],
+  [
+    detailOf("archived_usage_not_moved", { day: "2026-11-01" }),
+    new Date(2026, 10, 1).toLocaleDateString(undefined, { dateStyle: "medium" }),
+  ],
 ])("the review %j is shown with %j", (detail, shown) => {
   expect(summarizeReview({ detail, difference: null, late: null, url: null }, String)).toContain(shown);
 });

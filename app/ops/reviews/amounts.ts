@@ -25,12 +25,25 @@ function sizeOf({ feature, units, amounts }: Difference, unitName: UnitName): st
   return `${formatAmount(Math.abs(units), unitName(feature))} (${money})`;
 }
 
+/** Quoted text, which is user input, or a cycle's name with the word before it. */
+const QUOTED_OR_CYCLE = /"[^"]*"|(\S+) (\d{4}-(?:0[1-9]|1[0-2])(?:\.\d+)?)(?![\w-])/g;
+
+/** Formats the times and cycles in a review's text. A meter such as "tokens 2027-01" becomes "tokens (Jan 2027)". */
+function readableDetail(detail: string): string {
+  return withLocalTimes(detail).replaceAll(QUOTED_OR_CYCLE, (found, word: string, cycle?: string) => {
+    if (cycle === undefined) return found;
+    return /^(?:In|within|for)$/.test(word)
+      ? `${word} ${cycleMonth(cycle)}`
+      : `${word} (${cycleMonth(cycle)})`;
+  });
+}
+
 export function summarizeReview(
   { difference, late, detail, url }: Pick<ReviewView, "difference" | "late" | "detail" | "url">,
   unitName: UnitName,
 ): string {
   if (difference === null)
-    return withLocalTimes(url === null ? detail : detail.slice(0, -url.length).trimEnd());
+    return readableDetail(url === null ? detail : detail.slice(0, -url.length).trimEnd());
   const { units, cycle, provider, amounts, isMixed } = difference;
   const size = sizeOf(difference, unitName);
   if (provider !== undefined)
@@ -38,7 +51,7 @@ export function summarizeReview(
       ? `Stripe is missing ${size} in the ${cycleMonth(cycle)} cycle.`
       : `Stripe has ${size} too many in the ${cycleMonth(cycle)} cycle.`;
   if (isMixed || units === 0)
-    return `${withLocalTimes(detail)}. Net amount: ${amounts === null ? "unknown" : formatMoneyAmounts(amounts)}.`;
+    return `${readableDetail(detail)}. Net amount: ${amounts === null ? "unknown" : formatMoneyAmounts(amounts)}.`;
   const doubt = late?.maybeSentUnits == null ? "" : ", unless the unconfirmed report arrived";
   return `${units > 0 ? "Not billed" : "Overbilled"} in the ${cycleMonth(cycle)} cycle: ${size}${doubt}.`;
 }

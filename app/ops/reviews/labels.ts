@@ -8,7 +8,7 @@ export type ReviewView = FunctionReturnType<typeof api.screensOperators.reviews>
 /** A decision about usage in the ledger. */
 export type ReviewDecision = Exclude<AnyDecision, "remove_overrides" | "correct">;
 
-export function reviewKindLabels(kind: string): Pick<ReviewKind<never>, "name" | "evidence"> {
+export function reviewKindLabels(kind: string): Pick<ReviewKind<never>, "name" | "evidence" | "decisions"> {
   return REVIEW_KINDS[kind as ReviewKindName] ?? { name: kind };
 }
 

@@ -17,6 +17,8 @@ import { DECISION_LABELS, reviewKindLabels, type ReviewView } from "./labels.ts"
 export function ReviewItem({ review, onDecide }: { review: ReviewView; onDecide: () => void }) {
   const { name, about } = review;
   const [summary, { url }] = [summarizeReview(review, useUnitName()), review];
+  // A review without a choice is only resolved, which the line at its end says.
+  const hasChoice = reviewKindLabels(review.kind).decisions !== undefined;
   const isOpen = review.status === "open";
   return (
     <li className="flex flex-col gap-3 py-5 first:pt-1 last:pb-1">
@@ -24,7 +26,7 @@ export function ReviewItem({ review, onDecide }: { review: ReviewView; onDecide:
         <div className="flex min-w-0 flex-col gap-1">
           <h3 className="flex flex-wrap items-center gap-2 text-sm font-semibold">
             {name}
-            {review.decision !== null && (
+            {review.decision !== null && hasChoice && (
               <Badge tone="good">
                 {DECISION_LABELS[review.decision as keyof typeof DECISION_LABELS]?.done ?? review.decision}
               </Badge>

@@ -1,3 +1,4 @@
+import { formatAmount, formatFigure } from "../../shared/unit-text.ts";
 import { defineReviewKind, ONE_REVIEW_PER_SUBJECT, type ReviewTitle } from "./kind.ts";
 
 /* Reviews about the ledger and its meters. */
@@ -22,15 +23,17 @@ interface LateFacts {
 function describeLate({ meter, hasAgreement, late, overbilledUnits, refundKeys }: LateFacts): string {
   const { ledgerUnits, sentUnits, acceptedUnits, lateUnits, maybeSentUnits } = late;
   const unconfirmed =
-    maybeSentUnits === null ? "" : ` (or ${maybeSentUnits}, which was sent but not confirmed)`;
+    maybeSentUnits === null ? "" : ` (or ${formatFigure(maybeSentUnits)}, which was sent but not confirmed)`;
   const totals = hasAgreement
-    ? `${meter} closed with ${sentUnits} sent${unconfirmed}; the ledger has ${ledgerUnits}`
-    : `${meter} has ${ledgerUnits} unbilled units under no known agreement`;
+    ? `${meter} closed with ${formatFigure(sentUnits)} sent${unconfirmed}; the ledger has ${formatFigure(ledgerUnits)}`
+    : `${meter} has ${formatFigure(ledgerUnits)} unbilled units under no known agreement`;
   const moved = ledgerUnits < 0 ? ": previously settled usage now belongs to another meter" : "";
-  const earlier = acceptedUnits ? `. A difference of ${acceptedUnits} was accepted earlier` : "";
+  const earlier = acceptedUnits
+    ? `. A difference of ${formatFigure(acceptedUnits)} was accepted earlier`
+    : "";
   const mixed =
     overbilledUnits > 0 && overbilledUnits !== -lateUnits
-      ? `. ${lateUnits + overbilledUnits} units are late, and ${overbilledUnits} at another price were refunded`
+      ? `. ${formatFigure(lateUnits + overbilledUnits)} units are late, and ${formatFigure(overbilledUnits)} at another price were refunded`
       : "";
   const refunds = refundKeys ? `. Refunded: ${refundKeys.map((key) => JSON.stringify(key)).join(", ")}` : "";
   return totals + moved + earlier + mixed + refunds;
@@ -71,7 +74,7 @@ type FailureFacts =
 function describeFailure(facts: FailureFacts): string {
   if (facts.cause === "reconciliation") return `not reconciled: ${facts.error}`;
   if (facts.cause === "negative_total")
-    return `${facts.meter} comes to ${facts.units} units: more was taken back than was booked, and nothing is sent`;
+    return `${facts.meter} comes to ${BigInt(facts.units).toLocaleString("en-US")} units: more was taken back than was booked, and nothing is sent`;
   const { meter, provider, attempts, error } = facts;
   return `Reporting ${meter}${provider ? ` to ${provider}` : ""} failed ${attempts} times: ${error}`;
 }
@@ -91,7 +94,7 @@ export const METER_REVIEW_DEFINITIONS = {
     about:
       "A closed meter differs from the ledger and cannot be changed. Correct the invoice at the provider if needed, then resolve this review.",
     describe: ({ meter, providerUnits, ledgerUnits }) =>
-      `${meter} has closed: the meter shows ${providerUnits}, the ledger ${ledgerUnits}`,
+      `${meter} has closed: the meter shows ${providerUnits === null ? "no total" : formatFigure(providerUnits)}, the ledger ${formatFigure(ledgerUnits)}`,
     identity: ({ providerUnits, ledgerUnits }) => [providerUnits, ledgerUnits],
     evidence: "meter",
   }),
@@ -112,11 +115,11 @@ export const METER_REVIEW_DEFINITIONS = {
   earlier_total_lowered: defineReviewKind<{ meter: string; providerUnits: number; earlierUnits: number }>({
     name: "Meter lowered before its first write",
     about:
-      "Holdfast's usage is not reported until you decide. Accept this review to replace the earlier usage with the meter's total. If that total is wrong, raise it again at the provider. Holdfast reads the meter at least every 15 minutes.",
+      "Holdfast's usage is not reported until you decide. Resolve this review to replace the earlier usage with the meter's total. If that total is wrong, raise it again at the provider. Holdfast reads the meter at least every 15 minutes.",
     effect:
       "Resolving lowers the earlier usage in the ledger to the meter's total, at the next read of the meter. Holdfast then reports its own usage on top of that.",
     describe: ({ meter, providerUnits, earlierUnits }) =>
-      `${meter} shows ${providerUnits}, but ${earlierUnits} were recorded as its earlier usage`,
+      `${meter} shows ${formatFigure(providerUnits)}, but ${formatFigure(earlierUnits)} were recorded as its earlier usage`,
     identity: ({ providerUnits }) => providerUnits,
     evidence: "meter",
   }),
@@ -125,7 +128,7 @@ export const METER_REVIEW_DEFINITIONS = {
     about:
       "The meter was set to a total after this usage happened, so Holdfast did not add the usage to it. That is right after a restore. If your own code set a total without this usage, add it to the invoice at the provider.",
     describe: ({ meter, providerUnits, countedUnits }) =>
-      `${meter} was set to ${providerUnits}, which is taken to include ${countedUnits} units of the ledger`,
+      `${meter} was set to ${formatFigure(providerUnits)}, which is taken to include ${formatAmount(countedUnits, "units")} of the ledger`,
     identity: ({ providerUnits }) => providerUnits,
     evidence: "meter",
   }),
@@ -134,7 +137,7 @@ export const METER_REVIEW_DEFINITIONS = {
     about:
       "These events are dated before the meter was set to a total, so Holdfast did not add them to it. That is right after a restore. If your own code set a total without them, add them to the invoice at the provider.",
     describe: ({ feature, countedUnits }) =>
-      `The earlier total of ${feature} is taken to include ${countedUnits} units of events that arrived later`,
+      `The earlier total of ${feature} is taken to include ${formatAmount(countedUnits, "units")} of events that arrived later`,
   }),
   broken_job: defineReviewKind<{ error: string }>({
     name: "Job cannot be settled",
@@ -146,7 +149,7 @@ export const METER_REVIEW_DEFINITIONS = {
     about:
       "New entries exceeded the read limit of one transaction. Resolve this review after the next run has compared them.",
     describe: ({ rowsMax, counter }) =>
-      `check skipped: more than ${rowsMax} ${counter === undefined ? "running jobs or new entries" : `new entries in counter ${counter}`}`,
+      `check skipped: more than ${formatFigure(rowsMax)} ${counter === undefined ? "running jobs or new entries" : `new entries in counter ${counter}`}`,
   }),
   archive_mismatch: defineReviewKind<{ table: string; total: string; difference: string }>({
     name: "Archive stopped at a wrong total",

@@ -52,7 +52,9 @@ export function isSameProblem<Name extends ReviewKindName>(
     return isSameValue(identity, kind.identity?.(review.facts as FactsOf<Name>));
   if (name === "stripe_usage_discarded")
     return isSameValue(identity, [factOf(review, "cycle"), factOf(review, "usage")]);
-  return review.detail === detailOf(name, facts);
+  // Those versions wrote numbers without separators, and a missing total as "null".
+  const plain = (text: string): string => text.replaceAll(",", "").replace("shows no total", "shows null");
+  return plain(review.detail) === plain(detailOf(name, facts));
 }
 
 /** The review's heading, and what an operator can do about it. */

@@ -19,7 +19,7 @@ export const BACKGROUND_REVIEW_DEFINITIONS = {
   scheduled_function_failed: defineReviewKind<{ path: string; error: string }>({
     name: "Background work keeps failing",
     about:
-      "Fix the cause of the error. If it is a timeout, give the backend more capacity. Holdfast retries the work every 15 minutes, and withdraws this review when it succeeds. Accepting the review stops the retries and leaves the work unfinished, except that a customer's deletion is retried until it finishes.",
+      "Fix the cause of the error. If it is a timeout, give the backend more capacity. Holdfast retries the work every 15 minutes, and withdraws this review when it succeeds. Resolving the review stops the retries and leaves the work unfinished, except that a customer's deletion is retried until it finishes.",
     effect:
       "Resolving stops the retries and leaves the work unfinished. Only a customer's deletion is still retried.",
     describe: ({ path, error }) =>

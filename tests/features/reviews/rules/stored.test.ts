@@ -40,6 +40,13 @@ test.each([
   ["stripe_usage_discarded", CANCELED, canceled("600 tokens ($6.00)"), false],
   ["closed_cycle_drift", CLOSED, closed(7), true],
   ["closed_cycle_drift", CLOSED, closed(8), false],
+  ["closed_cycle_drift", `${CLOSED}000`, closed(7_000), true],
+  [
+    "closed_cycle_drift",
+    CLOSED.replace("shows 5", "shows null"),
+    { ...closed(7), providerUnits: null },
+    true,
+  ],
   ["customer_gone", "Any text", { customerId: "customer_1" }, true],
   ["dead_event", "user.created: failed", { type: "user.created", reason: "failed" }, false],
 ] as const)("an older %s review (%s) is the same problem as %j: %s", (kind, detail, facts, isSame) => {
