@@ -35,8 +35,14 @@ export const ofAccount = operatorQuery({
 export const hosted = serverQuery({
   args: { accountId: v.string(), allowBilling: v.boolean(), ...cacheBustingArgs },
   returns: paymentsValidator,
-  handler: async (ctx, { accountId, allowBilling }) =>
-    await readPayments(ctx, await requireUndeletedAccount(ctx, accountId), Date.now(), ({ url }) =>
-      allowBilling ? url : null,
-    ),
+  handler: async (ctx, { accountId, allowBilling }) => {
+    const payments = await readPayments(
+      ctx,
+      await requireUndeletedAccount(ctx, accountId),
+      Date.now(),
+      ({ url }) => (allowBilling ? url : null),
+    );
+    if (!allowBilling) for (const purchase of payments.purchases.newest) delete purchase.invoiceId;
+    return payments;
+  },
 });

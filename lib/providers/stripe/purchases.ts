@@ -27,6 +27,8 @@ export const purchaseValidator = termsValidator.extend({
   returnedMinor: v.number(),
   /** The tax in `paidMinor`. */
   taxMinor: v.optional(v.number()),
+  /** The invoice that Checkout created, with the setting `invoicePacks`. */
+  invoiceId: v.optional(v.string()),
 });
 export type Purchase = Infer<typeof purchaseValidator>;
 

@@ -1,4 +1,7 @@
+import { createElement } from "react";
+import { renderToStaticMarkup } from "react-dom/server";
 import { expect, test } from "vitest";
+import { InvoiceList } from "../../../app/components/invoice-list.tsx";
 import { paymentAmountsOf } from "../../../lib/providers/stripe/next-payment.ts";
 import { DAY_MS, HOUR_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
 import { openStripeShop, PLANS, type StripeShop } from "../../helpers/stripe-shop.ts";
@@ -410,3 +413,23 @@ test.each([
     expect([nextPayment, renewal, draft].map(Boolean)).toEqual([isAnnounced, isAnnounced, isAnnounced]);
   },
 );
+
+test.each([true, false])("a pack is listed once with invoicePacks: %s", async (invoicePacks) => {
+  const shop = await openStripeShop();
+  await shop.ok(shop.operator("PUT /ops/settings", { checkout: { invoicePacks } }));
+  const acme = await shop.signUp();
+  await acme.buy();
+  await acme.buy();
+  await shop.deliver();
+  await shop.days(1 / 24);
+  const page = await openLink(shop, { allowBilling: true });
+  const [{ invoices }, { purchases }] = [
+    await page("GET /portal/invoices"),
+    await page("GET /portal/payments"),
+  ];
+  expect(invoices).toHaveLength(invoicePacks ? 2 : 0);
+  const list = renderToStaticMarkup(createElement(InvoiceList, { invoices, purchases }));
+  expect([list.match(/<li/g)?.length, list.match(/500 tokens/g)?.length]).toEqual([2, 2]);
+  const readOnly = await (await openLink(shop))("GET /portal/payments");
+  expect(JSON.stringify(readOnly.purchases)).not.toContain("invoiceId");
+});

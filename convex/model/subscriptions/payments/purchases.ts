@@ -20,6 +20,7 @@ export const purchasesValidator = v.object({
   newest: v.array(
     v.object({
       grantKey: v.string(),
+      invoiceId: v.optional(v.string()),
       source: literals("checkout", "auto_top_up"),
       description: v.string(),
       feature: v.string(),
@@ -76,6 +77,7 @@ export async function readPurchases(reader: AccountReader): Promise<Purchases> {
       const [units, { currency, amount, netAmount }] = [grant.originalUnits ?? grant.units, sale];
       return {
         grantKey: key,
+        invoiceId: grant.invoiceId,
         source: key.startsWith("in_") ? "auto_top_up" : "checkout",
         description: formatNamedAmount(units, unitOf(feature)),
         feature,

@@ -30,7 +30,7 @@ export async function applyPurchase(
   purchase: Purchase,
   nowMs: number,
 ): Promise<string> {
-  const { feature, units, expiresAfterDays, paidMinor, currency } = purchase;
+  const { feature, units, expiresAfterDays, paidMinor, currency, invoiceId } = purchase;
   const about = { subject: sessionId, accountId: account._id };
   const priceOf = (count: number): string =>
     formatMoney(fromMinorUnits(shareOf(paidMinor, count, units), currency), currency);
@@ -53,6 +53,7 @@ export async function applyPurchase(
     await ctx.db.patch(grant._id, { sale });
     await queueCustomerRollup(ctx, account._id, [cycleAt(account, grant.createdAtMs).name]);
   }
+  if (invoiceId !== undefined && grant.invoiceId !== invoiceId) await ctx.db.patch(grant._id, { invoiceId });
   if (keptUnits !== grant.units) {
     await resizeGrant(ctx, (await ctx.db.get(account._id)) ?? account, grant, keptUnits, ACTOR, nowMs);
     const unpaidUnits = Math.min(units, grant.usedUnits + grant.heldUnits) - keptUnits;

@@ -70,6 +70,12 @@ const paymentsSchema = z.object({
       .array(
         z.object({
           grantKey: z.string(),
+          invoiceId: z
+            .string()
+            .optional()
+            .describe(
+              "The invoice that Checkout created with invoicePacks. A link gets it only if it allows billing",
+            ),
           source: z.enum(["checkout", "auto_top_up"]),
           description: z.string(),
           feature: z.string(),
