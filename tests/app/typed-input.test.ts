@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { hasRepeatedScheme, trimInvisible, withScheme } from "../../lib/rules/links/typed-target.ts";
-import { parseUnits, parseUnitsOrNaN } from "../../app/components/parse-units.ts";
+import { parseShownUnits, parseUnits, parseUnitsOrNaN } from "../../app/components/parse-units.ts";
 
 test.each<[number, string[]]>([
   [0, ["0", "0k"]],
@@ -24,6 +24,30 @@ test.each(["1.5", "1.2345k", "-5", "1e", "0x10", "k", "1 5", "1,000.000", "40kb"
   "%s is rejected",
   (typed) => expect(parseUnits(typed).kind).toBe("invalid"),
 );
+
+const [CREDITS, DOLLARS] = [{ decimals: 3 }, { decimals: 6, currency: "USD" }];
+
+test.each([
+  ["1,164.25", CREDITS, 1_164_250],
+  ["1,000", CREDITS, 1_000_000],
+  ["0.015", CREDITS, 15],
+  ["2,5", CREDITS, 2_500],
+  [" $2.50 ", DOLLARS, 2_500_000],
+  ["2", DOLLARS, 2_000_000],
+  ["9007199254.740991", DOLLARS, Number.MAX_SAFE_INTEGER],
+  ["9007199254.740992", DOLLARS, "at most"],
+  ["0.0001", CREDITS, "multiple of 0.001"],
+  ["1.500", CREDITS, "could mean"],
+  ["$5", CREDITS, "only a number"],
+  ["€5", DOLLARS, "USD"],
+  ["-1", DOLLARS, "negative"],
+])("%j typed with the display %j gives %j", (typed, display, result) => {
+  expect(parseShownUnits(typed, display)).toEqual(
+    typeof result === "number"
+      ? { kind: "units", units: result }
+      : { kind: "invalid", message: expect.stringContaining(result) },
+  );
+});
 
 test("an empty amount is not zero", () => {
   expect([parseUnits(" "), parseUnitsOrNaN("")]).toEqual([{ kind: "empty" }, Number.NaN]);
