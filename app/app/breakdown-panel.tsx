@@ -50,7 +50,7 @@ export function BreakdownPanel({
       ) : (
         <>
           <UsageBars summary={summary} display={display} />
-          <CycleDifference {...summary} />
+          <CycleDifference {...summary} display={display} />
         </>
       )}
     </Panel>

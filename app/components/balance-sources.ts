@@ -1,7 +1,7 @@
 import { unitsLeftOf } from "../../lib/rules/dashboard/headline.ts";
 import { describeCap } from "../../lib/rules/gate/cap-text.ts";
 import { type Display, formatFigure } from "../../lib/shared/unit-text.ts";
-import { formatInstant } from "./format.ts";
+import { formatInstant, isShowableTime } from "./format.ts";
 import type { FeatureUsage } from "./usage-totals.ts";
 
 /** One bar of a balance. */
@@ -70,9 +70,8 @@ function limitSources(usage: Usage, included: readonly Source[]): Source[] {
 
 /** Grants that expire together are one source, so that ten packs do not make ten bars. */
 function prepaidSources({ grants }: Usage): Source[] {
-  // Programs send the largest integer for "never", which is no valid date.
   const expiryOf = ({ expiresAtMs }: Usage["grants"][number]): string =>
-    expiresAtMs === null || Number.isNaN(new Date(expiresAtMs).getTime())
+    expiresAtMs === null || !isShowableTime(expiresAtMs)
       ? "Does not expire"
       : `Expires ${formatInstant(expiresAtMs)}`;
   return [...new Set(grants.map(expiryOf))].map((expiry) => {

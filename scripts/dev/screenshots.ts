@@ -3,7 +3,7 @@
 import { join } from "node:path";
 import { chromium, type Page } from "@playwright/test";
 import config from "../../playwright.config.ts";
-import { fillJobForm, openMenuPage, startJob } from "../../tests/e2e/stack.ts";
+import { fillJobForm, openMenuPage, openTab, startJob } from "../../tests/e2e/stack.ts";
 import { helpText, parseOptions, runMain } from "../support/cli.mjs";
 import { ROOT } from "../support/root.ts";
 import { withServers } from "../stack/servers.ts";
@@ -87,11 +87,14 @@ async function tour(page: Page, stack: TempStack): Promise<void> {
   for (let sent = 0; sent < 4; sent += 1) await page.getByRole("button", { name: "Send" }).click();
   await page.getByText("The gateway refused the call").waitFor();
   await take(page, "tour");
-  await page.setViewportSize({ width: 900, height: 700 });
-  await page.goto(`${stack.siteUrl}/ops/demo?customer=acme`);
+  await page.setViewportSize({ width: 900, height: 1040 });
+  await page.goto(`${stack.siteUrl}/ops/demo?customer=nettle-news`);
   await page.getByRole("button", { name: "Open the hosted page" }).click();
-  await page.getByRole("region", { name: "Summary" }).waitFor();
+  await page.getByRole("region", { name: "Balances" }).waitFor();
   await take(page, "hosted-page", SERVED_FOLDER);
+  await openTab(page, "Billing");
+  await page.setViewportSize({ width: 900, height: 800 });
+  await take(page, "hosted-billing", SERVED_FOLDER);
 }
 
 async function customer(page: Page): Promise<void> {

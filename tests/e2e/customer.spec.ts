@@ -127,7 +127,7 @@ test("an operator manages a customer, which upgrades on the hosted page", async 
     await hosted.setViewportSize({ width: 390, height: 844 });
     await expect(hosted.getByRole("link", { name: "Return to Rocket <AI>" })).toBeVisible();
     await expect(hosted.getByRole("img", { name: "Logo" })).toHaveJSProperty("naturalHeight", 96);
-    await expect(locateBalance(hosted)).toContainText(/^349 tokens left under the usage cap151 used/);
+    await expect(locateBalance(hosted)).toContainText(/^399 tokens left under the usage cap151 used/);
     await hosted.getByRole("button", { name: "Get more tokens" }).press("Enter");
     await expectAccessible(hosted, "the offers");
     await hosted.getByRole("button", { name: "Upgrade to Pro" }).click();

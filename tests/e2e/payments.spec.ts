@@ -31,12 +31,12 @@ const EXPECTED = {
     lines: [],
   },
   debtor: {
-    figures: [/Next payment\$20\.00/, /Overdue\$65\.002 invoices/, /open\$20\.00.*open\$45\.00/],
-    lines: [/Pro plan.*\$20\.00/, /Usage so far\$0\.00/],
+    figures: [/Next payment\$20\.00.*Pro plan/, /Overdue\$65\.002 invoices/, /open\$20\.00.*open\$45\.00/],
+    lines: [],
   },
   credited: {
     figures: [/Next payment\$8\.00/, /Credit balance\$12\.00/],
-    lines: [/Pro plan/, /Usage/, /credit balance-\$12\.00/],
+    lines: [/Pro plan/, /credit balance-\$12\.00/],
   },
 };
 

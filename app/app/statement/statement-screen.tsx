@@ -76,7 +76,11 @@ export function StatementScreen(): ReactNode {
             </>
           )}
           {statement.cycleDifferences.map((difference) => (
-            <CycleDifference key={difference.feature} {...difference} />
+            <CycleDifference
+              key={difference.feature}
+              {...difference}
+              display={statement.lines.find(({ feature }) => feature === difference.feature)?.display}
+            />
           ))}
         </Panel>
       )}
