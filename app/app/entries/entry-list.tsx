@@ -6,7 +6,7 @@ import { lazy, type ReactNode, Suspense, useState } from "react";
 import { api } from "../../../convex/_generated/api";
 import type { EntryView } from "../../../convex/model/statements/entryViews.ts";
 import { usageOf } from "../../../lib/rules/ledger/parts.ts";
-import { formatAmount } from "../../../lib/shared/unit-text.ts";
+import { displayOf, formatAmount, wholeUnitName } from "../../../lib/shared/unit-text.ts";
 import { Badge } from "../../components/badge.tsx";
 import { Button } from "../../components/button.tsx";
 import { formatUnits } from "../../components/format.ts";
@@ -14,6 +14,7 @@ import { ListBody } from "../../components/list-body.tsx";
 import { EmptyState } from "../../components/states.tsx";
 import { type Column, Table } from "../../components/table.tsx";
 import { LocalTimestamp } from "../../components/time.tsx";
+import { useFeatureUnit } from "../../components/use-features.ts";
 import { type List, useList } from "../../components/use-list.ts";
 import { CLICK_CLASSES } from "../links/click-classes.ts";
 import { useUsage } from "../use-usage.ts";
@@ -182,10 +183,11 @@ function partsOf({ units, includedUnits = 0, prepaidUnits = 0 }: EntryView): [na
 }
 
 function Units({ entry }: { entry: EntryView }): ReactNode {
+  const display = displayOf(useFeatureUnit()(entry.feature));
   const parts = partsOf(entry);
   return (
     <>
-      {formatAmount(usageOf(entry), entry.feature)}
+      {formatAmount(usageOf(entry), wholeUnitName({ name: entry.feature, display }))}
       {parts.length > 1 &&
         parts.map(([name, units]) => (
           <span key={name} className="block text-xs text-muted">
