@@ -39,7 +39,9 @@ export function useAutoTopUp(refill: TopUpPack | undefined): AutoTopUpForm {
   const [isOn, setIsOn] = useState(false);
   const display = refill && displayOf(refill.unit);
   const fifth = Math.ceil((refill?.pack.units ?? 1) / 5);
-  const [below, setBelow] = useState(display ? formatFigure(fifth, display, "left") : String(fifth));
+  const [below, setBelow] = useState(
+    formatFigure(fifth, display && { decimals: display.decimals }, "left").replaceAll(",", ""),
+  );
   const [most, setMost] = useState("3");
   if (refill === undefined) return { fields: null };
   const { pack, unit } = refill;
