@@ -53,5 +53,9 @@ test.each([
     expect(format(ms).includes("275760")).toBe(isDate);
   }
   for (const component of [LocalTimestamp, TimeAgo, TimeUntil])
-    expect(renderToStaticMarkup(createElement(component, { ms, over: "" })).includes("275760")).toBe(isDate);
+    expect(
+      renderToStaticMarkup(createElement<{ ms: number; over: string }>(component, { ms, over: "" })).includes(
+        "275760",
+      ),
+    ).toBe(isDate);
 });

@@ -35,18 +35,22 @@ test.each([
   [" $2.50 ", DOLLARS, 2_500_000],
   ["2", DOLLARS, 2_000_000],
   ["9007199254.740991", DOLLARS, Number.MAX_SAFE_INTEGER],
+])("%j typed with the display %j is %i units", (typed, display, units) => {
+  expect(parseShownUnits(typed, display)).toEqual({ kind: "units", units });
+});
+
+test.each([
   ["9007199254.740992", DOLLARS, "at most"],
   ["0.0001", CREDITS, "multiple of 0.001"],
   ["1.500", CREDITS, "could mean"],
   ["$5", CREDITS, "only a number"],
   ["€5", DOLLARS, "USD"],
   ["-1", DOLLARS, "negative"],
-])("%j typed with the display %j gives %j", (typed, display, result) => {
-  expect(parseShownUnits(typed, display)).toEqual(
-    typeof result === "number"
-      ? { kind: "units", units: result }
-      : { kind: "invalid", message: expect.stringContaining(result) },
-  );
+])("%j typed with the display %j is refused with %j", (typed, display, cause) => {
+  expect(parseShownUnits(typed, display)).toEqual({
+    kind: "invalid",
+    message: expect.stringContaining(cause),
+  });
 });
 
 test("an empty amount is not zero", () => {
