@@ -60,11 +60,11 @@ function limitSources(usage: Usage, included: readonly Source[]): Source[] {
     unitsLeftOf({ units, usedUnits }) === included.reduce((sum, part) => sum + unitsLeftOf(part), 0) &&
     (usage.included?.today !== undefined || units === usage.included?.units);
   if (units === 0 || isRepeat) return [];
+  const isRestriction = isPriced || included.length > 0;
   const notes = [
     !usage.included?.units && resets(cycle.endMs),
-    usage.prepaidUsedUnits + usage.grants.length > 0 && "Prepaid units not counted",
+    isRestriction && usage.prepaidUsedUnits + usage.grants.length > 0 && "Prepaid units not counted",
   ];
-  const isRestriction = isPriced || included.length > 0;
   return [{ name: "Limit", units, usedUnits, heldUnits, isRestriction, notes }];
 }
 

@@ -226,7 +226,9 @@ test("in standalone mode, an operator goes from the sign-in to a customer's host
       );
       const phone = await browser.newPage({ ignoreHTTPSErrors: true, viewport: { width: 390, height: 844 } });
       await phone.goto(url);
-      await expect(locateBalance(phone)).toContainText(/^5,000 tokens left\$0\.25 so far/);
+      await expect(locateBalance(phone)).toContainText(
+        /^499 tokens left under the usage cap.*\$0\.25 so far.*Prepaid 5,000 of 5,000 left/,
+      );
       await expect(phone.getByRole("figure", { name: "Tokens per day" })).toBeVisible();
       expect(await scrollWidth(phone)).toBeLessThanOrEqual(390);
       await expectAccessible(phone, "the hosted page");

@@ -101,7 +101,7 @@ export async function expectNextPayment(page: Page, amount: string): Promise<voi
 
 /** How a balance words each of its figures. */
 const FIGURES = {
-  Used: (figure: string) => `(?<!of |[\\d,])${figure}(?: \\w+)? used`,
+  Used: (figure: string) => `(?<!of |[\\d,])${figure}(?: \\w+| of [\\d,]+)? used`,
   Held: (figure: string) => `(?<![\\d,])${figure} held`,
   Left: (figure: string) => `^${figure} \\w+ left`,
   Limit: (figure: string) => `Limit\\s[\\d,]+ of ${figure} `,
