@@ -379,7 +379,6 @@ test("a customer buys a year and turns on top-up, and every invoice is right", a
   const customer = async () => (await call("getCustomer", { externalId })).customer;
   await call("putCustomer", { externalId });
   await page.goto((await call("createPortalSession", { externalId, allowPurchases: true })).url);
-  await press(page, "Get more tokens");
   await page.getByRole("button", { name: "Yearly", exact: true }).click();
   await press(page, "Upgrade to Pro yearly");
   await press(page, "Continue to payment");

@@ -13,7 +13,7 @@ import { LoadingOrError } from "./loading-or-error.tsx";
 import { usePortal, valueOf } from "./use-portal.ts";
 
 /** The customer's latest jobs, events and refunds. */
-export function RecentUsage({ token }: { token: string }): ReactNode {
+export function RecentUsage({ token, hasClicks }: { token: string; hasClicks: boolean }): ReactNode {
   const pages = usePagination("recent usage", "");
   const read = usePortal<PortalRecentUsage>(
     token,
@@ -30,7 +30,9 @@ export function RecentUsage({ token }: { token: string }): ReactNode {
       what="recent usage"
       loading="your recent usage"
       noMatches={
-        <p className="text-sm text-muted">{list.hasMore ? "No usage on this page." : "No usage yet."}</p>
+        <p className="text-sm text-muted">
+          {list.hasMore ? "No usage on this page." : `No usage yet${hasClicks ? ", apart from clicks" : ""}.`}
+        </p>
       }
     >
       {(entries) => (

@@ -65,7 +65,7 @@ test("a link's token opens no other route, and no key opens the link's routes", 
   expect(await client(token)("GET /accounts")).toMatchObject({ status: 403 });
   const own = await operator(`POST /accounts/${acme.accountId}/keys`);
   for (const key of [secret, PRODUCT_OPERATOR_KEY, own.secret])
-    expect(await statuses(key)).toEqual([401, 401, 401, 401, 401]);
+    expect(await statuses(key)).toEqual([401, 401, 401, 401, 401, 401]);
 });
 
 test("a link names the plans that its customer has had, and no others", async () => {
@@ -88,8 +88,8 @@ test("an altered token is refused", async () => {
     token.slice(0, -1),
     `${token}A`,
   ];
-  expect(await statuses(token)).toEqual([200, 200, 200, 200, 200]);
-  for (const each of altered) expect(await statuses(each)).toEqual([401, 401, 401, 401, 401]);
+  expect(await statuses(token)).toEqual([200, 200, 200, 200, 200, 200]);
+  for (const each of altered) expect(await statuses(each)).toEqual([401, 401, 401, 401, 401, 401]);
 });
 
 test(
@@ -100,8 +100,8 @@ test(
     const longer = await tokenOf({ expiresInSeconds: DAY_MS / 1000 });
     await backend.advanceMs(HOUR_MS);
     expect([await statuses(token), await statuses(longer)]).toEqual([
-      [401, 401, 401, 401, 401],
-      [200, 200, 200, 200, 200],
+      [401, 401, 401, 401, 401, 401],
+      [200, 200, 200, 200, 200, 200],
     ]);
     await service("DELETE /customers/acme");
     await service("PUT /customers/acme", { plan: "pro" });
