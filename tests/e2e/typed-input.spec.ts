@@ -14,6 +14,7 @@ test("an operator sees an account's next resets, and 1.5k is saved as 1,500", as
     .getByRole("link", { name: person.name })
     .first()
     .click();
+  await openTab(page, "Plan and details");
   await expect(page.locator("dt:text-is('Next resets') + dd time")).toHaveCount(3);
   await openTab(page, "Limits");
   const rate = page.getByLabel("Jobs per minute", { exact: true });
