@@ -5,6 +5,7 @@ import { api } from "../../convex/_generated/api";
 import { ButtonLink } from "../components/button.tsx";
 import { formatInstant } from "../components/format.ts";
 import { Notice } from "../components/notice.tsx";
+import { useFeatures } from "../components/use-features.ts";
 import type { Usage } from "./limit-warning.ts";
 import { hasLargerPlan } from "./plan/plans.ts";
 import { quotaWarning } from "./quota-warning.ts";
@@ -15,8 +16,9 @@ import { useKindePlans } from "../components/kinde-plans.tsx";
  * upgrade, because holds may be released.
  */
 export function LimitNotice({ usage }: { usage: Usage }) {
+  const display = useFeatures().find(({ key }) => key === usage.feature)?.display;
   const warning = quotaWarning(
-    usage,
+    { ...usage, display },
     formatInstant,
     hasLargerPlan(useKindePlans(), usage.feature, usage.limit),
   );

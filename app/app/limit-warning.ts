@@ -3,10 +3,9 @@ import type { api } from "../../convex/_generated/api";
 import { FEATURE_TOKENS } from "../../lib/rules/billing/features.ts";
 import { limitStateOf } from "../../lib/rules/gate/limit-state.ts";
 import { formatRunningCount, RUNNING_JOBS_LISTED_MAX } from "../../lib/rules/gate/running.ts";
-import { formatUnits } from "../components/format.ts";
 import { formatLimitValue } from "../components/limit-text.ts";
 import { hasExternalProvider } from "../../lib/rules/billing/provider.ts";
-import { formatAmount, unitNameForCount } from "../../lib/shared/unit-text.ts";
+import { type Display, formatAmount, formatFigure, unitNameForCount } from "../../lib/shared/unit-text.ts";
 
 export type Usage = FunctionReturnType<typeof api.gate.usage>;
 
@@ -29,14 +28,14 @@ export const NEAR_LIMIT_SHARE = 0.8;
  * @param offersPlans whether a plan with a higher limit exists
  */
 export function limitWarning(
-  usage: Facts & { readonly feature?: string },
+  usage: Facts & { readonly feature?: string; readonly display?: Display },
   formatTime: (instantMs: number) => string,
   offersPlans: boolean,
 ): LimitWarning | null {
-  const { limit, usedUnits, heldUnits, cycle, feature = FEATURE_TOKENS } = usage;
+  const { limit, usedUnits, heldUnits, cycle, display, feature = FEATURE_TOKENS } = usage;
   const limitUnits = limit?.limitUnits ?? null;
   if (limitUnits === null) return null;
-  const detail = `${formatUnits(usedUnits)} used and ${formatUnits(heldUnits)} held of ${formatAmount(limitUnits, feature)}.`;
+  const detail = `${usedAndHeld(usage)} of ${formatAmount(limitUnits, { name: feature, display })}.`;
   const reset = formatTime(usage.limitResetsAtMs ?? cycle.endMs);
 
   if (limitUnits === 0 && usage.limitResetsAtMs === undefined) {
@@ -58,7 +57,7 @@ export function limitWarning(
   if (usedUnits + heldUnits >= limitUnits) {
     // After a downgrade, the held units can exceed the unused part of the limit. Releasing the holds then frees only
     // that unused part.
-    const releasableUnits = formatUnits(limitUnits - usedUnits);
+    const releasableUnits = formatFigure(limitUnits - usedUnits, display, "left");
     const heldDetail = `${detail} ${holders(usage)} the rest.`;
     return isNearlyUsed
       ? {
@@ -124,12 +123,23 @@ export function newLimitText(limit: Usage["limit"], isReadForPlan: boolean): str
  * units that a running job has spent count as held until the job ends. If the list of running jobs is truncated, the
  * note says "at least".
  */
-export function spentSoFarText({ running, cycle }: Pick<Usage, "running" | "cycle">): string {
+export function spentSoFarText(
+  { running, cycle }: Pick<Usage, "running" | "cycle">,
+  display?: Display,
+): string {
   const units = running
     .filter((job) => job.cycle === cycle.name)
     .reduce((sum, { usedUnits }) => sum + usedUnits, 0);
   const isCut = running.length >= RUNNING_JOBS_LISTED_MAX;
-  return `of which ${isCut && units > 0 ? "at least " : ""}${formatUnits(units)} spent so far`;
+  return `of which ${isCut && units > 0 ? "at least " : ""}${formatFigure(units, display, "used")} spent so far`;
+}
+
+export function usedAndHeld({
+  usedUnits,
+  heldUnits,
+  display,
+}: Pick<Usage, "usedUnits" | "heldUnits"> & { readonly display?: Display }): string {
+  return `${formatFigure(usedUnits, display, "used")} used and ${formatFigure(heldUnits, display, "used")} held`;
 }
 
 /** Formats the used share of the limit. It rounds down, so that 100% appears only when nothing is left. */

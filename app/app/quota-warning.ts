@@ -1,15 +1,16 @@
 import { describeCap } from "../../lib/rules/gate/cap-text.ts";
-import { formatAmount } from "../../lib/shared/unit-text.ts";
-import { formatUnits } from "../components/format.ts";
+import { type Display, formatAmount, formatFigure } from "../../lib/shared/unit-text.ts";
 import { usageTotalsWithGrants, usageOfToday } from "../components/usage-totals.ts";
 import {
   type LimitWarning,
   limitWarning,
   NEAR_LIMIT_SHARE,
-  type Usage,
+  type Usage as GateUsage,
+  usedAndHeld,
   usedPercent,
 } from "./limit-warning.ts";
 
+type Usage = GateUsage & { readonly display?: Display };
 type FormatTime = (instantMs: number) => string;
 
 const WAIT = "Wait for a job to end.";
@@ -38,17 +39,18 @@ function prepaidWarning(usage: Usage, formatTime: FormatTime): LimitWarning | nu
   const { usedUnits, heldUnits, limit, overdrawnUnits = 0 } = usageTotalsWithGrants(usage);
   const totalUnits = limit?.limitUnits ?? null;
   if (totalUnits === null) return null;
+  const { feature, display, prepaidUnits } = usage;
   const limitUnits = usage.limit?.limitUnits ?? 0;
   const warn = (title: string, next: string): LimitWarning => ({
     tone: "warn",
     title,
-    detail: `${formatUnits(usedUnits)} used and ${formatUnits(heldUnits)} held of ${formatAmount(totalUnits, usage.feature)}, including prepaid units.`,
+    detail: `${usedAndHeld({ usedUnits, heldUnits, display })} of ${formatAmount(totalUnits, { name: feature, display })}, including prepaid units.`,
     next,
     offersPlans: false,
   });
   if (usedUnits + heldUnits >= totalUnits + overdrawnUnits)
     return warn("Running jobs hold the remaining quota", WAIT);
-  const left = `${formatAmount(usage.prepaidUnits, "prepaid units")} ${usage.prepaidUnits === 1 ? "is" : "are"} left.`;
+  const left = `${formatAmount(prepaidUnits, { name: "prepaid units", display }, "left")} ${prepaidUnits === 1 ? "is" : "are"} left.`;
   const next =
     limitUnits === 0
       ? left
@@ -58,25 +60,28 @@ function prepaidWarning(usage: Usage, formatTime: FormatTime): LimitWarning | nu
   return warn(`${usedPercent(usedUnits, totalUnits)} of your quota is used`, next);
 }
 
-function usedUpWarning({ feature, prepaidUsedUnits }: Usage, offersPlans: boolean): LimitWarning {
+function usedUpWarning({ feature, display, prepaidUsedUnits }: Usage, offersPlans: boolean): LimitWarning {
   return {
     tone: "bad",
     title: `You have no prepaid ${feature} left`,
-    detail: `${formatUnits(prepaidUsedUnits)} used in this cycle.`,
+    detail: `${formatFigure(prepaidUsedUnits, display, "used")} used in this cycle.`,
     next: `Add prepaid units${offersPlans ? " or upgrade your plan" : ""} to start jobs.`,
     offersPlans,
   };
 }
 
 /** The alerts for full and nearly full caps that restrict the whole account. The cap that resets last comes first. */
-function capWarnings({ caps, prepaidUnits, feature }: Usage, formatTime: FormatTime): LimitWarning[] {
+function capWarnings(
+  { caps, prepaidUnits, feature, display }: Usage,
+  formatTime: FormatTime,
+): LimitWarning[] {
   return caps
     .filter(({ by, counts }) => by === undefined && (counts === "all" || prepaidUnits === 0))
     .filter(({ units, usedUnits, freeUnits }) => freeUnits === 0 || usedUnits >= units * NEAR_LIMIT_SHARE)
     .toSorted((a, b) => (b.resetsAtMs ?? 0) - (a.resetsAtMs ?? 0))
     .map((cap): LimitWarning => {
       const { units, usedUnits, heldUnits, freeUnits, resetsAtMs } = cap;
-      const detail = `${formatAmount(usedUnits, feature)} used and ${formatUnits(heldUnits)} held under the usage cap of ${describeCap(cap)}.`;
+      const detail = `${formatAmount(usedUnits, { name: feature, display }, "used")} used and ${formatFigure(heldUnits, display, "used")} held under the usage cap of ${describeCap(cap, display)}.`;
       const next =
         units === 0 || resetsAtMs === null
           ? "Ask the operator to raise the usage cap."

@@ -7,11 +7,9 @@ import { isUsedUp, type UsageTotals } from "../components/usage-totals.ts";
 /** A bar of used and held units against the limit. An unknown limit has its own style, so that it does not look used up. */
 export function UsageBar({
   usage,
-  isExhausted = isUsedUp(usage),
   isSmall,
 }: {
   usage: UsageTotals & { readonly feature: string };
-  isExhausted?: boolean;
   isSmall?: boolean;
 }) {
   const { usedUnits, heldUnits, limit, feature, overdrawnUnits = 0 } = usage;
@@ -22,7 +20,7 @@ export function UsageBar({
       label={`${formatAmount(usedUnits, feature)} used and ${formatUnits(heldUnits)} held ${formatLimitSuffix(limit)}`}
       whole={typeof whole === "number" ? whole + overdrawnUnits : whole}
       parts={[
-        { name: "used", units: usedUnits, look: usedSegmentStyle(isExhausted) },
+        { name: "used", units: usedUnits, look: usedSegmentStyle(isUsedUp(usage)) },
         { name: "held", units: heldUnits, look: "held" },
       ]}
     />

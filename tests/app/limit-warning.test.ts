@@ -85,6 +85,21 @@ describe("the spent part of the running jobs' holds", () => {
     expect(spentSoFarText({ running: [], cycle: CYCLE })).toContain("which 0");
   });
 
+  test("follows the feature's display, as the warning beside it does", () => {
+    const display = { decimals: 6, currency: "USD" };
+    const limit = { limitUnits: 10e6, provider: "kinde" as const, readAtMs: 0, stale: false };
+    const usage = {
+      running: [jobOf(300_000)],
+      cycle: CYCLE,
+      usedUnits: 8.5e6,
+      heldUnits: 1e6,
+      limit,
+      display,
+    };
+    expect(spentSoFarText(usage, display)).toContain("$0.30");
+    expect(limitWarning(usage, String, true)?.detail).toMatch(/\$8\.50.*\$1\.00.*\$10\.00/);
+  });
+
   test("is shown as a lower bound when the list of jobs may be incomplete", () => {
     const running = Array.from({ length: 100 }, () => jobOf(10));
     expect(spentSoFarText({ running, cycle: CYCLE })).toContain("at least 1,000");

@@ -125,7 +125,12 @@ test("every sample customer's hosted page is short, and opens on its balance", a
   for (const { name, externalId } of (await call("listCustomers", { limit: 100 })).customers) {
     const options = { externalId, allowPurchases: true, allowBilling: true };
     // Only the fragment differs, so the page loads its scripts once.
-    await page.goto((await call("createPortalSession", options)).url);
+    const { url } = await call("createPortalSession", options);
+    const offers = await createCall({ baseUrl: stack.url, apiKey: new URL(url).hash.slice(1) })(
+      "listPortalOffers",
+      {},
+    );
+    await page.goto(url);
     await expect(page.getByRole("heading", { level: 1 }).locator("..")).toContainText(name);
     for (const tab of ["Billing", "Usage"]) {
       await openTab(page, tab);
@@ -139,10 +144,13 @@ test("every sample customer's hosted page is short, and opens on its balance", a
         await expect.poll(() => scrollWidth(page), what).toBeLessThanOrEqual(width);
         expect.soft(await pageHeight(page), what).toBeLessThanOrEqual(heightMax);
         if (tab === "Billing") continue;
-        // The first balance contains its reset and its button.
         const box = (await locateBalance(page).boundingBox())!;
         expect.soft(box.y + box.height + (await page.evaluate(() => scrollY)), what).toBeLessThanOrEqual(800);
         await expect.soft(locateBalance(page), what).toContainText(/Resets|Cycle ends/);
+        // Kinde's customers, and those with an overdue invoice, are offered nothing.
+        const button = page.getByRole("button", { name: /^(Get more|Upgrade to|Buy)/ }).first();
+        if (offers.plans.length + offers.packs.length > 0)
+          await expect.soft(button, what).toBeInViewport({ ratio: 1 });
       }
     }
   }

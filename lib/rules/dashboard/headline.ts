@@ -46,9 +46,9 @@ export function headlineOf(state: BalanceState): Headline {
   const includedUnits = sumLeft([included ?? [], included?.today ?? []].flat());
   const unbilledUnits = includedUnits + sumLeft(state.grants);
   const canBeBilled = limitUnits - state.usedUnits > includedUnits;
-  // A plan without overage has only sold its included units, so it shows that 0 are left.
-  if (unbilledUnits === 0 && (canBeBilled || limitUnits > (included?.units ?? 0)))
-    return { ...used, canBeBilled };
+  // A plan without overage sells only its included units, so it shows that 0 are left. Daily units raise the limit.
+  const hasOverage = canBeBilled || (!included?.today && limitUnits > (included?.units ?? 0));
+  if (unbilledUnits === 0 && hasOverage) return { ...used, canBeBilled };
   return {
     kind: "left",
     units: Math.min(unbilledUnits, remainingUnits ?? Number.MAX_SAFE_INTEGER),

@@ -117,12 +117,14 @@ test.each<[string, object[], object, string[]]>([
   ["earlier usage", [{}, { prepaidUsedUnits: 1 }], {}, ["credits"]],
   ["a prepaid plan before the first pack", [{}, {}], { credits: 0 }, ["credits"]],
   ["a prepaid plan with a pack of another feature", [{ grants }, {}], { credits: 0 }, ["tokens"]],
+  ["a prepaid plan with unlimited clicks", [{}, {}], { credits: 0, clicks: null }, ["credits"]],
+  ["a plan that sells only clicks", [{}, {}, { limit: { limitUnits: 9 } }], { tokens: 0, clicks: 9 }, ["clicks"]],
   ["no plan", [{ limit: null }, { limit: null }], {}, []],
 ])("the features that a page shows for %s", (_name, states, planLimits, expected) => {
   const unused = { ...STATE, usedUnits: 0, heldUnits: 0, prepaidUsedUnits: 0, limit: { limitUnits: 0 } };
   const all = [
     ...["tokens", "credits"].map((feature, index) => ({ ...unused, feature, ...states[index] })),
-    { ...unused, feature: "clicks", limit: { limitUnits: null } },
+    { ...unused, feature: "clicks", limit: { limitUnits: null }, ...states[2] },
   ];
   expect(ownFeatures(all, { ...planLimits }).map(({ feature }) => feature)).toEqual(expected);
 });

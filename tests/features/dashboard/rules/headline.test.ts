@@ -35,6 +35,7 @@ test.each<[string, object, string]>([
   ["a price from the first unit", { included: null }, "370 used, billed"],
   ["no overage", { limit: limit(1_000), remainingUnits: 630 }, "630 left"],
   ["no overage and nothing left", { ...SPENT, usedUnits: 1_000, limit: limit(1_000), remainingUnits: 0 }, "0 left"],
+  ["daily units without overage", { usedUnits: 200, included: { ...allowance(0, 0), today: allowance(100, 100) }, limit: limit(200), remainingUnits: 0 }, "0 left"],
   ["a prepaid plan", { ...PREPAID, grants: [allowance(500, 20)], remainingUnits: 480 }, "480 left"],
   ["a prepaid plan without a pack", { ...PREPAID, remainingUnits: 0 }, "0 left"],
   ["no plan", { ...PREPAID, limit: null, remainingUnits: 0 }, "0 left"],
