@@ -105,7 +105,7 @@ test(
     ]);
     await service("DELETE /customers/acme");
     await service("PUT /customers/acme", { plan: "pro" });
-    expect(await statuses(longer)).toEqual([403, 403, 403, 403, 403]);
+    expect(await statuses(longer)).toEqual([403, 403, 403, 403, 403, 403]);
   },
 );
 
