@@ -112,6 +112,7 @@ test("an operator prices a plan, adds a customer, finds it blocked and unblocks 
   await expect(dialog).toHaveCount(0);
   await openTab(page, "Usage");
   await expectUsageFigure(page, "Used", "4,000,000");
+  await expect(locateBalance(page)).toContainText("$9.00 so far");
   await check("a customer");
   await openMenuPage(page, "Overview");
   await press("Refresh");

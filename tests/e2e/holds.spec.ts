@@ -1,7 +1,7 @@
 import type { Page } from "@playwright/test";
 import { Holdfast } from "../../lib/sdk/index.ts";
 import type { TempStack } from "../../scripts/support/temp/stack.ts";
-import { expectAccessible } from "./screen-checks.ts";
+import { expectAccessible, scrollWidth } from "./screen-checks.ts";
 import { expect, signUp, test } from "./stack.ts";
 
 const panel = (page: Page, name: string) => page.getByRole("region", { name, exact: true });
@@ -47,7 +47,7 @@ test("the hosted page shows a breakdown that the settings keep, daily clicks and
   await record(["refunded"]);
   await client.call("refundUsage", { customer, eventKey: "refunded" });
   await record(Array.from({ length: 23 }, (_, index) => `e${index}`));
-  for (const [kind, units] of Object.entries({ Images: 1_000, Videos: 1_500 }))
+  for (const [kind, units] of Object.entries({ [`Images ${"W".repeat(50)}`]: 1_000, Videos: 1_500 }))
     await client.run({ customer, kind, units }, (job) => job.report(units));
   const { link } = await client.links.create({ customer, target: "https://example.com/" });
   const headers = { "user-agent": "Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0" };
@@ -65,7 +65,9 @@ test("the hosted page shows a breakdown that the settings keep, daily clicks and
     panel(page, "Tokens used")
       .getByRole("listitem")
       .filter({ has: page.getByRole("img") }),
-  ).toHaveText([/Videos\s*1,500/, /Images\s*1,000/, /other.*23/]);
+  ).toHaveText([/Videos\s*1,500/, /Images W+\s*1,000/, /other.*23/]);
+  await page.setViewportSize({ width: 390, height: 800 });
+  await expect.poll(() => scrollWidth(page)).toBeLessThanOrEqual(390);
   await page.getByLabel("Feature").selectOption("Clicks");
   await page.getByText("View data").click();
   await expect(
