@@ -541,6 +541,7 @@ test("the chat example sells an upgrade at its paywall", async ({ page }) => {
       await expectAccessible(page, "paywall");
 
       await paywall.click();
+      await press(page, "Get more tokens");
       await press(page, "Upgrade to Max");
       await press(page, "Continue to payment");
       await press(page, "Pay $40.00");
