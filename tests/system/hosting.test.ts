@@ -140,6 +140,8 @@ test.each([
 test.each([
   ["KINDE_POST_LOGOUT_REDIRECT_URL", "http://localhost:3000", true],
   ["KINDE_POST_LOGIN_REDIRECT_URL", "http://127.0.0.1:3000/app", true],
+  ["KINDE_POST_LOGIN_REDIRECT_URL", "http://0.0.0.0:3000", true],
+  ["KINDE_POST_LOGOUT_REDIRECT_URL", "http://app.localhost:3000", true],
   ["HOLDFAST_SHORT_URL", "http://[::1]:3000", true],
   ["KINDE_ISSUER_URL", "http://127.0.0.1:3220", true],
   ["KINDE_POST_LOGOUT_REDIRECT_URL", "https://localhost.example", false],
