@@ -90,7 +90,8 @@ function valueFor(type: ValidatorJson, name: string, samples: SampleValueLookup)
       const fields = Object.entries(type.value).flatMap(([field, { fieldType, optional }]) => {
         if (name === "callers" && field === "keyHash") return [[field, "0".repeat(64)]];
         if (field === "serverSecret" || field === "keyHash") return [];
-        if (optional && samples(field, true) === undefined) return [];
+        // `units` is optional only because a count can replace it. Without either, a call would end before its checks.
+        if (optional && field !== "units" && samples(field, true) === undefined) return [];
         return [[field, valueFor(fieldType, field, samples)]];
       });
       return Object.fromEntries(fields) as unknown;

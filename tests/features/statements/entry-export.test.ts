@@ -94,9 +94,9 @@ describe("an export", () => {
     const text = await (await download("?format=csv")).text();
     expect(text).toBe(
       "id,at,feature,cycle,agreement,units,kind,code,class,rule,referrer,agent,job,corrects,review,key,includedUnits,prepaidUnits," +
-        "model,inputTokens,cacheReadTokens,cacheWriteTokens,outputTokens,reasoningTokens\r\n" +
+        "model,inputTokens,cacheReadTokens,cacheWriteTokens,outputTokens,reasoningTokens,workKind,count\r\n" +
         `${entry.id},2026-09-21T14:13:20.000Z,clicks,2026-10,agreement_1,1,click,sale,billable,` +
-        "no rule against it,https://news.example/item/1,Mozilla/5.0,,,,1-0,0,0,,,,,,\r\n",
+        "no rule against it,https://news.example/item/1,Mozilla/5.0,,,,1-0,0,0,,,,,,,,\r\n",
     );
     server?.close();
     api.convex.on("entries:exportPage", page(1, 0, null));

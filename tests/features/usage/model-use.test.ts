@@ -122,8 +122,14 @@ test("an event's model is part of what its key identifies, and is exported", asy
       .trim()
       .split("\r\n")
       .map((line) => line.split(",").slice(18).join());
-  expect(await lineEnds(acme)).toEqual([`${columns},cost`, "large,1000,200,30,500,100,0.0105"]);
-  expect(await lineEnds(await ownKey(acme))).toEqual([columns, "large,1000,200,30,500,100"]);
+  expect(await lineEnds(acme)).toEqual([
+    `${columns},cost,workKind,count`,
+    "large,1000,200,30,500,100,0.0105,,",
+  ]);
+  expect(await lineEnds(await ownKey(acme))).toEqual([
+    `${columns},workKind,count`,
+    "large,1000,200,30,500,100,,",
+  ]);
 });
 
 test(

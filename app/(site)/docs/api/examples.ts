@@ -55,6 +55,8 @@ const examplesAt = (nowMs: number): Readonly<Record<string, Example>> => ({
   updateHostedPage: { body: { name: "Example AI", breakdownBy: "kind" } },
   createPortalPurchase: { body: { offerId: "$OFFER_ID", key: "order-1" } },
   updatePlan: { body: { limits: { images: 1000 } } },
+  putKind: { name: "thumbnail", body: { name: "Thumbnails", feature: "tokens", units: 40 } },
+  deleteKind: { name: "thumbnail" },
   putFeature: { name: "images", body: { name: "Images" } },
   putPlan: {
     body: {

@@ -93,14 +93,14 @@ test("every route except the document itself requires a key, and operator routes
   for (const { path, operation } of operations) {
     const scheme = operation.security.map((requirement) => Object.keys(requirement)).flat();
     const isOperators =
-      /^\/(?:accounts|ops|features|plans|packs|price-list|models|service-keys|operator-keys|webhook)\b/.test(
+      /^\/(?:accounts|ops|features|plans|packs|kinds|price-list|models|service-keys|operator-keys|webhook)\b/.test(
         path,
       );
     const expected =
       path === "/openapi.json"
         ? []
         : /^\/(?:statements|accounts\/.*\/(?:statement|summary))$/.test(path) ||
-            /^(?:getPlan|listPlans|listPlanOverage|listPacks|listInvoices|getPayments|getRefund|putAdjustment|stopAutoTopUp)$/.test(
+            /^(?:getPlan|listPlans|listPlanOverage|listPacks|listKinds|listInvoices|getPayments|getRefund|putAdjustment|stopAutoTopUp)$/.test(
               operation.operationId,
             )
           ? ["operatorKey", "serviceKey"]
