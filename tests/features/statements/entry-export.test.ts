@@ -100,7 +100,7 @@ describe("an export", () => {
     );
     server?.close();
     api.convex.on("entries:exportPage", page(1, 0, null));
-    expect(await (await download("?format=csv")).text()).toMatch(/^id,at,[^\r\n]*,reasoningTokens\r\n$/);
+    expect(await (await download("?format=csv")).text()).toMatch(/^id,at,[^\r\n]*,count\r\n$/);
   });
 
   test("in CSV escapes untrusted text against formulas and broken rows, and keeps a correction a number", async () => {
