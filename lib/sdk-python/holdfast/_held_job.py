@@ -118,6 +118,7 @@ class HeldJob:
         # This includes charges that never reached the server, so that the settlement still bills them.
         self._submitted_units: int = state["usedUnits"]
         self._reported_units = 0
+        self._reported_count: int | None = None
         self._estimated = False
         self._model: Json | None = None
         self._stop_reason: Exception | None = None
@@ -139,6 +140,7 @@ class HeldJob:
             raise reason
 
     def charge(self, units: int) -> Future[Charge]:
+        self._require_job_in_units()
         require_integer("units", units)
         self._require_own_process()
         with self._lock:
@@ -146,12 +148,18 @@ class HeldJob:
             self._submitted_units += units
             return self._queue.submit(lambda: self._charge(units))
 
-    def report(self, total_units: int, estimated: bool, model: Json | None) -> None:
-        require_integer("total_units", total_units)
+    def report(self, total_units: int | None, count: int | None, estimated: bool, model: Json | None) -> None:
+        if count is None or total_units is not None:
+            self._require_job_in_units()
+            require_integer("total_units", total_units)
+        if count is not None:
+            if "count" not in self.state:
+                raise TypeError("This job was started with units, so use report(total_units)")
+            require_integer("count", count)
         self._require_own_process()
         with self._lock:
             self._require_open()
-            self._reported_units, self._estimated = total_units, estimated
+            self._reported_units, self._reported_count, self._estimated = total_units or 0, count, estimated
             self._model = copy.deepcopy(model) or self._model
 
     def start_child(self, options: Mapping[str, Any]) -> Admission:
@@ -195,6 +203,11 @@ class HeldJob:
         # Two processes would send the same step number, and the server would take one charge for a retry.
         if self._pid != os.getpid():
             raise RuntimeError("A forked process cannot use its parent's job. Start a child with job.run")
+
+    def _require_job_in_units(self) -> None:
+        # The server would refuse the units only at the settlement, when the work is done.
+        if "count" in self.state:
+            raise TypeError("This job was started with a count, so use report(count=...)")
 
     def _require_open(self) -> None:
         if self._settled is not None:
@@ -279,8 +292,15 @@ class HeldJob:
         if self._is_parent and used_units > self.state["usedUnits"]:
             self._wait_for_children(used_units)
         # Settle even if the lease has expired, so that the server can show the unbilled amount to operators.
-        body = {"outcome": outcome, "usedUnits": used_units, "estimated": self._estimated}
+        body: Json = {"outcome": outcome, "estimated": self._estimated}
+        if "count" not in self.state:
+            body["usedUnits"] = used_units
+        elif self._reported_count is not None:
+            body["usedCount"] = self._reported_count
         job = self.state = self._post_settlement(body)["job"]
+        if "count" in job:
+            # Only the server knows the units of a count.
+            used_units = job["usedUnits"] + job["overCapUnits"] + job["lateUnits"]
         if job["status"] == outcome and job["usedUnits"] + job["overCapUnits"] >= used_units:
             return
         billed = f"{job['usedUnits']} of {used_units} units were billed"

@@ -12,14 +12,16 @@ from ._errors import Json
 from ._held_job import Admission, Charge, HeldJob, Outcome
 
 if TYPE_CHECKING:
-    from typing_extensions import Required, Unpack
+    from typing_extensions import Unpack
 
 # A cancelled task waits this long for its settlement, which then continues in the background.
 CANCELLED_WAIT_S = 5.0
 
 
 class JobOptions(TypedDict, total=False):
-    units: Required[int | Literal["auto"]]
+    # A job needs either `units`, or a `count` and a `kind`.
+    units: int | Literal["auto"]
+    count: int
     customer: str | None
     feature: str | None
     key: str | None
@@ -127,9 +129,19 @@ class BaseJob(Admits):
         """Raises if the job was capped, its lease was lost, or a charge failed. It sends no request."""
         self._held.raise_if_stopped()
 
-    def report(self, total_units: int, *, estimated: bool = False, model: Json | None = None) -> None:
-        """Sets the total to bill when the job settles. It cannot lower what was already charged."""
-        self._held.report(total_units, estimated, model)
+    def report(
+        self,
+        total_units: int | None = None,
+        *,
+        count: int | None = None,
+        estimated: bool = False,
+        model: Json | None = None,
+    ) -> None:
+        """Sets the total to bill when the job settles. It cannot lower what was already charged.
+
+        A job with a count takes `count` instead. By default it bills all if it completes, and otherwise none.
+        """
+        self._held.report(total_units, count, estimated, model)
 
     def _admit(self, options: JobOptions) -> Admission:
         return self._held.start_child(options)

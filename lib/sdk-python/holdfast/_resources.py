@@ -55,6 +55,12 @@ class Entitlements(Resource[Result]):
         return self._execute(self._prepare("GET", "/entitlements", {**options, "customer": customer}))
 
 
+class Kinds(Resource[Result]):
+    def list(self, **options: Any) -> Result:
+        """The current rate of each kind of work."""
+        return self._execute(self._prepare("GET", "/kinds", options))
+
+
 class Events(Resource[Result]):
     def record(
         self, events: Iterable[Mapping[str, Any]], *, customer: str | None = None, **options: Any
@@ -63,29 +69,57 @@ class Events(Resource[Result]):
         keywords = {**options, "customer": customer, "events": [dict(event) for event in events]}
         return self._execute(self._prepare("POST", "/usage/events", keywords))
 
-    def enforce(self, *, key: str, units: int, customer: str | None = None, **fields: Any) -> Result:
+    def enforce(
+        self,
+        *,
+        key: str,
+        units: int | None = None,
+        count: int | None = None,
+        customer: str | None = None,
+        **fields: Any,
+    ) -> Result:
         """Records one event within the customer's limits. Raises unless it is recorded, now or earlier."""
         options = {name: fields.pop(name, None) for name in ("timeout_ms", "retry_for_ms")}
-        event = {**api_fields(fields), "key": key, "units": units, "enforce": True}
+        event = {**api_fields(fields), "key": key, **amount_fields(units, count), "enforce": True}
         send = self._prepare("POST", "/usage/events", {**options, "customer": customer, "events": [event]})
         return self._execute(lambda: require_recorded(send()["results"][0]))
 
 
 class Jobs(Resource[Result]):
-    def hold(self, *, key: str, units: int | Literal["auto"], **fields: Any) -> Result:
+    def hold(
+        self, *, key: str, units: int | Literal["auto"] | None = None, count: int | None = None, **fields: Any
+    ) -> Result:
         """Holds units without heartbeats for `keep_for_ms`, by default an hour. Any process can settle."""
         given = {name: value for name, value in fields.items() if value is not None}
-        keywords = {"keep_for_ms": KEEP_MS_DEFAULT, **given, "key": key, "units": units}
+        keywords = {"keep_for_ms": KEEP_MS_DEFAULT, **given, "key": key, **amount_fields(units, count)}
         send = self._prepare("POST", "/jobs", keywords)
         return self._execute(lambda: require_running(send()))
 
-    def settle(self, job_id: str, *, outcome: Outcome, used_units: int, **fields: Any) -> Result:
+    def settle(
+        self,
+        job_id: str,
+        *,
+        outcome: Outcome,
+        used_units: int | None = None,
+        used_count: int | None = None,
+        **fields: Any,
+    ) -> Result:
         """Ends a job, and is safe to repeat. Raises `lease_lost` if the usage came too late to be billed."""
-        require_integer("used_units", used_units)
-        given = {name: value for name, value in fields.items() if value is not None}
-        keywords = {**given, "outcome": outcome, "used_units": used_units}
+        # The API has a default for each, and a settlement cannot be corrected.
+        if used_count is None:
+            require_integer("used_units", used_units)
+        else:
+            require_integer("used_count", used_count)
+        fields.update(outcome=outcome, used_units=used_units, used_count=used_count)
+        keywords = {name: value for name, value in fields.items() if value is not None}
         send = self._prepare("POST", f"/jobs/{encode_id('job_id', job_id)}/settle", keywords)
         return self._execute(lambda: require_billed(send()))
+
+
+def amount_fields(units: int | Literal["auto"] | None, count: int | None) -> Json:
+    if (units is None) == (count is None):
+        raise TypeError("Pass either units, or a count and a kind")
+    return {"units": units} if count is None else {"count": count}
 
 
 def require_billed(settled: Json) -> Json:
