@@ -1,5 +1,7 @@
 // Tests old SDKs against today's server, because customers' backends may not have updated. Each tarball is the output
 // of `npm pack ./lib/sdk` at a release.
+import { spawnSync } from "node:child_process";
+import { copyFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { createOpenAICompatible } from "@ai-sdk/openai-compatible";
 import { streamText, wrapLanguageModel } from "ai";
@@ -95,6 +97,22 @@ test.each([
   await client.customers.delete(customer);
   await expect(client.customers.get(customer)).rejects.toMatchObject({ code: "not_found" });
   expect(errors).toEqual([]);
+});
+
+test.each([
+  ["the packed SDK of 8d27c030", "./package/dist/index.d.ts"],
+  ["the current SDK", join(import.meta.dirname, "../../lib/sdk/index.ts")],
+])("a program that was typed against 0.8.0 compiles with %s", { tags: ["slow"] }, (_, entry) => {
+  const folder = unpack("8d27c030-sdk.tgz");
+  copyFileSync(join(import.meta.dirname, "8d27c030-program.txt"), join(folder, "program.mts"));
+  const config = {
+    extends: join(import.meta.dirname, "../../lib/sdk/tsconfig.build.json"),
+    compilerOptions: { noEmit: true, rootDir: "/", paths: { "@holdfast/sdk": [entry] } },
+    files: ["program.mts"],
+  };
+  writeFileSync(join(folder, "tsconfig.json"), JSON.stringify(config));
+  const { status, stdout } = spawnSync("npx", ["tsc", "--project", folder], { encoding: "utf8" });
+  expect({ status, stdout }).toEqual({ status: 0, stdout: "" });
 });
 
 test("the packed SDK of ab7ad5e3 shares a run's budget, and refunds the run", async () => {
