@@ -110,7 +110,7 @@ test("recent usage leaves out clicks, moves between meters and jobs that used no
   const { recent, use, hold, settle, backend } = await openPage();
   await use(5);
   await settle(await hold(5), 0);
-  const { _id, _creationTime, ...entry } = (await backend.readAll<Record<string, unknown>>("entries"))[0]!;
+  const { _id, _creationTime, ...entry } = (await backend.readAll("entries"))[0]!;
   const unused = { ...entry, units: 0, includedUnits: undefined };
   for (const row of [
     { ...unused, key: "click", feature: "clicks", budgetCycle: null, units: 1 },

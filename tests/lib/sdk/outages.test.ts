@@ -80,6 +80,17 @@ test("fail-open events are recorded after the outage, and a rejected event goes 
   );
 });
 
+test("a fail-open job bills the customer that it started for, although the caller reuses its options", async () => {
+  const { client, customer, balance } = await holdfast.createCustomer(100, { retryForMs: 0 });
+  const options = { customer, units: 5, failOpen: true };
+  const job = await holdfast.whileDown(() => client.start(options));
+  options.customer = "other";
+  job.report(5);
+  await job.settle("completed");
+  await client.flush();
+  expect(await balance()).toEqual({ used: 5, held: 0 });
+});
+
 test("stale entitlements are returned only on request, for the same customer, and not after its deletion", async () => {
   const { client, customer } = await holdfast.createCustomer(100, { retryForMs: 0 });
   const get = (params: object = {}) =>
