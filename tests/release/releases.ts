@@ -54,7 +54,7 @@ export const RELEASES: readonly Release[] = [
   { commit: "148021f2", version: "0.5.0", ...eighth },
   { commit: "f5b9140a", version: "0.6.0", ...ninth },
   { commit: "b35cf7bc", version: "0.7.0", ...tenth },
-  { commit: "8d27c030", ...eleventh },
+  { commit: "8d27c030", version: "0.8.0", ...eleventh },
 ];
 
 export const findRemovedNames = (released: readonly string[], current: readonly string[]): string[] =>
