@@ -8,6 +8,10 @@ export const formatUnits = (units: number): string => units.toLocaleString("en-U
 export const formatCount = (count: number, one: string, many = `${one}s`): string =>
   `${formatUnits(count)} ${count === 1 ? one : many}`;
 
+/** Formats a kind of work with its count, such as "Images × 25". A refund's count is shown without its sign. */
+export const formatKindCount = (name: string, count?: number): string =>
+  count === undefined ? name : `${name} × ${formatUnits(Math.abs(count))}`;
+
 /** Whether `Date` can hold a time. Programs send a larger one, such as 2^53 - 1, to mean "never". */
 export const isShowableTime = (instantMs: number): boolean => !Number.isNaN(new Date(instantMs).getTime());
 

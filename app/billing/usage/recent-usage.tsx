@@ -4,6 +4,7 @@ import type { ReactNode } from "react";
 import type { PortalRecentUsage } from "../../../lib/server/api/subscriptions/hosted-page-routes.ts";
 import { featureUnit, formatAmount } from "../../../lib/shared/unit-text.ts";
 import { Badge } from "../../components/badge.tsx";
+import { formatKindCount } from "../../components/format.ts";
 import { ListBody } from "../../components/list-body.tsx";
 import { LocalTimestamp } from "../../components/time.tsx";
 import { useLastDefined } from "../../components/use-last-defined.ts";
@@ -37,7 +38,7 @@ export function RecentUsage({ token, hasClicks }: { token: string; hasClicks: bo
     >
       {(entries) => (
         <ul aria-label="Recent usage" className="divide-y divide-line text-sm">
-          {entries.map(({ feature, atMs, units, isRefund, label }, index) => (
+          {entries.map(({ feature, atMs, units, isRefund, label, name = label, usedCount }, index) => (
             // oxlint-disable-next-line react/no-array-index-key -- the route returns no ids, and a row has no state
             <li key={index} className="flex items-baseline justify-between gap-x-4 py-2">
               <span className="flex min-w-0 flex-col gap-x-6 sm:flex-row">
@@ -45,7 +46,8 @@ export function RecentUsage({ token, hasClicks }: { token: string; hasClicks: bo
                   <LocalTimestamp ms={atMs} />
                 </span>{" "}
                 <span className="wrap-anywhere">
-                  {label} {isRefund && <Badge tone="accent">Refund</Badge>}
+                  {name !== null && formatKindCount(name, usedCount)}{" "}
+                  {isRefund && <Badge tone="accent">Refund</Badge>}
                 </span>
               </span>{" "}
               <span className="shrink-0 tabular-nums">

@@ -3,6 +3,7 @@ import { type Infer, v } from "convex/values";
 import { displayValidator } from "../../../lib/rules/billing/display";
 import { FEATURE_CLICKS } from "../../../lib/rules/billing/features";
 import { usageOf } from "../../../lib/rules/ledger/parts";
+import { findKindName } from "../../../lib/rules/usage/kind-names";
 import { must } from "../../../lib/shared/assert";
 import type { Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
@@ -10,10 +11,11 @@ import { readBoundedPage } from "../../lib/pagination";
 import schema from "../../schema";
 import { listFeatures } from "../catalog/features";
 import { readHostedPage } from "../catalog/hostedPage";
+import { findKind } from "../catalog/kinds";
 import { labelUsage } from "../ledger/summaries";
 
 const PAGE = 25;
-/** With up to two more reads for each label, a page stays below the 500 documents at which a read must take turns. */
+/** With up to three more reads for each label, a page stays below the 500 documents at which a read must take turns. */
 const ROWS_READ_MAX = 250;
 
 /** Anyone who has a usage link reads this, so it must gain no idempotency key, metadata, model detail or cost. */
@@ -25,6 +27,9 @@ export const recentUsageValidator = v.object({
       units: v.number(),
       isRefund: v.boolean(),
       label: v.union(v.string(), v.null()),
+      /** These two are set only if the label is a kind. */
+      name: v.optional(v.string()),
+      usedCount: v.optional(v.number()),
     }),
   ),
   cursor: v.union(v.string(), v.null()),
@@ -64,7 +69,14 @@ export async function readRecentUsage(
       units: usageOf(row),
       isRefund,
       label: label ?? null,
+      ...(breakdownBy === "kind" &&
+        label !== undefined && { name: await readKindName(ctx, label), usedCount: row.count }),
     };
   });
   return { entries: await Promise.all(entries), cursor: page.cursor };
+}
+
+async function readKindName(ctx: QueryCtx, key: string): Promise<string | undefined> {
+  const kind = await findKind(ctx, key);
+  return findKindName(kind === null ? [] : [kind], key);
 }

@@ -80,6 +80,53 @@ test("recent usage has only times, units and the label that the seller chose", a
     expect(await page(`GET /portal/recent-usage?${query}`)).toMatchObject({ status: 400 });
 });
 
+async function openPageWithKinds() {
+  const product = await openPage();
+  const { operator, acme, event, backend } = product;
+  for (const [key, name] of [
+    ["image", "Images"],
+    ["unreleased", "Unreleased"],
+  ])
+    expect(await operator(`PUT /kinds/${key}`, { name, feature: "tokens", units: 40 })).toMatchObject({
+      status: 200,
+    });
+  await acme("POST /usage/events", { events: [{ key: "images", kind: "image", count: 25 }] });
+  for (const kind of ["model", "unlisted"]) {
+    await backend.advanceMs(1);
+    await event(kind.length, { kind });
+  }
+  return product;
+}
+
+test("by kind, recent usage and the breakdown name and count only the customer's own kinds", async () => {
+  const { page, recent, operator, acme } = await openPageWithKinds();
+  await operator("PATCH /ops/hosted-page", { breakdownBy: "kind" });
+  expect((await page("GET /portal/breakdown")).groups).toEqual([
+    { key: "image", name: "Images", units: 1_000, count: 1, usedCount: 25 },
+    { key: "unlisted", units: 8, count: 1 },
+    { key: "model", name: "Model calls", units: 5, count: 1 },
+  ]);
+  await acme("POST /usage/refunds", { eventKey: "images" });
+  const entry = { feature: TOKENS, atMs: expect.any(Number), isRefund: false };
+  expect(await recent()).toEqual([
+    { ...entry, units: 8, label: "unlisted" },
+    { ...entry, units: 5, label: "model", name: "Model calls" },
+    { ...entry, units: -1_000, label: "image", name: "Images", usedCount: -25, isRefund: true },
+    { ...entry, units: 1_000, label: "image", name: "Images", usedCount: 25 },
+  ]);
+});
+
+test.each([null, "day", "metadata.project"])(
+  "with breakdownBy %s, the page has no kind or count",
+  async (breakdownBy) => {
+    const { page, recent, operator } = await openPageWithKinds();
+    await operator("PATCH /ops/hosted-page", { breakdownBy });
+    const entry = { feature: TOKENS, atMs: expect.any(Number), isRefund: false, label: null };
+    expect(await recent()).toEqual([8, 5, 1_000].map((units) => ({ ...entry, units })));
+    expect(JSON.stringify(await page("GET /portal/breakdown"))).not.toMatch(/image|model|usedCount/i);
+  },
+);
+
 test("recent usage pages through features and cycles, and a cursor opens no other customer's", async () => {
   const { page, linkOf, operator, service, customer, event, backend, jumpTo } = await openPage();
   expect(
