@@ -3,11 +3,11 @@
 import { useMutation, useQuery } from "convex/react";
 import { type FormEvent, type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api";
-import { CLICK_TIME_MS_MAX } from "../../../lib/rules/links/click.ts";
 import type { LinkView } from "../../../convex/model/links/links.ts";
 import { Button } from "../../components/button.tsx";
 import { Dialog, DialogActions } from "../../components/dialog.tsx";
 import { CheckboxField, FormError, TextField } from "../../components/field.tsx";
+import { localTime } from "../../components/local-time.ts";
 import { Fold } from "../../components/fold.tsx";
 import { type FormErrors, toFormErrors, FORM_ERROR_KEY } from "../../components/form-errors.ts";
 import { refusalMessage } from "../../components/form-dialog.tsx";
@@ -29,15 +29,6 @@ const LABELS = {
   expiredTarget: "Target after expiry",
   tags: "Tags",
 };
-
-/** The value of a datetime-local input, which is in the browser's time zone and cannot be after the year 9999. */
-function localTime(ms: number | null = null): string {
-  return ms === null
-    ? ""
-    : new Date(Math.min(ms - new Date(ms).getTimezoneOffset() * 60_000, CLICK_TIME_MS_MAX))
-        .toISOString()
-        .slice(0, 16);
-}
 
 /** Creates or edits a link. */
 export function LinkForm({

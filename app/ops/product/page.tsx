@@ -4,6 +4,7 @@ import type { ReactNode } from "react";
 import { ScreenHeader } from "../../components/panel.tsx";
 import { AdminOnly } from "../read-only.tsx";
 import { FeaturesPanel } from "./features-panel.tsx";
+import { KindsPanel } from "./kinds-panel.tsx";
 import { AddOnsPanel, PlansPanel } from "./plans-panel.tsx";
 import { SellPlanPanel } from "./sell-plan-panel.tsx";
 
@@ -27,6 +28,7 @@ export default async function ProductPage({
       )}
       <PlansPanel />
       <AddOnsPanel />
+      <KindsPanel />
       <FeaturesPanel />
     </>
   );

@@ -1,0 +1,135 @@
+"use client";
+
+import { useMutation } from "convex/react";
+import { type ReactNode, useState } from "react";
+import { api } from "../../../convex/_generated/api.js";
+import { FEATURE_CLICKS } from "../../../lib/rules/billing/features.ts";
+import type { Kind, Rate } from "../../../lib/rules/usage/kinds.ts";
+import { formatNamedAmount, type Unit } from "../../../lib/shared/unit-text.ts";
+import { SelectField, TextField } from "../../components/field.tsx";
+import { type FieldErrors, FieldsDialog } from "../../components/fields-dialog.tsx";
+import { readFormText } from "../../components/form-dialog.tsx";
+import { formatUnits } from "../../components/format.ts";
+import { localTime } from "../../components/local-time.ts";
+import { parseUnitsOrNaN } from "../../components/parse-units.ts";
+import { UnitsField } from "../../components/units-field.tsx";
+import { useFeatures, useFeatureUnit } from "../../components/use-features.ts";
+import { useLastDefined } from "../../components/use-last-defined.ts";
+import { currentServerTimeMs } from "../../components/use-now.ts";
+import { KeyAndName } from "./key-and-name.tsx";
+import { keyAndNameErrors } from "./key-errors.ts";
+
+export const NEW_KIND: Kind = { key: "", name: "", feature: "", units: 0, per: 1 };
+
+/** Such as "40 credits each" or "3 credits per 1,000". */
+export function formatRate({ units, per }: Rate, unit: Unit): string {
+  return `${formatNamedAmount(units, unit)} ${per === 1 ? "each" : `per ${formatUnits(per)}`}`;
+}
+
+/** Adds or edits a kind. It is open while `kind` is set. */
+export function KindDialog(props: { kind?: Kind; kinds: readonly Kind[]; onClose: () => void }): ReactNode {
+  const save = useMutation(api.kinds.put);
+  const shown = useLastDefined(props.kind) ?? NEW_KIND;
+  const isNew = shown.key === "";
+
+  async function submit(form: FormData): Promise<FieldErrors | null> {
+    const text = (name: string): string => readFormText(form, name);
+    const kind = {
+      key: text("key"),
+      name: text("name"),
+      feature: isNew ? text("feature") : shown.feature,
+      units: parseUnitsOrNaN(text("units")),
+      per: parseUnitsOrNaN(text("per")),
+      fromMs: isNew ? undefined : readStartMs(text("from"), shown),
+    };
+    const errors = keyAndNameErrors(kind, isNew ? props.kinds.map(({ key }) => key) : []);
+    if (kind.feature === "") errors["feature"] = "Choose a feature.";
+    if (!(kind.units > 0)) errors["units"] = "Enter at least 1.";
+    if (!(kind.per > 0)) errors["per"] = "Enter at least 1.";
+    if (!((kind.fromMs ?? Infinity) > currentServerTimeMs()))
+      errors["from"] = "Enter a future time, or nothing.";
+    if (Object.keys(errors).length > 0) return errors;
+    await save(kind);
+    return null;
+  }
+
+  return (
+    <FieldsDialog
+      title={isNew ? "Add kind" : "Edit kind"}
+      isOpen={props.kind !== undefined}
+      onClose={props.onClose}
+      submit={submit}
+      record={props.kinds.find(({ key }) => key === shown.key)}
+    >
+      {(errors) => <KindFields key={shown.key} kind={shown} errors={errors} />}
+    </FieldsDialog>
+  );
+}
+
+/** The input has no seconds, so an unchanged text keeps the pending change's exact time. */
+function readStartMs(text: string, { next }: Kind): number | undefined {
+  return text === localTime(next?.fromMs) ? next?.fromMs : text === "" ? undefined : Date.parse(text);
+}
+
+function KindFields({ kind, errors }: { kind: Kind; errors: FieldErrors }): ReactNode {
+  const features = useFeatures().filter(({ key }) => key !== FEATURE_CLICKS);
+  const [feature, setFeature] = useState(kind.feature);
+  const unit = useFeatureUnit()(feature);
+  // Saving replaces a pending change, so the form opens with that change and saves it again.
+  const rate = kind.next ?? kind;
+  const [units, setUnits] = useState(String(rate.units || ""));
+  const [per, setPer] = useState(String(rate.per));
+  const isNew = kind.key === "";
+  return (
+    <>
+      <KeyAndName value={kind} errors={errors} />
+      <SelectField
+        label="Feature"
+        name="feature"
+        value={feature}
+        disabled={!isNew}
+        error={errors["feature"]}
+        onChange={({ target }) => setFeature(target.value)}
+      >
+        <option value="">Choose a feature</option>
+        {features.map(({ key, name }) => (
+          <option key={key} value={key}>
+            {name}
+          </option>
+        ))}
+      </SelectField>
+      {kind.next && (
+        <p className="text-sm text-muted">
+          This is the pending change. To cancel it, enter the current rate: {formatRate(kind, unit)}.
+        </p>
+      )}
+      <div className="grid grid-cols-2 items-start gap-4">
+        <UnitsField
+          label="Units"
+          name="units"
+          value={units}
+          unit={unit}
+          error={errors["units"]}
+          onChange={({ target }) => setUnits(target.value)}
+        />
+        <UnitsField
+          label="Per count of"
+          name="per"
+          value={per}
+          error={errors["per"]}
+          onChange={({ target }) => setPer(target.value)}
+        />
+      </div>
+      {!isNew && (
+        <TextField
+          label="Rate starts"
+          name="from"
+          type="datetime-local"
+          hint="Optional, in your time zone. By default the rate applies at once."
+          defaultValue={localTime(kind.next?.fromMs)}
+          error={errors["from"]}
+        />
+      )}
+    </>
+  );
+}

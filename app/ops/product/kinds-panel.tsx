@@ -1,0 +1,88 @@
+"use client";
+
+import { useMutation } from "convex/react";
+import { Shapes } from "lucide-react";
+import { type ReactNode, useState } from "react";
+import { api } from "../../../convex/_generated/api.js";
+import type { Kind } from "../../../lib/rules/usage/kinds.ts";
+import { Button } from "../../components/button.tsx";
+import { ConfirmDialog } from "../../components/dialog.tsx";
+import { refusalMessage } from "../../components/form-dialog.tsx";
+import { Panel } from "../../components/panel.tsx";
+import { EmptyState, Loading } from "../../components/states.tsx";
+import { type Column, Table } from "../../components/table.tsx";
+import { LocalTimestamp } from "../../components/time.tsx";
+import { toast } from "../../components/toast.tsx";
+import { useFeatureUnit } from "../../components/use-features.ts";
+import { useLastDefined } from "../../components/use-last-defined.ts";
+import { usePeriodQuery } from "../../components/use-period-query.ts";
+import { useIsReadOnly } from "../read-only.tsx";
+import { keyAndNameColumns } from "./key-and-name.tsx";
+import { formatRate, KindDialog, NEW_KIND } from "./kind-dialog.tsx";
+
+export function KindsPanel(): ReactNode {
+  const kinds = usePeriodQuery(api.kinds.list, {}, (list) =>
+    Math.min(...list.kinds.map(({ next }) => next?.fromMs ?? Infinity)),
+  )?.kinds;
+  const isReadOnly = useIsReadOnly();
+  const [editing, setEditing] = useState<Kind>();
+  const remove = useMutation(api.kinds.remove);
+  const [deleting, setDeleting] = useState<Kind>();
+  const deleted = useLastDefined(deleting) ?? NEW_KIND;
+
+  const deleteKind = (): Promise<void> =>
+    remove({ key: deleted.key }).then(
+      () => toast.done("Kind deleted"),
+      (error: unknown) => toast.failed("Not deleted", refusalMessage(error)),
+    );
+
+  const rate: Column<Kind> = { name: "Rate", cell: (kind) => <Rates kind={kind} /> };
+  const columns = keyAndNameColumns({ edit: setEditing, remove: setDeleting }, rate);
+  return (
+    <Panel
+      id="kinds"
+      title="Kinds"
+      about="What each kind of work takes from a balance, on every plan."
+      docs="credits"
+      aside={!isReadOnly && <Button onClick={() => setEditing(NEW_KIND)}>Add kind</Button>}
+    >
+      {kinds === undefined ? (
+        <Loading what="kinds" rows={1} />
+      ) : kinds.length === 0 ? (
+        <EmptyState icon={Shapes} title="No kinds" />
+      ) : (
+        <Table
+          label="Kinds"
+          columns={columns.filter(({ isActions }) => !(isActions && isReadOnly))}
+          rows={kinds}
+          keyOf={({ key }) => key}
+        />
+      )}
+      <KindDialog kind={editing} kinds={kinds ?? []} onClose={() => setEditing(undefined)} />
+      <ConfirmDialog
+        title={`Delete ${deleted.name}?`}
+        confirm="Delete kind"
+        isOpen={deleting !== undefined}
+        onClose={() => setDeleting(undefined)}
+        action={deleteKind}
+      >
+        New requests with a count of this kind will fail. Running jobs keep their rate, and past usage is
+        listed under the key instead of the name.
+      </ConfirmDialog>
+    </Panel>
+  );
+}
+
+function Rates({ kind }: { kind: Kind }): ReactNode {
+  const unit = useFeatureUnit()(kind.feature);
+  return (
+    <span>
+      {formatRate(kind, unit)}
+      {kind.next && (
+        <span className="block text-xs text-muted">
+          Changes to {formatRate(kind.next, unit)} on <LocalTimestamp ms={kind.next.fromMs} />
+        </span>
+      )}
+    </span>
+  );
+}
