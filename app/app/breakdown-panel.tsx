@@ -12,20 +12,20 @@ import { Panel } from "../components/panel.tsx";
 import { Loading } from "../components/states.tsx";
 import { UsageBars } from "../components/usage-bars.tsx";
 
+export const BREAKDOWN_FAILED = "The breakdown could not be loaded. Reload the page to retry.";
+
+export interface SummaryScope {
+  readonly feature: string;
+  readonly cycle: string;
+  readonly usedUnits: number;
+  /** Set when an operator views a customer. */
+  readonly accountId?: string;
+}
+
 /** Usage of the cycle by job kind or by a metadata key. */
-export function BreakdownPanel({
-  feature,
-  cycle,
-  usedUnits,
-  display,
-}: {
-  feature: string;
-  cycle: string;
-  usedUnits: number;
-  display?: Display;
-}): ReactNode {
+export function BreakdownPanel({ display, ...scope }: SummaryScope & { display?: Display }): ReactNode {
   const [groupBy, setGroupBy] = useState("kind");
-  const { summary, hasFailed } = useSummary(feature, cycle, groupBy, usedUnits);
+  const { summary, hasFailed } = useSummary(scope, groupBy);
   const options = [
     ["kind", "Job kind"] as const,
     ...(summary?.metadataKeys ?? []).map((key) => [`metadata.${key}`, key] as const),
@@ -44,7 +44,7 @@ export function BreakdownPanel({
         />
       }
     >
-      {hasFailed && <FormError error="The breakdown could not be loaded. Reload the page to retry." />}
+      {hasFailed && <FormError error={BREAKDOWN_FAILED} />}
       {summary === undefined ? (
         !hasFailed && <Loading what="the breakdown" rows={1} />
       ) : (
@@ -61,11 +61,9 @@ export function BreakdownPanel({
  * Fetches the usage summary whenever the usage changes, one request at a time. A subscription would rerun the query for
  * every new entry.
  */
-function useSummary(
-  feature: string,
-  cycle: string,
+export function useSummary(
+  { feature, cycle, usedUnits, accountId }: SummaryScope,
   groupBy: string,
-  usedUnits: number,
 ): { summary?: UsageSummary; hasFailed: boolean } {
   const client = useConvex();
   const wanted = `${groupBy} ${usedUnits}`;
@@ -81,10 +79,11 @@ function useSummary(
       setLoaded({ of: wanted, summary, hasFailed: summary === undefined });
     };
     const args = { feature, groupBy, cycle };
-    readSummary(groupBy, (after) => client.query(api.usage.summaryPage, { ...args, after })).then(
-      finish,
-      () => finish(),
-    );
-  }, [client, feature, cycle, groupBy, wanted, loaded]);
+    readSummary(groupBy, (after) =>
+      accountId === undefined
+        ? client.query(api.usage.summaryPage, { ...args, after })
+        : client.query(api.usage.summaryPageOfAccount, { ...args, after, accountId }),
+    ).then(finish, () => finish());
+  }, [client, accountId, feature, cycle, groupBy, wanted, loaded]);
   return loaded;
 }

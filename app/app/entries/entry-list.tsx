@@ -9,7 +9,7 @@ import { usageOf } from "../../../lib/rules/ledger/parts.ts";
 import { displayOf, formatAmount, wholeUnitName } from "../../../lib/shared/unit-text.ts";
 import { Badge } from "../../components/badge.tsx";
 import { Button } from "../../components/button.tsx";
-import { formatUnits } from "../../components/format.ts";
+import { formatKindCount, formatUnits } from "../../components/format.ts";
 import { ListBody } from "../../components/list-body.tsx";
 import { EmptyState } from "../../components/states.tsx";
 import { type Column, Table } from "../../components/table.tsx";
@@ -34,7 +34,15 @@ const columnsOf = (
   renderAction?: (entry: EntryView) => ReactNode,
 ): readonly Column<EntryView>[] => [
   { name: "Time", cell: (entry) => <EntryTime entry={entry} /> },
-  { name: "Source", cell: (entry) => <EntrySource entry={entry} hasJobIds={hasJobIds} /> },
+  {
+    name: "Source",
+    cell: (entry) => (
+      <>
+        <EntrySource entry={entry} hasJobIds={hasJobIds} />
+        <EntryKind entry={entry} />
+      </>
+    ),
+  },
   { name: "Class", cell: (entry) => <ClassBadge entry={entry} /> },
   {
     name: "Units",
@@ -173,6 +181,12 @@ function EntrySource({ entry: { origin, units }, hasJobIds }: { entry: EntryView
     case "write_off":
       return "Written off";
   }
+}
+
+function EntryKind({ entry: { kind, count } }: { entry: EntryView }): ReactNode {
+  // A job that names no kind has the kind "default", which says nothing.
+  if (kind === undefined || (kind === "default" && count === undefined)) return null;
+  return <span className="block max-w-64 truncate text-xs text-muted">{formatKindCount(kind, count)}</span>;
 }
 
 /** Returns an entry's non-zero included, prepaid and billable units, in the order in which they are spent. */

@@ -12,6 +12,7 @@ import { LocalTimestamp } from "../../components/time.tsx";
 import { useFilter, useTextFilter } from "../../components/use-filter.ts";
 import { useList, useSearch } from "../../components/use-list.ts";
 import { endReason } from "./end-reason.ts";
+import { JobKind } from "./job-kind.tsx";
 import { JOB_STATUSES, JOB_STATUS_TONES, JobStatus } from "./job-status.tsx";
 import { jobSearchTexts } from "./search-text.ts";
 import { ArchiveNote } from "../../components/archive-note.tsx";
@@ -26,8 +27,7 @@ const COLUMNS: readonly Column<JobView>[] = [
     name: "Job",
     cell: (job) => (
       <span className="block max-w-60 truncate" title={job.key}>
-        <span className="font-medium">{job.kind}</span>{" "}
-        <span className="font-mono text-xs text-muted">{job.key}</span>
+        <JobKind job={job} /> <span className="font-mono text-xs text-muted">{job.key}</span>
         <RunNote job={job} />
       </span>
     ),
