@@ -4,6 +4,8 @@ import { DAY_MS } from "../../lib/shared/durations.ts";
 import type { Input } from "../../lib/sdk/api.ts";
 import {
   ADD_ONS,
+  CREDITS_PACK,
+  CREDITS_PLAN,
   CUSTOMERS,
   sampleCustomerId,
   MODEL,
@@ -38,8 +40,8 @@ export function sendDemoChat(
 export async function createSampleHistory(world: DemoEnvironment, endMs: number): Promise<void> {
   const { operator, service } = world;
   await operator("pushPriceList", PRICE_LIST);
-  for (const key of [...PAID_PLANS, ...ADD_ONS]) await operator("syncPlanToStripe", { key });
-  for (const pack of PACKS) await operator("putPack", pack);
+  for (const key of [...PAID_PLANS, CREDITS_PLAN, ...ADD_ONS]) await operator("syncPlanToStripe", { key });
+  for (const pack of [...PACKS, CREDITS_PACK]) await operator("putPack", pack);
   const { stripe } = world.payments;
   const stripeId = async (externalId: string): Promise<string> =>
     must(
@@ -59,6 +61,7 @@ export async function createSampleHistory(world: DemoEnvironment, endMs: number)
 
   await buy(world, { externalId: "acme", pack: "demo_large" });
   await buy(world, { externalId: "quartz-data", pack: "demo_small" });
+  await buy(world, { externalId: "yarrow-films", pack: CREDITS_PACK.key });
   // Dispute an invoice, so that the demo has one item for an operator to review.
   stripe.disputeInvoice(must(stripe.invoicesOf(await stripeId("contoso")).at(-1), "contoso has no invoice"));
   await applyEvents(world);
@@ -91,7 +94,7 @@ async function join(world: DemoEnvironment, sample: SampleCustomer): Promise<voi
     plan: "demo_free",
     cycleAnchor,
   });
-  if (PAID_PLANS.includes(plan)) await buy(world, { externalId, plan, seats, addOns, trialDays });
+  if (plan !== "demo_free") await buy(world, { externalId, plan, seats, addOns, trialDays });
 }
 
 async function buy(

@@ -1,6 +1,7 @@
-// The sample business in the demo and the screenshots. Its plan and pack keys start with `demo_`, so that pushing your
-// own price list does not overwrite them.
+// The sample business in the demo and the screenshots. Its plan, pack and kind keys start with `demo_`, so that pushing
+// your own price list does not overwrite them.
 import { DEFAULT_KINDE_PLANS, type KindePlan } from "../../lib/providers/kinde/plans.ts";
+import { MODEL_JOB_KIND } from "../../lib/rules/usage/model-use.ts";
 import type { Input, PriceList } from "../../lib/sdk/api.ts";
 import { DAY_MS, MINUTE_MS } from "../../lib/shared/durations.ts";
 
@@ -8,6 +9,10 @@ export const MODEL = "demo-chat";
 /** The plan that the tour starts on. Its limit covers about three of the model's answers. */
 export const TOUR_PLAN = "demo_preview";
 export const AGENT_PLAN = "demo_free";
+/** The plan of the one customer that has credits. The others use tokens, so it is not for sale. */
+export const CREDITS_PLAN = "demo_credits_pro";
+/** Counted in thousandths. It has the prefix too, because your own `credits` would inherit that display. */
+const CREDITS = "demo_credits";
 
 /** Dollars per million tokens. */
 const COST = { input: 1, output: 3 };
@@ -33,7 +38,11 @@ const PRO = {
 const ADD_ON = { isAddOn: true, currency: "USD", limits: {} };
 
 export const PRICE_LIST = {
-  features: { images: { name: "Images" } },
+  features: { images: { name: "Images" }, [CREDITS]: { name: "Credits", display: { decimals: 3 } } },
+  kinds: {
+    demo_image: { name: "Images", feature: CREDITS, units: 40_000 },
+    demo_video: { name: "Videos", feature: CREDITS, units: 500_000 },
+  },
   plans: {
     [TOUR_PLAN]: { name: "Preview", limits: { tokens: 400 } },
     demo_free: { name: "Hobby", isDefault: true, limits: { tokens: 500_000, images: 20 } },
@@ -57,6 +66,14 @@ export const PRICE_LIST = {
       prorateIncluded: true,
       prices: { tokens: "0.000003", images: "0.04" },
     },
+    [CREDITS_PLAN]: {
+      name: "Credits Pro",
+      currency: "USD",
+      fee: { amount: "20" },
+      limits: { [CREDITS]: null },
+      included: { [CREDITS]: 2e6 },
+      maxOverage: { [CREDITS]: 0 },
+    },
     demo_premium_seat: { ...ADD_ON, name: "Premium seat", fee: { amount: "15" }, included: { tokens: 6e6 } },
     demo_sso: { ...ADD_ON, name: "Single sign-on", fee: { amount: "50" }, flags: { sso: true } },
   },
@@ -78,6 +95,15 @@ export const PACKS: readonly Input<"putPack">[] = [
   { key: "demo_small", name: "Small pack", units: 3e6, amount: "10", currency: "USD" },
   { key: "demo_large", name: "Large pack", units: 25e6, amount: "60", currency: "USD" },
 ];
+
+export const CREDITS_PACK: Input<"putPack"> = {
+  key: "demo_credits",
+  name: "1,000 credits",
+  feature: CREDITS,
+  units: 1e6,
+  amount: "10",
+  currency: "USD",
+};
 
 export interface SampleCustomer {
   readonly name: string;
@@ -143,13 +169,14 @@ export const CUSTOMERS: readonly SampleCustomer[] = [
   { name: "Upland Farms", plan: "demo_free", daysAgo: 6, tokens: 280_000 },
   { name: "Vale Fitness", plan: "demo_free", daysAgo: 6, tokens: 120_000 },
   { name: "Willow Events", plan: "demo_free", daysAgo: 6, tokens: 50_000 },
+  { name: "Yarrow Films", plan: CREDITS_PLAN, daysAgo: 20, tokens: 0 },
 ];
 
 export const sampleCustomerId = ({ name }: SampleCustomer): string => name.toLowerCase().replaceAll(" ", "-");
 
 type UsageEvent = Input<"recordUsageEvents">["events"][number];
 
-/** A customer's events after `fromMs` and up to `untilMs`: one per feature and day, and smaller at weekends. */
+/** A customer's events after `fromMs` and up to `untilMs`: at most one per kind, feature and day, and smaller at weekends. */
 export function sampleUsageEvents(sample: SampleCustomer, fromMs: number, untilMs: number): UsageEvent[] {
   const index = CUSTOMERS.indexOf(sample);
   const customer = sampleCustomerId(sample);
@@ -159,12 +186,16 @@ export function sampleUsageEvents(sample: SampleCustomer, fromMs: number, untilM
     if (atMs <= fromMs || atMs > untilMs) continue;
     const isWeekend = new Date(atMs).getUTCDay() % 6 === 0;
     const share = ((isWeekend ? 0.6 : 1.15) * (1 + 0.2 * Math.sin(day * 1.7 + index))) / 30;
+    if (sample.plan === CREDITS_PLAN) {
+      events.push(...creditEvents(day, share).map((event) => ({ ...event, customer, atMs })));
+      continue;
+    }
     const units = Math.ceil(sample.tokens * share);
     const output = Math.floor(units / 4);
     const input = units - output;
     const cost = ((input * COST.input + output * COST.output) / 1e6).toFixed(6);
     const model = { name: MODEL, tokens: { input, output }, cost };
-    events.push({ key: `tokens-${day}`, customer, units, atMs, model });
+    events.push({ key: `tokens-${day}`, customer, kind: MODEL_JOB_KIND, units, atMs, model });
     if (sample.images)
       events.push({
         key: `images-${day}`,
@@ -175,4 +206,13 @@ export function sampleUsageEvents(sample: SampleCustomer, fromMs: number, untilM
       });
   }
   return events;
+}
+
+/** One day's use of credits. Any 31 days stay within the plan's 2,000, because the plan has no overage. */
+function creditEvents(day: number, share: number): UsageEvent[] {
+  return [
+    { key: `chat-${day}`, kind: MODEL_JOB_KIND, feature: CREDITS, units: Math.ceil(100_000 * share) },
+    ...(day % 3 === 0 ? [{ key: `images-${day}`, kind: "demo_image", count: 2 }] : []),
+    ...(day % 16 === 0 ? [{ key: `video-${day}`, kind: "demo_video", count: 1 }] : []),
+  ];
 }

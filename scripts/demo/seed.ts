@@ -55,6 +55,7 @@ export async function seedDemoData(
       plans: [...PAID_PLANS],
       packs: PACKS.map(({ key }) => key),
       offersAutoTopUp: true,
+      breakdownBy: "kind",
     });
     await jumpTo(nowMs);
     await operator("reconcile", {});

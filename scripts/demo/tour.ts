@@ -8,7 +8,7 @@ import { DAY_MS, MINUTE_MS } from "../../lib/shared/durations.ts";
 import { getOwnProperty } from "../../lib/shared/own-value.ts";
 import type { RunningStack } from "../stack/options.ts";
 import { sendDemoChat } from "./history.ts";
-import { TOUR_PLAN } from "./sample-business.ts";
+import { CREDITS_PLAN, TOUR_PLAN } from "./sample-business.ts";
 import { gatewayErrorResponse } from "./server.ts";
 import { applyEvents, advanceDemoClock, type DemoEnvironment } from "./time.ts";
 import { AGENT_CUSTOMER, runAgent } from "./agent.ts";
@@ -112,7 +112,9 @@ async function read(
   const { startMs } = usage.cycle;
   const hasRenewed = invoices.length > 0 && startMs > customer.cycleAnchorMs;
   const statement = hasRenewed ? await statementUntil(world, customer, startMs) : null;
-  return { nowMs, customer, plans, ownFeature, usage, invoices, statement };
+  // The tour's chat uses tokens, which the credits plan lacks.
+  const offered = plans.filter(({ key }) => key !== CREDITS_PLAN || key === customer.plan);
+  return { nowMs, customer, plans: offered, ownFeature, usage, invoices, statement };
 }
 
 /**

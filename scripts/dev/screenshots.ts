@@ -95,6 +95,11 @@ async function tour(page: Page, stack: TempStack): Promise<void> {
   await openTab(page, "Billing");
   await page.setViewportSize({ width: 900, height: 800 });
   await take(page, "hosted-billing", SERVED_FOLDER);
+  await page.goto(`${stack.siteUrl}/ops/demo?customer=yarrow-films`);
+  await page.getByRole("button", { name: "Open the hosted page" }).click();
+  await page.getByText(/^Images × /).waitFor();
+  await page.setViewportSize({ width: 900, height: 880 });
+  await take(page, "hosted-credits", SERVED_FOLDER);
 }
 
 async function customer(page: Page): Promise<void> {

@@ -147,9 +147,9 @@ test("every sample customer's hosted page is short, and opens on its balance", a
         const box = (await locateBalance(page).boundingBox())!;
         expect.soft(box.y + box.height + (await page.evaluate(() => scrollY)), what).toBeLessThanOrEqual(800);
         await expect.soft(locateBalance(page), what).toContainText(/Resets|Cycle ends/);
-        // Kinde's customers, and those with an overdue invoice, are offered nothing.
+        // Kinde's customers, and those with an overdue invoice, are offered nothing. No credits are for sale.
         const button = page.getByRole("button", { name: /^(Get more|Upgrade to|Buy)/ }).first();
-        if (offers.plans.length + offers.packs.length > 0)
+        if (offers.plans.length + offers.packs.length > 0 && externalId !== "yarrow-films")
           await expect.soft(button, what).toBeInViewport({ ratio: 1 });
       }
     }
@@ -182,6 +182,28 @@ test("a subscriber sees its fee twice, and its operator sees only its balances",
   await expect(entries.first()).toBeVisible();
   const heights = await entries.evaluateAll((rows) => rows.map((row) => row.getBoundingClientRect().height));
   expect(Math.max(...heights)).toBeLessThanOrEqual(64);
+});
+
+test("a renamed kind keeps its pending rate, and the hosted page counts its usage", async ({ page }) => {
+  const call = serviceCall();
+  const row = locateTableRows(page, "Kinds").filter({ hasText: "demo_video" });
+  const edit = async (fields: Record<string, string>) => {
+    await row.getByRole("button", { name: "Edit" }).click();
+    for (const [label, text] of Object.entries(fields))
+      await page.getByRole("dialog").getByLabel(label, { exact: true }).fill(text);
+    await press(page, "Save");
+    await expect(page.getByRole("dialog")).toHaveCount(0);
+  };
+  await enter(page, "/ops/product");
+  await edit({ Units: "600k", "Rate starts": "2099-02-01T00:00" });
+  await edit({ Name: "Clips" });
+  await expect(row).toContainText(/^Clips.*500 credits each.*Changes to 600 credits each on .*2099/);
+
+  const { customer } = await call("getCustomer", { externalId: "yarrow-films" });
+  await page.goto(`${stack.siteUrl}/ops/accounts/${customer.accountId}`);
+  await expect(page.getByRole("region", { name: "Usage by kind" })).toContainText(/Clips × \d/);
+  await page.goto((await call("createPortalSession", { externalId: "yarrow-films" })).url);
+  await expect(page.getByRole("region", { name: "Credits used" })).toContainText(/Images × \d+.*Model calls/);
 });
 
 test("the warning about a higher fee counts no subscribers", async ({ page }) => {

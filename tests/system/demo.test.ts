@@ -45,7 +45,7 @@ test("after interrupted seedings, the demo starts with the whole sample business
       for (const key of [apiKey, stack.operatorKey]) expect(stack.output()).toContain(key);
       const service = createCall({ baseUrl: stack.url, apiKey });
       const { customers } = await service("listCustomers", { limit: 100 });
-      expect(customers).toHaveLength(30);
+      expect(customers).toHaveLength(31);
       const having = (status: string) =>
         customers.filter(({ subscription }) => subscription?.status === status).map(({ name }) => name);
       expect([having("trialing"), having("past_due")]).toEqual([["Thistle Design"], ["Fabrikam"]]);

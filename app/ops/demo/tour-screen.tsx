@@ -18,7 +18,7 @@ import { AgentPanel } from "./agent-panel.tsx";
 const REFRESH_EVERY_MS = 2_000;
 
 const LINKS = [
-  { href: "/ops", name: "Overview", about: "Revenue and usage of 30 sample customers." },
+  { href: "/ops", name: "Overview", about: "Revenue and usage of 31 sample customers." },
   { href: "/ops/reviews", name: "Reviews", about: "A disputed payment that needs a decision." },
   { href: "/docs/walkthrough", name: "Walkthrough", about: "Run jobs, break a meter and repair it." },
   {
