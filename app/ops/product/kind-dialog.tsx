@@ -4,12 +4,11 @@ import { useMutation } from "convex/react";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api.js";
 import { FEATURE_CLICKS } from "../../../lib/rules/billing/features.ts";
-import type { Kind, Rate } from "../../../lib/rules/usage/kinds.ts";
-import { formatNamedAmount, type Unit } from "../../../lib/shared/unit-text.ts";
+import type { Kind } from "../../../lib/rules/usage/kinds.ts";
 import { SelectField, TextField } from "../../components/field.tsx";
 import { type FieldErrors, FieldsDialog } from "../../components/fields-dialog.tsx";
 import { readFormText } from "../../components/form-dialog.tsx";
-import { formatUnits } from "../../components/format.ts";
+import { formatCount, formatUnits } from "../../components/format.ts";
 import { localTime } from "../../components/local-time.ts";
 import { parseUnitsOrNaN } from "../../components/parse-units.ts";
 import { UnitsField } from "../../components/units-field.tsx";
@@ -20,11 +19,6 @@ import { KeyAndName } from "./key-and-name.tsx";
 import { keyAndNameErrors } from "./key-errors.ts";
 
 export const NEW_KIND: Kind = { key: "", name: "", feature: "", units: 0, per: 1 };
-
-/** Such as "40 credits each" or "3 credits per 1,000". */
-export function formatRate({ units, per }: Rate, unit: Unit): string {
-  return `${formatNamedAmount(units, unit)} ${per === 1 ? "each" : `per ${formatUnits(per)}`}`;
-}
 
 /** Adds or edits a kind. It is open while `kind` is set. */
 export function KindDialog(props: { kind?: Kind; kinds: readonly Kind[]; onClose: () => void }): ReactNode {
@@ -100,7 +94,8 @@ function KindFields({ kind, errors }: { kind: Kind; errors: FieldErrors }): Reac
       </SelectField>
       {kind.next && (
         <p className="text-sm text-muted">
-          This is the pending change. To cancel it, enter the current rate: {formatRate(kind, unit)}.
+          This is the pending change. To cancel it, enter the current rate: {formatCount(kind.units, "unit")}{" "}
+          per {formatUnits(kind.per)}.
         </p>
       )}
       <div className="grid grid-cols-2 items-start gap-4">

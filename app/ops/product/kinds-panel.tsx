@@ -4,10 +4,12 @@ import { useMutation } from "convex/react";
 import { Shapes } from "lucide-react";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api.js";
-import type { Kind } from "../../../lib/rules/usage/kinds.ts";
+import type { Kind, Rate } from "../../../lib/rules/usage/kinds.ts";
+import { formatNamedAmount, type Unit } from "../../../lib/shared/unit-text.ts";
 import { Button } from "../../components/button.tsx";
 import { ConfirmDialog } from "../../components/dialog.tsx";
 import { refusalMessage } from "../../components/form-dialog.tsx";
+import { formatUnits } from "../../components/format.ts";
 import { Panel } from "../../components/panel.tsx";
 import { EmptyState, Loading } from "../../components/states.tsx";
 import { type Column, Table } from "../../components/table.tsx";
@@ -18,7 +20,9 @@ import { useLastDefined } from "../../components/use-last-defined.ts";
 import { usePeriodQuery } from "../../components/use-period-query.ts";
 import { useIsReadOnly } from "../read-only.tsx";
 import { keyAndNameColumns } from "./key-and-name.tsx";
-import { formatRate, KindDialog, NEW_KIND } from "./kind-dialog.tsx";
+import { KindDialog, NEW_KIND } from "./kind-dialog.tsx";
+
+const RATE_COLUMN: Column<Kind> = { name: "Rate", cell: (kind) => <Rates kind={kind} /> };
 
 export function KindsPanel(): ReactNode {
   const kinds = usePeriodQuery(api.kinds.list, {}, (list) =>
@@ -36,8 +40,7 @@ export function KindsPanel(): ReactNode {
       (error: unknown) => toast.failed("Not deleted", refusalMessage(error)),
     );
 
-  const rate: Column<Kind> = { name: "Rate", cell: (kind) => <Rates kind={kind} /> };
-  const columns = keyAndNameColumns({ edit: setEditing, remove: setDeleting }, rate);
+  const columns = keyAndNameColumns({ edit: setEditing, remove: setDeleting }, RATE_COLUMN);
   return (
     <Panel
       id="kinds"
@@ -71,6 +74,11 @@ export function KindsPanel(): ReactNode {
       </ConfirmDialog>
     </Panel>
   );
+}
+
+/** Such as "40 credits each" or "3 credits per 1,000". */
+function formatRate({ units, per }: Rate, unit: Unit): string {
+  return `${formatNamedAmount(units, unit)} ${per === 1 ? "each" : `per ${formatUnits(per)}`}`;
 }
 
 function Rates({ kind }: { kind: Kind }): ReactNode {
