@@ -6,11 +6,12 @@ import Link from "next/link";
 import type { ReactNode } from "react";
 import { api } from "../../convex/_generated/api";
 import { STATUS_GROUPS, type StatusGroup } from "../../lib/rules/dashboard/limit-status.ts";
-import { unitNameForCount } from "../../lib/shared/unit-text.ts";
+import { displayOf, nameOfUnit, shownNumber, unitNameForCount } from "../../lib/shared/unit-text.ts";
 import { formatCount, formatUnits } from "../components/format.ts";
 import { ScreenHeader } from "../components/panel.tsx";
 import { Loading } from "../components/states.tsx";
-import { Charges, useUnitName } from "./accounts/customer-cells.tsx";
+import { useFeatureUnit } from "../components/use-features.ts";
+import { Charges } from "./accounts/customer-cells.tsx";
 import { BusinessMargin } from "./calls/margin-panel.tsx";
 import { NeedsAttentionSummary } from "./overview/attention-line.tsx";
 import { LimitsPanel, RefusalsPanel, TopCustomersPanel } from "./overview/customer-panels.tsx";
@@ -18,6 +19,7 @@ import { DailyUsagePanel } from "./overview/daily-usage-panel.tsx";
 import { MonthsPanel } from "./overview/months-panel.tsx";
 import { RefreshRollup } from "./overview/refresh-rollup.tsx";
 import { RevenuePanels } from "./overview/revenue-panels.tsx";
+import { formatTotal } from "./overview/total-text.ts";
 import { ChecklistPrompt } from "./start/checklist-prompt.tsx";
 
 type Overview = FunctionReturnType<typeof api.screensOverview.business>;
@@ -63,7 +65,7 @@ export function OverviewScreen(): ReactNode {
 }
 
 function Totals({ overview: { charges, prepaid, counts } }: { overview: Overview }): ReactNode {
-  const unitName = useUnitName();
+  const unitOf = useFeatureUnit();
   const count = (group: StatusGroup): string =>
     formatUnits(STATUS_GROUPS[group].reduce((sum, status) => sum + Number(counts[status] ?? 0), 0));
   const unpriced =
@@ -82,9 +84,12 @@ function Totals({ overview: { charges, prepaid, counts } }: { overview: Overview
       <Total name="Prepaid credits" href="/ops/accounts" note="Left in active grants">
         {Object.entries(prepaid).map(([feature, units]) => (
           <span key={feature} className="block">
-            {BigInt(units).toLocaleString("en-US")}{" "}
+            {formatTotal(units, unitOf(feature), "left")}{" "}
             <span className="text-sm font-normal text-muted">
-              {unitNameForCount(Number(units), unitName(feature))}
+              {unitNameForCount(
+                shownNumber(Number(units), displayOf(unitOf(feature))),
+                nameOfUnit(unitOf(feature)),
+              )}
             </span>
           </span>
         ))}

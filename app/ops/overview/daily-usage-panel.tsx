@@ -10,10 +10,12 @@ import {
   type UsageDay,
 } from "../../../lib/rules/dashboard/totals.ts";
 import { DAY_MS } from "../../../lib/shared/durations.ts";
+import { type Display, displayOf } from "../../../lib/shared/unit-text.ts";
 import { Chart, type ChartData } from "../../components/chart.tsx";
 import { Panel } from "../../components/panel.tsx";
 import { EmptyState } from "../../components/states.tsx";
-import { useFeatures } from "../../components/use-features.ts";
+import { useFeatures, useFeatureUnit } from "../../components/use-features.ts";
+import { formatTotal } from "./total-text.ts";
 
 const DAY_LABEL: Intl.DateTimeFormatOptions = { day: "numeric", month: "short", timeZone: "UTC" };
 
@@ -27,6 +29,7 @@ export function DailyUsagePanel({
 }): ReactNode {
   const features = useFeatures();
   const nameOf = (feature: string): string => features.find(({ key }) => key === feature)?.name ?? feature;
+  const unitOf = useFeatureUnit();
   const totals = sortLargestFirst(sumByKey(days.flatMap(({ units }) => Object.entries(units))));
   const [chosen, choose] = useState<string>();
   const feature = (totals.find(([key]) => key === chosen) ?? totals[0])?.[0];
@@ -49,7 +52,7 @@ export function DailyUsagePanel({
               >
                 <span className="block text-xs">{nameOf(key)}</span>{" "}
                 <span className="text-lg font-semibold tabular-nums">
-                  {BigInt(units).toLocaleString("en-US")}
+                  {formatTotal(units, unitOf(key), "used")}
                 </span>
               </button>
             ))}
@@ -59,6 +62,7 @@ export function DailyUsagePanel({
             fromMs={firstDayMs(Math.max(asOfMs ?? 0, days.at(-1)?.dayMs ?? 0))}
             feature={feature}
             name={nameOf(feature)}
+            display={displayOf(unitOf(feature))}
           />
         </>
       )}
@@ -71,8 +75,9 @@ function DailyChart(props: {
   fromMs: number;
   feature: string;
   name: string;
+  display?: Display;
 }): ReactNode {
-  const { days, fromMs, feature, name } = props;
+  const { days, fromMs, feature, name, display } = props;
   const data = useMemo((): ChartData => {
     const unitsOf = new Map(
       days.map(({ dayMs, units }) => [dayMs, new Map(Object.entries(units)).get(feature)]),
@@ -80,9 +85,10 @@ function DailyChart(props: {
     const axis = Array.from({ length: DAYS_SHOWN }, (_, index) => fromMs + index * DAY_MS);
     return {
       axis: "Day",
+      display,
       labels: axis.map((dayMs) => new Date(dayMs).toLocaleDateString(undefined, DAY_LABEL)),
       series: [{ name, values: axis.map((dayMs) => Number(unitsOf.get(dayMs) ?? 0)), color: 1 }],
     };
-  }, [days, fromMs, feature, name]);
+  }, [days, fromMs, feature, name, display]);
   return <Chart label={`${name} per day`} data={data} />;
 }
