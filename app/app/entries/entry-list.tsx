@@ -202,12 +202,11 @@ function Units({ entry }: { entry: EntryView }): ReactNode {
   return (
     <>
       {formatAmount(usageOf(entry), wholeUnitName({ name: entry.feature, display }))}
-      {parts.length > 1 &&
-        parts.map(([name, units]) => (
-          <span key={name} className="block text-xs text-muted">
-            {formatUnits(units)} {name.toLowerCase()}
-          </span>
-        ))}
+      {parts.length > 1 && (
+        <span className="block text-xs text-muted">
+          {parts.map(([name, units]) => `${formatUnits(units)} ${name.toLowerCase()}`).join(", ")}
+        </span>
+      )}
     </>
   );
 }

@@ -26,7 +26,7 @@ export const guardedPaths: readonly GuardedPaths[] = [
   { matches: /^\/(?:app|ops)(?:\/|$)/, guard: null },
   {
     matches:
-      /^\/(?:_next\/static\/.*|favicon\.ico|icon\.svg|assets\/(?:overview|customer|hosted-page|link)\.png|assets\/(?:job|click|inbox)\.svg)$/,
+      /^\/(?:_next\/static\/.*|favicon\.ico|icon\.svg|assets\/(?:overview|customer|hosted-(?:page|billing|credits)|link)\.png|assets\/(?:job|click|inbox)\.svg)$/,
     guard: null,
   },
   // Any other path renders a page, even if it is only the "not found" page.

@@ -10,8 +10,12 @@ const plan = { name: "Pro", limits: {}, currency: "USD" };
 const cap = { key: "seat", units: 1, per: "day", by: "member" };
 
 test("a list or an object that is too large for the database gets a 400 that names it", async () => {
-  const { operator, service, customer } = await openProduct();
+  const { operator, service, customer, client: clientOf } = await openProduct();
   const ada = await customer("ada", {});
+  const portal = clientOf(
+    new URL((await service("POST /customers/ada/portal-sessions", {})).url).hash.slice(1),
+  );
+  const clients: Record<string, typeof service> = { account: ada, operator, portal };
   const cases = [
     [ada, "POST /jobs", { key: "a", units: 1, metadata: fields(1_025, "") }, "metadata"],
     [ada, "POST /jobs/preview", { units: 1, metadata: fields(1_025, "") }, "metadata"],
@@ -72,7 +76,7 @@ test("every list answers a cursor that it did not return with a 400 that names t
   );
   expect(lists.length).toBeGreaterThan(15);
   for (const { path, auth } of lists) {
-    const client = auth === "account" ? ada : auth === "operator" ? operator : service;
+    const client = clients[auth] ?? service;
     const filled = path.replaceAll(/\{(\w+)\}/g, (_, name: string) => ids[name] ?? ada.accountId);
     for (const cursor of cursors) {
       const { status, errors } = await client(`GET ${filled}?cursor=${cursor}${queries[path] ?? ""}`);
