@@ -45,7 +45,8 @@ function linesOf(change: Change): string[] {
   const { type, key, action, fields, correctsFee, correction, preview, feeIncrease } = change;
   if (action === "none" && !correctsFee && !correction) return [];
   const lines = fields.map(({ path, before, after, reprices }) => {
-    const values = action === "create" ? shown(after) : `${shown(before)} -> ${shown(after)}`;
+    const text = path.at(-1) === "fromMs" ? shownTime : shown;
+    const values = action === "create" ? text(after) : `${text(before)} -> ${text(after)}`;
     return `    ${path.join(".")}: ${values}${reprices ? "  (reprices the open cycle)" : ""}`;
   });
   // The preview is an upper bound, which an exact comparison replaces.
@@ -69,3 +70,5 @@ function linesOf(change: Change): string[] {
 }
 
 const shown = (value: unknown): string => (value === undefined ? "not set" : JSON.stringify(value));
+const shownTime = (value: unknown): string =>
+  typeof value === "number" ? new Date(value).toISOString() : shown(value);

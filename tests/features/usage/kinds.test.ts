@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { formatPushReport } from "../../../scripts/push/report.ts";
 import { openPricedProduct } from "../../helpers/pricing.ts";
 import { countDocumentsRead } from "../links/clicking.ts";
 
@@ -23,7 +24,7 @@ async function open() {
       (await acme("POST /usage/events", { events: [{ key: "event", kind: "image", count, ...fields }] }))
         .results[0],
     /** Opens the last minute of January, with the rate of 50 pending. */
-    async raise() {
+    raise: async () => {
       await product.jumpTo("2027-01-31T23:59:30Z");
       await push({ image: RAISED });
     },
@@ -90,6 +91,11 @@ test("pushing the same file changes nothing, before or after its date, or withou
   expect(await backend.readAll("kinds")).toEqual(stored);
 });
 
+test("a push reports a pending change with its date", async () => {
+  const { push } = await open();
+  expect(formatPushReport(await push({ image: RAISED }), "url")).toContain("2027-02-01T00:00:00.000Z");
+});
+
 test.each([
   ["the current rate cancels it", IMAGE, [40, 40]],
   ["another date moves it", { ...RAISED, fromMs: FEBRUARY_MS + 1e9 }, [40, 40]],
@@ -131,9 +137,9 @@ test("a refund after a change returns what was charged, and takes back the count
   expect(await groups()).toMatchObject([{ key: "image", units: 50, usedCount: 1 }]);
   expect(await record(3, { enforce: true })).toMatchObject({ status: "conflict" });
   const { entries } = await acme("GET /usage/entries");
-  expect(entries.map(({ kind, count }: Record<string, unknown>) => `${kind} ${count}`).toSorted()).toEqual(
-    [-2, -3, 1, 2, 3].map((count) => `image ${count}`),
-  );
+  expect(
+    entries.map(({ kind, count }: { kind: string; count: number }) => `${kind} ${count}`).toSorted(),
+  ).toEqual([-2, -3, 1, 2, 3].map((count) => `image ${count}`));
 });
 
 test.each([

@@ -3,7 +3,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { compileFunction } from "node:vm";
 import { expect, onTestFinished, test } from "vitest";
-import { Holdfast } from "../../../lib/sdk/index.ts";
+import { Holdfast, type PriceList } from "../../../lib/sdk/index.ts";
 import { startHoldfast } from "../../../lib/testing/start-holdfast.ts";
 
 /** Serves one answer of 1,000 input and 500 output tokens. */
@@ -30,7 +30,7 @@ test("the guide to credits sells Pro and a pack, bills images, chat and a video,
   const [list, clients, link, image, chat, hold, settle, newRate] = blocks;
   const file = list!.replace("export default", "return").replace("127.0.0.1:11434", await openModel());
   const operator = new Holdfast({ baseUrl, apiKey: operatorKey });
-  const push = (code: string) => operator.call("pushPriceList", compileFunction(code)());
+  const push = (code: string) => operator.call("pushPriceList", compileFunction(code)() as PriceList);
   expect((await push(file)).warnings).toEqual([]);
   await operator.call("syncPlanToStripe", { key: "pro" });
 

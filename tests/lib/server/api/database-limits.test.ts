@@ -10,12 +10,8 @@ const plan = { name: "Pro", limits: {}, currency: "USD" };
 const cap = { key: "seat", units: 1, per: "day", by: "member" };
 
 test("a list or an object that is too large for the database gets a 400 that names it", async () => {
-  const { operator, service, customer, client: clientOf } = await openProduct();
+  const { operator, service, customer } = await openProduct();
   const ada = await customer("ada", {});
-  const portal = clientOf(
-    new URL((await service("POST /customers/ada/portal-sessions", {})).url).hash.slice(1),
-  );
-  const clients: Record<string, typeof service> = { account: ada, operator, portal };
   const cases = [
     [ada, "POST /jobs", { key: "a", units: 1, metadata: fields(1_025, "") }, "metadata"],
     [ada, "POST /jobs/preview", { units: 1, metadata: fields(1_025, "") }, "metadata"],
@@ -54,8 +50,12 @@ test("an event that is too large for the database fails alone", async () => {
 });
 
 test("every list answers a cursor that it did not return with a 400 that names the cursor", async () => {
-  const { operator, service, customer } = await openProduct();
+  const { operator, service, customer, client: clientOf } = await openProduct();
   const ada = await customer("ada", {});
+  const portal = clientOf(
+    new URL((await service("POST /customers/ada/portal-sessions", {})).url).hash.slice(1),
+  );
+  const clients: Record<string, typeof service> = { account: ada, operator, portal };
   const { endpoint } = await operator("POST /webhook-endpoints", {
     url: (await openReceiver()).url,
     events: ["balance.low"],
