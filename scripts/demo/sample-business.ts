@@ -73,6 +73,7 @@ export const PRICE_LIST = {
       limits: { [CREDITS]: null },
       included: { [CREDITS]: 2e6 },
       maxOverage: { [CREDITS]: 0 },
+      prorateIncluded: true,
     },
     demo_premium_seat: { ...ADD_ON, name: "Premium seat", fee: { amount: "15" }, included: { tokens: 6e6 } },
     demo_sso: { ...ADD_ON, name: "Single sign-on", fee: { amount: "50" }, flags: { sso: true } },

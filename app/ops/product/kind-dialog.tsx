@@ -88,7 +88,7 @@ function KindFields({ kind, errors }: { kind: Kind; errors: FieldErrors }): Reac
         <option value="">Choose a feature</option>
         {features.map(({ key, name }) => (
           <option key={key} value={key}>
-            {name}
+            {name} ({key})
           </option>
         ))}
       </SelectField>

@@ -107,7 +107,7 @@ class Jobs(Resource[Result]):
         """Ends a job, and is safe to repeat. Raises `lease_lost` if the usage came too late to be billed."""
         # The API has a default for each, and a settlement cannot be corrected.
         if used_count is None:
-            require_integer("used_units", used_units)
+            require_integer("used_units, or used_count for a job with a count,", used_units)
         else:
             require_integer("used_count", used_count)
         fields.update(outcome=outcome, used_units=used_units, used_count=used_count)

@@ -27,7 +27,7 @@ test("the guide to credits sells Pro and a pack, bills images, chat and a video,
   const { baseUrl, apiKey, operatorKey } = holdfast;
   const guide = readFileSync(new URL("../../../docs/credits.md", import.meta.url), "utf8");
   const blocks = Array.from(guide.matchAll(/```js\n(.*?)```/gs), ([, code]) => code!);
-  const [list, clients, link, image, chat, hold, settle, newRate] = blocks;
+  const [list, clients, link, image, balance, chat, hold, settle, newRate] = blocks;
   const file = list!.replace("export default", "return").replace("127.0.0.1:11434", await openModel());
   const operator = new Holdfast({ baseUrl, apiKey: operatorKey });
   const push = (code: string) => operator.call("pushPriceList", compileFunction(code)() as PriceList);
@@ -53,6 +53,7 @@ test("the guide to credits sells Pro and a pack, bills images, chat and a video,
     link,
     "await buy(url);",
     image,
+    balance,
     chat,
     hold,
     "await wait();",
