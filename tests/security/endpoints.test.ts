@@ -96,6 +96,8 @@ const VALUES: Record<string, unknown> = {
 
 /** Optional fields that a cross-field rule requires, by operation. */
 const EXTRA_FIELDS: Readonly<Record<string, readonly string[]>> = {
+  startJob: ["units"],
+  previewJob: ["units"],
   renewLease: ["fence"],
   putFeature: ["name"],
   createCheckoutSession: ["plan"],
