@@ -83,7 +83,9 @@ test("a search of the docs leads to the section, also with a typo", async ({ pag
 
 test("a guide lists its headings, and shows its picture", async ({ page, stack }) => {
   await page.goto(`${stack.siteUrl}/docs/hosted-page`);
-  await expect(page.getByRole("article").getByRole("img")).not.toHaveJSProperty("naturalWidth", 0);
+  const pictures = page.getByRole("article").getByRole("img");
+  for (const picture of [pictures.first(), pictures.last()])
+    await expect(picture).not.toHaveJSProperty("naturalWidth", 0);
   const headings = page.getByRole("navigation", { name: "On this page" });
   await headings.getByRole("link", { name: "Read the amounts" }).click();
   await expect(page.locator(":target")).toHaveText("Read the amounts");
