@@ -300,7 +300,7 @@ function isReviewed(
         (late !== null &&
           (late.acceptedUnits ?? 0) + (decision === "accept" ? late.lateUnits : 0) ===
             ledgerUnits - sentUnits) ||
-        (late === null && detail.endsWith(`the ledger ${ledgerUnits}`)),
+        (late === null && detail.endsWith(`the ledger ${ledgerUnits.toLocaleString("en-US")}`)),
     );
 }
 
