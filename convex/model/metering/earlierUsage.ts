@@ -70,16 +70,21 @@ function queryMeters(ctx: Reader, { _id }: Doc<"accounts">, feature: string): As
     .order("desc");
 }
 
-/** Whether Holdfast has never tried to write this feature of the customer to the provider. */
+/** Whether Holdfast has never tried to write this feature of the customer, apart from rejected writes to other agreements. */
 async function isFeatureUnwritten(
   ctx: Reader,
   account: Doc<"accounts">,
   { agreementId, feature }: MeterPlace,
 ): Promise<boolean> {
   if (agreementId === null || !hasExternalProvider(account)) return false;
-  for await (const meter of queryMeters(ctx, account, feature))
-    if (!isFixedAgreement(meter.agreementId) && (await reportStateOf(ctx, meter._id)).version > 0)
-      return false;
+  for await (const meter of queryMeters(ctx, account, feature)) {
+    if (isFixedAgreement(meter.agreementId)) continue;
+    const { version, confirmed, pending, unsure } = await reportStateOf(ctx, meter._id);
+    // After an unnoticed plan change, the ended agreement rejects the first write. The new one's meter may then have
+    // 266 from the seller, which an unread write would replace.
+    const wasRejected = meter.agreementId !== agreementId && (confirmed ?? pending ?? unsure) === null;
+    if (version > 0 && !wasRejected) return false;
+  }
   return true;
 }
 

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { HOUR_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
+import { METER_WRITE } from "../../helpers/kinde-ledger.ts";
 import { at, openSeller, type Seller } from "./kinde-seller.ts";
 
 const MONTHS = [at("2026-10-05"), at("2026-11-05"), at("2026-12-05")];
@@ -52,6 +53,20 @@ test("images that move a month after tokens are invoiced once, and so are the to
   expect(await seller.invoices(MONTHS)).toEqual([61_000, 500]);
   expect(await seller.invoices(MONTHS, "images")).toEqual([200, 310]);
   expect(await seller.openReviews()).toEqual([]);
+});
+
+test("after a rejected first write, the seller's total on the next agreement is still recorded", async () => {
+  const seller = await openLinked();
+  await seller.control("/control/faults", { fault: "forbidden", endpoint: METER_WRITE });
+  await seller.use(5, "images");
+  await seller.report();
+  await seller.changePlan("customer_pro_plan");
+  await seller.endFaults();
+  await seller.reportItself("images", 266);
+  await seller.wait(1000);
+  await seller.use(391, "images");
+  await seller.report();
+  expect(await seller.totals("images")).toEqual([266, 657]);
 });
 
 test("a meter without usage in Holdfast stays the seller's, also after a later cycle's first write", async () => {
