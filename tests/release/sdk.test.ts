@@ -99,15 +99,21 @@ test.each([
   expect(errors).toEqual([]);
 });
 
+const RELEASED_TYPES = "./package/dist/index.d.ts";
+
 test.each([
-  ["the packed SDK of 8d27c030", "./package/dist/index.d.ts"],
+  ["the packed SDK of 8d27c030", RELEASED_TYPES],
   ["the current SDK", join(import.meta.dirname, "../../lib/sdk/index.ts")],
 ])("a program that was typed against 0.8.0 compiles with %s", { tags: ["slow"] }, (_, entry) => {
   const folder = unpack("8d27c030-sdk.tgz");
   copyFileSync(join(import.meta.dirname, "8d27c030-program.txt"), join(folder, "program.mts"));
   const config = {
     extends: join(import.meta.dirname, "../../lib/sdk/tsconfig.build.json"),
-    compilerOptions: { noEmit: true, rootDir: "/", paths: { "@holdfast/sdk": [entry] } },
+    compilerOptions: {
+      noEmit: true,
+      rootDir: "/",
+      paths: { "@holdfast/sdk": [entry], "released-sdk": [RELEASED_TYPES] },
+    },
     files: ["program.mts"],
   };
   writeFileSync(join(folder, "tsconfig.json"), JSON.stringify(config));

@@ -65,7 +65,7 @@ export const reconcileResponse = z.object({
     ),
   counts,
   meters: z
-    .array(meterResult.extend({ accountName: z.string() }))
+    .array(meterResult.extend({ accountName: z.string().optional() }))
     .describe(
       "All meters of the requested account. A run for all accounts omits those verified on the first check",
     ),
