@@ -1,6 +1,8 @@
+import { createRequire } from "node:module";
+import { readFileSync } from "node:fs";
 import { gzipSync } from "node:zlib";
-import { AxeBuilder } from "@axe-core/playwright";
 import type { Page, Response } from "@playwright/test";
+import type Axe from "axe-core";
 import { expect } from "./stack.ts";
 
 /**
@@ -9,18 +11,24 @@ import { expect } from "./stack.ts";
  */
 export const SCRIPT_BYTES_MAX = 300_000;
 
+declare const axe: typeof Axe;
+const AXE_SOURCE = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
+
 /** The only axe rules whose result depends on the theme. */
 const COLOUR_RULES = ["color-contrast", "link-in-text-block"];
 
 /** Fails on serious or critical axe violations in either theme. `what` names the page in the message. */
 export async function expectAccessible(page: Page, what: string): Promise<void> {
+  // Loading axe takes longer than scanning a small page, so each document loads it once.
+  if (await page.evaluate(() => typeof axe === "undefined")) await page.evaluate(AXE_SOURCE);
   for (const colorScheme of ["dark", "light"] as const) {
     // Disable motion, because text that is fading in fails the contrast check.
     await page.emulateMedia({ colorScheme, reducedMotion: "reduce" });
     await expect.poll(() => countRunningAnimations(page)).toBe(0);
-    // Legacy mode avoids opening a second page, which only cross-origin frames need.
-    const axe = new AxeBuilder({ page }).setLegacyMode().options({ resultTypes: ["violations"] });
-    const { violations } = await (colorScheme === "dark" ? axe.withRules(COLOUR_RULES) : axe).analyze();
+    const violations = await page.evaluate(
+      async (runOnly) => (await axe.run({ resultTypes: ["violations"], runOnly })).violations,
+      colorScheme === "dark" ? COLOUR_RULES : undefined,
+    );
     const found = violations
       .filter(({ impact }) => impact === "serious" || impact === "critical")
       .map(({ id, nodes }) => `${id}: ${nodes.map(({ html }) => html).join(" | ")}`);
