@@ -9,6 +9,7 @@ import {
   sumByKey,
   type UsageDay,
 } from "../../../lib/rules/dashboard/totals.ts";
+import { featureByKey } from "../../../lib/rules/billing/features.ts";
 import { DAY_MS } from "../../../lib/shared/durations.ts";
 import { type Display, displayOf } from "../../../lib/shared/unit-text.ts";
 import { Chart, type ChartData } from "../../components/chart.tsx";
@@ -28,7 +29,7 @@ export function DailyUsagePanel({
   asOfMs: number | null;
 }): ReactNode {
   const features = useFeatures();
-  const nameOf = (feature: string): string => features.find(({ key }) => key === feature)?.name ?? feature;
+  const nameOf = (feature: string): string => featureByKey(features, feature).name;
   const unitOf = useFeatureUnit();
   const totals = sortLargestFirst(sumByKey(days.flatMap(({ units }) => Object.entries(units))));
   const [chosen, choose] = useState<string>();
