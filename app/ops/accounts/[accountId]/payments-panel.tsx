@@ -6,7 +6,7 @@ import { api } from "../../../../convex/_generated/api";
 import type { Payments } from "../../../../convex/model/subscriptions/payments/view.ts";
 import { noChargesText, totalText } from "../../../app/statement/statement-lines.tsx";
 import { Panel } from "../../../components/panel.tsx";
-import { PaymentSummary, renewalText } from "../../../components/payments/payment-summary.tsx";
+import { hasSummary, PaymentSummary, renewalText } from "../../../components/payments/payment-summary.tsx";
 import { usePeriodQuery } from "../../../components/use-period-query.ts";
 import { InvoicesPanel } from "./invoices-panel.tsx";
 
@@ -35,17 +35,11 @@ export function PaymentsPanels({ accountId, cycle, externalId, hasInvoices, chil
   const soFar = statement && noChargesText(statement, String) === null ? totalText(statement) : null;
   return (
     <>
-      {payments &&
-        ((payments.nextPayment ?? soFar ?? payments.creditBalance) !== null ||
-          payments.debt.invoices.length > 0) && (
-          <Panel
-            id="payments"
-            title="Payments"
-            about={renewalText(payments) ?? COLLECTORS[payments.collector]}
-          >
-            <PaymentSummary payments={payments} soFar={soFar} />
-          </Panel>
-        )}
+      {payments && hasSummary(payments, soFar) && (
+        <Panel id="payments" title="Payments" about={renewalText(payments) ?? COLLECTORS[payments.collector]}>
+          <PaymentSummary payments={payments} soFar={soFar} />
+        </Panel>
+      )}
       {children}
       {(hasInvoices || Boolean(payments?.purchases.count)) && (
         <InvoicesPanel accountId={accountId} externalId={externalId} purchases={payments?.purchases} />
