@@ -1,11 +1,12 @@
 import { unitsLeftOf } from "../../lib/rules/dashboard/headline.ts";
-import { describeCap } from "../../lib/rules/gate/cap-text.ts";
+import { describeCapScope } from "../../lib/rules/gate/cap-text.ts";
 import { type Display, formatFigure } from "../../lib/shared/unit-text.ts";
 import { formatInstant, isShowableTime } from "./format.ts";
 import type { FeatureUsage } from "./usage-totals.ts";
 
 /** One bar of a balance. */
 export interface Source {
+  readonly kind: "today" | "included" | "limit" | "prepaid" | "cap";
   readonly name: string;
   readonly units: number;
   readonly usedUnits: number;
@@ -36,9 +37,17 @@ export function sourcesOf(usage: Usage, display: Display | undefined): Source[] 
 function includedSources({ cycle, included, heldUnits }: Usage, display: Display | undefined): Source[] {
   const { today, units = 0, usedUnits = 0, rolledUnits = 0 } = included ?? {};
   const sources: Source[] = [];
-  if (today) sources.push({ ...today, name: "Included today", heldUnits, notes: [resets(today.resetsAtMs)] });
+  if (today)
+    sources.push({
+      ...today,
+      kind: "today",
+      name: "Included today",
+      heldUnits,
+      notes: [resets(today.resetsAtMs)],
+    });
   if (units > 0)
     sources.push({
+      kind: "included",
       name: "Included",
       units,
       usedUnits,
@@ -65,7 +74,7 @@ function limitSources(usage: Usage, included: readonly Source[]): Source[] {
     !usage.included?.units && resets(cycle.endMs),
     isRestriction && usage.prepaidUsedUnits + usage.grants.length > 0 && "Prepaid units not counted",
   ];
-  return [{ name: "Limit", units, usedUnits, heldUnits, isRestriction, notes }];
+  return [{ kind: "limit", name: "Limit", units, usedUnits, heldUnits, isRestriction, notes }];
 }
 
 /** Grants that expire together are one source, so that ten packs do not make ten bars. */
@@ -79,7 +88,7 @@ function prepaidSources({ grants }: Usage): Source[] {
     const sumOf = (field: "units" | "usedUnits" | "heldUnits"): number =>
       group.reduce((sum, grant) => sum + grant[field], 0);
     const amounts = { units: sumOf("units"), usedUnits: sumOf("usedUnits"), heldUnits: sumOf("heldUnits") };
-    return { ...amounts, name: "Prepaid", notes: [expiry] };
+    return { ...amounts, kind: "prepaid", name: "Prepaid", notes: [expiry] };
   });
 }
 
@@ -93,7 +102,8 @@ function capSources({ caps }: Usage): Source[] {
     .toSorted((a, b) => unitsLeftOf(a) - unitsLeftOf(b))
     .map((cap) => ({
       ...cap,
-      name: describeCap(cap).replace(/^\S+/, "Usage cap"),
+      kind: "cap",
+      name: `Usage cap ${describeCapScope(cap)}`,
       isRestriction: true,
       notes: [
         cap.resetsAtMs === null ? "Starts with the next use" : resets(cap.resetsAtMs),

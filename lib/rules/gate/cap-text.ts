@@ -3,10 +3,15 @@ import { capWindowHoursOf } from "./caps.ts";
 import type { CapView } from "./types.ts";
 
 /** A cap in words, such as `300 per day for member ann`. */
-export function describeCap({ units, per, by, value }: CapView, display?: Display): string {
+export function describeCap(cap: CapView, display?: Display): string {
+  return `${formatFigure(cap.units, display)} ${describeCapScope(cap)}`;
+}
+
+/** What a cap applies to, such as `per day for member ann`. */
+export function describeCapScope({ per, by, value }: CapView): string {
   const hours = capWindowHoursOf(per);
   const period = hours === null ? per : hours === 1 ? "hour" : `${hours} hours`;
   const scope =
     by === undefined ? "" : typeof value === "string" ? ` for ${by} ${value}` : ` without a ${by}`;
-  return `${formatFigure(units, display)} per ${period}${scope}`;
+  return `per ${period}${scope}`;
 }
