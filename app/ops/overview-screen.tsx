@@ -19,7 +19,7 @@ import { DailyUsagePanel } from "./overview/daily-usage-panel.tsx";
 import { MonthsPanel } from "./overview/months-panel.tsx";
 import { RefreshRollup } from "./overview/refresh-rollup.tsx";
 import { RevenuePanels } from "./overview/revenue-panels.tsx";
-import { formatTotal } from "./overview/total-text.ts";
+import { formatUsageTotal } from "./overview/total-text.ts";
 import { ChecklistPrompt } from "./start/checklist-prompt.tsx";
 
 type Overview = FunctionReturnType<typeof api.screensOverview.business>;
@@ -84,7 +84,7 @@ function Totals({ overview: { charges, prepaid, counts } }: { overview: Overview
       <Total name="Prepaid credits" href="/ops/accounts" note="Left in active grants">
         {Object.entries(prepaid).map(([feature, units]) => (
           <span key={feature} className="block">
-            {formatTotal(units, unitOf(feature), "left")}{" "}
+            {formatUsageTotal(units, unitOf(feature), "left")}{" "}
             <span className="text-sm font-normal text-muted">
               {unitNameForCount(
                 shownNumber(Number(units), displayOf(unitOf(feature))),

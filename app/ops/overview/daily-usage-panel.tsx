@@ -16,7 +16,7 @@ import { Chart, type ChartData } from "../../components/chart.tsx";
 import { Panel } from "../../components/panel.tsx";
 import { EmptyState } from "../../components/states.tsx";
 import { useFeatures, useFeatureUnit } from "../../components/use-features.ts";
-import { formatTotal } from "./total-text.ts";
+import { formatUsageTotal } from "./total-text.ts";
 
 const DAY_LABEL: Intl.DateTimeFormatOptions = { day: "numeric", month: "short", timeZone: "UTC" };
 
@@ -53,7 +53,7 @@ export function DailyUsagePanel({
               >
                 <span className="block text-xs">{nameOf(key)}</span>{" "}
                 <span className="text-lg font-semibold tabular-nums">
-                  {formatTotal(units, unitOf(key), "used")}
+                  {formatUsageTotal(units, unitOf(key), "used")}
                 </span>
               </button>
             ))}
