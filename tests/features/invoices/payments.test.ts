@@ -414,6 +414,16 @@ test.each([
   },
 );
 
+test("a top-up is listed before a pack that was bought earlier in the same second", () => {
+  const paid = { status: "paid", total: "10.00", amount: "10.00", returnedAmount: "0", currency: "USD" };
+  const newest = [
+    { ...paid, grantKey: "in_1", source: "auto_top_up", createdAtMs: 5_900 },
+    { ...paid, grantKey: "cs_1", source: "checkout", createdAtMs: 5_100 },
+  ];
+  const props = { invoices: [{ ...paid, id: "in_1", url: null, createdAtMs: 5_000 }], purchases: { newest } };
+  expect(renderToStaticMarkup(createElement(InvoiceList, props as never))).toMatch(/top-up.*Prepaid pack/);
+});
+
 test.each([true, false])("a pack is listed once with invoicePacks: %s", async (invoicePacks) => {
   const shop = await openStripeShop();
   await shop.ok(shop.operator("PUT /ops/settings", { checkout: { invoicePacks } }));
