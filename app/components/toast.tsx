@@ -13,7 +13,7 @@ const BAD = "bad";
  * `toast.persistent`.
  */
 export const toast = {
-  done: (title: string, description?: string) => void manager.add({ title, description }),
+  done: (title: string, description?: string) => void manager.add({ title, description, type: "done" }),
   failed: (title: string, description?: string) =>
     void manager.add({ title, description, type: BAD, priority: "high", timeout: 10_000 }),
   /** For a message that a user in another window must not miss. It stays until the user or `close` dismisses it. */

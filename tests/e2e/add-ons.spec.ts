@@ -1,6 +1,6 @@
 import { expect } from "@playwright/test";
 import { expectAccessible, scrollWidth } from "./screen-checks.ts";
-import { locateTableRows, openTab, locateCustomerDetails } from "./stack.ts";
+import { expectNoDialog, locateTableRows, openTab, locateCustomerDetails } from "./stack.ts";
 import { test } from "./standalone.ts";
 
 // demo.spec.ts covers a Stripe subscriber's add-ons.
@@ -17,7 +17,7 @@ test("an operator creates an add-on, corrects a mistyped count and schedules its
   const press = (name: string) => page.getByRole("button", { name, exact: true }).click();
   const leave = async (name: string) => {
     await press(name);
-    await expect(dialog).toHaveCount(0);
+    await expectNoDialog(page);
   };
   const preview = async (count: string) => {
     await press("Edit add-ons");

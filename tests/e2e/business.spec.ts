@@ -2,6 +2,7 @@ import { readFile } from "node:fs/promises";
 import { bearerCaller } from "../lib/emulators/kinde/calls.ts";
 import { expectAccessible, scrollWidth } from "./screen-checks.ts";
 import {
+  expectNoDialog,
   collectErrors,
   expect,
   expectUsageFigure,
@@ -34,7 +35,7 @@ test("an operator prices a plan, adds a customer, finds it blocked and unblocks 
   const planField = (label: string) => page.getByLabel(label, { exact: true });
   const region = (name: string) => page.getByRole("region", { name, exact: true });
   const check = async (what: string) => {
-    await expect(dialog).toHaveCount(0);
+    await expectNoDialog(page);
     await expectAccessible(page, what);
     await page.setViewportSize({ width: 390, height: 844 });
     await expect.poll(() => scrollWidth(page), what).toBeLessThanOrEqual(390);

@@ -1,7 +1,7 @@
 import { expect } from "@playwright/test";
 import { Holdfast } from "../../lib/sdk/index.ts";
 import { expectAccessible } from "./screen-checks.ts";
-import { openTab, locateTableRows } from "./stack.ts";
+import { expectNoDialog, openTab, locateTableRows } from "./stack.ts";
 import { test } from "./standalone.ts";
 
 test("an operator sees what a change costs, and undoes each mistake", async ({
@@ -26,7 +26,7 @@ test("an operator sees what a change costs, and undoes each mistake", async ({
   const confirm = async (name: string, shown: string, expected: string) => {
     await expect(dialog.filter({ hasText: shown }).getByRole("button", { name })).toBeVisible();
     await press(name);
-    await expect(dialog).toHaveCount(0);
+    await expectNoDialog(page);
     expect(await total()).toBe(expected);
   };
   const editor = `${stack.siteUrl}/ops/product/plan?key=starter`;

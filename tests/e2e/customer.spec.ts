@@ -6,7 +6,14 @@ import { startTempStack } from "../../scripts/support/temp/stack.ts";
 import { serveStripe } from "../../lib/emulators/stripe/server.ts";
 import { bearerCaller } from "../lib/emulators/kinde/calls.ts";
 import { expectAccessible, scrollWidth } from "./screen-checks.ts";
-import { openMenuPage, openTab, locateTableRows, locateCustomerDetails, locateBalance } from "./stack.ts";
+import {
+  expectNoDialog,
+  openMenuPage,
+  openTab,
+  locateTableRows,
+  locateCustomerDetails,
+  locateBalance,
+} from "./stack.ts";
 
 test("an operator manages a customer, which upgrades on the hosted page", async ({ page }) => {
   test.slow();
@@ -41,7 +48,7 @@ test("an operator manages a customer, which upgrades on the hosted page", async 
     const press = (name: string) => page.getByRole("button", { name, exact: true }).click();
     const submit = async (name: string) => {
       await dialog.getByRole("button", { name, exact: true }).click();
-      await expect(dialog).toHaveCount(0);
+      await expectNoDialog(page);
     };
 
     await page.goto(`${stack.siteUrl}/ops/accounts/${accountId}`);

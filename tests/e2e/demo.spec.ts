@@ -10,6 +10,7 @@ import { sizeForRun } from "../helpers/size.ts";
 import { withChatExample } from "./chat-example.ts";
 import { expectAccessible, scrollWidth } from "./screen-checks.ts";
 import {
+  expectNoDialog,
   locateLinkCards,
   locateTableRows,
   startJob,
@@ -192,7 +193,7 @@ test("a renamed kind keeps its pending rate, and the hosted page counts its usag
     for (const [label, text] of Object.entries(fields))
       await page.getByRole("dialog").getByLabel(label, { exact: true }).fill(text);
     await press(page, "Save");
-    await expect(page.getByRole("dialog")).toHaveCount(0);
+    await expectNoDialog(page);
   };
   await enter(page, "/ops/product");
   await edit({ Units: "600k", "Rate starts": "2099-02-01T00:00" });
@@ -316,7 +317,7 @@ test("support adds two premium seats to a subscriber, removes one, and the invoi
     await expectAccessible(page, "the price of add-ons");
     const text = await dialog.innerText();
     await press(page, "Confirm");
-    await expect(dialog).toHaveCount(0);
+    await expectNoDialog(page);
     return text;
   };
 

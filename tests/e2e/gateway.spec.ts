@@ -9,7 +9,7 @@ import { promisify } from "node:util";
 import { expect, test } from "@playwright/test";
 import { startTempStack } from "../../scripts/support/temp/stack.ts";
 import { expectAccessible, scrollWidth } from "./screen-checks.ts";
-import { collectErrors, openMenuPage, locateTableRows, openTab } from "./stack.ts";
+import { expectNoDialog, collectErrors, openMenuPage, locateTableRows, openTab } from "./stack.ts";
 
 const UPSTREAM_KEY = "sk-upstream-secret";
 const ANSWER = {
@@ -43,7 +43,7 @@ test("in standalone mode, an operator sells a model without an operator request"
   }
   async function submit(name: string): Promise<void> {
     await dialog.getByRole("button", { name, exact: true }).click();
-    await expect(dialog).toHaveCount(0);
+    await expectNoDialog(page);
   }
   async function check(what: string): Promise<void> {
     await expectAccessible(page, what);

@@ -3,6 +3,7 @@ import type { AddressInfo } from "node:net";
 import { bearerCaller } from "../lib/emulators/kinde/calls.ts";
 import { expectAccessible } from "./screen-checks.ts";
 import {
+  expectNoDialog,
   expect,
   expectUsageFigure,
   openMenuPage,
@@ -28,7 +29,7 @@ test("an operator sets up a product, and a team sees its usage by model", async 
     .unref();
   const dialog = page.getByRole("dialog");
   const add = async (button: string, fields: Record<string, string>) => {
-    await expect(dialog).toHaveCount(0);
+    await expectNoDialog(page);
     await page.getByRole("button", { name: button }).click();
     for (const [label, value] of Object.entries(fields))
       await page.getByRole("textbox", { name: label, exact: true }).fill(value);

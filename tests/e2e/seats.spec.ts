@@ -6,7 +6,13 @@ import { serveStripe } from "../../lib/emulators/stripe/server.ts";
 import { startTempStack } from "../../scripts/support/temp/stack.ts";
 import { bearerCaller } from "../lib/emulators/kinde/calls.ts";
 import { expectAccessible, scrollWidth } from "./screen-checks.ts";
-import { locateTableRows, openTab, locateCustomerDetails, expectNextPayment } from "./stack.ts";
+import {
+  expectNoDialog,
+  locateTableRows,
+  openTab,
+  locateCustomerDetails,
+  expectNextPayment,
+} from "./stack.ts";
 import { test } from "./standalone.ts";
 
 test("support sends a Checkout link, previews a seat change and reverses a mistaken increase", async ({
@@ -31,7 +37,7 @@ test("support sends a Checkout link, previews a seat change and reverses a mista
     const press = (name: string) => page.getByRole("button", { name, exact: true }).click();
     const leave = async (name: string) => {
       await press(name);
-      await expect(dialog).toHaveCount(0);
+      await expectNoDialog(page);
     };
     const preview = async (seats: string) => {
       await press("Edit seats");

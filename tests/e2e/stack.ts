@@ -83,6 +83,19 @@ export async function openMenuPage(page: Page, section: string): Promise<void> {
   await expect(page.getByRole("heading", { level: 1, name: section, exact: true })).toBeVisible();
 }
 
+/**
+ * Waits until no dialog is open. A toast is a dialog too, so this dismisses success toasts instead of waiting five
+ * seconds for each. It leaves warnings and failures open.
+ */
+export async function expectNoDialog(page: Page): Promise<void> {
+  const dismiss = page.locator("[data-type=done]").getByLabel("Dismiss notification");
+  const countDialogs = async (): Promise<number> => {
+    await dismiss.evaluateAll((buttons: HTMLElement[]) => buttons.forEach((button) => button.click()));
+    return await page.getByRole("dialog").count();
+  };
+  await expect.poll(countDialogs, { intervals: [100], message: "open dialogs" }).toBe(0);
+}
+
 export function openTab(page: Page, name: string): Promise<void> {
   return page.getByRole("tab", { name }).click();
 }
