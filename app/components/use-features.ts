@@ -3,7 +3,12 @@
 import { useQuery } from "convex/react";
 import { usePathname } from "next/navigation";
 import { api } from "../../convex/_generated/api.js";
-import { BUILT_IN_FEATURES, type Feature, unitLookup } from "../../lib/rules/billing/features.ts";
+import {
+  BUILT_IN_FEATURES,
+  type Feature,
+  featureByKey,
+  unitLookup,
+} from "../../lib/rules/billing/features.ts";
 import type { Unit } from "../../lib/shared/unit-text.ts";
 
 /** Returns the metered features, or only the built-in features until the list has loaded. */
@@ -21,7 +26,7 @@ export function useAllFeatures(): readonly Feature[] {
 }
 
 export function useFeatureName(key: string): string {
-  return useAllFeatures().find((feature) => feature.key === key)?.name ?? key;
+  return featureByKey(useAllFeatures(), key).name;
 }
 
 /** Returns a function that finds a feature's unit, to format its amounts as customers read them. */

@@ -5,6 +5,7 @@ import { ReceiptText } from "lucide-react";
 import { lazy, type ReactNode, Suspense, useState } from "react";
 import { api } from "../../../convex/_generated/api";
 import type { EntryView } from "../../../convex/model/statements/entryViews.ts";
+import { JOB_KIND_DEFAULT } from "../../../lib/rules/gate/types.ts";
 import { usageOf } from "../../../lib/rules/ledger/parts.ts";
 import { displayOf, formatAmount, wholeUnitName } from "../../../lib/shared/unit-text.ts";
 import { Badge } from "../../components/badge.tsx";
@@ -184,8 +185,8 @@ function EntrySource({ entry: { origin, units }, hasJobIds }: { entry: EntryView
 }
 
 function EntryKind({ entry: { kind, count } }: { entry: EntryView }): ReactNode {
-  // A job that names no kind has the kind "default", which says nothing.
-  if (kind === undefined || (kind === "default" && count === undefined)) return null;
+  // The kind of a job that names none says nothing.
+  if (kind === undefined || (kind === JOB_KIND_DEFAULT && count === undefined)) return null;
   return <span className="block max-w-64 truncate text-xs text-muted">{formatKindCount(kind, count)}</span>;
 }
 
