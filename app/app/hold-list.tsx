@@ -7,7 +7,7 @@ import { MeterBar } from "../components/meter-bar.tsx";
 import { Panel } from "../components/panel.tsx";
 import { type Column, Table } from "../components/table.tsx";
 import { Countdown } from "../components/time.tsx";
-import { JobKind } from "./jobs/job-kind.tsx";
+import { JobLabel } from "./jobs/job-label.tsx";
 import { RunNote } from "./jobs/run-note.tsx";
 
 const COLUMNS: readonly Column<JobView>[] = [
@@ -15,7 +15,7 @@ const COLUMNS: readonly Column<JobView>[] = [
     name: "Job",
     cell: (job) => (
       <span className="block max-w-56 truncate sm:max-w-72" title={job.key}>
-        <JobKind job={job} /> <span className="font-mono text-xs text-muted">{job.key}</span>
+        <JobLabel job={job} />
         <RunNote job={job} />
       </span>
     ),

@@ -12,7 +12,7 @@ import { LocalTimestamp } from "../../components/time.tsx";
 import { useFilter, useTextFilter } from "../../components/use-filter.ts";
 import { useList, useSearch } from "../../components/use-list.ts";
 import { endReason } from "./end-reason.ts";
-import { JobKind } from "./job-kind.tsx";
+import { JobLabel } from "./job-label.tsx";
 import { JOB_STATUSES, JOB_STATUS_TONES, JobStatus } from "./job-status.tsx";
 import { jobSearchTexts } from "./search-text.ts";
 import { ArchiveNote } from "../../components/archive-note.tsx";
@@ -27,7 +27,7 @@ const COLUMNS: readonly Column<JobView>[] = [
     name: "Job",
     cell: (job) => (
       <span className="block max-w-60 truncate" title={job.key}>
-        <JobKind job={job} /> <span className="font-mono text-xs text-muted">{job.key}</span>
+        <JobLabel job={job} />
         <RunNote job={job} />
       </span>
     ),

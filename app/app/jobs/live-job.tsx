@@ -16,7 +16,7 @@ import { customerRefusalText } from "../customer-refusal-text.ts";
 import { describeJobActionFailure } from "./action-failure.ts";
 import { HoldBar } from "./hold-bar.tsx";
 import { describeJobChanges } from "./job-feed.ts";
-import { JobKind } from "./job-kind.tsx";
+import { JobLabel } from "./job-label.tsx";
 import { JobStatus } from "./job-status.tsx";
 import { useAdmission } from "./use-admission.ts";
 import type { KindePlan } from "../../../lib/providers/kinde/plans.ts";
@@ -38,7 +38,7 @@ export function LiveJob(props: { job: JobView; isKilled: boolean; onKilled: () =
     <li className="flex min-w-0 flex-col gap-3 rounded-lg border border-line p-4 text-sm">
       <div className="flex items-center justify-between gap-3">
         <p className="min-w-0 truncate" title={job.key}>
-          <JobKind job={job} /> <span className="font-mono text-xs text-muted">{job.key}</span>
+          <JobLabel job={job} />
         </p>
         <span className="flex gap-1.5">
           {isKilled && isRunning && <Badge tone="bad">no worker</Badge>}

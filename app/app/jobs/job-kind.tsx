@@ -1,8 +1,0 @@
-import type { ReactNode } from "react";
-import type { JobView } from "../../../lib/rules/gate/job-view.ts";
-import { formatKindCount } from "../../components/format.ts";
-
-/** A job's kind. A counted job adds the count that it holds or, once it has ended, the count that it billed. */
-export function JobKind({ job }: { job: JobView }): ReactNode {
-  return <span className="font-medium">{formatKindCount(job.kind, job.usedCount ?? job.count)}</span>;
-}
