@@ -10,13 +10,13 @@ import { ButtonLink, linkClass } from "../components/button.tsx";
 import { cycleDates } from "../components/cycle-text.ts";
 import { Figure, Figures, Panel } from "../components/panel.tsx";
 import type { PlanNameLookup } from "./plan/plans.ts";
-import { noChargesText, StatementLines, totalText } from "./statement/statement-lines.tsx";
+import { hasCharges, StatementLines, totalText } from "./statement/statement-lines.tsx";
 import { useCycles, usePlanNames } from "./statement/use-cycles.ts";
 
 function amountText(statement: Statement): string {
   // Usage under no billing agreement is never invoiced.
   const lines = statement.lines.filter(({ agreementId }) => agreementId !== null);
-  const isFree = noChargesText({ ...statement, lines }, String) !== null;
+  const isFree = !hasCharges({ ...statement, lines });
   return totalText(statement) ?? (isFree ? "No usage charges" : "Unknown");
 }
 

@@ -74,19 +74,20 @@ function priceText(unitPrice: string, currency: string, display: Display | undef
   return `${formatMoney(price, currency)}${per === "unit" ? "" : ` per ${per}`}`;
 }
 
-/**
- * Returns a text such as "No charges on Free". Null if anything on the statement has a price, in Holdfast or at a
- * provider. Without a local plan the text is "No usage charges", because a provider can charge a fee that Holdfast does
- * not know.
- */
-export function noChargesText(
-  { total, currency, lines }: Statement,
-  nameOfPlan: (planKey: string) => string,
-): string | null {
+/** Whether anything on the statement has a price, in Holdfast or at a provider. */
+export function hasCharges({ total, currency, lines }: Statement): boolean {
   const isFree = ({ reconciliation, plan, prepaidUnits }: Line): boolean =>
     reconciliation === "kept_here" || (reconciliation === "empty" && (plan !== null || prepaidUnits > 0));
-  if (total === null || currency !== null || !lines.every(isFree)) return null;
-  const names = [...new Set(lines.flatMap(({ plan }) => (plan === null ? [] : nameOfPlan(plan))))];
+  return total === null || currency !== null || !lines.every(isFree);
+}
+
+/**
+ * Returns a text such as "No charges on Free", or null if the statement has charges. Without a local plan the text is
+ * "No usage charges", because a provider can charge a fee that Holdfast does not know.
+ */
+export function noChargesText(statement: Statement, nameOfPlan: (planKey: string) => string): string | null {
+  if (hasCharges(statement)) return null;
+  const names = [...new Set(statement.lines.flatMap(({ plan }) => (plan === null ? [] : nameOfPlan(plan))))];
   return names.length === 0 ? "No usage charges" : `No charges on ${names.join(" and ")}`;
 }
 

@@ -4,7 +4,7 @@ import { useQuery } from "convex/react";
 import type { ReactNode } from "react";
 import { api } from "../../../../convex/_generated/api";
 import type { Payments } from "../../../../convex/model/subscriptions/payments/view.ts";
-import { noChargesText, totalText } from "../../../app/statement/statement-lines.tsx";
+import { hasCharges, totalText } from "../../../app/statement/statement-lines.tsx";
 import { Panel } from "../../../components/panel.tsx";
 import { hasSummary, PaymentSummary, renewalText } from "../../../components/payments/payment-summary.tsx";
 import { usePeriodQuery } from "../../../components/use-period-query.ts";
@@ -32,7 +32,7 @@ export function PaymentsPanels({ accountId, cycle, externalId, hasInvoices, chil
     api.statements.ofAccount,
     payments?.nextPayment === null ? { accountId, cycle: cycle.name } : "skip",
   );
-  const soFar = statement && noChargesText(statement, String) === null ? totalText(statement) : null;
+  const soFar = statement && hasCharges(statement) ? totalText(statement) : null;
   return (
     <>
       {payments && hasSummary(payments, soFar) && (
