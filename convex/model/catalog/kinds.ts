@@ -28,8 +28,12 @@ export const kindArgs = {
   fromMs: v.optional(v.number()),
 };
 
+export function storedKinds(ctx: Reader): Promise<Doc<"kinds">[]> {
+  return ctx.db.query("kinds").withIndex("by_key").take(KINDS_MAX);
+}
+
 export async function listKinds(ctx: Reader, nowMs: number): Promise<Kind[]> {
-  return (await ctx.db.query("kinds").withIndex("by_key").take(KINDS_MAX)).map((row) => kindAt(row, nowMs));
+  return (await storedKinds(ctx)).map((row) => kindAt(row, nowMs));
 }
 
 export function findKind(ctx: Reader, key: string): Promise<Doc<"kinds"> | null> {
@@ -75,7 +79,7 @@ export async function saveKind(
   const [details, before] = [auditDetails(kind), row && auditDetails(kindAt(row, nowMs))];
   if (isSameValue(before, details)) return kind;
   if (row !== null) await ctx.db.replace(row._id, stored);
-  else if ((await listKinds(ctx, nowMs)).length < KINDS_MAX) await ctx.db.insert("kinds", stored);
+  else if ((await storedKinds(ctx)).length < KINDS_MAX) await ctx.db.insert("kinds", stored);
   else refuse("invalid", `An installation can have at most ${KINDS_MAX} kinds`);
   await writeAuditLog(ctx, { actor, action: "kind_saved", accountId: null, details, before, nowMs });
   return kind;
