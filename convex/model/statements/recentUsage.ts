@@ -3,7 +3,7 @@ import { type Infer, v } from "convex/values";
 import { displayValidator } from "../../../lib/rules/billing/display";
 import { FEATURE_CLICKS } from "../../../lib/rules/billing/features";
 import { usageOf } from "../../../lib/rules/ledger/parts";
-import { findKindName } from "../../../lib/rules/usage/kind-names";
+import { findKindName, type KindName } from "../../../lib/rules/usage/kind-names";
 import { must } from "../../../lib/shared/assert";
 import type { Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
@@ -54,10 +54,14 @@ export async function readRecentUsage(
     Promise.resolve(row.budgetCycle !== null && usageOf(row) !== 0),
   );
   const page = await readBoundedPage(rows, { cursor, numItems: PAGE, maximumRowsRead: ROWS_READ_MAX });
-  const entries = page.rows.map(async (row) => {
-    // The entry's time already says its day.
-    const hasLabel = breakdownBy !== undefined && breakdownBy !== "day";
-    const label = hasLabel ? (await labelUsage(ctx, row)).labels.get(breakdownBy) : undefined;
+  // The entry's time already says its day.
+  const hasLabel = breakdownBy !== undefined && breakdownBy !== "day";
+  const labels = hasLabel
+    ? await Promise.all(page.rows.map(async (row) => (await labelUsage(ctx, row)).labels.get(breakdownBy)))
+    : [];
+  const kinds = breakdownBy === "kind" ? await findKinds(ctx, labels) : null;
+  const entries = page.rows.map((row, index) => {
+    const label = labels[index];
     const isRefund = row.origin.kind === "take_back";
     const { key, name, display } = must(
       features.find((each) => each.key === row.feature),
@@ -69,14 +73,15 @@ export async function readRecentUsage(
       units: usageOf(row),
       isRefund,
       label: label ?? null,
-      ...(breakdownBy === "kind" &&
-        label !== undefined && { name: await readKindName(ctx, label), usedCount: row.count }),
+      ...(kinds !== null &&
+        label !== undefined && { name: findKindName(kinds, label), usedCount: row.count }),
     };
   });
-  return { entries: await Promise.all(entries), cursor: page.cursor };
+  return { entries, cursor: page.cursor };
 }
 
-async function readKindName(ctx: QueryCtx, key: string): Promise<string | undefined> {
-  const kind = await findKind(ctx, key);
-  return findKindName(kind === null ? [] : [kind], key);
+/** Reads each kind once, because most rows of a page share a few. */
+async function findKinds(ctx: QueryCtx, keys: readonly (string | undefined)[]): Promise<KindName[]> {
+  const distinct = [...new Set(keys)].filter((key) => key !== undefined);
+  return (await Promise.all(distinct.map((key) => findKind(ctx, key)))).filter((kind) => kind !== null);
 }
