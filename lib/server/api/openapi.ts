@@ -11,6 +11,7 @@ import { link } from "./links/link-schemas.ts";
 import { modelUse } from "./usage/model-use-schemas.ts";
 import { billingEvent } from "./inbox/event-schemas.ts";
 import { customerStatement } from "./statements/statement-routes.ts";
+import { account, apiKey } from "./accounts/account-schemas.ts";
 import { reminder } from "./accounts/reminder-schemas.ts";
 import { EVENT_SCHEMAS, EVENTS, eventSchemaName } from "./webhooks/event-schemas.ts";
 
@@ -25,8 +26,8 @@ const NAMED_SCHEMAS: Readonly<Record<string, z.ZodType>> = {
   CapWindow: responseSchemas.capWindow,
   Limit: responseSchemas.limit,
   Refusal: responseSchemas.refusal,
-  Account: responseSchemas.account,
-  ApiKey: responseSchemas.apiKey,
+  Account: account,
+  ApiKey: apiKey,
   Entry: entry,
   Link: link,
   Reminder: reminder,

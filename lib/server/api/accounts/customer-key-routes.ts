@@ -2,7 +2,7 @@ import { z } from "zod";
 import { createApiKey } from "../../auth/api-keys.ts";
 import { convexApi } from "../../backend/convex-functions.ts";
 import type { PlainResponse } from "../../http/messages.ts";
-import { apiKeyResponse, apiKeyList, newApiKeyResponse } from "../response-schemas.ts";
+import { apiKeyResponse, apiKeyList, newApiKeyResponse } from "./account-schemas.ts";
 import { jsonResponse, problemResponse } from "../responses.ts";
 import { apiKeyBody, externalIdSchema, metadataSchema } from "../request-schemas.ts";
 import { type Route, route } from "../route.ts";

@@ -2,7 +2,7 @@ import { z } from "zod";
 import { OPERATOR_KEY_NAME_PATTERN, OPERATOR_KEY_NAME_RULE } from "../../../shared/operator-token.ts";
 import { createOperatorKey } from "../../auth/api-keys.ts";
 import { convexApi } from "../../backend/convex-functions.ts";
-import { apiKey } from "../response-schemas.ts";
+import { apiKey } from "./account-schemas.ts";
 import { jsonResponse } from "../responses.ts";
 import { route, type Route } from "../route.ts";
 

@@ -3,7 +3,8 @@ import { convexApi } from "../../backend/convex-functions.ts";
 import type { PlainResponse } from "../../http/messages.ts";
 import { jsonResponse, problemResponse } from "../responses.ts";
 import { route, type Route } from "../route.ts";
-import * as responses from "../response-schemas.ts";
+import { sweepResponse } from "../response-schemas.ts";
+import * as responses from "./account-schemas.ts";
 import * as requests from "../request-schemas.ts";
 import { clickLimitWarnings } from "../catalog/pricing-schemas.ts";
 
@@ -220,7 +221,7 @@ export const operatorRoutes: readonly Route[] = [
     summary: "Settle jobs with expired leases",
     tag: "Operations",
     auth: "operator",
-    responses: { 200: { description: "The result of the sweep", schema: responses.sweepResponse } },
+    responses: { 200: { description: "The result of the sweep", schema: sweepResponse } },
     async handle({ backend }) {
       return jsonResponse(await backend.action(ops.sweep, {}));
     },

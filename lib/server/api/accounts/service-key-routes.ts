@@ -2,7 +2,7 @@ import { z } from "zod";
 import { convexApi } from "../../backend/convex-functions.ts";
 import { createServiceKey } from "../../auth/api-keys.ts";
 import { NAME_LENGTH_MAX, text } from "../request-schemas.ts";
-import { apiKey } from "../response-schemas.ts";
+import { apiKey } from "./account-schemas.ts";
 import { jsonResponse } from "../responses.ts";
 import { route, type Route } from "../route.ts";
 

@@ -1,5 +1,6 @@
 import { z } from "zod";
-import { accountExternalId, reconciliationStatus } from "../response-schemas.ts";
+import { accountExternalId } from "../accounts/account-schemas.ts";
+import { reconciliationStatus } from "../response-schemas.ts";
 import { pageQuery } from "../request-schemas.ts";
 
 /**

@@ -3,7 +3,7 @@ import { convexApi } from "../../backend/convex-functions.ts";
 import { REVIEW_DECISIONS } from "../../../rules/reviews/kind.ts";
 import { UNITS_MAX } from "../../../shared/units.ts";
 import { pageQuery } from "../request-schemas.ts";
-import { accountExternalId } from "../response-schemas.ts";
+import { accountExternalId } from "../accounts/account-schemas.ts";
 import { jsonResponse, problemResponse } from "../responses.ts";
 import { route, type Route } from "../route.ts";
 
