@@ -64,7 +64,7 @@ test.each(RELEASES)(
   },
 );
 
-describe("release 0.9.0", { timeout: 120_000 }, () => {
+describe("release 0.10.0", { timeout: 120_000 }, () => {
   const { serverFunctions, fields, errorCodes, variables, sdkExports } = SURFACE;
 
   test("functions that its server calls keep their path, kind and arguments, and require no new argument", async () => {
