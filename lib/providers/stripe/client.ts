@@ -1,3 +1,4 @@
+import { ConvexError } from "convex/values";
 import { Stripe } from "stripe";
 import { SECOND_MS } from "../../shared/durations.ts";
 import { stripeSettingsErrors, stripeSettings } from "./settings.ts";
@@ -100,7 +101,9 @@ export function isDuplicate(error: unknown, identifier: string): boolean {
 
 export function failureOf(thrown: unknown): Exclude<MeterDeliveryResult, { kind: "accepted" }> {
   const { statusCode = 0, headers = {} } = thrown instanceof Stripe.errors.StripeError ? thrown : {};
-  const message = thrown instanceof Error ? thrown.message : String(thrown);
+  // A refusal's own message is its data as JSON.
+  const refusal = thrown instanceof ConvexError ? (thrown.data as { message?: string }).message : undefined;
+  const message = refusal ?? (thrown instanceof Error ? thrown.message : String(thrown));
   // Redact API keys, because Stripe's error for an invalid key quotes part of the key.
   const safe = message.replaceAll(/\b[sr]k_[\w*]+/g, "(key)").slice(0, ERROR_LENGTH_MAX);
   const retryAfterSeconds = Number(headers["retry-after"]);

@@ -25,7 +25,10 @@ export const REVIEW_KIND_NAMES = Object.keys(REVIEW_KINDS) as ReviewKindName[];
 export const decisionsOf = (name: ReviewKindName): readonly ReviewDecision[] =>
   REVIEW_KINDS[name].decisions ?? ["accept"];
 
+/** The message of an error that has left a Convex function ends with its stack trace. */
+const STACK_FRAMES = /(?:\n +at .*)+\n*/g;
+
 export function detailOf<Name extends ReviewKindName>(name: Name, facts: FactsOf<Name>): string {
-  const text = REVIEW_KINDS[name].describe(facts);
+  const text = REVIEW_KINDS[name].describe(facts).replaceAll(STACK_FRAMES, "");
   return "url" in facts ? `${text} ${facts.url}` : text;
 }
