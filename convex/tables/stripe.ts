@@ -15,6 +15,13 @@ export const stripeTables = {
   /** Prices read from Stripe. Each is read only once, because Stripe limits reads. Written by model/stripe/prices.ts. */
   stripePrices: defineTable(priceFactsValidator).index("by_price", ["priceId"]),
 
+  /** The lease of the sync that is running, if one is. Written by model/subscriptions/sales/syncLease.ts. */
+  stripeSyncs: defineTable({
+    leaseExpiresAtMs: v.number(),
+    /** The automatic syncs that start when the lease ends, one per plan. */
+    waiting: v.array(v.object({ key: v.string(), failures: v.number() })),
+  }),
+
   /** The queue of invoice reads: one row per subscriber. Written by model/providers/stripe/invoiceQueue.ts and model/invoices/queue.ts. */
   invoiceReads: defineTable({
     accountId: v.id("accounts"),

@@ -11,6 +11,7 @@ const LINKING = "avoid setting stripeCustomerId yourself";
 
 export const ADVICE = {
   "meter events": USAGE,
+  "second meter": "avoid giving two meters one event name",
   "identifier scope": USAGE,
   "summary lag": USAGE,
   duplicates: USAGE,

@@ -1,3 +1,4 @@
+import { Stripe } from "stripe";
 import { ok } from "./report.ts";
 import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from "../shared/durations.ts";
 import { createMeterEvent, isDuplicate, readSummary } from "../providers/stripe/client.ts";
@@ -7,6 +8,7 @@ import {
   sandboxMeterEvent,
   floorToMinute,
   report,
+  runCheck,
   runOnTestClocks,
   runScenario,
   type SandboxFinding,
@@ -24,11 +26,23 @@ import type { MeterEvent } from "../providers/stripe/validators.ts";
  */
 
 export async function checkMeters(run: SandboxRun, meterId: string): Promise<void> {
+  await runCheck(run, "second meter", () => checkSecondMeter(run));
   await runScenario(run, "meter events", () => checkEvents(run, meterId));
   await runOnTestClocks({ ...run, meterId }, [
     ["late events", checkLateEvents],
     ["price change", checkPriceChange],
   ]);
+}
+
+/** Holdfast finds a feature's meter by its event name, so only one active meter may have that name. */
+async function checkSecondMeter({ stripe, name }: SandboxRun): Promise<SandboxFinding> {
+  const params = { display_name: name, event_name: name, default_aggregation: { formula: "sum" } } as const;
+  const second = await stripe.billing.meters.create(params).catch((thrown: unknown) => {
+    if (thrown instanceof Stripe.errors.StripeInvalidRequestError) return null;
+    throw thrown;
+  });
+  if (second !== null) await stripe.billing.meters.deactivate(second.id);
+  return checkAssumption(!second, `a second meter for an event name was ${second ? "accepted" : "rejected"}`);
 }
 
 async function isRejectedAsDuplicate({ stripe }: SandboxRun, event: MeterEvent): Promise<boolean> {

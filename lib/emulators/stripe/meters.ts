@@ -7,11 +7,16 @@ import { findOrThrow, Refusal } from "./wire.ts";
 const EVENT_AGE_MAX_MS = 35 * DAY_MS;
 const EVENT_LEAD_MAX_MS = 5 * MINUTE_MS;
 
+const hasActiveMeter = ({ meters }: Account, eventName: string): boolean =>
+  meters.some((meter) => meter.event_name === eventName && meter.status === "active");
+
 export function createMeter(
   account: Account,
   eventName: string,
   fields: Partial<Stripe.Billing.Meter> = {},
 ): Stripe.Billing.Meter {
+  if (hasActiveMeter(account, eventName))
+    throw new Refusal(`An active meter already exists for event name '${eventName}'.`);
   const meter: Stripe.Billing.Meter = {
     id: `mtr_${account.isLive ? "live_" : ""}${account.meters.length}`,
     object: "billing.meter",
@@ -35,7 +40,7 @@ export function createMeter(
 export function recordEvent(account: Account, event: Omit<RecordedEvent, "receivedAtMs">): void {
   const { identifier, eventName, timestampMs } = event;
   const receivedAtMs = account.nowMs();
-  if (!account.meters.some((meter) => meter.event_name === eventName && meter.status === "active"))
+  if (!hasActiveMeter(account, eventName))
     throw new Refusal(`No active meter was found for event_name ${eventName}`);
   if (timestampMs < receivedAtMs - EVENT_AGE_MAX_MS || timestampMs > receivedAtMs + EVENT_LEAD_MAX_MS)
     throw new Refusal("Invalid timestamp");

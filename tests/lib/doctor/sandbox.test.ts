@@ -92,6 +92,11 @@ test("the checks wait for a meter that lags", async () => {
 const CREDIT = "add_invoice_items[0][price_data][unit_amount]";
 
 test.each<[string, Quirk, CheckName[]]>([
+  [
+    "accepts a second meter for an event name",
+    ({ meters }, form) => form.has("display_name") && meters.length > 0 && form.set("event_name", "second"),
+    ["second meter"],
+  ],
   ["takes an earlier proration date", ({ readings }) => (readings.prorationDateMayPrecedeMonth = true), []],
   [
     "closes a renewal at once",

@@ -424,9 +424,9 @@ const SAFE_TO_REPEAT = [
   // These actions take a lease, and read Stripe before they write to it.
   "billing/autoTopUpRuns:run",
   "billing/invoiceReader:run",
+  "billing/stripeSync:afterEdit",
   // These actions copy the current state, so a repeat is harmless.
   "billing/stripeEvents:copyEmail",
-  "billing/stripeSync:afterEdit",
   "drift:checkOne",
   "limits:readForRunningJobs",
   "limits:readInBackground",
