@@ -21,6 +21,7 @@ export interface Price extends Pick<
   | "transform_quantity"
   | "unit_amount"
 > {
+  metadata: Metadata;
   product: string;
   recurring: Interval & { usage_type: "licensed" | "metered"; meter: string | null };
   unit_amount_decimal: string | null;

@@ -18,6 +18,7 @@ const billingMode = z.strictObject({ type: z.enum(["flexible", "classic"]) });
 export const priceParams = optionalFieldsSchema({
   billing_scheme: z.enum(["per_unit", "tiered"]),
   lookup_key: text,
+  metadata,
   product: text,
   product_data: product,
   recurring: optionalFieldsSchema({

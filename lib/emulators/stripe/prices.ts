@@ -41,6 +41,7 @@ export function createPrice(account: Account, params: PriceParams): Price {
     currency: params.currency,
     product: params.product ?? account.id("prod"),
     lookup_key: lookupKey,
+    metadata: params.metadata ?? {},
     recurring: { interval: "month", interval_count: 1, usage_type: "licensed", meter: null, ...recurring },
     unit_amount: /^\d+$/.test(amount ?? "") ? Number(amount) : null,
     unit_amount_decimal: amount,

@@ -9,6 +9,7 @@ import type { ActionCtx } from "../../../_generated/server";
 import { refuse } from "../../../lib/refuse";
 import { prorationWarnings, warningValidator } from "../../catalog/planWarnings";
 import { storeNewPrices } from "../../stripe/prices";
+import { findUnusedPrices } from "./oldPrices";
 
 export const syncResultValidator = v.object({
   /** The event names of the meters that were created. */
@@ -28,7 +29,7 @@ export type SyncResult = Infer<typeof syncResultValidator>;
 
 /**
  * Creates the Stripe objects needed to charge a plan's fee and prices. A retry after a failure reuses those that were
- * already created.
+ * already created. Unless it is a dry run, call it under the sync lease.
  */
 export async function syncPlan(
   ctx: ActionCtx & { readonly actor: string },
@@ -70,8 +71,9 @@ export async function syncPlan(
   // Store the prices, so that offers can detect a later plan edit without calling Stripe.
   await storeNewPrices(ctx, priceIds, (id) => readPrice(stripe, id));
   await ctx.runMutation(saveSynced, {
-    key,
+    plan,
     priceIds,
+    unusedIds: await findUnusedPrices(ctx, stripe, plan, priceIds),
     features: sent.map((each) => ({ key: each.key, stripeEventName: each.stripeEventName })),
     actor: ctx.actor,
   });
