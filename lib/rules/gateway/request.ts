@@ -28,6 +28,8 @@ export interface RequestPlan extends OutputRange {
   /** Whether the request has any tools, including those that the provider runs. */
   readonly hasTools: boolean;
   readonly isStreamed: boolean;
+  /** The request continues a paused turn, so its response repeats output that was already billed. */
+  readonly isResumed: boolean;
   /** The client did not ask for the usage chunk, so the gateway must ask for it and remove it. */
   readonly hidesUsageChunk: boolean;
   /** What to change in the body when the hold covers `tokens` per choice. See `withChanges`. */
@@ -47,7 +49,12 @@ export function planRequest(api: Api, body: Fields, model: Model): RequestPlan {
     const cause = `needs more than ${THINKING_TOKENS_MIN} output tokens, and this model allows ${wantedTokens}`;
     throw new UnsupportedRequest("thinking", cause);
   }
-  const tools = planTools(api, body, model);
+  // Anthropic resumes a turn only with the thinking budget and tools of its first request, so neither may depend on the
+  // quota or on `max_tokens`.
+  const resumption = api === "messages" ? objectOf(body.resumption) : {};
+  const isResumable = resumption.type === "enabled";
+  const fixedBudget = isResumable ? budgetOnModel(budget, model) : undefined;
+  const tools = planTools(api, body, model, isResumable);
   const hasTools =
     [body.tools, body.functions].some((list) => objectsOf(list).length > 0) ||
     (api === "responses" && objectsOf(body.input).some(({ type }) => type === "additional_tools"));
@@ -70,11 +77,10 @@ export function planRequest(api: Api, body: Fields, model: Model): RequestPlan {
       case "messages": {
         // Thinking tokens count toward the output limit. Reduce the thinking budget first, because a truncated answer
         // is worse than less thinking.
-        const shortened = Math.max(
-          THINKING_TOKENS_MIN,
-          Math.min(budget, expectedTokens - 1) - (expectedTokens - tokens),
-        );
-        const isShortened = tokens < expectedTokens && shortened < budget;
+        const shortened =
+          fixedBudget ??
+          Math.max(THINKING_TOKENS_MIN, Math.min(budget, expectedTokens - 1) - (expectedTokens - tokens));
+        const isShortened = (isResumable || tokens < expectedTokens) && shortened < budget;
         return {
           max_tokens: lowerToCap(caps.max_tokens, tokens),
           ...(isShortened && { thinking: { budget_tokens: shortened } }),
@@ -87,17 +93,26 @@ export function planRequest(api: Api, body: Fields, model: Model): RequestPlan {
   return {
     expectedTokens,
     wantedTokens,
-    smallestTokens: Math.min(wantedTokens, minTokens + (budget > 0 ? THINKING_TOKENS_MIN : 0)),
+    smallestTokens: Math.min(
+      wantedTokens,
+      minTokens + (fixedBudget ?? (budget > 0 ? THINKING_TOKENS_MIN : 0)),
+    ),
     choices: requestedChoices(body),
     tools,
     hasTools,
     isStreamed,
+    isResumed: isResumable && Boolean(resumption.token),
     hidesUsageChunk: api === "chat" && isStreamed && objectOf(body.stream_options).include_usage !== true,
     changesWithin: (tokens, searches) =>
       Object.assign({}, withCapFields(caps, tokens), changesFor(tokens), tools?.changesWithin(searches), {
         model: model.upstreamModel,
       }),
   };
+}
+
+/** A thinking budget that leaves no room for an answer gets half of the model's output instead. */
+function budgetOnModel(budget: number, { maxOutputTokens }: Model): number {
+  return budget < maxOutputTokens ? budget : Math.max(THINKING_TOKENS_MIN, Math.floor(maxOutputTokens / 2));
 }
 
 /** Returns the request's fields that limit output tokens, each as a number or undefined. */

@@ -84,14 +84,15 @@ export class ResponseReader {
     return this.isFinished && !this.hasFailed ? this.#searches : Math.min(this.#searches, this.#searchesMax);
   }
 
-  readBody(body: unknown): void {
+  /** A resumed response repeats earlier output without marking it, so its length cannot refute the reported count. */
+  readBody(body: unknown, isResumed: boolean = false): void {
     const { usage, error, status, type, object, choices, output, content } = objectOf(body);
     this.#addUsage(usage);
     this.#readStopReason(body);
     this.#reportedSearches = valueAt(body, SEARCH_COUNT);
     for (const choice of objectsOf(choices)) this.#readChoice(choice, choice.message);
-    const parts = [...objectsOf(output), ...objectsOf(content)];
-    for (const part of parts) this.#addPart(part);
+    const parts = [output, content, objectOf(body).incomplete_content].flatMap(objectsOf);
+    if (!isResumed || !this.#usage.output_tokens) for (const part of parts) this.#addPart(part);
     this.hasOutput ||= hasContent(parts);
     this.#searches = parts.filter(isWebSearch).length;
     this.isFinished = true;
@@ -109,6 +110,8 @@ export class ResponseReader {
       // The Responses API sends `response.failed` with the usage after its error event, so that event is not the last.
       return event.error ? "last" : "content";
     }
+    // An earlier response of the same turn has billed this output.
+    if (event.replayed === true) return "content";
     if (!Array.isArray(event.choices)) this.hasOutput ||= hasEventOutput(event, data);
     if (this.#api === "responses") return this.#readResponsesEvent(event);
     return this.#api === "messages" ? this.#readMessagesEvent(event) : this.#readChatChunk(event);

@@ -19,12 +19,14 @@ export interface ToolPlan extends ToolRounds {
 
 /**
  * Plans the use of the tools that the model provider runs, such as web search. Returns undefined if the request has
- * none. `checkRequest` has already refused tools that the model does not allow.
+ * none. `checkRequest` has already refused tools that the model does not allow. With `isFixed`, a small hold does not
+ * lower the number of searches.
  */
 export function planTools(
   api: Api,
   body: Fields,
   { providerTools, maxInputTokens }: Model,
+  isFixed: boolean,
 ): ToolPlan | undefined {
   if (providerTools === undefined || !Array.isArray(body.tools)) return undefined;
   const kinds = body.tools.map((tool) => providerToolOf(api, objectOf(tool)));
@@ -44,9 +46,12 @@ export function planTools(
         ? countOf(objectOf(body.tools[index]).max_uses ?? maxUses, `tools.${index}.max_uses`)
         : countOf(body.max_tool_calls ?? maxUses, "max_tool_calls");
   }
+  const wantedSearches = Math.min(expectedSearches, maxUses);
   return {
     expectedSearches,
-    wantedSearches: Math.min(expectedSearches, maxUses),
+    wantedSearches,
+    // Providers reject a search limit of 0.
+    fewestSearches: isFixed ? wantedSearches : Math.min(1, wantedSearches),
     inputTokens(promptTokens, outputTokens, searches) {
       if (searches === 0) return (1 + rereads) * promptTokens;
       const after = (round: number): number =>

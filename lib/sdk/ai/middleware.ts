@@ -60,7 +60,7 @@ export function holdfastMiddleware(given: MiddlewareOptions): LanguageModelMiddl
     async wrapGenerate({ model, params }) {
       const call = await begin(options, model, params);
       const result = await request(call, () => model.doGenerate(call.params));
-      for (const part of result.content) {
+      for (const part of mayRepeatOutput(result.response?.body) ? [] : result.content) {
         if (part.type === "text" || part.type === "reasoning") call.output.add(part.text);
         if (part.type === "tool-call") call.output.add(part.input);
       }
@@ -207,6 +207,14 @@ function lostInput(events: Fields, finish: FinishPart | undefined): ReportedUsag
   return isLost ? { inputTokens, cacheReadTokens, cacheWriteTokens, cacheWrite1hTokens } : null;
 }
 
+/**
+ * Whether a response is one of Anthropic's Resumable Messages, and reports its output. Such a response can repeat
+ * earlier output without marking it, so its length cannot refute that count.
+ */
+function mayRepeatOutput(body: unknown): boolean {
+  return Array.isArray(valueAt(body, "incomplete_content")) && Boolean(valueAt(body, "usage.output_tokens"));
+}
+
 function hasSummary({ content }: CallParams["prompt"][number]): boolean {
   return Array.isArray(content) && content.some(isSummary);
 }
@@ -253,10 +261,13 @@ async function drain(
   let hasOutput = false;
   let eventUsage: Fields = {};
   let isProvisional = false;
+  let isReplayed = false;
   const withheld = new WithheldEvents<StreamPart>();
   const write = (part: StreamPart): void => {
     if (part.type === "raw") {
-      const { type, message, usage } = fieldsOf(part.rawValue);
+      const { type, message, usage, replayed } = fieldsOf(part.rawValue);
+      // The parts of an event follow it. An earlier response of the same turn has billed replayed output.
+      isReplayed = replayed === true;
       if (type === "message_start") eventUsage = fieldsOf(fieldsOf(message).usage);
       // Iterations are left out, because the provider package decides which of them belong to this model.
       if (type === "message_delta")
@@ -264,7 +275,7 @@ async function drain(
       if (type === "message_start" || type === "message_delta") isProvisional = type === "message_start";
       if (!call.params.includeRawChunks) return;
     }
-    if ("delta" in part) call.output.add(part.delta);
+    if ("delta" in part && !isReplayed) call.output.add(part.delta);
     // Some providers send a tool call whole, without deltas.
     hasOutput ||= isFile(part) || part.type === "tool-call";
     if (part.type === "error" || (part.type === "finish" && isFailure(part.finishReason)))

@@ -39,6 +39,8 @@ export interface OutputRange {
  */
 export interface ToolRounds {
   readonly wantedSearches: number;
+  /** The call is refused if this many cannot be held. */
+  readonly fewestSearches: number;
   /** The input of all rounds together. */
   inputTokens(promptTokens: number, outputTokens: number, searches: number): number;
 }
@@ -145,9 +147,7 @@ export async function holdModelCall(
   } = options;
   const { modelId, input, signal } = request;
   const { wantedTokens, smallestTokens, choices, tools } = request.output;
-  const wantedSearches = tools?.wantedSearches ?? 0;
-  // Allow at least one search if any were requested, because providers reject a search limit of 0.
-  const fewestSearches = Math.min(1, wantedSearches);
+  const { wantedSearches = 0, fewestSearches = 0 } = tools ?? {};
   const holdFor = holdSizer(options, request);
   const units = holdFor(wantedTokens, input.ceiling);
   const acceptUnits = Math.max(1, holdFor(smallestTokens, input.high, fewestSearches));
@@ -204,7 +204,7 @@ export async function holdModelCall(
  */
 function withSearchAdvice(error: unknown, unitsWithoutSearch: number): unknown {
   if (!isApiError(error, "limit_reached") || error.problem.freeUnits < unitsWithoutSearch) return error;
-  const detail = `${error.message} The hold includes one web search and its results. Without that tool, the call would fit.`;
+  const detail = `${error.message} The hold includes web search and its results. Without that tool, the call would fit.`;
   return new HoldfastApiError({ ...error.problem, detail }, error);
 }
 

@@ -14,7 +14,7 @@ import * as anthropic7 from "@ai-sdk/anthropic";
 import * as google7 from "@ai-sdk/google";
 import * as compatible7 from "@ai-sdk/openai-compatible";
 import * as openai7 from "@ai-sdk/openai";
-import { afterAll, describe, expect, test, vi } from "vitest";
+import { afterAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import { holdfastMiddleware } from "../../../lib/sdk/ai/index.ts";
 import { AI_VERSIONS } from "./gated-model.ts";
 import { startProxiedHoldfast } from "./holdfast-server.ts";
@@ -413,6 +413,37 @@ describe.each(AI_VERSIONS)("AI SDK %i", (version) => {
     const call = await setUp({ model: ["openai chat", "tiny"] });
     await call.stream();
     expect(await call.jobs()).toMatchObject([{ status: "completed", usedUnits }]);
+  });
+
+  test("output that Anthropic replays in a resumed stream is not billed again", async () => {
+    const delta = { type: "text_delta", text: "word ".repeat(100) };
+    streamed = {
+      text: "",
+      more: [
+        ...Array.from({ length: 160 }, () => ({
+          type: "content_block_delta",
+          index: 0,
+          delta,
+          replayed: true,
+        })),
+        { type: "content_block_stop", index: 0 },
+        { type: "message_delta", delta: { stop_reason: "end_turn" }, usage: { output_tokens: 40 } },
+        { type: "message_stop" },
+      ],
+    };
+    const call = await setUp({ model: ["anthropic", SONNET] });
+    await call.stream();
+    expect(await call.jobs()).toMatchObject([{ status: "completed", usedUnits: INPUT + 40 }]);
+  });
+
+  test("output that Anthropic repeats in a resumed response is not billed again", async () => {
+    const reply = REPLIES["/messages"];
+    const content = [{ type: "text", text: "word ".repeat(16_000) }];
+    Object.assign(REPLIES, { "/messages": { ...reply, content, incomplete_content: [] } });
+    onTestFinished(() => void Object.assign(REPLIES, { "/messages": reply }));
+    const call = await setUp({ model: ["anthropic", SONNET] });
+    await call.generate();
+    expect(await call.jobs()).toMatchObject([{ usedUnits: INPUT + 40 }]);
   });
 
   test.each(cases(BOUNDED))("the hold covers the request: %s", async (_name, row) => {
