@@ -1,6 +1,6 @@
 import { exceededJsonLimit, JSON_LIMITS, type JsonLimits } from "../../shared/json.ts";
 import type { PlainRequest } from "../http/messages.ts";
-import { readRawBody } from "../http/raw-body.ts";
+import { isEncoded, readRawBody } from "../http/raw-body.ts";
 import { ApiProblem } from "./responses.ts";
 import { invalidateRoundedNumbers } from "./exact-numbers.ts";
 import { jsonErrorPosition } from "./json-position.ts";
@@ -23,7 +23,7 @@ const JSON_TYPE = /^application\/(?:[\w.!#$&^-]+\+)?json\s*(?:;|$)/i;
 /**
  * Reads a JSON body. A body over `bytesMax` is never fully buffered: it is rejected based on its declared length, or as
  * soon as too many bytes have arrived. With `optional`, an empty body is treated as `{}`. Throws `ApiProblem`
- * (`too_large`, `invalid`).
+ * (`unsupported_encoding`, `too_large`, `invalid`).
  */
 export async function readJsonBody(
   request: PlainRequest,
@@ -55,15 +55,17 @@ export function parseBody(text: string, limits: JsonLimits = JSON_LIMITS): unkno
   }
 }
 
-/** Reads a whole body. Throws `ApiProblem` (`too_large`, `invalid`). */
+/** Reads a whole body. Throws `ApiProblem` (`unsupported_encoding`, `too_large`, `invalid`). */
 export async function readBytes(request: PlainRequest, bytesMax: number): Promise<Uint8Array> {
+  if (isEncoded(request))
+    throw new ApiProblem("unsupported_encoding", "Send the request body without compression.");
   const raw = await readRawBody(request, bytesMax);
   if (raw.kind === "too_large") throw tooLarge(bytesMax);
   if (raw.kind === "cut") throw invalidBody("The request body is incomplete.");
   return raw.bytes;
 }
 
-/** Reads a whole body as text. Throws `ApiProblem` (`too_large`, `invalid`). */
+/** Reads a whole body as text. Throws `ApiProblem` (`unsupported_encoding`, `too_large`, `invalid`). */
 export async function readBodyText(request: PlainRequest, bytesMax: number): Promise<string> {
   const bytes = await readBytes(request, bytesMax);
   try {

@@ -90,7 +90,7 @@ function problemsOf(route: Route): ProblemCode[] {
   const query = Object.keys(route.query.shape);
   if (route.body || query.length > 0) codes.add("out_of_range");
   if (route.path.includes("{") || route.auth === "account" || query.includes("cycle")) codes.add("not_found");
-  if (route.body) codes.add("too_large");
+  if (route.body) codes.add("too_large").add("unsupported_encoding");
   if (route.auth !== "none") {
     for (const code of ["unauthorized", "forbidden", "too_many_requests", "busy", "unavailable"] as const)
       codes.add(code);

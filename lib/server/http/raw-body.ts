@@ -32,3 +32,9 @@ export async function readRawBody(
   }
   return { kind: "read", bytes: Buffer.concat(chunks) };
 }
+
+/** Whether the body has a content encoding, such as gzip. No route decodes one. */
+export function isEncoded({ headers }: Pick<PlainRequest, "headers">): boolean {
+  const encoding = headers.get("content-encoding")?.trim().toLowerCase() ?? "";
+  return encoding !== "" && encoding !== "identity";
+}

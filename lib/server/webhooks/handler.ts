@@ -11,7 +11,7 @@ import { convexApi } from "../backend/convex-functions.ts";
 import { BackendError } from "../backend/convex.ts";
 import type { LogEvent } from "../deps.ts";
 import type { PlainRequest, PlainResponse } from "../http/messages.ts";
-import { readRawBody } from "../http/raw-body.ts";
+import { isEncoded, readRawBody } from "../http/raw-body.ts";
 
 type Deliver = typeof convexApi.inbox.deliver;
 
@@ -125,8 +125,7 @@ export function createWebhookReceiver({ issuerUrl, keys, deliver, log }: Webhook
  * incomplete or too large.
  */
 export async function readWebhookBody(request: PlainRequest): Promise<Uint8Array | PlainResponse> {
-  const encoding = request.headers.get("content-encoding")?.trim().toLowerCase() ?? "";
-  if (encoding !== "" && encoding !== "identity")
+  if (isEncoded(request))
     return problemResponse("unsupported_encoding", "Send the body without a Content-Encoding.");
   const raw = await readRawBody(request, BODY_BYTES_MAX);
   if (raw.kind === "read") return raw.bytes;

@@ -93,7 +93,7 @@ export const linkDataRoutes: readonly Route[] = [
         schema: importResult,
       },
     },
-    problems: ["too_large", "link_blocked"],
+    problems: ["too_large", "unsupported_encoding", "link_blocked"],
     repeatAdvice: "Send the file again: links that already exist are skipped.",
     async handle({ request, query, backend, deps }) {
       const send = (batch: ImportedLink[]) =>

@@ -1,3 +1,4 @@
+import { gzipSync } from "node:zlib";
 import { RUNNER_STEPS_MAX } from "../../../../lib/rules/gate/request.ts";
 import { describe, expect, test } from "vitest";
 import { openAccount, stubbedApi, UNKNOWN_ID } from "../helpers/api.ts";
@@ -222,6 +223,16 @@ describe("a body that is not JSON returns 400 invalid", () => {
     const answer = await api.call("/jobs", { method: "POST", raw, headers: JSON_TYPE });
     expect(answer.status).toBe(400);
     expect(answer.json.code).toBe("invalid");
+  });
+
+  test.each(["/jobs", "/links/import"])("a gzip body for %s returns 415", async (path) => {
+    const headers = {
+      "content-type": path === "/jobs" ? "application/json" : "text/csv",
+      "content-encoding": "gzip",
+    };
+    const { call } = await openAccount();
+    const answer = await call(path, { method: "POST", raw: gzipSync("{}"), headers });
+    expect([answer.status, answer.json.code]).toEqual([415, "unsupported_encoding"]);
   });
 
   test("a charset in the content type is accepted", async () => {
