@@ -75,17 +75,20 @@ export function* claimAbandonedSpools(
   }
 }
 
-/** Writes a file atomically, even across a power loss. It is safe to repeat. */
+/** Writes a file atomically, even across a power loss. It is safe to repeat, and a failure leaves nothing behind. */
 export function writeAtomically(path: string, bytes: Buffer): void {
   const aside = `${path}.new`;
   const fd = openSync(aside, "w", FILE_MODE);
   try {
     writeAll(fd, bytes, writeSync);
     fsyncSync(fd);
+    renameSync(aside, path);
+  } catch (error) {
+    removeFile(aside);
+    throw error;
   } finally {
     closeSync(fd);
   }
-  renameSync(aside, path);
 }
 
 export type WriteBytes = (fd: number, bytes: Buffer, offset: number) => number;

@@ -1,4 +1,12 @@
-import { copyFileSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
+import {
+  copyFileSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { startServer } from "../../../lib/local-convex/server.ts";
@@ -221,6 +229,15 @@ test.each([
   await settlements.follow({ ...usage, jobId: "settled" }, Promise.resolve(), deps).ended;
   settlements.saveAll();
   expect(logged.filter(({ event }) => event === "gateway_usage_not_recorded")).toMatchObject([usage]);
+});
+
+test("a usage file that cannot be completed leaves no temporary file", async () => {
+  const { usage } = await openAfterExit();
+  const folder = tempFolder();
+  const files = new UsageFiles(folder);
+  mkdirSync(files.pathOf(usage.jobId));
+  expect(() => files.write(usage)).toThrow("EISDIR");
+  expect(readdirSync(folder)).toEqual([`${usage.jobId}.usage`]);
 });
 
 test.each([
