@@ -18,7 +18,14 @@ export const SCHEMA_FIELDS = ["tools", "functions", "response_format", "text", "
 /** A request's ordinary options total fewer characters than this, and are not counted as input. */
 const OPTIONS_LENGTH_MAX = 512;
 const FILE_PART = /^(?:input_)?(image|audio|video|file|document|computer_screenshot)(?:_url)?$/;
-const FILE_FIELDS = ["url", "file_url", "image_url", "data", "file_data"];
+/** An item that returns media, such as the frames and audio of a video read. */
+const MEDIA_OUTPUT = /^(image|audio|video)_\w+_output$/;
+/** A data URL or base64, which is a file whatever its field is called. */
+const INLINE_DATA = /^(?:data:|[\w+/-]{256})/;
+/** Fields whose other values are files too, such as links. */
+const FILE_FIELD = /(?:^|_)(?:url|data)$/;
+/** How deep a part's files can be. A video's frame is at `output.frames.0.image_url`. */
+const FILE_DEPTH_MAX = 4;
 /**
  * Fields that do not count as structured text: prose, and encrypted content, whose tokens are estimated from its
  * length.
@@ -89,7 +96,7 @@ function estimateWholeRequest(
     content.addedTokens += encryptedTokens(part);
     // Tools can also be added within the conversation.
     for (const tool of objectsOf(part.tools ?? [objectOf(part.tool).definition])) tools.push(tool);
-    add([text, inner, output, source?.data, source?.content]);
+    add([text, inner, files.length > 0 && isObject(output) ? null : output, source?.data, source?.content]);
     for (const file of files) {
       content.files++;
       hasRecording ||= AUDIO_VIDEO_URL_PATTERN.test(file.data);
@@ -159,29 +166,38 @@ function otherFieldTokens(body: Fields): number {
   return estimateInput({ prose: "", structured, files: 0, documents: [], messages: 0 }).high;
 }
 
+interface PartFile {
+  readonly mediaType: string;
+  /** A URL, base64 or empty. */
+  readonly data: string;
+}
+
 /**
- * The files in a content part. `data` is a URL, base64 or empty. Every field that can contain a file counts, because
- * servers differ in which field they read.
+ * The files in a content part. Every field that contains a file counts, because servers differ in which field they
+ * read. Other parts have none: a model reads a data URL in a tool's input as text.
  */
-export function filesOf(part: Fields): { mediaType: string; data: string }[] {
-  const [type, kind] = FILE_PART.exec(typeof part.type === "string" ? part.type : "") ?? [];
-  if (type === undefined || textSourceOf(part) !== undefined) return [];
+export function filesOf(part: Fields): PartFile[] {
+  const type = joinStringValues(part.type);
+  const partKind = FILE_PART.exec(type)?.[1];
+  const kind = partKind ?? MEDIA_OUTPUT.exec(type)?.[1];
+  if (kind === undefined || textSourceOf(part) !== undefined) return [];
   const implied =
     kind === "file" || kind === "document"
       ? "application/pdf"
       : `${kind === "computer_screenshot" ? "image" : kind}/*`;
-  const names = FILE_FIELDS.includes(type) ? FILE_FIELDS : [...FILE_FIELDS, type];
-  const files = [];
-  for (const holder of [part, part.source, part[type]].filter(isObject)) {
-    for (const name of names) {
-      const data = joinStringValues(holder[name]);
-      const stated =
-        kind === "audio" ? `audio/${joinStringValues(holder.format)}` : joinStringValues(holder.media_type);
-      const mediaType = (name === "data" && stated) || implied;
-      if (data !== "") files.push({ mediaType, data });
+  const files: PartFile[] = [];
+  const collect = (holder: unknown, depth: number): void => {
+    if (typeof holder !== "object" || holder === null || depth > FILE_DEPTH_MAX) return;
+    const { format, media_type: mediaType } = objectOf(holder);
+    const stated = kind === "audio" ? `audio/${joinStringValues(format)}` : joinStringValues(mediaType);
+    for (const [name, data] of Object.entries(holder)) {
+      if (typeof data !== "string") collect(data, depth + 1);
+      else if (data !== "" && (name === type || FILE_FIELD.test(name) || INLINE_DATA.test(data)))
+        files.push({ mediaType: (name === "data" && stated) || implied, data });
     }
-  }
-  return files.length > 0 ? files : [{ mediaType: implied, data: "" }];
+  };
+  collect(part, 1);
+  return files.length > 0 || partKind === undefined ? files : [{ mediaType: implied, data: "" }];
 }
 
 function textSourceOf(part: Fields): Fields | undefined {

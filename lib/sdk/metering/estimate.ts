@@ -141,7 +141,9 @@ export function estimateDocumentTokens(mediaType: string, data: unknown): Prompt
   else bytes = (data.length - prefix.length) * (prefix === "" || /base64,$/i.test(prefix) ? 0.75 : 1);
   const inFull = (tokens: number): PromptDocument => ({ needed: tokens, wanted: tokens });
   if (/^(?:audio|video)\b/i.test(type)) {
-    const tokens = Math.ceil(bytes / (/wav/i.test(type) ? WAV_BYTES_PER_TOKEN : RECORDING_BYTES_PER_TOKEN));
+    const tokens = Math.ceil(
+      bytes / (/wav|pcm/i.test(type) ? WAV_BYTES_PER_TOKEN : RECORDING_BYTES_PER_TOKEN),
+    );
     return inFull(Math.max(0, tokens - FILE_TOKENS));
   }
   // A text file can have a token per byte.

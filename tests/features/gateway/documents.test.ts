@@ -130,3 +130,15 @@ test("a small call waits for a PDF call that holds the whole balance, and then r
   answer(upstream.requests[0]!.response);
   expect((await Promise.all(calls)).map(({ status }) => status)).toEqual([200, 200]);
 });
+
+test.each([
+  [2_400_000, 402, undefined],
+  [32_000, 200, 1_164],
+])("with 3,000 left, %i bytes of audio in a Responses request get %i", async (bytes, status, heldUnits) => {
+  const { post, upstream, billed } = await openGateway({ limit: 3_000 });
+  upstream.script = jsonScript({ usage: { input_tokens: 500, output_tokens: 1 } });
+  const audio_url = `data:audio/mpeg;base64,${Buffer.alloc(bytes).toString("base64")}`;
+  const input = asking({ type: "input_audio", audio_url }).messages;
+  expect((await post("/responses", { model: "gpt", max_output_tokens: 100, input })).status).toBe(status);
+  expect((await billed())?.heldUnits).toBe(heldUnits);
+});

@@ -74,6 +74,15 @@ test.each<[string, part: object, tokens: number | "image" | "pdf" | "link"]>([
     { type: "input_audio", input_audio: { data: BASE64.repeat(50), format: "wav" } },
     1_400,
   ],
+  ["Responses' audio", { type: "input_audio", audio_url: `data:audio/mpeg;base64,${BASE64}` }, 0],
+  [
+    "Responses' long audio",
+    { type: "input_audio", audio_url: `data:audio/mpeg;base64,${BASE64.repeat(200)}` },
+    36_500,
+  ],
+  ["raw audio", { type: "input_audio", audio_url: `data:audio/pcm;base64,${BASE64.repeat(50)}` }, 1_400],
+  ["a data URL in a new field", { type: "input_file", next: { inner: PDF } }, "pdf"],
+  ["base64 in a new field", { type: "input_video", next: BASE64.repeat(64) }, 11_000],
   ["a video by URL", { type: "video_url", video_url: { url: URL } }, "link"],
 ])("the hold of %s", (_name, part, tokens) => {
   const held =
@@ -86,6 +95,26 @@ test.each<[string, part: object, tokens: number | "image" | "pdf" | "link"]>([
         }[tokens];
   for (const content of [[part], [{ type: "tool_result", content: [part] }]])
     expect(estimate(content)).toEqual({ hasRecording: expect.any(Boolean), low: 0, likely: 1_004, ...held });
+});
+
+test("the frames and audio of a video read are held as files, not as text", () => {
+  const frame = { timestamp_seconds: 1, image_url: `data:image/png;base64,${BASE64}` };
+  const audio = { start_seconds: 0, audio_url: `data:audio/mp4;base64,${BASE64.repeat(64)}` };
+  const input = [{ type: "video_read_call_output", call_id: "c", output: { frames: [frame, frame], audio } }];
+  expect(estimateRequest("responses", { input })).toMatchObject({
+    high: 14_032,
+    ceiling: 22_032,
+    hasRecording: true,
+  });
+});
+
+test("a data URL in a tool's input or result is held as text", () => {
+  const text = `data:image/png;base64,${BASE64}`;
+  const { likely } = estimate([
+    { type: "tool_use", input: { image_url: text } },
+    { type: "function_call_output", output: { image_url: text } },
+  ]);
+  expect(likely).toBeGreaterThan(8_000);
 });
 
 test("maxInputTokens bounds all documents together, but not the text", () => {
