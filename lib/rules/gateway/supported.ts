@@ -55,6 +55,7 @@ const SELECTORS = new Map<string, readonly [reason: string, ...allowed: unknown[
   ["speed", [OTHER_PRICE, "standard"]],
   ["inference_geo", [OTHER_PRICE, "global"]],
   ["modalities", [OTHER_PRICE, "text", "audio"]],
+  ["access_programs", ["is not supported: it uses access that the provider has granted to the operator"]],
   ["priority", ["is not supported: it changes the call's place in a queue that all customers share", 0]],
 ]);
 /** OpenRouter's routing options that cannot select a more expensive provider. */
@@ -178,7 +179,7 @@ function checkTool(tool: Fields, path: string): void {
   // A function needs no type. Gemini's own tools have neither a type nor a name, as in `{"google_search": {}}`.
   const type = tool.type ?? (tool.name || tool.function ? "function" : Object.keys(tool)[0]);
   const isLocal =
-    (type === "tool_search" && tool.execution === "client") ||
+    ((type === "tool_search" || type === "video_read") && tool.execution === "client") ||
     (type === "shell" && (objectOf(tool.environment).type ?? "local") === "local");
   if (typeof type !== "string") throw new UnsupportedRequest(path, "must be a tool with a type or a name");
   if (!isLocal && !CLIENT_TOOL.test(type)) {

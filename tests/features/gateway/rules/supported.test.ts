@@ -18,6 +18,12 @@ test.each<[body: object, field: string, named?: string]>([
   [{ inference_geo: "us" }, "inference_geo"],
   [{ modalities: ["text", "image"] }, "modalities"],
   [{ priority: -1 }, "priority"],
+  [{ access_programs: { cyber: "daybreak_red" } }, "access_programs"],
+  [{ extra_body: { access_programs: { cyber: "daybreak_red" } } }, "extra_body.access_programs"],
+  [{ tools: [{ type: "video_read", execution: "server" }] }, "tools.0"],
+  [{ tools: [{ type: "web_search", execution: "client" }] }, "tools.0"],
+  [items({ type: "input_video_reference", execution: "server", file_id: "f" }), "file_id"],
+  [parts({ type: "input_audio", audio_url: "gs://bucket/a.mp3" }), PART],
   [{ preset: "big" }, "preset"],
   [{ provider: { order: ["dear"] } }, "provider"],
   [{ provider: "dear" }, "provider"],
@@ -77,6 +83,14 @@ test.each<[body: object, field: string, named?: string]>([
 
 test.each<object>([
   { tools: {} },
+  {
+    tools: [{ type: "video_read", execution: "client" }],
+    ...items(
+      { role: "user", content: [{ type: "input_video_reference", execution: "client", video_id: "v" }] },
+      { type: "video_read_call", id: "r", call_id: "c", execution: "client", video_id: "v" },
+      { type: "video_read_call_output", call_id: "c", output: "Error: no such video" },
+    ),
+  },
   parts({ type: "reference", reference_ids: [1] }),
   ...["auto", "default", "flex", "standard_only", "on_demand", null].map((service_tier) => ({
     service_tier,
