@@ -2,6 +2,8 @@
 export async function register(): Promise<void> {
   if (process.env["NEXT_RUNTIME"] === "nodejs") {
     await import("./lib/server/auth/sign-in-environment.ts");
+    const { disableHttp2 } = await import("./lib/shared/disable-http2.ts");
+    disableHttp2();
     const { exitOnInvalidSettings } = await import("./lib/server/start-check.ts");
     exitOnInvalidSettings(process);
     if (!process.env["HOLDFAST_SPOOL_DIR"]) return;

@@ -18,6 +18,7 @@ import { defaultPolicy } from "../lib/server/http/content-security.ts";
 import { securityHeaders } from "../lib/server/http/security-headers.ts";
 import { standaloneRoutes } from "../lib/server/http/standalone-routes.ts";
 import { isStandalone } from "../lib/server/site.ts";
+import { disableHttp2 } from "../lib/shared/disable-http2.ts";
 import { SECOND_MS } from "../lib/shared/durations.ts";
 import { CliError, outliveReader, parseOptions, runMain } from "./support/cli.mjs";
 import { ROOT } from "./support/root.ts";
@@ -43,6 +44,7 @@ const FLUSH_WAIT_MS = 2_000;
 
 await runMain("serve", async (argv) => {
   outliveReader();
+  disableHttp2();
   const {
     hostname,
     port,

@@ -1,4 +1,5 @@
 import { type ApiOptions, apiUrlOf, type Call, type RequestOptions, RETRY_FOR_MS } from "./api.ts";
+import { defaultFetch } from "./default-fetch.ts";
 import { HoldfastConnectionError, isApiError, isOutage, requireInteger } from "./errors.ts";
 import { backoffMs, fetchTransport, sleep } from "./transport.ts";
 
@@ -68,7 +69,7 @@ async function untilDeadline<Result>(
 }
 
 function isDown(options: ApiOptions): Promise<boolean> {
-  return fetchTransport(options.fetch ?? fetch)({
+  return fetchTransport(options.fetch ?? defaultFetch)({
     method: "GET",
     url: apiUrlOf(options.baseUrl).replace(/v1$/, "health"),
     headers: {},
