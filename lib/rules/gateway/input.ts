@@ -5,6 +5,7 @@ import {
   estimateDocumentTokens,
   estimateInput,
   type InputEstimate,
+  LINK,
   type PromptDocument,
   AUDIO_VIDEO_URL_PATTERN,
 } from "../../sdk/metering/estimate.ts";
@@ -43,6 +44,13 @@ const UNSTRUCTURED_FIELDS = new Set([
 export interface RequestEstimate extends InputEstimate {
   /** Whether any file is audio or video, regardless of the declared type of its content part. */
   readonly hasRecording: boolean;
+  /** Set if only the model server can count some of the input, such as a PDF. */
+  readonly hidden?: {
+    /** An upper estimate of the other input. */
+    readonly visibleTokens: number;
+    /** Whether a count covers the whole call. A link can change after it, and a search can load deferred tools. */
+    readonly isFixed: boolean;
+  };
 }
 
 export function estimateRequest(
@@ -115,6 +123,12 @@ function estimateWholeRequest(
     // A plain string, such as `input` or `system`, becomes a message with its own template tokens.
     if (api !== "embeddings" && typeof body[name] === "string") content.messages++;
   }
+  // A resumption token stands for earlier output, which the model reads as input.
+  const { token } = api === "messages" ? objectOf(body.resumption) : {};
+  if (typeof token === "string" && token !== "") {
+    content.files++;
+    content.documents.push({ needed: encryptedTokens({ encrypted_content: token }), wanted: Infinity });
+  }
   /** Removes deferred tools, including those that the Responses API nests in a namespace. */
   const withoutDeferred = (list: unknown): unknown =>
     !Array.isArray(list)
@@ -134,12 +148,19 @@ function estimateWholeRequest(
   for (const { type } of tools) content.addedTokens += builtInToolTokens(type);
   const { low, likely, high, ceiling, hasDocuments } = estimateInput(content, maxInputTokens, upstreamModel);
   const exact = api === "embeddings" ? tokenIds : 0;
-  const held = exact + otherFieldTokens(body);
+  const held = exact + otherFieldTokens(api, body);
+  const sized = content.documents.filter(({ wanted }) => wanted !== Infinity);
+  const hiddenFiles = content.documents.length - sized.length;
+  const hidden = hiddenFiles > 0 && {
+    visibleTokens: estimateInput({ ...content, documents: sized, files: content.files - hiddenFiles }).high,
+    isFixed: held === 0 && content.deferred === "" && !content.documents.includes(LINK),
+  };
   return {
     low,
     likely: likely + exact,
     high: high + held,
     hasRecording,
+    ...(hidden && { hidden }),
     ...(ceiling && { ceiling: ceiling + held, hasDocuments }),
   };
 }
@@ -157,9 +178,10 @@ function hasSchema({ functions, response_format: chat, text, output_config: mess
  * Some servers put further fields in the prompt, such as vLLM's `documents`. They count toward the hold, but not toward
  * estimated usage.
  */
-function otherFieldTokens(body: Fields): number {
+function otherFieldTokens(api: Api, body: Fields): number {
   const structured = Object.keys(body)
     .filter((name) => !PROSE_FIELDS.includes(name) && !SCHEMA_FIELDS.includes(name))
+    .filter((name) => api !== "messages" || name !== "resumption")
     .map((name) => JSON.stringify(body[name]))
     .join("");
   if (structured.length <= OPTIONS_LENGTH_MAX) return 0;

@@ -26,7 +26,7 @@ export interface PromptDocument {
 }
 
 /** The estimate for a file given by URL or id. Its size is unknown, because only the provider downloads it. */
-const LINK: PromptDocument = { needed: 0, wanted: Infinity };
+export const LINK: PromptDocument = { needed: 0, wanted: Infinity };
 
 /**
  * Input token counts, estimated without a tokenizer. There are several estimates, because a charge must not be too high
@@ -54,10 +54,10 @@ const FILE_TOKENS = 1_000;
 const imageTokensMax = (modelId: string): number => (/gpt-4o-mini/i.test(modelId) ? 50_000 : 5_000);
 export const MAX_INPUT_TOKENS_DEFAULT = 200_000;
 /**
- * The tokens per byte that a document such as a PDF must hold, and would like to hold. A scanned page has very few
- * tokens per byte, and compressed text can have more than one.
+ * The tokens per byte that a document such as a PDF must hold. A scanned page has this few. Size gives no upper bound,
+ * because text is compressed and each page also counts as an image.
  */
-const DOCUMENT_TOKENS_PER_BYTE = { needed: 0.01, wanted: 1.5 };
+const DOCUMENT_TOKENS_PER_BYTE = 0.01;
 /** A call is admitted if it can hold at least 1/25 of the full estimate for its deferred tools. */
 const NEEDED_DIVISOR = 25;
 /**
@@ -148,8 +148,7 @@ export function estimateDocumentTokens(mediaType: string, data: unknown): Prompt
   }
   // A text file can have a token per byte.
   if (/^text\b|[/+](?:json|xml|csv)$/i.test(type)) return inFull(Math.ceil(bytes));
-  const { needed, wanted } = DOCUMENT_TOKENS_PER_BYTE;
-  return { needed: Math.ceil(bytes * needed), wanted: Math.ceil(bytes * wanted) };
+  return { needed: Math.ceil(bytes * DOCUMENT_TOKENS_PER_BYTE), wanted: Infinity };
 }
 
 /** Estimates output tokens from the chunks seen so far. */

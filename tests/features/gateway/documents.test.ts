@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { GREETING_MESSAGES, jsonScript, openGateway } from "./harness.ts";
+import { GREETING_MESSAGES, jsonScript, openGateway, type UpstreamScript } from "./harness.ts";
 
 const file = (media_type: string) => ({
   type: "document",
@@ -141,4 +141,65 @@ test.each([
   const input = asking({ type: "input_audio", audio_url }).messages;
   expect((await post("/responses", { model: "gpt", max_output_tokens: 100, input })).status).toBe(status);
   expect((await billed())?.heldUnits).toBe(heldUnits);
+});
+
+/** A PDF of 3 KB, which can have any number of pages. */
+const SMALL_PDF = Buffer.alloc(3_000).toString("base64");
+const SMALL_MESSAGES = asking({ type: "document", source: { type: "base64", data: SMALL_PDF } });
+
+test.each([
+  ["/messages", { model: "claude", ...SMALL_MESSAGES }, { max_tokens: 1_000 }, "/count_tokens"],
+  [
+    "/messages",
+    { model: "claude", messages: GREETING_MESSAGES, resumption: { type: "enabled", token: "token" } },
+    { max_tokens: 1_000 },
+    "/count_tokens",
+  ],
+  [
+    "/responses",
+    { model: "gpt", input: asking({ type: "input_file", file_data: SMALL_PDF }).messages },
+    { max_output_tokens: 1_000 },
+    "/input_tokens",
+  ],
+])(
+  "hidden input at %s is counted by the server, so no call passes the limit",
+  async (path, input, cap, route) => {
+    const { post, upstream, acme, billed } = await openGateway({ limit: 100_000, waitMs: 30_000 });
+    upstream.countScript = jsonScript({ input_tokens: 40_000 });
+    upstream.script = () => undefined;
+    const calls = Array.from({ length: 3 }, () => post(path, { ...input, ...cap }));
+    await expect.poll(() => upstream.requests.length).toBe(2);
+    const answer = jsonScript({ usage: { input_tokens: 40_000, output_tokens: 100 } });
+    for (const { response } of upstream.requests) answer(response);
+    expect((await Promise.all(calls)).map(({ status }) => status).toSorted((a, b) => a - b)).toEqual([
+      200, 200, 402,
+    ]);
+    expect(await billed()).toMatchObject({ heldUnits: 41_800 });
+    expect(await acme("GET /usage")).toMatchObject({ usedUnits: 80_200, overCapUnits: 0 });
+    const model = upstream.lastBody().model;
+    expect(upstream.countRequests[0]).toEqual({ url: `/v1${path}${route}`, body: { ...input, model } });
+  },
+);
+
+test.each<[string, object, UpstreamScript, status: number]>([
+  ["the server cannot count", SMALL_MESSAGES, jsonScript({}, 404), 200],
+  ["the count fails", SMALL_MESSAGES, (response) => response.destroy(), 200],
+  ["the count leaves the PDF out", SMALL_MESSAGES, jsonScript({ input_tokens: 8 }), 200],
+  ["a link can change after its count", asking(LINK), jsonScript({ input_tokens: 40_000 }), 200],
+  ["a link's count exceeds the limit", asking(LINK), jsonScript({ input_tokens: 400_000 }), 402],
+])("a document's full hold is the context window if %s", async (_name, body, countScript, status) => {
+  const { ask, upstream, billed } = await open(300_000);
+  upstream.countScript = countScript;
+  upstream.script = jsonScript({ usage: { input_tokens: 40_000, output_tokens: 100 } });
+  expect((await ask(body)).status).toBe(status);
+  expect((await billed())?.heldUnits).toBe(status === 200 ? 201_000 : undefined);
+});
+
+test("neither a call without a document nor one with a revoked key is counted", async () => {
+  const { ask, service, upstream } = await open(100_000);
+  await ask({ messages: GREETING_MESSAGES });
+  const [key] = (await service("GET /customers/acme/keys")).apiKeys;
+  await service(`DELETE /customers/acme/keys/${key.id}`);
+  expect((await ask(SMALL_MESSAGES)).status).toBe(401);
+  expect(upstream.countRequests).toEqual([]);
 });

@@ -85,11 +85,18 @@ export async function openGateway(options: Options = {}) {
   const upstream = {
     script: jsonScript({ choices: [] }),
     requests: [] as { url?: string; headers: IncomingHttpHeaders; text: string; response: ServerResponse }[],
+    /** Answers the requests that count tokens. By default, the server has no such route. */
+    countScript: jsonScript({}, 404),
+    countRequests: [] as { url?: string; body: unknown }[],
     lastBody: () => JSON.parse(upstream.requests.at(-1)?.text ?? "null"),
   };
   const upstreamUrl = await listen(
     createServer((request, response) => {
       void text(request).then((body) => {
+        if (/_tokens\b/.test(request.url ?? "")) {
+          upstream.countRequests.push({ url: request.url, body: JSON.parse(body) });
+          return upstream.countScript(response);
+        }
         upstream.requests.push({ url: request.url, headers: request.headers, text: body, response });
         return upstream.script(response);
       });

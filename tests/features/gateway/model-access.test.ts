@@ -50,7 +50,9 @@ test.each<[plan: string[] | null, own: string[] | null, allowed: string[]]>([
       expect(answers.map(({ error }) => error?.code)).toEqual([code, code]);
     }
   }
-  expect(upstream.requests).toHaveLength(2 * routes.filter(([model]) => allowed.includes(model)).length);
+  expect([...upstream.requests, ...upstream.countRequests]).toHaveLength(
+    2 * routes.filter(([model]) => allowed.includes(model)).length,
+  );
   expect((await acme("GET /jobs")).jobs.length > 0).toBe(allowed.length > 0);
 });
 

@@ -198,7 +198,7 @@ describe("documents", () => {
   test.each<[string, body: object, limit: number, model: object, heldUnits: number | null]>([
     ["a 5 MB PDF on a small limit", pdf(5_100_000), 1_200, {}, null],
     ["a 5 MB PDF", pdf(5_100_000), 500_000, {}, 204_000],
-    ["a 30 kB PDF", pdf(30_000), 500_000, {}, 50_064],
+    ["a 30 kB PDF", pdf(30_000), 500_000, {}, 204_000],
     ["a 30 kB PDF on a small model", pdf(30_000), 500_000, { maxInputTokens: 8_000 }, 12_000],
     ["a link", LINK, 500_000, {}, 204_000],
     ["a link on a small model", LINK, 500_000, { maxInputTokens: 8_000 }, 12_000],
@@ -286,7 +286,7 @@ test("both clients list the models, and counting tokens is free", async () => {
   const { openai, anthropic, upstream, acme } = await openGateway({ limit: 0 });
   for (const { data } of [await openai.models.list(), await anthropic.models.list()])
     expect(data.map(({ id }) => id)).toEqual(["claude", "gpt"]);
-  upstream.script = jsonScript({ input_tokens: 9 });
+  upstream.countScript = jsonScript({ input_tokens: 9 });
   expect(await anthropic.messages.countTokens(MESSAGES)).toEqual({ input_tokens: 9 });
   expect((await acme("GET /jobs")).jobs).toEqual([]);
 });

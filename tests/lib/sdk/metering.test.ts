@@ -99,12 +99,12 @@ const result = (part: object) => ({
 });
 
 test.each<[string, part: object, documents: unknown[]]>([
-  ["bytes", { ...PDF, data: new Uint8Array(40_000) }, [[400, 60_000]]],
-  ["base64", { ...PDF, data: "A".repeat(16_000) }, [[120, 18_000]]],
+  ["bytes", { ...PDF, data: new Uint8Array(40_000) }, [[400, Infinity]]],
+  ["base64", { ...PDF, data: "A".repeat(16_000) }, [[120, Infinity]]],
   ["a text file", { ...PDF, mediaType: "text/csv", data: new Uint8Array(500) }, [[500, 500]]],
   ["a URL", { ...PDF, data: LINK }, [[0, Infinity]]],
   ["a file id", { ...PDF, data: "file-abc" }, [[0, Infinity]]],
-  ["bytes in AI SDK 7", { ...PDF, data: { type: "data", data: new Uint8Array(400) } }, [[4, 600]]],
+  ["bytes in AI SDK 7", { ...PDF, data: { type: "data", data: new Uint8Array(400) } }, [[4, Infinity]]],
   ["text in AI SDK 7", { ...PDF, data: { type: "text", text: "灯台" } }, [[6, 6]]],
   ["a URL in AI SDK 7", { ...PDF, data: { type: "url", url: LINK } }, [[0, Infinity]]],
   [
@@ -112,7 +112,7 @@ test.each<[string, part: object, documents: unknown[]]>([
     { ...PDF, data: { type: "reference", reference: { openai: "f" } } },
     [[0, Infinity]],
   ],
-  ["a tool's file", result({ ...PDF, type: "file-data", data: "A".repeat(160) }), [[2, 180]]],
+  ["a tool's file", result({ ...PDF, type: "file-data", data: "A".repeat(160) }), [[2, Infinity]]],
   ["a tool's link", result({ type: "file-url", url: LINK.href }), [[0, Infinity]]],
   ["a tool's image link", result({ type: "image-url", url: LINK.href }), []],
   ["an image link", { type: "file", mediaType: "image/*", data: LINK }, []],

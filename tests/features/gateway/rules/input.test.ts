@@ -90,8 +90,18 @@ test.each<[string, part: object, tokens: number | "image" | "pdf" | "link"]>([
       ? { high: 1_064 + tokens }
       : {
           image: { high: 1_064, ceiling: 5_064 },
-          pdf: { high: 1_184, ceiling: 19_064, hasDocuments: true },
-          link: { high: 1_064, ceiling: 200_000, hasDocuments: true },
+          pdf: {
+            high: 1_184,
+            ceiling: 200_000,
+            hasDocuments: true,
+            hidden: { visibleTokens: 64, isFixed: true },
+          },
+          link: {
+            high: 1_064,
+            ceiling: 200_000,
+            hasDocuments: true,
+            hidden: { visibleTokens: 64, isFixed: false },
+          },
         }[tokens];
   for (const content of [[part], [{ type: "tool_result", content: [part] }]])
     expect(estimate(content)).toEqual({ hasRecording: expect.any(Boolean), low: 0, likely: 1_004, ...held });
