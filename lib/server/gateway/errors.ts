@@ -19,6 +19,13 @@ export interface GatewayError {
   readonly [detail: string]: unknown;
 }
 
+/** nginx's status for a client that left. Only the metrics see it. */
+export const CLIENT_LEFT: GatewayError = {
+  status: 499,
+  code: "cancelled",
+  message: "The client disconnected.",
+};
+
 export function errorBody({ status, ...error }: GatewayError): string {
   const type = ERROR_TYPES[status] ?? (status < 500 ? "invalid_request_error" : "api_error");
   return JSON.stringify({ type: "error", error: { type, ...error } });

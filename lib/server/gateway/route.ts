@@ -4,6 +4,7 @@ import type { FastRoute } from "../http/fast-path.ts";
 import { BodyBudget } from "../rate-limit/body-budget.ts";
 import type { KeyGuard, IncomingRequest } from "../rate-limit/guards.ts";
 import { withProcessDeps } from "../with-deps.ts";
+import { AbandonedCalls } from "./abandoned-calls.ts";
 import { GATEWAY_BODY_BYTES_MAX, type GatewayContext } from "./call-model.ts";
 import { withBearerKey } from "./caller.ts";
 import { toClientFormat } from "./errors.ts";
@@ -22,6 +23,7 @@ const CHARGE_EVERY_MS = 5 * SECOND_MS;
 
 const holdWaits = new HoldWaitQueue(GATEWAY_QUEUE_LIMITS);
 const payers = new PayerResolver();
+const abandoned = new AbandonedCalls();
 let settings: GatewaySettings | undefined;
 const processSettings = (): GatewaySettings => (settings ??= gatewaySettingsOf(process.env));
 
@@ -38,6 +40,7 @@ export function callContext(
     waitUntil,
     holdWaits,
     payers,
+    abandoned,
     settlements: sharedSettlementRetryQueue(),
     outlive: (ended) => drain.startCall(new AbortController().signal, ended),
     isDraining: () => drain.isDraining,

@@ -1,0 +1,92 @@
+import { expect, test } from "vitest";
+import { type Gateway, GREETING_MESSAGES, jsonScript, openGateway, streamScript } from "./harness.ts";
+
+const REQUEST = { model: "gpt", messages: GREETING_MESSAGES };
+const usage = { prompt_tokens: 30, completion_tokens: 12 };
+const answer = (content: string, stream: boolean = false) =>
+  stream
+    ? streamScript([{ choices: [{ delta: { content }, finish_reason: "stop" }], usage }, "[DONE]"])
+    : jsonScript({ choices: [{ message: { content } }], usage });
+
+/** Sends a call whose client gives up once `hasArrived`. Later calls to the model server get the answer "Second". */
+async function timeOut(
+  { url, key, upstream, disconnects }: Gateway,
+  body: object,
+  hasArrived: () => boolean = () => upstream.requests.length === 1,
+): Promise<void> {
+  upstream.script = () => undefined;
+  const client = new AbortController();
+  const response = fetch(`${url}/v1/chat/completions`, {
+    method: "POST",
+    headers: { authorization: `Bearer ${key}` },
+    body: JSON.stringify(body),
+    signal: client.signal,
+  });
+  await expect.poll(hasArrived).toBe(true);
+  client.abort();
+  await Promise.allSettled([response, ...disconnects]);
+  upstream.script = answer("Second");
+}
+
+test.each([
+  { stream: false, timeouts: 1, hasFinished: false },
+  { stream: false, timeouts: 1, hasFinished: true },
+  { stream: false, timeouts: 2, hasFinished: false },
+  { stream: true, timeouts: 1, hasFinished: false },
+  { stream: true, timeouts: 1, hasFinished: true },
+])(
+  "a call that is sent again gets the first answer, billed once: %j",
+  async ({ stream, timeouts, hasFinished }) => {
+    const gateway = await openGateway();
+    const { post, upstream, keptOpen, billed, acme } = gateway;
+    const body = { ...REQUEST, stream };
+    await timeOut(gateway, body);
+    if (timeouts === 2) await timeOut(gateway, body, () => keptOpen.length === 2);
+    const finish = () => answer("First", stream)(upstream.requests[0]!.response);
+    if (hasFinished) {
+      finish();
+      await billed();
+    }
+    const resent = post("/chat/completions", body);
+    await expect.poll(() => keptOpen.length).toBe(timeouts + 1);
+    if (!hasFinished) finish();
+    expect(await (await resent).text()).toContain("First");
+    await billed();
+    expect([upstream.requests.length, (await acme("GET /usage")).usedUnits]).toEqual([1, 42]);
+    expect(await (await post("/chat/completions", body)).text()).toContain("Second");
+  },
+);
+
+test.each<[string, (gateway: Gateway) => Promise<Response>]>([
+  ["another prompt", ({ post }) => post("/chat/completions", JSON.stringify(REQUEST).replace("Hi", "Ho"))],
+  [
+    "other labels",
+    ({ post }) => post("/chat/completions", REQUEST, { "holdfast-metadata": '{"member":"b"}' }),
+  ],
+  [
+    "another key",
+    async ({ post, service }) => {
+      const { secret } = await service("POST /customers/acme/keys", {});
+      return await post("/chat/completions", REQUEST, { authorization: `Bearer ${secret}` });
+    },
+  ],
+])("a call with %s gets its own answer", async (_name, send) => {
+  const gateway = await openGateway();
+  await timeOut(gateway, REQUEST);
+  expect(await (await send(gateway)).text()).toContain("Second");
+});
+
+test("a call that its disconnect has cancelled runs again", async () => {
+  const gateway = await openGateway();
+  await gateway.putModel("gpt", { onDisconnect: "cancel" });
+  await timeOut(gateway, REQUEST);
+  expect(await (await gateway.post("/chat/completions", REQUEST)).text()).toContain("Second");
+});
+
+test("a revoked key does not get the kept answer", async () => {
+  const gateway = await openGateway();
+  await timeOut(gateway, REQUEST);
+  const { apiKeys } = await gateway.service("GET /customers/acme/keys");
+  await gateway.service(`DELETE /customers/acme/keys/${apiKeys[0].id}`);
+  expect((await gateway.post("/chat/completions", REQUEST)).status).toBe(401);
+});
