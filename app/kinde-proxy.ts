@@ -6,9 +6,15 @@ import { CONVEX_AUDIENCE } from "../lib/providers/kinde/environment.ts";
 import { grantsOperator } from "../lib/shared/operator-token.ts";
 import { createSessionCheck } from "../lib/server/auth/session-check.ts";
 import { tokenCookieOptions } from "../lib/server/auth/session-cookies.ts";
+import { readSessionStatus } from "../lib/server/auth/session-record.ts";
 import { readTokenCookie } from "../lib/server/auth/session-token.ts";
 import type { PlainResponse } from "../lib/server/http/messages.ts";
-import { NOT_AN_OPERATOR_PAGE, WRONG_AUDIENCE_PAGE } from "../lib/server/http/notice-page.ts";
+import {
+  DATABASE_UNAVAILABLE_PAGE,
+  NOT_AN_OPERATOR_PAGE,
+  WRONG_AUDIENCE_PAGE,
+} from "../lib/server/http/notice-page.ts";
+import { processDeps } from "../lib/server/process-deps.ts";
 import { signInHref } from "./components/session/sign-in-href.ts";
 
 interface Authorized extends NextRequest {
@@ -34,12 +40,16 @@ const notice = ({ status, headers, text }: PlainResponse) => new NextResponse(te
 let checkSession: ReturnType<typeof createSessionCheck> | undefined;
 
 /**
- * Guards a signed-in screen. It redirects to Kinde without a session, renews tokens, and responds with 403 on /ops if
+ * Guards a signed-in screen. It redirects to Kinde without an open session, renews tokens, and responds with 403 on /ops if
  * the user lacks the operator permission.
  */
 export async function guardKindeScreen(request: NextRequest): Promise<NextResponse> {
   checkSession ??= createSessionCheck(process.env.KINDE_ISSUER_URL ?? "", Date.now);
-  if (await checkSession(request.cookies)) {
+  const token = readTokenCookie(request, "access_token");
+  const isSigned = token !== null && (await checkSession(request.cookies));
+  const status = isSigned ? await readSessionStatus(request, token, processDeps()) : null;
+  if (status === "unavailable") return notice(DATABASE_UNAVAILABLE_PAGE);
+  if (status === "open") {
     const response = await authorized(request);
     await keepSession(request, response);
     return response;

@@ -2,7 +2,7 @@ import "../lib/server/auth/sign-in-environment.ts";
 import { headers } from "next/headers";
 import { grantsOperator } from "../lib/shared/operator-token.ts";
 import { findSessionOperator } from "../lib/server/auth/operator-session.ts";
-import { readSessionToken } from "../lib/server/auth/session-token.ts";
+import { readSessionId, readSessionToken } from "../lib/server/auth/session-token.ts";
 import { processDeps } from "../lib/server/process-deps.ts";
 import { isStandalone } from "../lib/server/site.ts";
 
@@ -15,6 +15,8 @@ export interface Session {
   readonly isOperator: boolean;
   readonly isReadOnly: boolean;
   readonly accessToken: string;
+  /** Send it with every Convex call that carries the token. An operator key's session has none. */
+  readonly sessionId?: string;
 }
 
 /**
@@ -23,15 +25,16 @@ export interface Session {
  */
 export async function readSession(): Promise<Session | null> {
   // Read the headers first, because that marks the page as dynamic during the build.
-  const token = readSessionToken({ headers: await headers() });
-  if (!isStandalone(process.env)) return await readKindeSession();
+  const request = { headers: await headers() };
+  if (!isStandalone(process.env)) return await readKindeSession(readSessionId(request));
+  const token = readSessionToken(request);
   const operator = await findSessionOperator(token, processDeps());
   if (token === null || operator === null) return null;
   const { actor: userId, name = "Operator", role } = operator;
   return { userId, name, email: null, isOperator: true, isReadOnly: role !== "admin", accessToken: token };
 }
 
-async function readKindeSession(): Promise<Session | null> {
+async function readKindeSession(sessionId: string | undefined): Promise<Session | null> {
   // Imported on demand, because the sign-in library fails to load without a Kinde tenant.
   const { getKindeServerSession } = await import("@kinde-oss/kinde-auth-nextjs/server");
   const kinde = getKindeServerSession();
@@ -49,5 +52,6 @@ async function readKindeSession(): Promise<Session | null> {
     isOperator: grantsOperator(claims.permissions),
     isReadOnly: false,
     accessToken,
+    sessionId,
   };
 }

@@ -17,7 +17,7 @@ export default async function CustomerLayout({ children }: { children: ReactNode
   if (session === null) redirect("/api/auth/login?post_login_redirect_url=/app");
   const { name, email, isOperator } = session;
   return (
-    <LiveQueryProvider convexUrl={browserConvexUrl(process.env) ?? ""}>
+    <LiveQueryProvider convexUrl={browserConvexUrl(process.env) ?? ""} sessionId={session.sessionId}>
       <AppShell
         name={name}
         email={email}

@@ -25,7 +25,7 @@ export default async function OperatorLayout({ children }: { children: ReactNode
   const { name, email, isReadOnly } = session;
   const sections = dashboardMenu({ kinde: hasKinde, events: hasEvents, admin: !isReadOnly });
   return (
-    <LiveQueryProvider convexUrl={browserConvexUrl(process.env) ?? ""}>
+    <LiveQueryProvider convexUrl={browserConvexUrl(process.env) ?? ""} sessionId={session.sessionId}>
       <AppShell name={name} email={email} hasBothAreas={hasAccount} current="ops" sections={sections}>
         {hasAccount ? (
           <AccountGate home="/ops">{children}</AccountGate>

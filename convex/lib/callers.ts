@@ -1,4 +1,4 @@
-import { v } from "convex/values";
+import { type Infer, v } from "convex/values";
 
 import { isOrgCode } from "../../lib/rules/accounts/owner";
 import { grantsBilling } from "../../lib/providers/kinde/permissions";
@@ -10,30 +10,39 @@ import type { Doc } from "../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../_generated/server";
 import { findOperator, findSessionOperator, type Operator, operatorSessionId } from "./operators";
 import { refuse } from "./refuse";
+import { sessionArgs, sessionStatus } from "./sessions";
 
 /** Authenticates a caller by the server secret, a key or a token. */
 
 /** The verified claims of a token from the sign-in provider. */
-export interface SignedInClaims {
-  readonly kindeUserId: string;
-  readonly isOperator: boolean;
-  readonly orgCode: string | null;
-  readonly canManageBilling: boolean;
-}
+export const signedInClaimsValidator = v.object({
+  kindeUserId: v.string(),
+  isOperator: v.boolean(),
+  orgCode: v.union(v.string(), v.null()),
+  canManageBilling: v.boolean(),
+});
+export type SignedInClaims = Infer<typeof signedInClaimsValidator>;
+
+const SESSION_ENDED = "Your session has ended. Sign in again";
 
 export interface RoleRequirement {
   readonly allowReadOnly?: true;
 }
 
 /**
- * The credentials that Holdfast's web server sends with a call. It sends both arguments. A caller with a token sends
- * neither.
+ * The credentials of a call. Holdfast's web server sends `serverSecret` and `keyHash`. A caller with a token sends only
+ * `sessionId`.
  */
-export const serverCredentialArgs = { serverSecret: v.optional(v.string()), keyHash: v.optional(v.string()) };
+export const serverCredentialArgs = {
+  serverSecret: v.optional(v.string()),
+  keyHash: v.optional(v.string()),
+  ...sessionArgs,
+};
 
 interface ServerCredentials {
   readonly serverSecret?: string;
   readonly keyHash?: string;
+  readonly sessionId?: string;
 }
 
 /**
@@ -60,11 +69,16 @@ export function forwardedKeyHash({ serverSecret, keyHash }: ServerCredentials): 
   return keyHash ?? refuse("unauthorized", "An API key is required");
 }
 
-/** Throws `unauthorized` without a valid token. */
-export async function requireSignedIn(ctx: Pick<QueryCtx, "auth">): Promise<SignedInClaims> {
+/** Throws `unauthorized` without a valid token, or after its session has ended. */
+export async function requireSignedIn(
+  ctx: Pick<QueryCtx, "db" | "auth">,
+  sessionId: string | undefined,
+): Promise<SignedInClaims> {
   const identity = await ctx.auth.getUserIdentity();
   if (identity === null) refuse("unauthorized", "Sign in to continue");
   if (identity.issuer === OPERATOR_ISSUER) refuse("forbidden", "An operator session has no customer account");
+  if ((await sessionStatus(ctx, identity.subject, sessionId)) === "ended")
+    refuse("unauthorized", SESSION_ENDED);
   const orgCode = identity["org_code"];
   return {
     kindeUserId: identity.subject,
@@ -74,16 +88,17 @@ export async function requireSignedIn(ctx: Pick<QueryCtx, "auth">): Promise<Sign
   };
 }
 
-async function identifyOperator(ctx: QueryCtx, keyHash: string | null): Promise<Operator> {
+async function identifyOperator(
+  ctx: QueryCtx,
+  keyHash: string | null,
+  sessionId: string | undefined,
+): Promise<Operator> {
   if (keyHash !== null)
     return (await findOperator(ctx, keyHash)) ?? refuse("forbidden", "The operator key is required");
-  const sessionId = await operatorSessionId(ctx);
-  if (sessionId !== null)
-    return (
-      (await findSessionOperator(ctx, sessionId)) ??
-      refuse("unauthorized", "Your session has ended. Sign in again")
-    );
-  const signedIn = await requireSignedIn(ctx);
+  const keySessionId = await operatorSessionId(ctx);
+  if (keySessionId !== null)
+    return (await findSessionOperator(ctx, keySessionId)) ?? refuse("unauthorized", SESSION_ENDED);
+  const signedIn = await requireSignedIn(ctx, sessionId);
   if (!signedIn.isOperator) refuse("forbidden", `The ${OPERATOR_PERMISSION} permission is required`);
   return { actor: signedIn.kindeUserId, role: "admin" };
 }
@@ -98,7 +113,7 @@ export async function requireOperator(
   { allowReadOnly }: RoleRequirement,
 ): Promise<Operator & { keyHash: string | null }> {
   const keyHash = forwardedKeyHash(args);
-  const operator = await identifyOperator(ctx, keyHash);
+  const operator = await identifyOperator(ctx, keyHash, args.sessionId);
   if (operator.role !== "admin" && !allowReadOnly)
     refuse("forbidden", "This operator key is read-only. Use one with the admin role");
   return { ...operator, keyHash };

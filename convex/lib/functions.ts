@@ -18,11 +18,13 @@ import {
   requireSignedIn,
   serviceActor,
   serverCredentialArgs,
+  type SignedInClaims,
   forwardedKeyHash,
 } from "./callers";
 import { withConflictRetry } from "./conflictRetry";
 import { findOperator } from "./operators";
 import { accountArgs, type ScopeRequirement, type Principal, resolvePrincipal } from "./principal";
+import { sessionArgs } from "./sessions";
 
 /**
  * The only file that uses Convex's raw public builders. Every public function is built with one of these:
@@ -191,14 +193,17 @@ export const serviceAction = customAction(action, {
 });
 
 export const signedInAction = customAction(action, {
-  args: {},
-  input: async (ctx) => ({
-    ctx: { signedIn: await requireSignedIn(ctx), ...withConflictRetry(ctx) },
-    args: {},
-  }),
+  args: sessionArgs,
+  input: async (ctx, args) => {
+    const signedIn: SignedInClaims = await ctx.runQuery(internal.sessions.claimsOf, args);
+    return { ctx: { signedIn, ...withConflictRetry(ctx) }, args: {} };
+  },
 });
 
 export const signedInQuery = customQuery(query, {
-  args: {},
-  input: async (ctx) => ({ ctx: { signedIn: await requireSignedIn(ctx) }, args: {} }),
+  args: sessionArgs,
+  input: async (ctx, { sessionId }) => ({
+    ctx: { signedIn: await requireSignedIn(ctx, sessionId) },
+    args: {},
+  }),
 });

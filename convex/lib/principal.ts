@@ -146,7 +146,7 @@ export async function authorizeForwardedCaller(
 
 async function identify(
   ctx: Pick<QueryCtx, "db" | "auth">,
-  { keyHash, onBehalfOf, asAccount }: ObjectType<typeof accountArgs>,
+  { keyHash, onBehalfOf, asAccount, sessionId }: ObjectType<typeof accountArgs>,
   { scope, needsBilling = false }: ScopeRequirement,
 ): Promise<Identified> {
   if (asAccount !== undefined)
@@ -164,7 +164,7 @@ async function identify(
         ));
   if (onBehalfOf !== undefined && apiKey?.accountId !== null)
     refuse("forbidden", "Acting for a customer needs a service key");
-  if (apiKey === null) return { principal: await sessionPrincipal(ctx, needsBilling), apiKey };
+  if (apiKey === null) return { principal: await sessionPrincipal(ctx, sessionId, needsBilling), apiKey };
 
   if (scope === null) refuse("forbidden", "This action requires a signed-in user, not an API key");
   if ("jobId" in apiKey) {
@@ -185,9 +185,10 @@ async function identify(
 
 async function sessionPrincipal(
   ctx: Pick<QueryCtx, "db" | "auth">,
+  sessionId: string | undefined,
   needsBilling: boolean,
 ): Promise<Principal> {
-  const signedIn = await requireSignedIn(ctx);
+  const signedIn = await requireSignedIn(ctx, sessionId);
   const { ownerId, account } = await sessionOwner(ctx, signedIn);
   if (account === null) refuse("no_account", "This user has no account yet");
   if (!isOrgCode(ownerId)) return principalOf(account, false, "customer");

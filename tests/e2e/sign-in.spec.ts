@@ -21,17 +21,25 @@ test("a sign-in that starts at 127.0.0.1 continues at the site's own host", asyn
   await expectUsageFigure(page, "Limit", "10,000");
 });
 
-test("signing out ends the session, and the next visit requires a new sign-in", async ({
+test("signing out ends the session, also for a copy of its cookies, and the next visit requires a new sign-in", async ({
+  browser,
   page,
   context,
   stack,
 }) => {
   const person = await signUp(page, stack);
+  await using copied = await browser.newContext({ storageState: await context.storageState() });
+  const copy = await copied.newPage();
+  await copy.goto(`${stack.siteUrl}/app`);
+  await expectUsageFigure(copy, "Limit", "10,000");
   await page.getByRole("link", { name: "Sign out" }).click();
   await page.waitForURL(`${stack.siteUrl}/`);
   expect(await tokenCookies(context)).toEqual([]);
+  await expect(copy.getByText("Your session has ended")).toBeVisible();
   await signIn(page, stack, person);
   await expectUsageFigure(page, "Limit", "10,000");
+  await page.goto(`${stack.siteUrl}/app/plan/change`);
+  await expect(page.getByText(person.email).first()).toBeVisible();
 });
 
 test("a token renewal in flight in another tab does not restore the session after sign-out", async ({

@@ -60,17 +60,25 @@ export class Browser {
 }
 
 /** Signs up a new user on the emulator's page, and follows the redirects to `target` on the site. */
-export async function signUpOverHttp(
+export function signUpOverHttp(
   siteUrl: string,
   person: { readonly email: string; readonly isOperator?: boolean },
   target = "/app",
 ): Promise<Browser> {
+  const form = new URLSearchParams({ given_name: "Ada", family_name: "Test", email: person.email });
+  if (person.isOperator === true) form.set("operator", "on");
+  return submitSignIn(siteUrl, form, target);
+}
+
+/** Signs an existing user in, in a new browser. */
+export const signInOverHttp = (siteUrl: string, userId: string): Promise<Browser> =>
+  submitSignIn(siteUrl, new URLSearchParams({ user: userId }), "/app");
+
+async function submitSignIn(siteUrl: string, form: URLSearchParams, target: string): Promise<Browser> {
   const browser = new Browser();
   const page = await browser.visit(`${siteUrl}${target}`);
   const action = /action="([^"]+)"/.exec(page.text)?.[1]?.replaceAll("&#38;", "&").replaceAll("&amp;", "&");
   if (action === undefined) throw new Error(`no sign-in page: ${page.status} ${page.url}`);
-  const form = new URLSearchParams({ given_name: "Ada", family_name: "Test", email: person.email });
-  if (person.isOperator === true) form.set("operator", "on");
   const origin = new URL(page.url).origin;
   const done = await browser.visit(new URL(action, page.url).href, {
     method: "POST",

@@ -64,7 +64,8 @@ function argumentsTargeting(fn: PublicFunction, owner: Customer): Record<string,
   });
 }
 
-const ID_NAME = /^id$|(?<!worker)Id$/;
+/** `sessionId` is a credential, which function-access.test.ts covers. */
+const ID_NAME = /^id$|(?<!worker|^session)Id$/;
 const takesId = (fn: PublicFunction) => Object.keys(fn.args.value).some((name) => ID_NAME.test(name));
 const takesCursor = (fn: PublicFunction) => "cursor" in fn.args.value;
 const takesText = (fn: PublicFunction) => "text" in fn.args.value || "keyStart" in fn.args.value;

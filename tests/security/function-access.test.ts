@@ -174,6 +174,39 @@ describe("operator functions", () => {
   });
 });
 
+describe("a session of the sign-in provider", () => {
+  const server = { serverSecret: SERVER_SECRET };
+  const open = (kindeUserId: string, sessionId: string) =>
+    world.inside.mutation("sessions:open", { ...server, kindeUserId, sessionId });
+  let token: string;
+  beforeAll(async () => {
+    token = await world.issuer.sign({ sub: "kp_leaver", permissions: [OPERATOR_PERMISSION] });
+    await open("kp_leaver", "ended");
+    await open("kp_leaver", "other device");
+    await open("kp_stranger", "other user");
+    await world.inside.mutation("sessions:end", { ...server, sessionId: "ended" });
+  });
+
+  test.each(functionsFor("account", "signedIn", "operator", "operatorOrService"))(
+    "cannot call %s after signing out",
+    async (_path, fn) => {
+      for (const sessionId of ["ended", undefined, "made up", "other user"])
+        expect(await refusalOf(fn, { sessionId }, token)).toBe("unauthorized");
+    },
+  );
+
+  test.each(functionsFor("account", "signedIn"))("reaches %s from the other device", async (_path, fn) => {
+    expect(await refusalOf(fn, { sessionId: "other device" }, token)).not.toMatch(
+      /^unauthorized$|ArgumentValidationError/,
+    );
+  });
+
+  test("calls an operator's action from the other device", async () => {
+    const { body } = await world.call("action", "ops:sweep", { sessionId: "other device" }, token);
+    expect(body.status).toBe("success");
+  });
+});
+
 describe("a session of the operator key", () => {
   const openSession = async () => {
     const sessionId = await world.inside.mutation<string>("operatorSessions:open", OPERATOR_KEYS);

@@ -16,6 +16,7 @@ import {
 import { PAGE_CPU_COST_MS } from "../../lib/server/rate-limit/guarded-paths.ts";
 import { createApiKey } from "../../lib/server/auth/api-keys.ts";
 import { sharedRedirectService } from "../../lib/server/redirect/deps.ts";
+import { SERVER_SECRET } from "../helpers/backend.ts";
 import { customerEvent } from "../helpers/inbox.ts";
 import { makeKey } from "../helpers/test-issuer.ts";
 import { parseHttpResponses, sendRaw } from "../scripts/raw-http.ts";
@@ -301,6 +302,17 @@ describe("a legitimate client is never throttled", () => {
       await statuses(() => webServer.request(client, "/api/session", { method: "POST" }), client, 20),
     ).toEqual([401]);
     expect(world.issuer.requestedPaths.length).toBe(asked);
+  });
+
+  test("tokens sent to the session route are looked up only within the client's allowance", async () => {
+    const server = { serverSecret: SERVER_SECRET, sessionId: "left" };
+    await world.inside.mutation("sessions:open", { ...server, kindeUserId: "kp_left" });
+    await world.inside.mutation("sessions:end", server);
+    const headers = { cookie: `access_token=${await world.issuer.sign({ sub: "kp_left" })}` };
+    const ask = (from: string) => webServer.request(from, "/api/session", { method: "POST", headers });
+    const client = newClient();
+    expect(await statuses(ask, client, SIGN_IN_LIMIT.burst)).toEqual([401]);
+    expect(await statuses(ask, client, 1)).toEqual([200]);
   });
 
   test("the OpenAPI document is served while keys fail at the same address", async () => {

@@ -5,6 +5,7 @@ import { connect, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
+import { decodeJwt } from "jose";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 
 import { createApiClient, callOrThrow } from "../../scripts/support/api-client.mjs";
@@ -14,7 +15,7 @@ import { accepts, freePort } from "../../scripts/stack/ports.ts";
 import { backupKeyOf } from "../../scripts/stack/processes.ts";
 import { spawnNext } from "../../scripts/support/temp/next.ts";
 import { startTempStack, type TempStack } from "../../scripts/support/temp/stack.ts";
-import { Browser, signUpOverHttp } from "../security/browser.ts";
+import { Browser, signInOverHttp, signUpOverHttp } from "../security/browser.ts";
 
 /** Tests the processes of `npm start` from the position of a network attacker, or of a hostile page in a user's browser. */
 const TIMEOUT_MS = 10 * 60_000;
@@ -325,18 +326,33 @@ describe("a customer's session", () => {
     expect(portals.map(({ text }) => /portal-\w@example\.org/.exec(text)?.[0])).toEqual(emails);
   });
 
-  test("cannot be renewed from a copy of its cookies after a sign-out", async () => {
+  test("ends for every copy of its cookies at a sign-out, and for no other device", async () => {
     const browser = await signUpOverHttp(stack.siteUrl, { email: "copied@example.org" });
-    const isRenewed = async (from: Browser, headers = {}) => {
-      const init = { method: "POST", headers, body: '{"force":true}' };
-      return (await from.request(`${stack.siteUrl}/api/session`, init)).headers.has("set-cookie");
+    const { sub } = decodeJwt(browser.cookiesOf(stack.siteUrl).get("access_token")!);
+    const otherDevice = await signInOverHttp(stack.siteUrl, sub!);
+    const accessWith = async (cookie: string) => {
+      const ask = (path: string, init: RequestInit = {}) =>
+        new Browser().request(`${stack.siteUrl}${path}`, { headers: { cookie }, ...init });
+      const isSignIn = async (path: string) =>
+        (await ask(path)).headers.get("location")?.includes("/api/auth/login") ?? false;
+      return {
+        page: !(await isSignIn("/app/keys")),
+        portal: !(await isSignIn("/api/auth/portal")),
+        read: (await ask("/api/v1/usage/entries")).status !== 401,
+        token: (await ask("/api/session", { method: "POST", body: "{}" })).status !== 401,
+      };
     };
-    expect(await isRenewed(browser)).toBe(true);
+    const everywhere = (isOpen: boolean) => ({ page: isOpen, portal: isOpen, read: isOpen, token: isOpen });
     const cookie = cookieOf(browser);
-    await browser.visit(`${stack.siteUrl}/api/auth/logout`);
-    expect(await isRenewed(new Browser(), { cookie })).toBe(false);
-    const portal = await new Browser().visit(`${stack.siteUrl}/api/auth/portal`, { headers: { cookie } });
-    expect(portal.text).not.toContain("copied@example.org");
+    expect(await accessWith(cookie)).toEqual(everywhere(true));
+
+    // Without the tokens nothing is revoked at the provider, so only Holdfast's own record can refuse the copies.
+    const only = (name: string) => `${name}=${browser.cookiesOf(stack.siteUrl).get(name)}`;
+    const headers = { cookie: only("holdfast_session") };
+    await new Browser().request(`${stack.siteUrl}/api/auth/logout`, { headers });
+    for (const copy of [cookie, cookie.replace(only("holdfast_session"), "a=b"), only("refresh_token")])
+      expect(await accessWith(copy)).toEqual(everywhere(false));
+    expect(await accessWith(cookieOf(otherDevice))).toEqual(everywhere(true));
   });
 });
 

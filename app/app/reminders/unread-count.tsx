@@ -1,15 +1,16 @@
 "use client";
 
-import { useConvexAuth, useQuery } from "convex/react";
+import { useQuery } from "convex/react";
 import type { ReactNode } from "react";
 import { api } from "../../../convex/_generated/api";
+import { useMe } from "../../components/session/use-me.ts";
 
 /** The backend counts no further than one above this. */
 const SHOWN_MAX = 99;
 
 /** The number of unread reminders, for the menu. The menu is outside `AccountGate`, so this waits for the account itself. */
 export function UnreadCount(): ReactNode {
-  const me = useQuery(api.signIn.me, useConvexAuth().isAuthenticated ? {} : "skip");
+  const { me } = useMe();
   const unread =
     useQuery(api.dashboard.reminders.arrivals, me?.deletedAtMs === null ? {} : "skip")?.unread ?? 0;
   if (unread === 0) return null;

@@ -1,6 +1,6 @@
 "use client";
 
-import { useAction, useConvexAuth, useQueries, useQuery } from "convex/react";
+import { useAction, useConvexAuth, useQueries } from "convex/react";
 import { usePathname } from "next/navigation";
 import { type ReactNode, useEffect, useRef, useState } from "react";
 import { api } from "../../../convex/_generated/api";
@@ -11,6 +11,7 @@ import { Notice } from "../ui/notice.tsx";
 import { signInHref } from "./sign-in-href.ts";
 import { SIGN_OUT_HREF } from "./sign-out.tsx";
 import { signOut } from "./session-token.ts";
+import { useMe } from "./use-me.ts";
 import { Loading } from "../ui/states.tsx";
 import { LocalTimestamp } from "../ui/time.tsx";
 import { PLAN_PATH } from "../../app/plan/plan-before.ts";
@@ -20,8 +21,7 @@ import { PLAN_PATH } from "../../app/plan/plan-before.ts";
  * account.
  */
 export function AccountGate({ home, children }: { home: "/app" | "/ops"; children: ReactNode }) {
-  const { isLoading, isAuthenticated } = useConvexAuth();
-  const me = useQuery(api.signIn.me, isAuthenticated ? {} : "skip");
+  const { me, hasEnded } = useMe();
   const enter = useAction(api.signIn.enter);
   const [hasFailed, setHasFailed] = useState(false);
   const isEntering = useRef(false);
@@ -37,7 +37,7 @@ export function AccountGate({ home, children }: { home: "/app" | "/ops"; childre
       });
   }, [isMissing, hasFailed, enter]);
 
-  if (!isLoading && !isAuthenticated) return <SessionOver />;
+  if (hasEnded) return <SessionOver />;
   // An operator can use the dashboard even if their own customer account was deleted.
   if (me && (me.deletedAtMs === null || home === "/ops")) {
     return (

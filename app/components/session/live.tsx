@@ -3,7 +3,7 @@
 import { ConvexProviderWithAuth } from "convex/react";
 import { type ReactNode, useCallback, useEffect, useMemo, useState } from "react";
 import { fetchToken, onSignOut } from "./session-token.ts";
-import { WarningClient } from "../queries/warning-client.ts";
+import { createSessionClient } from "./session-client.ts";
 
 const OPTIONS = {
   skipConvexDeploymentUrlCheck: true,
@@ -14,8 +14,16 @@ const OPTIONS = {
 } as const;
 
 /** Provides the Convex client for live queries, authenticated with the session's token. */
-export function LiveQueryProvider({ convexUrl, children }: { convexUrl: string; children: ReactNode }) {
-  const [client] = useState(() => new WarningClient(convexUrl, OPTIONS));
+export function LiveQueryProvider({
+  convexUrl,
+  sessionId,
+  children,
+}: {
+  convexUrl: string;
+  sessionId?: string;
+  children: ReactNode;
+}) {
+  const [client] = useState(() => createSessionClient(convexUrl, sessionId, OPTIONS));
   return (
     // oxlint-disable-next-line react/hooks -- the provider calls it as a hook
     <ConvexProviderWithAuth client={client} useAuth={useSessionToken}>

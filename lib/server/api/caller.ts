@@ -3,7 +3,7 @@ import { type PortalSession, verifyPortalToken } from "../auth/portal-token.ts";
 import { BackendError, type Caller } from "../backend/convex.ts";
 import type { ServerDeps } from "../deps.ts";
 import type { PlainRequest } from "../http/messages.ts";
-import { isSameOriginRequest } from "../auth/session-token.ts";
+import { isSameOriginRequest, readSessionId } from "../auth/session-token.ts";
 import { ApiProblem } from "./responses.ts";
 import { externalIdSchema } from "./request-schemas.ts";
 import type { Route } from "./route.ts";
@@ -32,7 +32,7 @@ export function readCaller(route: Route, request: PlainRequest, deps: ServerDeps
       "Session authentication is only accepted from this site. Use an API key.",
     );
   }
-  return { kind: "session", accessToken };
+  return { kind: "session", accessToken, sessionId: readSessionId(request) };
 }
 
 export function readPortalSession(headers: PlainRequest["headers"], deps: ServerDeps): PortalSession {

@@ -1,8 +1,9 @@
 import { SECOND_MS } from "../../shared/durations.ts";
 import type { PlainRequest } from "../http/messages.ts";
 import { NO_STORE } from "../http/notice-page.ts";
-import { logLine } from "../process-deps.ts";
+import { logLine, processDeps } from "../process-deps.ts";
 import { tokenCookieLines } from "./session-cookies.ts";
+import { readSessionStatus, type SessionStatus } from "./session-record.ts";
 import { expiryMsOf, type Renewal, type RenewalDeps, renewSession } from "./session-renewal.ts";
 import { isSameOriginAction, readSessionToken, readTokenCookie } from "./session-token.ts";
 import { readSmallBody } from "../http/small-body.ts";
@@ -33,6 +34,9 @@ export interface BrowserTokenDeps extends RenewalDeps {
    * request may renew.
    */
   readonly takeSlot: () => Promise<RenewalSlot>;
+  /** Whether the rate limiter allows a call of `sessionStatus`. */
+  readonly mayCheck: () => boolean;
+  readonly sessionStatus: (request: PlainRequest, accessToken: string) => Promise<SessionStatus>;
 }
 
 export const processPorts: BrowserTokenDeps = {
@@ -41,14 +45,16 @@ export const processPorts: BrowserTokenDeps = {
   log: logLine,
   nowMs: Date.now,
   takeSlot: () => Promise.resolve({ kind: "turn", end: () => undefined }),
+  mayCheck: () => true,
+  sessionStatus: (request, accessToken) => readSessionStatus(request, accessToken, processDeps()),
 };
 
 /**
  * Returns the signed-in browser's access token. It renews the token if the body is `{"force": true}` or the token is
  * about to expire. Only a same-origin POST is accepted, so that no link or other site can use up a refresh token.
  *
- * The UI treats 401 as the end of the session. So 401 is returned only if there is no session, or if the token has
- * expired and the provider refuses to renew it.
+ * The UI treats 401 as the end of the session. So 401 is returned only if there is no session, after a sign-out, or
+ * if the token has expired and the provider refuses to renew it.
  *
  * An unexpired token is returned even if the provider refuses to renew it, because the browser's refresh token may
  * merely be outdated. That happens if the user leaves a page before the new refresh token arrives.
@@ -61,6 +67,13 @@ export async function handleBrowserToken(
   if (!isSameOriginAction(request, ports.env)) return refuse(403, "forbidden");
   const body = await readSmallBody(request);
   if (body.kind === "too_large") return refuse(413, "too_large");
+  const signedOut = (): Response =>
+    refuse(401, "unauthorized", { cookieLines: tokenCookieLines(request, null, ports.env) });
+  // A token whose session cannot be checked now is returned, because every function checks the session again.
+  const tokenResponse = async (token: BrowserToken, options?: ResponseOptions): Promise<Response> =>
+    ports.mayCheck() && (await ports.sessionStatus(request, token.accessToken)) === "ended"
+      ? signedOut()
+      : respond(200, token, options);
   const kept = storedToken(request, ports.nowMs());
   if (kept !== null && !isForced(body.json)) return tokenResponse(kept);
   const refreshToken = readTokenCookie(request, "refresh_token");
@@ -83,9 +96,7 @@ export async function handleBrowserToken(
     return tokenResponse({ accessToken: tokens.access_token, expiresAtMs }, { cookieLines });
   }
   if (kept !== null) return tokenResponse(kept);
-  return renewal.kind === "refused"
-    ? refuse(401, "unauthorized", { cookieLines: tokenCookieLines(request, null, ports.env) })
-    : unavailable();
+  return renewal.kind === "refused" ? signedOut() : unavailable();
 }
 
 function storedToken(request: PlainRequest, nowMs: number): BrowserToken | null {
@@ -104,8 +115,6 @@ interface ResponseOptions {
   readonly waitMs?: number;
 }
 
-const tokenResponse = (token: BrowserToken, options?: ResponseOptions): Response =>
-  respond(200, token, options);
 const refuse = (status: number, code: string, options?: ResponseOptions): Response =>
   respond(status, { code }, options);
 const unavailable = (): Response => refuse(503, "unavailable", { waitMs: SECOND_MS });

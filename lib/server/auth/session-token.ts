@@ -14,6 +14,13 @@ export function readSessionToken(request: Pick<PlainRequest, "headers">): string
   return token !== null && JWT.test(token) ? token : null;
 }
 
+export const SESSION_COOKIE = "holdfast_session";
+
+/** Returns the id that Holdfast gave the browser when it signed in with Kinde. The backend needs it beside the token. */
+export function readSessionId({ headers }: Pick<PlainRequest, "headers">): string | undefined {
+  return readCookies(headers).get(SESSION_COOKIE);
+}
+
 /** Returns the token stored in the cookies of that name, with its parts joined, or null. */
 export function readTokenCookie({ headers }: Pick<PlainRequest, "headers">, name: string): string | null {
   const cookies = readCookies(headers);

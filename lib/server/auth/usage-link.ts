@@ -5,7 +5,7 @@ import { convexApi } from "../backend/convex-functions.ts";
 import type { ServerDeps } from "../deps.ts";
 import type { HandlerResponse, PlainRequest } from "../http/messages.ts";
 import { createPortalLink } from "./portal-link.ts";
-import { isSameOriginAction } from "./session-token.ts";
+import { isSameOriginAction, readSessionId } from "./session-token.ts";
 
 /**
  * Creates a link to a customer's hosted usage page for a signed-in operator. The link has the maximum lifetime, because
@@ -28,7 +28,7 @@ export async function handleUsageLink(
     const accountId = await deps.convex.mutation(
       convexApi.dashboard.customer.recordUsageLink,
       { accountId: id, ...permissions },
-      { kind: "session", accessToken },
+      { kind: "session", accessToken, sessionId: readSessionId(request) },
     );
     const expiresAtMs = deps.nowMs() + DAY_MS;
     return jsonResponse(await createPortalLink(deps, { accountId, expiresAtMs, ...permissions }), 201);

@@ -21,6 +21,7 @@ import {
   keyGuard,
   type AdmittedRequest,
   createRenewalLimiter,
+  createSessionCheckLimiter,
   type IncomingRequest,
   webhookGuard,
 } from "../rate-limit/guards.ts";
@@ -89,11 +90,16 @@ const metricsRoute: FastRoute = {
 };
 
 const takeRenewalSlot = createRenewalLimiter();
+const mayCheckSession = createSessionCheckLimiter();
 
-/** This route is throttled only when it would call the provider. The token in the cookies is always returned. */
+/** Only the calls to the provider and the database are throttled. Without them, the token in the cookies is returned. */
 const browserTokenRoute: FastRoute = {
   matches: (pathname, method) => pathname === "/api/session" && method === "POST",
-  handle: (request, inbound) => handleBrowserToken(request, { takeSlot: () => takeRenewalSlot(inbound) }),
+  handle: (request, inbound) =>
+    handleBrowserToken(request, {
+      takeSlot: () => takeRenewalSlot(inbound),
+      mayCheck: () => mayCheckSession(inbound),
+    }),
 };
 
 /**

@@ -99,7 +99,7 @@ export const DATABASE_UNAVAILABLE_PAGE: PlainResponse = noticePage({
 
 export const SIGN_OUT_FAILED_PAGE: PlainResponse = noticePage({
   status: 503,
-  title: "You are still signed in",
+  title: "Sign-out did not complete",
   text: "The database is unavailable, so your session could not be ended.",
   links: [{ href: "/api/auth/logout", name: "Try again" }],
 });

@@ -279,6 +279,16 @@ export function createRenewalLimiter() {
   };
 }
 
+/** Limits the database reads that unverified tokens can cause. Returns whether this request may check its session. */
+export function createSessionCheckLimiter(): (inbound: IncomingRequest) => boolean {
+  const limits = new ClientLimits(SIGN_IN_LIMIT);
+  return ({ client, nowMs }) => {
+    if (limits.waitMs(client(), nowMs()) > 0) return false;
+    limits.count(client(), nowMs());
+    return true;
+  };
+}
+
 /** Creates a rate limit guard that charges every request `tries` attempts, whether or not the request succeeds. */
 function everyRequest(limits: ClientLimits, refuse: Refuse, tries = 1): SynchronousGuard {
   return {

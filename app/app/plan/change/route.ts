@@ -30,16 +30,17 @@ export async function GET(request: Request): Promise<Response> {
   const session = await readSession();
   let me = null as FunctionReturnType<typeof api.signIn.me>;
   if (session !== null) {
+    const { sessionId } = session;
     await Promise.all([
       callBeforeRedirect(
         session,
-        (options) => fetchAction(api.reporter.sendOwn, {}, options),
+        (options) => fetchAction(api.reporter.sendOwn, { sessionId }, options),
         "usage_not_sent_before_plan_page",
       ),
       callBeforeRedirect(
         session,
         async (options) => {
-          me = await fetchQuery(api.signIn.me, {}, options);
+          me = await fetchQuery(api.signIn.me, { sessionId }, options);
         },
         "plan_not_read_before_plan_page",
       ),

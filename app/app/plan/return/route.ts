@@ -17,7 +17,7 @@ export async function GET(request: NextRequest): Promise<Response> {
   if (session === null) return NextResponse.redirect(`${site}/api/auth/login?post_login_redirect_url=/app`);
   await callBeforeRedirect(
     session,
-    (options) => fetchAction(api.limits.refreshNow, {}, options),
+    (options) => fetchAction(api.limits.refreshNow, { sessionId: session.sessionId }, options),
     "limit_refresh_failed",
   );
   const planBefore = request.cookies.get(PREVIOUS_PLAN_COOKIE)?.value;

@@ -9,7 +9,7 @@ export async function POST(request: Request): Promise<Response> {
   const session = await readSession();
   if (session === null)
     return toResponse(problemResponse("unauthorized", "Your session has ended. Sign in again."));
-  const caller = { kind: "session", accessToken: session.accessToken } as const;
+  const caller = { kind: "session", accessToken: session.accessToken, sessionId: session.sessionId } as const;
   const handle = withProcessDeps((plain, deps) =>
     handleModelScreen(plain, caller, deps, gatewaySettingsOf(process.env)),
   );

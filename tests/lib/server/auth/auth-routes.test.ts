@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
+import { BackendError } from "../../../../lib/server/backend/convex.ts";
 import type { LogEvent } from "../../../../lib/server/deps.ts";
 import { callInNextContext } from "../../../helpers/next-request.ts";
 
@@ -7,8 +8,17 @@ import { callInNextContext } from "../../../helpers/next-request.ts";
  * cookies.
  */
 
+const convex = vi.hoisted(() => ({
+  query: vi.fn<() => Promise<string>>(() => Promise.resolve("open")),
+  mutation: vi.fn<() => Promise<null>>(() => Promise.resolve(null)),
+}));
+vi.mock("../../../../lib/server/process-deps.ts", () => ({
+  logLine: () => undefined,
+  processDeps: () => ({ convex, log: () => undefined, elapsedMs: () => 0 }),
+}));
+
 const SITE = "https://app.example";
-const SESSION = { cookie: "access_token=a.b.c; id_token=a.b.c; refresh_token=x" };
+const SESSION = { cookie: "access_token=a.b.c; id_token=a.b.c; refresh_token=x; holdfast_session=s" };
 const FOREIGN = { ...SESSION, "sec-fetch-site": "cross-site" };
 const OWN = { ...SESSION, "sec-fetch-site": "same-origin" };
 
@@ -61,6 +71,18 @@ test.each(["logout", "%6cogout"])("%s ends the session only for requests from th
     "access_token=",
     "id_token=",
     "refresh_token=",
+    "holdfast_session=",
+  ]);
+});
+
+test("a sign-out that cannot be recorded says so, and keeps only the cookie that a retry needs", async () => {
+  convex.mutation.mockRejectedValueOnce(new BackendError("unreachable", "down"));
+  const { answer, cookieLines } = await requestRoute("logout", OWN);
+  expect(answer.status).toBe(503);
+  expect(cookieLines.map((line) => line.split("=")[0])).toEqual([
+    "access_token",
+    "id_token",
+    "refresh_token",
   ]);
 });
 
@@ -93,7 +115,7 @@ describe.each([
 ])("if the provider %s", (_, respond, logged) => {
   test("a sign-out still clears the cookies, and logs the failure", async () => {
     provider.mockImplementationOnce(respond);
-    expect((await requestRoute("logout", OWN)).cookieLines).toHaveLength(3);
+    expect((await requestRoute("logout", OWN)).cookieLines).toHaveLength(4);
     expect(log.mock.calls).toEqual([
       [{ event: "session_not_revoked", tokenType: "refresh_token", ...logged }],
     ]);
@@ -154,8 +176,9 @@ test.each([
   },
 );
 
-test("an expired email link starts a new sign-in", async () => {
-  const { answer } = await requestRoute("kinde_callback", {}, "error=login_link_expired");
+test("an expired email link starts a new sign-in, and opens no session for the tokens that it brings", async () => {
+  const { answer, cookieLines } = await requestRoute("kinde_callback", SESSION, "error=login_link_expired");
+  expect(cookieLines).toEqual([]);
   expect(answer.headers.get("location")).toBe(`${SITE}/api/auth/login`);
 });
 
@@ -180,7 +203,8 @@ test.each([
 
 test("a second tab continues with the first tab's session, without exchanging its code", async () => {
   provider.mockClear();
-  const { answer } = await requestRoute("kinde_callback", SESSION, "code=c&state=s");
+  const { answer, cookieLines } = await requestRoute("kinde_callback", SESSION, "code=c&state=s");
+  expect(cookieLines).toEqual([]);
   expect(answer.headers.get("location")).toBe(`${SITE}/app`);
   expect(provider).not.toHaveBeenCalled();
 });

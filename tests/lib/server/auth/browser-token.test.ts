@@ -1,6 +1,7 @@
 import { SignJWT } from "jose";
 import { beforeEach, describe, expect, test } from "vitest";
 import { handleBrowserToken, type RenewalSlot } from "../../../../lib/server/auth/browser-token.ts";
+import type { SessionStatus } from "../../../../lib/server/auth/session-record.ts";
 import type { LogEvent } from "../../../../lib/server/deps.ts";
 import type { PlainRequest } from "../../../../lib/server/http/messages.ts";
 import { SMALL_BODY_BYTES_MAX } from "../../../../lib/server/http/small-body.ts";
@@ -46,6 +47,7 @@ interface Sent {
   readonly body?: string;
   readonly siteUrl?: string;
   readonly turn?: RenewalSlot;
+  readonly status?: SessionStatus;
   readonly headers?: Record<string, string>;
 }
 
@@ -59,6 +61,7 @@ async function requestToken(cookie: string | null, sentWith: Sent = {}) {
     env: { ...ENV, KINDE_SITE_URL: siteUrl },
     nowMs: () => NOW_MS,
     takeSlot: () => Promise.resolve(turn),
+    sessionStatus: () => Promise.resolve(sentWith.status ?? "open"),
     log: (event) => logged.push(event),
     fetch: async (...args) => {
       const sentOn = new Request(...args);
@@ -69,6 +72,17 @@ async function requestToken(cookie: string | null, sentWith: Sent = {}) {
   const json = (await answer.json()) as { accessToken?: string; expiresAtMs?: number; code?: string };
   return { status: answer.status, json, lines: answer.headers.getSetCookie() };
 }
+
+test.each([
+  ["ended", "{}", 401],
+  ["ended", '{"force":true}', 401],
+  ["unavailable", "{}", 200],
+  ["unavailable", '{"force":true}', 200],
+] as const)("a session that is %s answers the body %s with %i", async (status, body, expected) => {
+  const answer = await requestToken(cookieOf(good), { status, body });
+  expect(answer.status).toBe(expected);
+  expect(answer.lines.some((line) => line.startsWith("refresh_token=;"))).toBe(expected === 401);
+});
 
 describe("a session whose provider responds", () => {
   test("keeps its token while the token has enough time left, and gets a new token on request", async () => {

@@ -1,10 +1,19 @@
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test, vi } from "vitest";
+import { BackendError } from "../../../../lib/server/backend/convex.ts";
 import { SESSION_RENEWAL_LIMIT } from "../../../../lib/server/rate-limit/client-limits.ts";
 import { createSessionCheck } from "../../../../lib/server/auth/session-check.ts";
 import { callInNextContext } from "../../../helpers/next-request.ts";
 import { startTestIssuer, type TestIssuer, makeKey } from "../../../helpers/test-issuer.ts";
 
 /** Tests how many requests to the provider a page request can cause, whatever cookies it carries. */
+
+const convex = vi.hoisted(() => ({
+  query: vi.fn<() => Promise<string>>(() => Promise.resolve("open")),
+}));
+vi.mock("../../../../lib/server/process-deps.ts", () => ({
+  logLine: () => undefined,
+  processDeps: () => ({ convex, log: () => undefined, elapsedMs: () => 0 }),
+}));
 
 const SITE = "https://app.example";
 const SIGN_IN = `${SITE}/api/auth/login?post_login_redirect_url=%2Fapp%3Fa%3D1`;
@@ -53,6 +62,16 @@ test("a valid session is admitted without a request to the provider", async () =
     "1",
     [],
   ]);
+});
+
+test.each(["ended", "unknown"])("valid tokens lead to the sign-in if their session is %s", async (status) => {
+  convex.query.mockResolvedValueOnce(status);
+  expect((await requestPage(sessionOf(await issuer.sign(), "x"))).headers.get("location")).toBe(SIGN_IN);
+});
+
+test("a session that cannot be checked gets 503, and keeps its cookies", async () => {
+  convex.query.mockRejectedValueOnce(new BackendError("unreachable", "down"));
+  expect([(await requestPage(sessionOf(await issuer.sign(), "x"))).status, cookieLines]).toEqual([503, []]);
 });
 
 test.each([[[]], [["other"]], ["other"], [undefined]])(

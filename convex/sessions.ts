@@ -1,0 +1,59 @@
+import { v } from "convex/values";
+
+import { SESSIONS_PER_USER_MAX } from "../lib/rules/accounts/sessions";
+import { internalQuery } from "./_generated/server";
+import { requireSignedIn, signedInClaimsValidator } from "./lib/callers";
+import { serverMutation, serverQuery } from "./lib/functions";
+import {
+  findSession,
+  hasSignedOut,
+  sessionArgs,
+  sessionStatus,
+  sessionStatusValidator,
+} from "./lib/sessions";
+
+export const experimental_reuseContext = true;
+
+/** Opens a session after a sign-in, and returns its id. */
+export const open = serverMutation({
+  args: { kindeUserId: v.string(), sessionId: v.string(), previousId: v.optional(v.string()) },
+  returns: v.string(),
+  handler: async (ctx, { kindeUserId, sessionId, previousId }) => {
+    // A browser that signs in again keeps its session, so that its sign-out also ends copies of its older cookies.
+    if (previousId !== undefined && (await sessionStatus(ctx, kindeUserId, previousId)) === "open")
+      return previousId;
+    const sessions = await ctx.db
+      .query("sessions")
+      .withIndex("by_user", (q) => q.eq("kindeUserId", kindeUserId).eq("isEnded", false))
+      .take(SESSIONS_PER_USER_MAX);
+    if (sessions.length === SESSIONS_PER_USER_MAX) await ctx.db.delete(sessions[0]!._id);
+    await ctx.db.insert("sessions", { sessionId, kindeUserId, isEnded: false });
+    return sessionId;
+  },
+});
+
+/** Ends a session. It takes no token, because a browser can sign out after its token has expired. */
+export const end = serverMutation({
+  args: { sessionId: v.string() },
+  returns: v.null(),
+  handler: async (ctx, { sessionId }) => {
+    const session = await findSession(ctx, sessionId);
+    if (session === null || session.isEnded) return null;
+    if (await hasSignedOut(ctx, session.kindeUserId)) await ctx.db.delete(session._id);
+    else await ctx.db.patch(session._id, { isEnded: true });
+    return null;
+  },
+});
+
+export const status = serverQuery({
+  args: { kindeUserId: v.string(), ...sessionArgs },
+  returns: sessionStatusValidator,
+  handler: (ctx, { kindeUserId, sessionId }) => sessionStatus(ctx, kindeUserId, sessionId),
+});
+
+/** Authenticates the caller of an action, which cannot read the database itself. */
+export const claimsOf = internalQuery({
+  args: sessionArgs,
+  returns: signedInClaimsValidator,
+  handler: (ctx, { sessionId }) => requireSignedIn(ctx, sessionId),
+});
