@@ -151,5 +151,7 @@ export const dashboardTables = {
     hasMonths: v.optional(v.literal(true)),
     /** The `RULES_VERSION` of the last sweep of all customers. Absent in data from version 0.3 and earlier. */
     rulesVersion: v.optional(v.number()),
+    /** The time of the last restore that a sweep has followed. Absent if there was none. */
+    restoredAtMs: v.optional(v.number()),
   }),
 };

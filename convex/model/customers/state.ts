@@ -1,4 +1,5 @@
 import { type Infer, v } from "convex/values";
+import { restoredAtMs } from "../../../lib/providers/stripe/settings";
 import { grantEndMs } from "../../../lib/rules/gate/grants";
 import { addOnsValidator } from "../../../lib/rules/pricing/add-ons";
 import { nextPlanValidator } from "../../../lib/rules/pricing/requests";
@@ -121,7 +122,9 @@ async function compare(ctx: Reader, stored: Account, nowMs: number): Promise<Com
     debt: await debtOf(ctx, account),
     grants: await grantsOf(ctx, stored, nowMs),
   };
-  const hash = await crypto.subtle.digest("SHA-256", new TextEncoder().encode(JSON.stringify(fields)));
+  // A restore counts as a change, because an app may have a later state that the restore undid.
+  const hashed = JSON.stringify({ ...fields, restoredAtMs: restoredAtMs(process.env) || undefined });
+  const hash = await crypto.subtle.digest("SHA-256", new TextEncoder().encode(hashed));
   const [digest, last] = [btoa(String.fromCharCode(...new Uint8Array(hash))), await findLast(ctx, account)];
   // Base the revision on the clock, so that it still increases after a database restore, or when a new customer reuses
   // a deleted customer's id.
@@ -157,11 +160,12 @@ export async function publishState(
  * publication, such as a new plan read from Kinde.
  *
  * The rollup also visits customers whose only change is usage. So if the state has never been published, this returns
- * true only if a grant has just expired, or a quantity is over its limit.
+ * true only if a restore may have erased its publication, a grant has just expired, or a quantity is over its limit.
  */
 export async function hasUnpublishedState(ctx: Reader, account: Account, nowMs: number): Promise<boolean> {
   if (account.deletedAtMs !== null) return false;
   if ((await findLast(ctx, account)) !== null) return (await readState(ctx, account, nowMs)) === null;
+  if (account.createdAtMs <= restoredAtMs(process.env)) return true;
   if (await quantitiesOverLimit(new AccountReader(ctx, account, nowMs))) return true;
   const endsMs = (await newestGrants(ctx, account)).map(grantEndMs);
   return endsMs.some((endMs) => endMs <= nowMs && endMs > nowMs - RECENT_EXPIRY_MS);

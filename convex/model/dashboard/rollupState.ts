@@ -1,3 +1,4 @@
+import { restoredAtMs } from "../../../lib/providers/stripe/settings";
 import { NO_TOTALS } from "../../../lib/rules/dashboard/totals";
 import { must } from "../../../lib/shared/assert";
 import { internal } from "../../_generated/api";
@@ -59,9 +60,12 @@ export async function getOrCreateRollupState(ctx: MutationCtx): Promise<Doc<"rol
   if (found !== null) {
     if (found.rulesVersion === undefined)
       await scheduleAllFeeWatches(ctx, Math.min(found.asOfMs ?? Infinity, Date.now()));
-    const isCurrent = found.hasMonths && found.rulesVersion === RULES_VERSION;
+    // The sweep after a restore sends every customer's state again.
+    const restore = { restoredAtMs: restoredAtMs(process.env) || undefined };
+    const isCurrent =
+      found.hasMonths && found.rulesVersion === RULES_VERSION && found.restoredAtMs === restore.restoredAtMs;
     const afterClockChange = restartAfterClockChange(found, Date.now());
-    const restart = isCurrent ? afterClockChange : { ...afterClockChange, ...FIRST_SWEEP };
+    const restart = isCurrent ? afterClockChange : { ...afterClockChange, ...FIRST_SWEEP, ...restore };
     if (restart !== null) await ctx.db.patch(found._id, restart);
     return { ...found, ...restart };
   }

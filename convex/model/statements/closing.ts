@@ -1,6 +1,8 @@
+import { restoredAtMs } from "../../../lib/providers/stripe/settings";
 import { type Bill, billDifference, withKnownTotal } from "../../../lib/rules/statements/changes";
 import { isEmptyStatement } from "../../../lib/rules/statements/statement";
 import { must } from "../../../lib/shared/assert";
+import { SECOND_MS } from "../../../lib/shared/durations";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { reopenInvoiceCheck } from "../providers/stripe/invoiceQueue";
@@ -39,6 +41,12 @@ export async function announceStatementOfMeter(
   return account.source !== "lab" && (await announceStatement(ctx, account, cycle, _creationTime, nowMs));
 }
 
+/** A restore may have erased corrections that an app has received, so later ones count on from the restore's second. */
+function nextRevision(revision: number, cycleEndMs: number): number {
+  const restoreMs = restoredAtMs(process.env);
+  return Math.max(revision + 1, cycleEndMs <= restoreMs ? Math.floor(restoreMs / SECOND_MS) : 0);
+}
+
 /**
  * Sends `statement.closed` if a cycle's statement differs from the last one sent, and returns whether it did. `sinceMs`
  * is when the cycle first had something to send, and decides which endpoints receive it.
@@ -66,8 +74,8 @@ export async function announceStatement(
   const difference = { ...billDifference(before, bill), adjustments };
   if (difference.lines.length + adjustments.length === 0 && (stored !== null || bill.fees.length === 0))
     return false;
-  const revision = (stored?.revision ?? 0) + 1;
   const { startMs: cycleStartMs, endMs: cycleEndMs } = statement.cycle;
+  const revision = stored === null ? 1 : nextRevision(stored.revision, cycleEndMs);
   const data = { cycle, cycleStartMs, cycleEndMs, revision, ...bill };
   if (statement.invoicing?.status === "pending") await reopenInvoiceCheck(ctx, accountId, cycle, nowMs);
   if (stored !== null) {

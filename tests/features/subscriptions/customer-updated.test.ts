@@ -1,7 +1,9 @@
 import { expect, test } from "vitest";
-import { DAY_MS, HOUR_MS, SECOND_MS } from "../../../lib/shared/durations.ts";
+import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from "../../../lib/shared/durations.ts";
+import type { StoredRow } from "../../helpers/backend.ts";
 import { dashboardHelpers } from "../../helpers/dashboard.ts";
 import { customerEvent, deliverToInbox, PRO } from "../../helpers/inbox.ts";
+import { openStripeShop, type StripeShop } from "../../helpers/stripe-shop.ts";
 import { openSubscriber, type Subscriber } from "./subscriber.ts";
 
 /** Nothing listens at this URL. The tests read the queued webhooks instead. */
@@ -151,6 +153,56 @@ test("a customer that is created again has a higher revision, and its deletion s
   const events = await sent();
   expect(events).toMatchObject([{ customer: "birch" }, { customer: "birch" }]);
   expect(events[1].revision).toBeGreaterThan(events[0].revision);
+});
+
+test.each([
+  ["was sent", "event"],
+  ["was sent", "read"],
+  ["was never sent", "event"],
+])("after a restore, a state that %s before the backup comes back in the next %s", async (when, via) => {
+  const shop = await openSubscriber();
+  await shop.service("PUT /customers/birch", { plan: "free" });
+  await listen(shop, ["customer.updated"]);
+  const read = async ({ service }: StripeShop) => await service("GET /customers/birch/state");
+  if (when === "was sent") await read(shop);
+  await shop.tick(5 * MINUTE_MS);
+  await shop.backend.mutation("rollups:wake");
+  await shop.tick(SECOND_MS);
+  const backup = await shop.backUp();
+  await shop.service("PUT /customers/birch", { plan: "max" });
+  const lost = await read(shop);
+  await shop.tick(SECOND_MS);
+  const env = { HOLDFAST_RESTORED_AT: new Date(shop.backend.nowMs()).toISOString() };
+  const restored = await openStripeShop(env, await shop.stopFor(backup));
+  const sent = async () => {
+    await restored.backend.mutation("rollups:wake");
+    await restored.tick(SECOND_MS);
+    const rows = await restored.backend.readAll<StoredRow & { detail: string }>("alerts");
+    const states = rows.map(({ detail }) => JSON.parse(detail).data);
+    return states.filter(({ customer, revision }) => customer === "birch" && revision > lost.revision);
+  };
+  const states = via === "read" ? [await read(restored)] : await sent();
+  expect([lost.plan, states]).toMatchObject(["max", [{ plan: "free" }]]);
+  expect(states[0].revision).toBeGreaterThan(lost.revision);
+  expect(await sent()).toHaveLength(1);
+});
+
+test("after a restore, a statement's next correction has a higher revision than the lost ones", async () => {
+  const shop = await openSubscriber();
+  await shop.days(32);
+  const backup = await shop.backUp();
+  const correct = async ({ operator, backend, tick }: StripeShop, key: string) => {
+    const adjustment = { cycle: "2026-10", amount: "-1", currency: "USD", reason: "Goodwill" };
+    await shop.ok(operator(`PUT /accounts/${shop.acme.accountId}/adjustments/${key}`, adjustment));
+    await tick(5 * MINUTE_MS);
+    return (await backend.readAll<StoredRow & { revision: number }>("closedStatements"))[0]!.revision;
+  };
+  expect([await correct(shop, "a"), await correct(shop, "b")]).toEqual([2, 3]);
+  const env = { HOLDFAST_RESTORED_AT: new Date(shop.backend.nowMs()).toISOString() };
+  const restored = await openStripeShop(env, await shop.stopFor(backup));
+  const revision = await correct(restored, "c");
+  expect(revision).toBeGreaterThan(3);
+  expect(await correct(restored, "d")).toBe(revision + 1);
 });
 
 test("an old grant with units left stays in the state behind 100 newer ones", async () => {

@@ -32,7 +32,10 @@ const statement = {
   cycle,
   cycleStartMs: z.number(),
   cycleEndMs: z.number(),
-  revision: z.number().int().describe("1 when the cycle closes, and one more with each correction"),
+  revision: z
+    .number()
+    .int()
+    .describe("1 when the cycle closes, and one more with each correction. It can jump after a restore"),
   fees,
   ...bill,
 };
