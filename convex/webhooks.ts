@@ -18,6 +18,7 @@ import {
   viewEndpoint,
 } from "./model/records/webhooks/endpoints";
 import { allEndpoints } from "./model/records/webhooks/queue";
+import { replaceSecret, rotationArgs } from "./model/records/webhooks/secrets";
 import { writeAuditLog } from "./model/records/auditLog";
 import schema from "./schema";
 
@@ -35,6 +36,16 @@ export const updateEndpoint = operatorMutation({
   args: endpointChangeArgs,
   returns: v.object({ endpoint: endpointValidator }),
   handler: async (ctx, args) => ({ endpoint: await changeEndpoint(ctx, args, ctx.actor, Date.now()) }),
+});
+
+export const rotateSecret = operatorMutation({
+  args: { endpointId: v.string(), ...rotationArgs },
+  returns: v.object({ endpoint: endpointValidator }),
+  handler: async (ctx, { endpointId, ...rotation }) => {
+    const row = await requireEndpoint(ctx, endpointId);
+    await replaceSecret(ctx, row, rotation, ctx.actor, Date.now());
+    return { endpoint: viewEndpoint(row) };
+  },
 });
 
 export const sendTestEvent = operatorMutation({

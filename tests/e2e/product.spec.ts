@@ -68,7 +68,13 @@ test("an operator sets up a product, and a team sees its usage by model", async 
 
   await openMenuPage(page, "Webhooks");
   await add("Add endpoint", { URL: `http://127.0.0.1:${(receiver.address() as AddressInfo).port}/hook` });
-  expect(await takeSecret()).toMatch(/^whsec_/);
+  const firstSecret = await takeSecret();
+  expect(firstSecret).toMatch(/^whsec_/);
+  await expectNoDialog(page);
+  await page.getByRole("button", { name: "Rotate secret" }).click();
+  await dialog.getByLabel("End the old secret now").check();
+  await dialog.getByRole("button", { name: "Rotate secret" }).click();
+  expect(await takeSecret()).not.toBe(firstSecret);
 
   const kinde = bearerCaller(stack.kindeUrl, stack.kindeControlKey);
   const { code } = (await kinde("/control/organizations", { name: "Acme" })).json.organization;

@@ -13,6 +13,7 @@ import { Badge } from "../../components/ui/badge.tsx";
 import { Button } from "../../components/ui/button.tsx";
 import { ConfirmDialog } from "../../components/forms/dialog.tsx";
 import { FormDialog } from "../../components/forms/form-dialog.tsx";
+import { CheckboxField } from "../../components/ui/field.tsx";
 import { Panel } from "../../components/ui/panel.tsx";
 import { EmptyState, Loading } from "../../components/ui/states.tsx";
 import { type Column, Table } from "../../components/ui/table.tsx";
@@ -26,9 +27,12 @@ type Endpoint = FunctionReturnType<typeof api.webhooks.listEndpoints>["endpoints
 
 const DISABLED_BECAUSE = { gone: "The receiver responded with 410", operator: "By an operator" } as const;
 
+const newSecret = (): string => webhookSecret(crypto.getRandomValues(new Uint8Array(32)));
+
 const columnsOf = (
   select: (id: string) => void,
   edit: (endpoint: Endpoint) => void,
+  rotate: (endpoint: Endpoint) => void,
   remove: (endpoint: Endpoint) => void,
 ): Column<Endpoint>[] => [
   { name: "URL", cell: ({ url }) => <span className="font-mono text-xs break-all">{url}</span> },
@@ -67,6 +71,9 @@ const columnsOf = (
         <Button size="sm" onClick={() => edit(endpoint)}>
           Edit
         </Button>
+        <Button size="sm" onClick={() => rotate(endpoint)}>
+          Rotate secret
+        </Button>
         <ToggleButton endpoint={endpoint} />
         <Button size="sm" look="danger" onClick={() => remove(endpoint)}>
           Delete
@@ -81,10 +88,12 @@ export function EndpointsPanel(): ReactNode {
   const failingIds = useQuery(api.dashboard.overview.waiting, {})?.failingEndpointIds;
   const create = useMutation(api.webhooks.createEndpoint);
   const update = useMutation(api.webhooks.updateEndpoint);
+  const rotate = useMutation(api.webhooks.rotateSecret);
   const remove = useMutation(api.webhooks.removeEndpoint);
   const [isCreating, setIsCreating] = useState(false);
   const [created, setCreated] = useState<CreatedKey | null>(null);
   const [editing, setEditing] = useState<Endpoint>();
+  const [rotating, setRotating] = useState<Endpoint>();
   const [deleting, setDeleting] = useState<Endpoint>();
   const [selectedId, select] = useTextFilter("endpoint");
   const selected =
@@ -93,9 +102,17 @@ export function EndpointsPanel(): ReactNode {
     endpoints?.[0];
 
   async function submit(form: FormData): Promise<null> {
-    const secret = webhookSecret(crypto.getRandomValues(new Uint8Array(32)));
+    const secret = newSecret();
     await create({ ...readEndpointFields(form), secret });
     setCreated({ name: "for verifying signatures", secret, isRotated: false });
+    return null;
+  }
+
+  async function submitRotation(form: FormData): Promise<null> {
+    if (rotating === undefined) return null;
+    const secret = newSecret();
+    await rotate({ endpointId: rotating.id, secret, expirePrevious: form.has("expirePrevious") });
+    setCreated({ name: "verifying signatures", secret, isRotated: true });
     return null;
   }
 
@@ -121,7 +138,7 @@ export function EndpointsPanel(): ReactNode {
         ) : (
           <Table
             label="Endpoints"
-            columns={columnsOf(select, setEditing, setDeleting)}
+            columns={columnsOf(select, setEditing, setRotating, setDeleting)}
             rows={endpoints}
             keyOf={({ id }) => id}
           />
@@ -157,6 +174,19 @@ export function EndpointsPanel(): ReactNode {
         }}
       >
         <EndpointFields endpoint={editing} />
+      </FormDialog>
+      <FormDialog
+        title="Rotate the signing secret?"
+        submitLabel="Rotate secret"
+        isOpen={rotating !== undefined}
+        onClose={() => setRotating(undefined)}
+        submit={submitRotation}
+      >
+        <p className="text-sm break-words">
+          For 24 hours, deliveries to {rotating?.url} are signed with both the old and the new secret. If you
+          end the old one now, deliveries fail and are retried until your receiver has the new one.
+        </p>
+        <CheckboxField name="expirePrevious" label="End the old secret now" />
       </FormDialog>
       <SecretDialog made={created} onClose={() => setCreated(null)} />
       <ConfirmDialog

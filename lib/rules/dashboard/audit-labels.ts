@@ -63,6 +63,7 @@ export const AUDIT_ACTION_LABELS: Readonly<Record<AuditAction, string>> = {
   webhook_endpoint_created: "Webhook endpoint created",
   webhook_endpoint_deleted: "Webhook endpoint deleted",
   webhook_endpoint_updated: "Webhook endpoint updated",
+  webhook_secret_rotated: "Webhook secret rotated",
   webhook_endpoint_disabled: "Webhook endpoint disabled",
   webhook_test_sent: "Webhook test event sent",
   webhook_replayed: "Webhook replayed",

@@ -38,21 +38,26 @@ export function alertBody({ id, kind, subject, detail, createdAtMs }: Alert): st
   return JSON.stringify({ type: "review.opened", id, kind, subject, detail, createdAt });
 }
 
-/** The headers of one attempt. `id` is the same in every attempt, and the timestamp is not. */
+/** The headers of one attempt, with a signature for each key. `id` is the same in every attempt, and the timestamp is not. */
 export async function signedHeaders(
   id: string,
   body: string,
-  key: Uint8Array<ArrayBuffer>,
+  keys: readonly Uint8Array<ArrayBuffer>[],
   nowMs: number,
 ): Promise<Record<string, string>> {
   const timestamp = String(Math.floor(nowMs / SECOND_MS));
-  const hmac = await crypto.subtle.importKey("raw", key, { name: "HMAC", hash: "SHA-256" }, false, ["sign"]);
   const bytes = new TextEncoder().encode(`${id}.${timestamp}.${body}`);
-  const signature = new Uint8Array(await crypto.subtle.sign("HMAC", hmac, bytes));
+  const signatures = await Promise.all(keys.map((key) => sign(bytes, key)));
   return {
     "content-type": "application/json",
     "webhook-id": id,
     "webhook-timestamp": timestamp,
-    "webhook-signature": `v1,${btoa(String.fromCharCode(...signature))}`,
+    "webhook-signature": signatures.join(" "),
   };
+}
+
+async function sign(bytes: Uint8Array<ArrayBuffer>, key: Uint8Array<ArrayBuffer>): Promise<string> {
+  const hmac = await crypto.subtle.importKey("raw", key, { name: "HMAC", hash: "SHA-256" }, false, ["sign"]);
+  const signature = new Uint8Array(await crypto.subtle.sign("HMAC", hmac, bytes));
+  return `v1,${btoa(String.fromCharCode(...signature))}`;
 }

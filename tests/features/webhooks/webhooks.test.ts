@@ -112,6 +112,40 @@ test("a delivery is retried, listed and replayed under one id, until its endpoin
   expect(await operator("POST /webhook-endpoints", { url: "not a url" })).toMatchObject({ status: 400 });
 });
 
+test.each<[string, (object | undefined)[], number, boolean[]]>([
+  ["both secrets sign for a day", [undefined], DAY_MS - 1, [true, true]],
+  ["the old secret ends after a day", [{}], DAY_MS, [false, true]],
+  ["the old secret can end at once", [{ expirePrevious: true }], 0, [false, true]],
+  ["a repeated request keeps the secret that the receiver has", [{}, {}], 0, [true, true, true]],
+  ["ending at once ends every old secret", [{}, { expirePrevious: true }], 0, [false, false, true]],
+])("in a rotation, %s", async (_name, bodies, laterMs, expected) => {
+  const { operator, path, signingSecret, receiver, backend, endpoint } = await subscribe();
+  const secrets = [signingSecret];
+  for (const body of bodies) {
+    const rotated = await operator(`POST ${path}/rotate`, body);
+    expect(rotated).toMatchObject({ status: 200, endpoint });
+    secrets.push(rotated.secret);
+  }
+  await backend.advanceMs(laterMs);
+  await operator(`POST ${path}/test`);
+  await backend.advanceMs(0);
+  const verifies = (secret: string) =>
+    Promise.try(() => receiver.events(secret).length === 1).catch(() => false);
+  expect(await Promise.all(secrets.map(verifies))).toEqual(expected);
+  const audit = await backend.readAll("audit");
+  expect(audit).toContainEqual(expect.objectContaining({ action: "webhook_secret_rotated" }));
+  expect(JSON.stringify([audit, await operator("GET /webhook-endpoints")])).not.toContain("whsec_");
+});
+
+test("a rotation is refused while five old secrets sign, unless it ends them", async () => {
+  const { operator, path } = await subscribe();
+  const statuses = [];
+  for (const body of [{}, {}, {}, {}, {}, {}, { expirePrevious: true }])
+    statuses.push((await operator(`POST ${path}/rotate`, body)).status);
+  expect(statuses).toEqual([200, 200, 200, 200, 200, 400, 200]);
+  expect(await operator("POST /webhook-endpoints/none/rotate")).toMatchObject({ status: 404 });
+});
+
 test("a receiver that is down for two hours still gets the event", { tags: ["slow"] }, async () => {
   const { use, receiver, list, backend } = await subscribe({ thresholds: [50] });
   receiver.state.status = 503;

@@ -84,6 +84,7 @@ const examplesAt = (nowMs: number): Readonly<Record<string, Example>> => ({
   createServiceKey: { body: { name: "Production backend" } },
   putModel: { body: { protocol: "openai", baseUrl: "http://localhost:11434/v1", maxOutputTokens: 400 } },
   createWebhookEndpoint: { body: { url: "$WEBHOOK_URL" } },
+  rotateWebhookSecret: { body: { expirePrevious: false } },
   updateWebhookEndpoint: { body: { thresholds: [50, 80, 100] } },
   createLink: { body: { target: "https://example.com/pricing", code: "pricing-page" } },
   updateLink: { body: { title: "Pricing" } },

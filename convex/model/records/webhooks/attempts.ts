@@ -7,6 +7,7 @@ import type { Doc, Id } from "../../../_generated/dataModel";
 import type { MutationCtx } from "../../../_generated/server";
 import { writeAuditLog } from "../auditLog";
 import { payloadOf, wakeSender } from "./queue";
+import { unexpiredSecrets } from "./secrets";
 
 /** The sender's transaction: it records results, holds the sender's lease and starts the attempts that are due. */
 
@@ -30,7 +31,7 @@ const attemptValidator = v.object({
   createdAtMs: v.number(),
   attempt: v.number(),
   /** Absent for an alert to HOLDFAST_ALERT_URL. */
-  endpoint: v.optional(v.object({ id: endpointIdValidator, url: v.string(), secret: v.string() })),
+  endpoint: v.optional(v.object({ id: endpointIdValidator, url: v.string(), secrets: v.array(v.string()) })),
 });
 export type Attempt = Infer<typeof attemptValidator>;
 
@@ -144,7 +145,11 @@ async function startAttempts(
   // Also take webhooks whose due time is implausibly far ahead. That happens if the system clock was set back after
   // they were scheduled.
   due.push(...(await pending(latestPlausibleDueMs(nowMs), Number.MAX_VALUE, free - due.length)));
-  const endpoint = row && { id: row._id, url: row.url, secret: row.secret };
+  const endpoint = row && {
+    id: row._id,
+    url: row.url,
+    secrets: [row, ...unexpiredSecrets(row, nowMs)].map(({ secret }) => secret),
+  };
   const attempts: Attempt[] = [];
   for (const delivery of due) {
     const { _id: id, kind, subject, createdAtMs } = delivery;

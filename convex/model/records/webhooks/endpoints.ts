@@ -9,13 +9,14 @@ import {
   THRESHOLDS_DEFAULT,
   THRESHOLDS_MAX,
 } from "../../../../lib/rules/webhooks/events";
-import { parseWebhookSecret, webhookUrlError } from "../../../../lib/rules/webhooks/request";
+import { webhookUrlError } from "../../../../lib/rules/webhooks/request";
 import type { Doc } from "../../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../../_generated/server";
 import { refuse } from "../../../lib/refuse";
 import { endpointDisabledValidator, webhookEventValidator } from "../../../tables/validators";
 import { writeAuditLog } from "../auditLog";
 import { allEndpoints, ENDPOINTS_MAX, payloadOf, queueWebhook, wakeSender } from "./queue";
+import { requireValidSecret } from "./secrets";
 
 export const endpointValidator = v.object({
   id: v.string(),
@@ -81,8 +82,7 @@ export async function addEndpoint(
 ): Promise<Infer<typeof endpointValidator>> {
   const { url, secret, events = [...EVENTS_DEFAULT], thresholds = [...THRESHOLDS_DEFAULT] } = args;
   const shown = { ...checkedSettings({ url, events, thresholds }), createdAtMs: nowMs };
-  if (parseWebhookSecret(secret) === null)
-    refuse("invalid", "secret must be whsec_ followed by 24 to 64 bytes in base64");
+  requireValidSecret(secret);
   if ((await allEndpoints(ctx)).length >= ENDPOINTS_MAX)
     refuse("invalid", `An installation can have at most ${ENDPOINTS_MAX} webhook endpoints`);
 

@@ -59,19 +59,19 @@ function nextPoll(): Promise<void> {
 /** Makes one delivery attempt. The returned error never contains the URL or the secret. */
 async function send(attempt: Attempt): Promise<Pick<AttemptResult, "error" | "goneUrl">> {
   const { id, kind, detail, endpoint } = attempt;
-  const { url = "", secret } = endpoint ?? {
+  const { url = "", secrets } = endpoint ?? {
     url: process.env.HOLDFAST_ALERT_URL,
-    secret: process.env.HOLDFAST_ALERT_SECRET,
+    secrets: [process.env.HOLDFAST_ALERT_SECRET],
   };
   const urlError = url === "" ? "is no longer set" : webhookUrlError(url);
   if (urlError !== null) return { error: `${endpoint ? "The URL" : "HOLDFAST_ALERT_URL"} ${urlError}` };
-  const key = parseWebhookSecret(secret);
-  if (key === null)
+  const keys = secrets.map(parseWebhookSecret);
+  if (!keys.every((key) => key !== null))
     return { error: `${endpoint ? "The secret" : "HOLDFAST_ALERT_SECRET"} is missing or invalid` };
 
   const body = endpoint === undefined ? alertBody(attempt) : detail;
   // The receiver is not trusted, so the embedded engine must not decode Brotli from it. See lib/shared/http-fetch.ts.
-  const headers = { ...(await signedHeaders(id, body, key, Date.now())), "accept-encoding": "identity" };
+  const headers = { ...(await signedHeaders(id, body, keys, Date.now())), "accept-encoding": "identity" };
   const { timeoutMs } = policyOf({ endpointId: endpoint?.id, kind });
   const outcome = await sendHttpRequest(
     fetch,

@@ -109,6 +109,31 @@ export const webhookRoutes: readonly Route[] = [
   }),
   route({
     method: "POST",
+    path: "/webhook-endpoints/{endpointId}/rotate",
+    operationId: "rotateWebhookSecret",
+    summary: "Rotate a webhook endpoint's secret",
+    tag: TAG,
+    auth: "operator",
+    body: z.strictObject({
+      expirePrevious: z
+        .boolean()
+        .optional()
+        .describe("Ends the old secrets now. By default, a replaced secret also signs for 24 hours"),
+    }),
+    responses: {
+      200: {
+        description: "The endpoint and its new signing secret, which is returned only once",
+        schema: z.object({ endpoint, secret: z.string() }),
+      },
+    },
+    async handle({ params: { endpointId = "" }, body, backend }) {
+      const secret = webhookSecret(randomBytes(32));
+      const rotated = await backend.mutation(webhooks.rotateSecret, { ...body, endpointId, secret });
+      return jsonResponse({ ...rotated, secret });
+    },
+  }),
+  route({
+    method: "POST",
     path: "/webhook-endpoints/{endpointId}/test",
     operationId: "testWebhookEndpoint",
     summary: "Send a test event",
