@@ -36,6 +36,7 @@ import {
   storeUsedRefreshLease,
 } from "./model/providers/limitRefresh";
 import { hasExternalProvider } from "../lib/rules/billing/provider";
+import { featuresWithoutLimit, withholdLimit } from "./model/providers/firstLimits";
 import { recordPlanPrices } from "./model/ledger/agreements";
 
 export const experimental_reuseContext = true;
@@ -213,16 +214,21 @@ export const storeRead = internalMutation({
     entitlements: v.optional(entitlementsValidator),
     /** Set if the caller can read the agreements and then call again. */
     canWait: v.optional(v.boolean()),
+    /** In that second call, the features whose meters could not be read. */
+    unreadFeatures: v.optional(v.union(v.array(v.string()), v.literal("all"))),
   },
   /** Whether the plan differs from the stored one, or "waiting" if the limit was not stored. */
   returns: v.union(v.boolean(), v.literal("waiting")),
-  handler: async (ctx, { accountId, feature, subscribedAtMs, entitlements, canWait, ...read }) => {
+  handler: async (
+    ctx,
+    { accountId, feature, subscribedAtMs, entitlements, canWait, unreadFeatures = [], ...read },
+  ) => {
     const row = await findLimit(ctx, accountId, feature);
     const hasNewPlan = read.planKey !== (row?.planKey ?? null);
     const account = await ctx.db.get(accountId);
     if (account !== null) await setAnchorFromSubscription(ctx, account, subscribedAtMs);
-    // Jobs start as soon as the first limit is stored, so the usage that is already at the provider must come first.
-    if (canWait && hasNewPlan && row?.readAtMs === null) return "waiting" as const;
+    const firstFeatures = entitlements === undefined ? [] : await featuresWithoutLimit(ctx, accountId);
+    if (canWait && read.planKey !== null && firstFeatures.length > 0) return "waiting" as const;
     // An operator may have changed the fixed limit since the action's read, so read the limit again in this
     // transaction.
     const fixed =
@@ -235,7 +241,13 @@ export const storeRead = internalMutation({
       await recordPlanPrices(ctx, account, { ...read, entitlements }, read.sentAtMs);
       await storeOtherLimits(ctx, account, { ...read, feature, entitlements }, Date.now());
     }
-    return hasNewPlan;
+    let isWithheld = false;
+    for (const first of firstFeatures) {
+      const isUnread = unreadFeatures === "all" || unreadFeatures.includes(first);
+      if (isUnread && (await withholdLimit(ctx, accountId, first, Date.now())))
+        isWithheld ||= first === feature;
+    }
+    return isWithheld ? ("waiting" as const) : hasNewPlan;
   },
 });
 

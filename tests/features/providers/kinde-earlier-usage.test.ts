@@ -113,15 +113,49 @@ test(
   },
 );
 
-test("while an outage hides the first total, a job gets limit_unknown, and then only what is left", async () => {
-  const seller = await openSwitch(95_000);
-  await seller.breakMeterReads();
+test.each([
+  ["status_500", "tokens", /HTTP 500/],
+  ["forbidden", "tokens", /HTTP 403/],
+  ["forbidden", "images", /HTTP 403/],
+])(
+  "while %s hides the first total of %s, a job gets limit_unknown, and then only what is left",
+  async (fault, feature, reason) => {
+    const seller = await openSwitch(95_000, feature);
+    await seller.breakMeterReads(fault);
+    await seller.link();
+    const start = (key: string) => seller.api("POST /jobs", { key, feature, units: 100_000 });
+    expect(await start("first")).toMatchObject({ code: "limit_unknown" });
+    await seller.wait(MINUTE_MS);
+    expect(await start("second")).toMatchObject({ code: "limit_unknown" });
+    const event = `kinde_meter_unread: account ${await seller.accountId()}, feature ${feature}: .*${reason.source}`;
+    expect(seller.logged).toContainEqual(expect.stringMatching(event));
+    await seller.endFaults();
+    await seller.wait(MINUTE_MS);
+    expect(await start("third")).toMatchObject({ code: "limit_reached", freeUnits: 5000 });
+  },
+);
+
+test("a refused meter stops only its own feature, also after another feature's limit is refreshed", async () => {
+  const seller = await openSwitch(95_000, "images");
+  const realFetch = fetch;
+  const spy = vi
+    .spyOn(globalThis, "fetch")
+    .mockImplementation(async (url, init) =>
+      new Request(url).url.includes("feature_code=images")
+        ? Response.json({ errors: [] }, { status: 403 })
+        : await realFetch(url, init),
+    );
+  onTestFinished(() => spy.mockRestore());
   await seller.link();
-  const start = (key: string) => seller.api("POST /jobs", { key, units: 100_000 });
-  expect(await start("first")).toMatchObject({ code: "limit_unknown" });
-  await seller.endFaults();
-  await seller.wait(MINUTE_MS);
-  expect(await start("second")).toMatchObject({ code: "limit_reached", freeUnits: 5000 });
+  for (const key of ["first", "second"]) {
+    const start = (feature: string) =>
+      seller.api("POST /jobs", { key: key + feature, feature, units: 10_000 });
+    expect([await start("tokens"), await start("images")]).toMatchObject([
+      { status: 201 },
+      { code: "limit_unknown" },
+    ]);
+    await seller.wait(2 * MINUTE_MS);
+  }
 });
 
 test("a customer's own limit applies while an outage hides the first total", async () => {
@@ -130,19 +164,6 @@ test("a customer's own limit applies while an outage hides the first total", asy
   await seller.breakMeterReads();
   await seller.link();
   expect(await seller.api("POST /jobs", { key: "job", units: 100 })).toMatchObject({ status: 201 });
-});
-
-test("a job starts although Kinde refused the read at linking, and the log says why", async () => {
-  const seller = await openSwitch(95_000);
-  await seller.breakMeterReads("forbidden");
-  await seller.link();
-  expect(await seller.api("POST /jobs", { key: "job", units: 100_000 })).toMatchObject({
-    job: { status: "running" },
-  });
-  const event = new RegExp(
-    `kinde_meter_unread: account ${await seller.accountId()}, feature tokens: .*HTTP 403`,
-  );
-  expect(seller.logged).toContainEqual(expect.stringMatching(event));
 });
 
 test("a feature that the customer's plan lacks logs no error, and the other meters are read", async () => {
@@ -156,7 +177,7 @@ test("a reading of a meter whose total is not recorded yet starts no repair", as
   const seller = await openSwitch();
   await seller.breakMeterReads("forbidden");
   await seller.link();
-  await seller.use(1000);
+  await seller.api("POST /usage/events", { events: [{ key: "first", units: 1000 }] });
   const { backend } = seller.product();
   const meterId = (await seller.rows("meters"))[0]!._id;
   const [report] = await seller.rows<{ state: { version: number } }>("reports");
@@ -174,7 +195,7 @@ test("the reconciler repairs no meter whose total it could not record", { tags: 
   const seller = await openSwitch();
   await seller.breakMeterReads("forbidden");
   await seller.link();
-  await seller.use(1000);
+  await seller.api("POST /usage/events", { events: [{ key: "first", units: 1000 }] });
   await seller.wait(HOUR_MS);
   await seller.endFaults();
   await seller.control("/control/faults", {
@@ -221,7 +242,7 @@ test("a meter whose failed reads version 0.6.0 counted as writes is still read",
   const seller = await openSwitch();
   await seller.breakMeterReads("forbidden");
   await seller.link();
-  await seller.use(1000);
+  await seller.api("POST /usage/events", { events: [{ key: "first", units: 1000 }] });
   await seller.report();
   const [report] = await seller.rows<{ state: object }>("reports");
   await seller.product().backend.patchRow(report!._id, { state: { ...report!.state, version: 3 } });
@@ -337,6 +358,7 @@ describe("usage that the seller also imports", async () => {
       await runImport(seller, units);
       await runImport(seller, units);
       await seller.endFaults();
+      await seller.wait(MINUTE_MS);
       await seller.use(400);
       await seller.report();
       expect([(await seller.totals()).at(-1), await seller.usedUnits()]).toEqual([total, total]);
