@@ -223,10 +223,10 @@ describe("a look-alike of a code is not followed", () => {
   test.each([
     ["percent signs around it", (code: string) => `%20${code}`],
     ["a trailing NUL", (code: string) => `${code}%00`],
-    ["a trailing line feed", (code: string) => `${code}%0a`],
+    ["a line feed inside", (code: string) => `${code[0]}%0a${code.slice(1)}`],
     ["a full-width letter", (code: string) => `%EF%BD%81${code.slice(1)}`],
     ["a Cyrillic letter", (code: string) => `%D0%B0${code.slice(1)}`],
-    ["a zero-width space", (code: string) => `${code}%E2%80%8B`],
+    ["a zero-width space inside", (code: string) => `${code[0]}%E2%80%8B${code.slice(1)}`],
     ["a right-to-left override", (code: string) => `%E2%80%AE${code}`],
     ["a combining mark", (code: string) => `${code}%CC%81`],
     ["an overlong encoding", (code: string) => `%C0%80${code}`],

@@ -102,8 +102,12 @@ export function isShortLinkCode(segment: string): boolean {
   return CODE.test(segment) && !RESERVED.has(segment.toLowerCase());
 }
 
-/** Punctuation that sticks to a link copied out of a sentence. No code contains any of it. */
-const CODE_IN_SENTENCE = /^([\w-]+)[.,;:!'"*)\]}>»”’…。，）]*$/;
+/**
+ * What sticks to a link in a sentence or an email: punctuation, invisible characters, and parameters that were appended
+ * without a question mark. No code contains any of it.
+ */
+const CODE_IN_SENTENCE =
+  /^([\w-]+)[.,;:!'"*)\]}>»”’…。，）\s\p{Default_Ignorable_Code_Point}]*(?:&[\w.;-]+=.*)?$/u;
 
 /** The code that a visitor means by a percent-encoded path segment, or null. */
 export function parseCodeSegment(segment: string): string | null {

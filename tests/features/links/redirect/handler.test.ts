@@ -229,14 +229,23 @@ describe("the pages", () => {
 });
 
 describe("links as people share them", () => {
-  test.each(["/abc.", "/abc)", "/abc).", "/abc%22,", "/abc%E2%80%9D"])(
-    "%s redirects and counts once",
-    async (path) => {
-      const handler = makeHandler({ resolve: (code) => Promise.resolve(code === "abc" ? link : null) });
-      expect((await handler(raw(path))).status).toBe(302);
-      expect(recorded).toHaveLength(1);
-    },
-  );
+  test.each([
+    "/abc.",
+    "/abc)",
+    "/abc).",
+    "/abc%22,",
+    "/abc%E2%80%9D",
+    "/abc%20",
+    "/abc%C2%A0",
+    "/abc%E2%80%8B",
+    "/abc.%0D%0A",
+    "/abc&utm_source=x",
+    "/abc&amp;a=b%20c&d=e",
+  ])("%s redirects and counts once", async (path) => {
+    const handler = makeHandler({ resolve: (code) => Promise.resolve(code === "abc" ? link : null) });
+    expect((await handler(raw(path))).status).toBe(302);
+    expect(recorded).toHaveLength(1);
+  });
 
   test.each([
     ["/sale?a=1", "?utm_source=mail", "/sale?a=1&utm_source=mail"],
