@@ -4,13 +4,11 @@
  */
 import { importJWK, type CryptoKey, type JWK } from "jose";
 import { sendHttpRequest } from "../http.ts";
+import { backoffMs } from "../../../shared/backoff.ts";
 import { MINUTE_MS, SECOND_MS } from "../../../shared/durations.ts";
 import { isRecord } from "../../../rules/inbox/event.ts";
 
-/**
- * The minimum interval between fetches of the signing keys. It also applies after a failed fetch, and no incoming token
- * can shorten it.
- */
+/** The minimum interval after a successful fetch of the signing keys. No incoming token can shorten it. */
 export const REFETCH_AFTER_MS = 30 * SECOND_MS;
 /** Keys older than this are refetched in the background, so that a key that was removed from the set stops working. */
 export const STALE_AFTER_MS = 10 * MINUTE_MS;
@@ -49,14 +47,16 @@ export function createCachedKeySource(options: KeyOptions): KeySource {
   let knownSinceMs = Number.NEGATIVE_INFINITY;
   let fetchedAtMs = Number.NEGATIVE_INFINITY;
   let fetching: Promise<boolean> | null = null;
+  let failures = 0;
 
-  const mayFetch = (): boolean => options.elapsedMs() - fetchedAtMs >= REFETCH_AFTER_MS;
+  const mayFetch = (): boolean => options.elapsedMs() - fetchedAtMs >= refetchDelayMs(failures);
 
   /** Fetches the keys, and resolves to whether that succeeded. Concurrent lookups share the fetch. It never rejects. */
   const refetch = (): Promise<boolean> => {
     fetchedAtMs = options.elapsedMs();
     fetching = fetchKeys(fetchFn, options.jwksUrl).then((keys) => {
       fetching = null;
+      failures = keys === null ? failures + 1 : 0;
       if (keys === null) return false;
       known = keys;
       knownSinceMs = options.elapsedMs();
@@ -81,6 +81,12 @@ export function createCachedKeySource(options: KeyOptions): KeySource {
       return fresh === undefined ? { kind: "unknown" } : { kind: "found", key: fresh };
     },
   };
+}
+
+/** The next webhook repeats a failed fetch. Further failures back off to the usual interval. */
+function refetchDelayMs(failures: number): number {
+  if (failures === 0) return REFETCH_AFTER_MS;
+  return failures === 1 ? 0 : backoffMs(failures - 1, SECOND_MS, REFETCH_AFTER_MS);
 }
 
 /** Fetches the usable keys by id. Returns null if the response is not a key set, so that the cached keys are kept. */

@@ -279,7 +279,8 @@ describe("keys", () => {
     const verdict = await verify(await sign(EVENT, {}, newKey), source);
     expect(verdict).toEqual({ kind: "undecided", status: 503, code: "unavailable" });
     expect(await verify(await sign(EVENT), source)).toMatchObject({ kind: "verified" });
-    expect(state.fetches).toBe(2);
+    // The keys are stale, so the last webhook repeats the failed fetch in the background.
+    expect(state.fetches).toBe(3);
   });
 
   test("a response that is not a key set removes no known keys", async () => {
@@ -322,13 +323,23 @@ describe("keys", () => {
     expect(state.fetches).toBe(2);
   });
 
-  test("a key endpoint that is down is still fetched only once per 30 s", async () => {
+  test("after a failed first fetch, the next webhook fetches again and is accepted", async () => {
     const { source, state } = endpoint([key]);
     state.isDown = true;
-    for (let second = 0; second < 60; second += 1) {
-      await verify(await sign(EVENT), source);
-      state.nowMs += 1_000;
+    expect(await verify(await sign(EVENT), source)).toMatchObject({ status: 503 });
+    state.isDown = false;
+    expect(await verify(await sign(EVENT), source)).toMatchObject({ kind: "verified" });
+  });
+
+  test("a key endpoint that stays down is fetched at doubling intervals of up to 30 s", async () => {
+    const { source, state } = endpoint([key]);
+    state.isDown = true;
+    const token = await sign(EVENT);
+    const fetchedAt: number[] = [];
+    for (; state.nowMs < 100_000; state.nowMs += 500) {
+      await verify(token, source);
+      if (state.fetches > fetchedAt.length) fetchedAt.push(state.nowMs / 1_000);
     }
-    expect(state.fetches).toBe(2);
+    expect(fetchedAt).toEqual([0, 0.5, 1.5, 3.5, 7.5, 15.5, 31.5, 61.5, 91.5]);
   });
 });
