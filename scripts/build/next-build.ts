@@ -1,7 +1,8 @@
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { lockOwner, tryAcquireLock, type Lock } from "../../lib/shared/file-lock.ts";
+import { tryAcquireLock, type Lock } from "../../lib/shared/file-lock.ts";
+import { findBuildUsers } from "./build-users.ts";
 import { isPrebuilt } from "./bundle.mjs";
 import { hashSources, isBuilt, writeBuildStamp } from "./stamp.ts";
 import { describeExit, type ChildProcesses } from "../stack/children.ts";
@@ -21,7 +22,7 @@ export interface BuildOptions {
   readonly force?: boolean;
   /** Saves time by not minifying the server's code and not writing the cache for later builds. */
   readonly isQuick?: boolean;
-  /** Replaces a quick build, even if it is up to date. */
+  /** Replaces a quick build, even if it is up to date, unless a server is running from it. */
   readonly needsMinified?: boolean;
 }
 
@@ -36,6 +37,11 @@ export async function ensureBuilt(
 ): Promise<void> {
   if (isPrebuilt(root)) return;
   if (!force && isBuilt(root, hashSources(root), needsMinified)) return bundleProcesses(root);
+  const [userPid] = findBuildUsers(root);
+  if (!force && userPid !== undefined && isBuilt(root, hashSources(root))) {
+    console.log(`keeping the demo's build, which is not minified, because process ${userPid} is serving it`);
+    return bundleProcesses(root);
+  }
   const lock = await takeBuildLock(root, children);
   if (!lock) return;
   try {
@@ -45,12 +51,8 @@ export async function ensureBuilt(
     console.log(
       "building the app (next build); this takes about a minute and is repeated only when the sources change",
     );
-    const runningPid = findBuildUser(root);
-    if (runningPid !== null) {
-      console.log(
-        `process ${runningPid} is serving the previous build; restart it after this build finishes`,
-      );
-    }
+    for (const pid of findBuildUsers(root))
+      console.log(`process ${pid} is serving the previous build; restart it after this build finishes`);
     const exit = await children.start({
       name: "build",
       args: ["--import", "./scripts/stack/exit-with-parent.mjs", "node_modules/next/dist/bin/next", "build"],
@@ -89,15 +91,6 @@ function aliasExternals(root: string): void {
       `module.exports = require("${alias.replace(/-[0-9a-f]+$/, "")}");\n`,
     );
   }
-}
-
-/**
- * Returns the PID of another process that serves the current build from the default data directory, or null. Rebuilding
- * would remove the scripts that the pages of that process load.
- */
-function findBuildUser(root: string): number | null {
-  const owner = lockOwner(join(root, ".holdfast/supervisor.lock"));
-  return owner?.note["servesBuild"] === true && owner.pid !== process.pid ? owner.pid : null;
 }
 
 /**

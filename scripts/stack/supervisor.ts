@@ -228,7 +228,6 @@ function lockDetailsOf({
     testClock,
     engineUrl,
     emulatorUrl,
-    servesBuild: !dev,
     handsOver: !dev,
     webUrl: localUrl(host, port),
     replicates: replicaUrl !== null,
