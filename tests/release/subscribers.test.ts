@@ -132,6 +132,27 @@ test.each([
   },
 );
 
+test("83277f86: its subscribers keep their units through later edits", async () => {
+  const product = await upgradeAndReadAt("2026-12-13");
+  const edit = async (id: string, change: object) => {
+    const { plan } = (await product.service(`GET /customers/${id}`)).customer;
+    expect(await product.operator(`PATCH /plans/${plan}`, change)).toMatchObject({ status: 200 });
+    await product.backend.advanceMs(2 * SECOND_MS);
+  };
+  await edit("late", { fee: { amount: "90" }, included: { tokens: 9000 } });
+  // The stop that the release stored by default gives way to a price.
+  await edit("bundled", { prices: { tokens: "0.10" } });
+  await runRows(
+    product,
+    rowsOf({
+      early: [includes(2000)],
+      late: [includes(2000)],
+      bundled: [stopsAfter(400), totals("10.00")],
+      "bundled-local": [use(500), totals("20.00"), stopsAfter(null)],
+    }),
+  );
+});
+
 test("83277f86: its pending sync puts the lower fee on sale", async () => {
   const { backend, stripe, service, customer } = await upgrade("83277f86", HOUR_MS);
   await backend.advanceMs(2 * SECOND_MS);

@@ -35,7 +35,7 @@ export function overriddenAddOnWarnings(
       ...Object.entries(own.limits ?? {})
         .filter(
           ([feature, limit]) =>
-            Object.hasOwn(limits, feature) || (limit !== null && getOwnProperty(included, feature)),
+            Object.hasOwn(limits, feature) || (limit === 0 && getOwnProperty(included, feature)),
         )
         .map(([feature]) => describeField({ field: "limits", key: feature })),
       ...Object.keys(own.flags ?? {})

@@ -3,6 +3,7 @@ import { type Infer, v } from "convex/values";
 import type { UnitName } from "../../../lib/rules/dashboard/price-sentence";
 import { netAdjustments } from "../../../lib/rules/statements/adjustments";
 import { findDecreasedAddOn } from "../../../lib/rules/pricing/add-ons";
+import { monthlyAllowance } from "../../../lib/rules/pricing/allowance";
 import { lowersAnyFee, lowersEarlierFee, owesHigherFee } from "../../../lib/rules/pricing/corrections";
 import { isLoweredFee } from "../../../lib/rules/pricing/fees";
 import { differences } from "../../../lib/rules/pricing/edit";
@@ -10,6 +11,7 @@ import { CUSTOMER_FIELDS, pickFields } from "../../../lib/rules/pricing/fields";
 import type { CustomerSettings } from "../../../lib/rules/pricing/requests";
 import { periodAt, type Timeline } from "../../../lib/rules/pricing/timeline";
 import { cycleUnitsSpent } from "../../../lib/rules/ledger/days";
+import { getOwnProperty } from "../../../lib/shared/own-value";
 import { textFields, withAdvice } from "../../../lib/shared/warning";
 import {
   describeAmount,
@@ -55,6 +57,7 @@ export const warningValidator = v.object({
     "no_subscription",
     "year_billed_again",
     "add_on_overridden",
+    "included_adds_to_seats",
     ...CLICK_WARNING_CODES,
   ),
   ...textFields,
@@ -117,6 +120,7 @@ export async function warningsOf(
     ...(await ignoredMaxOverageWarnings(reader, isMoved ? customer : change)),
     ...(isMoved ? await droppedRolledUnits(before, reader) : []),
     ...(await ownSettingWarnings(reader, customer, change)),
+    ...(await summedUnitsWarnings(reader, change)),
     ...(await clickLimitWarnings(reader.ctx, before.settings, customer)),
     ...(await feeWarnings(before, reader, change)),
     ...(change.correct ? [] : await addOnFeeWarnings(before.account, reader, change)),
@@ -223,6 +227,22 @@ export async function ignoredMaxOverageWarnings(
       warnings.push({ code: "max_overage_ignored", ...text });
   }
   return warnings;
+}
+
+/** A customer's own included units replace the plan's flat ones, but not its units per seat. */
+async function summedUnitsWarnings(reader: AccountReader, { included }: CustomerChange): Promise<Warning[]> {
+  const plan = included && (await reader.plan());
+  const summed = Object.entries(included ?? {}).filter(([key]) => getOwnProperty(plan?.includedPerSeat, key));
+  if (!plan || summed.length === 0) return [];
+  const [units, { seats = 1 }] = [await readUnits(reader.ctx), reader.account];
+  return summed.map(([key, own]) => ({
+    code: "included_adds_to_seats",
+    ...withAmounts(
+      units,
+      (unitOf) =>
+        `The plan's units per seat add to the customer's own, so it has ${describeAmount(monthlyAllowance({ terms: plan, seats }, key, own) ?? 0, unitOf(key))} included`,
+    ),
+  }));
 }
 
 /** Warns if the request sets add-ons, limits or flags, and one of the customer's own overrides an add-on. */

@@ -10,7 +10,8 @@ import { getOwnProperty } from "../../../lib/shared/own-value";
 import { UNITS_MAX } from "../../../lib/shared/units";
 import { CYCLE_MS_MAX } from "../catalog/pendingEdits";
 import { allowanceOfCycle, rolloverEligibleUnits } from "../pricing/allowance";
-import { CLOCK_ERROR_MS, earlierCustomerTerms, hasLocalPlans, termsTimeline } from "../pricing/history";
+import { CLOCK_ERROR_MS, hasLocalPlans, termsTimeline } from "../pricing/history";
+import { ownTermsAt } from "../pricing/ownUnits";
 import type { Terms } from "../pricing/terms";
 import type { BudgetRow, GateState } from "./state";
 
@@ -198,7 +199,7 @@ async function ceilingAfter(state: GateState, feature: string, cycle: Cycle): Pr
   if (cycles === 0) return 0;
   const next = (await termsTimeline(state, cycleAfter(state, cycle))).find(({ billed }) => billed)?.billed;
   if (!next) return 0;
-  const { included } = (await earlierCustomerTerms(state, cycle.endMs)) ?? state.account;
+  const { included } = (await ownTermsAt(state, cycle.endMs)) ?? state.account;
   const monthlyOf = (purchase: Purchase): number =>
     monthlyAllowance(purchase, feature, getOwnProperty(included, feature)) ?? 0;
   // Moving the billing date creates a cycle of a few days. Its prorated allowance would make the ceiling too low, so

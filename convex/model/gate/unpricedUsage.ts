@@ -3,7 +3,8 @@ import { indexOfLine, type LineKey, lineKeyOf } from "../../../lib/rules/ledger/
 import { hasLocalPlans } from "../pricing/history";
 import { priceOfLine } from "../pricing/prices";
 import type { AccountReader } from "../pricing/reader";
-import { eventNameOf, isLinkedAt, type Terms } from "../pricing/terms";
+import { eventNameOf } from "../pricing/invoicing";
+import { isLinkedAt, type Terms } from "../pricing/terms";
 import type { BudgetRow } from "./state";
 
 /**

@@ -7,7 +7,7 @@ import { refuseCursor } from "../../lib/pagination";
 import { refuse } from "../../lib/refuse";
 import { readUnits } from "../catalog/features";
 import { latestEditOf } from "../catalog/latestEdit";
-import { findLocalPlan } from "../catalog/plans";
+import { requireStoredPlan } from "../catalog/plans";
 import { requireAccount } from "../customers/openAccount";
 import { type CorrectionReport, describeCorrection, type PendingReport } from "../statements/misstated";
 import { findOpenOverage, misstatedValidator, overageWarnings } from "../statements/openOverage";
@@ -52,7 +52,7 @@ export async function readOveragePage(
   nowMs: number,
 ): Promise<Infer<typeof overagePageValidator>> {
   const last = cursor === undefined ? null : ((await findAccount(ctx, cursor)) ?? refuseCursor());
-  const plan = (await findLocalPlan(ctx, key)) ?? refuse("not_found", `No such plan: ${JSON.stringify(key)}`);
+  const plan = await requireStoredPlan(ctx, key);
   // An earlier time would count the overage of a later mistake again, under other adjustment keys.
   const sinceMs = (await latestEditOf(ctx, plan)).view.atMs;
   if ((expectedMs ?? sinceMs) !== sinceMs)

@@ -17,7 +17,8 @@ import { getOwnProperty } from "../../../lib/shared/own-value";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { addOnUnitsToStore } from "./addOns";
-import { changedAtMs, earlierCustomerTerms, termsTimeline } from "./history";
+import { changedAtMs, termsTimeline } from "./history";
+import { ownTermsAt } from "./ownUnits";
 import type { AccountReader } from "./reader";
 
 /** Reads a customer's included units. The rules are in lib/rules/pricing/allowance.ts. */
@@ -26,11 +27,13 @@ import type { AccountReader } from "./reader";
 export async function currentAllowance(reader: AccountReader, feature: string): Promise<number | null> {
   const { account } = reader;
   const plan = await reader.plan();
-  const ownUnits = getOwnProperty(account.included, feature);
+  const { included } = (await ownTermsAt(reader, reader.nowMs)) ?? account;
+  const ownUnits = getOwnProperty(included, feature);
   if (plan === null || !dependsOnHistory(reader, plan))
     return monthlyAllowance({ terms: plan, seats: account.seats ?? 1 }, feature, ownUnits);
   const { basis, units, planCorrectionCount: count } = account.allowance ?? {};
   if (
+    included === account.included &&
     basis === basisOf(reader, plan) &&
     (count === undefined || count === (await reader.planCorrectionCount()))
   )
@@ -116,20 +119,6 @@ export async function allowanceAfterPlanChange(
   );
 }
 
-/** Whether a customer's own included units give it more in the current cycle than its plan does. */
-export async function addsToAllowance(
-  reader: AccountReader,
-  feature: string,
-  ownUnits: number,
-): Promise<boolean> {
-  const timeline = await termsTimeline(reader, reader.cycle);
-  const scope = allowanceScopeOf(reader.account, reader.cycle, feature);
-  const [own, planned] = [ownUnits, undefined].map(
-    (units) => allowanceOf(timeline, { ...scope, ownUnits: units }) ?? 0,
-  );
-  return own! > planned!;
-}
-
 async function scopeOf(
   reader: AccountReader,
   cycle: Cycle,
@@ -137,7 +126,7 @@ async function scopeOf(
   atMs: number,
 ): Promise<AllowanceScope> {
   const { account } = reader;
-  const { included } = (await earlierCustomerTerms(reader, atMs)) ?? account;
+  const { included } = (await ownTermsAt(reader, atMs)) ?? account;
   return { ...allowanceScopeOf(account, cycle, feature), ownUnits: getOwnProperty(included, feature) };
 }
 

@@ -1,9 +1,21 @@
 import type { Value } from "convex/values";
-import { displayOf, formatFigure, formatNamedAmount, type Unit } from "../../shared/unit-text.ts";
+import { getOwnProperty } from "../../shared/own-value.ts";
+import {
+  displayOf,
+  formatAmount,
+  formatFigure,
+  formatNamedAmount,
+  nameOfUnit,
+  type Unit,
+} from "../../shared/unit-text.ts";
+import { formatMoney, isCurrency } from "../billing/money.ts";
 import type { PriceRule } from "../billing/prices.ts";
 import type { Cap } from "../gate/types.ts";
-import { type Fee, type FieldName, FIELDS } from "../pricing/fields.ts";
+import { planMaxOverageOf } from "../pricing/coverage.ts";
+import { type Difference, differences, type TermsEdit } from "../pricing/edit.ts";
+import { type Fee, type FieldName, FIELDS, type PlanTerms } from "../pricing/fields.ts";
 import type { CustomerSettings } from "../pricing/requests.ts";
+import { withoutZeroCents } from "./price-per.ts";
 import { capTermsText, ruleText, type UnitName } from "./price-sentence.ts";
 import type { Text } from "../../shared/warning.ts";
 
@@ -39,20 +51,25 @@ export function describeAmount(units: number, unit: Unit): string {
   return formatNamedAmount(units, typeof unit === "string" ? `units of ${unit}` : unit);
 }
 
-export function describeValue({ field, key = "" }: Part, value: Value | undefined, unitOf: UnitName): string {
+export function describeValue(
+  { field, key = "" }: Part,
+  value: Value | undefined,
+  unitOf: UnitName,
+  money: (amount: string) => string = String,
+): string {
   const display = isAmountField(field) || field === "prices" ? displayOf(unitOf(key)) : undefined;
   if (value === null && field === "limits") return "unlimited";
   if (value === undefined || value === null) return field === "models" ? "all" : "none";
   if (typeof value === "number") return formatFigure(value, display);
   if (typeof value === "boolean") return value ? "on" : "off";
   if (field === "prices") {
-    const text = ruleText(value as PriceRule, String, display);
+    const text = ruleText(value as PriceRule, money, display);
     return typeof value === "object" && "tiers" in value ? `tiers (${text})` : text;
   }
   if (field === "caps") return capTermsText(value as Cap, unitOf);
   if (field === "fee") {
     const { amount, perSeat, per } = value as Fee;
-    return `${amount}${perSeat ? " per seat" : ""}${per ? ` a ${per}` : ""}`;
+    return `${money(amount)}${perSeat ? " per seat" : ""}${per ? ` a ${per}` : ""}`;
   }
   if (field === "nextPlan") {
     const { plan, seats, at } = value as NonNullable<CustomerSettings["nextPlan"]>;
@@ -71,4 +88,73 @@ export function describeDifference(
   unitOf: UnitName,
 ): string {
   return `the ${describeField(part)} from ${describeValue(part, part.before, unitOf)} to ${describeValue(part, part.after, unitOf)}`;
+}
+
+type Priced = Pick<PlanTerms, "currency" | "fee">;
+
+/** Names a field with its feature's name, as in "included credits". */
+export function describeShownField({ field, key = "" }: Part, unitOf: UnitName): string {
+  const isOfFeature = isAmountField(field) || field === "prices" || field === "rollover";
+  return describeField({ field, key: isOfFeature ? nameOfUnit(unitOf(key)) : key });
+}
+
+/** Like `describeValue`, but a fee or a price has the currency of `terms`. */
+function describeShownValue(
+  part: Part,
+  value: Value | undefined,
+  { currency = "" }: Priced,
+  unitOf: UnitName,
+): string {
+  const money = (amount: string): string => withoutZeroCents(formatMoney(amount, currency));
+  return describeValue(part, value, unitOf, isCurrency(currency) ? money : String);
+}
+
+/** Describes both sides of a change, as in ["$20", "$30"]. */
+export function describeChange(change: Difference, edit: TermsEdit, unitOf: UnitName): [string, string] {
+  const { field, key } = change;
+  const describe = (side: "before" | "after"): string => {
+    const terms = edit[side];
+    const isStopped = field === "limits" && change[side] === null && planMaxOverageOf(terms, key) === 0;
+    const value = field === "maxOverage" ? planMaxOverageOf(terms, key) : change[side];
+    return isStopped ? "the included units" : describeShownValue(change, value, terms, unitOf);
+  };
+  return [describe("before"), describe("after")];
+}
+
+/** Returns the differences that a reader would see. A subscription can write "20.00" for "20", which is none. */
+export function visibleChanges(before: PlanTerms, after: PlanTerms, unitOf: UnitName): Difference[] {
+  return differences(before, after).filter((change) => {
+    const [was, is] = describeChange(change, { before, after }, unitOf);
+    // A first fee or price shows its currency, and a cap does not show its overrides.
+    return change.field === "currency"
+      ? Boolean(before.currency && after.currency)
+      : was !== is || change.field === "caps";
+  });
+}
+
+/** Describes an edit, as in "fee: $20 -> $30, included credits: 2,000 -> 3,000". */
+export function describeChanges(before: PlanTerms, after: PlanTerms, unitOf: UnitName): string {
+  const textOf = (change: Difference): string =>
+    `${describeShownField(change, unitOf)}: ${describeChange(change, { before, after }, unitOf).join(" -> ")}`;
+  return visibleChanges(before, after, unitOf).map(textOf).join(", ");
+}
+
+/** Describes a fee, price or units of `terms`, as in "$20" or "2,000 credits". Undefined for a value that they lack. */
+export function describeKept(
+  { field, key }: Pick<Difference, "field" | "key">,
+  terms: PlanTerms,
+  unitOf: UnitName,
+): string | undefined {
+  if (field === "fee") return terms.fee ? describeShownValue({ field }, terms.fee, terms, unitOf) : "no fee";
+  const value = getOwnProperty(terms[field] as Record<string, Value> | undefined, key);
+  const name = nameOfUnit(unitOf(key));
+  if (value === undefined || value === null) return undefined;
+  if (field === "prices") return `${name} at ${describeShownValue({ field, key }, value, terms, unitOf)}`;
+  if (field === "rollover") return `a rollover of ${formatAmount(value as number, "cycles")} for ${name}`;
+  const amount = formatNamedAmount(value as number, unitOf(key));
+  return field === "includedPerSeat"
+    ? `${amount} per seat`
+    : field === "includedPerDay"
+      ? `${amount} a day`
+      : amount;
 }

@@ -89,3 +89,13 @@ export function asSeatTerms<Terms extends PlanTerms>(terms: Terms): Terms {
   const perSeat = { fee: fee && { ...fee, perSeat: true }, includedPerSeat, prorateIncluded: true };
   return { ...terms, ...perSeat, included: undefined };
 }
+
+/** Undoes `asSeatTerms`. */
+export function fromSeatTerms({ fee, includedPerSeat, ...terms }: PlanTerms): PlanTerms {
+  return {
+    ...terms,
+    fee: fee && { ...fee, perSeat: undefined },
+    included: includedPerSeat,
+    prorateIncluded: undefined,
+  };
+}

@@ -7,6 +7,8 @@ import type { Purchase } from "./timeline.ts";
  */
 
 export const SEATS_MAX = 100_000;
+/** A rule that is linear in the seats holds for any number of them if it holds for these. */
+export const SEAT_EXTREMES = [1, SEATS_MAX];
 export const TRIAL_SEATS_DEFAULT = 10;
 
 /** Returns the seats that add included units. Seats are free during a trial, so only the plan's `trialSeats` count. */

@@ -5,7 +5,7 @@ import type { LineKey } from "../ledger/lines.ts";
 import { getOwnProperty } from "../../shared/own-value.ts";
 import { isSameValue } from "../../shared/same-value.ts";
 import { twelfthOf } from "./fees.ts";
-import { type Fee, feeValidator } from "./fields.ts";
+import { type Fee, feeValidator, type PlanTerms } from "./fields.ts";
 import { type Period, periodAt, type Purchase, type Timeline } from "./timeline.ts";
 
 /*
@@ -121,6 +121,18 @@ export function subscribedFee(subscriber: SubscriberPrices | undefined): Fee | u
   // The stored monthly amount was truncated when it was divided by 12. Rounding up the last two decimal places restores
   // the yearly amount.
   return { ...fee, amount: fromScaled(((toScaled(fee.amount) * 12n + 99n) / 100n) * 100n), per: "year" };
+}
+
+/** The subscription's fee and prices as a plan would list them, without those that only Stripe can express. */
+export function paidTermsOf(subscriber: SubscriberPrices): Pick<PlanTerms, "currency" | "fee" | "prices"> {
+  const prices = Object.entries(subscriber.prices).flatMap(([feature, rule]) =>
+    rule === null ? [] : [[feature, rule] as const],
+  );
+  return {
+    currency: subscriber.currency,
+    fee: subscribedFee(subscriber),
+    prices: Object.fromEntries(prices),
+  };
 }
 
 /**

@@ -9,6 +9,7 @@ import {
   tokens,
 } from "./add-on-story.ts";
 import {
+  answering,
   CORRECT_FEE,
   CORRECT_MISTAKE,
   day,
@@ -49,7 +50,7 @@ const EDITS: AddOnStory[] = [
   [
     "new included units apply in full",
     pro({ premium: 2 }),
-    [day(15), patchPlan("premium", tokens(5000), withWarnings("included_changed")), expectIncluded(11_000)],
+    [day(15), patchPlan("premium", tokens(5000), answering(/gets it now/)), expectIncluded(11_000)],
   ],
   [
     "a lower fee takes back no units, also after a removal",

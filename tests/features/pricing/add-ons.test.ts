@@ -11,6 +11,7 @@ import {
   yearly,
 } from "./add-on-story.ts";
 import {
+  answering,
   CORRECT_FEE,
   CORRECT_MISTAKE,
   day,
@@ -127,9 +128,9 @@ const UNITS: AddOnStory[] = [
     ],
   ],
   [
-    "the customer's own limit wins",
+    "units add to the customer's own limit",
     { plan: "capped", addOns: { premium: 1 }, limits: forTokensFeature(50) },
-    [expectLimit(50)],
+    [expectLimit(3950)],
   ],
   [
     "units add to the customer's own included units",
@@ -280,7 +281,7 @@ const YEARS: AddOnStory[] = [
       patchPlan(
         "sso-yearly",
         { ...yearly("6000"), ...tokens(100), ...FROM_NEXT_CYCLE },
-        withWarnings("waits_for_renewal"),
+        answering(/next yearly renewal/),
       ),
       day(219),
       expectIncluded(600),

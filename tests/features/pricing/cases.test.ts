@@ -106,7 +106,11 @@ const CASES: Case[] = [
   [
     "a job that starts after its plan's removal is not billed under that plan, even with an earlier time",
     { plan: "pro", limits: { tokens: 5000 } },
-    async (s) => [await s.move(null), s.setClockBack(), await s.settle(await s.hold(1200), 1200)],
+    async (s) => [
+      await s.change({ plan: null, limits: { tokens: 5000 } }),
+      s.setClockBack(),
+      await s.settle(await s.hold(1200), 1200),
+    ],
     { lines: [{ plan: null, units: 1200 }] },
   ],
   ...Object.entries({

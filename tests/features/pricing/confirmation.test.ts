@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import {
+  answering,
   updateCustomer,
   CORRECT_FEE,
   day,
@@ -22,41 +23,33 @@ const tenSeats = { plan: "team", seats: 10 };
 
 const STORIES: Story[] = [
   [
-    "an edit of a price warns with both values, in a dry run too",
+    "an edit of a price names both values, in a dry run too",
     starter,
     [{ dryRun: true }, {}].map((more) =>
-      patchPlan(
-        "starter",
-        { prices: forTokensFeature("5"), ...more },
-        says("price_changed", /0\.05 each to 5 each/),
-      ),
+      patchPlan("starter", { prices: forTokensFeature("5"), ...more }, answering(/\$0\.05 each to \$5 each/)),
     ),
   ],
   [
     "so does an edit of included units or rollover",
     starter,
     [
-      patchPlan(
-        "starter",
-        { included: forTokensFeature(1_000_000) },
-        says("included_changed", /1,000 to 1,000,000/),
-      ),
-      patchPlan("starter", { includedPerSeat: forTokensFeature(5) }, says("included_changed", /none to 5/)),
-      patchPlan("starter", { rollover: forTokensFeature(12) }, says("rollover_changed", /none to 12/)),
+      patchPlan("starter", { included: forTokensFeature(1_000_000) }, answering(/1,000 -> 1,000,000/)),
+      patchPlan("starter", { includedPerSeat: forTokensFeature(5) }, answering(/none -> 5/)),
+      patchPlan("starter", { rollover: forTokensFeature(12) }, answering(/none -> 12/)),
       patchPlan(
         "starter",
         { currency: "EUR", ...fee("20"), prices: forTokensFeature("0.05") },
-        says("price_changed", /USD to EUR/),
+        answering(/USD to EUR/),
       ),
       patchPlan(
         "starter",
         { rollover: null, prorateIncluded: true },
-        says("rollover_changed", /lose their unspent/),
+        answering(/at once: rollover cycles of tokens from 12 to none/),
       ),
     ],
   ],
   [
-    "a deferred edit does not, nor an edit of a plan without customers",
+    "a deferred edit has no warning, nor has an edit of a plan without customers",
     starter,
     [
       patchPlan("starter", { prices: forTokensFeature("5"), ...FROM_NEXT_CYCLE }, withWarnings()),
@@ -67,11 +60,10 @@ const STORIES: Story[] = [
     (["includedPerSeat", "limits"] as const).map((field): Story => {
       const units = (count: number, more = {}) => ({ [field]: forTokensFeature(count), ...more });
       const isReplaced = (expected: boolean) => ({
-        warnings: expect.toSatisfy(
-          (warnings: { code: string; message: string }[]) =>
-            warnings.some(
-              (each) => each.code === "deferred_edit_replaced" && /9,000 to 5,000/.test(each.message),
-            ) === expected,
+        effects: expect.toSatisfy(
+          (effects: { code: string; message: string }[]) =>
+            effects.some((each) => each.code === "takes_away" && /9,000 to 5,000/.test(each.message)) ===
+            expected,
         ),
       });
       return [
@@ -109,7 +101,7 @@ const STORIES: Story[] = [
       patchPlan(
         "team",
         { fee: { perSeat: false } },
-        { plan: { fee: { amount: "19" } }, ...withWarnings("per_seat_changed", "fee_still_owed") },
+        { plan: { fee: { amount: "19" } }, ...withWarnings("fee_still_owed") },
       ),
       day(31),
       expectTotal("19.00", "2026-12"),

@@ -6,6 +6,7 @@ import { refusalText } from "../../../lib/rules/gate/refusal-text.ts";
 import { dashboardHelpers } from "../../helpers/dashboard.ts";
 import { openStripeShop, PLANS as SOLD } from "../../helpers/stripe-shop.ts";
 import {
+  answering,
   updateCustomer,
   day,
   resolveLateReview,
@@ -504,7 +505,7 @@ const STORIES: Story[] = [
     on("paid"),
     [
       spendTokens(15),
-      patchPlan("paid", perDay(20), withWarnings("included_changed")),
+      patchPlan("paid", perDay(20), answering(/gets it now/)),
       spendTokens(10),
       day(1),
       spendTokens(20),

@@ -249,8 +249,8 @@ test.each<[string, object, object, string]>([
   ["a free plan's lower limit", { limits: { tokens: 100 } }, { limits: { tokens: 50 } }, "applies"],
   ["a limit of 0", STARTER, { limits: { tokens: 0 } }, "applies"],
   ["a usage cap", STARTER, { caps: [DAILY_CAP] }, "applies"],
-  ["a limit of 0 with a rise", STARTER, { limits: { tokens: 0 }, ...priced("0.06") }, "is refused"],
-  ["a usage cap with a rise", STARTER, { caps: [DAILY_CAP], ...priced("0.06") }, "is refused"],
+  ["a limit of 0 with a rise", STARTER, { limits: { tokens: 0 }, ...priced("0.06") }, "waits"],
+  ["a usage cap with a rise", STARTER, { caps: [DAILY_CAP], ...priced("0.06") }, "waits"],
   [
     "a limit of 0 with a rise, for now",
     STARTER,
@@ -259,7 +259,7 @@ test.each<[string, object, object, string]>([
   ],
   ["removing the only price", priced("0.05"), { prices: { tokens: null } }, "is refused"],
   ["removing the click price", { currency: "USD", prices: { clicks: "1" } }, { prices: null }, "is refused"],
-  ["a limit above the stop", included(100), { limits: { tokens: 500 } }, "is refused"],
+  ["a limit above the stop", included(100), { limits: { tokens: 500 } }, "applies"],
   ["a limit in place of the stop", included(100), { limits: { tokens: 500 }, maxOverage: null }, "applies"],
   [
     "a higher yearly fee with more units",
@@ -267,8 +267,7 @@ test.each<[string, object, object, string]>([
     { fee: { amount: "400" }, ...included(5000) },
     "waits",
   ],
-  ["removing the default stop", included(100), { maxOverage: { tokens: null } }, "is refused"],
-  ["a first price that omits the stop", included(100), priced("0.05"), "is refused"],
+  ["a first price that omits the stop", included(100), priced("0.05"), "applies"],
   ["a first price that removes the stop", included(100), { ...priced("0.05"), maxOverage: null }, "applies"],
 ])("%s", async (_title, plan, edit, outcome) => {
   const { status, effective } = await (await open(plan)).patch(edit);
@@ -276,9 +275,10 @@ test.each<[string, object, object, string]>([
 });
 
 test("a push that drops a price and its limit gives no usage away", async () => {
-  const { operator } = await open({ ...STARTER, limits: { tokens: 1e6 } });
+  const { operator, usage } = await open({ ...STARTER, limits: { tokens: 1e6 } });
   const pro = { name: "Pro", ...paid("20", included(1000)) };
-  expect(await operator("PUT /price-list", { plans: { pro } })).toMatchObject({ status: 400 });
+  expect(await operator("PUT /price-list", { plans: { pro } })).toMatchObject({ status: 200 });
+  expect(await usage()).toMatchObject({ freeUnits: 1000 });
 });
 
 const CLICKS = { currency: "USD", prices: { clicks: "0.01" }, limits: { clicks: 1e6 } };

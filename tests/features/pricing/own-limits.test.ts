@@ -17,14 +17,15 @@ async function openWithOwnLimit(): Promise<Shop> {
 type Steps = (shop: Shop) => Promise<unknown>;
 const cancelThen =
   (steps: Steps): Steps =>
-  async (s) => [await s.move("hobby"), await steps(s)];
+  async (s) => [await s.change({ plan: "hobby", limits }), await steps(s)];
 
 test.each<[string, string | null, Steps]>([
-  ["a move to a free plan", "open", (s) => s.move("hobby")],
-  ["a move to no plan", "open", (s) => s.move(null)],
+  ["a move to a free plan, which ends it", null, (s) => s.move("hobby")],
+  ["a move that sends it again", "open", cancelThen(async () => null)],
+  ["a move to no plan, which ends it", null, (s) => s.move(null)],
   [
-    "a scheduled move",
-    "open",
+    "a scheduled move, which ends it",
+    null,
     async (s) => [await s.change({ nextPlan: { plan: "hobby", at: "cycle_end" } }), await s.nextCycle()],
   ],
   ["a move with an unlimited override", "open", (s) => s.change({ plan: "hobby", limits: { tokens: null } })],
@@ -120,12 +121,12 @@ test.each(["capped", null])(
   },
 );
 
-test("a canceled Stripe subscription opens the review when it ends", async () => {
+test("a canceled Stripe subscription reviews a spending cap that outlasts it", async () => {
   const shop = await openStripeShop();
   const buyer = await shop.signUp();
   await buyer.subscribe("pro");
   await shop.deliver();
-  await buyer.put({ limits });
+  await buyer.put({ limits, maxOverage: { tokens: 9000 } });
   await buyer.cancel();
   expect(await shop.reviews()).toEqual([]);
   await shop.days(32);

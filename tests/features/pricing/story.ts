@@ -124,3 +124,7 @@ export const refusalMatching = (cause: RegExp, status = 400) => ({
   detail: expect.stringMatching(cause),
 });
 export const withWarnings = (...codes: string[]) => ({ warnings: codes.map((code) => ({ code })) });
+/** Matches a plan's save whose answer has a sentence like `text`. */
+export const answering = (text: RegExp) => ({
+  effects: expect.arrayContaining([expect.objectContaining({ message: expect.stringMatching(text) })]),
+});

@@ -7,6 +7,7 @@ import { openPricedProduct } from "../../helpers/pricing.ts";
 import { PRODUCT_OPERATOR_KEY } from "../../helpers/product.ts";
 import { listenToStatements } from "./announcements.ts";
 import {
+  answering,
   updateCustomer,
   CORRECT_FEE,
   dateOfDay,
@@ -196,7 +197,7 @@ const STORIES: Story[] = [
       patchPlan(
         "contract",
         { included: forTokensFeature(10_000), prices: forTokensFeature("0.10"), ...FROM_NEXT_CYCLE },
-        withWarnings("waits_for_renewal"),
+        answering(/next yearly renewal/),
       ),
       day(40),
       spendTokens(20_000),
@@ -217,7 +218,7 @@ const STORIES: Story[] = [
       day(5),
       patchPlan("contract", { included: forTokensFeature(10_000), ...FROM_NEXT_CYCLE }),
       day(70),
-      patchPlan("contract", { prices: forTokensFeature("0.04") }, withWarnings("price_changed")),
+      patchPlan("contract", { prices: forTokensFeature("0.04") }, answering(/also for its usage so far/)),
       day(219),
       spendTokens(20_100),
       expectTotal("4.00", "2027-06"),
@@ -277,7 +278,7 @@ const STORIES: Story[] = [
     [
       // The second term has 366 days.
       day(375),
-      patchPlan("seats", { fee: { amount: "190" } }, withWarnings("waits_for_renewal")),
+      patchPlan("seats", { fee: { amount: "190" } }, answering(/next yearly renewal/)),
       day(365 + 41),
       switchToPlan("premium"),
       fees({ "2026-11": ["1200.00"], "2027-11": ["1200.00"], "2027-12": ["710.38"] }),
@@ -336,11 +337,7 @@ const STORIES: Story[] = [
       switchToPlan("year", CORRECT_FEE),
       day(100),
       expectIncluded(1000),
-      patchPlan(
-        "year",
-        { included: forTokensFeature(300) },
-        { warnings: expect.arrayContaining([expect.objectContaining({ code: "deferred_edit_replaced" })]) },
-      ),
+      patchPlan("year", { included: forTokensFeature(300) }, answering(/from 1,000 to 300/)),
     ],
   ]),
   [
@@ -445,7 +442,7 @@ const STORIES: Story[] = [
     TEN_SEATS,
     [
       day(40),
-      patchPlan("seats", { fee: { amount: "110" } }, withWarnings("waits_for_renewal")),
+      patchPlan("seats", { fee: { amount: "110" } }, answering(/next yearly renewal/)),
       patchPlan(
         "seats",
         { fee: { amount: "100" }, ...CORRECT_FEE },

@@ -6,7 +6,8 @@ const codesOf = ({ warnings }: { warnings: { code: string }[] }) =>
 
 test.each([
   [{ flags: { sso: false } }, SSO, ["add_on_overridden"]],
-  [{ limits: { tokens: 1000 } }, premium(1), ["add_on_overridden"]],
+  [{ limits: { tokens: 0 } }, premium(1), ["add_on_overridden"]],
+  [{ limits: { tokens: 1000 } }, premium(1), []],
   [{ limits: { tokens: null } }, premium(1), []],
   [{ flags: { beta: true }, limits: { tokens: 1000 } }, SSO, []],
 ])("a customer's own %j with %j warns with %j", async (own, addOns, codes) => {

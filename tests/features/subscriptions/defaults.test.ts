@@ -153,11 +153,7 @@ test(
     expect(await service("PUT /customers/early/grants/gift", { units: 100 })).toMatchObject({ status: 400 });
     // The fee rises, and buys fewer credits. The subscriber has paid for 2,000 this month.
     Object.assign(list.plans.pro, { fee: { amount: "25" }, included: { credits: 1_600_000 } });
-    expect(await operator("PUT /price-list", list)).toMatchObject({
-      status: 400,
-      detail: expect.stringContaining("--move-subscribers"),
-    });
-    await ok(operator("PUT /price-list", { ...list, effective: "next_cycle" }));
+    await ok(operator("PUT /price-list", list));
     await tick(2 * SECOND_MS);
     await ok(operator("POST /plans/pro/move-subscribers"));
     await deliver();

@@ -13,49 +13,45 @@ async function openShop(terms: object = {}) {
   return { ...shop, acme: await shop.signUp() };
 }
 
+const FREE_TIER = {
+  tiers: [
+    { upTo: 300, price: "0" },
+    { upTo: null, price: "0.01" },
+  ],
+};
+
 test.each([
-  [{ limits: { tokens: 500 } }, {}, 402],
-  [{ included: { tokens: 500 } }, {}, 402],
-  [{ includedPerSeat: { tokens: 500 } }, {}, 402],
-  [{ includedPerDay: { tokens: 500 } }, {}, 402],
-  [{ maxOverage: { tokens: 500 } }, {}, 402],
-  [{ caps: [daily] }, {}, 402],
-  [{}, { limits: { tokens: 500 } }, 402],
-  [{}, { included: { tokens: 500 } }, 402],
-  [{}, { caps: [daily] }, 402],
-  [{ prices: { tokens: "0" } }, {}, 201],
-  [{ limits: { tokens: 1e12 } }, {}, 201],
-])("in a trial of a plan with %j and own terms %j, a large job gets %i", async (terms, own, status) => {
+  [{ included: { tokens: 500 } }, {}, 500],
+  [{ includedPerSeat: { tokens: 500 } }, {}, 500],
+  [{ includedPerDay: { tokens: 500 } }, {}, 500],
+  [{}, { included: { tokens: 500 } }, 500],
+  [{ prices: { tokens: FREE_TIER } }, {}, 300],
+  [{ prices: { tokens: "0" } }, {}, null],
+  [{}, {}, 0],
+  [{ limits: { tokens: 500 } }, {}, 0],
+  [{ maxOverage: { tokens: 500 } }, {}, 0],
+  [{ caps: [daily] }, {}, 0],
+  [{}, { limits: { tokens: null } }, 0],
+  [{}, { maxOverage: { tokens: 500 } }, 0],
+])("a trial of a plan with %j and own terms %j has room for %j tokens", async (terms, own, units) => {
   const { acme, ok, deliver } = await openShop(terms);
-  await ok(acme.put(own));
   await acme.subscribe("metered", trial);
   await deliver();
-  expect((await acme.own("POST /jobs", { key: "small", units: 200 })).status).toBe(201);
-  expect((await acme.own("POST /jobs", { key: "large", units: 1e9 })).status).toBe(status);
+  await ok(acme.put(own));
+  const statusOf = async (key: string, count: number) =>
+    (await acme.own("POST /jobs", { key, units: count })).status;
+  expect(await statusOf("more", (units ?? 1e9) + 1)).toBe(units === null ? 201 : 402);
+  if (units) expect(await statusOf("all", units)).toBe(201);
 });
 
 test.each([
-  [{}, {}, "tokens"],
-  [{ limits: { tokens: null } }, {}, "tokens"],
-  [{}, { maxOverage: { tokens: 500 } }, "tokens"],
-  [{ prices: { clicks: "0.01" } }, {}, "clicks"],
-])("a plan with %j and own terms %j has no trial, which would give %s away", async (terms, own, feature) => {
-  const { acme, ok, service } = await openShop(terms);
-  await ok(acme.put(own));
-  const refusal = { status: 409, detail: expect.stringContaining(feature) };
-  expect([await acme.checkout(trial), await acme.attach(trial)]).toMatchObject([refusal, refusal]);
-  const offerOf = async (query: string) => (await service(`GET /offers?plans=metered${query}`)).plans[0];
-  expect(await offerOf("&externalId=acme&trialDays=14")).toMatchObject({
-    unavailable: { code: "not_for_sale" },
-  });
-  expect(await offerOf("&externalId=acme")).toMatchObject({ unavailable: null });
-  expect((await acme.subscribe("metered")).status).toBe("active");
-});
-
-test("a customer whose own limit is unlimited gets no trial of a limited plan", async () => {
-  const { acme, ok } = await openShop({ limits: { tokens: 500 } });
-  await ok(acme.put({ limits: { tokens: null } }));
-  expect((await acme.checkout(trial)).status).toBe(409);
+  [{}, 0],
+  [{ limits: { clicks: 500 } }, 500],
+])("a trial of a plan with priced clicks and %j has room for %i of them", async (terms, units) => {
+  const { acme, deliver } = await openShop({ prices: { clicks: "0.01" }, ...terms });
+  await acme.subscribe("metered", trial);
+  await deliver();
+  expect(await acme.own("GET /usage?feature=clicks")).toMatchObject({ freeUnits: units });
 });
 
 test("a stored plan whose priced feature has no limit, and so is refused, has a trial", async () => {
@@ -64,15 +60,14 @@ test("a stored plan whose priced feature has no limit, and so is refused, has a 
   expect((await acme.subscribe("metered", trial)).status).toBe("trialing");
 });
 
-test("a trial cannot change to a plan that it would give away, and a paying subscriber can", async () => {
-  const { acme, deliver, days } = await openShop();
+test("a trial that changes to a plan without included units stops until it pays", async () => {
+  const { acme, ok, deliver, days } = await openShop();
   await acme.subscribe("pro", { trialDays: 14 });
   await deliver();
-  const change = { plan: "metered" };
-  const refused = [await acme.attach(trial), await acme.change(change), await acme.edit(change)];
-  expect(refused.map(({ status }) => status)).toEqual([409, 409, 409]);
+  await ok(acme.edit({ plan: "metered" }));
+  const first = await acme.use(1, { enforce: true });
   await days(15);
-  expect(await acme.attach(trial)).toMatchObject({ outcome: "changed" });
+  expect([first, await acme.use(1, { enforce: true })]).toEqual(["refused", "recorded"]);
 });
 
 test("a customer that has had its trial subscribes without one", async () => {

@@ -251,7 +251,7 @@ test.each([
       return (await acme.own("GET /usage")).included.units;
     };
     expect([await unitsAfter(6, 1), charged(invoiced())]).toEqual([units, [fee]]);
-    expect([await unitsAfter(363), await unitsAfter(2)]).toEqual([units, 400]);
+    expect([await unitsAfter(363), await unitsAfter(2)]).toEqual([units, units]);
   },
 );
 
@@ -263,12 +263,12 @@ test(
     await ok(operator("PATCH /plans/pro-yearly", { included: { tokens: 400 }, effective: "next_cycle" }));
     const isWarnedAfter = async (...steps: number[]) => {
       for (const step of steps) await days(step);
-      const { warnings } = await operator("PATCH /plans/pro-yearly", {
+      const { effects } = await operator("PATCH /plans/pro-yearly", {
         included: { tokens: 500 },
         effective: "now",
         dryRun: true,
       });
-      return warnings.some(({ code }: { code: string }) => code === "deferred_edit_replaced");
+      return effects.some(({ code }: { code: string }) => code === "takes_away");
     };
     expect([await isWarnedAfter(29, 1, 350), await isWarnedAfter(16)]).toEqual([true, false]);
   },

@@ -22,3 +22,14 @@ export const clear = internalMutation({
     return null;
   },
 });
+
+/** Cancels every function that waits to run, as if the scheduler were far behind. */
+export const cancelScheduled = internalMutation({
+  args: {},
+  returns: v.null(),
+  handler: async (ctx) => {
+    for (const { _id, state } of await ctx.db.system.query("_scheduled_functions").collect())
+      if (state.kind === "pending") await ctx.scheduler.cancel(_id);
+    return null;
+  },
+});

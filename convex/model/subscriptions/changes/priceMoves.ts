@@ -1,15 +1,20 @@
 import { literals } from "convex-helpers/validators";
 import { ConvexError, type Infer, v } from "convex/values";
 import type { Stripe } from "stripe";
+import { unitLookup } from "../../../../lib/rules/billing/features";
+import { describeChanges } from "../../../../lib/rules/dashboard/edit-text";
 import { hasSameAddOns } from "../../../../lib/rules/pricing/add-ons";
 import { feeMonthsOf } from "../../../../lib/rules/pricing/fees";
+import { paidTermsOf } from "../../../../lib/rules/pricing/subscriber";
 import type { Item, Renewal } from "../../../../lib/rules/subscriptions/renewal";
 import type { ContractError } from "../../../../lib/shared/errors";
 import { swapItems, itemUpdateParams } from "../../../../lib/providers/stripe/changes";
 import { choiceAtRenewal, keyOfItems } from "../../../../lib/providers/stripe/renewals";
 import { withSeats } from "../../../../lib/providers/stripe/schedules";
+import { asBought } from "../../../../lib/providers/stripe/shopper";
 import { internal } from "../../../_generated/api";
 import { refuse } from "../../../lib/refuse";
+import type { LocalPlan } from "../../catalog/plans";
 import { editRenewal } from "../renewals/write";
 import { changeExclusively } from "../sales/attach";
 import type { Buyer } from "../sales/buyer";
@@ -34,6 +39,7 @@ export const priceMovePageValidator = v.object({
       externalId: v.string(),
       status: literals("scheduled", "current", "skipped"),
       reason: v.optional(v.string()),
+      changes: v.optional(v.string()),
       addedPriceIds: v.optional(v.array(v.string())),
     }),
   ),
@@ -103,7 +109,7 @@ async function cancelMove(ctx: Ctx, stripe: Stripe, current: CurrentSubscription
 
 export async function moveSubscribersToNewPrices(
   ctx: Ctx,
-  { dryRun, ...page }: { key: string; cursor: string | null; dryRun: boolean },
+  { dryRun, ...page }: { key: string; version?: number; cursor: string | null; dryRun: boolean },
 ): Promise<PriceMovePage> {
   const { externalIds, cursor } = await ctx.runQuery(
     internal.model.subscriptions.sales.buyer.subscribers,
@@ -117,7 +123,8 @@ export async function moveSubscribersToNewPrices(
         const buyer = await refreshBuyer(ctx, stripe, known, { externalId });
         if (buyer.currentPlan?.key !== page.key) return;
         items ??= await subscriptionItemsOfPlan(stripe, buyer, buyer.currentPlan, 1, dryRun);
-        subscribers.push(await moveOrSkip(ctx, stripe, buyer, items, dryRun));
+        const changes = describeMove(buyer, buyer.currentPlan);
+        subscribers.push({ ...(await moveOrSkip(ctx, stripe, buyer, items, dryRun)), changes });
       });
     } catch (thrown) {
       const error = thrown instanceof ConvexError ? (thrown.data as ContractError) : undefined;
@@ -126,6 +133,12 @@ export async function moveSubscribersToNewPrices(
     }
   }
   return { subscribers, cursor };
+}
+
+/** Describes a subscriber's fee, prices and units before and after a move. Undefined if it has the listed ones. */
+function describeMove(buyer: Buyer, listed: LocalPlan): string | undefined {
+  const own = { ...asBought(buyer, listed), ...(buyer.subscriber && paidTermsOf(buyer.subscriber)) };
+  return describeChanges(own, listed, unitLookup(buyer.features)) || undefined;
 }
 
 async function moveOrSkip(

@@ -48,6 +48,10 @@ const movedPage = z.object({
         .enum(["scheduled", "current", "skipped"])
         .describe("current: it already has the plan's prices"),
       reason: z.string().optional().describe("Why it was skipped"),
+      changes: z
+        .string()
+        .optional()
+        .describe("Its present and its new fee, prices and units, such as `fee: $20 -> $30`"),
       addedPriceIds: z
         .array(z.string())
         .optional()
@@ -87,6 +91,7 @@ export const stripeCatalogRoutes: readonly Route[] = [
     auth: "operator",
     body: z.strictObject({
       dryRun: z.boolean().default(false).describe("Return the result, but change nothing"),
+      version: z.int().min(1).optional().describe("Moves only the subscribers of this version of the plan"),
       cursor: pageQuery.shape.cursor,
     }),
     responses: {
@@ -94,8 +99,8 @@ export const stripeCatalogRoutes: readonly Route[] = [
     },
     problems: ["not_found"],
     repeatAdvice: "It is safe to retry.",
-    handle: async ({ params: { key = "" }, body: { dryRun, cursor = null }, backend }) =>
-      jsonResponse(await backend.action(stripeSync.movePage, { key, dryRun, cursor })),
+    handle: async ({ params: { key = "" }, body: { cursor = null, ...body }, backend }) =>
+      jsonResponse(await backend.action(stripeSync.movePage, { ...body, key, cursor })),
   }),
   route({
     method: "PUT",

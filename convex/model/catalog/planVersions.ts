@@ -1,0 +1,49 @@
+import { type Infer, v } from "convex/values";
+import { limitsValidator, pickFields, storedFieldValidators } from "../../../lib/rules/pricing/fields";
+import { withKeptTerms } from "../../../lib/rules/pricing/kept-terms";
+import type { Doc } from "../../_generated/dataModel";
+import type { QueryCtx } from "../../_generated/server";
+import { boughtVersionOf, keptVersionsOf, listedVersionOf } from "./keptTerms";
+import { customersOf, CUSTOMERS_READ_MAX } from "./pendingEdits";
+
+const SHOWN_FIELDS = [
+  "currency",
+  "fee",
+  "included",
+  "includedPerSeat",
+  "includedPerDay",
+  "rollover",
+] as const;
+
+export const planVersionsValidator = v.object({
+  versions: v.array(
+    v.object({
+      version: v.number(),
+      isListed: v.boolean(),
+      ...storedFieldValidators(SHOWN_FIELDS),
+      limits: limitsValidator,
+      subscribers: v.number(),
+    }),
+  ),
+  /** False if the plan has more customers than were counted. */
+  isExact: v.boolean(),
+});
+export type PlanVersions = Infer<typeof planVersionsValidator>;
+
+/** Lists a plan's versions, newest first, each with the units that its subscribers have. */
+export async function planVersionsOf(ctx: Pick<QueryCtx, "db">, plan: Doc<"plans">): Promise<PlanVersions> {
+  const { customers, hasMore } = await customersOf(ctx, plan, CUSTOMERS_READ_MAX);
+  const bought = customers.slice(0, CUSTOMERS_READ_MAX).map((account) => boughtVersionOf(account, plan));
+  const listed = listedVersionOf(plan);
+  const kept = (await keptVersionsOf(ctx, plan)).map(
+    (row) => [row.version, withKeptTerms(plan, row, 1)] as const,
+  );
+  const versions = [...new Map([...kept, [listed, plan]])].map(([version, terms]) => ({
+    version,
+    isListed: version === listed,
+    ...pickFields(SHOWN_FIELDS, terms),
+    limits: terms.limits,
+    subscribers: bought.filter((each) => each === version).length,
+  }));
+  return { versions: versions.toSorted((a, b) => b.version - a.version), isExact: !hasMore };
+}
