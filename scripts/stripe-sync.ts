@@ -5,7 +5,7 @@ import type {
 } from "../lib/server/api/subscriptions/stripe-catalog-routes.ts";
 import { SUBSCRIBERS_COUNTED_MAX } from "../lib/providers/stripe/subscriptions.ts";
 import { createApiClient, callOrThrow } from "./support/api-client.mjs";
-import { runCommand } from "./support/cli.mjs";
+import { runCommand, usageError } from "./support/cli.mjs";
 import { operatorKey, SERVER_OPTIONS, serverUrl } from "./support/server-options.ts";
 
 const OPTIONS = {
@@ -14,6 +14,8 @@ const OPTIONS = {
     type: "boolean",
     help: "also move subscribers to these prices, at the end of their periods",
   },
+  plan: { type: "string", help: "sync and move only this plan" },
+  version: { type: "integer", minimum: 1, help: "move only the subscribers of this version of --plan" },
   ...SERVER_OPTIONS,
 } as const;
 
@@ -23,6 +25,9 @@ Without --data-dir, the operator key is read from HOLDFAST_OPERATOR_KEY if that 
 
 await runCommand("stripe-sync", USAGE, OPTIONS, async (options) => {
   const [token, dryRun] = [operatorKey(options["data-dir"]), options["dry-run"]];
+  const { plan: only, version } = options;
+  if (version !== undefined && (only === undefined || !options["move-subscribers"]))
+    throw usageError("--version needs --move-subscribers and --plan");
   const client = createApiClient({ url: serverUrl(options), connections: 1, timeoutMs: 60_000 });
   try {
     const { plans }: { plans: { key: string; isAddOn?: true }[] } = await callOrThrow(client, {
@@ -30,8 +35,10 @@ await runCommand("stripe-sync", USAGE, OPTIONS, async (options) => {
       path: "/plans",
       token,
     });
+    if (only !== undefined && !plans.some(({ key }) => key === only))
+      throw usageError(`there is no plan "${only}"; use one of: ${plans.map(({ key }) => key).join(", ")}`);
     const sold: string[] = [];
-    for (const { key, isAddOn } of plans) {
+    for (const { key, isAddOn } of plans.filter((each) => each.key === (only ?? each.key))) {
       const call = { method: "POST", path: `/plans/${key}/stripe-sync`, token, body: { dryRun } } as const;
       const synced: SyncResult = await callOrThrow(client, call);
       console.log(reportOf(key, synced));
@@ -50,11 +57,12 @@ await runCommand("stripe-sync", USAGE, OPTIONS, async (options) => {
           method: "POST",
           token,
           path: `/plans/${key}/move-subscribers`,
-          body: { dryRun, cursor },
+          body: { dryRun, version, cursor },
         });
         for (const {
           externalId,
           status,
+          changes,
           addedPriceIds,
           reason = "moves at the end of its period",
         } of page.subscribers) {
@@ -62,6 +70,7 @@ await runCommand("stripe-sync", USAGE, OPTIONS, async (options) => {
             console.log(`  added to ${JSON.stringify(externalId)}: ${addedPriceIds.join(", ")}`);
           counts[status] += 1;
           if (status !== "current") console.log(`  ${status} ${JSON.stringify(externalId)}: ${reason}`);
+          if (status === "scheduled" && changes) console.log(`    ${changes}`);
         }
         ({ cursor } = page);
       }

@@ -71,6 +71,16 @@ test.each(sizeForRun(["--standalone"], ["--api-only", "--standalone"]))(
       { customer: { nextPlan: { plan: "free" } } },
       { url: expect.any(String) },
     ]);
+
+    const move = ["--move-subscribers", "--plan", "max", "--dry-run", "--version"];
+    await operator("/plans/max", { fee: { amount: "777" } }, "PATCH");
+    expect(await sync(...move, "1")).toMatchObject({ status: 0, stdout: expect.stringContaining('"acme"') });
+    expect(await sync(...move, "2")).toMatchObject({
+      status: 0,
+      stdout: expect.not.stringContaining("acme"),
+    });
+    expect(await sync(...move, "9")).toMatchObject({ status: 1 });
+    expect(await sync("--version", "1")).toMatchObject({ status: 2 });
   },
 );
 
