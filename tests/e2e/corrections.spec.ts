@@ -79,7 +79,7 @@ test("an operator sees what a change costs, and undoes each mistake", async ({
   await openEditor("Now, unless it is worse for customers");
   await page.getByLabel("Monthly fee").fill("28");
   await press("Save");
-  await expect(page.getByText("Its customers get this edit when they renew")).toBeVisible();
+  await expect(page.getByText("1 customer on statements gets it at its next cycle")).toBeVisible();
   expect(await total()).toBe("20.00");
   await operator("/plans/starter", { correct: true }, "PATCH");
   await openEditor();
@@ -159,14 +159,14 @@ test("an operator sees what a change costs, and undoes each mistake", async ({
   await page.getByLabel("Tokens price", { exact: true }).fill("3");
   await page.getByLabel("Tokens included", { exact: true }).fill("10");
   await press("Save");
-  await confirm("Confirm", "from 0.1 each to 3 per million", "20.00");
+  await confirm("Confirm", "$0.10 each → $3 per million", "20.00");
 
   await openEditor();
   await page.getByLabel("Tokens included", { exact: true }).fill("50");
   await page.getByLabel("Monthly fee").fill("90");
   await press("Save");
   await dialog.getByLabel("from the next cycle").check();
-  await confirm("Confirm", "from 10 to 50", "20.00");
+  await confirm("Confirm", "10 → 50", "20.00");
 
   await page.goto(`${stack.siteUrl}/ops/accounts/${accountId}?tab=statement`);
   await press("Adjust statement");

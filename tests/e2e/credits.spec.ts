@@ -125,6 +125,15 @@ test("a seller sets up the guide's price list by typing credits, and every scree
     );
   });
 
+  await test.step("a higher rate", async () => {
+    await fill("Edit Images", { Amount: "50" });
+    await click("Save");
+    await expect(dialog.getByRole("status")).toContainText(/1 customer.*from 40 credits to 50 credits/);
+    await click("Confirm");
+    await expectNoDialog(page);
+    expect((await operator("/kinds")).json.kinds[0]).toMatchObject({ key: "image", units: 50_000 });
+  });
+
   await test.step("a refused button", async () => {
     await operator("/ops/hosted-page", { packs: ["small"], returnUrl: "https://shop.test/account" }, "PATCH");
     await openMenuPage(page, "Stripe");

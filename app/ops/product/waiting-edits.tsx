@@ -47,7 +47,7 @@ export function WaitingEdits({ plan }: { plan: LocalPlan }): ReactNode {
     Math.min(...all.map(({ firstAtMs }) => firstAtMs)),
   );
   return edits?.map(({ inForce, customers, subscribers, hasMore, firstAtMs, lastAtMs }) => {
-    const change = describePlanChange(inForce, plan, unitOf, subscribers === customers);
+    const change = describePlanChange(inForce, plan, unitOf, subscribers === customers && !hasMore);
     const [first, last] = [formatDate(firstAtMs), formatDate(lastAtMs)];
     const count = describePlanChange(inForce, plan, unitOf, true) ? customers : customers - subscribers;
     const when = first === last ? `on ${first}` : `between ${first} and ${last}`;
@@ -59,6 +59,7 @@ export function WaitingEdits({ plan }: { plan: LocalPlan }): ReactNode {
       >
         {count > 0 &&
           `For ${hasMore ? "at least " : ""}${formatCount(count, "customer")}, this starts ${when}. `}
+        {count === 0 && hasMore && `Some customers may get this as late as ${last}. `}
         New customers get the terms below now.
         {subscribers > 0 &&
           ` ${formatCount(subscribers, "Stripe subscriber keeps its", "Stripe subscribers keep their")} fee and prices.`}

@@ -6,7 +6,7 @@ import { api } from "../../../../convex/_generated/api";
 import { useFeatureUnit } from "../../../components/billing/use-features.ts";
 import { FormDialog } from "../../../components/forms/form-dialog.tsx";
 import { toast } from "../../../components/ui/toast.tsx";
-import { priceTexts } from "../../product/plan-terms.tsx";
+import { includedTexts, priceTexts } from "../../product/plan-terms.tsx";
 import { usePlans } from "../customer-cells.tsx";
 import type { Customer } from "./views.ts";
 import { DialogButton } from "./detail.tsx";
@@ -34,7 +34,9 @@ export function MovePrices(props: { customer: Customer; isTrial: boolean }): Rea
           submitLabel="Move"
           submit={submit}
         >
-          <p className="text-sm font-medium">{priceTexts(plan, unitName).join(" · ")}</p>
+          <p className="text-sm font-medium">
+            {[...priceTexts(plan, unitName), ...includedTexts(plan, unitName)].join(" · ")}
+          </p>
           <p className="text-sm text-muted">
             {isTrial
               ? "These prices replace the subscription's at once, and are charged when the trial ends."

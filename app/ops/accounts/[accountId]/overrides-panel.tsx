@@ -1,6 +1,6 @@
 "use client";
 
-import { useMutation, useQuery } from "convex/react";
+import { useMutation } from "convex/react";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../../convex/_generated/api";
 import type { Override } from "../../../../convex/model/customers/overrides.ts";
@@ -96,14 +96,14 @@ function columnsOf(onReset: (row: Row) => void): Column<Row>[] {
 export function OverridesPanel(props: {
   accountId: string;
   standing: CustomerStatusView;
+  /** The plan as this customer has it. */
+  plan: LocalPlan | undefined;
   isAtProvider: boolean;
 }): ReactNode {
-  const { accountId, standing, isAtProvider } = props;
-  const plans = useQuery(api.catalog.plans, {})?.plans;
+  const { accountId, standing, plan, isAtProvider } = props;
   const remove = useMutation(api.dashboard.customerUsage.removeOverride);
   const [resetting, setResetting] = useState<Row>();
   const shown = useLastDefined(resetting);
-  const plan = isAtProvider ? undefined : plans?.find(({ key }) => key === standing.planKey);
   const rows = rowsOf(standing.overrides, plan, isAtProvider, useFeatureUnit());
   const isReadOnly = useIsReadOnly();
   const columns = columnsOf(setResetting).filter(({ isActions }) => !(isActions && isReadOnly));
@@ -112,11 +112,11 @@ export function OverridesPanel(props: {
       {rows.length === 0 && isReadOnly && (
         <p className="text-sm text-muted">This customer has no overrides.</p>
       )}
-      {rows.length > 0 && plans !== undefined && (
+      {rows.length > 0 && (
         <Panel
           id="overrides"
           title="Overrides"
-          about="These settings replace the plan's, also after a plan change."
+          about="These settings replace the plan's. A plan change can end a limit or included units."
         >
           <Table
             label="Overrides"

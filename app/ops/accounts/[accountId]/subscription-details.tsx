@@ -11,7 +11,7 @@ import { useFeatureUnit } from "../../../components/billing/use-features.ts";
 import { ExternalLink } from "../../../components/ui/external-link.tsx";
 import { feeText } from "../../../components/billing/fee-text.ts";
 import { formatInstant, formatUnits } from "../../../components/ui/format.ts";
-import { hasSeatFee, priceText } from "../../product/plan-terms.tsx";
+import { hasSeatFee, includedTexts, priceText } from "../../product/plan-terms.tsx";
 import { AddOnsDetail } from "./add-on-fields.tsx";
 import { ChangeSubscription } from "./change-subscription.tsx";
 import type { Customer, CustomerDetailsView } from "./views.ts";
@@ -89,7 +89,7 @@ export function SubscriptionDetails(props: {
         <span className="text-muted">(Stripe subscription, {subscription.status.replace("_", " ")})</span>
       </CustomerDetailItem>
       <CustomerDetailItem name="Subscription" actions={<MovePrices customer={customer} isTrial={isTrial} />}>
-        <PriceLines texts={ownPrices} />
+        <PriceLines texts={[...ownPrices, ...includedTexts(plan, unitName)]} />
         <ExternalLink href={`${stripeUrl}subscriptions/${subscription.id}`}>View in Stripe</ExternalLink>
       </CustomerDetailItem>
       {move && (

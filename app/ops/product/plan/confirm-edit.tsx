@@ -3,9 +3,9 @@
 import { type ReactNode, useState } from "react";
 import type { ChangedPlan } from "../../../../convex/model/planEdits/planChange.ts";
 import { formatMoney } from "../../../../lib/rules/billing/money.ts";
+import { needsConfirmation } from "../../../../lib/rules/dashboard/edit-answer.ts";
 import { describeChargeChanges } from "../../../../lib/rules/dashboard/misstated.ts";
 import { isYearly } from "../../../../lib/rules/pricing/fees.ts";
-import { needsConfirmation } from "../../../../lib/rules/pricing/confirmation.ts";
 import { useFeatureUnit } from "../../../components/billing/use-features.ts";
 import { CheckboxField, ChoiceField } from "../../../components/ui/field.tsx";
 import { FormDialog } from "../../../components/forms/form-dialog.tsx";
@@ -14,6 +14,7 @@ import { useLastDefined } from "../../../components/ui/use-last-defined.ts";
 import { WarningList } from "../../warning-list.tsx";
 import { CorrectionNotes } from "../../correction-notes.tsx";
 import { OverageCreditField } from "../../overage-credit.tsx";
+import { EffectList } from "../effect-list.tsx";
 import { mistakeQuestion, planFeeText } from "../plan-terms.tsx";
 import type { Pricing } from "./mistakes.ts";
 import type { PlanChange } from "./read-draft.ts";
@@ -34,11 +35,13 @@ export interface PendingEdit {
   };
 }
 
-/** Whether an edit needs confirmation, because it changes the charges or included units of open cycles. */
-export function editNeedsConfirmation({ change, result: { preview, warnings } }: PreviewedEdit): boolean {
-  const raisesFee = Number(preview?.maxAdditionalFee ?? 0) > 0;
-  return isCorrection(change) || raisesFee || warnings.some(needsConfirmation);
+/** Whether an edit takes something away at once, changes open cycles, or misses subscribers. */
+export function editNeedsConfirmation({ change, result: { effects } }: PreviewedEdit): boolean {
+  return isCorrection(change) || needsConfirmation(effects) || keepsSubscribers(effects);
 }
+
+const keepsSubscribers = (effects: ChangedPlan["effects"]): boolean =>
+  effects.some(({ code }) => code === "subscribers_keep");
 
 const isCorrection = ({ correct, correctFee }: PlanChange): boolean => Boolean(correct || correctFee);
 
@@ -71,7 +74,7 @@ export function ConfirmEditDialog(props: {
     return await props.save(form.has("isDeferred") ? { ...change, effective: "next_cycle" } : change, form);
   }
 
-  const title = corrects ? "Correct the open cycle?" : "Change the open cycle?";
+  const title = corrects ? "Correct the open cycle?" : "Save this edit?";
   return (
     <FormDialog
       title={question === undefined ? title : `Correct the ${subject}?`}
@@ -128,19 +131,18 @@ function Stakes({
 }
 
 function Effects({ change, result }: PreviewedEdit): ReactNode {
-  const { correction, preview, warnings } = result;
+  const { correction, effects, preview, warnings } = result;
   return (
     <>
+      <EffectList effects={effects} />
       {isCorrection(change) && <p className="font-medium">{describeChargeChanges(result).join(" ")}</p>}
       {correction !== undefined && <CorrectionNotes correction={correction} />}
       {change.correctFee && <LoweredFee {...change} />}
       {!result.feeIncrease?.isExact && <FeeRise preview={preview} />}
       <WarningList warnings={warnings} />
-      <p className="text-muted">
-        {change.isAddOn
-          ? "Stripe subscribers keep their price for as long as they have the add-on."
-          : "Stripe subscribers keep their fee and prices until you choose “Move to current prices” on their page."}
-      </p>
+      {keepsSubscribers(effects) && !change.isAddOn && (
+        <p className="text-muted">To move subscribers, save, and then choose Move under Versions.</p>
+      )}
     </>
   );
 }
@@ -154,7 +156,8 @@ function Options({ change, result }: PreviewedEdit): ReactNode {
       />
     );
   return (
-    result.effective === undefined && (
+    result.effective === undefined &&
+    needsConfirmation(result.effects) && (
       <CheckboxField
         name="isDeferred"
         label={`Leave open cycles as they are, and apply this edit from ${isYearly(change) ? "each customer's next renewal" : "the next cycle"}`}
