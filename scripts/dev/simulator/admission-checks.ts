@@ -161,8 +161,9 @@ function limitOf(mirror: DatabaseMirror, accountId: string, feature: string): nu
     );
   const isLocal = mirror.rows("accounts").get(accountId)!["provider"] === "fixed";
   const row = find(isLocal ? "fixedLimits" : "limits");
-  // Add-ons raise the plan's limit by an amount that only the billing model in judge/ knows.
-  if (!row && mirror.rows("accounts").get(accountId)!["hadAddOns"] && planOf(mirror, accountId)) return null;
+  // Add-ons raise a limit by an amount that only the billing model in judge/ knows. They leave a customer's own 0.
+  const hadAddOns = mirror.rows("accounts").get(accountId)!["hadAddOns"] && planOf(mirror, accountId);
+  if (hadAddOns && row?.["limitUnits"] !== 0) return null;
   return row ? (row["limitUnits"] as number | null) : planOf(mirror, accountId)?.limits?.[feature];
 }
 

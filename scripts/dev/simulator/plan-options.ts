@@ -1,6 +1,8 @@
 /** Decides which options a plan's request leaves out, and what the manual says that the plan then has. */
+import { isDeepStrictEqual } from "node:util";
 import type { RandomChoices } from "./chance.ts";
 import { FEATURES, MEMBERS, MEMBERS_PER_SEAT } from "./features.ts";
+import { hasIncluded, planOverageOf } from "./judge/free-usage.ts";
 import type { PlanRequest } from "./judge/operations.ts";
 import { STRIPE_FEATURES } from "./stripe.ts";
 
@@ -13,9 +15,6 @@ interface SentPlan {
 /** More overage than any run uses. A request cannot make a feature that the plan sells free and unlimited. */
 const AMPLE_OVERAGE = 1e9;
 
-const hasIncluded = (plan: PlanRequest | undefined, feature: string): boolean =>
-  [plan?.included, plan?.includedPerSeat, plan?.includedPerDay].some((units) => units?.[feature]);
-
 const isSold = (plan: PlanRequest | undefined, feature: string): boolean =>
   hasIncluded(plan, feature) || plan?.prices?.[feature] !== undefined;
 
@@ -26,18 +25,20 @@ export function withOptions(
   chance: RandomChoices | null,
 ): SentPlan {
   const omits = (): boolean => !picked.isAddOn && (chance?.happens(0.4) ?? false);
-  const isDefaultTime = stored !== undefined && !picked.effective && !picked.correctFee && omits();
-  // An edit that may wait keeps the limits and caps, as a deferred one does, and must not bring a stop.
-  const kept = isDefaultTime && { limits: stored.limits, caps: stored.caps, maxOverage: stored.maxOverage };
+  const mayWait = stored !== undefined && !picked.effective && !picked.correctFee && omits();
+  // An edit that may wait keeps the limits, caps and `maxOverage`, which would apply at once without the rest.
+  const kept = mayWait && { limits: stored.limits, caps: stored.caps, maxOverage: stored.maxOverage };
   const [keepsPrices, keepsProration] = [omits(), omits()];
-  const plan = { ...picked, ...kept, ...(keepsPrices && { prices: stored?.prices }), isDefaultTime };
+  const plan = { ...picked, ...kept, ...(keepsPrices && { prices: stored?.prices }) };
   const [limits, maxOverage] = [{ ...plan.limits }, { ...plan.maxOverage }];
   const [sentLimits, sentOverage] = [{ ...limits }, { ...maxOverage }];
   for (const feature of picked.isAddOn ? [] : FEATURES) {
     const losesPrice = stored?.prices?.[feature] && !plan.prices?.[feature];
     const keptLimit = isSold(stored, feature) ? stored!.limits![feature]! : null;
-    const mayChange = !isDefaultTime && !plan.effective;
-    if (isSold(plan, feature) && (mayChange || keptLimit === limits[feature]) && omits()) {
+    const mayChange = !mayWait && !plan.effective;
+    // Only a stated limit leaves it to a Stripe meter to bill usage without a price.
+    const isMetered = STRIPE_FEATURES.includes(feature) && !plan.prices?.[feature] && keptLimit === null;
+    if (isSold(plan, feature) && (mayChange || keptLimit === limits[feature]) && omits() && !isMetered) {
       limits[feature] = keptLimit;
       delete sentLimits[feature];
       // A request that removes a price must say how much becomes free.
@@ -46,10 +47,10 @@ export function withOptions(
     const isOpen = limits[feature] === null && !plan.prices?.[feature] && maxOverage[feature] === undefined;
     if (!isOpen || STRIPE_FEATURES.includes(feature) || !(isSold(plan, feature) || isSold(stored, feature)))
       continue;
-    const stopsByDefault = hasIncluded(plan, feature) && (!stored || stored.maxOverage?.[feature] === 0);
-    if (stopsByDefault && chance !== null) maxOverage[feature] = 0;
-    else maxOverage[feature] = sentOverage[feature] = AMPLE_OVERAGE;
+    const stopsByDefault = hasIncluded(plan, feature) && (!stored || planOverageOf(stored, feature) === 0);
+    if (!stopsByDefault || chance === null) maxOverage[feature] = sentOverage[feature] = AMPLE_OVERAGE;
   }
+  const isDefaultTime = mayWait && isDeepStrictEqual(maxOverage, { ...stored.maxOverage });
   const hasMonthlyUnits = [...FEATURES, MEMBERS].some(
     (each) => plan.included?.[each] || plan.includedPerSeat[each],
   );
@@ -58,10 +59,9 @@ export function withOptions(
     ? (stored?.prorateIncluded ?? (isProratedByDefault ? true : undefined))
     : plan.prorateIncluded;
   return {
-    expected: { ...plan, limits, maxOverage, prorateIncluded },
+    expected: { ...plan, isDefaultTime, limits, maxOverage, prorateIncluded },
     sent: {
       ...plan,
-      isDefaultTime: undefined,
       limits: sentLimits,
       maxOverage: sentOverage,
       prices: keepsPrices ? undefined : (plan.prices ?? {}),

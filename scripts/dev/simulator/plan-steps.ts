@@ -1,5 +1,4 @@
 /** Changes to the terms of customers: plan edits, plan changes, overrides and Stripe links. */
-import { isDeepStrictEqual } from "node:util";
 import { FEATURE_TOKENS } from "../../../lib/rules/billing/features.ts";
 import { ADD_ONS, pickAddOn, pickAddOnChange, pickAddOnCounts, withFixedFee } from "./add-on-steps.ts";
 import type { RandomChoices } from "./chance.ts";
@@ -170,10 +169,8 @@ async function sendEdit(
   const name = `edit ${plans.size}`;
   plans.set(name, request);
   // While a deferred edit is pending, the product may reject an immediate edit that it cannot apply separately.
-  // It also rejects an edit that waits by default and has a new maximum overage.
   const isPending = stored !== undefined && "deferredAtMs" in stored && !request.effective;
-  const addsStop = request.isDefaultTime && !isDeepStrictEqual(request.maxOverage, stored?.maxOverage ?? {});
-  const refusals = isPending || addsStop ? ["invalid"] : [];
+  const refusals = isPending ? ["invalid"] : [];
   const result = await mutate(
     world,
     OPERATOR_KEY_HASH,

@@ -5,6 +5,7 @@ import type { Cycle } from "./cycles.ts";
 import { type Day, dayAt, type DailyUnits } from "./days.ts";
 import type { Hold } from "./operations.ts";
 import { Rollover } from "./rollover.ts";
+import { planOverageOf } from "./free-usage.ts";
 import { limitOf, type Terms } from "./terms.ts";
 import type { TermsTimeline } from "./timeline.ts";
 
@@ -56,7 +57,7 @@ export class CapacityCalculator {
    */
   maxOverageOf(feature: string, terms: Terms): number {
     const own = terms.plan === null || this.costsMoney(feature, terms) ? terms.own.maxOverage : {};
-    return { ...terms.plan?.maxOverage, ...own }[feature] ?? Infinity;
+    return own?.[feature] ?? planOverageOf(terms.plan, feature);
   }
 
   /** Returns the cycle's units beyond the included ones that had no price when they were used, and still have none. */

@@ -1,5 +1,6 @@
 import { FEATURES } from "../features.ts";
 import { checkInvariant } from "../violation.ts";
+import { planOverageOf } from "./free-usage.ts";
 import type { PlanRequest } from "./operations.ts";
 import {
   amountToCents,
@@ -22,7 +23,7 @@ export function checkDefaultTime(timeline: TermsTimeline, request: PlanRequest):
   const feeOf = ({ fee }: Plan): number => amountToCents(fee?.amount ?? null) * (fee?.perSeat ? seats : 1);
   const costOf = (each: Plan, feature: string, units: number): number => {
     const includedUnits = (each.included?.[feature] ?? 0) + seats * (each.includedPerSeat[feature] ?? 0);
-    const billedUnits = Math.min(Math.max(0, units - includedUnits), plan.maxOverage?.[feature] ?? Infinity);
+    const billedUnits = Math.min(Math.max(0, units - includedUnits), planOverageOf(plan, feature));
     return priceUnitsInCents(featurePriceOf(each, feature) ?? 0, billedUnits, 0, billedUnits);
   };
   const costsMore = FEATURES.some((feature) =>

@@ -5,6 +5,7 @@
 import { checkInvariant } from "../violation.ts";
 import { type Capacity, type CapacityCalculator, sumHeldUnits } from "./capacity.ts";
 import type { Charges } from "./charges.ts";
+import { planOverageOf } from "./free-usage.ts";
 import type { HoldWithTerms } from "./holds.ts";
 import type { PlanEdit, RecordedSplit, Settlement } from "./operations.ts";
 import { proratesIncludedUnits } from "./purchases.ts";
@@ -98,7 +99,7 @@ function spansChange(
   if (versions.length > 1 && holds[0]!.budgetCycle !== line.cycle) return true;
   if ([...versions, ...holds.map((hold) => hold.terms)].some(({ plan }) => plan?.key !== terms.plan?.key))
     return true;
-  const maxOverageOf = ({ plan }: Terms): number => plan?.maxOverage?.[line.feature] ?? Infinity;
+  const maxOverageOf = ({ plan }: Terms): number => planOverageOf(plan, line.feature);
   return holds.some(
     (hold) =>
       hold.costsMoney !== charges.costsMoney(line) ||

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
+import { planOverageOf, withoutExtraFreeUnits } from "./free-usage.ts";
 import type { PlanRequest, PriceSetting } from "./operations.ts";
 
 /** One version of a plan. */
@@ -32,7 +33,7 @@ export function nextPlanVersion(before: Plan | undefined, request: PlanRequest):
   const freeSoFar = priced.filter(
     (feature) =>
       !before?.charged.has(feature) &&
-      ((request.isDefaultTime && before?.maxOverage?.[feature] === 0) ||
+      ((request.isDefaultTime && planOverageOf(before, feature) === 0) ||
         [before, request].some(
           (each) =>
             each?.included?.[feature] || each?.includedPerSeat[feature] || each?.includedPerDay?.[feature],
@@ -70,8 +71,9 @@ export function applyPlanEdit(plan: Plan, edit: PlanEditVersions, seats: number)
     ]);
     return Object.fromEntries(values.filter(([, value]) => value !== undefined)) as Record<string, Value>;
   };
-  return {
+  const mixed = {
     ...after,
+    limits: byFeature(({ limits }) => limits),
     prices: byFeature(({ prices }) => prices),
     included: byFeature(({ included }) => included),
     includedPerSeat: byFeature(({ includedPerSeat }) => includedPerSeat),
@@ -87,6 +89,7 @@ export function applyPlanEdit(plan: Plan, edit: PlanEditVersions, seats: number)
     ],
     hasPrices: changesPrices(edit) ? after.hasPrices : plan.hasPrices,
   };
+  return withoutExtraFreeUnits(mixed, plan, after, seats);
 }
 
 /** A customer keeps its yearly fee through an edit. A correction of that same fee replaces it if it is lower. */

@@ -53,10 +53,10 @@ export function stripeCustomerOfLine({
   return featurePriceOf(terms.plan, feature) === 0 ? null : stripeCustomerId;
 }
 
-/** Returns a feature's limit. The units of add-ons raise the plan's limit, but not the customer's own. */
+/** Returns a feature's limit. The units of add-ons raise it, unless the customer's own limit blocks the feature. */
 export function limitOf({ plan, own }: Terms, feature: string, addOnUnits: number): number {
   const limit = { ...plan?.limits, ...own.limits }[feature];
-  const isRaised = plan !== null && own.limits?.[feature] === undefined;
+  const isRaised = plan !== null && own.limits?.[feature] !== 0;
   return limit === null ? Infinity : (limit ?? 0) + (isRaised ? addOnUnits : 0);
 }
 
