@@ -22,7 +22,7 @@ const SECTIONS = {
     "convex-app",
     "testing-your-app",
   ],
-  Price: ["price-lists", "pricing", "entitlements", "plans-as-code"],
+  Price: ["price-lists", "change-your-prices", "pricing", "entitlements", "plans-as-code"],
   Sell: [
     "stripe",
     "subscriptions",
