@@ -6,7 +6,7 @@ import { checkAddOnPlan } from "./addOns";
 import { listPlansAndAddOns, type LocalPlan, PLANS_MAX } from "./plans";
 
 const DESCRIPTION_LENGTH_MAX = 500;
-const STRIPE_PRICES_MAX = 200;
+export const STRIPE_PRICES_MAX = 200;
 
 /** Throws `invalid` unless a merged plan can replace the stored one. */
 export async function checkPlan(

@@ -111,6 +111,17 @@ test("a price that an edit puts back on sale during the search for unused ones s
   expect([stripe.fetch, await shop.priceIds("pro")]).toEqual([fetch, expect.arrayContaining([first])]);
 });
 
+test("a plan stays on sale if the search for unused prices fails", async () => {
+  const shop = await openStripeShop();
+  await fillPlan(shop);
+  await shop.ok(
+    shop.operator("PATCH /plans/pro", { stripePriceIds: (await shop.priceIds("pro")).slice(0, 190) }),
+  );
+  shop.stripe.fault = (_, __, path) => (path.includes("/invoices") ? "503" : null);
+  await edit(shop, { fee: { amount: "50" } });
+  expect(await (await shop.signUp()).checkout({ plan: "pro" })).toMatchObject({ url: expect.any(String) });
+});
+
 test("a plan that is full of prices listed by hand gets a review that says so", async () => {
   const shop = await openStripeShop();
   await fillPlan(shop, { holdfast_plan: "another" });

@@ -7,6 +7,7 @@ import { usesStripeSubscriptions, stripeMode } from "../../../../lib/providers/s
 import { internal } from "../../../_generated/api";
 import type { ActionCtx } from "../../../_generated/server";
 import { refuse } from "../../../lib/refuse";
+import { STRIPE_PRICES_MAX } from "../../catalog/planChecks";
 import { prorationWarnings, warningValidator } from "../../catalog/planWarnings";
 import { storeNewPrices } from "../../stripe/prices";
 import { findUnusedPrices } from "./oldPrices";
@@ -70,15 +71,20 @@ export async function syncPlan(
   const priceIds = synced.prices.flatMap(({ priceId }) => priceId ?? []);
   // Store the prices, so that offers can detect a later plan edit without calling Stripe.
   await storeNewPrices(ctx, priceIds, (id) => readPrice(stripe, id));
-  await ctx.runMutation(saveSynced, {
+  const saved = {
     plan,
     priceIds,
-    unusedIds: await findUnusedPrices(ctx, stripe, plan, priceIds),
     features: sent.map((each) => ({ key: each.key, stripeEventName: each.stripeEventName })),
     actor: ctx.actor,
-  });
+  };
+  // The search for unused prices can fail in any of its many calls, so it comes first only if the plan is full.
+  const isFull = new Set([...(plan.stripePriceIds ?? []), ...priceIds]).size > STRIPE_PRICES_MAX;
+  const findUnused = (): Promise<string[]> => findUnusedPrices(ctx, stripe, plan, priceIds);
+  await ctx.runMutation(saveSynced, { ...saved, unusedIds: isFull ? await findUnused() : [] });
   const hasNewPrices = synced.prices.some(({ action }) => action !== "none");
   if (hasNewPrices && usesStripeSubscriptions(process.env) && stripeMode(process.env) === "live")
     await ctx.scheduler.runAfter(0, internal.billing.stripeEvents.checkLinkModes, {});
+  const unusedIds = isFull ? [] : await findUnused();
+  if (unusedIds.length > 0) await ctx.runMutation(saveSynced, { ...saved, unusedIds });
   return synced;
 }
