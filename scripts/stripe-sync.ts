@@ -23,6 +23,9 @@ const USAGE = `npm run stripe-sync -- [options]: creates the products, meters an
 It deletes nothing, and is safe to repeat. The server needs HOLDFAST_STRIPE_KEY.
 Without --data-dir, the operator key is read from HOLDFAST_OPERATOR_KEY if that is set.`;
 
+/** The server's lease of a sync lasts two minutes at most. */
+const BUSY_SECONDS = 150;
+
 await runCommand("stripe-sync", USAGE, OPTIONS, async (options) => {
   const [token, dryRun] = [operatorKey(options["data-dir"]), options["dry-run"]];
   const { plan: only, version } = options;
@@ -40,9 +43,10 @@ await runCommand("stripe-sync", USAGE, OPTIONS, async (options) => {
     const sold: string[] = [];
     for (const { key, isAddOn } of plans.filter((each) => each.key === (only ?? each.key))) {
       const call = { method: "POST", path: `/plans/${key}/stripe-sync`, token, body: { dryRun } } as const;
-      const synced: SyncResult = await callOrThrow(client, call);
+      const synced: SyncResult = await callOrThrow(client, { ...call, busySeconds: BUSY_SECONDS });
       console.log(reportOf(key, synced));
-      if (synced.prices.length > 0 && !isAddOn) sold.push(key);
+      // If a named plan has subscribers but nothing to charge, its move fails and says what to do.
+      if ((synced.prices.length > 0 || only !== undefined) && !isAddOn) sold.push(key);
       if (isAddOn && options["move-subscribers"])
         console.log(
           "  Subscribers keep an add-on's price. To change it, replace the price of their item in Stripe.",
@@ -51,7 +55,7 @@ await runCommand("stripe-sync", USAGE, OPTIONS, async (options) => {
     // Move subscribers only after every plan is synced, because a scheduled downgrade needs another plan's prices.
     for (const key of options["move-subscribers"] ? sold : []) {
       console.log(`subscribers of ${key}`);
-      const counts = { scheduled: 0, current: 0, skipped: 0 };
+      const counts = { scheduled: 0, canceled: 0, current: 0, skipped: 0 };
       for (let cursor: string | null | undefined; cursor !== null;) {
         const page: PriceMoveResultPage = await callOrThrow(client, {
           method: "POST",
@@ -59,22 +63,26 @@ await runCommand("stripe-sync", USAGE, OPTIONS, async (options) => {
           path: `/plans/${key}/move-subscribers`,
           body: { dryRun, version, cursor },
         });
-        for (const {
-          externalId,
-          status,
-          changes,
-          addedPriceIds,
-          reason = "moves at the end of its period",
-        } of page.subscribers) {
+        for (const { externalId, status, changes, addedPriceIds, replacesMove, reason } of page.subscribers) {
           if (addedPriceIds)
             console.log(`  added to ${JSON.stringify(externalId)}: ${addedPriceIds.join(", ")}`);
-          counts[status] += 1;
-          if (status !== "current") console.log(`  ${status} ${JSON.stringify(externalId)}: ${reason}`);
+          const outcome = status === "current" && replacesMove ? "canceled" : status;
+          counts[outcome] += 1;
+          const detail = {
+            scheduled: `moves at the end of its period${replacesMove ? ", in place of its earlier move" : ""}`,
+            canceled: "its earlier move is dropped, because it already pays the listed prices",
+            skipped: reason,
+          };
+          if (outcome !== "current")
+            console.log(`  ${outcome} ${JSON.stringify(externalId)}: ${detail[outcome]}`);
           if (status === "scheduled" && changes) console.log(`    ${changes}`);
         }
         ({ cursor } = page);
       }
-      console.log(`  ${counts.scheduled} scheduled, ${counts.current} current, ${counts.skipped} skipped`);
+      const canceled = counts.canceled > 0 ? `, ${counts.canceled} canceled` : "";
+      console.log(
+        `  ${counts.scheduled} scheduled${canceled}, ${counts.current} current, ${counts.skipped} skipped`,
+      );
     }
     if (plans.length === 0) console.log("There are no plans. Create them with holdfast push.");
     if (dryRun) console.log("Dry run: nothing was changed.");

@@ -10,13 +10,14 @@ import { createPool } from "./http-pool.ts";
 
 /**
  * @typedef {{status: number, body: any, retryAfterMs: number | null}} Answer  `body` is the parsed JSON, or the text
- * @typedef {{method: "GET" | "POST" | "PUT" | "DELETE", path: string, token: string, body?: unknown, retrySeconds?: number}} Call
+ * @typedef {{method: "GET" | "POST" | "PUT" | "DELETE", path: string, token: string, body?: unknown, retrySeconds?: number, busySeconds?: number}} Call
  * @typedef {{call(request: Call): Promise<Answer>, close(): void, readonly url: string, readonly requests: number}} ApiClient
  */
 
 /**
  * `retrySeconds` is how long a call is retried after connection errors, 408, 502, 503 and 504. A call can override it.
- * Only use retries for calls that are safe to send twice.
+ * Only use retries for calls that are safe to send twice. A call with `busySeconds` is instead retried only while the
+ * server has not taken it: after a 429 or a refused connection.
  * @param {{url: string, connections: number, timeoutMs: number, retrySeconds?: number}} options
  * @returns {ApiClient}
  */
@@ -40,10 +41,10 @@ export function createApiClient({ url, connections, timeoutMs, retrySeconds = 0 
         headers: jsonHeaders(call.token),
         body: JSON.stringify(call.body),
         timeoutMs,
-        retryForMs: (call.retrySeconds ?? retrySeconds) * 1000,
-        isIdempotent: true,
-        // Do not retry a 429, because a load run counts it as a refusal.
-        retryRateLimits: false,
+        retryForMs: (call.busySeconds ?? call.retrySeconds ?? retrySeconds) * 1000,
+        isIdempotent: call.busySeconds === undefined,
+        // By default, do not retry a 429, because a load run counts it as a refusal.
+        retryRateLimits: call.busySeconds !== undefined,
         signal: closed.signal,
       }),
   };

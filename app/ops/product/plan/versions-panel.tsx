@@ -43,7 +43,9 @@ export function VersionsPanel({ plan }: { plan: LocalPlan }): ReactNode {
     let cursor: string | null = null;
     do {
       const page: PriceMovePage = await movePage({ key, version, cursor, dryRun });
-      moved.push(...page.subscribers.filter(({ status }) => status !== "current"));
+      moved.push(
+        ...page.subscribers.filter(({ status, replacesMove }) => status !== "current" || replacesMove),
+      );
       cursor = dryRun && moved.length > 0 ? null : page.cursor;
     } while (cursor !== null);
     return moved;
@@ -59,7 +61,7 @@ export function VersionsPanel({ plan }: { plan: LocalPlan }): ReactNode {
     await sync({ key, dryRun: false });
     const moved = await move(version, false);
     const skipped = moved.filter(({ status }) => status === "skipped");
-    const done = `${formatCount(moved.length - skipped.length, "subscriber")} will move at the end of the paid period`;
+    const done = `${formatCount(moved.length - skipped.length, "subscriber")} will renew at the listed prices`;
     if (skipped[0] !== undefined)
       return `${done}. Skipped: ${formatUnits(skipped.length)}, such as ${skipped[0].externalId}. ${skipped[0].reason}.`;
     toast.done(done);

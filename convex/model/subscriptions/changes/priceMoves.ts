@@ -6,7 +6,7 @@ import { describeChanges } from "../../../../lib/rules/dashboard/edit-text";
 import { hasSameAddOns } from "../../../../lib/rules/pricing/add-ons";
 import { feeMonthsOf } from "../../../../lib/rules/pricing/fees";
 import { paidTermsOf } from "../../../../lib/rules/pricing/subscriber";
-import type { Item, Renewal } from "../../../../lib/rules/subscriptions/renewal";
+import { isFlatMove, type Item, type Renewal } from "../../../../lib/rules/subscriptions/renewal";
 import type { ContractError } from "../../../../lib/shared/errors";
 import { swapItems, itemUpdateParams } from "../../../../lib/providers/stripe/changes";
 import { choiceAtRenewal, keyOfItems } from "../../../../lib/providers/stripe/renewals";
@@ -19,7 +19,7 @@ import { editRenewal } from "../renewals/write";
 import { changeExclusively } from "../sales/attach";
 import type { Buyer } from "../sales/buyer";
 import { type Ctx, refreshBuyer } from "../sales/checkout";
-import { checkSeats, subscriptionItemsOfPlan } from "../sales/items";
+import { sellsSeats, subscriptionItemsOfPlan } from "../sales/items";
 import { changePlan, type ChangeRequest } from "./change";
 import {
   buildPlanChange,
@@ -39,6 +39,7 @@ export const priceMovePageValidator = v.object({
       externalId: v.string(),
       status: literals("scheduled", "current", "skipped"),
       reason: v.optional(v.string()),
+      replacesMove: v.optional(v.literal(true)),
       changes: v.optional(v.string()),
       addedPriceIds: v.optional(v.array(v.string())),
     }),
@@ -46,6 +47,10 @@ export const priceMovePageValidator = v.object({
   cursor: v.union(v.string(), v.null()),
 });
 export type PriceMovePage = Infer<typeof priceMovePageValidator>;
+type Moved = PriceMovePage["subscribers"][number];
+
+/** A move to a plan without a fee per seat ends with one seat. */
+const seatsOn = (plan: LocalPlan, seats: number): number => (sellsSeats(plan) ? seats : 1);
 
 /** Makes a request's price move if it has `prices`, and otherwise its change of plan, seats or add-ons. */
 export function changePlanOrPrices(ctx: Ctx, request: ChangeRequest): Promise<SubscriptionChangeResult> {
@@ -78,8 +83,9 @@ async function changePrices(
       "invalid",
       "prices needs the customer's current plan, seats and addOns. Change those in a separate request",
     );
+  const seats = seatsOn(plan, customer.seats);
   if (request.prices === "keep") await cancelMove(ctx, stripe, await readCurrentSubscription(stripe, buyer));
-  else await moveOne(ctx, stripe, buyer, await subscriptionItemsOfPlan(stripe, buyer, plan, customer.seats));
+  else await moveOne(ctx, stripe, buyer, await subscriptionItemsOfPlan(stripe, buyer, plan, seats));
   return {
     customer: (await refreshBuyer(ctx, stripe, buyer, request)).customer,
     paymentUrl: null,
@@ -147,7 +153,7 @@ async function moveOrSkip(
   buyer: Buyer,
   items: Item[],
   dryRun: boolean,
-): Promise<PriceMovePage["subscribers"][number]> {
+): Promise<Moved> {
   const { externalId } = buyer.customer;
   let addedPriceIds: string[] | undefined;
   try {
@@ -156,7 +162,7 @@ async function moveOrSkip(
     // In a dry run, leave out the missing items. A real run would have added them by now, and so would not need to
     // schedule them.
     const rest = dryRun ? items.filter((item) => !added.includes(item)) : items;
-    return { externalId, status: await move(ctx, stripe, current, rest, dryRun), addedPriceIds };
+    return { externalId, ...(await move(ctx, stripe, current, rest, dryRun)), addedPriceIds };
   } catch (thrown) {
     if (!(thrown instanceof ConvexError)) throw thrown;
     return { externalId, status: "skipped", reason: (thrown.data as ContractError).message, addedPriceIds };
@@ -171,13 +177,15 @@ async function move(
   ctx: Ctx,
   stripe: Stripe,
   current: CurrentSubscription,
-  items: Item[],
+  listed: Item[],
   isDryRun: boolean,
-): Promise<"scheduled" | "current"> {
+): Promise<Pick<Moved, "status" | "replacesMove">> {
   const { buyer, subscription, plan, now, renewal, plans } = current;
-  checkSeats(plan, now.seats);
+  const keptSeats = seatsOn(plan, now.seats);
+  // The move stores this itself, because the plan can get another kind of fee before the renewal.
+  const items = keptSeats < now.seats ? listed.map((item): Item => ({ ...item, isFlat: true })) : listed;
   const isCurrent =
-    itemUpdateParams(buildPlanChange(current, plan, withSeats(items, now.seats))).length === 0;
+    itemUpdateParams(buildPlanChange(current, plan, withSeats(items, keptSeats))).length === 0;
   // A scheduled plan gets its current prices too, unless the seller chose prices with another interval.
   const [to, { seats }] = [buyer.nextPlan, choiceAtRenewal(now, renewal, plans)];
   const next =
@@ -185,15 +193,17 @@ async function move(
       ? {
           ...renewal.plan,
           isPerSeat: renewal.plan.isPerSeat && to.fee?.perSeat === true,
-          items: await subscriptionItemsOfPlan(stripe, buyer, to, seats, isDryRun),
+          items: await subscriptionItemsOfPlan(stripe, buyer, to, seatsOn(to, seats), isDryRun),
         }
       : renewal.plan;
   const edit = (each: Renewal): Renewal => ({ ...each, plan: next, move: isCurrent ? undefined : items });
   const hasSamePrices = (one: Item[] = [], other: Item[] = []): boolean =>
-    keyOfItems(withSeats(one, 1)) === keyOfItems(withSeats(other, 1));
+    keyOfItems(withSeats(one, 1)) === keyOfItems(withSeats(other, 1)) &&
+    isFlatMove(one) === isFlatMove(other);
   const keepsPlan = hasSamePrices(next?.items, renewal.plan?.items);
   const status = isCurrent && keepsPlan ? "current" : "scheduled";
-  if (keepsPlan && hasSamePrices(edit(renewal).move, renewal.move)) return status;
+  const keepsMove = hasSamePrices(edit(renewal).move, renewal.move);
+  if (keepsPlan && keepsMove) return { status };
 
   checkSubscriptionChangeable(current, true);
   checkEndsWithPeriod(current);
@@ -208,5 +218,5 @@ async function move(
       `The subscription ${subscription.id} has a change that waits for its payment, so its prices cannot be changed now`,
     );
   if (!isDryRun) await editRenewal(ctx, stripe, current, edit);
-  return status;
+  return { status, ...(renewal.move && !keepsMove && { replacesMove: true }) };
 }

@@ -48,6 +48,10 @@ const movedPage = z.object({
         .enum(["scheduled", "current", "skipped"])
         .describe("current: it already has the plan's prices"),
       reason: z.string().optional().describe("Why it was skipped"),
+      replacesMove: z
+        .literal(true)
+        .optional()
+        .describe("It had a move to other prices scheduled. With `current`, that move is canceled"),
       changes: z
         .string()
         .optional()
