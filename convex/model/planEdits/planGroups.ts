@@ -1,16 +1,22 @@
-import type { Group, HeldTerms } from "../../../lib/rules/dashboard/edit-answer";
+import { subscriberPricesOf } from "../../../lib/providers/stripe/price-facts";
+import type { Subscription } from "../../../lib/providers/stripe/subscriptions";
+import type { Group, HeldTerms, PaidTerms } from "../../../lib/rules/dashboard/edit-answer";
 import { fromSeatTerms } from "../../../lib/rules/pricing/add-ons";
 import { planTermsOf } from "../../../lib/rules/pricing/fields";
 import { paidTermsOf, pricesOfAddOn } from "../../../lib/rules/pricing/subscriber";
 import { must } from "../../../lib/shared/assert";
+import { isSameValue } from "../../../lib/shared/same-value";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import { findStripeReadState } from "../../lib/lookups";
 import { lastRowBefore, subscriberSubject } from "../catalog/history";
 import { boughtVersionOf } from "../catalog/keptTerms";
 import { customersOf, retainedPlanVersionOf, retainedPlanVersions } from "../catalog/pendingEdits";
 import { currentAddOns } from "../pricing/addOns";
 import { accountAt } from "../pricing/nextPlan";
 import { readAccount } from "../pricing/reader";
+import { listFeaturesSentToStripe } from "../stripe/eventNames";
+import { findPricedItems } from "../stripe/prices";
 
 /*
  * Sorts a plan's customers into groups that have the same terms. The gate's own reader then shows the terms of one
@@ -40,6 +46,16 @@ export interface Census {
   readonly isExact: boolean;
 }
 
+/** A subscription's prices of the plan, and those of its scheduled price move. */
+interface Items {
+  readonly currency: string;
+  readonly present: Subscription["items"];
+  readonly moved: Subscription["items"];
+}
+
+const isOnTrial = ({ stripeSubscription }: Doc<"accounts">): boolean =>
+  stripeSubscription?.status === "trialing";
+
 /** Reads the groups before a save. */
 export async function readCensus(
   ctx: MutationCtx,
@@ -49,39 +65,49 @@ export async function readCensus(
 ): Promise<Census> {
   const { customers, hasMore } = await customersOf(ctx, plan, customersMax);
   const waits = await retainedPlanVersions(ctx, plan, nowMs);
-  const groups = new Map<string, { account: Doc<"accounts">; count: number }>();
+  const groups = new Map<string, { account: Doc<"accounts">; count: number; items?: Items }>();
+  const kinds = new Set<string>();
+  let isExact = !hasMore;
   let priceReads = Math.ceil(customersMax / CUSTOMERS_PER_PRICE_READ);
   for (const account of customers.slice(0, customersMax)) {
     if (!plan.isAddOn && accountAt(account, nowMs).localPlanKey !== plan.key) continue;
     const version = boughtVersionOf(account, plan);
-    // Subscribers of one version can pay other usage prices, or a fee that was never listed.
-    const paid = version !== undefined && priceReads-- > 0 ? await paidBy(ctx, account, plan) : null;
     // A correction treats the customers that joined since the latest edit differently.
     const hasJoined = (account.planChangedAtMs ?? 0) > (plan.termsSinceMs ?? 0);
-    const name = JSON.stringify([
+    const kind = JSON.stringify([
       version,
-      paid,
+      isOnTrial(account),
       retainedPlanVersionOf(account, waits, nowMs)?.deferredAtMs,
       hasJoined,
     ]);
+    // Subscribers of one version can pay other prices, so one that is not read is not counted. Each kind gets a read.
+    if (version !== undefined && priceReads-- <= 0 && kinds.has(kind)) {
+      isExact = false;
+      continue;
+    }
+    kinds.add(kind);
+    const items = version === undefined ? undefined : await itemsOf(ctx, account, plan);
+    const name = JSON.stringify([kind, items]);
     groups.set(name, {
+      items,
       account: groups.get(name)?.account ?? account,
       count: (groups.get(name)?.count ?? 0) + 1,
     });
   }
   const samples: Sample[] = [];
   const largest = [...groups.values()].toSorted((a, b) => b.count - a.count).slice(0, GROUPS_MAX);
-  for (const { account, count } of largest) {
+  for (const { account, count, items } of largest) {
     if (samples.length > 0 && !(await hasReadsLeft(ctx, RESERVE))) break;
     const [before, version] = [await termsOf(ctx, account._id, plan, nowMs), boughtVersionOf(account, plan)];
     const { currency, fee, prices } = before.later;
+    const subscription = { isTrial: isOnTrial(account), move: items && (await moveOf(ctx, items, plan)) };
     const paid =
       version === undefined
         ? undefined
         : { currency, fee, prices, ...(await paidBy(ctx, account, plan)), version };
-    samples.push({ accountId: account._id, count, before, paid });
+    samples.push({ accountId: account._id, count, before, paid, ...subscription });
   }
-  return { samples, isExact: !hasMore && samples.length === groups.size };
+  return { samples, isExact: isExact && samples.length === groups.size };
 }
 
 /** Reads the groups again, after the save. */
@@ -114,12 +140,48 @@ async function termsOf(
   return { now: now ? planTermsOf(now) : later, later };
 }
 
+async function itemsOf(
+  ctx: Pick<QueryCtx, "db">,
+  { stripeCustomerId = "", stripeSubscription }: Doc<"accounts">,
+  { stripePriceIds = [], isAddOn }: Doc<"plans">,
+): Promise<Items> {
+  const { subscriptions, renewal } = (await findStripeReadState(ctx, stripeCustomerId)) ?? {};
+  const {
+    id,
+    items = [],
+    next,
+    currency = "",
+  } = subscriptions?.find((each) => each.id === stripeSubscription?.id) ?? {};
+  // Leave out the seats, which would split a group.
+  const ownOf = (all: Subscription["items"]): Subscription["items"] =>
+    stripePriceIds.flatMap((priceId) =>
+      all.flatMap((item) => (item.priceId === priceId ? { priceId, quantity: item.quantity && 1 } : [])),
+    );
+  // The stored renewal has a move before Stripe's schedule has been read, and also behind a cancellation.
+  const coming =
+    renewal && renewal.subscriptionId === id
+      ? renewal.wanted.move?.map(({ price, meterId }) => ({ priceId: price, quantity: meterId ? null : 1 }))
+      : next?.items;
+  const [present, moved] = [ownOf(items), ownOf(coming ?? [])];
+  return { currency, present, moved: isAddOn || isSameValue(present, moved) ? [] : moved };
+}
+
+async function moveOf(
+  ctx: QueryCtx,
+  { currency, moved }: Items,
+  plan: Doc<"plans">,
+): Promise<PaidTerms | undefined> {
+  const priced = moved.length === 0 ? null : await findPricedItems(ctx, moved);
+  if (priced === null) return undefined;
+  return paidTermsOf(subscriberPricesOf(priced, currency, plan, await listFeaturesSentToStripe(ctx)));
+}
+
 /** Returns what a subscription charges for the plan. Null if that has not been read, or only Stripe can express its fee. */
 async function paidBy(
   ctx: Pick<QueryCtx, "db">,
   { _id }: Doc<"accounts">,
   { key, isAddOn }: Doc<"plans">,
-): Promise<Omit<NonNullable<Group["paid"]>, "version"> | null> {
+): Promise<PaidTerms | null> {
   const { planKey, subscriber } = (await lastRowBefore(ctx, subscriberSubject(_id), Infinity)) ?? {};
   const own = isAddOn ? pricesOfAddOn(subscriber, key) : planKey === key ? subscriber : undefined;
   const paid = own && paidTermsOf(own);

@@ -1,7 +1,9 @@
 import { literals } from "convex-helpers/validators";
 import { type Infer, v } from "convex/values";
-import { formatAmount } from "../../shared/unit-text.ts";
-import { isBilled } from "../pricing/coverage.ts";
+import { getOwnProperty } from "../../shared/own-value.ts";
+import { formatAmount, formatNamedAmount, nameOfUnit } from "../../shared/unit-text.ts";
+import { isFreePlan } from "../billing/prices.ts";
+import { featuresOf, freeUnitsOf, hasPrice, isBilled, overageOf } from "../pricing/coverage.ts";
 import { type Difference, differences } from "../pricing/edit.ts";
 import { lossesOf } from "../pricing/edit-time.ts";
 import { raisesFee } from "../pricing/effects.ts";
@@ -13,6 +15,7 @@ import {
   describeChanges,
   describeKept,
   describeShownField,
+  describeValueIn,
   visibleChanges,
 } from "./edit-text.ts";
 import type { UnitName } from "./price-sentence.ts";
@@ -38,13 +41,18 @@ export interface HeldTerms {
   readonly later: PlanTerms;
 }
 
+export type PaidTerms = Pick<PlanTerms, "currency" | "fee" | "prices">;
+
 /** Customers for which a save means the same. */
 export interface Group {
   readonly count: number;
   readonly before: HeldTerms;
   readonly after: HeldTerms;
   /** Set for Stripe subscribers: their version, and what their subscription charges. */
-  readonly paid?: Pick<PlanTerms, "currency" | "fee" | "prices"> & { readonly version: number };
+  readonly paid?: PaidTerms & { readonly version: number };
+  /** What the subscription will charge after a scheduled price move. */
+  readonly move?: PaidTerms;
+  readonly isTrial: boolean;
 }
 
 export interface AnsweredEdit {
@@ -71,10 +79,15 @@ interface Outcome extends Group {
   readonly lost: Difference[];
   /** From the listed terms to those that subscribers keep. Empty if the save changes only controls. */
   readonly kept: Difference[];
+  /** Whether the group has the listed value of every change, from its next cycle at the latest. */
   readonly getsAll: boolean;
 }
 
 const isPrice = ({ field }: Difference): boolean => FIELDS[field].role === "price";
+const isOfTerms = (change: Difference, listed: PlanTerms): boolean =>
+  isPrice(change) || isOfUnits(change, listed);
+const showsSame = (one: PlanTerms, other: PlanTerms, change: Difference, unitOf: UnitName): boolean =>
+  describeValueIn(one, change, unitOf) === describeValueIn(other, change, unitOf);
 const listOf = (parts: readonly string[]): string => new Intl.ListFormat("en-US").format(parts);
 
 export function answerEdit(edit: AnsweredEdit): Effect[] {
@@ -96,8 +109,9 @@ export function answerEdit(edit: AnsweredEdit): Effect[] {
       ),
     ),
     ...lossEffects(edit, outcomes),
-    ...keptEffects(edit, outcomes),
-    ...notes(edit, outcomes),
+    ...giftEffects(edit),
+    ...(changes.some((change) => isOfTerms(change, after)) ? subscriberEffects(edit, outcomes) : []),
+    ...notes(edit, changes, outcomes),
   ];
 }
 
@@ -110,16 +124,29 @@ function outcomeOf(edit: AnsweredEdit, changes: readonly Difference[], group: Gr
     field === "fee" && !edit.isCorrection && raisesFee({ before: after.now, after: before.now });
   const applied = visibleChanges(before.now, after.now, edit.unitOf).filter(reaches);
   const waiting = differences(after.now, after.later).filter((each) => reaches(each) && paths.has(each.path));
-  const isOfTerms = (change: Difference): boolean => isPrice(change) || isOfUnits(change, edit.after);
+  // An equal value can mean less until the rest applies, such as no limit beside a price that waits.
+  const hidden = changes.filter(
+    (each) =>
+      reaches(each) &&
+      !waiting.some(({ path }) => path === each.path) &&
+      !showsSame(after.now, after.later, each, edit.unitOf),
+  );
+  const isKept = (change: Difference): boolean => isOfTerms(change, edit.after);
   const own = { ...after.later, ...paid };
   const kept =
-    paid && changes.some(isOfTerms) ? visibleChanges(edit.after, own, edit.unitOf).filter(isOfTerms) : [];
+    paid && changes.some(isKept) ? visibleChanges(edit.after, own, edit.unitOf).filter(isKept) : [];
   const isMissed = ({ path }: Difference): boolean => changes.some((each) => each.path === path);
+  const lost = lossesOf(before.now, after.now, edit.quantities).filter(reaches);
+  // Without its price, overage stops, although no ceiling has changed. A subscription keeps the price.
+  const stopped = applied
+    .filter(({ field, key }) => field === "prices" && !lost.some((each) => each.key === key))
+    .filter(({ key }) => overageOf(before.now, key) === "billed" && overageOf(after.now, key) === "stopped")
+    .map((change): Difference => ({ ...change, field: "maxOverage" }));
   return {
     ...group,
     now: applied.filter((each) => !isOwed(each)),
-    later: [...applied.filter(isOwed), ...waiting],
-    lost: lossesOf(before.now, after.now, edit.quantities).filter(reaches),
+    later: [...applied.filter(isOwed), ...waiting, ...hidden],
+    lost: [...lost, ...stopped],
     kept: kept.filter(({ field, key }) => field === "fee" || key !== ""),
     getsAll: !kept.some(isMissed),
   };
@@ -145,16 +172,28 @@ function subject({ isExact }: AnsweredEdit, count: number, noun: string, verb: s
 }
 
 function timingEffects(edit: AnsweredEdit, outcomes: readonly Outcome[]): Effect[] {
-  const named = (changes: readonly Difference[]): string =>
-    `the new ${listOf(changes.map((each) => describeShownField(each, edit.unitOf)))}`;
+  const { after: listed, unitOf } = edit;
+  /** Only a listed value is called new. `all` stands for the changes if every value is listed. */
+  const named = (changes: readonly Difference[], terms: PlanTerms, all?: string): string => {
+    const isListed = (change: Difference): boolean => showsSame(terms, listed, change, unitOf);
+    const names = changes.filter(isListed).map((each) => describeShownField(each, unitOf));
+    const others = changes
+      .filter((each) => !isListed(each))
+      .map(
+        (each) => `the ${describeShownField(each, unitOf)} set to ${describeValueIn(terms, each, unitOf)}`,
+      );
+    if (all !== undefined && others.length === 0) return all;
+    return listOf([...(names.length > 0 ? [`the new ${listOf(names)}`] : []), ...others]);
+  };
   const reprices = ({ field, key, after }: Difference): boolean =>
     field === "prices" && after !== undefined && !edit.freeBefore.includes(key);
   const textOf = ({ now, later, getsAll, after }: Outcome): string | undefined => {
     const then = `at their next ${isYearly(after.now) ? "yearly renewal" : "cycle"}`;
     const atOnce = `now${now.some(reprices) ? ", also for their usage so far" : ""}`;
-    if (now.length === 0) return later.length === 0 ? undefined : `${getsAll ? "it" : named(later)} ${then}`;
-    if (later.length === 0) return `${getsAll ? "it" : named(now)} ${atOnce}`;
-    return `${named(now)} ${atOnce}, and ${getsAll ? "the rest" : named(later)} ${then}`;
+    const [it, rest] = getsAll ? ["it", "the rest"] : [];
+    if (now.length === 0) return later.length === 0 ? undefined : `${named(later, after.later, it)} ${then}`;
+    if (later.length === 0) return `${named(now, after.now, it)} ${atOnce}`;
+    return `${named(now, after.now)} ${atOnce}, and ${named(later, after.later, rest)} ${then}`;
   };
   return tally(outcomes, textOf).map(({ text, count, outcome: { paid, now } }) => {
     const who = subject(edit, count, paid ? "subscribers" : "customers", paid ? "get" : "on statements get");
@@ -186,14 +225,68 @@ export function lossEffect(count: number, isExact: boolean, change: string): Eff
   return { code: "takes_away", message, customers: count, needsConfirmation: true };
 }
 
+/** Names the units that become free because the edit removes what billed or stopped them. */
+function giftEffects({ before, after, quantities, unitOf }: AnsweredEdit): Effect[] {
+  const removed = differences(before, after).filter(
+    (change) => change.after === undefined && /^(?:prices|maxOverage|included)/.test(change.field),
+  );
+  return [...new Set(removed.map(({ key }) => key))].flatMap((key) => {
+    const [was, is] = [freeUnitsOf(before, key, 1), freeUnitsOf(after, key, 1)];
+    if (is <= was || hasPrice(after, key) || quantities.includes(key) || overageOf(after, key) !== "free")
+      return [];
+    const amount = (units: number): string => formatNamedAmount(units, unitOf(key));
+    const gift =
+      is === Infinity
+        ? `unlimited ${nameOfUnit(unitOf(key))} for free`
+        : `${amount(is - was)} more for free, up to ${amount(is)} a cycle`;
+    return {
+      code: "note",
+      message: `Without a price, this gives each customer ${gift}.`,
+      needsConfirmation: true,
+    };
+  });
+}
+
+function subscriberEffects(edit: AnsweredEdit, outcomes: readonly Outcome[]): Effect[] {
+  const { after: listed, unitOf } = edit;
+  const unlisted = (move: PaidTerms): Difference[] =>
+    visibleChanges(listed, { ...listed, ...move }, unitOf).filter(
+      // A price of 0 needs no item.
+      ({ field, key }) => field !== "prices" || isBilled(listed, key) || isBilled(move, key),
+    );
+  const moving = tally(outcomes, ({ move }) => {
+    if (move === undefined) return undefined;
+    const parts = [
+      { field: "fee", key: "" } as const,
+      ...unlisted(move).filter(({ field }) => field === "prices"),
+    ];
+    const terms = listOf(parts.flatMap((part) => describeKept(part, { ...listed, ...move }, unitOf) ?? []));
+    return `${terms}.${unlisted(move).length > 0 ? " This edit does not change that move." : ""}`;
+  }).map(({ text, count, outcome: { move = {} } }): Effect => {
+    const who = `${edit.isExact ? "" : "At least "}${formatAmount(count, "subscribers")}`;
+    const message = `${who} ${count === 1 ? "is" : "are"} scheduled to move to ${text}`;
+    const isOutdated = unlisted(move).length > 0;
+    return {
+      code: "subscribers_keep",
+      message,
+      customers: count,
+      ...(isOutdated && { needsConfirmation: true }),
+    };
+  });
+  const left = outcomes.filter(({ move, kept }) => (move ? unlisted(move) : kept).length > 0);
+  const effects = [...moving, ...keptEffects(edit, left)];
+  const advice = effects.length > 0 ? moveAdvice(edit, left) : [];
+  return [...effects, ...advice.map((message): Effect => ({ code: "advice", message }))];
+}
+
 function keptEffects(edit: AnsweredEdit, outcomes: readonly Outcome[]): Effect[] {
-  const { key, isAddOn, after: listed, unitOf } = edit;
+  const { after: listed, unitOf } = edit;
   const lacksItem = ({ field, key: feature, after }: Difference): boolean =>
     field === "prices" && after === undefined && isBilled(listed, feature);
-  const keptBy = ({ kept, paid, after }: Outcome): string | undefined => {
+  const keptBy = ({ kept, paid, move, after }: Outcome): string | undefined => {
     const terms = { ...after.later, ...paid };
     const parts = kept.flatMap((change) => describeKept(change, terms, unitOf) ?? []);
-    return parts.length === 0 ? undefined : listOf(parts);
+    return move || parts.length === 0 ? undefined : listOf(parts);
   };
   const keeping = tally(outcomes, keptBy);
   const clauses = keeping.map(({ text, count }, index) =>
@@ -203,58 +296,75 @@ function keptEffects(edit: AnsweredEdit, outcomes: readonly Outcome[]): Effect[]
   );
   const message = `${[clauses.slice(0, -1).join(", "), clauses.at(-1)].filter(Boolean).join(", and ")}.`;
   const customers = keeping.reduce((sum, { count }) => sum + count, 0);
-  const unbilled = tally(outcomes, ({ kept }) => {
-    const names = kept.filter(lacksItem).map((change) => describeShownField(change, unitOf));
-    return names.length === 0 ? undefined : listOf(names);
+  const unbilled = tally(outcomes, ({ kept, after: { later } }) => {
+    const lacked = kept.filter(lacksItem);
+    if (lacked.length === 0) return undefined;
+    const staysFree = ({ key }: Difference): boolean =>
+      getOwnProperty(later.keptFree, key) === null || freeUnitsOf(later, key, 1) === Infinity;
+    const [free, stops] = ["that usage stays free", "usage stops at the units that the fee bought"];
+    const result = lacked.every(staysFree)
+      ? free
+      : lacked.some(staysFree)
+        ? "that usage is not billed"
+        : stops;
+    return `${listOf(lacked.map((change) => describeShownField(change, unitOf)))}. Until a move adds it, ${result}`;
   }).map(({ text, count }): Effect => {
     const who = subject(edit, count, "subscribers", "lack");
-    const stop = "Until a move adds it, usage stops at the units that the fee bought";
-    return { code: "subscribers_keep", message: `${who} the ${text}. ${stop}.`, customers: count };
+    return { code: "subscribers_keep", message: `${who} the ${text}.`, customers: count };
   });
-  if (customers + unbilled.length === 0) return [];
+  return [...(customers > 0 ? [{ code: "subscribers_keep" as const, message, customers }] : []), ...unbilled];
+}
 
-  const command = `holdfast stripe-sync --move-subscribers --plan ${key}`;
-  const versions = new Map(
-    keeping.map(({ outcome: { paid, after } }) => [paid?.version, { ...after.later, ...paid }]),
-  );
+/** Says how to give the listed terms to the subscribers that would not get them. */
+function moveAdvice(edit: AnsweredEdit, outcomes: readonly Outcome[]): string[] {
+  const { key, isAddOn, after: listed, unitOf } = edit;
+  if (outcomes.length === 0) return [];
+  if (isAddOn) return ["To move one, replace the price of its item in Stripe."];
+  const movable = outcomes.filter(({ paid }) => !isFreePlan(listed) && paid?.currency === listed.currency);
+  const paying = movable.filter(({ isTrial }) => !isTrial);
+  const trials = movable.reduce((sum, { isTrial, count }) => sum + (isTrial ? count : 0), 0);
+  const versions = new Map(paying.map(({ paid }) => [paid?.version, { ...listed, ...paid }]));
   const choices = [...versions].map(
     ([version, terms]) =>
       `--version ${version} for ${describeKept({ field: "fee", key: "" }, terms, unitOf)}`,
   );
-  const advice = isAddOn
-    ? ["To move one, replace the price of its item in Stripe."]
-    : [
-        `To move them: ${command}`,
-        ...(choices.length > 1 ? [`To move one version, add ${choices.join(", or ")}.`] : []),
-      ];
+  const goal = paying.some(({ move }) => move) ? " to the listed prices instead" : "";
   return [
-    ...(customers > 0 ? [{ code: "subscribers_keep" as const, message, customers }] : []),
-    ...unbilled,
-    ...advice.map((text) => ({ code: "advice" as const, message: text })),
-  ];
+    paying.length > 0 && `To move them${goal}: holdfast stripe-sync --move-subscribers --plan ${key}`,
+    choices.length > 1 && `To move one version, add ${choices.join(", or ")}.`,
+    trials > 0 &&
+      `${subject(edit, trials, "subscribers", "on a trial move")} only ${trials === 1 ? "by itself" : "one at a time"}: use the customer's page, or send "prices": "current".`,
+    movable.length < outcomes.length &&
+      "A move needs a fee or price in their currency. To end their payments, cancel their subscriptions.",
+  ].filter((each) => each !== false);
 }
 
-function notes(edit: AnsweredEdit, outcomes: readonly Outcome[]): Effect[] {
-  const givesUnits = outcomes.some(
-    ({ paid, before: was, after: is }) =>
-      paid && lossesOf(is.later, was.later, edit.quantities).some((change) => isOfUnits(change, was.later)),
-  );
+function notes(edit: AnsweredEdit, changes: readonly Difference[], outcomes: readonly Outcome[]): Effect[] {
+  const { before, after, previous, quantities } = edit;
+  const gainsUnits = ({ paid, kept, before: { later: was }, after: { later: is } }: Outcome): boolean =>
+    paid !== undefined &&
+    !kept.some(({ field }) => field === "fee") &&
+    featuresOf(is).some(
+      (key) => getOwnProperty(was.limits, key) !== 0 && freeUnitsOf(is, key, 1) > freeUnitsOf(was, key, 1),
+    );
   const waits = outcomes.some(({ later }) => later.length > 0);
-  const gains = edit.previous ? lossesOf(edit.before, edit.previous, edit.quantities) : [];
-  const undoesLatest = lossesOf(edit.before, edit.after, edit.quantities).some((loss) =>
+  const gains = previous ? lossesOf(before, previous, quantities) : [];
+  const undoesLatest = lossesOf(before, after, quantities).some((loss) =>
     gains.some(({ path }) => path === loss.path),
   );
+  // At once, terms that are worse than those before the mistake would also apply to the usage so far.
+  const now = previous && lossesOf(previous, after, quantities).length === 0 ? ' and "effective": "now"' : "";
   const all: (Effect | false)[] = [
-    givesUnits && {
-      code: "note",
-      message:
-        "Subscribers keep these units if you raise the fee later. To sell them for more, raise it in this edit.",
-    },
+    !changes.some(isPrice) &&
+      outcomes.some(gainsUnits) && {
+        code: "note",
+        message:
+          "Subscribers keep these units if you raise the fee later. To sell them for more, raise it in this edit.",
+      },
     waits &&
       undoesLatest && {
         code: "advice",
-        message:
-          'If the previous edit was a mistake, replace it: save this one with "correct": true and "effective": "now".',
+        message: `If the previous edit was a mistake, replace it: save this one with "correct": true${now}.`,
       },
   ];
   return all.filter((each) => each !== false);

@@ -121,6 +121,12 @@ export function describeChange(change: Difference, edit: TermsEdit, unitOf: Unit
   return [describe("before"), describe("after")];
 }
 
+/** Describes the value that `terms` have where `change` is. */
+export function describeValueIn(terms: PlanTerms, change: Difference, unitOf: UnitName): string {
+  const { after } = differences({}, terms).find(({ path }) => path === change.path) ?? {};
+  return describeChange({ ...change, after }, { before: terms, after: terms }, unitOf)[1];
+}
+
 /** Returns the differences that a reader would see. A subscription can write "20.00" for "20", which is none. */
 export function visibleChanges(before: PlanTerms, after: PlanTerms, unitOf: UnitName): Difference[] {
   return differences(before, after).filter((change) => {

@@ -1,10 +1,12 @@
 // What a save says about who gets what, and when.
 import { expect, test } from "vitest";
+import { formatPushReport } from "../../../../scripts/push/report.ts";
 import { fee, included, limit, openSeller, price, type Seller } from "./seller.ts";
 
+type Buyer = Awaited<ReturnType<Seller["subscriber"]>>;
 type Effects = { code: string; message: string; needsConfirmation?: true }[];
 
-const messagesOf = ({ effects }: { effects: Effects }) => effects.map(({ message }) => message);
+const messagesOf = ({ effects = [] }: { effects?: Effects }) => effects.map(({ message }) => message);
 
 test("an answer names each group, in a dry run and in the save", async () => {
   const { subscriber, onStatements, edit, operator } = await openSeller();
@@ -42,7 +44,10 @@ test("a corrected typo names the subscriber that keeps it", async () => {
 const statement = (plan: string, own?: object) => (seller: Seller) => seller.onStatements(plan, own);
 const subscription = (plan: string, sale?: object) => (seller: Seller) => seller.subscriber(plan, sale);
 
-test.each<[string, (seller: Seller) => Promise<unknown>, string, object[], boolean, string[]]>([
+const moveOf = (plan: string) => `To move them: holdfast stripe-sync --move-subscribers --plan ${plan}`;
+type Row = [string, (seller: Seller) => Promise<unknown>, string, object[], boolean, string[]];
+
+test.each<Row>([
   [
     "a lower free limit",
     statement("free"),
@@ -157,6 +162,91 @@ test.each<[string, (seller: Seller) => Promise<unknown>, string, object[], boole
     false,
     ["1 subscriber keeps $5 and 500 tokens.", "To move one, replace the price of its item in Stripe."],
   ],
+  [
+    "a first price for unlimited free usage",
+    subscription("gift"),
+    "gift",
+    [price("0.05")],
+    false,
+    ["1 subscriber lacks the price of tokens. Until a move adds it, that usage stays free.", moveOf("gift")],
+  ],
+  [
+    "a rise during a trial",
+    subscription("starter", { trialDays: 14 }),
+    "starter",
+    [fee("30")],
+    false,
+    [
+      "1 subscriber keeps $20.",
+      `1 subscriber on a trial moves only by itself: use the customer's page, or send "prices": "current".`,
+    ],
+  ],
+  ...[{ fee: null }, { currency: "EUR", ...fee("19") }].map((change): Row => [
+    `a change that no subscription can follow: ${JSON.stringify(change)}`,
+    subscription("flat"),
+    "flat",
+    [change],
+    false,
+    [
+      "1 subscriber keeps $20.",
+      "A move needs a fee or price in their currency. To end their payments, cancel their subscriptions.",
+    ],
+  ]),
+  [
+    "a correction that restores earlier terms",
+    statement("starter"),
+    "starter",
+    [
+      { ...fee("4.5"), ...included(1500) },
+      { ...fee("45"), ...included(1500), correct: true },
+    ],
+    true,
+    [
+      "1 customer on statements gets the fee set to $20 and the included tokens set to 1,000 now, and the rest at its next cycle.",
+      "This is worse for 1 customer at once: fee from $4.50 to $20 and included tokens from 1,500 to 1,000.",
+    ],
+  ],
+  [
+    "the end of a stop for an earlier version",
+    subscription("capped"),
+    "capped",
+    [{ ...fee("30"), ...limit(2000) }, limit(0), limit(2000)],
+    false,
+    [
+      "1 subscriber gets the limit of tokens set to 1,000 now.",
+      "1 subscriber keeps 1,000 tokens and $20.",
+      moveOf("capped"),
+    ],
+  ],
+  [
+    "no limit while a first price waits",
+    statement("capped"),
+    "capped",
+    [{ ...price("0.25"), ...limit(5000) }, included(1000), limit(null)],
+    false,
+    [
+      "1 customer on statements gets the limit of tokens set to the included units now, and the rest at its next cycle.",
+    ],
+  ],
+  [
+    "a removed price",
+    statement("starter"),
+    "starter",
+    [price(null)],
+    true,
+    [
+      "1 customer on statements gets it now.",
+      "This is worse for 1 customer at once: maximum overage of tokens from none to 0.",
+    ],
+  ],
+  [
+    "the end of a stop beside a limit",
+    async () => null,
+    "starter",
+    [limit(9000), { ...price(null), maxOverage: { tokens: 0 } }, { maxOverage: null }],
+    true,
+    ["Without a price, this gives each customer 8,000 tokens more for free, up to 9,000 tokens a cycle."],
+  ],
   ["an edit without customers", async () => null, "starter", [fee("30")], false, []],
 ])("%s", async (_title, join, key, edits, asks, lines) => {
   const seller = await openSeller();
@@ -165,6 +255,122 @@ test.each<[string, (seller: Seller) => Promise<unknown>, string, object[], boole
   for (const each of edits) ({ effects } = await seller.edit(key, each));
   expect(messagesOf({ effects }).slice(2)).toEqual(lines);
   expect(effects.some((each) => each.needsConfirmation)).toBe(asks);
+});
+
+test.each([
+  ["45", fee("45"), "scheduled"],
+  ["20", {}, "current"],
+])("a move to a mistaken fee is named, and moving again renews at $%s", async (amount, change, status) => {
+  const { subscriber, edit, move, renew } = await openSeller();
+  await subscriber("starter");
+  await edit("starter", fee("450"));
+  await move("starter");
+  const { effects } = await edit("starter", { ...change, correct: true });
+  expect(effects.slice(2)).toMatchObject([
+    {
+      message: "1 subscriber is scheduled to move to $450. This edit does not change that move.",
+      needsConfirmation: true,
+    },
+    {
+      message:
+        "To move them to the listed prices instead: holdfast stripe-sync --move-subscribers --plan starter",
+    },
+  ]);
+  expect(await move("starter")).toMatchObject([{ status, replacesMove: true }]);
+  expect(messagesOf(await edit("starter", included(900))).join()).not.toContain("$450");
+  expect(await renew()).toEqual([Number(amount)]);
+});
+
+test.each<[string, (seller: Seller, acme: Buyer) => Promise<unknown>, number, number]>([
+  ["of the plan", ({ move }) => move("crew"), 30, 1],
+  ["of one subscriber", ({ ok }, acme) => ok(acme.edit({ prices: "current" })), 30, 1],
+  [
+    "that is canceled",
+    async ({ ok, move }, acme) => [await move("crew"), await ok(acme.edit({ prices: "keep" }))],
+    57,
+    3,
+  ],
+  [
+    "that a later fee per seat leaves alone",
+    async ({ edit, move }) => [await move("crew"), await edit("crew", fee("30", { perSeat: true }))],
+    30,
+    1,
+  ],
+  [
+    "that a move to a fee per seat replaces",
+    async ({ edit, move }) => [
+      await move("crew"),
+      await edit("crew", fee("30", { perSeat: true })),
+      await move("crew"),
+    ],
+    90,
+    3,
+  ],
+])("three seats and a move to a flat fee %s", async (_title, act, total, seats) => {
+  const seller = await openSeller();
+  const acme = await seller.subscriber("crew", { seats: 3 });
+  await seller.edit("crew", fee("30", { perSeat: false }));
+  await act(seller, acme);
+  await seller.deliver();
+  expect([await seller.renew(), (await acme.get()).seats]).toEqual([[total], seats]);
+});
+
+test.each<[string, object]>([
+  ["starter", { ...fee("30"), ...included(2000), subscribers: "all" }],
+  ["starter", included(null)],
+  ["flat", price("0.05")],
+  ["capped", { ...price("0.05"), ...included(1000), ...limit(null) }],
+  ["capped", { ...fee("30"), limits: { images: 10 } }],
+])("subscribers of %s are not said to gain units from %j", async (key, change) => {
+  const { subscriber, edit } = await openSeller();
+  await subscriber(key);
+  expect((await edit(key, change)).effects).not.toContainEqual(expect.objectContaining({ code: "note" }));
+});
+
+test("the advice for a typo bills no usage so far above the price before it", async () => {
+  const { onStatements, edit } = await openSeller();
+  const acme = await onStatements("metered");
+  await acme.spend(1000);
+  await edit("metered", price("0.006"));
+  expect(messagesOf(await edit("metered", { ...price("0.06"), dryRun: true })).at(-1)).toBe(
+    'If the previous edit was a mistake, replace it: save this one with "correct": true.',
+  );
+  await edit("metered", { ...price("0.06"), correct: true });
+  expect(await acme.total()).toBe("50.00");
+});
+
+test("a subscriber keeps its overage with a price that the plan removes", async () => {
+  const { subscriber, edit } = await openSeller();
+  const acme = await subscriber("starter");
+  const { effects } = await edit("starter", price(null));
+  expect([await acme.room(), effects.some(({ code }: Effects[0]) => code === "takes_away")]).toEqual([
+    null,
+    false,
+  ]);
+});
+
+test("a push that drops only a price asks before the limit becomes free", async () => {
+  const { operator, edit } = await openSeller();
+  await edit("starter", limit(9000));
+  const starter = { name: "starter", currency: "USD", ...fee("20"), ...included(1000), ...limit(9000) };
+  const { changes } = await operator("PUT /price-list", { plans: { starter }, dryRun: true });
+  expect(changes[0].effects.at(-1)).toMatchObject({
+    message: expect.stringContaining("8,000 tokens more"),
+    needsConfirmation: true,
+  });
+});
+
+test("a push prints a price, and its warnings, in the shown unit", async () => {
+  const { operator, edit } = await openSeller();
+  await operator("PUT /features/tokens", { name: "Credits", display: { decimals: 2 } });
+  await edit("starter", { ...price("0.001"), ...included(2000) });
+  const starter = { name: "starter", currency: "USD", ...fee("20"), ...included(1000) };
+  const report = formatPushReport(
+    await operator("PUT /price-list", { plans: { starter }, dryRun: true }),
+    "",
+  );
+  expect(report).toMatch(/Warning: plan starter: .* 0\.10? each/);
+  expect(report).not.toContain("0.001");
 });
 
 test("amounts are in the seller's shown unit", async () => {

@@ -42,6 +42,20 @@ test(
   },
 );
 
+test("subscribers whose prices are not read are not counted", { tags: ["slow"] }, async () => {
+  const seller = await openSeller();
+  await seller.subscriber("starter", {}, "first");
+  await copyLast(seller, "accounts", 250, { externalId: undefined });
+  await seller.edit("starter", price("0.06"));
+  await seller.subscriber("starter", {}, "second");
+  await seller.edit("starter", fee("2"));
+  await seller.subscriber("starter", {}, "third");
+  const { effects } = await seller.edit("starter", { ...fee("30"), ...price("0.07") });
+  expect(effects[2].message).toMatch(
+    /^At least 250 subscribers keep tokens at \$0.05 each and \$20, .*\$2\.$/,
+  );
+});
+
 test("a rise waits for a customer whose move to the plan is due, but not stored", async () => {
   const { onStatements, edit, backend, tick } = await openSeller();
   const acme = await onStatements("free");
