@@ -72,10 +72,7 @@ export async function allowanceOfHold(
   const since = periods.slice(Math.max(0, found));
   const latest = await jobTermsOn(state, job, lastPeriodOfEachPlan(since)[0]);
   const terms = {
-    ...latest,
-    includedUnits: Math.max(hold.unitsPerCycle ?? 0, includedByPlan(state, latest)),
-    dailyUnits: Math.max(hold.unitsPerDay ?? 0, latest.dailyUnits ?? 0) || undefined,
-    hasRollover: hold.hasRollover ?? false,
+    ...(await termsWithMoreIncluded(state, hold, latest)),
     planMaxOverageUnits: Math.max(hold.maxOverageUnits ?? Infinity, latest.planMaxOverageUnits ?? Infinity),
   };
   const isPriced = hold.isPriced || (await isRepriced(state, job, since[0]!));
@@ -85,6 +82,24 @@ export async function allowanceOfHold(
   const { keptTierUnits } = await state.budget(job.feature, job.cycle);
   const keptUnits = getOwnProperty(keptTierUnits, latest.planKey ?? "") ?? 0;
   return { ...allowance, tierUnits: Math.max(0, allowance.tierUnits - keptUnits) };
+}
+
+/** An edit can trade rolled or daily units for others. The job gets the larger of the two totals, and never a mix. */
+async function termsWithMoreIncluded(state: GateState, hold: HoldTerms, latest: Terms): Promise<Terms> {
+  const held = {
+    ...latest,
+    includedUnits: hold.unitsPerCycle ?? 0,
+    dailyUnits: hold.unitsPerDay || undefined,
+    hasRollover: hold.hasRollover ?? false,
+  };
+  const edited = {
+    ...latest,
+    includedUnits: includedByPlan(state, latest),
+    hasRollover: held.hasRollover && latest.hasRollover,
+  };
+  return ((await state.includedUnder(edited)) ?? 0) > ((await state.includedUnder(held)) ?? 0)
+    ? edited
+    : held;
 }
 
 /** Leaves out add-ons and the customer's own included units, because they can have come with a later plan. */
