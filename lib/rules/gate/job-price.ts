@@ -121,6 +121,7 @@ function freeUnitsOfHolds(job: JobFacts): { free: FreeUnits; prepaidUnits: numbe
   const free = { includedUnits: 0, tierUnits: 0, unpricedUnits: 0 };
   let prepaidUnits = 0;
   let lostUnits = 0;
+  const mostRoom = Math.max(...job.plans.map((plan) => plan.roomUnits));
   for (const hold of job.holds) {
     const { units, allowance } = hold;
     const grantsLeft = job.grants.units - prepaidUnits;
@@ -128,7 +129,9 @@ function freeUnitsOfHolds(job: JobFacts): { free: FreeUnits; prepaidUnits: numbe
 
     // While its limit has room, a hold leaves alone the included units that other jobs held.
     const wanted = Math.max(hold.includedUnits, hold.prepaidUnits, units - limitLeft);
-    const included = least(units, wanted, allowance.includedUnits - free.includedUnits);
+    // Included units count toward the limit, so they save a held grant only as far as some plan has room.
+    const allowed = Math.max(mostRoom - totalOf(free), units - Math.min(hold.prepaidUnits, grantsLeft));
+    const included = least(units, wanted, allowed, allowance.includedUnits - free.includedUnits);
     const prepaid = least(units - included, hold.prepaidUnits, grantsLeft);
     const tier = least(units - included - prepaid, allowance.tierUnits - free.tierUnits);
     // Other usage can use up a limit without a price. As without the change, grants then pay, and the rest is free.

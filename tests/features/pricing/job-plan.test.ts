@@ -180,3 +180,28 @@ test("an edit that was deferred before the customer joined changes no payer of a
   await jobs.settle(job, 800);
   expect(await line()).toMatchObject({ includedUnits: 0, prepaidUnits: 800 });
 });
+
+test.each([
+  ["raises its included units", { includedPerSeat: { tokens: 700 } }],
+  ["cuts its included units", { included: { tokens: 100 } }],
+  ["cuts its limit", { limits: { tokens: 1000 } }],
+  ["gives it a price", { currency: "USD", prices: { tokens: "0.05" } }],
+])("a job beyond the limit spends the grant that it held, if the next cycle's plan %s", async (_, edit) => {
+  const { operator, service, event, grant, line, jumpTo, ...jobs } = await openPricedProduct(null);
+  await operator("PUT /plans/free", { name: "Free", limits: { tokens: 3000 }, included: { tokens: 500 } });
+  await jumpTo("2026-11-10T10:00Z");
+  // This overdraft uses up the limit of the plan that follows.
+  await event(4000);
+  await jumpTo("2026-11-10T11:59:20Z");
+  await service("PUT /customers/acme", { plan: "free", seats: 5 });
+  await grant("pack", 5000);
+  await jumpTo("2026-11-10T11:59:30Z");
+  expect(await operator("PATCH /plans/free", { ...edit, effective: "next_cycle" })).toMatchObject({
+    status: 200,
+  });
+  await jumpTo("2026-11-10T11:59:40Z");
+  const job = await jobs.hold(2000);
+  await jumpTo("2026-11-10T12:00:20Z");
+  await jobs.settle(job, 800);
+  expect(await line()).toMatchObject({ includedUnits: 0, prepaidUnits: 800 });
+});
