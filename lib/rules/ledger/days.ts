@@ -25,7 +25,8 @@ interface WithDays {
 }
 
 const billOf = ({ planKey = "", agreementId = "" }: DayUsage): string => `${planKey} ${agreementId}`;
-const isSameDay = (a: DayUsage, b: DayUsage): boolean => a.dayMs === b.dayMs && billOf(a) === billOf(b);
+export const isSameDay = (a: DayUsage, b: DayUsage): boolean =>
+  a.dayMs === b.dayMs && billOf(a) === billOf(b);
 
 /**
  * One item for each day, plan and billing agreement (subscription) with usage, in a fixed order. Undefined if there is
@@ -71,11 +72,19 @@ export function keptFreeUnitsOf({ keptFreeUnits = 0, regainedUnits = 0 }: WithDa
  * units, refunding the first entry makes 2 available.
  *
  * At most `coverableUnits` of the entry's own daily units cover other usage. That is none if their price is now 0, for
- * example.
+ * example. They never cover the day's `otherPriceUnits`, which a statement shows on another line.
  */
-export function dayUsageRefund(days: readonly DayUsage[], entry: DayUsage, coverableUnits: number): DayUsage {
+export function dayUsageRefund(
+  days: readonly DayUsage[],
+  entry: DayUsage,
+  coverableUnits: number,
+  otherPriceUnits: number = 0,
+): DayUsage {
   const { usedUnits, dailyUnits } = days.find((day) => isSameDay(day, entry)) ?? entry;
   const ownUnits = entry.planKey === undefined ? 0 : Math.max(0, entry.dailyUnits - coverableUnits);
-  const keptUnits = Math.max(0, Math.min(dailyUnits - ownUnits, usedUnits - entry.usedUnits));
+  const keptUnits = Math.max(
+    0,
+    Math.min(dailyUnits - ownUnits, usedUnits - entry.usedUnits - otherPriceUnits),
+  );
   return { ...entry, usedUnits: 0 - entry.usedUnits, dailyUnits: keptUnits - dailyUnits };
 }

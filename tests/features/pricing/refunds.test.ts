@@ -150,6 +150,23 @@ const STORIES: Story[] = [
     { daily: { ...daily, ...perDay(100) } },
   ],
   [
+    "nor do they then pay for another day's overage at their own price",
+    { plan: "daily" },
+    [
+      day(2),
+      spendTokens(100),
+      spendTokens(200, 1),
+      switchToPlan("free"),
+      patchPlan("daily", { prices: forTokensFeature("0.04") }),
+      switchToPlan("daily"),
+      spendTokens(100),
+      refund(0),
+      spendTokens(100),
+      expectTotal("9.00"),
+    ],
+    { daily: { ...daily, ...perDay(100) } },
+  ],
+  [
     "each raise of the included units keeps the overage before it",
     starter,
     [

@@ -120,7 +120,11 @@ export class Bill {
           this.capacity.givenOfCycle(charge.feature, budgetCycle),
         );
         const dailyUnits = charge.share
-          ? this.days.refund(charge.share, this.charges.replacesBillable(charge) ? passableUnits : 0)
+          ? this.days.refund(
+              charge.share,
+              this.charges.replacesBillable(charge) ? passableUnits : 0,
+              this.charges.sharesApartFrom(charge),
+            )
           : 0;
         this.charges.passOnIncluded(charge, dailyUnits, operation.atMs);
         for (const [name, units] of draws) this.spent.add(name, -units);

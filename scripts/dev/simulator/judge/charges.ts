@@ -97,6 +97,14 @@ export class Charges {
     return line.length > 0 && !this.isFree(charge) && !line.some(({ isRemoved }) => isRemoved);
   }
 
+  /** Returns the daily usage on other statement lines than this charge's. */
+  sharesApartFrom(charge: Charge): DailyUnitsShare[] {
+    const line = new Set(this.lineOf(charge));
+    return line.size === 0
+      ? []
+      : this.all.flatMap((each) => (each.share && !line.has(each) ? each.share : []));
+  }
+
   /** Returns the charges that a refund of this one can make cheaper. Overage from before included usage stays billed. */
   reachOf(charge: Charge): Charge[] {
     const line = this.lineOf(charge);

@@ -29,6 +29,8 @@ export class DailyUnits {
   /** The daily units used, by feature, cycle and day. */
   readonly given: SumsByKey = new SumsByKey();
   private readonly sums = new SumsByKey();
+  /** What each share, with its refund, has added to the usage that daily units do not cover. */
+  private readonly uncovered = new Map<DailyUnitsShare, number>();
 
   /** Returns the daily units used on one day, summed over all cycles. */
   givenOn(feature: string, day: number): number {
@@ -45,10 +47,17 @@ export class DailyUnits {
 
   /**
    * Refunds some usage, and returns how many of the day's included units become available again. Other usage can
-   * take over at most `passableUnits` of those that this usage received.
+   * take over at most `passableUnits` of those that this usage received. The usage in `apart` has another price, so it
+   * stays as it was paid.
    */
-  refund(share: DailyUnitsShare, passableUnits: number): number {
-    const otherUnits = this.sums.of(`used ${share.group}`) - share.units;
+  refund(share: DailyUnitsShare, passableUnits: number, apart: readonly DailyUnitsShare[]): number {
+    const apartUnits = apart
+      .filter(({ group }) => group === share.group)
+      .reduce((sum, each) => sum + this.uncovered.get(each)!, 0);
+    const otherUnits = Math.max(
+      0,
+      this.sums.of(`used ${share.group}`) - share.units - Math.max(0, apartUnits),
+    );
     const unusedUnits = Math.max(
       0,
       share.ownUnits - passableUnits,
@@ -58,7 +67,9 @@ export class DailyUnits {
     return unusedUnits;
   }
 
-  private add({ feature, cycle, day, group }: DailyUnitsShare, usedUnits: number, givenUnits: number): void {
+  private add(share: DailyUnitsShare, usedUnits: number, givenUnits: number): void {
+    const { feature, cycle, day, group } = share;
+    this.uncovered.set(share, (this.uncovered.get(share) ?? 0) + usedUnits - givenUnits);
     this.given.add(`${feature} ${cycle} ${day}`, givenUnits);
     this.sums.add(`used ${group}`, usedUnits);
     for (const name of [`given ${group}`, `day ${feature} ${day}`, `cycle ${feature} ${cycle}`])
