@@ -7,7 +7,7 @@ import type { QueryCtx } from "../../_generated/server";
 import { agreementsOf } from "../../lib/lookups";
 import { meteredFeatures } from "../catalog/features";
 import type { UnreadMeter } from "../ledger/agreements";
-import { ledgerUnitsOf, reportStateOf } from "../ledger/meterState";
+import { findAgreement, ledgerUnitsOf, reportStateOf } from "../ledger/meterState";
 
 /*
  * A seller may report usage to the provider itself, and Holdfast's first total would replace that usage. So a meter is
@@ -70,7 +70,7 @@ function queryMeters(ctx: Reader, { _id }: Doc<"accounts">, feature: string): As
     .order("desc");
 }
 
-/** Whether Holdfast has never tried to write this feature of the customer, apart from rejected writes to other agreements. */
+/** Whether Holdfast has never tried to write this feature of the customer, apart from unconfirmed writes to other agreements. */
 async function isFeatureUnwritten(
   ctx: Reader,
   account: Doc<"accounts">,
@@ -79,11 +79,15 @@ async function isFeatureUnwritten(
   if (agreementId === null || !hasExternalProvider(account)) return false;
   for await (const meter of queryMeters(ctx, account, feature)) {
     if (isFixedAgreement(meter.agreementId)) continue;
-    const { version, confirmed, pending, unsure } = await reportStateOf(ctx, meter._id);
-    // After an unnoticed plan change, the ended agreement rejects the first write. The new one's meter may then have
-    // 266 from the seller, which an unread write would replace.
-    const wasRejected = meter.agreementId !== agreementId && (confirmed ?? pending ?? unsure) === null;
-    if (version > 0 && !wasRejected) return false;
+    const { version, confirmed } = await reportStateOf(ctx, meter._id);
+    if (version === 0) continue;
+    if (meter.agreementId === agreementId) return false;
+    // After an unnoticed plan change, the first write goes to the ended agreement, and is rejected or gets no response.
+    // The new one's meter may then have 266 from the seller, which an unread write would replace.
+    if (confirmed === null) continue;
+    // A total that was only read counts as confirmed too.
+    const other = meter.agreementId === null ? null : await findAgreement(ctx, meter.agreementId);
+    if (confirmed.totalUnits !== getOwnProperty(other?.earlierUsage, feature)?.unmatchedUnits) return false;
   }
   return true;
 }

@@ -55,19 +55,26 @@ test("images that move a month after tokens are invoiced once, and so are the to
   expect(await seller.openReviews()).toEqual([]);
 });
 
-test("after a rejected first write, the seller's total on the next agreement is still recorded", async () => {
-  const seller = await openLinked();
-  await seller.control("/control/faults", { fault: "forbidden", endpoint: METER_WRITE });
-  await seller.use(5, "images");
-  await seller.report();
-  await seller.changePlan("customer_pro_plan");
-  await seller.endFaults();
-  await seller.reportItself("images", 266);
-  await seller.wait(1000);
-  await seller.use(391, "images");
-  await seller.report();
-  expect(await seller.totals("images")).toEqual([266, 657]);
-});
+test.each([
+  ["forbidden", 0],
+  ["status_500", 0],
+  ["forbidden", 50],
+])(
+  "after a first write fails (%s, %i earlier units), the seller's total on the next agreement is still recorded",
+  async (fault, units) => {
+    const seller = await openLinked(units, "images");
+    await seller.control("/control/faults", { fault, endpoint: METER_WRITE });
+    await seller.use(5, "images");
+    await seller.report();
+    await seller.changePlan("customer_pro_plan");
+    await seller.endFaults();
+    await seller.reportItself("images", 266);
+    await seller.wait(1000);
+    await seller.use(391, "images");
+    await seller.report();
+    expect(await seller.totals("images")).toEqual([266, 657]);
+  },
+);
 
 test("a meter without usage in Holdfast stays the seller's, also after a later cycle's first write", async () => {
   const seller = await openLinked(60_000);
