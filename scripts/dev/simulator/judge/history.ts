@@ -7,6 +7,7 @@ import type {
   Hold,
   Operation,
   PlanRequest,
+  RecordedIds,
   RecordedSplit,
   Settlement,
 } from "./operations.ts";
@@ -79,15 +80,26 @@ export class OperationHistory {
     // Order a commit's operations by their ledger entries, which show the order of payment. A job without an entry is
     // placed right after the previous job of its feature, because entries are written meter by meter.
     const lastPlaces = new Map<unknown, number>();
-    const placed = facts.map((fact) => {
+    const placeOf = ({ entryId }: RecordedIds): number => entries.findIndex(({ _id }) => _id === entryId);
+    const placed = facts.map((fact, index) => {
       const { operation } = fact;
-      // A batch runs its extensions first and its admissions last.
-      if (operation.kind === "hold" && fact.proof.before === null) return { fact, place: entries.length };
+      // A batch runs its extensions first and its admissions last. An admission that does not fit ends the expired
+      // jobs, so those are paid after the admissions that were written before them.
+      if (operation.kind === "hold" && fact.proof.before === null) {
+        const later = facts
+          .slice(index + 1)
+          .flatMap(({ operation: each }) =>
+            each.kind === "settle" && each.feature === operation.feature && each.recorded
+              ? placeOf(each.recorded)
+              : [],
+          );
+        return { fact, place: Math.min(entries.length, ...later) - 0.5 };
+      }
       if (!("recorded" in operation)) return { fact, place: -1 };
       const { recorded } = operation;
       const feature = fact.proof.after!["feature"];
       const last = lastPlaces.get(feature) ?? -1;
-      const place = recorded === null ? last : entries.findIndex(({ _id }) => _id === recorded.entryId);
+      const place = recorded === null ? last : placeOf(recorded);
       if (operation.kind === "settle") lastPlaces.set(feature, place);
       return { fact, place };
     });
@@ -156,7 +168,7 @@ export class OperationHistory {
         const name = mirror.rows("accounts").get(row["accountId"] as string)!["name"] as string;
         const request = this.customers.get(name)!;
         const mayMove = request.plan !== undefined || request.nextPlan || request.correct;
-        return [{ kind: "customer", atMs, request }, ...(mayMove ? [kept] : [])];
+        return [{ kind: "customer", atMs, request, ...(mayMove && { kept: kept.features }) }];
       }
       case "next_plan_applied":
         return [{ kind: "time", atMs }];

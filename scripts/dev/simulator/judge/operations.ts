@@ -158,6 +158,14 @@ export interface KeptSettings {
   readonly features: Readonly<Record<"limits" | "included", readonly string[]>>;
 }
 
+export interface CustomerChange {
+  readonly kind: "customer";
+  readonly atMs: number;
+  readonly request: CustomerRequest;
+  /** Set if the request can move the customer. A correction ends and restores values at the time of its mistake. */
+  readonly kept?: KeptSettings["features"];
+}
+
 /** An admitted invitation. `memberCount` includes it. */
 export interface Invitation {
   readonly kind: "invitation";
@@ -174,7 +182,7 @@ export type Operation =
   | PlanEdit
   | KeptSettings
   | Invitation
-  | { readonly kind: "customer"; readonly atMs: number; readonly request: CustomerRequest }
+  | CustomerChange
   | { readonly kind: "grant"; readonly request: GrantRequest }
   | { readonly kind: "revoke"; readonly key: string }
   | {

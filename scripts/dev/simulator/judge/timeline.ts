@@ -1,7 +1,13 @@
 import { isDeepStrictEqual } from "node:util";
 import { AddOns, hasLowerCount, hasSameCounts } from "./add-ons.ts";
 import { type Cycle, Cycles } from "./cycles.ts";
-import type { AddOnCounts, CustomerRequest, KeptSettings, PlanRequest } from "./operations.ts";
+import type {
+  AddOnCounts,
+  CustomerChange,
+  CustomerRequest,
+  KeptSettings,
+  PlanRequest,
+} from "./operations.ts";
 import {
   changesPrices,
   applyPlanEdit,
@@ -24,7 +30,7 @@ type Step =
   | KeptSettings
   | { readonly kind: "time"; readonly atMs: number }
   | { readonly kind: "plan"; readonly atMs: number; readonly request: PlanRequest }
-  | { readonly kind: "customer"; readonly atMs: number; readonly request: CustomerRequest };
+  | CustomerChange;
 
 /** Returns when a customer gets its plan's newest version: at the end of the cycle, or of the yearly term. */
 function renewalOf(plan: Plan, cycle: Cycle): number {
@@ -84,11 +90,12 @@ export class TermsTimeline {
     this.passTime(step.atMs);
     if (step.kind === "plan") this.editPlan(step.atMs, step.request);
     if (step.kind === "customer") this.changeCustomer(step.atMs, step.request);
-    if (step.kind === "kept") this.keepSettings(step);
+    if (step.kind === "customer" && step.kept) this.keepSettings(step.atMs, step.kept);
+    if (step.kind === "kept") this.keepSettings(step.atMs, step.features);
   }
 
   /** A move can end the customer's own values, and a correction can bring them back. Neither sets a new one. */
-  private keepSettings({ atMs, features }: KeptSettings): void {
+  private keepSettings(atMs: number, features: KeptSettings["features"]): void {
     const requests = this.log.flatMap((step) => (step.kind === "customer" ? step.request : []));
     const change = (["limits", "included"] as const).flatMap((name) => {
       const sent = requests.findLast((each) => each[name] !== undefined)?.[name] ?? {};
