@@ -1,5 +1,10 @@
 import { feeKeyOfPlan } from "../../../lib/providers/stripe/plan-prices";
-import { differences, findInseparableField, type TermsEdit } from "../../../lib/rules/pricing/edit";
+import {
+  type Difference,
+  differences,
+  findInseparableField,
+  type TermsEdit,
+} from "../../../lib/rules/pricing/edit";
 import { mustWait } from "../../../lib/rules/pricing/edit-time";
 import type { PlanTerms } from "../../../lib/rules/pricing/fields";
 import { withKeptTerms } from "../../../lib/rules/pricing/kept-terms";
@@ -33,7 +38,7 @@ export interface PlanDecision extends MergedPlan {
   /** The edit that `correct` replaces. */
   readonly latest: LatestEdit | undefined;
   readonly correctsFee: boolean;
-  /** The earlier versions that get the plan's units. */
+  /** The earlier versions whose stored units change. */
   readonly given: readonly GivenUnits[];
   readonly isDeferred: boolean;
   /** The request left the time to Holdfast, so the controls of an edit that waits apply at once. */
@@ -65,9 +70,8 @@ export async function decidePlanEdit(
   }
   const edit = { before: base, after: plan, correct, correctFee: correctsFee };
   const edited = new Set(differences(base, plan).map(({ path }) => path));
-  const given = subscribers
-    ? await versionsGivenUnits(ctx, row, plan, (change) => edited.has(change.path) || isStated(change))
-    : [];
+  const isGiven = (change: Difference): boolean => edited.has(change.path) || isStated(change);
+  const given = await versionsGivenUnits(ctx, row, edit, subscribers && isGiven);
   const isDeferred = isDefaultTime
     ? await harmsCustomers(ctx, row, edit, given, nowMs)
     : effective === "next_cycle";
@@ -119,7 +123,8 @@ async function harmsCustomers(
   const quantities = await quantityFeatures(ctx);
   const isWorse = (before: PlanTerms, after: PlanTerms): boolean =>
     mustWait(before, { before, after }, quantities);
-  if (isWorse(edit.before, edit.after) || given.some(({ kept, terms }) => isWorse(kept, terms))) return true;
+  if (isWorse(edit.before, edit.after) || given.some(({ before, terms }) => isWorse(before, terms)))
+    return true;
   // A return to an earlier fee reaches the subscribers that kept it.
   const returned =
     endsVersion(row, edit.after) && (await findVersionWithFee(ctx, row, feeKeyOfPlan(edit.after)));
