@@ -1,3 +1,4 @@
+import { FEATURE_CLICKS } from "../../../lib/rules/billing/features";
 import { allowanceOf, allowanceScopeOf, monthlyAllowance } from "../../../lib/rules/pricing/allowance";
 import { freeUnitsOf, hasPrice } from "../../../lib/rules/pricing/coverage";
 import { type FeeBasis, hasFee, isYearly, paysLessThan } from "../../../lib/rules/pricing/fees";
@@ -8,7 +9,7 @@ import { getOwnProperty } from "../../../lib/shared/own-value";
 import type { Doc } from "../../_generated/dataModel";
 import { type CustomerTerms, lastRowBefore, subscriberSubject } from "../catalog/history";
 import { earlierCustomerTerms, hasLocalPlans, priceTimeline, termsTimeline } from "./history";
-import { limitOverrideUnits } from "./limits";
+import { clickLimitAfter, decidesClicks, limitOverrideUnits } from "./limits";
 import { isNextPlanDue } from "./nextPlan";
 import type { AccountReader } from "./reader";
 
@@ -57,7 +58,9 @@ export async function unitsAfterMove(
   for (const [key, units] of Object.entries(rest.limits)) {
     const isPriced = to !== null && hasPrice(to, key);
     const isUnpaid = !isPriced && (paysLess(key) || (from !== null && hasPrice(from, key)));
-    const listedUnits = planLimitOf(to, key) ?? Infinity;
+    const keepsClickLimit = key === FEATURE_CLICKS && !decidesClicks(to);
+    const listedUnits =
+      (keepsClickLimit ? clickLimitAfter(reader.stored, from) : planLimitOf(to, key)) ?? Infinity;
     const boughtUnits = monthlyAllowance({ terms: to, seats }, key) ?? (isPriced ? 0 : listedUnits);
     // A limit of 0 blocks a feature on purpose.
     const lowest = Math.max(1, planLimitOf(from, key) ?? Infinity);

@@ -147,7 +147,9 @@ export class CapacityCalculator {
     const all = day ? given + Math.max(0, cycleLeft) + dailyLeft : isSet ? given + cycleLeft : 0;
     const hasRoom = given < all || billable < maxOverage;
     const most = hasRoom ? Math.max(given, all) + Math.max(billable, maxOverage) : all + maxOverage;
-    const limit = limitOf(terms, feature, added);
+    const isUnpaid = timeline.hasLostPrice(terms, feature) && !this.costsMoney(feature, terms);
+    const listed = isUnpaid ? limitOf({ ...terms, own: {} }, feature, added) : Infinity;
+    const limit = Math.min(listed, limitOf(terms, feature, added));
     return {
       included: isSet || day ? included : undefined,
       day,

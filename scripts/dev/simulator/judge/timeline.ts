@@ -60,6 +60,8 @@ export class TermsTimeline {
 
   private readonly plans = new Map<string, Plan>();
   private readonly logs = new Map<string, CycleLog>();
+  /** By feature, the plans that have lost its price since the customer's own limit was set. */
+  private lostPrices = new Map<string, string[]>();
   /** The latest time seen in any operation. */
   latestMs: number = 0;
   /** The scheduled change. */
@@ -125,6 +127,7 @@ export class TermsTimeline {
     for (const [index, step] of this.log.entries())
       timeline.apply(index === position ? { ...correction, atMs: step.atMs } : step);
     timeline.advance(correction.atMs);
+    if (correction.kind === "customer") timeline.lostPrices = this.lostPrices;
     const ended = this.cycles.until(Math.max(correction.atMs, this.current.fromMs)).slice(0, -1);
     timeline.closed = new Map([...ended.map(({ name }) => [name, this] as const), ...this.closed]);
     const mistake = this.log[position]!;
@@ -189,6 +192,9 @@ export class TermsTimeline {
     if (request.isAddOn) return this.addOns.edit(atMs, request);
     const before = this.plans.get(request.key);
     const after = nextPlanVersion(before, request);
+    for (const feature of Object.keys(before?.prices ?? {}))
+      if (featurePriceOf(before!, feature) && !featurePriceOf(after, feature))
+        this.lostPrices.set(feature, [...(this.lostPrices.get(feature) ?? []), request.key]);
     const plansIfStayed = this.versions.length > 1 ? this.openLog(atMs).plansIfStayed : undefined;
     const seats = this.current.own.seats ?? 1;
     const held = plansIfStayed?.get(request.key);
@@ -216,6 +222,8 @@ export class TermsTimeline {
     const before = this.current;
     if (this.versions.length === 1) this.cycles = new Cycles(Date.parse(request.cycleAnchor!));
     const own = { ...before.own, ...request };
+    for (const feature of this.lostPrices.keys())
+      if (own.limits?.[feature] !== before.own.limits?.[feature]) this.lostPrices.delete(feature);
     const dueMs =
       nextPlan && (["cycle_end", "term_end"].includes(nextPlan.at) ? undefined : Date.parse(nextPlan.at));
     const isDue = typeof dueMs === "number" && dueMs <= atMs;
@@ -315,6 +323,10 @@ export class TermsTimeline {
     if (log !== undefined) return applyCorrections(log.purchases, log.corrections);
     const terms = this.at(startMs);
     return [{ terms, plan: terms.plan, seats: terms.own.seats ?? 1, fromMs: startMs }];
+  }
+
+  hasLostPrice({ plan }: Terms, feature: string): boolean {
+    return plan !== null && (this.lostPrices.get(feature) ?? []).includes(plan.key);
   }
 
   newest(key: string | undefined): Plan | undefined {

@@ -26,6 +26,13 @@ test.each<[string, object[], number, number]>([
     3000,
     120,
   ],
+  ["a lower fee, more units, and then a higher fee", [fee("10"), included(3000), fee("30")], 3000, 20],
+  [
+    "a gift to all versions, which a correction repeats",
+    [fee("200"), { ...included(3000), ...ALL }, { ...included(3000), correct: true, ...ALL }],
+    3000,
+    20,
+  ],
   ["a return to its fee", [fee("200"), included(3000), fee("20")], 3000, 20],
 ])("after %s, a subscriber's usage costs the same in each cycle", async (_title, edits, units, total) => {
   const { subscriber, edit, renew } = await openSeller();
@@ -35,6 +42,104 @@ test.each<[string, object[], number, number]>([
   const first = await renew();
   await acme.spend(units);
   expect([first, await renew()]).toEqual([[total], [total]]);
+});
+
+const images = (units: number) => ({ included: { images: units } });
+
+test.each<[string, string, object[], string, number | null]>([
+  [
+    "a later feature, as it was before the next rise",
+    "starter",
+    [fee("30"), images(50), { ...fee("200"), ...images(20_000) }],
+    "images",
+    50,
+  ],
+  ["its limit from before a stop", "capped", [limit(0), { ...fee("200"), ...limit(20_000) }], "tokens", 1000],
+  [
+    "its units from before a stop",
+    "flat",
+    [limit(0), { ...fee("200"), ...included(null), ...limit(20_000) }],
+    "tokens",
+    2000,
+  ],
+  [
+    "the units for all versions beside a rise",
+    "flat",
+    [{ ...fee("200"), ...included(3000), ...ALL }],
+    "tokens",
+    3000,
+  ],
+  ["unlimited clicks", "starter", [fee("10"), { limits: { clicks: 1000 } }], "clicks", null],
+  ["a later maxOverage of free usage", "gift", [fee("30"), { maxOverage: { tokens: 100 } }], "tokens", 100],
+  [
+    "no free usage if all versions lose their units to a price",
+    "flat",
+    [fee("10"), { ...included(null), ...price("0.05"), ...ALL }],
+    "tokens",
+    0,
+  ],
+  [
+    "the included units that all versions get in place of a limit",
+    "capped",
+    [fee("30"), { ...included(5000), ...price("0.05"), ...limit(null), ...ALL }],
+    "tokens",
+    5000,
+  ],
+])("an earlier version has %s", async (_title, key, edits, feature, room) => {
+  const { subscriber, edit, renew } = await openSeller();
+  const acme = await subscriber(key);
+  for (const each of edits) await edit(key, each);
+  await renew();
+  expect(await acme.room(feature)).toBe(room);
+});
+
+test("a subscription to another product does not lift the stop at a plan's included units", async () => {
+  const { customer, stripe, deliver, edit } = await openSeller();
+  await edit("free", { ...included(100), ...limit(null) });
+  const acme = await customer("acme", (buyer) => buyer.buy());
+  const support = { currency: "usd", unit_amount: "500", recurring: { interval: "month" } } as const;
+  const { id } = stripe.addPrice({ ...support, product_data: { name: "Support" } });
+  stripe.subscribe((await acme.get()).stripeCustomerId, [{ price: id, quantity: 1 }]);
+  await deliver();
+  expect((await acme.usage()).limit.limitUnits).toBe(100);
+});
+
+test.each(["unpaid", "paused"])("own units are away only while a subscription is %s", async (status) => {
+  const { subscriber, stripe, deliver } = await openSeller();
+  const acme = await subscriber("big");
+  await acme.put({ ...included(50_000), ...limit(90_000) });
+  const rooms = [];
+  for (const each of [status, "active"]) {
+    stripe.update(stripe.subscriptions.at(-1)!, { status: each });
+    await deliver();
+    rooms.push(await acme.room());
+  }
+  expect([...rooms, await acme.includes()]).toEqual([100, 90_000, 50_000]);
+});
+
+test("a customer's own limit of clicks ends with its plan's fee", async () => {
+  const { subscriber, edit, renew } = await openSeller();
+  await edit("starter", { limits: { clicks: 1000 } });
+  const acme = await subscriber("starter");
+  await acme.put({ limits: { clicks: 50_000 } });
+  await acme.cancel();
+  await renew();
+  expect(await acme.room("clicks")).toBe(1000);
+});
+
+test("an own limit that bounded a bill does not become free when an edit removes the price", async () => {
+  const { subscriber, onStatements, edit, move, renew } = await openSeller();
+  const customers = [await subscriber("starter"), await onStatements("starter", {}, "invoiced")];
+  const rooms = () => Promise.all(customers.map((each) => each.room()));
+  for (const each of customers) await each.put(limit(900_000));
+  await renew();
+  await edit("starter", { ...price(null), ...limit(2000) });
+  expect(await rooms()).toEqual([900_000, 2000]);
+  await move("starter");
+  await renew();
+  expect(await rooms()).toEqual([2000, 2000]);
+  for (const each of customers) await each.put(limit(5000));
+  expect(await rooms()).toEqual([5000, 5000]);
 });
 
 test("a new subscriber gets the listed units, and a moved one gets them with the listed fee", async () => {
