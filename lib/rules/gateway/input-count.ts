@@ -1,5 +1,6 @@
 import type { Fields } from "../../sdk/metering/cap-fields.ts";
 import type { InputEstimate } from "../../sdk/metering/estimate.ts";
+import { objectOf } from "./fields.ts";
 import type { RequestEstimate } from "./input.ts";
 import type { Api } from "./request.ts";
 
@@ -23,7 +24,9 @@ export interface CountPlan {
   readonly path: string;
   /** What to change in the call's body. See `withChanges`. */
   readonly changes: Fields;
-  estimateWith(tokens: number): InputEstimate;
+  /** Whether the server may have counted only the text. A lower count `withoutHiddenInput` proves that it has not. */
+  isInDoubt(tokens: number): boolean;
+  estimateWith(tokens: number, visibleTokens?: number): InputEstimate;
 }
 
 /** Returns undefined if the request needs no count, or its API has none. */
@@ -35,11 +38,22 @@ export function planCount(api: Api, body: Fields, input: RequestEstimate): Count
   return {
     path: route.path,
     changes: Object.fromEntries(others.map((name) => [name, undefined])),
-    estimateWith(tokens) {
+    isInDoubt: (tokens) => hidden.isFixed && tokens <= hidden.visibleTokens,
+    estimateWith(tokens, visibleTokens = hidden.visibleTokens) {
       const high = tokens + Math.ceil((tokens * MARGIN_PERCENT) / 100);
-      // Some servers count only the text, so a count within the text's estimate proves nothing.
-      if (hidden.isFixed && tokens > hidden.visibleTokens) return { low: input.low, likely: tokens, high };
+      if (hidden.isFixed && tokens > visibleTokens) return { low: input.low, likely: tokens, high };
       return high > input.high ? { ...input, high, ceiling: Math.max(input.ceiling ?? 0, high) } : input;
     },
   };
+}
+
+/** Returns the changes that drop a request's resumption token, and replace each inline document with one character. */
+export function withoutHiddenInput(api: Api, body: Fields): Fields {
+  const [field, type] = api === "messages" ? ["messages", "text"] : ["input", "input_text"];
+  const replace = (_name: string, value: unknown): unknown => {
+    const { type: partType, source } = objectOf(value);
+    const isInline = partType === "document" ? objectOf(source).type === "base64" : partType === "input_file";
+    return isInline ? { type, text: "." } : value;
+  };
+  return { resumption: undefined, [field]: JSON.parse(JSON.stringify(body[field] ?? [], replace)) };
 }

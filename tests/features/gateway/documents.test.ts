@@ -195,6 +195,23 @@ test.each<[string, object, UpstreamScript, status: number]>([
   expect((await billed())?.heldUnits).toBe(status === 200 ? 201_000 : undefined);
 });
 
+test.each([
+  [11_000, 13_240],
+  [12_000, 150_000],
+])(
+  "a PDF in a long prompt, counted as 12,000 with it and %i without, holds %i",
+  async (without, heldUnits) => {
+    const { ask, upstream, billed } = await open(150_000);
+    upstream.countScript = (response) => {
+      const hasPdf = JSON.stringify(upstream.countRequests.at(-1)).includes(SMALL_PDF);
+      jsonScript({ input_tokens: hasPdf ? 12_000 : without })(response);
+    };
+    upstream.script = jsonScript({ usage: { input_tokens: 12_000, output_tokens: 100 } });
+    await ask({ ...SMALL_MESSAGES, system: "Answer in a few plain words. ".repeat(2_000) });
+    expect(await billed()).toMatchObject({ heldUnits });
+  },
+);
+
 test("neither a call without a document nor one with a revoked key is counted", async () => {
   const { ask, service, upstream } = await open(100_000);
   await ask({ messages: GREETING_MESSAGES });
