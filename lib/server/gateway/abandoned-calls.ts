@@ -19,9 +19,10 @@ export interface SentCall {
 
 interface AbandonedCall {
   readonly id: string;
-  readonly keyHash: string;
   readonly length: number;
   readonly answer: Promise<HandlerResponse>;
+  /** The length of the answer, once it has arrived unstreamed. */
+  answerLength?: number;
 }
 
 function idOf({ caller, path, text }: SentCall): string {
@@ -37,14 +38,12 @@ function idOf({ caller, path, text }: SentCall): string {
  */
 export class AbandonedCalls {
   readonly #calls = new Set<AbandonedCall>();
-  #keptLength = 0;
 
   /** Returns the id of an abandoned call that `sent` repeats. Only a likely repeat is hashed. */
   find(sent: SentCall): string | undefined {
     let sentId: string | undefined;
-    for (const { id, keyHash, length } of this.#calls) {
-      if (length !== sent.text.length || keyHash !== sent.caller.key.keyHash) continue;
-      if (id === (sentId ??= idOf(sent))) return id;
+    for (const { id, length } of this.#calls) {
+      if (length === sent.text.length && id === (sentId ??= idOf(sent))) return id;
     }
     return undefined;
   }
@@ -67,7 +66,6 @@ export class AbandonedCalls {
       if (hasLeft())
         void this.#keep({
           id: idOf(sent),
-          keyHash: sent.caller.key.keyHash,
           length: sent.text.length,
           answer,
         });
@@ -82,12 +80,12 @@ export class AbandonedCalls {
     this.#calls.add(call);
     // `deliver` reports a failure.
     const response = await call.answer.catch(() => null);
-    const length = response instanceof Response ? 0 : (response?.text?.length ?? 0);
-    if (response === null || this.#keptLength + length > KEPT_LENGTH_MAX)
-      return void this.#calls.delete(call);
-    this.#keptLength += length;
+    call.answerLength = response instanceof Response ? 0 : (response?.text?.length ?? 0);
+    const keptLength = this.#calls.values().reduce((sum, { answerLength = 0 }) => sum + answerLength, 0);
+    // A client retries these statuses to reach the model again.
+    const isRetried = response === null || response.status === 429 || response.status >= 500;
+    if (isRetried || keptLength > KEPT_LENGTH_MAX) return void this.#calls.delete(call);
     setTimeout(() => {
-      this.#keptLength -= length;
       if (this.#calls.delete(call) && response instanceof Response) void response.body?.cancel();
     }, KEEP_MS).unref();
   }

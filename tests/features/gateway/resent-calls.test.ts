@@ -57,6 +57,14 @@ test.each([
   },
 );
 
+test("a call that failed after its client left runs again", async () => {
+  const gateway = await openGateway();
+  await timeOut(gateway, REQUEST);
+  jsonScript({ error: { message: "Overloaded" } }, 503)(gateway.upstream.requests[0]!.response);
+  await gateway.billed();
+  expect(await (await gateway.post("/chat/completions", REQUEST)).text()).toContain("Second");
+});
+
 test.each<[string, (gateway: Gateway) => Promise<Response>]>([
   ["another prompt", ({ post }) => post("/chat/completions", JSON.stringify(REQUEST).replace("Hi", "Ho"))],
   [
