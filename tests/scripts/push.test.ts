@@ -104,7 +104,7 @@ test.each([
   const ask = async (question: string) => [asked.push(question), answer][1] as string;
   expect(await confirmEffectiveTime(preview, holdfast.baseUrl, ask)).toBe(expected);
   expect(asked).toEqual(
-    Array(questions).fill(expect.stringMatching(/0\.05 each to 0\.01 each.*--next-cycle/s)),
+    Array(questions).fill(expect.stringMatching(/\$0\.05 each -> \$0\.01 each.*usage so far/s)),
   );
 });
 
@@ -121,12 +121,10 @@ test(
   async () => {
     const pushPrice = (price: string, ...more: string[]) =>
       push(write("tariff.json", JSON.stringify(tariff(price))), ...more);
-    expect((await pushPrice("5", "--yes", "--dry-run")).stdout).toContain(
-      "Waits for each customer's next cycle",
-    );
+    expect((await pushPrice("5", "--yes", "--dry-run")).stdout).toContain("at its next cycle");
     expect(await pushPrice("5", "--now")).toMatchObject({
       status: 0,
-      stdout: expect.stringContaining("Warning"),
+      stdout: expect.stringContaining("This is worse for 1 customer at once"),
     });
     expect(await pushPrice("0.5", "--correct", "tarif")).toMatchObject({
       status: 2,

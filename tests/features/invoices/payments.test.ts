@@ -187,7 +187,7 @@ test.each(
     ],
     [
       "usage that no item bills",
-      () => openOn({ prices: undefined, included: undefined }),
+      () => openOn({ prices: undefined, included: undefined, maxOverage: { tokens: 0 } }),
       async (s) => {
         await s.edit("other", { prices: { tokens: "0.01" } });
         await s.use(1000);

@@ -102,7 +102,7 @@ test.each([
   ["PUT /plans/pro", { name: "Pro", limits: { clicks: null } }, null],
   ["PATCH /plans/pro", { limits: { tokens: 5 } }, 10],
   ["PATCH /plans/pro", { limits: { clicks: 5 }, effective: "next_cycle" }, 10],
-  ["PUT /price-list", { plans: { pro: { name: "Pro", limits: { tokens: 5 } } } }, 10],
+  ["PUT /price-list", { plans: { pro: { name: "Pro", limits: { tokens: 5 } } } }, null],
   ["PUT /price-list", { plans: { pro: planOf(7) } }, 7],
 ])("after %s with %j, a click limit of 10 is %s", async (request, body, limitUnits) => {
   const { operator, backend, clicks } = await setUp(planOf(10));
