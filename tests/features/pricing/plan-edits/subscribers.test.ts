@@ -97,7 +97,7 @@ test("a subscription to another product does not lift the stop at a plan's inclu
   const { customer, stripe, deliver, edit } = await openSeller();
   await edit("free", { ...included(100), ...limit(null) });
   const acme = await customer("acme", (buyer) => buyer.buy());
-  const support = { currency: "usd", unit_amount: "500", recurring: { interval: "month" } } as const;
+  const support = { currency: "usd", unit_amount: 500, recurring: { interval: "month" } } as const;
   const { id } = stripe.addPrice({ ...support, product_data: { name: "Support" } });
   stripe.subscribe((await acme.get()).stripeCustomerId, [{ price: id, quantity: 1 }]);
   await deliver();

@@ -39,6 +39,7 @@ const change = fc.oneof(
 const step = fc.record({
   changes: fc.array(change, { minLength: 1, maxLength: 2 }),
   isPush: fc.boolean(),
+  subscribers: fc.constantFrom(undefined, undefined, undefined, "all"),
   renews: fc.integer({ min: 0, max: 9 }).map((each) => each === 5),
 });
 const walk = fc.record({
@@ -82,7 +83,7 @@ type Customer = Awaited<ReturnType<Seller["subscriber"]>>;
 /** Uses all that the gate serves, and returns the units for which the statement charges nothing. */
 async function freeUsageOf(customer: Customer) {
   const units = Math.min((await customer.room()) ?? Infinity, PROBE_UNITS);
-  if (units > 0) expect(await customer.spend(units)).toBe("recorded");
+  expect(units === 0 ? "recorded" : await customer.spend(units)).toBe("recorded");
   const { lines } = await customer.statement();
   return lines.reduce(
     (free: number, line: { units: number; total: string | null }) =>
@@ -101,18 +102,21 @@ test.each(walks.map((each, index) => [index, each] as const))(
     const { operator, ok, subscriber, onStatements, renew, tick } = await openSeller();
     const [subscribed, invoiced] = [await subscriber(key), await onStatements(key, {}, "invoiced")];
     const files = [STARTS[key]!];
-    const push = (plan: string, file: File) =>
-      operator("PUT /price-list", { plans: { [plan]: bodyOf(file) } });
-    for (const { changes, isPush, renews } of steps) {
+    const push = (plan: string, file: File, subscribers?: string) =>
+      operator("PUT /price-list", { plans: { [plan]: bodyOf(file) }, subscribers });
+    for (const { changes, isPush, subscribers, renews } of steps) {
       const before = files.at(-1)!;
       let file: File = Object.assign({}, before, ...changes);
       const save = (more: object = {}) =>
-        isPush ? push(key, file) : operator(`PATCH /plans/${key}`, { ...patchOf(before, file), ...more });
+        isPush
+          ? push(key, file, subscribers)
+          : operator(`PATCH /plans/${key}`, { ...patchOf(before, file), subscribers, ...more });
       const { status, detail } = await save();
       counts.edits += 1;
-      if (status !== 200) {
+      const isAdvised = String(detail).includes("Set limits.tokens to a number");
+      expect(status).toBe(isAdvised ? 400 : 200);
+      if (isAdvised) {
         counts.refused += 1;
-        expect(detail).toContain("Set limits.tokens to a number");
         file = { ...file, limit: 3000 };
         await ok(save({ limits: { tokens: 3000 } }));
       }
@@ -121,9 +125,11 @@ test.each(walks.map((each, index) => [index, each] as const))(
       await (renews ? renew() : tick(1000));
     }
 
-    const history = JSON.stringify(files);
+    const history = JSON.stringify({ files, steps });
     for (const customer of [subscribed, invoiced])
-      expect(await freeUsageOf(customer), history).toBeLessThanOrEqual(Math.max(...files.map(freeUnitsOf)));
+      expect(await freeUsageOf(customer), `after ${history}`).toBeLessThanOrEqual(
+        Math.max(...files.map(freeUnitsOf)),
+      );
     const { fees, total } = await subscribed.statement();
     // The card pays the usage that the statement shows.
     expect(
@@ -138,12 +144,12 @@ test.each(walks.map((each, index) => [index, each] as const))(
       const joined = await onStatements(plan, {}, `new-${plan}`);
       outcomes.push([await joined.room(), await freeUsageOf(joined), await joined.total()]);
     }
-    expect(outcomes[0], history).toEqual(outcomes[1]);
-    expect(outcomes[0]![1], history).toBe(freeUnitsOf(files.at(-1)!));
+    expect(outcomes[0], `after ${history}`).toEqual(outcomes[1]);
+    expect(outcomes[0]![1], `after ${history}`).toBe(freeUnitsOf(files.at(-1)!));
   },
 );
 
 test("at most 4% of those edits are refused", { tags: ["slow"] }, () => {
   expect(counts.edits).toBeGreaterThan(0);
-  expect(counts.refused / counts.edits, JSON.stringify(counts)).toBeLessThanOrEqual(0.04);
+  expect(counts.refused / counts.edits, `${counts.refused} of ${counts.edits}`).toBeLessThanOrEqual(0.04);
 });
