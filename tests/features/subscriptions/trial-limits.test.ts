@@ -41,7 +41,7 @@ test.each([
   const statusOf = async (key: string, count: number) =>
     (await acme.own("POST /jobs", { key, units: count })).status;
   expect(await statusOf("more", (units ?? 1e9) + 1)).toBe(units === null ? 201 : 402);
-  if (units) expect(await statusOf("all", units)).toBe(201);
+  expect(await statusOf("all", units || 1)).toBe(units === 0 ? 402 : 201);
 });
 
 test.each([
