@@ -210,8 +210,11 @@ async function sendResponse(
   const reader = response.body?.getReader();
   // If the client disconnects, a read that is waiting for its source is cancelled too.
   outgoing.once("close", () => void reader?.cancel().catch(() => undefined));
+  // Node keeps the headers until the first chunk. A client would time out on a slow one, and send its call again.
+  const flushing = setImmediate(() => outgoing.flushHeaders());
   if (outgoing.req.method === "HEAD") await reader?.cancel();
   else if (reader) await copy(reader, outgoing);
+  clearImmediate(flushing);
   endAfterBody(outgoing);
 }
 

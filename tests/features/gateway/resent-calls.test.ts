@@ -57,6 +57,16 @@ test.each([
   },
 );
 
+test("a stream's headers arrive before its first event, so its client has no reason to send it again", async () => {
+  const { post, upstream } = await openGateway();
+  upstream.script = (response) =>
+    response.writeHead(200, { "content-type": "text/event-stream" }).flushHeaders();
+  const response = await post("/chat/completions", { ...REQUEST, stream: true });
+  const event = { choices: [{ delta: { content: "First" }, finish_reason: "stop" }], usage };
+  upstream.requests[0]!.response.end(`data: ${JSON.stringify(event)}\n\ndata: [DONE]\n\n`);
+  expect(await response.text()).toContain("First");
+});
+
 test("a call that failed after its client left runs again", async () => {
   const gateway = await openGateway();
   await timeOut(gateway, REQUEST);
