@@ -16,10 +16,10 @@ const NAME = /[A-Za-z_]\w*/g;
 
 /**
  * Returns a copy of the functions with a bug, by replacing `text` with `by`. `text` must occur exactly once in the
- * bundle. Names also match with the digits that the bundler appends when they clash.
+ * bundle. Names also match with the digits that the bundler appends when they clash, as in `status: status2`.
  */
 export function withInjectedBug(functions: BuiltFunctions, text: string, by: string): BuiltFunctions {
-  const pattern = new RegExp(text.replaceAll(/[^\w ]/g, "\\$&").replaceAll(NAME, "$&\\d*"), "g");
+  const pattern = new RegExp(text.replaceAll(/[^\w ]/g, "\\$&").replaceAll(NAME, "(?:$&: )?$&\\d*"), "g");
   const bundles = functions.build.functions.map((bundle) => {
     const found = bundle.code.match(pattern) ?? [];
     if (found.length !== 1) throw new Error(`${text} is in the bundle ${found.length} times`);
