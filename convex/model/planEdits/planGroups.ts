@@ -63,7 +63,8 @@ export async function readCensus(
   customersMax: number,
   nowMs: number,
 ): Promise<Census> {
-  const { customers, hasMore } = await customersOf(ctx, plan, customersMax);
+  // On Convex, a read of the whole index would make the save conflict with each sign-up beside it.
+  const { customers, hasMore } = await customersOf(ctx, plan, customersMax, nowMs + 1);
   const waits = await retainedPlanVersions(ctx, plan, nowMs);
   const groups = new Map<string, { account: Doc<"accounts">; count: number; items?: Items }>();
   const kinds = new Set<string>();
