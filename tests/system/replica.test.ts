@@ -131,7 +131,9 @@ test.skipIf(!hasReplicaTools)(
 
     const pids = [first.pid, ...first.pids()];
     const lostAtMs = Date.now();
-    for (const pid of pids) process.kill(pid, "SIGKILL");
+    // A child exits by itself once its parent is gone, so the parent is frozen, and killed last.
+    process.kill(first.pid, "SIGSTOP");
+    for (const pid of pids.toReversed()) process.kill(pid, "SIGKILL");
     await load.stop();
     rmSync(dataDir, { recursive: true, maxRetries: 5 });
 
