@@ -19,7 +19,6 @@ test("an operator sees who gets an edit, and moves one version", async ({ page }
     const terms = { currency: "USD", fee: { amount: "20" }, included: { tokens: 1000 } };
     await operator("/plans/pro", { name: "Pro", ...terms, prices: { tokens: "0.05" } }, "PUT");
     await operator("/plans/pro/stripe-sync", {});
-    await operator("/kinds/image", { name: "Image", feature: "tokens", units: 40 }, "PUT");
     await service("/customers/invoiced", { plan: "pro" }, "PUT");
     const { accountId } = (await service("/customers/acme", { name: "Acme" }, "PUT")).json.customer;
     const sale = { plan: "pro", successUrl: "https://shop.test/" };
@@ -35,6 +34,7 @@ test("an operator sees who gets an edit, and moves one version", async ({ page }
       await page.getByLabel("Tokens included", { exact: true }).fill(tokens);
       await press("Save");
       await expect(dialog).toContainText(expected);
+      await expect(dialog).not.toContainText("mistake");
       await press("Confirm");
       await expectNoDialog(page);
       await operator("/plans/pro/stripe-sync", {});
@@ -67,10 +67,7 @@ test("an operator sees who gets an edit, and moves one version", async ({ page }
 
     // The rise still waits for the customer on statements, so the old fee simply drops it.
     await operator("/plans/pro", { included: { tokens: 500 } }, "PATCH");
-    await openEditor();
-    await page.getByLabel("Monthly fee").fill("20");
-    await press("Save");
-    await expect(page.getByText("Pro saved")).toBeVisible();
+    await edit("20", "500", "scheduled to move to $30");
     expect((await operator("/plans")).json.plans).toContainEqual(
       expect.objectContaining({ key: "pro", fee: { amount: "20" }, included: { tokens: 500 } }),
     );
