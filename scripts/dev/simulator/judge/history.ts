@@ -103,7 +103,20 @@ export class OperationHistory {
       if (operation.kind === "settle") lastPlaces.set(feature, place);
       return { fact, place };
     });
-    this.facts.push(...placed.toSorted((one, other) => one.place - other.place).map(({ fact }) => fact));
+    for (const { fact } of placed.toSorted((one, other) => one.place - other.place))
+      this.facts.splice(this.indexFor(fact), 0, fact);
+  }
+
+  /** A scheduled move ends a customer's own values at its time, although usage can be recorded before it is stored. */
+  private indexFor({ accountId, operation }: Fact): number {
+    if (operation.kind !== "kept") return this.facts.length;
+    const scheduling = this.facts.findLastIndex(
+      (fact) => fact.accountId === accountId && fact.operation.kind === "customer",
+    );
+    const firstLater = this.facts.findIndex(
+      ({ operation: each }, index) => index > scheduling && "atMs" in each && each.atMs >= operation.atMs,
+    );
+    return firstLater === -1 ? this.facts.length : firstLater;
   }
 
   private read(
