@@ -59,8 +59,7 @@ test("a reminder costs a credit, appears on another screen and is marked as read
   await openMenuPage(page, "Usage");
   const arrived = page.getByRole("dialog", { name: "Reminder due" });
   await expect(arrived.getByText("Arrive soon")).toBeVisible({ timeout: 20_000 });
-  // The notification stays until it is dismissed. Hovering over it makes its button available.
-  await arrived.hover();
+  // The notification stays until it is dismissed.
   await arrived.getByRole("button", { name: "Dismiss notification" }).click();
   await expect(arrived).toHaveCount(0);
 

@@ -63,7 +63,12 @@ function ToastList() {
           <Toast.Title className={`font-medium ${shown.type === BAD ? "text-bad" : ""}`} />
           <Toast.Description className="text-muted" />
         </div>
-        <Toast.Close aria-label="Dismiss notification" className={buttonClass("ghost", "sm")}>
+        {/* Base UI hides this button from screen readers until it has focus, although the keyboard can reach it. */}
+        <Toast.Close
+          aria-hidden={false}
+          aria-label="Dismiss notification"
+          className={buttonClass("ghost", "sm")}
+        >
           <X aria-hidden className="size-4" />
         </Toast.Close>
       </Toast.Content>
