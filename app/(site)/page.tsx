@@ -6,7 +6,7 @@ import { buttonClass, ButtonLink, linkClass } from "../components/ui/button.tsx"
 import { ACCOUNT_DELETED_COOKIE } from "../components/session/deleted-cookie.ts";
 import { Notice } from "../components/ui/notice.tsx";
 import { GatewayExample } from "./gateway-example.tsx";
-import { siteOrigin } from "./origin.ts";
+import { siteOrigin } from "../components/session/origin.ts";
 import { ComponentHealth } from "./component-health.tsx";
 import { FeatureCards } from "./feature-cards.tsx";
 import { SellingSteps } from "./selling-steps.tsx";

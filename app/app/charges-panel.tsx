@@ -9,8 +9,8 @@ import { isEmptyStatement } from "../../lib/rules/statements/statement.ts";
 import { ButtonLink, linkClass } from "../components/ui/button.tsx";
 import { cycleDates } from "../components/billing/cycle-text.ts";
 import { Figure, Figures, Panel } from "../components/ui/panel.tsx";
-import type { PlanNameLookup } from "./plan/plans.ts";
-import { hasCharges, StatementLines, totalText } from "./statement/statement-lines.tsx";
+import type { PlanNameLookup } from "../components/billing/plans.ts";
+import { hasCharges, StatementLines, totalText } from "../components/statements/statement-lines.tsx";
 import { useCycles, usePlanNames } from "./statement/use-cycles.ts";
 
 function amountText(statement: Statement): string {

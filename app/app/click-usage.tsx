@@ -6,9 +6,9 @@ import { cycleDates } from "../components/billing/cycle-text.ts";
 import { formatUnits } from "../components/ui/format.ts";
 import { Figure, Figures, Panel } from "../components/ui/panel.tsx";
 import { Loading } from "../components/ui/states.tsx";
-import { useClickUsage } from "./links/click-limit-notice.tsx";
+import { useClickUsage } from "../components/links/click-limit-notice.tsx";
 import { MetersPanel } from "./meters-panel.tsx";
-import { UsageChart, useUsageByDay } from "./usage-chart.tsx";
+import { UsageChart, useUsageByDay } from "../components/usage/usage-chart.tsx";
 
 /** The cycle's clicks on all links. Clicks do not pass the gate, so they have no holds. */
 export function ClickUsage(): ReactNode {

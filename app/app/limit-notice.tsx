@@ -6,8 +6,8 @@ import { ButtonLink } from "../components/ui/button.tsx";
 import { formatInstant } from "../components/ui/format.ts";
 import { Notice } from "../components/ui/notice.tsx";
 import { useFeatures } from "../components/billing/use-features.ts";
-import type { Usage } from "./limit-warning.ts";
-import { hasLargerPlan } from "./plan/plans.ts";
+import type { Usage } from "../components/billing/limit-warning.ts";
+import { hasLargerPlan } from "../components/billing/plans.ts";
 import { quotaWarning } from "./quota-warning.ts";
 import { useKindePlans } from "../components/billing/kinde-plans.tsx";
 

@@ -4,8 +4,13 @@ import { useSearchParams } from "next/navigation";
 import { useLayoutEffect, useState } from "react";
 import { useFeatureUnit } from "../components/billing/use-features.ts";
 import { Notice } from "../components/ui/notice.tsx";
-import { newLimitText, trackPlanLimit, type PlanLimitState, type Usage } from "./limit-warning.ts";
-import { PREVIOUS_PLAN_PARAM } from "./plan/plan-before.ts";
+import {
+  newLimitText,
+  trackPlanLimit,
+  type PlanLimitState,
+  type Usage,
+} from "../components/billing/limit-warning.ts";
+import { PREVIOUS_PLAN_PARAM } from "../components/session/plan-before.ts";
 import { useKindePlanName } from "../components/billing/kinde-plans.tsx";
 
 /** Shows the current plan and its limit to a customer who returns from the provider's plan page. */

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { feeName } from "../../app/app/statement/statement-lines.tsx";
+import { feeName } from "../../app/components/statements/statement-lines.tsx";
 import { nextPlanWithCounts, readAddOnCounts } from "../../app/ops/accounts/[accountId]/add-on-counts.ts";
 import { NEW_ADD_ON, toPlanDraft } from "../../app/ops/product/plan/draft.ts";
 import { parsePlanDraft } from "../../app/ops/product/plan/read-draft.ts";

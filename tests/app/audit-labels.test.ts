@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { formatInstant } from "../../app/components/ui/format.ts";
 import { unitLookup } from "../../lib/rules/billing/features.ts";
 import { detailsText } from "../../lib/rules/dashboard/audit-details.ts";
-import { planNameLookup } from "../../app/app/plan/plans.ts";
+import { planNameLookup } from "../../app/components/billing/plans.ts";
 import { DEFAULT_KINDE_PLANS } from "../../lib/providers/kinde/plans.ts";
 
 const names = {

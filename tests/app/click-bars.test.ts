@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from "vitest";
-import { CLICK_CLASSES } from "../../app/app/links/click-classes.ts";
+import { CLICK_CLASSES } from "../../app/components/links/click-classes.ts";
 import {
   queryRanges,
   barIndexOf,

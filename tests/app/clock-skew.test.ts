@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { ClockSkewEstimator } from "../../app/app/clock-skew.ts";
+import { ClockSkewEstimator } from "../../app/components/usage/clock-skew.ts";
 
 const LEASE_MS = 10_000;
 

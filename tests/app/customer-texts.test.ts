@@ -3,7 +3,11 @@ import { renderToStaticMarkup } from "react-dom/server";
 import { expect, test } from "vitest";
 import { ChargesPanel } from "../../app/app/charges-panel.tsx";
 import { StatementFigures } from "../../app/app/statement/statement-figures.tsx";
-import { noChargesText, StatementLines, totalText } from "../../app/app/statement/statement-lines.tsx";
+import {
+  noChargesText,
+  StatementLines,
+  totalText,
+} from "../../app/components/statements/statement-lines.tsx";
 import { KindePlans } from "../../app/components/billing/kinde-plans.tsx";
 import { capTermsText } from "../../lib/rules/dashboard/price-sentence.ts";
 import { TermEndDetail } from "../../app/ops/accounts/[accountId]/plan-details.tsx";

@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from "vitest";
-import { cycleDays } from "../../app/app/cycle-days.ts";
+import { cycleDays } from "../../app/components/usage/cycle-days.ts";
 import { DAY_MS, HOUR_MS } from "../../lib/shared/durations.ts";
 
 afterEach(() => vi.unstubAllEnvs());

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { listEarlierCycles } from "../../app/app/entries/cycles-before.ts";
+import { listEarlierCycles } from "../../app/components/billing/cycles-before.ts";
 
 test("every cycle back to the first can be selected, however old it is", () => {
   expect(listEarlierCycles("2026-02", "2025-11")).toEqual(["2026-01", "2025-12", "2025-11"]);

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { describeEventOutcome, type EventView } from "../../app/app/events/event-outcome.ts";
-import { planNameLookup } from "../../app/app/plan/plans.ts";
+import { describeEventOutcome, type EventView } from "../../app/components/billing/event-outcome.ts";
+import { planNameLookup } from "../../app/components/billing/plans.ts";
 import { DEFAULT_KINDE_PLANS } from "../../lib/providers/kinde/plans.ts";
 
 const names = planNameLookup(DEFAULT_KINDE_PLANS);

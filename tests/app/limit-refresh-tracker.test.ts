@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { LimitRefreshTracker, type LimitSnapshot } from "../../app/app/limit-refresh-tracker.ts";
+import { LimitRefreshTracker, type LimitSnapshot } from "../../app/components/usage/limit-refresh-tracker.ts";
 
 const FRESH = { stale: false };
 const OLD = { stale: true };

@@ -1,6 +1,11 @@
 import { describe, expect, test } from "vitest";
 
-import { limitWarning, newLimitText, trackPlanLimit, spentSoFarText } from "../../app/app/limit-warning.ts";
+import {
+  limitWarning,
+  newLimitText,
+  trackPlanLimit,
+  spentSoFarText,
+} from "../../app/components/billing/limit-warning.ts";
 import { viewJob } from "../../lib/rules/gate/job-view.ts";
 import { makeJob } from "../features/gate/rules/fixtures.ts";
 

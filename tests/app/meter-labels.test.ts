@@ -4,7 +4,7 @@ import {
   describeFailedMeters,
   failedRunAdvice,
 } from "../../app/ops/reconciliation/labels.ts";
-import { planNameLookup } from "../../app/app/plan/plans.ts";
+import { planNameLookup } from "../../app/components/billing/plans.ts";
 import { DEFAULT_KINDE_PLANS } from "../../lib/providers/kinde/plans.ts";
 
 const names = planNameLookup(DEFAULT_KINDE_PLANS);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { hasLargerPlan } from "../../app/app/plan/plans.ts";
+import { hasLargerPlan } from "../../app/components/billing/plans.ts";
 import { DEFAULT_KINDE_PLANS } from "../../lib/providers/kinde/plans.ts";
 
 test.each([

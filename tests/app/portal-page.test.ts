@@ -4,7 +4,7 @@ import {
   PAY_HREF,
   portalRouteUrl,
   readPortalPurpose,
-} from "../../app/app/plan/portal-page.ts";
+} from "../../app/components/session/portal-page.ts";
 
 const SITE = "https://hold.example";
 

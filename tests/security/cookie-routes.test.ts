@@ -22,7 +22,7 @@ const routeFiles = sources.filter(([name]) => name.endsWith("route.ts"));
  */
 const GUARDS: Readonly<Record<string, RegExp | null>> = {
   "(site)/docs/[name]/markdown/route.ts": null,
-  "llms.txt/route.ts": null,
+  "(site)/llms.txt/route.ts": null,
   "[code]/route.ts": null,
   // The OAuth state protects the sign-in. A cross-site sign-out is rejected.
   "api/auth/[kindeAuth]/route.ts": /function signOut\([^}]*if \(!isSameOriginRequest\(request\)\)/,

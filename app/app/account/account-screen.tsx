@@ -12,7 +12,7 @@ import { BillingPermissionNotice, useCanManageBilling } from "../billing-permiss
 import { DeleteAccount } from "./delete-account.tsx";
 import { ExportData } from "./export-data.tsx";
 import { useKindePlanName } from "../../components/billing/kinde-plans.tsx";
-import { currentPlanKey } from "../plan/plans.ts";
+import { currentPlanKey } from "../../components/billing/plans.ts";
 
 export type AccountDeletionInfo = FunctionReturnType<typeof api.accountDeletion.standing>;
 

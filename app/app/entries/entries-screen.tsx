@@ -5,9 +5,9 @@ import { Download } from "lucide-react";
 import { api } from "../../../convex/_generated/api";
 import { buttonClass } from "../../components/ui/button.tsx";
 import { Panel, ScreenHeader } from "../../components/ui/panel.tsx";
-import { EntryFilters, useEntryFilter } from "./entry-filters.tsx";
-import { EntryList } from "./entry-list.tsx";
-import { useUsage } from "../use-usage.ts";
+import { EntryFilters, useEntryFilter } from "../../components/entries/entry-filters.tsx";
+import { EntryList } from "../../components/entries/entry-list.tsx";
+import { useUsage } from "../../components/usage/use-usage.ts";
 
 /** The account's ledger, which shows what was counted, what was not, and why. */
 export function EntriesScreen() {

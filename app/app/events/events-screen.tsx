@@ -15,7 +15,7 @@ import { type Column, Table } from "../../components/ui/table.tsx";
 import { LocalTimestamp } from "../../components/ui/time.tsx";
 import { useFilter, useTextFilter } from "../../components/ui/use-filter.ts";
 import { useList } from "../../components/lists/use-list.ts";
-import { describeEventOutcome, type EventView } from "./event-outcome.ts";
+import { describeEventOutcome, type EventView } from "../../components/billing/event-outcome.ts";
 import { useKindePlanName } from "../../components/billing/kinde-plans.tsx";
 
 const COLUMNS: readonly Column<EventView>[] = [

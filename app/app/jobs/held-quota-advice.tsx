@@ -1,7 +1,7 @@
 "use client";
 
 import { TimeUntil } from "../../components/ui/time.tsx";
-import { useUsage } from "../use-usage.ts";
+import { useUsage } from "../../components/usage/use-usage.ts";
 
 /**
  * The advice for a job that was refused because the customer's other jobs hold the quota. It shows the text `next`, and

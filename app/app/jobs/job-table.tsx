@@ -13,11 +13,11 @@ import { LocalTimestamp } from "../../components/ui/time.tsx";
 import { useFilter, useTextFilter } from "../../components/ui/use-filter.ts";
 import { useList, useSearch } from "../../components/lists/use-list.ts";
 import { endReason } from "./end-reason.ts";
-import { JobLabel } from "./job-label.tsx";
-import { JOB_STATUSES, JOB_STATUS_TONES, JobStatus } from "./job-status.tsx";
+import { JobLabel } from "../../components/jobs/job-label.tsx";
+import { JOB_STATUSES, JOB_STATUS_TONES, JobStatus } from "../../components/jobs/job-status.tsx";
 import { jobSearchTexts } from "./search-text.ts";
 import { ArchiveNote } from "../../components/lists/archive-note.tsx";
-import { RunNote } from "./run-note.tsx";
+import { RunNote } from "../../components/jobs/run-note.tsx";
 
 const PAGE = 20;
 /** The arguments of the list's first query, without filters. */

@@ -11,12 +11,12 @@ import { MeterBar, MeterSwatch } from "../../components/ui/meter-bar.tsx";
 import { ScreenHeader } from "../../components/ui/panel.tsx";
 import { Loading } from "../../components/ui/states.tsx";
 import { prepaidTotalOf, usageTotalsWithGrants } from "../../components/billing/usage-totals.ts";
-import { spentSoFarText } from "../limit-warning.ts";
-import { useUsage } from "../use-usage.ts";
+import { spentSoFarText } from "../../components/billing/limit-warning.ts";
+import { useUsage } from "../../components/usage/use-usage.ts";
 import { HoldEstimatesPanel } from "./estimates.tsx";
 import { FIRST_JOB_PAGE_ARGS, JobTable } from "./job-table.tsx";
 import { LiveJobs, NEWEST_JOBS_ARGS } from "./live-jobs.tsx";
-import { FIRST_REFUSAL_PAGE_ARGS, RefusedJobs } from "./refused-jobs.tsx";
+import { FIRST_REFUSAL_PAGE_ARGS, RefusedJobs } from "../../components/jobs/refused-jobs.tsx";
 import { StartJobs } from "./start-jobs.tsx";
 
 /** The panel is loaded only if a model is configured. */

@@ -13,12 +13,12 @@ import { Badge } from "../../components/ui/badge.tsx";
 import { Button } from "../../components/ui/button.tsx";
 import { Countdown } from "../../components/ui/time.tsx";
 import { toast } from "../../components/ui/toast.tsx";
-import { useRefusalText } from "../customer-refusal-text.ts";
+import { useRefusalText } from "../../components/jobs/customer-refusal-text.ts";
 import { describeJobActionFailure } from "./action-failure.ts";
-import { HoldBar } from "./hold-bar.tsx";
+import { HoldBar } from "../../components/jobs/hold-bar.tsx";
 import { describeJobChanges } from "./job-feed.ts";
-import { JobLabel } from "./job-label.tsx";
-import { JobStatus } from "./job-status.tsx";
+import { JobLabel } from "../../components/jobs/job-label.tsx";
+import { JobStatus } from "../../components/jobs/job-status.tsx";
 import { useAdmission } from "./use-admission.ts";
 
 /** The dialog is loaded once a job is running, which keeps the dialog library out of the screen's initial bundle. */

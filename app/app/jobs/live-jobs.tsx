@@ -8,7 +8,7 @@ import { RUNNING_JOBS_LISTED_MAX } from "../../../lib/rules/gate/running.ts";
 import { Panel } from "../../components/ui/panel.tsx";
 import { useNow } from "../../components/ui/use-now.ts";
 import { LiveJob } from "./live-job.tsx";
-import { useUsage } from "../use-usage.ts";
+import { useUsage } from "../../components/usage/use-usage.ts";
 
 /** How long a job's card stays after the job ends, so that the user can read the outcome. */
 const ENDED_SHOWN_MS = 60_000;

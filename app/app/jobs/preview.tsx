@@ -9,7 +9,7 @@ import { checkUnits } from "../../../lib/shared/units.ts";
 import { useFigure } from "../../components/billing/use-features.ts";
 import { useLastDefined } from "../../components/ui/use-last-defined.ts";
 import { useDerivedFromNow } from "../../components/ui/use-now.ts";
-import { useRefusalText } from "../customer-refusal-text.ts";
+import { useRefusalText } from "../../components/jobs/customer-refusal-text.ts";
 import { previewRetryAtMs } from "./preview-retry.ts";
 import type { AdmissionArgs } from "./use-admission.ts";
 

@@ -8,8 +8,8 @@ import { FEATURE_TOKENS } from "../../../lib/rules/billing/features.ts";
 import { useFigure } from "../../components/billing/use-features.ts";
 import { Badge, type Tone } from "../../components/ui/badge.tsx";
 import { Button } from "../../components/ui/button.tsx";
-import { HoldBar } from "./hold-bar.tsx";
-import { JOB_STATUS_TONES } from "./job-status.tsx";
+import { HoldBar } from "../../components/jobs/hold-bar.tsx";
+import { JOB_STATUS_TONES } from "../../components/jobs/job-status.tsx";
 import type { PromptState } from "./run-prompt.ts";
 
 const TONES: Record<PromptState["status"], Tone> = { ...JOB_STATUS_TONES, refused: "warn" };

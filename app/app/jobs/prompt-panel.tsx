@@ -9,7 +9,7 @@ import { formatUnits } from "../../components/ui/format.ts";
 import { Panel } from "../../components/ui/panel.tsx";
 import { parseUnitsOrNaN } from "../../components/forms/parse-units.ts";
 import { UnitsField } from "../../components/forms/units-field.tsx";
-import { useRefusalText } from "../customer-refusal-text.ts";
+import { useRefusalText } from "../../components/jobs/customer-refusal-text.ts";
 import { PromptAnswer } from "./prompt-answer.tsx";
 import { type PromptState, runPrompt } from "./run-prompt.ts";
 

@@ -1,6 +1,6 @@
 import type { ModelJobEvent, ModelJobRequest } from "../../../lib/server/model-jobs/protocol.ts";
 import { formatAmount } from "../../../lib/shared/unit-text.ts";
-import type { DescribeRefusal } from "../customer-refusal-text.ts";
+import type { DescribeRefusal } from "../../components/jobs/customer-refusal-text.ts";
 
 export interface PromptState {
   readonly status: "running" | "completed" | "capped" | "cancelled" | "refused" | "failed";

@@ -12,7 +12,7 @@ import { SelectField, TextField } from "../../components/ui/field.tsx";
 import { toFormErrors } from "../../components/forms/form-errors.ts";
 import { Panel } from "../../components/ui/panel.tsx";
 import { nextChangeMs } from "../../components/billing/usage-totals.ts";
-import { useUsage } from "../use-usage.ts";
+import { useUsage } from "../../components/usage/use-usage.ts";
 import { JobIdempotencyKeys } from "./job-keys.ts";
 import { AdmissionPreview } from "./preview.tsx";
 import { HoldSuggestion } from "./suggestion.tsx";

@@ -12,10 +12,10 @@ import { EmptyState, Loading } from "../../components/ui/states.tsx";
 import { useFilter, useTextFilter } from "../../components/ui/use-filter.ts";
 import { BillingPermissionNotice, useCanManageBilling } from "../billing-permission.tsx";
 import { ExampleApiRequest } from "./first-call.tsx";
-import { type KeyView, ApiKeyTable } from "./api-key-table.tsx";
-import { NewKeyDialog } from "./new-key-dialog.tsx";
-import { SecretDialog } from "./secret-dialog.tsx";
-import { useCreatedKeys } from "./use-created-keys.ts";
+import { type KeyView, ApiKeyTable } from "../../components/keys/api-key-table.tsx";
+import { NewKeyDialog } from "../../components/keys/new-key-dialog.tsx";
+import { SecretDialog } from "../../components/keys/secret-dialog.tsx";
+import { useCreatedKeys } from "../../components/keys/use-created-keys.ts";
 
 const REVOKED = { shown: true };
 

@@ -6,7 +6,7 @@ import type { ReactNode } from "react";
 import type { LinkView } from "../../../convex/model/links/links.ts";
 import { CopyButton } from "../../components/ui/copy-button.tsx";
 import { formatCount, formatUnits } from "../../components/ui/format.ts";
-import { LinkState, LinkTags } from "./link-badges.tsx";
+import { LinkState, LinkTags } from "../../components/links/link-badges.tsx";
 
 export const withoutScheme = (url: string): string => url.replace(/^https?:\/\//, "");
 

@@ -11,12 +11,12 @@ import { Panel, ScreenHeader } from "../../components/ui/panel.tsx";
 import { EmptyState } from "../../components/ui/states.tsx";
 import { useTextFilter } from "../../components/ui/use-filter.ts";
 import { useList, useSearch } from "../../components/lists/use-list.ts";
-import { BlockedLinkNotice } from "./block-notice.tsx";
+import { BlockedLinkNotice } from "../../components/links/block-notice.tsx";
 import { LinkForm } from "./link-form.tsx";
 import { LinkCard } from "./link-card.tsx";
 import { isAtClickLimit } from "../../components/billing/click-limit.ts";
-import { ClickLimitNotice, useClickUsage } from "./click-limit-notice.tsx";
-import { AreLinksPaused } from "./link-badges.tsx";
+import { ClickLimitNotice, useClickUsage } from "../../components/links/click-limit-notice.tsx";
+import { AreLinksPaused } from "../../components/links/link-badges.tsx";
 
 const PAGE = 20;
 

@@ -4,7 +4,7 @@ import { useQuery } from "convex/react";
 import type { ReactNode } from "react";
 import { api } from "../../../convex/_generated/api";
 import { useKindePlanName } from "../../components/billing/kinde-plans.tsx";
-import { currentPlanKey } from "./plans.ts";
+import { currentPlanKey } from "../../components/billing/plans.ts";
 
 /** The customer's plan, for the corner of a panel. */
 export function CurrentPlan(): ReactNode {

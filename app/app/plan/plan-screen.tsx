@@ -23,10 +23,10 @@ import {
 import { useFeatures, useFeatureUnit } from "../../components/billing/use-features.ts";
 import { usePeriodQuery } from "../../components/queries/use-period-query.ts";
 import { BillingPermissionNotice } from "../billing-permission.tsx";
-import { ClickLimitNotice } from "../links/click-limit-notice.tsx";
-import { CHANGE_PLAN_HREF } from "./portal-page.ts";
-import { currentPlanKey, planNameLookup } from "./plans.ts";
-import { useUsage } from "../use-usage.ts";
+import { ClickLimitNotice } from "../../components/links/click-limit-notice.tsx";
+import { CHANGE_PLAN_HREF } from "../../components/session/portal-page.ts";
+import { currentPlanKey, planNameLookup } from "../../components/billing/plans.ts";
+import { useUsage } from "../../components/usage/use-usage.ts";
 import { FEATURE_CLICKS, FEATURE_TOKENS, featureByKey } from "../../../lib/rules/billing/features.ts";
 import { hasExternalProvider } from "../../../lib/rules/billing/provider.ts";
 import { useKindePlans } from "../../components/billing/kinde-plans.tsx";

@@ -1,7 +1,7 @@
 import type { ReactNode } from "react";
 import type { Statement } from "../../../convex/model/statements/statement.ts";
 import { Figure, Figures } from "../../components/ui/panel.tsx";
-import { moneyText, totalText } from "./statement-lines.tsx";
+import { moneyText, totalText } from "../../components/statements/statement-lines.tsx";
 
 /** A statement's total, and the projection of its usage. The projection leaves out fees and adjustments. */
 export function StatementFigures({ statement }: { statement: Statement }): ReactNode {

@@ -13,7 +13,7 @@ import { Panel, ScreenHeader } from "../../components/ui/panel.tsx";
 import { EmptyState, Loading } from "../../components/ui/states.tsx";
 import { CheckMetersButton } from "../check-meters.tsx";
 import { StatementFigures } from "./statement-figures.tsx";
-import { StatementLines, totalText } from "./statement-lines.tsx";
+import { StatementLines, totalText } from "../../components/statements/statement-lines.tsx";
 import { useCycleChoice, usePlanNames } from "./use-cycles.ts";
 
 export function StatementScreen(): ReactNode {

@@ -5,9 +5,9 @@ import { api } from "../../../convex/_generated/api";
 import { cycleMonth } from "../../components/billing/cycle-text.ts";
 import { useKindePlanName } from "../../components/billing/kinde-plans.tsx";
 import { useTextFilter } from "../../components/ui/use-filter.ts";
-import { listEarlierCycles } from "../entries/cycles-before.ts";
-import type { PlanNameLookup } from "../plan/plans.ts";
-import { useUsage } from "../use-usage.ts";
+import { listEarlierCycles } from "../../components/billing/cycles-before.ts";
+import type { PlanNameLookup } from "../../components/billing/plans.ts";
+import { useUsage } from "../../components/usage/use-usage.ts";
 
 interface Cycles {
   /** Undefined while loading. */

@@ -1,4 +1,4 @@
-import { usedPercent, NEAR_LIMIT_SHARE } from "../../app/limit-warning.ts";
+import { usedPercent, NEAR_LIMIT_SHARE } from "./limit-warning.ts";
 import { formatCount, formatUnits } from "../ui/format.ts";
 
 export interface ClickTotals {

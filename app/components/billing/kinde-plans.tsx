@@ -3,7 +3,7 @@
 import { createContext, type ReactNode, useContext } from "react";
 import type { KindePlan } from "../../../lib/providers/kinde/plans.ts";
 import { must } from "../../../lib/shared/assert.ts";
-import { planNameLookup } from "../../app/plan/plans.ts";
+import { planNameLookup } from "./plans.ts";
 
 const Plans = createContext<readonly KindePlan[] | null>(null);
 

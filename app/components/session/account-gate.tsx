@@ -4,7 +4,7 @@ import { useAction, useConvexAuth, useQueries } from "convex/react";
 import { usePathname } from "next/navigation";
 import { type ReactNode, useEffect, useRef, useState } from "react";
 import { api } from "../../../convex/_generated/api";
-import { PAY_HREF } from "../../app/plan/portal-page.ts";
+import { PAY_HREF } from "./portal-page.ts";
 import { FeatureLoader } from "../billing/use-features.ts";
 import { Button, buttonClass, ButtonLink } from "../ui/button.tsx";
 import { Notice } from "../ui/notice.tsx";
@@ -14,7 +14,7 @@ import { signOut } from "./session-token.ts";
 import { useMe } from "./use-me.ts";
 import { Loading } from "../ui/states.tsx";
 import { LocalTimestamp } from "../ui/time.tsx";
-import { PLAN_PATH } from "../../app/plan/plan-before.ts";
+import { PLAN_PATH } from "./plan-before.ts";
 
 /**
  * Renders its children once the user's account exists. On the first sign-in, whichever tab is first creates the

@@ -6,7 +6,7 @@ import { api } from "../../../convex/_generated/api";
 import type { Call } from "../../../convex/model/statements/callLog.ts";
 import { formatMoney } from "../../../lib/rules/billing/money.ts";
 import { formatAmount } from "../../../lib/shared/unit-text.ts";
-import { JobStatus } from "../../app/jobs/job-status.tsx";
+import { JobStatus } from "../../components/jobs/job-status.tsx";
 import { useFeatureUnit } from "../../components/billing/use-features.ts";
 import { Button, ButtonLink, linkClass } from "../../components/ui/button.tsx";
 import { CopyButton } from "../../components/ui/copy-button.tsx";

@@ -5,7 +5,7 @@ import { RotateCcw } from "lucide-react";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api";
 import { eventTypeLabel } from "../../../lib/rules/inbox/event-labels.ts";
-import { describeEventOutcome, isEventFinished } from "../../app/events/event-outcome.ts";
+import { describeEventOutcome, isEventFinished } from "../../components/billing/event-outcome.ts";
 import { useKindePlanName } from "../../components/billing/kinde-plans.tsx";
 import { ActionButton } from "../../components/forms/action-button.tsx";
 import { Badge } from "../../components/ui/badge.tsx";

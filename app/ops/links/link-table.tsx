@@ -4,7 +4,7 @@ import { useMutation } from "convex/react";
 import type { FunctionReturnType } from "convex/server";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api";
-import { LinkState } from "../../app/links/link-badges.tsx";
+import { LinkState } from "../../components/links/link-badges.tsx";
 import { Badge } from "../../components/ui/badge.tsx";
 import { Button } from "../../components/ui/button.tsx";
 import { formatUnits } from "../../components/ui/format.ts";

@@ -5,7 +5,7 @@ import { dayStartMs } from "../../../lib/rules/dashboard/totals.ts";
 import { catalogModels, type CatalogProvider } from "../../../lib/server/gateway/catalog-models.ts";
 import { gatewaySettingsOf } from "../../../lib/server/gateway/settings.ts";
 import { processDeps } from "../../../lib/server/process-deps.ts";
-import { siteOrigin } from "../../(site)/origin.ts";
+import { siteOrigin } from "../../components/session/origin.ts";
 import { readSession } from "../../session.ts";
 import { ModelsScreen } from "./models-screen.tsx";
 

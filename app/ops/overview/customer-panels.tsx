@@ -5,7 +5,7 @@ import type { FunctionReturnType } from "convex/server";
 import type { ReactNode } from "react";
 import { featureOfRefusal } from "../../../lib/rules/gate/refusal-text.ts";
 import { displayOf } from "../../../lib/shared/unit-text.ts";
-import { RequestedAmount } from "../../app/jobs/refused-jobs.tsx";
+import { RequestedAmount } from "../../components/jobs/refused-jobs.tsx";
 import { api } from "../../../convex/_generated/api";
 import type { CustomerRow } from "../../../convex/model/dashboard/customerList.ts";
 import { Amount } from "../../components/billing/amount.tsx";

@@ -4,7 +4,7 @@ import type { EvidenceStatus, ReconciliationVerdict } from "../../../lib/rules/m
 import { needsAttention, type MeterSyncState } from "../../../lib/rules/metering/standing.ts";
 import type { FormatFigure } from "../../components/billing/use-features.ts";
 import type { Tone } from "../../components/ui/badge.tsx";
-import type { PlanNameLookup } from "../../app/plan/plans.ts";
+import type { PlanNameLookup } from "../../components/billing/plans.ts";
 import { formatCount, formatUnits } from "../../components/ui/format.ts";
 
 /** The labels and texts of the reconciliation screens. */

@@ -6,7 +6,7 @@ import { useFeatureUnit } from "../../components/billing/use-features.ts";
 import { Notice } from "../../components/ui/notice.tsx";
 import { agreementLabel, describeRunCounts, describeFailedMeters, failedRunAdvice } from "./labels.ts";
 import { useKindePlanName } from "../../components/billing/kinde-plans.tsx";
-import type { PlanNameLookup } from "../../app/plan/plans.ts";
+import type { PlanNameLookup } from "../../components/billing/plans.ts";
 
 export type ReconciliationRun = Extract<FunctionReturnType<typeof api.ops.reconcile>, { kind: "ran" }>;
 type Meter = ReconciliationRun["meters"][number];

@@ -8,7 +8,7 @@ import { FEATURE_TOKENS } from "../../../lib/rules/billing/features.ts";
 import { sampleRequest } from "../../../lib/rules/gateway/sample-request.ts";
 import { FIRST_CUSTOMER_ID } from "../../../lib/shared/onboarding.ts";
 import { ActionButton } from "../../components/forms/action-button.tsx";
-import { makeApiKey } from "../../components/session/api-key.ts";
+import { makeApiKey } from "../../components/keys/api-key.ts";
 import { ButtonLink } from "../../components/ui/button.tsx";
 import { Notice } from "../../components/ui/notice.tsx";
 import { Snippet } from "../../components/ui/snippet.tsx";

@@ -1,6 +1,6 @@
 import type { Metadata } from "next";
 import type { ReactNode } from "react";
-import { siteOrigin } from "../../(site)/origin.ts";
+import { siteOrigin } from "../../components/session/origin.ts";
 import { ScreenHeader } from "../../components/ui/panel.tsx";
 import { Checklist } from "./checklist.tsx";
 

@@ -4,7 +4,7 @@ import { useQuery } from "convex/react";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api";
 import type { StatementRow } from "../../../convex/model/dashboard/months.ts";
-import { StatementLines } from "../../app/statement/statement-lines.tsx";
+import { StatementLines } from "../../components/statements/statement-lines.tsx";
 import { Badge } from "../../components/ui/badge.tsx";
 import { Button } from "../../components/ui/button.tsx";
 import { cycleDates } from "../../components/billing/cycle-text.ts";

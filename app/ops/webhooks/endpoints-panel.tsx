@@ -6,7 +6,7 @@ import { BellRing } from "lucide-react";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api.js";
 import { WEBHOOK_EVENTS, webhookSecret } from "../../../lib/rules/webhooks/events.ts";
-import { type CreatedKey, SecretDialog } from "../../app/keys/secret-dialog.tsx";
+import { type CreatedKey, SecretDialog } from "../../components/keys/secret-dialog.tsx";
 import { ActionButton } from "../../components/forms/action-button.tsx";
 import { Answer } from "../../components/ui/answer.tsx";
 import { Badge } from "../../components/ui/badge.tsx";

@@ -1,7 +1,7 @@
 import { createElement } from "react";
 import { renderToStaticMarkup } from "react-dom/server";
 import { expect, test } from "vitest";
-import { StatementLines } from "../../../app/app/statement/statement-lines.tsx";
+import { StatementLines } from "../../../app/components/statements/statement-lines.tsx";
 import { portalStatusOf } from "../../../app/billing/usage/status.ts";
 import { KindePlans } from "../../../app/components/billing/kinde-plans.tsx";
 import { describePlanPricing, type PlanTerms } from "../../../lib/rules/dashboard/price-sentence.ts";

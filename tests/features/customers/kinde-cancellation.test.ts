@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
 import { portalStatusOf } from "../../../app/billing/usage/status.ts";
-import { currentPlanKey } from "../../../app/app/plan/plans.ts";
+import { currentPlanKey } from "../../../app/components/billing/plans.ts";
 import { MINUTE_MS } from "../../../lib/shared/durations.ts";
 import { customerEvent, deliverToInbox, FREE, PRO } from "../../helpers/inbox.ts";
 import { openKindeLedger } from "../../helpers/kinde-ledger.ts";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { listEarlierCycles } from "../../../app/app/entries/cycles-before.ts";
+import { listEarlierCycles } from "../../../app/components/billing/cycles-before.ts";
 import { DAY_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
 import { openShop, planWithTokenPrice } from "./shop.ts";
 

@@ -3,7 +3,7 @@ import { openApiDocument } from "../../../../lib/server/api/router.ts";
 import { processClock } from "../../../../lib/server/process-clock.ts";
 import { linkClass } from "../../../components/ui/button.tsx";
 import { Code, ShellCommands, Text } from "../../text.tsx";
-import { siteOrigin } from "../../origin.ts";
+import { siteOrigin } from "../../../components/session/origin.ts";
 import { DocsHeader } from "../docs-head.tsx";
 import type { ApiDocument } from "./api-document.ts";
 import { referenceHtml } from "./reference.tsx";

@@ -21,7 +21,7 @@ import { Panel, ScreenHeader } from "../../../components/ui/panel.tsx";
 import { EmptyState, Loading } from "../../../components/ui/states.tsx";
 import { type Column, Table } from "../../../components/ui/table.tsx";
 import { LocalTimestamp } from "../../../components/ui/time.tsx";
-import { describeEventOutcome, type EventView } from "../event-outcome.ts";
+import { describeEventOutcome, type EventView } from "../../../components/billing/event-outcome.ts";
 import { ReplayEvent } from "./replay.tsx";
 import { useKindePlanName } from "../../../components/billing/kinde-plans.tsx";
 

@@ -9,7 +9,11 @@ import { ConfirmDialog } from "../../../components/forms/dialog.tsx";
 import { Notice } from "../../../components/ui/notice.tsx";
 import { Panel } from "../../../components/ui/panel.tsx";
 import { ReplayHistory } from "./replays.tsx";
-import { describeEventOutcome, type EventView, isEventFinished } from "../event-outcome.ts";
+import {
+  describeEventOutcome,
+  type EventView,
+  isEventFinished,
+} from "../../../components/billing/event-outcome.ts";
 import { useKindePlanName } from "../../../components/billing/kinde-plans.tsx";
 
 /** The result of the last replay request. `before` is the event as it was before the replay. */

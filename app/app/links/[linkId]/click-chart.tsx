@@ -15,7 +15,7 @@ import { useLastDefined } from "../../../components/ui/use-last-defined.ts";
 import { useDerivedFromNow } from "../../../components/ui/use-now.ts";
 import { useRangeParts } from "../../../components/queries/use-range-parts.ts";
 import type { CycleChoice } from "../../statement/use-cycles.ts";
-import { CLICK_CLASSES } from "../click-classes.ts";
+import { CLICK_CLASSES } from "../../../components/links/click-classes.ts";
 import {
   type QueryRange,
   queryRanges,

@@ -14,14 +14,14 @@ import { ScreenHeader } from "../../../components/ui/panel.tsx";
 import { EmptyState, Loading } from "../../../components/ui/states.tsx";
 import { toast } from "../../../components/ui/toast.tsx";
 import { useCycleChoice } from "../../statement/use-cycles.ts";
-import { BlockedLinkNotice } from "../block-notice.tsx";
+import { BlockedLinkNotice } from "../../../components/links/block-notice.tsx";
 import { ClickSources } from "./click-sources.tsx";
 import { ClickChart } from "./click-chart.tsx";
 import { LinkSummary } from "./link-summary.tsx";
 import { RecentClicks } from "./recent-clicks.tsx";
 import { isAtClickLimit } from "../../../components/billing/click-limit.ts";
-import { ClickLimitNotice, useClickUsage } from "../click-limit-notice.tsx";
-import { AreLinksPaused } from "../link-badges.tsx";
+import { ClickLimitNotice, useClickUsage } from "../../../components/links/click-limit-notice.tsx";
+import { AreLinksPaused } from "../../../components/links/link-badges.tsx";
 
 /** The dialogs are loaded when the first one opens, which keeps them out of the screen's initial bundle. */
 const LinkForm = lazy(async () => ({ default: (await import("../link-form.tsx")).LinkForm }));

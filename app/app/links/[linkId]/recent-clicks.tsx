@@ -12,7 +12,7 @@ import { Panel } from "../../../components/ui/panel.tsx";
 import { EmptyState } from "../../../components/ui/states.tsx";
 import { LocalTimestamp } from "../../../components/ui/time.tsx";
 import { useList } from "../../../components/lists/use-list.ts";
-import { ClassBadge, ExplanationDialog } from "../../entries/entry-list.tsx";
+import { ClassBadge, ExplanationDialog } from "../../../components/entries/entry-list.tsx";
 import type { CycleChoice } from "../../statement/use-cycles.ts";
 
 /** A live list of a link's clicks in one cycle, newest first. */

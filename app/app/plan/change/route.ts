@@ -10,9 +10,9 @@ import {
   PREVIOUS_PLAN_COOKIE,
   PLAN_PATH,
   previousPlanCookieOptions,
-} from "../plan-before.ts";
-import { portalRouteUrl, readPortalPurpose } from "../portal-page.ts";
-import { currentPlanKey } from "../plans.ts";
+} from "../../../components/session/plan-before.ts";
+import { portalRouteUrl, readPortalPurpose } from "../../../components/session/portal-page.ts";
+import { currentPlanKey } from "../../../components/billing/plans.ts";
 
 export const dynamic = "force-dynamic";
 

@@ -3,7 +3,11 @@ import { type NextRequest, NextResponse } from "next/server";
 import { api } from "../../../../convex/_generated/api";
 import { readSession } from "../../../session.ts";
 import { callBeforeRedirect } from "../account-action.ts";
-import { PREVIOUS_PLAN_COOKIE, PREVIOUS_PLAN_PARAM, PLAN_PATH } from "../plan-before.ts";
+import {
+  PREVIOUS_PLAN_COOKIE,
+  PREVIOUS_PLAN_PARAM,
+  PLAN_PATH,
+} from "../../../components/session/plan-before.ts";
 
 export const dynamic = "force-dynamic";
 

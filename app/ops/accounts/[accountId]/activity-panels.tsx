@@ -3,9 +3,9 @@
 import { useQuery } from "convex/react";
 import { useState } from "react";
 import { api } from "../../../../convex/_generated/api";
-import { EntryFilters, useEntryFilter } from "../../../app/entries/entry-filters.tsx";
-import { EntryTable } from "../../../app/entries/entry-list.tsx";
-import { RefusedJobsPanel } from "../../../app/jobs/refused-jobs.tsx";
+import { EntryFilters, useEntryFilter } from "../../../components/entries/entry-filters.tsx";
+import { EntryTable } from "../../../components/entries/entry-list.tsx";
+import { RefusedJobsPanel } from "../../../components/jobs/refused-jobs.tsx";
 import { Button } from "../../../components/ui/button.tsx";
 import { cycleMonth } from "../../../components/billing/cycle-text.ts";
 import { Panel } from "../../../components/ui/panel.tsx";

@@ -10,8 +10,8 @@ import {
 } from "../../../../lib/rules/statements/adjustments.ts";
 import { formatMoney, multiplyPrice } from "../../../../lib/rules/billing/money.ts";
 import { parseAmountInput } from "../../../../lib/rules/dashboard/typed-price.ts";
-import { listEarlierCycles } from "../../../app/entries/cycles-before.ts";
-import { totalText } from "../../../app/statement/statement-lines.tsx";
+import { listEarlierCycles } from "../../../components/billing/cycles-before.ts";
+import { totalText } from "../../../components/statements/statement-lines.tsx";
 import { Button } from "../../../components/ui/button.tsx";
 import { cycleMonth } from "../../../components/billing/cycle-text.ts";
 import { Dialog, DialogActions } from "../../../components/forms/dialog.tsx";

@@ -2,7 +2,11 @@
 
 import type { ReactNode } from "react";
 import type { Display } from "../../../../lib/shared/unit-text.ts";
-import { BREAKDOWN_FAILED, type SummaryScope, useSummary } from "../../../app/breakdown-panel.tsx";
+import {
+  BREAKDOWN_FAILED,
+  type SummaryScope,
+  useSummary,
+} from "../../../components/usage/breakdown-panel.tsx";
 import { CycleDifference } from "../../../components/billing/cycle-difference.tsx";
 import { FormError } from "../../../components/ui/field.tsx";
 import { Panel } from "../../../components/ui/panel.tsx";

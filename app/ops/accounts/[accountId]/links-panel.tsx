@@ -3,7 +3,7 @@
 import { useMutation, useQuery } from "convex/react";
 import type { ReactNode } from "react";
 import { api } from "../../../../convex/_generated/api";
-import { BlockedLinkNotice } from "../../../app/links/block-notice.tsx";
+import { BlockedLinkNotice } from "../../../components/links/block-notice.tsx";
 import { Badge } from "../../../components/ui/badge.tsx";
 import { formatCount } from "../../../components/ui/format.ts";
 import { ListBody } from "../../../components/lists/list-body.tsx";

@@ -4,7 +4,7 @@ import { useQuery } from "convex/react";
 import type { ReactNode } from "react";
 import { api } from "../../../../convex/_generated/api";
 import type { Payments } from "../../../../convex/model/subscriptions/payments/view.ts";
-import { hasCharges, totalText } from "../../../app/statement/statement-lines.tsx";
+import { hasCharges, totalText } from "../../../components/statements/statement-lines.tsx";
 import { Panel } from "../../../components/ui/panel.tsx";
 import { hasSummary, PaymentSummary, renewalText } from "../../../components/billing/payment-summary.tsx";
 import { usePeriodQuery } from "../../../components/queries/use-period-query.ts";

@@ -15,7 +15,7 @@ import { useFeatureName, useFeatureUnit, useFigure } from "../../../components/b
 import { MeterDifferenceCell, providerTotalOf, type MeterView } from "../meter-table.tsx";
 import { METER_STATUS_LABELS, METER_STATUS_EXPLANATIONS } from "../labels.ts";
 import { useKindePlanName } from "../../../components/billing/kinde-plans.tsx";
-import type { PlanNameLookup } from "../../../app/plan/plans.ts";
+import type { PlanNameLookup } from "../../../components/billing/plans.ts";
 
 const GOOD: readonly MeterSyncState[] = ["proven", "repaired"];
 

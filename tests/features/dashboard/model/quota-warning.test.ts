@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { Usage } from "../../../../app/app/limit-warning.ts";
+import type { Usage } from "../../../../app/components/billing/limit-warning.ts";
 import { quotaWarning } from "../../../../app/app/quota-warning.ts";
 import { nextChangeMs, usageTotalsWithGrants } from "../../../../app/components/billing/usage-totals.ts";
 import { DAY_MS } from "../../../../lib/shared/durations.ts";
