@@ -33,6 +33,15 @@ test.each([
   ["convex/a.ts", "convex/billing/b", false],
   ["convex/model/gate/a.ts", "convex/billing/b", false],
   ["convex/tables/a.ts", "convex/model/gate/b", false],
+  ["app/ops/a.tsx", "app/components/jobs/b.tsx", true],
+  ["app/ops/calls/a.tsx", "app/ops/b.tsx", true],
+  ["app/ops/a.tsx", "app/session.ts", true],
+  ["app/ops/a.tsx", "app/app/jobs/b.tsx", false],
+  ["app/billing/usage/a.tsx", "app/app/b.tsx", false],
+  ["app/app/a.tsx", "app/ops/b.tsx", false],
+  ["app/components/session/a.tsx", "app/app/b.tsx", false],
+  ["app/components/session/a.tsx", "app/session.ts", false],
+  ["app/components/billing/a.tsx", "app/components/jobs/b.tsx", false],
 ])("%s may import %s: %s", (file, target, isAllowed) => {
   expect(layerError(file, target) === null).toBe(isAllowed);
 });
