@@ -106,6 +106,11 @@ export class StripeEmulator extends StripeApi {
     });
   }
 
+  /** Adds, moves or ends a trial, without a credit for time that is paid. `end` is in seconds. */
+  setTrialEnd(subscription: Subscription, end: number | "now"): void {
+    updateSubscription(this, subscription, { trial_end: end, proration_behavior: "none" });
+  }
+
   /** Replaces the price `from` with `to` at the period's end, or at the time `at` in seconds. */
   schedulePrice(subscription: Subscription, from: string, to: string, at?: number): void {
     const schedule = createSchedule(this, subscription);

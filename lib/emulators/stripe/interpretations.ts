@@ -39,6 +39,8 @@ export const DEFAULT_INTERPRETATIONS = {
   prorationDateMayPrecedeMonth: false,
   /** A licensed item that is added within a period has that period's start, instead of the time of the update. */
   addedItemStartsWithPeriod: false,
+  /** A trial that is added to a running subscription discards the period's usage so far, instead of invoicing it. */
+  addedTrialDropsUsage: false,
   /** Checkout accepts a fee with a fraction of a minor unit. */
   checkoutAcceptsFractionalFee: true,
   /** A meter has summaries for a customer that does not exist. */

@@ -82,10 +82,15 @@ export interface Subscription extends Pick<
     expires_at: number;
     metadata: Metadata;
     subscription_items: Item[];
-    internal: { invoice: Invoice };
+    internal: { invoice: Invoice; trial?: TrialChange };
   } | null;
   schedule: Schedule | null;
 }
+
+export type TrialChange = Pick<
+  Subscription,
+  "status" | "billing_cycle_anchor" | "trial_start" | "trial_end" | "cancel_at"
+>;
 
 export interface Phase {
   start_date: number;

@@ -105,6 +105,7 @@ export const updateParams = optionalFieldsSchema({
   payment_behavior: z.enum(["allow_incomplete", "pending_if_incomplete"]),
   proration_behavior: z.enum([...deferredProration.options, "always_invoice"]),
   proration_date: integer,
+  trial_end: z.literal("now").or(integer),
 });
 export type UpdateParams = z.output<typeof updateParams>;
 

@@ -14,6 +14,7 @@ import type { DraftPart, Event, Item, ItemChange, Metadata, Subscription } from 
 import type { UpdateParams } from "./params.ts";
 import { SECONDS_PER_DAY, PAYMENT_WAIT_SECONDS, periodEnd } from "./periods.ts";
 import { isMetered } from "./prices.ts";
+import { planTrialEnd } from "./trials.ts";
 import { findOrThrow, Refusal } from "./wire.ts";
 
 export interface SubscribeOptions {
@@ -144,19 +145,17 @@ export function updateSubscription(
     throw new Refusal("A pending update needs automatic collection");
   checkProrationDate(account, subscription, params.proration_date);
   const cancellation = cancellationOf(account, subscription, params);
-  const [before, after] = [
+  const [before, changed] = [
     subscription.items.data,
     applyItemChanges(account, subscription, params.items ?? []),
   ];
-  if (params.items !== undefined) discardPendingUpdate(account, subscription);
-  const added = withoutItems(after, before);
-  const lines = itemSwapLines(
-    account,
-    subscription,
-    withoutItems(before, after),
-    added,
-    params.proration_date,
-  );
+  if (params.items !== undefined || params.trial_end !== undefined)
+    discardPendingUpdate(account, subscription);
+  const trial = planTrialEnd(account, subscription, changed, params);
+  const [after, added] = [trial?.items ?? changed, withoutItems(changed, before)];
+  const lines = trial
+    ? []
+    : itemSwapLines(account, subscription, withoutItems(before, after), added, params.proration_date);
   const isInvoiced = proration === "always_invoice" && lines.length > 0;
   if (isInvoiced && account.readings.feeUpdateBillsUsage)
     for (const item of billedByUsage(subscription, withoutItems(after, added)))
@@ -165,12 +164,13 @@ export function updateSubscription(
     for (const line of lines) addPendingItem(account, subscription.customer, line);
   addInvoiceItems(account, subscription, params);
 
-  const invoice = isInvoiced
+  const invoiced = isInvoiced ? lines : trial?.lines;
+  const invoice = invoiced
     ? draftInvoice(
         account,
         subscription,
         "subscription_update",
-        lines,
+        invoiced,
         isPending && !account.readings.pendingUpdateTakesItems ? [] : pendingItemsOf(account, subscription),
       )
     : null;
@@ -180,9 +180,9 @@ export function updateSubscription(
       expires_at: expiresAt,
       metadata,
       subscription_items: after,
-      internal: { invoice },
+      internal: { invoice, trial: trial?.fields },
     };
-  } else applyItems(subscription, after, metadata, account.now());
+  } else applyItems(Object.assign(subscription, trial?.fields), after, metadata, account.now());
   account.update(subscription, cancellation);
   if (invoice) finalizeDraftInvoice(account, invoice);
   return subscription;

@@ -44,6 +44,8 @@ const coupon: Step = (s) => s.stripe.applyCoupon(s.subscription, 10);
 const raiseFee: Step = (s) => s.upgrade("fee");
 const raiseBoth: Step = (s) => s.upgrade("both");
 const cancel: Step = (s) => s.update({ cancel_at_period_end: true });
+const endTrial: Step = (s) => s.update({ trial_end: "now", payment_behavior: "pending_if_incomplete" });
+const trialUntilMay8: Step = (s) => s.stripe.setTrialEnd(s.subscription, Date.UTC(2027, 4, 8) / 1000);
 const lateUsage = [days(15.04), use(7, 1)];
 const yearly: SubscriptionSetup = { fee: { recurring: { interval: "year" } } };
 const scheduleWithoutTax: Step = async ({ sdk, subscription, prices }) => {
@@ -122,6 +124,15 @@ const SCENARIOS: [string, Step[], string[], SubscriptionSetup?][] = [
     ["paid 450 2000 0 = 2250"],
     { readings: { replacedUsageIsProration: true } },
   ],
+  ["a trial that ends now", [endTrial, endTrial], ["paid 2000 = 2000"], { trialDays: 20 }],
+  [
+    "a trial whose early end is declined",
+    [decline, endTrial, days(1), recover],
+    ["void 2000 = 2000", "paid 2000 = 2000"],
+    { trialDays: 20 },
+  ],
+  ["an extended trial", [trialUntilMay8], [], { trialDays: 20 }],
+  ["a renewal that is put off", [trialUntilMay8, use(30), days(7)], ["paid 500 0 = 500", "paid 2000 = 2000"]],
   ["a coupon and tax", [coupon], ["paid 2000 500 = 2475"], { automaticTax: true }],
   ["phases that omit both", [coupon, scheduleWithoutTax], ["paid 2000 500 = 2500"], { automaticTax: true }],
   [
