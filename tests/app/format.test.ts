@@ -7,6 +7,7 @@ import {
   formatDate,
   formatInstant,
   formatInstantSeconds,
+  planTitle,
 } from "../../app/components/ui/format.ts";
 import { LocalTimestamp, TimeAgo, TimeUntil } from "../../app/components/ui/time.tsx";
 import { formatTotal } from "../../lib/rules/billing/money.ts";
@@ -64,4 +65,12 @@ test.each([
         "275760",
       ),
     ).toBe(isDate);
+});
+
+test.each([
+  ["Pro", "Pro plan"],
+  ["Prepaid plan", "Prepaid plan"],
+  ["Floorplan", "Floorplan plan"],
+])("the plan %s is called %s", (name, title) => {
+  expect(planTitle(name)).toBe(title);
 });

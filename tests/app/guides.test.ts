@@ -101,3 +101,7 @@ test.each([
 test("code is highlighted and has a copy button", () => {
   expect(html("```ts\nconst a = 1;\n```")).toMatch(/hljs-keyword">const<[^]*<button/);
 });
+
+test("a search of the manual finds an error code", () => {
+  expect(searchDocs("lease_lost")[0]?.href).toBe("/docs/errors#lease_lost");
+});

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { headlineOf } from "../../../../lib/rules/dashboard/headline.ts";
+import { availableUnitsOf, headlineOf } from "../../../../lib/rules/dashboard/headline.ts";
 
 const allowance = (units: number, usedUnits: number) => ({ units, usedUnits });
 const limit = (limitUnits: number | null) => ({ limitUnits });
@@ -43,4 +43,16 @@ test.each<[string, object, string]>([
 ])("the headline for %s", (_name, state, expected) => {
   const { units, kind, canBeBilled } = headlineOf({ ...STATE, ...state });
   expect(`${units} ${kind}${canBeBilled ? ", billed" : ""}`).toBe(expected);
+});
+
+test.each([
+  ["a job holds 9,000 of 10,000", { kind: "left", units: 10_000 }, 1_000, 1_000],
+  ["no job runs", { kind: "left", units: 10_000 }, 10_000, null],
+  ["a price pays for more than is left", { kind: "left", units: 630 }, 8_630, null],
+  ["a job holds the rest of a limit on overage", { kind: "used", units: 5 }, 0, 0],
+  ["nothing limits the feature", { kind: "used", units: 5 }, null, null],
+] as const)("if %s, the headline adds what is available", (_name, headline, freeUnits, available) => {
+  expect(availableUnitsOf({ ...headline, canBeBilled: false }, { freeUnits, remainingUnits: 8_630 })).toBe(
+    available,
+  );
 });
