@@ -22,6 +22,7 @@ import {
   priceUnits,
   sumOfAmounts,
 } from "./prices.ts";
+import { redeem, requireRedeemable } from "./promotion-codes.ts";
 import { createSubscription } from "./subscriptions.ts";
 import { Refusal } from "./wire.ts";
 
@@ -78,6 +79,9 @@ export function createSession(account: Account, params: SessionParams): Session 
     );
   if (params.tax_id_collection?.enabled && update?.name !== "auto")
     throw new Refusal("Tax ID collection needs customer_update[name] set to auto");
+  if (params.discounts && params.allow_promotion_codes !== undefined)
+    throw new Refusal("You may only specify one of these parameters: allow_promotion_codes, discounts.");
+  if (params.discounts) requireRedeemable(account, params.discounts[0].promotion_code, customer);
   const misplaced = mode === "payment" ? "subscription_data" : "invoice_creation";
   if (params[misplaced]) throw new Refusal(`${misplaced} cannot be used in ${mode} mode`);
   const { currency } = sessionItems[0];
@@ -118,18 +122,20 @@ export function completeSession(
   account: Account,
   session: Session,
   method: "card" | "debit",
-  percentOff = 0,
+  enteredPercentOff = 0,
 ): void {
   const { id, customer, currency, amount_subtotal: subtotal } = session;
   const params = must(account.sessionParams.get(id), `${id} has no parameters`);
   const { subscription_data: data, automatic_tax: tax } = params;
   requireOpenSession(session);
   account.requireCustomer(customer);
-  if (percentOff > 0 && !params.allow_promotion_codes)
+  if (enteredPercentOff > 0 && !params.allow_promotion_codes)
     throw new Refusal(`${id} does not allow promotion codes`);
   if (method !== "card" && params.allowed_payment_method_types) throw new Refusal(`${id} accepts only cards`);
+  const coupon = params.discounts && redeem(account, params.discounts[0].promotion_code, customer);
+  const percentOff = coupon?.percentOff ?? enteredPercentOff;
   if (params.customer_update?.address === "auto") account.addressed.add(customer);
-  const discounts = percentOff > 0 ? [account.addDiscount(percentOff)] : [];
+  const discounts = percentOff > 0 ? [account.addDiscount(percentOff, coupon?.months)] : [];
   const discounted = subtotal - percentOf(subtotal, percentOff);
   const total = withTax(account, params, discounted);
   const outcome = method === "card" ? "paid" : "processing";

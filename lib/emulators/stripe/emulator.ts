@@ -20,6 +20,7 @@ import type {
 } from "./objects.ts";
 import type { PriceParams, UpdateParams } from "./params.ts";
 import { createPrice } from "./prices.ts";
+import { createPromotionCode, type PromotionCode, type PromotionCodeOptions } from "./promotion-codes.ts";
 import { createSchedule, updateSchedule } from "./schedules.ts";
 import {
   createSubscription,
@@ -131,6 +132,12 @@ export class StripeEmulator extends StripeApi {
   /** With `months`, the coupon is a repeating one, which ends that long after now. */
   applyCoupon(subscription: Subscription, percentOff: number, months?: number): Event {
     return this.update(subscription, { discounts: [this.addDiscount(percentOff, months)] });
+  }
+
+  /** Creates a coupon, which lasts `months` or else forever, and a promotion code for it. */
+  addPromotionCode(code: string, { percentOff, months, ...limits }: PromotionCodeOptions): PromotionCode {
+    const coupon = this.addDiscount(percentOff, months);
+    return createPromotionCode(this, { ...limits, code, promotion: { type: "coupon", coupon } });
   }
 
   /** Pauses payment collection, or resumes it if `behavior` is null. */

@@ -50,6 +50,7 @@ export const sessionParams = optionalFieldsSchema({
     address: z.enum(["auto", "never"]),
     name: z.enum(["auto", "never"]),
   }),
+  discounts: z.strictObject({ 0: z.strictObject({ promotion_code: text }) }),
   invoice_creation: enabledObject,
   managed_payments: enabledObject,
   metadata,

@@ -20,6 +20,7 @@ export interface CheckoutRequest {
   readonly customer: string;
   readonly successUrl: string;
   readonly cancelUrl?: string;
+  readonly promotionCodeId?: string;
   readonly settings: CheckoutSettings;
 }
 
@@ -171,7 +172,7 @@ export function createPackCheckout(
 
 async function createSession(
   stripe: Stripe,
-  { customer, successUrl, cancelUrl, settings }: CheckoutRequest,
+  { customer, successUrl, cancelUrl, promotionCodeId, settings }: CheckoutRequest,
   params: Stripe.Checkout.SessionCreateParams,
 ): Promise<Session> {
   const { id, url } = await requireOkResponse(
@@ -189,7 +190,10 @@ async function createSession(
       ...((settings.automaticTax || settings.collectTaxIds) && {
         customer_update: { address: "auto", name: "auto" },
       }),
-      ...(settings.allowPromotionCodes && { allow_promotion_codes: true }),
+      // Stripe refuses a session that has both a code and the field for one.
+      ...(promotionCodeId === undefined
+        ? settings.allowPromotionCodes && { allow_promotion_codes: true }
+        : { discounts: [{ promotion_code: promotionCodeId }] }),
     }),
   );
   return { id, url: must(url, `the Checkout Session ${id} has no URL`) };
