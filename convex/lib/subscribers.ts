@@ -24,3 +24,8 @@ export function planSettingSubscriptionOf(account: Subscribed): Subscribed["stri
     ? account.stripeSubscription
     : undefined;
 }
+
+/** Stripe also shows a subscription that has been paid for as `trialing`, if its renewal was put off. */
+export function isOnFirstTrial({ stripeSubscription: subscription }: Doc<"accounts">): boolean {
+  return subscription?.status === "trialing" && subscription.paidSeats === undefined;
+}

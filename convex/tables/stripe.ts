@@ -22,6 +22,9 @@ export const stripeTables = {
     waiting: v.array(v.object({ key: v.string(), failures: v.number() })),
   }),
 
+  /** The deleted customers that had a trial. Written by model/accounts/pastTrials.ts. */
+  pastTrials: defineTable({ idHash: v.string() }).index("by_hash", ["idHash"]),
+
   /** The queue of invoice reads: one row per subscriber. Written by model/providers/stripe/invoiceQueue.ts and model/invoices/queue.ts. */
   invoiceReads: defineTable({
     accountId: v.id("accounts"),

@@ -46,6 +46,9 @@ export const ADVICE = {
   "change to a monthly fee": "avoid changes from a yearly to a monthly plan",
   "unpaid subscription": "avoid marking subscriptions as unpaid, and let Stripe cancel them instead",
 
+  "early end of a trial": "avoid endTrial, and selling plans on the hosted page to trials",
+  "postponed renewal": "avoid setting trial_end on a subscription that has been paid for",
+
   "declined upgrade": "avoid upgrades from plans with usage prices",
   "declined seat": "avoid adding seats on plans with usage prices",
   "taxed downgrade": "avoid downgrades and removed seats with automatic tax",

@@ -182,7 +182,7 @@ export async function subscribe(
   { stripe, name }: SandboxRun,
   clock: TestClock,
   prices: readonly string[],
-  more: Pick<Stripe.SubscriptionCreateParams, "automatic_tax" | "discounts"> = {},
+  more: Pick<Stripe.SubscriptionCreateParams, "automatic_tax" | "discounts" | "trial_period_days"> = {},
 ): Promise<{ customer: string; subscription: Stripe.Subscription }> {
   const card = "pm_card_visa";
   const { id: customer } = await stripe.customers.create({

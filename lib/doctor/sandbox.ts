@@ -8,6 +8,7 @@ import type { SandboxRun } from "./sandbox-run.ts";
 import { checkRunningYear } from "./sandbox-running-year.ts";
 import { checkSubscriptions } from "./sandbox-subscriptions.ts";
 import { checkTopUps } from "./sandbox-top-ups.ts";
+import { checkTrials } from "./sandbox-trials.ts";
 import { checkYearlyPlans } from "./sandbox-yearly.ts";
 
 /*
@@ -22,6 +23,7 @@ const GROUPS: readonly ((run: SandboxRun, meterId: string) => Promise<void>)[] =
   checkYearlyPlans,
   checkRunningYear,
   checkUnusualRenewals,
+  checkTrials,
   checkInvoicing,
   checkSubscriptionItems,
   checkAddOns,

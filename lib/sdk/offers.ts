@@ -20,12 +20,19 @@ export interface OffersParams<List extends PriceList> extends RequestOptions {
   readonly seats?: number;
   /** The `trialDays` that you will pass to `attach`. Setting it allows plan changes during a trial. */
   readonly trialDays?: number;
+  /** The `endTrial` that you will pass to `attach`. A trial's offers then have their whole fee as `estimatedCharge`. */
+  readonly endTrial?: boolean;
 }
 
 export async function listOffers<List extends PriceList>(
   call: Call,
-  { customer, plans, packs, ...options }: OffersParams<List> = {},
+  { customer, plans, packs, endTrial, ...options }: OffersParams<List> = {},
 ): Promise<Offers<PlanKey<List>, PackKey<List>>> {
-  const query = { externalId: customer, plans: plans?.join(), packs: packs?.join() };
+  const query = {
+    externalId: customer,
+    plans: plans?.join(),
+    packs: packs?.join(),
+    endTrial: endTrial ? ("true" as const) : undefined,
+  };
   return (await call("listOffers", { ...options, ...query })) as Offers<PlanKey<List>, PackKey<List>>;
 }

@@ -2,6 +2,7 @@ import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { MutationCtx } from "../../_generated/server";
 import { findHostedPurchase } from "../../lib/lookups";
+import { rememberTrial } from "./pastTrials";
 import { linkStripeCustomer } from "../providers/stripe/links";
 import { indexCustomer } from "../records/customerIndex";
 import { quantitiesOf } from "../usage/quantities";
@@ -28,6 +29,7 @@ export async function markDeleted(
 ): Promise<Doc<"accounts">> {
   const fields = { deletedAtMs, ...ERASED_PERSONAL_FIELDS };
   await ctx.db.patch(account._id, fields);
+  await rememberTrial(ctx, account);
   await indexCustomer(ctx, account._id);
   await linkStripeCustomer(ctx, account, null, deletedAtMs);
   await deleteUnconfirmedDrift(ctx, account._id);

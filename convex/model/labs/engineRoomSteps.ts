@@ -2,6 +2,7 @@ import { type Infer, v } from "convex/values";
 import { applyNaively } from "../../../lib/rules/inbox/naive";
 import { must } from "../../../lib/shared/assert";
 import { SECOND_MS } from "../../../lib/shared/durations";
+import { sha256Hex } from "../../../lib/shared/sha256";
 import { internal } from "../../_generated/api";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { ActionCtx, MutationCtx, QueryCtx } from "../../_generated/server";
@@ -104,9 +105,4 @@ export async function loadRun(ctx: Pick<QueryCtx, "db">, runId: Id<"engineRoomRu
 
 export async function loadEvent(ctx: Pick<QueryCtx, "db">, inboxEventId: Id<"inboxEvents">) {
   return must(await ctx.db.get(inboxEventId), `event ${inboxEventId} is missing`);
-}
-
-async function sha256Hex(text: string): Promise<string> {
-  const digest = await crypto.subtle.digest("SHA-256", new TextEncoder().encode(text));
-  return [...new Uint8Array(digest)].map((byte) => byte.toString(16).padStart(2, "0")).join("");
 }

@@ -38,7 +38,9 @@ export async function invoicingOf(
     const keptUnits = getOwnProperty(plan.keptFree, feature);
     return keptUnits === undefined ? UNBILLED : { kind: "free", keptUnits };
   }
-  return isTrial && !isOlder && !limitsTrialClicks(plan, feature) ? UNBILLED : LISTED;
+  // Until the first payment, nothing shows that the card which a trial saved would pay for overage.
+  const isUnpaid = (isTrial && !isOlder) || reader.account.stripeSubscription?.awaitsFirstPayment;
+  return isUnpaid && !limitsTrialClicks(plan, feature) ? UNBILLED : LISTED;
 }
 
 /** Clicks have no included units, so their limit is what a trial gives. */

@@ -80,6 +80,7 @@ export const subscribeParams = optionalFieldsSchema({
   collection_method: z.literal("send_invoice"),
   days_until_due: integer,
   discounts: arrayOf(z.strictObject({ coupon: text })),
+  trial_period_days: positive,
 }).extend({ customer: text, items: arrayOf(item) });
 
 const signedAmount = z

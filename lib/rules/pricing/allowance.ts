@@ -71,12 +71,12 @@ export function changesIncludedUnits(before: FieldValues, after: FieldValues): b
   return !isSameValue(pickFields(names, before), pickFields(names, after));
 }
 
-/** The number of cycles for which a feature's unused included units roll over. 0 during a trial. */
+/** The number of cycles for which a feature's unused included units roll over. 0 during a first trial. */
 export function rolloverCycles(
-  { terms, isTrial }: Pick<Purchase, "terms" | "isTrial">,
+  { terms, isTrial, paidSeats }: Pick<Purchase, "terms" | "isTrial" | "paidSeats">,
   feature: string,
 ): number {
-  return isTrial ? 0 : (getOwnProperty(terms?.rollover, feature) ?? 0);
+  return isTrial && paidSeats === undefined ? 0 : (getOwnProperty(terms?.rollover, feature) ?? 0);
 }
 
 /** The included units of a full month without changes. Null if neither the plan nor the customer sets any. */

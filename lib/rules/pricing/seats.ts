@@ -11,12 +11,16 @@ export const SEATS_MAX = 100_000;
 export const SEAT_EXTREMES = [1, SEATS_MAX];
 export const TRIAL_SEATS_DEFAULT = 10;
 
-/** Returns the seats that add included units. Seats are free during a trial, so only the plan's `trialSeats` count. */
-export function seatsWithUnits({ seats, terms, isTrial, isOlderTrial }: SeatBasis): number {
-  return isTrial && !isOlderTrial ? Math.min(seats, terms?.trialSeats ?? TRIAL_SEATS_DEFAULT) : seats;
+/**
+ * Returns the seats that add included units. Seats are free during a trial, so only the plan's `trialSeats` count, or
+ * those that were paid for before it.
+ */
+export function seatsWithUnits({ seats, terms, isTrial, isOlderTrial, paidSeats = 0 }: SeatBasis): number {
+  if (!isTrial || isOlderTrial) return seats;
+  return Math.min(seats, Math.max(paidSeats, terms?.trialSeats ?? TRIAL_SEATS_DEFAULT));
 }
 
-export type SeatBasis = Pick<Purchase, "seats" | "terms" | "isTrial" | "isOlderTrial">;
+export type SeatBasis = Pick<Purchase, "seats" | "terms" | "isTrial" | "isOlderTrial" | "paidSeats">;
 
 /** The seats that the customer has paid for on one plan in a cycle. */
 export interface PaidSeats {

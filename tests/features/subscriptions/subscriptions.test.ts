@@ -519,6 +519,7 @@ test(
     expect(statuses).toEqual(["recorded", "refused", "recorded"]);
     expect(await resultOf(scene)).toMatchObject({ plan: "pro", status: "trialing", total: "0.00", sent: 0 });
     await renew(scene);
+    await scene.days(0.05);
     await acme.use(50, { atMs: duringMs });
     await acme.use(1100, { enforce: true });
     expect(await resultOf(scene)).toMatchObject({
@@ -532,11 +533,13 @@ test(
   },
 );
 
-test("a trial ends on time without its event", async () => {
+test("a trial ends on time, and its first payment allows overage, without their events", async () => {
   const { acme, deliver, tick, subscription, backend } = await openScene("pro", { trialDays: 14 });
   await deliver();
   await tick(subscription.billing_cycle_anchor * 1000 - backend.nowMs() - 1000);
   for (const ms of [10_000, 2000]) await tick(ms);
+  expect(await acme.get()).toMatchObject({ subscription: { status: "active" } });
+  for (const ms of [4_200_000, 2000]) await tick(ms);
   expect(await acme.use(1500, { enforce: true })).toBe("recorded");
 });
 

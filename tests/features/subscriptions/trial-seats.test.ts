@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { monthlyAllowance } from "../../../lib/rules/pricing/allowance.ts";
+import type { StoredRow } from "../../helpers/backend.ts";
 import { openStripeShop } from "../../helpers/stripe-shop.ts";
 
 test.each([
@@ -36,6 +37,11 @@ test.each([
     await acme.subscribe("team", { seats: 500, trialDays: 45 });
     await deliver();
     for (const { _id } of await backend.readAll("priceTerms")) await backend.patchRow(_id, { ruleset });
+    // Those releases gave a long trial a cycle for each month.
+    const [account] = await backend.readAll<StoredRow & { cycleRestarts: object[] }>("accounts");
+    await backend.patchRow(account!._id, {
+      cycleRestarts: [{ ...account!.cycleRestarts[0], endMs: undefined }],
+    });
     await days(40);
     expect(await acme.own("GET /usage")).toMatchObject({ included: { units: seats * 100 } });
   },

@@ -66,6 +66,8 @@ export async function quoteOf(
           nowMs: Date.now(),
         });
   const isCredit = feeChangeDirection(current, target) < 0;
+  const wholeFee = after.yearly ?? after.monthly;
+  const charge = isCredit ? zero : proration;
   return {
     collector: "stripe",
     plan: planKey,
@@ -76,7 +78,7 @@ export async function quoteOf(
     monthlyAmount: after.monthly,
     previousYearlyAmount: before.yearly,
     yearlyAmount: after.yearly,
-    estimatedCharge: isCredit ? zero : proration,
+    estimatedCharge: target.endsTrial ? wholeFee && roundAmount(wholeFee, currency) : charge,
     estimatedCredit: isCredit ? proration && roundAmount(multiplyPrice(proration, -1), currency) : zero,
     ...collected,
     renewal: step.renewal.isCanceled

@@ -13,6 +13,7 @@ export const changeArgs = {
   plan: v.optional(v.string()),
   seats: v.optional(v.number()),
   resume: v.optional(v.boolean()),
+  endTrial: v.optional(v.boolean()),
   addOns: v.optional(addOnsValidator),
   dryRun: v.optional(v.boolean()),
   correctFee: v.optional(v.boolean()),

@@ -69,7 +69,12 @@ export async function endTestModeStripeLink(
 ): Promise<string> {
   const { _id: accountId } = account;
   await applyStripeCustomerState(ctx, account, { customer: "deleted", subscriptions: [] }, [], nowMs);
-  await ctx.db.patch(accountId, { hadTrial: undefined, cutShort: undefined, stripeTestUntilMs: nowMs });
+  await ctx.db.patch(accountId, {
+    hadTrial: undefined,
+    hasNeverPaid: undefined,
+    cutShort: undefined,
+    stripeTestUntilMs: nowMs,
+  });
   await revokeTestPurchases(ctx, account, nowMs);
   const meterIds = await stopReporting(ctx, account, nowMs);
   const checks = ctx.db.query("invoiceChecks").withIndex("by_account", (q) => q.eq("accountId", accountId));

@@ -85,7 +85,15 @@ export const changeWarnings = z
     "`cancellation_undone`: the subscription was set to end, and renews once this change applies. `scheduled_change_undone`: the request replaces a scheduled change. `trial_enlarged`: the customer gets more at no charge until its trial ends. `next_plan_not_restored`: correctFee does not restore a scheduled change that was removed earlier. `add_on_overridden`: the customer's own limits or flags take the place of an add-on's. `fee_still_owed`: the corrected add-on also had the higher count before the last renewal. `used_units_kept`: included units of the corrected add-on were already used, and stay free",
   );
 
+export const endTrial = z
+  .boolean()
+  .optional()
+  .describe(
+    "Ends a first trial now, and charges the whole fee. If the payment fails, the trial continues. It has no effect on other customers",
+  );
+
 const options = {
+  endTrial,
   prices: z
     .enum(["current", "keep"])
     .optional()
