@@ -23,6 +23,7 @@ import {
   readOverrides,
   resetOverride,
 } from "../model/customers/overrides";
+import { overdueValidator, readOverdue } from "../model/gate/overdue";
 import { readCustomerStatus } from "../model/dashboard/customerStatus";
 
 export const experimental_reuseContext = true;
@@ -62,6 +63,7 @@ export const get = operatorQuery({
       kindeUserId: v.union(v.string(), v.null()),
       customerId: v.union(v.string(), v.null()),
       jobsPerMinute: v.number(),
+      overdue: v.union(overdueValidator, v.null()),
       cycle: v.object({ name: v.string(), startMs: v.number(), endMs: v.number() }),
       extraCycles: v.optional(v.array(v.string())),
       cycleAnchorMs: v.number(),
@@ -103,6 +105,7 @@ export const get = operatorQuery({
       kindeUserId,
       customerId,
       jobsPerMinute: await readJobRateLimit(ctx, account),
+      overdue: await readOverdue(ctx, account, nowMs),
       cycle: { name, startMs, endMs },
       extraCycles: extraCyclesOf(account),
       cycleAnchorMs: account.cycleAnchorMs,

@@ -10,7 +10,7 @@ import { Button } from "../ui/button.tsx";
 import { ExternalLink } from "../ui/external-link.tsx";
 import { formatCount, formatInstant } from "../ui/format.ts";
 import { paymentNoteOf } from "./payment-note.ts";
-import { totalsText } from "./totals-text.ts";
+import { totalsText } from "../../../lib/rules/billing/totals-text.ts";
 
 const TONES: Readonly<Record<string, Tone>> = { paid: "good", open: "warn", uncollectible: "bad" };
 /** Stripe's words, where a customer would not know them. */

@@ -5,7 +5,7 @@ import type { NextPayment } from "../../../lib/providers/stripe/next-payment.ts"
 import { countedName } from "./add-on-text.ts";
 import { formatCount, formatDate } from "../ui/format.ts";
 import { Figure, Figures } from "../ui/panel.tsx";
-import { totalsText } from "./totals-text.ts";
+import { totalsText } from "../../../lib/rules/billing/totals-text.ts";
 
 const EXCLUSIONS = {
   tax: "tax",

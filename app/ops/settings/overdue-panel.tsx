@@ -3,7 +3,7 @@
 import { useMutation, useQuery } from "convex/react";
 import { type FormEvent, useState } from "react";
 import { api } from "../../../convex/_generated/api";
-import { OVERDUE_BLOCK_DAYS_MAX } from "../../../lib/rules/gate/overdue.ts";
+import { OVERDUE_BLOCK_DAYS_DEFAULT, OVERDUE_BLOCK_DAYS_MAX } from "../../../lib/rules/gate/overdue.ts";
 import { Button } from "../../components/ui/button.tsx";
 import { ConfirmDialog } from "../../components/forms/dialog.tsx";
 import { CheckboxField } from "../../components/ui/field.tsx";
@@ -14,8 +14,6 @@ import { parseUnitsOrNaN } from "../../components/forms/parse-units.ts";
 import { UnitsField } from "../../components/forms/units-field.tsx";
 import { AdminOnly, useIsReadOnly } from "../../components/forms/read-only.tsx";
 
-const DAYS_OFFERED = 14;
-
 /** Sets whether customers with an overdue invoice may start new jobs. */
 export function OverduePanel() {
   const settings = useQuery(api.settings.get, {});
@@ -23,27 +21,34 @@ export function OverduePanel() {
     <Panel
       id="overdue"
       title="Overdue invoices"
-      about="Overdue customers always see a banner. You can also block their new jobs after a grace period."
+      about="A blocked customer can use only its prepaid balance. A Stripe customer that has never paid gets no grace period."
     >
       {settings === undefined ? (
         <Loading what="the setting" rows={2} />
       ) : (
-        <OverdueForm key={String(settings.overdueBlockDays)} days={settings.overdueBlockDays} />
+        <OverdueForm key={String(settings.overdueBlockDays)} {...settings} />
       )}
     </Panel>
   );
 }
 
-function OverdueForm({ days }: { days: number | null }) {
+function OverdueForm({
+  overdueBlockDays: days,
+  blocksKindeCustomers,
+}: {
+  overdueBlockDays: number | null;
+  blocksKindeCustomers: boolean;
+}) {
   const setDays = useMutation(api.settings.setOverdueBlockDays);
   const isReadOnly = useIsReadOnly();
   const [blocks, setBlocks] = useState(days !== null);
-  const [text, setText] = useState(String(days ?? DAYS_OFFERED));
+  const [text, setText] = useState(String(days ?? OVERDUE_BLOCK_DAYS_DEFAULT));
   const [isConfirmOpen, setIsConfirmOpen] = useState(false);
   const number = parseUnitsOrNaN(text);
   const isValid = number <= OVERDUE_BLOCK_DAYS_MAX;
   const next = blocks ? number : null;
-  const isSame = next === days;
+  const isDefault = days !== null && !blocksKindeCustomers;
+  const isSame = next === days && !isDefault;
 
   function onSubmit(event: FormEvent) {
     event.preventDefault();
@@ -67,6 +72,11 @@ function OverdueForm({ days }: { days: number | null }) {
           error={isValid ? undefined : `Enter a whole number from 0 to ${OVERDUE_BLOCK_DAYS_MAX}.`}
           className="w-56"
         />
+      )}
+      {isDefault && blocks && (
+        <p className="text-sm text-muted">
+          This default blocks only Stripe's customers. Save it to block Kinde's too.
+        </p>
       )}
       <AdminOnly>
         <Button type="submit" look="primary" disabled={isSame || (blocks && !isValid)}>

@@ -9,7 +9,7 @@ import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { planSettingSubscriptionOf } from "../../lib/subscribers";
 import { GateState } from "../gate/state";
 import { AccountReader } from "../pricing/reader";
-import { debtsOf } from "../providers/stripe/debts";
+import { debtsOf } from "../records/openInvoices";
 import { queueWebhook } from "../records/webhooks/queue";
 import { accountAt } from "../pricing/nextPlan";
 import { collectorOf, collectorValidator } from "../providers/collector";

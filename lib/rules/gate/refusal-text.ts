@@ -1,4 +1,5 @@
 import { FEATURE_TOKENS } from "../billing/features.ts";
+import { totalsText } from "../billing/totals-text.ts";
 import { type Display, formatAmount, formatFigure } from "../../shared/unit-text.ts";
 import { UNITS_MAX } from "../../shared/units.ts";
 import { describeCap } from "./cap-text.ts";
@@ -104,10 +105,9 @@ export function refusalText(
       return {
         title: "An invoice is overdue",
         detail:
-          "The invoice has been overdue since " +
-          `${formatTime(refusal.overdueSinceMs)}. New jobs are blocked, but ` +
-          "running jobs continue.",
-        next: "Pay the invoice. New jobs can start as soon as the payment is confirmed.",
+          `${totalsText(refusal.debt ?? {}) || "An invoice"} has been overdue since ${formatTime(refusal.overdueSinceMs)}. ` +
+          `Since ${formatTime(refusal.blockedSinceMs)}, new jobs can use only a prepaid balance. Running jobs continue.`,
+        next: "Pay the invoice on the account's billing page. New jobs can start as soon as the payment is confirmed.",
       };
     case "out_of_range":
       return {

@@ -11,6 +11,8 @@ import { isRunningJobRefusal } from "../../rules/gate/running-jobs.ts";
 type Refusal = z.output<typeof refusal>;
 type Job = z.output<typeof job>;
 
+const isoTime = (instantMs: number): string => new Date(instantMs).toISOString();
+
 /**
  * Builds the response for a refused admission, extension, charge or settlement. It includes the refusal's numbers and
  * advice on what to do next.
@@ -23,7 +25,7 @@ export function refusalResponse(refused: Refusal, willRetry: boolean = false): P
   const retryAfter = "retryAfterMs" in refused ? { retryAfterMs: refused.retryAfterMs } : {};
   const errors =
     refused.code === "out_of_range" ? { errors: [{ path: refused.field, message: refused.message }] } : {};
-  const { next } = refusalText(refused, (instantMs) => new Date(instantMs).toISOString());
+  const { next } = refusalText(refused, isoTime);
   return problemResponse(code, refusalDetail(refused), {
     extra: { ...numbers, next },
     ...retryAfter,
@@ -70,11 +72,10 @@ export function refusalDetail(refused: Refusal): string {
         ? "An operator has paused new jobs for this account."
         : `This account can start at most ${refused.limitPerMinute} jobs per minute.`;
     case "too_many_running_jobs":
-      return refusalText(refused, String).detail;
+    case "payment_overdue":
+      return refusalText(refused, isoTime).detail;
     case "cycle_ended":
       return `The billing cycle ${refused.cycle} has ended, so its jobs cannot be extended, and events dated in it cannot be enforced.`;
-    case "payment_overdue":
-      return "This account has an overdue invoice. New jobs are blocked until it is paid. Running jobs continue.";
     case "out_of_range":
       return `${refused.field}: ${refused.message}`;
     case "key_conflict":

@@ -2,6 +2,7 @@ import { must } from "../../../../lib/shared/assert";
 import type { Doc, Id } from "../../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../../_generated/server";
 import { queueCustomerRollup } from "../../records/customerIndex";
+import { debtsOf } from "../../records/openInvoices";
 import { requestStateCheck } from "../../records/webhooks/stateChecks";
 import { findInvoiceQueueRow } from "./invoiceQueue";
 
@@ -15,26 +16,6 @@ export function findInvoice(ctx: Reader, accountId: Id<"accounts">, id: string):
     .query("stripeInvoices")
     .withIndex("by_invoice", (q) => q.eq("accountId", accountId).eq("id", id))
     .unique();
-}
-
-export function invoicesWithStatus(
-  ctx: Reader,
-  accountId: Id<"accounts">,
-  status: "draft" | "open",
-): Promise<Row[]> {
-  return ctx.db
-    .query("stripeInvoices")
-    .withIndex("by_status", (q) => q.eq("accountId", accountId).eq("status", status))
-    .collect();
-}
-
-/**
- * Returns the account's unpaid invoices. Only those of the currently linked Stripe customer count, so fixing a link to
- * the wrong Stripe customer also clears that customer's debts.
- */
-export async function debtsOf(ctx: Reader, { _id, stripeCustomerId }: Doc<"accounts">): Promise<Row[]> {
-  const open = await invoicesWithStatus(ctx, _id, "open");
-  return open.filter((row) => row.debtSinceMs !== undefined && row.stripeCustomerId === stripeCustomerId);
 }
 
 /** Updates the account's overdue status. Call it after its invoices or subscription change. */

@@ -20,7 +20,7 @@ import { itemsAt, type Subscription } from "../../../../lib/providers/stripe/sub
 import { listPlansAndAddOns } from "../../catalog/plans";
 import type { GateState } from "../../gate/state";
 import { currentSubscriberPrices, subscriberChanges } from "../../pricing/history";
-import { invoicesWithStatus } from "../../providers/stripe/debts";
+import { invoicesWithStatus } from "../../records/openInvoices";
 import { type InvoiceItem, isItemPending, recentItems } from "../../providers/stripe/invoiceItems";
 import { stripeMetersOf } from "../../providers/stripe/unsentUsage";
 import { findStripePrice } from "../../stripe/prices";

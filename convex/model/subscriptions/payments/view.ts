@@ -8,7 +8,7 @@ import type { QueryCtx } from "../../../_generated/server";
 import { GateState } from "../../gate/state";
 import { viewInvoice } from "../../invoices/store";
 import { collectorOf, collectorValidator } from "../../providers/collector";
-import { invoicesWithStatus } from "../../providers/stripe/debts";
+import { invoicesWithStatus } from "../../records/openInvoices";
 import { findInvoiceQueueRow } from "../../providers/stripe/invoiceQueue";
 import { readUpcoming, renewalValidator } from "./next";
 import { purchasesValidator, readPurchases, totalsByCurrency } from "./purchases";

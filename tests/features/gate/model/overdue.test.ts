@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 
-import { overdueRefusal } from "../../../../lib/rules/gate/overdue.ts";
+import { blockedFromMs } from "../../../../lib/rules/gate/overdue.ts";
 import { type Backend, createBackend, START_MS, type StoredRow } from "../../../helpers/backend.ts";
 import { customerEvent, deliverToInbox, runDueFunctions } from "../../../helpers/inbox.ts";
 import { createTenant, operatorCaller, type Tenant } from "../../../helpers/tenant.ts";
@@ -27,9 +27,9 @@ const overdueSinceMs = START_MS - DAYS * DAY_MS;
 const refusal = { code: "payment_overdue", feature: "tokens", overdueSinceMs, blockedSinceMs: START_MS };
 
 describe("an overdue invoice", () => {
-  test("blocks nothing until an operator enables blocking", async () => {
+  test("blocks no customer outside Stripe until an operator sets a grace period", async () => {
     await owe(overdueSinceMs);
-    expect(await get()).toMatchObject({ overdueBlockDays: null });
+    expect(await get()).toMatchObject({ overdueBlockDays: 14, blocksKindeCustomers: false });
     expect(await tenant.admit({ key: "a", units: 10 })).toMatchObject({ kind: "admitted" });
   });
 
@@ -160,7 +160,7 @@ test("the setting is operator-only and range-checked, and each change is in the 
   expect(await backend.readAll("settings")).toHaveLength(1);
   const acts = await backend.readAll<StoredRow & { action: string; details: object }>("audit");
   expect(acts.filter(({ action }) => action === "overdue_block_set")).toMatchObject([
-    { actor: "operator key", details: { before: null, after: DAYS } },
+    { actor: "operator key", details: { before: 14, after: DAYS } },
     { actor: "operator key", details: { before: DAYS, after: null } },
   ]);
   await expect(tenant.mutation("settings:setOverdueBlockDays", { days: 1 })).rejects.toEqual(
@@ -169,10 +169,16 @@ test("the setting is operator-only and range-checked, and each change is in the 
 });
 
 test.each([
-  [null, 0, false],
-  [0, null, false],
-  [0, 0, true],
-  [1, 0, false],
-])("overdue since %s with %s days: blocked at 0 is %s", (sinceMs, days, isBlocked) => {
-  expect(overdueRefusal(sinceMs, days, 0) !== null).toBe(isBlocked);
+  [{}, undefined, 14],
+  [{}, 3, 3],
+  [{}, null, null],
+  [{ hasNeverPaid: true }, undefined, 0],
+  [{ hasNeverPaid: true }, 3, 0],
+  [{ hasNeverPaid: true }, null, null],
+  [{ isUnverified: true }, undefined, null],
+  [{ isUnverified: true }, 3, 3],
+])("a debtor with %j under the setting %s is blocked after %s days", (debtor, setting, days) => {
+  expect(blockedFromMs({ overdueSinceMs: 0, isUnverified: false, ...debtor }, setting)).toBe(
+    days && days * DAY_MS,
+  );
 });

@@ -1,4 +1,4 @@
-import { formatMoney } from "../../../lib/rules/billing/money.ts";
+import { formatMoney } from "./money.ts";
 
 /** Formats sums by currency, such as "$40.00 and €10.00". */
 export const totalsText = (totals: Readonly<Record<string, string>>): string =>
