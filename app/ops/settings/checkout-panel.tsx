@@ -1,12 +1,13 @@
 "use client";
 
-import { useMutation, useQuery } from "convex/react";
+import { useAction, useMutation, useQuery } from "convex/react";
 import { type FormEvent, type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api";
 import type { CheckoutSettings } from "../../../lib/providers/stripe/checkout-settings.ts";
 import { useRequest } from "../../components/forms/use-request.ts";
 import { Button } from "../../components/ui/button.tsx";
 import { CheckboxField, FormError } from "../../components/ui/field.tsx";
+import { Notice } from "../../components/ui/notice.tsx";
 import { Panel } from "../../components/ui/panel.tsx";
 import { Loading } from "../../components/ui/states.tsx";
 import { toast } from "../../components/ui/toast.tsx";
@@ -22,6 +23,8 @@ const OPTIONS: readonly (readonly [keyof CheckoutSettings, label: string])[] = [
 export function CheckoutPanel(): ReactNode {
   const stored = useQuery(api.settings.get, {})?.checkout;
   const save = useMutation(api.settings.save);
+  const readTaxWarnings = useAction(api.billing.tax.warnings);
+  const [untaxed, setUntaxed] = useState<string>();
   const isReadOnly = useIsReadOnly();
   // Only the edited options are sent, so saving does not overwrite another operator's changes to the other options.
   const [edits, setEdits] = useState<Partial<CheckoutSettings>>({});
@@ -33,6 +36,7 @@ export function CheckoutPanel(): ReactNode {
       await save({ checkout: edits });
       setEdits({});
       toast.done("Checkout options saved");
+      setUntaxed(edits.automaticTax ? (await readTaxWarnings({}))[0]?.message : undefined);
     });
   }
 
@@ -56,6 +60,11 @@ export function CheckoutPanel(): ReactNode {
               onChange={({ target }) => setEdits({ ...edits, [key]: target.checked })}
             />
           ))}
+          {untaxed !== undefined && (
+            <Notice tone="warn" title="Tax applies only to new subscriptions" isAnnounced>
+              {untaxed}.
+            </Notice>
+          )}
           <FormError error={error} />
           <AdminOnly>
             <Button type="submit" look="primary" isBusy={isBusy}>
