@@ -70,8 +70,14 @@ export function shareOf(count: number, part: number, whole: number): number {
  * Returns the purchased units that remain paid for after refunds and disputes. The result depends only on totals, so
  * the order of refunds does not matter.
  */
-export function keptUnitsOf({ units, paidMinor, returnedMinor }: Purchase): number {
-  return paidMinor === 0 ? units : units - shareOf(units, Math.min(returnedMinor, paidMinor), paidMinor);
+export function keptUnitsOf(purchase: Purchase): number {
+  const { units, paidMinor } = purchase;
+  return paidMinor === 0 ? units : units - shareOf(units, returnedSaleOf(purchase), paidMinor);
+}
+
+/** The part of `paidMinor` that undoes the sale. Stripe does not say what a refund is for, so up to the tax it is tax. */
+function returnedSaleOf({ paidMinor, returnedMinor, taxMinor = 0 }: Purchase): number {
+  return returnedMinor <= taxMinor ? 0 : Math.min(returnedMinor, paidMinor);
 }
 
 /**
@@ -84,12 +90,9 @@ export const packRevenueValidator = v.object({
   netAmount: v.string(),
 });
 
-export function packRevenueOf({
-  currency,
-  paidMinor,
-  returnedMinor,
-  taxMinor = 0,
-}: Purchase): Infer<typeof packRevenueValidator> {
+export function packRevenueOf(purchase: Purchase): Infer<typeof packRevenueValidator> {
+  const { currency, paidMinor, taxMinor = 0 } = purchase;
+  const returnedMinor = returnedSaleOf(purchase);
   const minor = Math.max(0, paidMinor - taxMinor);
   const netMinor = returnedMinor >= paidMinor ? 0 : shareOf(minor, paidMinor - returnedMinor, paidMinor);
   return { currency, amount: fromMinorUnits(minor, currency), netAmount: fromMinorUnits(netMinor, currency) };

@@ -205,3 +205,21 @@ test.each([
   for (const each of [{ plan: "pro" }, choice]) await ok(acme.attach(each));
   expect(stripe.sessions.map(({ status }) => status)).toEqual([firstStatus, "open"]);
 });
+
+// The pack has 500 tokens for $10, and $1 of tax.
+test.each([
+  ["only the tax", [100], 500],
+  ["the tax in two parts", [40, 60], 500],
+  ["four fifths with their tax", [880], 100],
+  ["the tax, and then the price", [100, 1000], 0],
+])("a refund of %s of a pack leaves its share of the units", async (_title, refunds, units) => {
+  const { ok, operator, signUp, stripe, deliver } = await openStripeShop();
+  await ok(operator("PUT /ops/settings", { checkout: { automaticTax: true } }));
+  const acme = await signUp();
+  const session = await acme.buy();
+  for (const cents of refunds) {
+    stripe.refund(session, cents);
+    await deliver();
+  }
+  expect(await acme.grants()).toEqual([units]);
+});
