@@ -19,7 +19,14 @@ export interface TestInvoice {
   readonly lines: readonly { readonly description: string | null; readonly amount: number }[];
 }
 
-/** Simulates the buyer and the buyer's bank. `customer` is the id that your app uses for the customer. */
+export interface TestPromotionCode {
+  readonly percentOff: number;
+  readonly months?: number;
+  readonly maxRedemptions?: number;
+  readonly expiresAtMs?: number;
+}
+
+/** Simulates the buyer, its bank and Stripe's dashboard. `customer` is the id that your app uses for the customer. */
 export interface TestStripe {
   /** Pays a Checkout Session, given its id or URL. Moves the clock two seconds, in which Holdfast applies the purchase. */
   readonly completeCheckout: (session: string) => Promise<void>;
@@ -27,6 +34,14 @@ export interface TestStripe {
   readonly failPayments: (customer: string) => Promise<void>;
   /** Ends `failPayments` and pays the customer's open invoices. Moves the clock two seconds. */
   readonly payInvoices: (customer: string) => Promise<void>;
+  /** Refunds the payment of a Checkout Session or an invoice, by default all that is left. Moves the clock two seconds. */
+  readonly refund: (sessionOrInvoice: string, amount?: number) => Promise<void>;
+  /** Opens a dispute of such a payment, or closes it with `outcome`. Moves the clock two seconds. */
+  readonly dispute: (sessionOrInvoice: string, outcome?: "won" | "lost") => Promise<void>;
+  /** Creates a promotion code. Its discount lasts `months`, or else forever. */
+  readonly createPromotionCode: (code: string, options: TestPromotionCode) => Promise<void>;
+  /** Sets the subscription's `trial_end`, as in Stripe's dashboard. Moves the clock two seconds. */
+  readonly setTrialEnd: (customer: string, endMs: number | "now") => Promise<void>;
   /** The customer's invoices in the emulator, oldest first. */
   readonly listInvoices: (customer: string) => Promise<TestInvoice[]>;
 }

@@ -1,11 +1,15 @@
 import type { createCall } from "../sdk/api.ts";
 import { SECOND_MS } from "../shared/durations.ts";
 import type { StripeServer } from "../emulators/stripe/server.ts";
+import type { PaymentIntent } from "../emulators/stripe/objects.ts";
+import { hasEnded } from "../emulators/stripe/subscriptions.ts";
 import { nextTask } from "../emulators/stripe/time.ts";
 import { EVENT_BATCH_DELAY_MS } from "../providers/stripe/events.ts";
 import type { TestStripe } from "./public.d.ts";
 
 type Advance = (ms: number) => Promise<void>;
+
+const secondsOf = (ms: number): number => Math.floor(ms / SECOND_MS);
 
 export function refuseRealStripe(env: Readonly<Record<string, string>>): void {
   const names = Object.keys(env).flatMap((name) =>
@@ -57,9 +61,42 @@ export function connectTestStripe(
       throw new Error(`The customer "${externalId}" is not in Stripe yet. Start a Checkout for it first`);
     return stripeCustomerId;
   };
+  const idOf = (idOrUrl: string): string => stripe.sessions.find(({ url }) => url === idOrUrl)?.id ?? idOrUrl;
+  const chargeOf = (paid: string): PaymentIntent["latest_charge"] => {
+    const { status, latest_charge: charge } = stripe.paymentIn(idOf(paid));
+    if (status !== "succeeded") throw new Error(`${paid} is not paid`);
+    return charge;
+  };
   return {
     async completeCheckout(session) {
-      stripe.complete(stripe.sessions.find(({ url }) => url === session)?.id ?? session);
+      stripe.complete(idOf(session));
+      await apply();
+    },
+    async refund(paid, amount) {
+      const charge = chargeOf(paid);
+      const left = charge.amount - charge.amount_refunded;
+      const refunded = amount ?? left;
+      if (!Number.isInteger(refunded) || refunded < 1 || refunded > left)
+        throw new RangeError(`Cannot refund ${refunded} minor units of ${paid}, which has ${left} left`);
+      stripe.refund(idOf(paid), refunded);
+      await apply();
+    },
+    async dispute(paid, outcome) {
+      if (!chargeOf(paid).disputed) stripe.dispute(idOf(paid), "needs_response");
+      if (outcome !== undefined) stripe.dispute(idOf(paid), outcome);
+      await apply();
+    },
+    async createPromotionCode(code, { percentOff, months, maxRedemptions, expiresAtMs }) {
+      if (!(percentOff > 0 && percentOff <= 100))
+        throw new RangeError("percentOff must be above 0, and at most 100");
+      const limits = { max_redemptions: maxRedemptions, expires_at: expiresAtMs && secondsOf(expiresAtMs) };
+      stripe.addPromotionCode(code, { percentOff, months, ...limits });
+    },
+    async setTrialEnd(customer, endMs) {
+      const id = await stripeIdOf(customer);
+      const subscription = stripe.subscriptions.find((each) => each.customer === id && !hasEnded(each));
+      if (subscription === undefined) throw new Error(`The customer "${customer}" has no subscription`);
+      stripe.setTrialEnd(subscription, endMs === "now" ? endMs : secondsOf(endMs));
       await apply();
     },
     async failPayments(customer) {

@@ -22,7 +22,7 @@ import {
   priceUnits,
   sumOfAmounts,
 } from "./prices.ts";
-import { redeem, requireRedeemable } from "./promotion-codes.ts";
+import { couponOf, redeem, requireRedeemable } from "./promotion-codes.ts";
 import { createSubscription } from "./subscriptions.ts";
 import { Refusal } from "./wire.ts";
 
@@ -81,7 +81,8 @@ export function createSession(account: Account, params: SessionParams): Session 
     throw new Refusal("Tax ID collection needs customer_update[name] set to auto");
   if (params.discounts && params.allow_promotion_codes !== undefined)
     throw new Refusal("You may only specify one of these parameters: allow_promotion_codes, discounts.");
-  if (params.discounts) requireRedeemable(account, params.discounts[0].promotion_code, customer);
+  const code = params.discounts && requireRedeemable(account, params.discounts[0].promotion_code, customer);
+  const percentOff = code ? couponOf(account, code).percentOff : 0;
   const misplaced = mode === "payment" ? "subscription_data" : "invoice_creation";
   if (params[misplaced]) throw new Refusal(`${misplaced} cannot be used in ${mode} mode`);
   const { currency } = sessionItems[0];
@@ -93,7 +94,7 @@ export function createSession(account: Account, params: SessionParams): Session 
     id,
     object: "checkout.session",
     amount_subtotal: amount,
-    amount_total: withTax(account, params, amount),
+    amount_total: withTax(account, params, amount - percentOf(amount, percentOff)),
     cancel_url: params.cancel_url ?? null,
     created: account.now(),
     currency,

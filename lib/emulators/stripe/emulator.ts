@@ -220,9 +220,7 @@ export class StripeEmulator extends StripeApi {
 
   /** Refunds the payment of a Checkout Session or an invoice. A negative amount simulates a failed refund. */
   refund(paidId: string, amount: number): void {
-    const { id, latest_charge: charge } =
-      this.invoicePayments.find(({ invoice }) => invoice.id === paidId)?.payment.payment_intent ??
-      this.paymentIn(paidId);
+    const { id, latest_charge: charge } = this.paymentIn(paidId);
     charge.amount_refunded += amount;
     const last = this.refunds.findLast((each) => each.charge === charge && each.status !== "failed");
     const refund = { object: "refund", amount, charge, created: this.now(), status: "succeeded" } as const;
@@ -232,14 +230,19 @@ export class StripeEmulator extends StripeApi {
     else this.emit("refund.failed", { object: "refund", amount: -amount, payment_intent: id });
   }
 
-  dispute(sessionId: string, status: Dispute["status"]): void {
-    disputePayment(this, this.paymentIn(sessionId), status);
+  dispute(paidId: string, status: Dispute["status"]): void {
+    disputePayment(this, this.paymentIn(paidId), status);
   }
 
-  private paymentIn(sessionId: string): PaymentIntent {
-    return must(
-      findOrThrow(this.sessions, "checkout.session", sessionId).payment_intent,
-      `${sessionId} has no payment`,
-    );
+  /** The payment of a Checkout Session or an invoice. */
+  paymentIn(paidId: string): PaymentIntent {
+    const session = this.sessions.find(({ id }) => id === paidId);
+    const invoiceId = session?.invoice?.id ?? paidId;
+    const intent =
+      session?.payment_intent ??
+      this.invoicePayments.find(({ invoice }) => invoice.id === invoiceId)?.payment.payment_intent;
+    if (intent === undefined)
+      throw new Error(`${paidId} is not a Checkout Session or an invoice with a payment`);
+    return intent;
   }
 }

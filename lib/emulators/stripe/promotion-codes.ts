@@ -56,8 +56,11 @@ export function requireRedeemable(account: Account, id: string, customer: string
 export function redeem(account: Account, id: string, customer: string): Account["discounts"][number] {
   const code = requireRedeemable(account, id, customer);
   code.times_redeemed += 1;
-  return findOrThrow(account.discounts, "coupon", code.promotion.coupon);
+  return couponOf(account, code);
 }
+
+export const couponOf = (account: Account, { promotion }: PromotionCode): Account["discounts"][number] =>
+  findOrThrow(account.discounts, "coupon", promotion.coupon);
 
 export const PROMOTION_CODE_ROUTES: Readonly<Record<string, Handler<unknown>>> = {
   "POST promotion_codes": route(promotionCodeParams, createPromotionCode),

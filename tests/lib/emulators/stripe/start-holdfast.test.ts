@@ -87,3 +87,45 @@ test("the emulator does not start if a Stripe key is set", async () => {
   onTestFinished(() => void vi.unstubAllEnvs());
   await expect(startHoldfast({ stripe: true })).rejects.toThrow(/Unset process.env.HOLDFAST_STRIPE_KEY$/);
 });
+
+test("a test can use a promotion code, move a trial's end, and refund or dispute a payment", async () => {
+  const { stripe, client, operator, baseUrl: successUrl, nowMs, advanceMs, get } = await start();
+  await expect(stripe.createPromotionCode("BAD", { percentOff: 101 })).rejects.toThrow("percentOff");
+  await stripe.createPromotionCode("LAUNCH", { percentOff: 25, maxRedemptions: 1 });
+  const sale = { promotionCode: "LAUNCH", successUrl };
+  await stripe.completeCheckout(
+    (await client.billing.checkout("acme", { ...sale, plan: "pro", trialDays: 7 })).url,
+  );
+  await operator.call("pushPriceList", {
+    plans: PLANS,
+    packs: { small: { units: 500, amount: "10", currency: "USD" } },
+  });
+  await expect(client.billing.checkout("acme", { ...sale, pack: "small" })).rejects.toThrow("promotion code");
+
+  const endMs = Math.floor(nowMs() / 1000) * 1000 + 21 * DAY_MS;
+  await stripe.setTrialEnd("acme", endMs);
+  expect((await get()).subscription).toMatchObject({ status: "trialing", periodEndMs: endMs });
+  await stripe.setTrialEnd("acme", "now");
+  await advanceMs(DAY_MS / 12);
+  const invoice = (await stripe.listInvoices("acme")).at(-1)!;
+  expect(invoice).toMatchObject({ total: 1500, status: "paid" });
+  await stripe.refund(invoice.id);
+  expect((await operator.call("listReviews", { status: "open" })).reviews).toMatchObject([
+    { kind: "stripe_fee_refunded" },
+  ]);
+
+  const { url } = await client.billing.checkout("acme", { pack: "small", successUrl });
+  await expect(stripe.refund(url)).rejects.toThrow("with a payment");
+  await stripe.completeCheckout(url);
+  await expect(stripe.refund(url, 1001)).rejects.toThrow("1000 left");
+  const units = [];
+  for (const step of [
+    () => stripe.refund(url, 200),
+    () => stripe.dispute(url),
+    () => stripe.dispute(url, "won"),
+  ]) {
+    await step();
+    units.push((await client.call("listGrants", { externalId: "acme" })).grants[0]?.units);
+  }
+  expect(units).toEqual([400, 0, 400]);
+});
