@@ -133,7 +133,7 @@ test("a customer goes from Checkout to a paid renewal, and its statement matches
     await check("statement");
     expect((await operator("/ops/reviews?status=open")).json.reviews).toEqual([]);
 
-    // The seller invoices $5 too much for the closed cycle, and then reverses the charge.
+    // The seller invoices $5 too much for the closed cycle, and then credits it.
     const metadata = { holdfast_cycle: await page.getByLabel("Statement cycle").inputValue() };
     const bill = (amount: number) =>
       stripe.addInvoiceItem(stripeCustomerId, { amount, currency: "usd", metadata, invoiceNow: true });
@@ -146,11 +146,16 @@ test("a customer goes from Checkout to a paid renewal, and its statement matches
       /^https:\/\/dashboard\.stripe\.com\/test\/invoices\/in_/,
     );
     await check("review");
-    bill(-500);
-    await press("Check again");
+    await page.getByRole("button", { name: /^Resolve(?! in bulk)/ }).click();
+    await expect(page.getByRole("dialog")).toContainText(
+      "Stripe credits $5.00 on the customer's next invoice",
+    );
+    await page.getByRole("radio", { name: "Put on the next invoice" }).check();
+    await check("correction");
+    await press("Put on the next invoice");
     await expect(page.getByText("No open reviews")).toBeVisible();
 
-    // Support refunds the closed cycle's usage, credits it on the next invoice, and then adds a $5 credit as an
+    // Support refunds the closed cycle's usage, which the next invoice credits, and then adds a $5 credit as an
     // adjustment.
     await page.request.post(`${stack.url}/api/v1/usage/refunds`, {
       headers: { authorization: `Bearer ${secret}`, "holdfast-customer": "acme" },
@@ -158,18 +163,6 @@ test("a customer goes from Checkout to a paid renewal, and its statement matches
     });
     await operator("/ops/report", {});
     await operator(`/accounts/${accountId}/invoices/check`, {});
-    await page
-      .getByRole("listitem")
-      .filter({ hasText: "Refund not credited yet" })
-      .getByRole("button", { name: /^Resolve/ })
-      .click();
-    await expect(page.getByRole("dialog", { name: "Refund not credited yet" })).toContainText(
-      "Stripe credits $50.00 on the customer's next invoice",
-    );
-    await page.getByRole("radio", { name: "Put on the next invoice" }).check();
-    await check("correction");
-    await press("Put on the next invoice");
-    await expect(page.getByText("No open reviews")).toBeVisible();
     await page.goto(`${stack.siteUrl}/ops/accounts/${accountId}?tab=statement`);
     await press("Adjust statement");
     await page.getByLabel("Amount").fill("5");
@@ -180,6 +173,7 @@ test("a customer goes from Checkout to a paid renewal, and its statement matches
     await expect(items).toHaveText([
       /Outage on MondayWaits for the next invoice-\$5\.00/,
       /Waits.*-\$50\.00/,
+      /Waits.*-\$5\.00/,
     ]);
     await check("items");
     const endMs = (await service("/customers/acme")).json.customer.subscription.periodEndMs;
@@ -187,8 +181,21 @@ test("a customer goes from Checkout to a paid renewal, and its statement matches
     await advanceTo(endMs + 3 * HOUR_MS);
     await signIn();
     await page.goto(`${stack.siteUrl}/ops/accounts/${accountId}?tab=statement`);
-    await expect(items).toHaveText([/On the invoice TEST/, /On the invoice TEST/], { timeout: 45_000 });
-    await expect(region("Invoices and purchases")).toContainText("credit-$55.00");
+    await expect(items).toHaveText(
+      Array.from({ length: 3 }, () => /On the invoice TEST/),
+      { timeout: 45_000 },
+    );
+    await expect(region("Invoices and purchases")).toContainText("credit-$60.00");
+
+    await operator("/plans/pro/stripe-sync", {});
+    const sale = { plan: "pro", successUrl: stack.siteUrl };
+    await service("/customers/untaxed", {}, "PUT");
+    stripe.complete((await service("/customers/untaxed/checkout-sessions", sale)).json.id);
+    await openMenuPage(page, "Settings");
+    await page.getByLabel(/^Calculate tax automatically/).check();
+    await press("Save Checkout options");
+    await expect(region("Stripe Checkout")).toContainText("1 existing subscriber stays untaxed");
+    await check("untaxed");
   } finally {
     await stack.stop();
     await close();

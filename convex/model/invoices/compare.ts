@@ -20,6 +20,7 @@ import { acceptInvoicedLateUsage } from "./corrections";
 import { loadCycleEvidence, type CycleEvidence } from "./evidence";
 import { describeFailure } from "./items";
 import { findCurrentInvoiceReadRow, invoiceReadTicketValidator } from "./queue";
+import { findUncreditedRefund, settleRefund } from "./refunds";
 import { openUncollectedReview, usageLinesOf } from "./store";
 import { updateWaivedTotal } from "./waived";
 
@@ -30,7 +31,7 @@ export const experimental_reuseContext = true;
 const kind = "stripe_invoice_differs";
 
 /**
- * Compares a cycle with its invoices and stores the result. If they differ and `pendingItems` was not passed, stores
+ * Compares a cycle with its invoices and stores the result. If they differ or a refund is left, and `pendingItems` was not passed, stores
  * nothing and returns false. The caller must then read Stripe's pending invoice items and call again.
  */
 export const run = internalMutation({
@@ -52,7 +53,8 @@ export const run = internalMutation({
     const evidence = { ...found.evidence, accepted: [explained, before?.acceptedDifference ?? "0"] };
     const invoicing = compareInvoices(evidence, nowMs);
     const { status } = invoicing;
-    if (status === "differs" && pendingItems === undefined) return false;
+    const refund = await findUncreditedRefund(reader, found);
+    if ((status === "differs" || refund !== null) && pendingItems === undefined) return false;
 
     // If the cycle cannot be compared, no difference will reveal its uncollected invoices, so open a review for each of
     // them here.
@@ -77,6 +79,7 @@ export const run = internalMutation({
     await updateWaivedTotal(ctx, cycle, currency, before?.invoicing.waivedAmount, invoicing.waivedAmount);
     if (before !== null) await ctx.db.patch(before._id, row);
     const subject = before?._id ?? (await ctx.db.insert("invoiceChecks", { accountId, cycle, ...row }));
+    if (refund !== null && (await settleRefund(reader, { ...found, evidence }, refund))) return true;
     await updateReviews(reader, subject, { ...found, evidence }, invoicing);
     return true;
   },

@@ -3,6 +3,8 @@ import { cycleByName } from "../../../lib/rules/billing/cycle";
 import { formatMoney, roundAmount, sum } from "../../../lib/rules/billing/money";
 import { must } from "../../../lib/shared/assert";
 import { CORRECTION_OBSTACLE_TEXTS } from "../../../lib/providers/stripe/invoice-comparison";
+import type { ItemView } from "../../../lib/providers/stripe/invoice-items";
+import type { Invoice } from "../../../lib/providers/stripe/invoices";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { hasStripeSubscription } from "../../lib/subscribers";
@@ -87,12 +89,17 @@ export async function acceptInvoicedLateUsage(
   reader: AccountReader<MutationCtx>,
   review: Review,
 ): Promise<void> {
+  const stripe = must(await stripeMeterOf(reader.ctx, review), `${review.subject} is not a Stripe meter`);
+  await acceptInvoicedDifference(reader, stripe);
+}
+
+export async function acceptInvoicedDifference(
+  reader: AccountReader<MutationCtx>,
+  stripe: StripeMeter,
+): Promise<void> {
   const { ctx } = reader;
-  const stripe = must(await stripeMeterOf(ctx, review), `${review.subject} is not a Stripe meter`);
-  const check = must(
-    await invoiceCheckOfReview(ctx, review),
-    `the cycle of ${review.subject} was not compared`,
-  );
+  const { accountId, cycle } = stripe.meter;
+  const check = must(await findInvoiceCheck(ctx, accountId, cycle), `the cycle ${cycle} was not compared`);
   const worth = Object.values((await undecidedUsageValue(reader, stripe)) ?? {});
   await saveAcceptedDifference(reader, stripe.meter, stripe.outbox.acceptedUnits);
   await ctx.db.patch(check._id, { settledAmount: sum([check.settledAmount ?? "0", ...worth]) });
@@ -103,20 +110,28 @@ export async function applyCorrection(
   review: Review,
   money: { readonly amount: string; readonly currency: string },
 ): Promise<void> {
-  const { ctx, stored: account, nowMs } = reader;
-  const { _id, cycle, invoicing } = must(
-    await invoiceCheckOfReview(ctx, review),
+  const { cycle } = must(
+    await invoiceCheckOfReview(reader.ctx, review),
     `${review.subject} was not compared`,
   );
   if (review.kind === "late_usage") await acceptInvoicedLateUsage(reader, review);
+  await requestCorrection(reader, { key: review._id, cycle, ...money });
+}
+
+/** Adds an amount of a cycle's usage to `draft`, or else to the next invoice. */
+export async function requestCorrection(
+  { ctx, stored: account, nowMs }: AccountReader<MutationCtx>,
+  correction: Pick<ItemView, "key" | "cycle" | "amount" | "currency">,
+  draft?: Invoice,
+): Promise<void> {
+  const { cycle, amount } = correction;
+  const { _id, invoicing } = must(
+    await findInvoiceCheck(ctx, account._id, cycle),
+    `the cycle ${cycle} was not compared`,
+  );
   await ctx.db.patch(_id, { invoicing: { ...invoicing, status: "pending" }, open: undefined });
   const { startMs, endMs } = must(cycleByName(account, cycle), `the cycle ${cycle} is missing`);
   const [from, to] = [startMs, endMs].map((ms) => new Date(ms).toISOString().slice(0, "YYYY-MM-DD".length));
-  const description = `${Number(money.amount) < 0 ? "Credit for usage" : "Additional usage"} from ${from} to ${to}`;
-  await requestInvoiceItem(
-    ctx,
-    account,
-    { key: review._id, source: "correction", cycle, description, ...money },
-    nowMs,
-  );
+  const description = `${Number(amount) < 0 ? "Credit for usage" : "Additional usage"} from ${from} to ${to}`;
+  await requestInvoiceItem(ctx, account, { ...correction, source: "correction", description }, nowMs, draft);
 }

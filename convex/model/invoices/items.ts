@@ -9,6 +9,7 @@ import {
 import { internalMutation } from "../../_generated/server";
 import { findInvoice } from "../providers/stripe/debts";
 import { type InvoiceItem, isResolvedManually } from "../providers/stripe/invoiceItems";
+import { requestInvoiceRead } from "../providers/stripe/invoiceQueue";
 import { setReviewFinding } from "../reviews/findings";
 import { findCurrentInvoiceReadRow, invoiceReadTicketValidator } from "./queue";
 
@@ -36,6 +37,9 @@ export const save = internalMutation({
     const error = read.kind === "rejected" ? read.error : read.kind === "absent" ? item.error : undefined;
     const state = { ...invoiceItemStateOf(item, read, isLive, invoice?.status), itemId, invoiceId, error };
     await ctx.db.patch(id, state);
+    // The draft's stored total predates this item.
+    if (item.status === "unsent" && invoice?.status === "draft")
+      await requestInvoiceRead(ctx, accountId, Date.now());
     // A failed correction needs no review of its own. The cycle's statement still differs from its invoices, so the
     // invoice comparison opens a review.
     if (item.source === "correction") return null;

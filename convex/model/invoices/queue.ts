@@ -143,7 +143,9 @@ async function itemsToFollow(
       currency,
       description,
     };
-    items.push({ ...request, ...target, itemId, maySend: isLive && status === "unsent" });
+    const draftId = invoice?.status === "draft" ? invoice.id : undefined;
+    const maySend = status === "unsent" && (isLive || draftId !== undefined);
+    items.push({ ...request, ...target, itemId, draftId, maySend });
   }
   return items;
 }

@@ -13,7 +13,7 @@ export const ITEM_STATUSES = ["unsent", "pending", "invoiced", "failed"] as cons
 export const ITEM_FAILURES = ["rejected", "subscription_ended", "deleted", "voided", "other_amount"] as const;
 
 export const itemViewValidator = v.object({
-  /** The key of the adjustment or, for a correction, the id of the review that it resolves. */
+  /** The key of the adjustment or, for a correction, the id of the review or the refunds that it settles. */
   key: v.string(),
   source: literals("adjustment", "correction"),
   cycle: v.string(),
@@ -37,6 +37,8 @@ export const itemRequestValidator = itemViewValidator
     subscription: v.string(),
     /** Stripe's id of the item, once that is known. */
     itemId: v.optional(v.string()),
+    /** The draft invoice that takes the item, instead of the subscription's next invoice. */
+    draftId: v.optional(v.string()),
     maySend: v.boolean(),
   });
 export type ItemRequest = Infer<typeof itemRequestValidator>;

@@ -32,11 +32,11 @@ export async function findOrCreateInvoiceItem(
 
 export function createItem(
   stripe: Stripe,
-  { id, mark, source, cycle, customer, subscription, amount, currency, description }: ItemRequest,
+  { id, mark, source, cycle, customer, subscription, draftId, amount, currency, description }: ItemRequest,
 ): Promise<Stripe.InvoiceItem> {
   const params = {
     customer,
-    subscription,
+    ...(draftId === undefined ? { subscription } : { invoice: draftId }),
     amount: Number(toMinorUnits(amount, currency)),
     currency: currency.toLowerCase(),
     description,

@@ -117,8 +117,8 @@ export function decideOutboxStep(
   const outbox = { ...stored, pending: null, eventName: eventNameOf(stored, to) };
   if (owedUnits === 0) return { kind: "done", outbox: { ...outbox, failures: 0, error: null } };
   if (nowMs >= newDeltaDeadlineMs(to.span)) return { kind: "late", outbox };
-  // Negative deltas are never sent. A refund is deducted from later usage. If there is too little later usage, a review
-  // opens when the meter closes.
+  // Negative deltas are never sent. A refund is deducted from later usage. If there is too little later usage, the rest
+  // is credited or reviewed when the meter closes.
   if (owedUnits < 0) return { kind: "wait", untilMs: newDeltaDeadlineMs(to.span), outbox };
   const number = outbox.number + 1;
   const event = {

@@ -238,28 +238,26 @@ type Invoiced = Awaited<ReturnType<typeof openInvoiced>>;
 
 describe("correct", () => {
   test(
-    "credits a refund on the next invoice, after which the cycle matches",
+    "credits an overcharge on the next invoice, after which the cycle matches",
     { tags: ["slow"] },
     async () => {
       const s = await openInvoiced();
-      expect((await s.refund()).warnings).toMatchObject([
-        { code: "billed_by_stripe", amount: "10.00", currency: "USD" },
-      ]);
+      s.invoiceByHand(1000);
+      await s.checkAgain();
       const [review] = await s.reviews();
-      expect(review).toMatchObject({
-        kind: "late_usage",
-        detail: expect.stringContaining('"big"'),
-        correction: { amount: "-10.00" },
-      });
+      expect(review).toMatchObject({ kind: "stripe_invoice_differs", correction: { amount: "-10.00" } });
       expect(await correct(s, "10.00")).toMatchObject({ code: "review_conflict", reason: "numbers_changed" });
       for (const amount of ["-10.00", "-10"])
         expect(await correct(s, amount, review.id)).toMatchObject({ review: { decision: "correct" } });
-      for (const body of [{ decision: "correct", amount: "-9" }, { decision: "carry_over" }])
+      for (const body of [
+        { decision: "correct", amount: "-9" },
+        { decision: "accept", note: "Done" },
+      ])
         expect(await decide(s, body, review.id)).toMatchObject({ reason: "decided_otherwise" });
-      expect(await s.statement()).toMatchObject({ total: "70.00", invoicing: { status: "pending" } });
+      expect(await s.statement()).toMatchObject({ total: "80.00", invoicing: { status: "pending" } });
       await s.renew();
       expect([lastInvoice(s).total, sentAmounts(s), await s.kinds()]).toEqual([1000, [-1000], []]);
-      expect(await s.statement()).toMatchObject({ total: "70.00", ...matchingInvoiceFields("50.00") });
+      expect(await s.statement()).toMatchObject({ total: "80.00", ...matchingInvoiceFields("60.00") });
     },
   );
 
@@ -447,11 +445,13 @@ describe("late usage", () => {
     expect([sentAmounts(s), await s.kinds()]).toEqual([[30, 30], []]);
   });
 
-  test("an overcharge of any size is reviewed", async () => {
+  test("a refund of any size is credited", async () => {
     const s = await openInvoiced((each) => each.use(3, { key: "small" }));
     await s.acme.own("POST /usage/refunds", { eventKey: "small" });
     await s.report();
-    expect(await s.kinds()).toEqual(["late_usage"]);
+    await s.checkAgain();
+    await s.deliver();
+    expect([sentAmounts(s), await s.kinds()]).toEqual([[-3], []]);
   });
 
   test.each([
@@ -467,7 +467,7 @@ describe("late usage", () => {
   });
 });
 
-test("a refund in the open cycle says what Stripe will bill unless later usage offsets it", async () => {
+test("a refund in the open cycle says what Stripe has received, and what later usage leaves is credited", async () => {
   const s = await openSubscriber();
   await s.use(1000);
   await s.use(849, { key: "sent" });
@@ -479,9 +479,7 @@ test("a refund in the open cycle says what Stripe will bill unless later usage o
   await s.renew();
   await s.report();
   await s.checkAgain();
-  expect(await s.reviews()).toMatchObject([
-    { detail: expect.stringContaining('Refunded: "sent"'), correction: { amount: "-3.49" } },
-  ]);
+  expect([sentAmounts(s), await s.kinds()]).toEqual([[-349], []]);
 });
 
 test("unsent usage at another price does not lower a refund's warning", async () => {

@@ -131,16 +131,6 @@ test.each(
       ["usage 25.00"],
       "25.00",
     ],
-    [
-      "a refund of usage that Stripe already has",
-      pro,
-      async (s) => [
-        await s.use(3500, { key: "e" }),
-        await s.ok(s.acme.own("POST /usage/refunds", { eventKey: "e" })),
-      ],
-      ["fee 20.00", "usage 25.00"],
-      "45.00",
-    ],
     ["an adjustment", pro, (s) => adjust(s, "-5"), ["fee 20.00", "usage 0.00", "adjustment -5.00"], "15.00"],
     [
       "a credit balance",

@@ -266,14 +266,15 @@ test("a period that reaches archived days is refused, and names the first time t
 });
 
 test(
-  "a refund warns of clicks that Stripe has received, and its review names the link",
+  "a refund warns of clicks that Stripe has received, and the review of discounted ones names the link",
   { tags: ["slow"] },
   async () => {
-    const { operator, ok, signUp, deliver, backend, report, tick, days, reviews } = await openStripeShop();
+    const { operator, ok, signUp, deliver, backend, report, tick, days, reviews, stripe } =
+      await openStripeShop();
     await ok(operator("PUT /plans/links", planAt("1")));
     await ok(operator("POST /plans/links/stripe-sync"));
     const { own, subscribe } = await signUp();
-    await subscribe("links");
+    stripe.applyCoupon(await subscribe("links"), 50);
     await deliver();
     const linkId = (await own("POST /links", { target, code: "sale" })).link.id;
     await recordClicks(backend, linkId, 70);

@@ -59,7 +59,7 @@ function Choices({ accountId, cycle, isSubscriber }: Props): ReactNode {
         Returns the units of one job or event and removes their charge from the statement. This cannot be
         undone. To refund clicks, use the Short links tab.
         {isSubscriber &&
-          " Stripe still bills usage that it has received, unless later usage in the cycle offsets it. What remains gets a review, where you can credit it."}
+          " If Stripe has received it, later usage in the cycle offsets it. The rest is credited on a subscriber's next invoice, or else gets a review."}
       </p>
       <div>
         <SearchField

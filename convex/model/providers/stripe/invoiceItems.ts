@@ -1,8 +1,8 @@
 import type { ItemView } from "../../../../lib/providers/stripe/invoice-items";
+import type { Invoice } from "../../../../lib/providers/stripe/invoices";
 import type { Doc, Id } from "../../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../../_generated/server";
 import { refuse } from "../../../lib/refuse";
-import { hasStripeSubscription } from "../../../lib/subscribers";
 import { newestReview } from "../../reviews/reads";
 import { requestInvoiceRead } from "./invoiceQueue";
 
@@ -52,16 +52,18 @@ export async function requestInvoiceItem(
   account: Doc<"accounts">,
   request: Pick<ItemView, "key" | "source" | "cycle" | "amount" | "currency" | "description">,
   nowMs: number,
+  draft?: Invoice,
 ): Promise<void> {
   const { _id: accountId, stripeCustomerId } = account;
-  if (stripeCustomerId === undefined || !hasStripeSubscription(account))
+  const subscriptionId = account.stripeSubscription?.id ?? (draft && account.endedSubscription?.id);
+  if (stripeCustomerId === undefined || subscriptionId === undefined)
     refuse(
       "customer_conflict",
       `Stripe bills the cycle ${request.cycle}, but the customer has no subscription whose next invoice could take this amount. Credit or charge the customer in Stripe`,
     );
   if ((await recentItems(ctx, accountId)).filter(isItemPending).length >= OPEN_ITEMS_MAX)
     refuse("customer_conflict", `At most ${OPEN_ITEMS_MAX} amounts can wait for a customer's next invoice`);
-  const target = { accountId, stripeCustomerId, subscriptionId: account.stripeSubscription.id };
+  const target = { accountId, stripeCustomerId, subscriptionId, invoiceId: draft?.id };
   await ctx.db.insert("invoiceItems", { ...target, ...request, status: "unsent", createdAtMs: nowMs });
   await requestInvoiceRead(ctx, accountId, nowMs);
 }

@@ -10,6 +10,7 @@ import { unacceptedLineDifferences } from "../../ledger/unreported";
 import { valueOfUnits } from "../../ledger/unitValue";
 import type { AccountReader } from "../../pricing/reader";
 import { findOutbox, findStripeMeter } from "./destination";
+import { creditsRefunds } from "./refundCredits";
 
 /* A meter event cannot be taken back, so Stripe still bills usage that was sent before the refund. */
 
@@ -53,13 +54,17 @@ export async function stripeRefundWarnings(
     true,
   );
   const excess = Object.entries(worth ?? {}).filter(([, amount]) => Number(amount) < 0);
+  const remedy =
+    excess.length > 0 && (await creditsRefunds(reader, stripe))
+      ? "credited on the next invoice, or gets a review if that is impossible"
+      : "left to a review";
   return excess.map(([currency, negative]) => {
     const amount = roundAmount(multiplyPrice(negative, -1), currency);
     const money = formatMoney(amount, currency);
     const message =
       nowMs < newDeltaDeadlineMs(stripe.to.span)
-        ? `Stripe has already received ${money} of refunded usage, and will bill it unless later usage in this cycle offsets it. Whatever remains gets a review when the cycle ends, where you can credit it on the next invoice`
-        : `Stripe has already billed ${money} of refunded usage. It gets a review, where you can credit it on the next invoice`;
+        ? `Stripe has already received ${money} of refunded usage. Later usage in this cycle offsets it, and the rest is ${remedy}`
+        : `Stripe has already billed ${money} of refunded usage. It is ${remedy}`;
     return { code: "billed_by_stripe", message, amount, currency };
   });
 }

@@ -2,6 +2,7 @@ import { priceKey } from "../../../../lib/rules/billing/prices";
 import { type Amounts, sumByKey } from "../../../../lib/rules/dashboard/totals";
 import { netLinesByPrice } from "../../../../lib/rules/ledger/unreported";
 import { getOwnProperty } from "../../../../lib/shared/own-value";
+import { INVOICES_FINAL_AFTER_MS } from "../../../../lib/providers/stripe/invoice-comparison";
 import { isBelowMinimum } from "../../../../lib/providers/stripe/limits";
 import type { Id } from "../../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../../_generated/server";
@@ -15,6 +16,8 @@ import { withdrawReview } from "../../reviews/findings";
 import { subscriberChanges } from "../../pricing/history";
 import type { AccountReader } from "../../pricing/reader";
 import { findOutbox, findStripeMeter, type StripeMeter } from "./destination";
+import { findInvoiceCheck, reopenInvoiceCheck, requestInvoiceRead } from "./invoiceQueue";
+import { uncreditedRefundOf } from "./refundCredits";
 
 /*
  * Handles usage that has not been sent to Stripe's meter, either because the subscription has no item for it yet or
@@ -116,14 +119,35 @@ export async function reviewUnsentUsage(reader: AccountReader<MutationCtx>, own:
       if (other.meter._id !== meterId && isSettled && (await differs(other))) meters.push(other);
     }
   const isWaived = isDifferent && (await isSmallShortfall(reader, meters));
-  for (const { meter, outbox } of meters) {
+  for (const stripe of meters) {
+    const { meter } = stripe;
     const row = await findOutbox(ctx, meter._id);
     if (row !== null && isWaived !== (row.isWaived ?? false))
       await ctx.db.patch(row._id, { isWaived: isWaived || undefined });
-    const totals = { sentUnits: outbox.acceptedUnits, maybeSentUnits: null, refundKeys: row?.refundKeys };
     if (isWaived) await withdrawReview(ctx, "late_usage", meter._id, WAIVED, nowMs);
-    else await reviewLateUsage(reader, meter, totals);
+    else if (await leavesRefundToComparison(reader, stripe)) {
+      await reopenInvoiceCheck(ctx, accountId, cycle, nowMs);
+      await requestInvoiceRead(ctx, accountId, nowMs);
+    } else await reviewMeterDifference(reader, stripe);
   }
+}
+
+/** Whether the comparison with the invoices will credit the meter's difference, or else open its review. */
+async function leavesRefundToComparison(reader: AccountReader, stripe: StripeMeter): Promise<boolean> {
+  const { accountId, cycle, cycleEndMs } = stripe.meter;
+  return (
+    (await uncreditedRefundOf(reader, stripe)) !== null &&
+    (reader.nowMs < cycleEndMs + INVOICES_FINAL_AFTER_MS ||
+      (await findInvoiceCheck(reader.ctx, accountId, cycle)) !== null)
+  );
+}
+
+export async function reviewMeterDifference(
+  reader: AccountReader<MutationCtx>,
+  { meter, outbox }: StripeMeter,
+): Promise<void> {
+  const { refundKeys } = (await findOutbox(reader.ctx, meter._id)) ?? {};
+  await reviewLateUsage(reader, meter, { sentUnits: outbox.acceptedUnits, maybeSentUnits: null, refundKeys });
 }
 
 /**

@@ -22,6 +22,7 @@ import type { GateState } from "../../gate/state";
 import { currentSubscriberPrices, subscriberChanges } from "../../pricing/history";
 import { invoicesWithStatus } from "../../records/openInvoices";
 import { type InvoiceItem, isItemPending, recentItems } from "../../providers/stripe/invoiceItems";
+import { uncreditedRefundOf } from "../../providers/stripe/refundCredits";
 import { stripeMetersOf } from "../../providers/stripe/unsentUsage";
 import { findStripePrice } from "../../stripe/prices";
 import { unbilledUsageOf } from "../changes/quotes";
@@ -161,7 +162,7 @@ async function estimateInvoice(state: GateState, found: PricedSubscription): Pro
   };
 }
 
-/** One line for all usage, unless the subscription bills none. Usage is not billed during a trial, or after the plan has ended. */
+/** One line for all usage and its refunds' credits, unless the subscription bills none. Usage is not billed during a trial, or after the plan has ended. */
 async function usageLinesOf(
   state: GateState,
   { subscription, currency }: PricedSubscription,
@@ -173,7 +174,17 @@ async function usageLinesOf(
   // The open cycle's usage says nothing about an invoice for another period.
   const isOffCycle = (await currentSubscriberPrices(state))?.isOffCycle;
   const amount = isOffCycle ? null : await unbilledUsageOf(state, currency);
-  return [{ kind: "usage", description: "Usage so far", amount }];
+  const lines: PaymentLine[] = [{ kind: "usage", description: "Usage so far", amount }];
+  for (const meter of await stripeMetersOf(state.ctx, state.stored._id, state.cycle.name)) {
+    const refund = await uncreditedRefundOf(state, meter);
+    if (refund?.currency === currency)
+      lines.push({
+        kind: "adjustment",
+        description: "Refunded usage",
+        amount: roundAmount(refund.amount, currency),
+      });
+  }
+  return lines;
 }
 
 function renewalOf({ subscription, currency, priced }: PricedSubscription, nowMs: number): Renewal | null {

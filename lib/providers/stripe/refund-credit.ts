@@ -1,0 +1,46 @@
+import { toScaled } from "../../rules/billing/money.ts";
+import {
+  compareInvoices,
+  correctionObstacleOf,
+  type InvoiceComparisonInput,
+  invoicesOfCycle,
+  unexplainedAmount,
+} from "./invoice-comparison.ts";
+import type { Invoice } from "./invoices.ts";
+
+/** `settled`: the invoices do not charge the refunded usage. Without a `draft`, a credit waits for the next invoice. */
+type RefundStep =
+  | { readonly kind: "wait" | "settled" | "review" }
+  | { readonly kind: "credit"; readonly draft?: Invoice };
+
+/** Decides what to do about refunded usage on a closed meter. It is credited only if the invoices charge all of it. */
+export function decideRefundCredit(
+  evidence: InvoiceComparisonInput,
+  { amount, currency }: { readonly amount: string; readonly currency: string },
+  isSubscribed: boolean,
+  nowMs: number,
+): RefundStep {
+  const draft = invoicesOfCycle(evidence).findLast(
+    ({ status, finalizesAtMs }) => status === "draft" && finalizesAtMs !== undefined,
+  );
+  const invoices = evidence.invoices.map((each): Invoice =>
+    each.id === draft?.id ? { ...each, status: "open" } : each,
+  );
+  const ifFinal = { ...evidence, invoices };
+  const comparison = compareInvoices(ifFinal, nowMs);
+  if (comparison.status === "pending" && comparison.invoicedAmount === null) return { kind: "wait" };
+  const isCreditable =
+    comparison.status === "differs" &&
+    currency === evidence.currency &&
+    correctionObstacleOf(ifFinal) === undefined &&
+    invoicesOfCycle(evidence).every(({ status }) => status !== "uncollectible") &&
+    // Stripe rounds each line, so the invoices can charge a little less than the refund is worth.
+    (toScaled(unexplainedAmount(ifFinal, comparison)) <= toScaled(amount) ||
+      compareInvoices({ ...ifFinal, awaited: [...evidence.awaited, amount] }, nowMs).status === "pending");
+  if (isCreditable && (draft !== undefined || isSubscribed)) return { kind: "credit", draft };
+  // A draft's lines can still change.
+  if (draft !== undefined) return { kind: "wait" };
+  return {
+    kind: comparison.status === "differs" || comparison.status === "not_checked" ? "review" : "settled",
+  };
+}
