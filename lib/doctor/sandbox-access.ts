@@ -12,6 +12,7 @@ export const SANDBOX_PERMISSIONS = [
   "products",
   "prices",
   "coupons",
+  "promotion codes",
   "customers",
   "payment methods",
   "Checkout Sessions",

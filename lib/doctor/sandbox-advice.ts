@@ -3,6 +3,7 @@
 const USAGE = "avoid usage prices";
 const YEARLY = "avoid yearly plans";
 const ITEMS = "avoid putting adjustments and corrections on the next invoice";
+const REFUNDS = "avoid refunding usage that Stripe has received, or credit it from its invoice review";
 const ADD_ONS = "avoid add-ons for subscribers";
 const INCREASES = "avoid increases while a change, a price move or a cancellation is scheduled";
 const TOP_UPS = "avoid automatic top-ups";
@@ -21,6 +22,7 @@ export const ADVICE = {
 
   "Checkout for a plan": "avoid selling plans in Checkout",
   "Checkout for a pack": "avoid selling packs",
+  "promotion code": "avoid promotionCode",
   portal: "avoid the customer portal",
 
   "plan changes": "avoid changing and cancelling subscriptions through Holdfast",
@@ -61,6 +63,8 @@ export const ADVICE = {
   "repeated item": ITEMS,
   "item at a declined upgrade": ITEMS,
   "item at a cancellation": ITEMS,
+  "credit on a renewal": REFUNDS,
+  "credit on a last invoice": REFUNDS,
 
   "added add-on": ADD_ONS,
   "declined add-on": ADD_ONS,

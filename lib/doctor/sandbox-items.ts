@@ -6,6 +6,7 @@ import { ITEM_METADATA_KEY } from "../providers/stripe/invoice-items.ts";
 import { listItems } from "../providers/stripe/invoice-reads.ts";
 import { CYCLE_METADATA_KEY } from "../providers/stripe/invoices.ts";
 import { createItem } from "../providers/stripe/item-sends.ts";
+import { NEW_DELTAS_MS } from "../providers/stripe/span.ts";
 import { idOf } from "../providers/stripe/expandable.ts";
 import { ok, skipped } from "./report.ts";
 import {
@@ -46,6 +47,11 @@ const CHECKS: CheckTable<Fixture> = [
   ["item at a cancellation", checkCancellation],
 ];
 
+const CREDIT_CHECKS: CheckTable<Omit<Fixture, "coupon">> = [
+  ["credit on a renewal", (fixture) => checkDraftCredit(fixture, false)],
+  ["credit on a last invoice", (fixture) => checkDraftCredit(fixture, true)],
+];
+
 export async function checkSubscriptionItems(run: SandboxRun, meterId: string): Promise<void> {
   const fee = await createPrice(run, 1000);
   const { id: coupon } = await run.stripe.coupons.create({
@@ -60,12 +66,16 @@ export async function checkSubscriptionItems(run: SandboxRun, meterId: string): 
   }
 }
 
+export async function checkDraftCredits(run: SandboxRun, meterId: string): Promise<void> {
+  await runOnTestClocks({ ...run, meterId, fee: await createPrice(run, 1000) }, CREDIT_CHECKS);
+}
+
 /**
  * Advances the test clock past the renewal, and past the hour during which the renewal invoice is still a draft.
  * Returns the invoices, newest first.
  */
 async function renew(
-  { stripe, clock }: Fixture,
+  { stripe, clock }: Pick<Fixture, "stripe" | "clock">,
   { id, items }: Stripe.Subscription,
 ): Promise<Stripe.Invoice[]> {
   await clock.advanceTo(paidUntil({ own: items.data }) * SECOND_MS + 3 * HOUR_MS);
@@ -74,9 +84,10 @@ async function renew(
 
 /** Adds an invoice item. Calls with the same subscription and amount use the same idempotency key. */
 function addItem(
-  { stripe }: Fixture,
+  { stripe }: SandboxRun,
   { id, customer }: Stripe.Subscription,
   amount: string,
+  draftId?: string,
 ): Promise<Stripe.InvoiceItem> {
   return createItem(stripe, {
     id: `${id}${amount}`,
@@ -88,6 +99,7 @@ function addItem(
     amount,
     currency: "USD",
     description: "Correction",
+    draftId,
     maySend: true,
   });
 }
@@ -155,6 +167,25 @@ async function checkInvoiceItems(fixture: Fixture, isTaxed: boolean): Promise<Sa
   return checkAssumption(
     found === "500, 700, -300",
     `with a 50% coupon, the fee and the lines with each item's metadata are ${found} cents (expected 500, 700, -300)`,
+  );
+}
+
+/** Refunded usage is credited on the period's invoice while that is a draft, also after a cancellation. */
+async function checkDraftCredit(fixture: Omit<Fixture, "coupon">, isLast: boolean): Promise<SandboxFinding> {
+  const { stripe, clock } = fixture;
+  const { subscription } = await subscribe(fixture, clock, [fixture.fee]);
+  await addItem(fixture, subscription, "7");
+  if (isLast) await stripe.subscriptions.update(subscription.id, { cancel_at_period_end: true });
+  await clock.advanceTo(paidUntil({ own: subscription.items.data }) * SECOND_MS + NEW_DELTAS_MS);
+  const [draft] = (await stripe.invoices.list({ subscription: subscription.id, status: "draft" })).data;
+  if (draft === undefined)
+    return checkAssumption(false, "the invoice is no draft ten minutes after the period's end");
+  await addItem(fixture, subscription, "-3", draft.id);
+  const [invoice] = await renew(fixture, subscription);
+  const expected = isLast ? 400 : 1400;
+  return checkAssumption(
+    invoice?.subtotal === expected,
+    `the invoice is for ${invoice?.subtotal} cents (expected ${expected})`,
   );
 }
 

@@ -1,7 +1,7 @@
 import { checkAddOns } from "./sandbox-add-ons.ts";
 import { checkCheckout } from "./sandbox-checkout.ts";
 import { checkInvoicing } from "./sandbox-invoices.ts";
-import { checkSubscriptionItems } from "./sandbox-items.ts";
+import { checkDraftCredits, checkSubscriptionItems } from "./sandbox-items.ts";
 import { checkMeters } from "./sandbox-meters.ts";
 import { checkUnusualRenewals } from "./sandbox-renewals.ts";
 import type { SandboxRun } from "./sandbox-run.ts";
@@ -26,6 +26,7 @@ const GROUPS: readonly ((run: SandboxRun, meterId: string) => Promise<void>)[] =
   checkTrials,
   checkInvoicing,
   checkSubscriptionItems,
+  checkDraftCredits,
   checkAddOns,
   checkTopUps,
 ];

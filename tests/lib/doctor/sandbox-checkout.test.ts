@@ -6,7 +6,7 @@ import { openSandbox } from "../../helpers/stripe-sandbox.ts";
 const PARAMETER = "managed_payments[enabled]";
 
 test.each<[string, (form: URLSearchParams) => void, DoctorStep["kind"], string[]]>([
-  ["turns Managed Payments off", () => undefined, "ok", ["expired", "expired"]],
+  ["turns Managed Payments off", () => undefined, "ok", ["expired", "expired", "expired"]],
   ["ignores the parameter, and has no portal", (form) => form.delete(PARAMETER), "failed", []],
   [
     "refuses the parameter, and has no portal",
@@ -18,7 +18,7 @@ test.each<[string, (form: URLSearchParams) => void, DoctorStep["kind"], string[]
   const { stripe, run, steps } = openSandbox((_, form) => quirk(form));
   if (kind === "failed") stripe.portalConfigurations = [];
   await checkCheckout(run, stripe.addMeter("check").id);
-  expect(steps).toMatchObject([{ kind }, { kind }, { name: "portal", kind }]);
+  expect(steps).toMatchObject([{ kind }, { kind }, { kind }, { name: "portal", kind }]);
   expect(stripe.sessions.map(({ status }) => status)).toEqual(sessions);
   expect(stripe.customers).toMatchObject([{ deleted: true }]);
 });

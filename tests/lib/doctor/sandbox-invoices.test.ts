@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { DoctorStep } from "../../../lib/doctor/report.ts";
 import { checkAddOns } from "../../../lib/doctor/sandbox-add-ons.ts";
 import { checkInvoicing } from "../../../lib/doctor/sandbox-invoices.ts";
-import { checkSubscriptionItems } from "../../../lib/doctor/sandbox-items.ts";
+import { checkDraftCredits, checkSubscriptionItems } from "../../../lib/doctor/sandbox-items.ts";
 import { checkYearlyPlans } from "../../../lib/doctor/sandbox-yearly.ts";
 import { openSandbox, type Quirk } from "../../helpers/stripe-sandbox.ts";
 
@@ -159,4 +159,11 @@ test.each<[string, Quirk, string[]]>([
   const steps = await stepsOf(checkYearlyPlans, quirk);
   expect(steps).toHaveLength(2);
   expect(steps.filter(({ kind }) => kind === "failed").map(({ name }) => name)).toEqual(failures);
+});
+
+test("the credit checks fail if an item for a draft waits for a later invoice", async () => {
+  expect(kindsOf(await stepsOf(checkDraftCredits, (_, form) => form.delete("invoice")))).toEqual({
+    "credit on a renewal": "failed",
+    "credit on a last invoice": "failed",
+  });
 });

@@ -171,6 +171,7 @@ const PERMISSIONS: Record<(typeof SANDBOX_PERMISSIONS)[number] | "payments", str
   products: [],
   prices: ["prices"],
   coupons: ["coupons"],
+  "promotion codes": ["promotion_codes"],
   customers: ["customers"],
   "payment methods": ["payment_methods"],
   "Checkout Sessions": ["checkout/sessions"],
