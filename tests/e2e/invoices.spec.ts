@@ -94,6 +94,8 @@ test("a customer goes from Checkout to a paid renewal, and its statement matches
     await page.goto(await link());
     await expect(page.getByRole("main")).toContainText("$70.00 is overdue");
     await check("debt");
+    await press("Change payment method");
+    await page.getByRole("link", { name: "Back" }).click();
     const [invoice] = await Promise.all([
       page.context().waitForEvent("page"),
       page.getByRole("link", { name: "Pay $70.00" }).click(),

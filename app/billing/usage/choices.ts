@@ -2,6 +2,7 @@ import type { FunctionReturnType } from "convex/server";
 import type { api } from "../../../convex/_generated/api";
 import { FEATURE_CLICKS } from "../../../lib/rules/billing/features.ts";
 import { formatMoney } from "../../../lib/rules/billing/money.ts";
+import { planLimitOf } from "../../../lib/rules/dashboard/blocks.ts";
 import type { PortalUsage } from "../../../lib/server/api/subscriptions/portal-routes.ts";
 import { getOwnProperty } from "../../../lib/shared/own-value.ts";
 import { featureUnit, formatAmount, nameOfUnit, type Unit } from "../../../lib/shared/unit-text.ts";
@@ -13,13 +14,17 @@ import {
 } from "../../../lib/providers/stripe/offer-text.ts";
 import { formatInstant } from "../../components/ui/format.ts";
 import type { TopUpPack } from "./auto-top-up-fields.tsx";
-import { consequencesOf } from "./consequences.ts";
+import { consequencesOf, memberLimitsText } from "./consequences.ts";
 
 /* Turns the server's offers into what the page shows. */
 
 /** An offer, with the texts that the page shows for it. */
 export interface PurchaseChoice extends CardText {
   readonly id: string;
+  /** The plan or pack on offer. Unlike `id`, it stays the same when the terms change. */
+  readonly subject: string;
+  /** What the customer has once an immediate change is paid. */
+  readonly gives?: { readonly plan: string; readonly seats: number };
   readonly verb: string;
   readonly title: string;
   readonly name: string;
@@ -33,8 +38,8 @@ export interface PurchaseChoice extends CardText {
   readonly changed?: string;
   readonly refill?: TopUpPack;
   readonly seats?: number;
-  /** The plan's key, if the buyer chooses the seats. */
-  readonly seatedPlan?: string;
+  /** Whether the buyer chooses the seats. */
+  readonly hasSeats?: boolean;
   /** Why the offer cannot be bought. */
   readonly unavailable?: string;
   /** What the buyer would not expect, such as a feature that it loses. */
@@ -47,7 +52,7 @@ export type Offers = FunctionReturnType<typeof api.hosted.purchases.offers>;
 
 const AT_CHECKOUT = "You pay on the next page, at Stripe. Nothing is charged before that.";
 
-type Action = Pick<PurchaseChoice, "verb" | "title" | "payment" | "confirm" | "changed">;
+type Action = Pick<PurchaseChoice, "verb" | "title" | "payment" | "confirm" | "changed" | "gives">;
 
 function actionOf(offer: Offers["plans"][number]): Action {
   const { plan, estimatedCharge, wouldStartAt } = offer;
@@ -74,14 +79,16 @@ function actionOf(offer: Offers["plans"][number]): Action {
         ? AT_CHECKOUT
         : `Your saved payment method is charged now: about ${formatMoney(estimatedCharge, plan.currency)} for the rest of this ${plan.fee?.per ?? "period"}. Taxes and discounts can change that amount. ${unbilledUsageWarning(offer.unbilledUsage, plan.currency) || (plan.prices ? "Usage is billed separately." : "")}`,
     confirm: estimatedCharge === null ? "Continue to payment" : "Pay and upgrade",
+    gives: { plan: plan.key, seats: offer.seats },
   };
 }
 
 /** The texts for other seats of the subscriber's own plan. */
 function seatActionOf(
   offer: NonNullable<Offers["seatChange"]>,
-  { subscription, members }: PortalUsage,
-): Action & Pick<PurchaseChoice, "warnings"> {
+  { subscription }: PortalUsage,
+  unitOf: (feature: string) => Unit,
+): Action & Pick<PurchaseChoice, "warnings"> & Partial<CardText> {
   const { count = 1, next } = subscription?.seats ?? {};
   const { plan, nextPrice, wouldStartAt } = offer;
   const seats = formatAmount(offer.seats, "seats");
@@ -89,11 +96,15 @@ function seatActionOf(
     verb: "Seats",
     title: "Change seats",
     changed: `You now have ${seats}`,
-    warnings: nextPrice
-      ? [
-          `The price changes on ${formatInstant(nextPrice.atMs)}, to ${formatMoney(nextPrice.amount, plan.currency)} a ${plan.fee?.per ?? "month"} for ${seats}.`,
-        ]
-      : [],
+    warnings: [
+      nextPrice && `This is the new price, which starts on ${formatInstant(nextPrice.atMs)}.`,
+      memberLimitsText(offer.memberLimits),
+    ].flatMap((text) => text || []),
+    // These seats renew at the new price, so it replaces the present one and its line for one seat.
+    ...(nextPrice && {
+      price: `${formatMoney(nextPrice.amount, plan.currency)} a ${plan.fee?.per ?? "month"} for ${seats}`,
+      lines: planCardText({ ...offer, seats: 1 }, unitOf).lines,
+    }),
   };
   const undone = next ? [`This cancels the scheduled change to ${formatAmount(next.count, "seats")}.`] : [];
   if (offer.seats > count)
@@ -106,7 +117,7 @@ function seatActionOf(
   if (wouldStartAt !== undefined)
     return {
       ...shared,
-      payment: `Nothing is charged or refunded now. You pay for ${seats} from ${formatInstant(Date.parse(wouldStartAt))}${members ? ", and new members must fit them from today" : ""}. Until then, you can undo the change on this page.`,
+      payment: `Nothing is charged or refunded now. You pay for ${seats} from ${formatInstant(Date.parse(wouldStartAt))}. Until then, you can undo the change on this page.`,
       confirm: "Schedule the change",
     };
   return next
@@ -131,6 +142,7 @@ export function choicesOf(
   return [
     ...plans.concat(seatChange ?? []).map((offer): PurchaseChoice => ({
       id: offer.id,
+      subject: `${offer === seatChange ? "seats" : "plan"} ${offer.plan.key}`,
       name: offer.plan.name,
       description: offer.plan.description,
       per: offer.isCurrent ? undefined : (offer.plan.fee?.per ?? "month"),
@@ -139,25 +151,32 @@ export function choicesOf(
           ? []
           : [FEATURE_CLICKS, ...Object.keys(offer.plan.limits)].filter((key) => offer.plan.limits[key] !== 0),
       ...planCardText(offer, unitOf),
-      warnings: offer.isCurrent ? [] : consequencesOf(usage, offer.plan.limits),
-      ...(offer === seatChange ? seatActionOf(seatChange, usage) : actionOf(offer)),
+      warnings: offer.isCurrent
+        ? []
+        : [...consequencesOf(usage, offer.plan.limits), memberLimitsText(offer.memberLimits)].filter(Boolean),
+      ...(offer === seatChange ? seatActionOf(seatChange, usage, unitOf) : actionOf(offer)),
       seats: offer.seats,
-      seatedPlan: offer.plan.fee?.perSeat && !offer.isCurrent ? offer.plan.key : undefined,
+      hasSeats: offer.plan.fee?.perSeat && !offer.isCurrent,
       unavailable: offer.unavailable && `${offer.unavailable}.`,
     })),
     ...packs.map(({ id, pack }): PurchaseChoice => {
       const state = usage.features.find(({ feature }) => feature === pack.feature);
+      // On a prepaid plan, every feature comes from packs, which needs no remark.
+      const isLacking =
+        state === undefined ||
+        (planLimitOf(state) === 0 && usage.features.some((each) => planLimitOf(each) !== 0));
       return {
         id,
+        subject: `pack ${pack.key}`,
         verb: "Buy",
         title: `Buy ${pack.name}`,
         name: pack.name,
         features: [pack.feature],
         ...packCardText(pack, unitOf, state),
         warnings:
-          state || usage.plan === null
-            ? []
-            : [`Your plan has no ${nameOfUnit(unitOf(pack.feature))}, but you can use these.`],
+          isLacking && usage.plan !== null
+            ? [`Your plan has no ${nameOfUnit(unitOf(pack.feature))}, but you can use these.`]
+            : [],
         refill: allowsAutoTopUp && { pack, unit: unitOf(pack.feature) },
         payment: AT_CHECKOUT,
         confirm: "Continue to payment",

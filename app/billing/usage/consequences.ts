@@ -6,6 +6,14 @@ import { formatAmount, unitName } from "../../../lib/shared/unit-text.ts";
 
 const LIST = new Intl.ListFormat("en-GB");
 
+/** Says that the limits of a change apply before it starts. Empty without limits. */
+export function memberLimitsText(limits: readonly { name: string; limit: number | null }[] = []): string {
+  const amounts = limits.flatMap(({ name, limit }) =>
+    limit === null ? [] : formatAmount(limit, unitName(name)),
+  );
+  return amounts.length === 0 ? "" : `From today, you can have at most ${LIST.format(amounts)}.`;
+}
+
 /**
  * Lists what a change ends, and what continues.
  * @param nextLimits the limits of the offered plan, or null for a cancellation

@@ -6,6 +6,7 @@ interface Members {
   readonly name: string;
   readonly count: number;
   readonly limit: number | null;
+  readonly isLimitScheduled?: true;
 }
 
 /** Describes seats and the members that use them, as in "5 seats · 3 members". */
@@ -21,6 +22,7 @@ export function MemberBalance({
   name,
   count,
   limit,
+  isLimitScheduled,
   children,
 }: Members & { children?: ReactNode }): ReactNode {
   const free = (limit ?? Infinity) - count;
@@ -42,6 +44,7 @@ export function MemberBalance({
           </p>
         )}
         {free === 0 && <p className="text-muted">There is no room for another.</p>}
+        {isLimitScheduled && <p className="text-muted">A scheduled change already lowers this limit.</p>}
       </div>
       {children}
     </div>

@@ -15,6 +15,7 @@ import { lacksProviderPlan } from "../pricing/missingPlan";
 import { closedStatusOf } from "../records/customerIndex";
 import { withExhaustion } from "../usage/exhaustion";
 import { featureUsage } from "../usage/featureUsage";
+import { allowsItems, quantitiesOverLimit } from "../usage/quantities";
 import { FEATURE_CLICKS } from "../../../lib/rules/billing/features";
 import { currentClickQuota } from "../links/clickLimit";
 
@@ -68,14 +69,25 @@ export async function readCustomerStatus(state: GateState): Promise<CustomerStat
       caps: [],
     });
   // Usage from before a cancellation is not over any limit.
-  const gauge = mostUsedLimit(
+  const metered = mostUsedLimit(
     balances.filter(
       ({ limitUnits, prepaidLeftUnits }) => !hasNoPlan || limitUnits !== 0 || prepaidLeftUnits > 0,
     ),
   );
+  // A team normally fills its seats, so a quantity counts only above its limit.
+  const sellsOnlyItems = metered === null && !hasNoPlan && (await allowsItems(state));
+  const gauge = metered ?? (sellsOnlyItems ? await exceededQuantity(state) : null);
+  const limitStatus = sellsOnlyItems && gauge === null ? "active" : limitStatusOf(gauge);
   const isPaused = (await state.rate()).limitPerMinute === 0;
-  const status = account.overdueSinceMs === null ? (isPaused ? "paused" : limitStatusOf(gauge)) : "overdue";
+  const status = account.overdueSinceMs === null ? (isPaused ? "paused" : limitStatus) : "overdue";
   return { status, gauge, balances, endsMs: endsMs.filter((endMs) => endMs !== null) };
+}
+
+async function exceededQuantity(state: GateState): Promise<LimitUsage | null> {
+  const [first] = Object.entries((await quantitiesOverLimit(state)) ?? {});
+  if (first === undefined) return null;
+  const [feature, { count, limit }] = first;
+  return { feature, kind: "limit", usedUnits: count, limitUnits: limit };
 }
 
 /**

@@ -603,6 +603,9 @@ test("the usage page offers the restarted cycles of earlier months", async () =>
     "2026-11.2",
     "2026-11",
   ]);
+  const [third, second, first] = page.cycles;
+  expect(page.cycles).toMatchObject([{ name: "2026-12" }, { name: "2026-11.2" }, { name: "2026-11" }]);
+  expect([first.endMs, second.endMs]).toEqual([second.startMs, third.startMs]);
 });
 
 test("a month has at most nine cycles", async () => {

@@ -1,4 +1,7 @@
 import { expect, test } from "vitest";
+import { choicesOf } from "../../../app/billing/usage/choices.ts";
+import { type Attempt, purchaseStateOf } from "../../../app/billing/usage/purchase-state.ts";
+import { portalStatusOf, subscriptionNotice } from "../../../app/billing/usage/status.ts";
 import { DAY_MS, HOUR_MS } from "../../../lib/shared/durations.ts";
 import { dashboardHelpers } from "../../helpers/dashboard.ts";
 import { openPreparedShop } from "../../helpers/stripe-shop.ts";
@@ -363,4 +366,173 @@ test("customer.updated says that a team is over its limit, until its members fit
   expect(await (await offer({ seats: 2 })).buy()).toMatchObject({ outcome: "changed" });
   await remove(0);
   expect(await lastState()).not.toHaveProperty("overLimit");
+});
+
+/** What the hosted page shows now, with the offer of `subject` for these seats. */
+async function readPage({ openPage }: Team, subject = "seats crew", seats?: number) {
+  const page = await openPage();
+  const usage = await page("GET /portal/usage");
+  const choices = choicesOf(await page(`GET /portal/offers${seats ? `?seats=${seats}` : ""}`), usage);
+  const notice = subscriptionNotice(usage, (ms) => new Date(ms).toISOString());
+  const choice = choices.find((each) => each.subject === subject);
+  return { page, usage, choice, notice: `${notice?.title} ${notice?.text}` };
+}
+
+test.for([
+  ["plan lite", 4, true],
+  ["plan lite", 5, false],
+  ["seats crew", 4, true],
+  ["plan yearly", 4, true],
+] as const)(
+  "the dialog for %s with %d of 5 seats warns of a limit from today: %s",
+  async ([subject, seats, warns]) => {
+    const team = await openTeam(5, 4);
+    const { page, choice } = await readPage(team, subject, seats);
+    expect(choice!.warnings.join().includes("at most 4 members")).toBe(warns);
+    await team.ok(page("POST /portal/purchases", { offerId: choice!.id, seats, key: "k" }));
+    expect((await team.invite(4)).status).toBe(warns ? 402 : 201);
+  },
+);
+
+test.for<[string, object | null, boolean, boolean]>([
+  ["a cheaper plan with fewer seats", { plan: "lite", seats: 4 }, false, true],
+  ["a cheaper plan with the same seats", { plan: "lite", seats: 5 }, false, false],
+  ["fewer seats and then a cancellation", { seats: 4 }, true, true],
+  ["only a cancellation", null, true, false],
+])("after %s, the page names the limit if a member is refused", async ([, change, cancels, isRefused]) => {
+  const team = await openTeam(5, 4);
+  if (change) await team.ok(team.acme.edit(change));
+  if (cancels) await team.ok(team.acme.cancel());
+  const { notice, usage } = await readPage(team);
+  expect(notice).toContain(RENEWAL);
+  expect([notice.includes("at most 4 members"), usage.members[0].isLimitScheduled ?? false]).toEqual([
+    isRefused,
+    isRefused,
+  ]);
+  expect((await team.invite(4)).status).toBe(isRefused ? 402 : 201);
+});
+
+test("a scheduled price move has a notice, and the seats dialog leads with what is then charged", async () => {
+  const team = await openTeam(5, 4);
+  await team.ok(team.operator("PATCH /plans/crew", { fee: { amount: "24", perSeat: true } }));
+  await team.ok(team.operator("POST /plans/crew/stripe-sync"));
+  await team.ok(team.acme.edit({ prices: "current" }));
+  const { notice, choice, usage } = await readPage(team, "seats crew", 4);
+  expect(notice).toMatch(new RegExp(`${RENEWAL}.*\\$120\\.00 a month`));
+  expect(usage.subscription.periodEndMs).toBe(Date.parse(RENEWAL));
+  expect(choice!.price).toBe("$96.00 a month for 4 seats");
+  expect(choice!.lines.join()).not.toContain("$20");
+  await (await team.offer({ seats: 4 })).buy();
+  expect((await readPage(team)).notice).toContain("$96.00 a month");
+  expect(await team.renew()).toBe(96);
+});
+
+test("a team with only seats is active, and over its limit until its members fit", async () => {
+  const team = await openTeam(3, 3);
+  const { stripe, subscription } = team;
+  const { refresh, list } = dashboardHelpers(team.backend);
+  async function statuses() {
+    await refresh();
+    const [{ status }] = (await list({ text: "acme" })).customers;
+    return [status, portalStatusOf((await readPage(team)).usage, String).name];
+  }
+  expect(await statuses()).toEqual(["active", "Active"]);
+  subscription.items.data[0]!.quantity = 2;
+  await team.deliver([stripe.update(subscription, {})]);
+  expect(await statuses()).toEqual(["over_limit", "Over limit"]);
+  await team.days(0.01);
+  await refresh();
+  await team.remove(0);
+  expect(await statuses()).toEqual(["active", "Active"]);
+});
+
+/** Opens the purchase dialog. `state` reads the page again, as the dialog does after each request. */
+async function openDialog(team: Team, subject: string, seats?: number) {
+  let attempt: Attempt | undefined;
+  let shown = (await readPage(team, subject, seats)).choice!;
+  return {
+    async confirm(response: "arrives" | "is lost" = "arrives") {
+      const page = await team.openPage();
+      const body = await page("POST /portal/purchases", { offerId: shown.id, seats, key: shown.id });
+      attempt = { choice: shown, result: response === "is lost" ? "No response" : (body.detail ?? body) };
+    },
+    async state() {
+      const { choice, usage } = await readPage(team, subject, seats);
+      const state = purchaseStateOf(choice, attempt, usage);
+      shown = state.choice!;
+      return state;
+    },
+  };
+}
+
+test("the dialog reports success once declined seats are paid elsewhere", async () => {
+  const team = await openTeam(3, 3);
+  const dialog = await openDialog(team, "seats crew", 5);
+  team.stripe.declining.add(team.subscription.customer);
+  await dialog.confirm();
+  expect((await dialog.state()).result?.outcome).toBe("payment_required");
+  team.stripe.recover(team.subscription);
+  await team.deliver();
+  expect((await dialog.state()).result?.outcome).toBe("changed");
+});
+
+test.for<[string, string, number, object | null, string, number]>([
+  ["more seats", "seats crew", 5, null, "changed", 1],
+  ["fewer seats", "seats crew", 2, null, "scheduled", 0],
+  ["keeping the seats", "seats crew", 3, { seats: 2 }, "changed", 0],
+  ["a cheaper plan", "plan lite", 3, null, "scheduled", 0],
+  ["an upgrade", "plan suite", 1, null, "changed", 1],
+])(
+  "a lost response to %s ends in success, after one safe retry at most",
+  async ([, subject, seats, before, outcome, charges]) => {
+    const team = await openTeam(3, 2);
+    if (before) await team.ok(team.acme.edit(before));
+    const dialog = await openDialog(team, subject, seats);
+    await dialog.confirm("is lost");
+    const { result, choice } = await dialog.state();
+    expect(result === undefined).toBe(charges === 0);
+    expect(choice?.confirm).toBeDefined();
+    if (result === undefined) await dialog.confirm();
+    expect([(await dialog.state()).result?.outcome, team.charges().length]).toEqual([outcome, charges]);
+  },
+);
+
+test("a refusal that the offer states is shown once", async () => {
+  const team = await openTeam(3, 2);
+  const dialog = await openDialog(team, "seats crew", 2);
+  await team.invite(2);
+  await dialog.confirm();
+  expect(await dialog.state()).toEqual({
+    choice: expect.objectContaining({ unavailable: expect.stringContaining("3 members") }),
+  });
+});
+
+async function sellPack({ ok, operator, backend }: Team, amount: string): Promise<void> {
+  await ok(operator("PUT /packs/small", { name: "Small", units: 500, amount, currency: "USD" }));
+  await dashboardHelpers(backend).sell({ packs: ["small"] });
+}
+
+test("a pack whose price rises in an open dialog is offered at the new price", async () => {
+  const team = await openTeam(3, 2);
+  await sellPack(team, "10");
+  const dialog = await openDialog(team, "pack small");
+  await sellPack(team, "12");
+  await dialog.confirm();
+  expect(await dialog.state()).toMatchObject({ choice: { price: "$12.00 once" }, error: expect.any(String) });
+  await dialog.confirm();
+  expect((await dialog.state()).result?.outcome).toBe("checkout");
+});
+
+test.for<[string, object, boolean, boolean]>([
+  ["lacks the feature", {}, false, true],
+  ["lacks it, after an earlier pack", { clicks: 5 }, true, true],
+  ["has the feature", { tokens: 5 }, false, false],
+  ["is prepaid", { tokens: 0 }, true, false],
+])("a pack has a remark only if it is needed, on a plan that %s", async ([, limits, hasGrant, hasRemark]) => {
+  const team = await openTeam(null, 0);
+  await team.ok(team.operator("PUT /plans/basic", { name: "Basic", limits }));
+  await team.ok(team.acme.put({ plan: "basic" }));
+  if (hasGrant) await team.ok(team.service("PUT /customers/acme/grants/gift", { units: 5 }));
+  await sellPack(team, "10");
+  expect((await readPage(team, "pack small")).choice!.warnings).toHaveLength(Number(hasRemark));
 });

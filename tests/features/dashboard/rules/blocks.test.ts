@@ -94,6 +94,7 @@ test.each([
       trialEndMs,
       cancelAtMs,
       canCancel: true,
+      periodEndMs: 9,
       fee: { amount: "200", currency: "USD", months: 12 },
     };
     expect(JSON.stringify(subscriptionNotice({ subscription, features: [] }, String))).toMatch(expected);
@@ -105,6 +106,7 @@ test("the hosted page announces a cancellation that follows a scheduled change",
     trialEndMs: null,
     cancelAtMs: 9,
     canCancel: true,
+    periodEndMs: 9,
     fee: null,
     change: { planName: "Max", atMs: 7 },
   };
