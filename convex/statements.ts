@@ -1,4 +1,6 @@
 import { v } from "convex/values";
+import { statementCostValidator } from "../lib/rules/dashboard/margin";
+import { withModelCost } from "./model/dashboard/months";
 import { internalMutation, internalQuery } from "./_generated/server";
 import { announceDueStatements } from "./model/statements/announcer";
 import { forEachRow, scheduledAction } from "./lib/background";
@@ -33,11 +35,19 @@ const PAGE = 100;
 
 export const list = operatorOrServiceQuery({
   allowReadOnly: true,
-  args: { ...cycleArgs, cursor: cursorValidator, limit: v.number() },
-  returns: v.object({ statements: v.array(customerStatementValidator), cursor: cursorValidator }),
-  handler: (ctx, args) => {
+  args: { ...cycleArgs, cursor: cursorValidator, limit: v.number(), withCosts: v.optional(v.boolean()) },
+  returns: v.object({
+    statements: v.array(customerStatementValidator.extend({ models: v.optional(statementCostValidator) })),
+    cursor: cursorValidator,
+  }),
+  handler: async (ctx, args) => {
     checkPageSize(args.limit);
-    return listStatements(ctx, args, Date.now());
+    const page = await listStatements(ctx, args, Date.now());
+    if (!args.withCosts) return page;
+    return {
+      ...page,
+      statements: await Promise.all(page.statements.map((each) => withModelCost(ctx, each))),
+    };
   },
 });
 

@@ -15,7 +15,12 @@ export const months = operatorQuery({
 
 export const ofMonth = operatorQuery({
   allowReadOnly: true,
-  args: { month: v.string(), text: v.optional(v.string()), cursor: v.union(v.string(), v.null()) },
+  args: {
+    month: v.string(),
+    text: v.optional(v.string()),
+    sort: v.optional(v.union(v.literal("total"), v.literal("margin"))),
+    cursor: v.union(v.string(), v.null()),
+  },
   returns: monthPageValidator,
   handler: (ctx, args) => readMonthPage(ctx, args),
 });

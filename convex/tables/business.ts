@@ -23,19 +23,29 @@ export const figureFields = {
   share: v.number(),
 };
 
+/** A running count of a cycle's model calls. For each feature, it covers the entries created up to the time in `until`. */
+export const callTallyValidator = v.object({
+  cycle: v.string(),
+  until: v.record(v.string(), v.number()),
+  count: callCountValidator,
+});
+
 /** What the rollup computes for one statement. */
 export const statementFigureFields = {
   startMs: v.number(),
   endMs: v.number(),
   planKeys: v.array(v.string()),
   /**
-   * The statement's contribution to its month: the rounded fees and lines, and the counts `statements`, `open` and
+   * The statement's contribution to its month: the rounded fees and lines, the model calls, and the counts `statements`, `open` and
    * `unpriced`.
    */
   totals: totalsValidator,
   /** For sorting: the largest charge and its currency. */
   currency: nullableString,
   amount: v.number(),
+  /** For sorting: the negated margin. Absent without a margin, which sorts last. */
+  loss: v.optional(v.number()),
+  callTally: v.optional(callTallyValidator),
 };
 
 /** Which of a customer's statements the rollup has to read again. */
@@ -52,13 +62,6 @@ export const cycleProgressValidator = v.object({
    * for them.
    */
   outdated: v.array(v.string()),
-});
-
-/** A running count of a cycle's model calls. For each feature, it covers the entries created up to the time in `until`. */
-export const callTallyValidator = v.object({
-  cycle: v.string(),
-  until: v.record(v.string(), v.number()),
-  count: callCountValidator,
 });
 
 /** For each table that the rollup scans, the time of the last row that the rollup has processed. */
@@ -108,7 +111,8 @@ export const dashboardTables = {
     ...statementFigureFields,
   })
     .index("by_account", ["accountId", "cycle"])
-    .index("by_month", ["month", "currency", "amount"]),
+    .index("by_month", ["month", "currency", "amount"])
+    .index("by_loss", ["month", "loss"]),
 
   /** The sum of a month's rows in `statementRollups`. */
   monthRollups: defineTable({ month: v.string(), totals: totalsValidator }).index("by_month", ["month"]),

@@ -4,6 +4,7 @@ import { useQuery } from "convex/react";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api";
 import type { StatementRow } from "../../../convex/model/dashboard/months.ts";
+import { COST_CURRENCY } from "../../../lib/rules/dashboard/margin.ts";
 import { StatementLines } from "../../components/statements/statement-lines.tsx";
 import { Badge } from "../../components/ui/badge.tsx";
 import { Button } from "../../components/ui/button.tsx";
@@ -13,7 +14,22 @@ import { Loading } from "../../components/ui/states.tsx";
 import { type Column, Table } from "../../components/ui/table.tsx";
 import { Charges, CustomerName, usePlanName } from "../accounts/customer-cells.tsx";
 
+const MODEL_COLUMNS: Column<StatementRow>[] = [
+  { name: "Model cost", isNumber: true, cell: ({ models }) => models && <Usd amount={models.cost} /> },
+  { name: "Margin", isNumber: true, cell: ({ models }) => models && <Usd amount={models.margin} /> },
+];
+
+function Usd({ amount }: { amount: string | null }): ReactNode {
+  if (amount === null) return <span className="text-muted">Not known</span>;
+  return (
+    <span className={Number(amount) < 0 ? "text-bad" : ""}>
+      <Charges charges={{ [COST_CURRENCY]: amount }} />
+    </span>
+  );
+}
+
 function columnsOf(
+  hasCalls: boolean,
   planName: (planKey: string) => string,
   onView: (row: StatementRow) => void,
 ): Column<StatementRow>[] {
@@ -40,6 +56,7 @@ function columnsOf(
         </>
       ),
     },
+    ...(hasCalls ? MODEL_COLUMNS : []),
     {
       name: "Lines",
       isActions: true,
@@ -56,12 +73,18 @@ function columnsOf(
   ];
 }
 
-export function StatementTable({ rows }: { rows: readonly StatementRow[] }): ReactNode {
+export function StatementTable({
+  rows,
+  hasCalls,
+}: {
+  rows: readonly StatementRow[];
+  hasCalls: boolean;
+}): ReactNode {
   const planName = usePlanName();
   const [viewed, setViewed] = useState<StatementRow | null>(null);
   const [isOpen, setIsOpen] = useState(false);
   const close = (): void => setIsOpen(false);
-  const columns = columnsOf(planName, (row) => {
+  const columns = columnsOf(hasCalls, planName, (row) => {
     setViewed(row);
     setIsOpen(true);
   });

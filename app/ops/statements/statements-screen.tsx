@@ -7,17 +7,19 @@ import { api } from "../../../convex/_generated/api";
 import type { Month } from "../../../convex/model/dashboard/months.ts";
 import { formatTotal } from "../../../lib/rules/billing/money.ts";
 import { MONTH_PATTERN, monthName } from "../../../lib/rules/dashboard/months.ts";
-import { FilteredList } from "../../components/lists/filtered-list.tsx";
+import { filterBy, FilteredList } from "../../components/lists/filtered-list.tsx";
 import { formatCount, formatInstant, formatUnits } from "../../components/ui/format.ts";
-import { FilterField } from "../../components/lists/list-controls.tsx";
+import { FilterField, optionsOf } from "../../components/lists/list-controls.tsx";
 import { Notice } from "../../components/ui/notice.tsx";
 import { Figure, Figures, Panel, ScreenHeader } from "../../components/ui/panel.tsx";
 import { EmptyState, Loading } from "../../components/ui/states.tsx";
-import { useTextFilter } from "../../components/ui/use-filter.ts";
+import { useFilter, useTextFilter } from "../../components/ui/use-filter.ts";
 import { useList } from "../../components/lists/use-list.ts";
 import { RefreshRollup } from "../overview/refresh-rollup.tsx";
 import { ExportStatements } from "./export-statements.tsx";
 import { StatementTable } from "./statement-table.tsx";
+
+const SORTS = { total: "Largest total", margin: "Lowest margin" } as const;
 
 export function StatementsScreen(): ReactNode {
   const months = useQuery(api.dashboard.statements.months, {});
@@ -69,8 +71,11 @@ function MonthPanel(props: {
 }): ReactNode {
   const { month, months, asOfMs, choose } = props;
   const [text, setText] = useTextFilter();
-  const list = useList(api.dashboard.statements.ofMonth, { month, text });
+  const [chosenSort, setSort] = useFilter("sort", SORTS, "total");
   const totals = months.find((each) => each.month === month);
+  const hasCalls = totals?.hasCalls ?? false;
+  const sort = hasCalls ? chosenSort : "total";
+  const list = useList(api.dashboard.statements.ofMonth, { month, text, sort });
   const names = [...new Set([month, ...months.map((each) => each.month)])].toSorted().toReversed();
   return (
     <Panel
@@ -102,6 +107,12 @@ function MonthPanel(props: {
           value: text,
           onSearch: setText,
         }}
+        // Search results are ordered by the matched text.
+        filters={
+          hasCalls && text === ""
+            ? [{ ...filterBy("Sort by", optionsOf(SORTS), sort, setSort), isActive: false }]
+            : []
+        }
         list={list}
         rows={list.page?.statements}
         what="statements"
@@ -113,7 +124,7 @@ function MonthPanel(props: {
           </EmptyState>
         }
       >
-        {(rows) => <StatementTable rows={rows} />}
+        {(rows) => <StatementTable rows={rows} hasCalls={hasCalls} />}
       </FilteredList>
     </Panel>
   );

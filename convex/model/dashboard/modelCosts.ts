@@ -1,4 +1,5 @@
 import type { Infer } from "convex/values";
+import type { Cycle } from "../../../lib/rules/billing/cycle";
 import { addCalls, type CallCount, NO_CALLS, withModelCalls } from "../../../lib/rules/dashboard/margin";
 import type { Totals } from "../../../lib/rules/dashboard/totals";
 import { getOwnProperty } from "../../../lib/shared/own-value";
@@ -11,7 +12,7 @@ import { COMMITTED_AGE_MS } from "../ledger/entrySums";
 import type { AccountReader } from "../pricing/reader";
 
 /**
- * Counts a customer's model calls in the current cycle. The count so far is stored as a tally, so later runs read only
+ * Counts a customer's model calls in a cycle. The count so far is stored as a tally, so later runs read only
  * newer entries.
  */
 
@@ -24,7 +25,7 @@ export type CallTally = Infer<typeof callTallyValidator>;
 const SETTLED_MAX = 200;
 const RECENT_MAX = 100;
 
-interface Counted {
+export interface Counted {
   /**
    * The tally to store. It excludes the last minute, because a transaction in progress can still add an entry with a
    * time in that minute.
@@ -51,8 +52,12 @@ export function totalsWithCalls(
   return withModelCalls(totals, count, { isCounting, isPricedElsewhere });
 }
 
-export async function countCalls(reader: AccountReader, stored: CallTally | undefined): Promise<Counted> {
-  const { ctx, account, nowMs, cycle } = reader;
+export async function countCalls(
+  reader: AccountReader,
+  stored: CallTally | undefined,
+  cycle: Cycle = reader.cycle,
+): Promise<Counted> {
+  const { ctx, account, nowMs } = reader;
   const start = stored?.cycle === cycle.name ? stored : { cycle: cycle.name, until: {}, count: NO_CALLS };
   const until: CallTally["until"] = { ...start.until };
   // An entry is final once no older entry can appear. That includes entries dated in the future after the clock is set

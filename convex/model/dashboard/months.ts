@@ -1,5 +1,10 @@
 import { stream } from "convex-helpers/server/stream";
 import { type Infer, v } from "convex/values";
+import {
+  type StatementCost,
+  statementCostOf,
+  statementCostValidator,
+} from "../../../lib/rules/dashboard/margin";
 import { MONTH_PATTERN } from "../../../lib/rules/dashboard/months";
 import { amountsValidator, totalsValidator } from "../../../lib/rules/dashboard/totals";
 import { must } from "../../../lib/shared/assert";
@@ -12,6 +17,7 @@ import { cycleValidator } from "../../tables/validators";
 import { accountName } from "../records/displayNames";
 import { findAccountsByIdOrEmail } from "../records/idSearch";
 import { matchingAccounts, TERMS_READ_MAX } from "./customerList";
+import { findSummary } from "./statementRollups";
 
 /** Reads the months and their statements from the rollups, so the cost does not grow with the number of customers. */
 
@@ -28,13 +34,14 @@ export const monthValidator = v.object({
   statements: v.number(),
   open: v.number(),
   unpriced: v.number(),
+  hasCalls: v.optional(v.literal(true)),
 });
 export type Month = Infer<typeof monthValidator>;
 
 /** The months that have statements, newest first. */
 export async function listMonths(ctx: Reader): Promise<Month[]> {
   const rows = await ctx.db.query("monthRollups").withIndex("by_month").order("desc").take(MONTHS_MAX);
-  return rows.map(({ month, totals: { charges, fees, adjustments, packs, counts } }) => {
+  return rows.map(({ month, totals: { charges, fees, adjustments, packs, counts, models } }) => {
     const count = (key: string): number => Number(counts[key] ?? 0);
     return {
       month,
@@ -45,6 +52,7 @@ export async function listMonths(ctx: Reader): Promise<Month[]> {
       statements: count("statements"),
       open: count("open"),
       unpriced: count("unpriced"),
+      hasCalls: models && true,
     };
   });
 }
@@ -55,6 +63,7 @@ const statementRowValidator = v.object({
   planKeys: v.array(v.string()),
   charges: amountsValidator,
   packs: v.optional(amountsValidator),
+  models: v.optional(statementCostValidator),
   isOpen: v.boolean(),
   isUnpriced: v.boolean(),
 });
@@ -66,18 +75,23 @@ export const monthPageValidator = v.object({
 });
 
 /**
- * Reads a page of a month's statements, sorted by currency and then by amount, largest first. Search results are sorted
- * by the text that matched instead.
+ * Reads a page of a month's statements, sorted by currency and then by amount, largest first, or by margin, lowest first.
+ * Search results are sorted by the text that matched instead.
  */
 export async function readMonthPage(
   ctx: Reader,
-  { month, text = "", cursor }: { month: string; text?: string; cursor: string | null },
+  {
+    month,
+    text = "",
+    sort,
+    cursor,
+  }: { month: string; text?: string; sort?: "total" | "margin"; cursor: string | null },
 ): Promise<Infer<typeof monthPageValidator>> {
   if (!MONTH_PATTERN.test(month)) refuse("invalid", "month must be a month, such as 2026-10");
   if (text.trim() === "") {
     const rows = stream(ctx.db, schema)
       .query("statementRollups")
-      .withIndex("by_month", (q) => q.eq("month", month))
+      .withIndex(sort === "margin" ? "by_loss" : "by_month", (q) => q.eq("month", month))
       .order("desc");
     const page = await readBoundedPage(rows, { cursor, numItems: PAGE });
     return { statements: await viewRows(ctx, page.rows), cursor: page.cursor };
@@ -101,33 +115,36 @@ export async function readMonthPage(
   return { statements: await viewRows(ctx, found.flat()), cursor: page.cursor };
 }
 
+/** Adds a statement's cost and margin, as of the last rollup. */
+export async function withModelCost<Each extends { accountId: string; cycle: { name: string } }>(
+  ctx: Reader,
+  statement: Each,
+): Promise<Each & { models?: StatementCost }> {
+  const accountId = ctx.db.normalizeId("accounts", statement.accountId);
+  const row = accountId && (await findSummary(ctx, accountId, statement.cycle.name));
+  return { ...statement, models: row ? statementCostOf(row.totals) : undefined };
+}
+
 function viewRows(ctx: Reader, rows: readonly Doc<"statementRollups">[]): Promise<StatementRow[]> {
   return Promise.all(
-    rows.map(
-      async ({
-        accountId: id,
-        cycle: name,
-        startMs,
-        endMs,
+    rows.map(async ({ accountId: id, cycle: name, startMs, endMs, planKeys, totals }) => {
+      const { charges, packs, counts } = totals;
+      const account = must(await ctx.db.get(id), `account ${id} is missing`);
+      return {
+        account: {
+          id,
+          name: accountName(account),
+          email: account.email,
+          externalId: account.externalId ?? null,
+        },
+        cycle: { name, startMs, endMs },
         planKeys,
-        totals: { charges, packs, counts },
-      }) => {
-        const account = must(await ctx.db.get(id), `account ${id} is missing`);
-        return {
-          account: {
-            id,
-            name: accountName(account),
-            email: account.email,
-            externalId: account.externalId ?? null,
-          },
-          cycle: { name, startMs, endMs },
-          planKeys,
-          charges,
-          packs,
-          isOpen: "open" in counts,
-          isUnpriced: "unpriced" in counts,
-        };
-      },
-    ),
+        charges,
+        packs,
+        models: statementCostOf(totals),
+        isOpen: "open" in counts,
+        isUnpriced: "unpriced" in counts,
+      };
+    }),
   );
 }

@@ -1,13 +1,16 @@
 import { type Infer, v } from "convex/values";
-import { cycleByName } from "../../../lib/rules/billing/cycle";
+import { type Cycle, cycleByName } from "../../../lib/rules/billing/cycle";
 import { isEmptyStatement } from "../../../lib/rules/statements/statement";
+import { marginOf } from "../../../lib/rules/dashboard/margin";
 import { cyclesBetween, monthOf } from "../../../lib/rules/dashboard/months";
 import { sortLargestFirst, NO_TOTALS, replaceContribution } from "../../../lib/rules/dashboard/totals";
 import type { Doc, Id } from "../../_generated/dataModel";
-import type { MutationCtx } from "../../_generated/server";
+import type { MutationCtx, QueryCtx } from "../../_generated/server";
 import { cycleProgressValidator, statementFigureFields } from "../../tables/business";
 import { type BilledStatement, readBilledStatement } from "../statements/statement";
 import type { AccountReader } from "../pricing/reader";
+import { archivedBeforeMs } from "../records/archiveCut";
+import { type Counted, countCalls, totalsWithCalls } from "./modelCosts";
 import { chargesOf, revenuePartsOf } from "./revenue";
 
 /**
@@ -16,8 +19,8 @@ import { chargesOf, revenuePartsOf } from "./revenue";
  * cycle anchor (the time from which cycles are counted) or billing agreements change.
  */
 
-/** Increase this when a release changes what closed statements show. All statements are then summarized again. */
-export const RULES_VERSION = 2;
+/** Increase this when a release changes what closed statements show, or the search terms. All are then computed again. */
+export const RULES_VERSION = 3;
 
 type Progress = Infer<typeof cycleProgressValidator>;
 
@@ -40,7 +43,7 @@ type Summaries = Infer<typeof summariesValidator>;
  */
 export async function summarizeStatements(
   reader: AccountReader,
-  current: BilledStatement,
+  current: BilledStatement & { counted: Counted },
   before: Progress | undefined,
   othersMax: number,
 ): Promise<Summaries> {
@@ -52,15 +55,18 @@ export async function summarizeStatements(
       ? [...before.outdated, ...cyclesBetween(stored, before.open, open.name)]
       : await allCyclesOf(reader);
   const others = [...new Set(names)].filter((name) => name !== open.name).toSorted();
-  const summaries = [await summaryOf(reader, current)];
+  const summaries = [await summaryOf(reader, current, current.counted)];
   // Start with the newest cycles, because operators mostly look at recent months.
   for (const cycle of others.splice(-othersMax)) {
-    const exists = cycleByName(stored, cycle) !== null;
-    summaries.push(
-      exists
-        ? await summaryOf(reader, await readBilledStatement(ctx, stored, cycle, nowMs))
-        : { cycle, figures: null },
-    );
+    if (cycleByName(stored, cycle) === null) {
+      summaries.push({ cycle, figures: null });
+      continue;
+    }
+    const billed = await readBilledStatement(ctx, stored, cycle, nowMs);
+    const counted = await countEarlierCalls(reader, billed.statement.cycle);
+    const summary = await summaryOf(reader, billed, counted);
+    summaries.push(summary);
+    if (summary.figures !== null && counted?.isCounting) others.push(cycle);
   }
   return { summaries, progress: { basis, open: open.name, outdated: others } };
 }
@@ -86,7 +92,18 @@ async function allCyclesOf(reader: AccountReader): Promise<string[]> {
   ];
 }
 
-async function summaryOf(reader: AccountReader, { statement, billed }: BilledStatement): Promise<Summary> {
+/** Continues the stored count of a cycle's calls. Undefined if there is none, and some of its entries may be archived. */
+async function countEarlierCalls(reader: AccountReader, cycle: Cycle): Promise<Counted | undefined> {
+  const { callTally } = (await findSummary(reader.ctx, reader.stored._id, cycle.name)) ?? {};
+  if (callTally === undefined && (await archivedBeforeMs(reader.ctx, cycle.startMs))) return undefined;
+  return await countCalls(reader, callTally, cycle);
+}
+
+async function summaryOf(
+  reader: AccountReader,
+  { statement, billed }: BilledStatement,
+  counted: Counted | undefined,
+): Promise<Summary> {
   const { cycle, isOpen, lines, fees } = statement;
   const parts = await revenuePartsOf(reader, statement);
   if (isEmptyStatement(statement) && parts.packs === undefined) return { cycle: cycle.name, figures: null };
@@ -94,15 +111,20 @@ async function summaryOf(reader: AccountReader, { statement, billed }: BilledSta
   const isUnpriced = billed.some(({ amount }) => amount === null);
   const counts = { statements: "1", ...(isOpen && { open: "1" }), ...(isUnpriced && { unpriced: "1" }) };
   const [largest] = sortLargestFirst(charges);
+  const revenue = { ...NO_TOTALS, charges, counts, ...parts };
+  const totals = counted?.count.calls ? totalsWithCalls(statement, revenue, counted) : revenue;
+  const { margin } = marginOf(totals);
   return {
     cycle: cycle.name,
     figures: {
       startMs: cycle.startMs,
       endMs: cycle.endMs,
       planKeys: [...new Set([...fees, ...lines].flatMap(({ plan }) => plan ?? []))],
-      totals: { ...NO_TOTALS, charges, counts, ...parts },
+      totals,
       currency: largest?.[0] ?? null,
       amount: Number(largest?.[1] ?? 0),
+      loss: margin === null ? undefined : 0 - Number(margin.amount),
+      callTally: counted?.tally,
     },
   };
 }
@@ -113,16 +135,13 @@ export async function storeSummaries(
   summaries: readonly Summary[],
 ): Promise<void> {
   for (const { cycle, figures } of summaries) {
-    const row = await ctx.db
-      .query("statementRollups")
-      .withIndex("by_account", (q) => q.eq("accountId", accountId).eq("cycle", cycle))
-      .unique();
+    const row = await findSummary(ctx, accountId, cycle);
     const month = monthOf(cycle);
     if (figures === null) {
       if (row === null) continue;
       await ctx.db.delete(row._id);
     } else if (row === null) await ctx.db.insert("statementRollups", { accountId, month, cycle, ...figures });
-    else await ctx.db.patch(row._id, figures);
+    else await ctx.db.replace(row._id, { accountId, month, cycle, ...figures });
 
     const sum = await findMonth(ctx, month);
     const totals = replaceContribution(
@@ -134,6 +153,17 @@ export async function storeSummaries(
     else if ("statements" in totals.counts) await ctx.db.patch(sum._id, { totals });
     else await ctx.db.delete(sum._id);
   }
+}
+
+export function findSummary(
+  { db }: Pick<QueryCtx, "db">,
+  accountId: Id<"accounts">,
+  cycle: string,
+): Promise<Doc<"statementRollups"> | null> {
+  return db
+    .query("statementRollups")
+    .withIndex("by_account", (q) => q.eq("accountId", accountId).eq("cycle", cycle))
+    .unique();
 }
 
 function findMonth({ db }: MutationCtx, month: string): Promise<Doc<"monthRollups"> | null> {

@@ -88,3 +88,17 @@ export function marginOf(totals: Totals): Margin {
     ),
   };
 }
+
+/** One statement's cost and margin in USD. Each is null if it is not known in full. */
+export const statementCostValidator = v.object({
+  cost: v.nullable(v.string()),
+  margin: v.nullable(v.string()),
+});
+export type StatementCost = Infer<typeof statementCostValidator>;
+
+/** Undefined for a statement without model calls. */
+export function statementCostOf(totals: Totals): StatementCost | undefined {
+  const { calls, uncostedCalls, cost, margin, excluded } = marginOf(totals);
+  const isPartial = uncostedCalls > 0 || excluded.some(({ reason }) => reason === "counting");
+  return calls === 0 ? undefined : { cost: isPartial ? null : cost, margin: margin?.amount ?? null };
+}

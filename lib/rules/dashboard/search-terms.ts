@@ -44,7 +44,10 @@ export function normalizeSearchText(text: string): string {
 export function searchTermsOf({ name, email, externalId }: Named): string[] {
   const words = normalizeSearchText(name).split(" ");
   const names = words.slice(0, WORDS_MAX).map((_, index) => words.slice(index).join(" "));
-  const terms = [...names, normalizeSearchText(email ?? ""), normalizeSearchText(externalId ?? "")];
+  const address = normalizeSearchText(email ?? "");
+  // A domain is typed with or without its "@".
+  const domains = /@([^@]+)$/.exec(address) ?? [];
+  const terms = [...names, address, ...domains, normalizeSearchText(externalId ?? "")];
   return [...new Set(terms)].filter((term) => term !== "");
 }
 

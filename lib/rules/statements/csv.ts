@@ -94,24 +94,37 @@ const CUSTOMER_COLUMNS: Readonly<Record<string, (row: CustomerStatement) => Cell
 /** These come last, so that programs that read columns by position keep working. */
 const CONTACT_COLUMNS: typeof CUSTOMER_COLUMNS = { name: (row) => row.name, email: (row) => row.email };
 
-export const CUSTOMER_CSV_HEADER = csvRow(
-  [CUSTOMER_COLUMNS, COLUMNS, CONTACT_COLUMNS].flatMap((each) => Object.keys(each)),
-);
+const CUSTOMER_NAMES = [CUSTOMER_COLUMNS, COLUMNS, CONTACT_COLUMNS].flatMap((each) => Object.keys(each));
+export const CUSTOMER_CSV_HEADER = csvRow(CUSTOMER_NAMES);
+/** Only the list of all customers has costs, because a seller may pass one customer's file on. */
+export const LIST_CSV_HEADER = csvRow([...CUSTOMER_NAMES, "modelCost", "margin"]);
 
 const cellsOf = <Each>(
   columns: Readonly<Record<string, (row: Each) => Cell | undefined>>,
   row: Each,
 ): Cell[] => Object.values(columns).map((cellOf) => cellOf(row) ?? null);
 
+function customerCellsOf(each: CustomerStatement): Cell[][] {
+  return rowsOf(each).map((row) => [
+    ...cellsOf(CUSTOMER_COLUMNS, each),
+    ...cellsOf(COLUMNS, row),
+    ...cellsOf(CONTACT_COLUMNS, each),
+  ]);
+}
+
 export function customerStatementCsvRows(each: CustomerStatement): string {
-  return rowsOf(each)
-    .map((row) =>
-      csvRow([
-        ...cellsOf(CUSTOMER_COLUMNS, each),
-        ...cellsOf(COLUMNS, row),
-        ...cellsOf(CONTACT_COLUMNS, each),
-      ]),
-    )
+  return customerCellsOf(each).map(csvRow).join("");
+}
+
+/** A statement's cost and margin are on its first row only, so that their columns add up. */
+export function listedStatementCsvRows(
+  each: CustomerStatement & { models?: Record<"cost" | "margin", string | null> },
+): string {
+  return customerCellsOf(each)
+    .map((cells, index) => {
+      const models = index === 0 ? each.models : undefined;
+      return csvRow([...cells, decimal(models?.cost), decimal(models?.margin)]);
+    })
     .join("");
 }
 

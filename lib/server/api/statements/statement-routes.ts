@@ -3,6 +3,8 @@ import { REASON_LENGTH_MAX } from "../../../rules/statements/adjustments.ts";
 import {
   CUSTOMER_CSV_HEADER,
   customerStatementCsvRows,
+  LIST_CSV_HEADER,
+  listedStatementCsvRows,
   statementCsv,
 } from "../../../rules/statements/csv.ts";
 import { KEY_LENGTH_MAX } from "../../../rules/gate/request.ts";
@@ -238,15 +240,15 @@ const allStatements = route({
   },
   async handle({ query, headers, backend, deps }) {
     const { cycle } = query;
-    const read = (cursor: string | null, limit: number) =>
-      backend.query(convexApi.statements.list, { cycle, cursor, limit, afterMs: deps.nowMs() });
+    const read = (cursor: string | null, limit: number, withCosts?: true) =>
+      backend.query(convexApi.statements.list, { cycle, cursor, limit, withCosts, afterMs: deps.nowMs() });
     if (!wantsCsv(query, headers)) return jsonResponse(await read(query.cursor ?? null, query.limit));
     const readText = async (after: string | null) => {
-      const { statements, cursor } = await read(after, EXPORT_PAGE);
-      return { text: statements.map(customerStatementCsvRows).join(""), cursor };
+      const { statements, cursor } = await read(after, EXPORT_PAGE, true);
+      return { text: statements.map(listedStatementCsvRows).join(""), cursor };
     };
     const first = await readText(query.cursor ?? null);
-    const body = streamPages({ ...first, text: CUSTOMER_CSV_HEADER + first.text }, readText, deps);
+    const body = streamPages({ ...first, text: LIST_CSV_HEADER + first.text }, readText, deps);
     return new Response(body, { headers: downloadHeaders(CSV_TYPE, `statements-${cycle ?? "current"}.csv`) });
   },
 });

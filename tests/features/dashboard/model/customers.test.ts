@@ -48,6 +48,11 @@ describe("search", () => {
     expect(idsOf(await list({ text: accountId }))).toEqual(["acme"]);
   });
 
+  test.for(["globex.com", "@globex.com", "Globex"])("finds a customer by the domain %s", async (text) => {
+    const { list } = await open({ name: "Ada", email: "ada@globex.com" });
+    expect(idsOf(await list({ text }))).toEqual(["acme"]);
+  });
+
   test("puts the exact match first, and pages through each match once", async () => {
     const { service, customer } = await open();
     const ids = Array.from({ length: 7 }, (_, index) => `team${index}`);

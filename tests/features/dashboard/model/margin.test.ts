@@ -1,4 +1,5 @@
 import { expect, test, vi } from "vitest";
+import type { StatementRow } from "../../../../convex/model/dashboard/months.ts";
 import { DAY_MS, MINUTE_MS } from "../../../../lib/shared/durations.ts";
 import { dashboardHelpers } from "../../../helpers/dashboard.ts";
 import { openProduct } from "../../../helpers/product.ts";
@@ -62,6 +63,47 @@ test("the margin leaves out customers with an unknown cost or another currency",
     margin: { charges: "42", amount: "41.5" },
     excluded: cases.map(([reason]) => ({ reason, count: 1 })),
   });
+});
+
+test("a month's statements and their CSV have cost and margin, also once they are closed", async () => {
+  const { join, all, query, backend, operator } = await openBusiness();
+  await join("idle");
+  await (await join("unknown")).use({ model: use() });
+  await (await join("good")).use({ model: use("1") });
+  const bad = await join("bad");
+  await all();
+  // The cycle ends before these are counted, which takes several steps.
+  for (let batch = 0; batch < 3; batch++) await bad.use({ units: 1, model: use("0.1") }, 90);
+  backend.clock.setMs(backend.nowMs() + 32 * DAY_MS);
+  await all();
+  const page = await query("dashboard/statements:ofMonth", {
+    month: "2026-10",
+    sort: "margin",
+    cursor: null,
+  });
+  const rows = page.statements.map(({ account, models }: StatementRow) => [account.externalId, models]);
+  expect(rows).toEqual([
+    ["bad", { cost: "27", margin: "-4.3" }],
+    ["good", { cost: "1", margin: "20" }],
+    ...rows.slice(2),
+  ]);
+  expect(Object.fromEntries(rows.slice(2))).toStrictEqual({
+    idle: undefined,
+    unknown: { cost: null, margin: null },
+  });
+
+  const lines: string[] = (await operator("GET /statements?cycle=2026-10&format=csv")).text.split("\r\n");
+  const costs = lines
+    .filter((line) => /^accountId,|,bad,/.test(line))
+    .map((line) => line.split(",").slice(-2));
+  expect(costs).toEqual([
+    ["modelCost", "margin"],
+    ["27", "-4.3"],
+    ["", ""],
+  ]);
+  expect(
+    (await operator(`GET /accounts/${bad.accountId}/statement?cycle=2026-10&format=csv`)).text,
+  ).not.toContain("margin");
 });
 
 test("the gate's admissions and a customer's margin do not read refusals", async () => {
