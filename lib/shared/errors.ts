@@ -17,6 +17,7 @@ export type ContractCode =
   | "limit_of_plan"
   | "key_conflict"
   | "job_running"
+  | "feature_in_use"
   | "plan_in_use"
   | "link_blocked"
   | "too_many_requests"

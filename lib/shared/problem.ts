@@ -25,6 +25,7 @@ export const PROBLEMS = {
   lease_lost: { status: 409, title: "The job's lease expired or was taken over" },
   not_running: { status: 409, title: "The job has already ended" },
   job_running: { status: 409, title: "The job has not been settled" },
+  feature_in_use: { status: 409, title: "The feature is in use" },
   plan_in_use: { status: 409, title: "The plan has customers" },
   step_conflict: { status: 409, title: "Step out of sequence" },
   too_late: { status: 409, title: "The reminder is already due" },

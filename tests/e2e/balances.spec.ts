@@ -78,7 +78,10 @@ test("balances and caps follow usage, expiry and refunds", async ({ page, stack,
   const ops = await (await browser.newContext()).newPage();
   await operator("/plans/capped", { name: "Capped", limits: { tokens: 100 }, ...pricing }, "PUT");
   await signUp(ops, stack, { isOperator: true, target: "/ops/product" });
-  await locateTableRows(ops, "Local plans").filter({ hasText: "Capped" }).getByRole("button").click();
+  await locateTableRows(ops, "Local plans")
+    .filter({ hasText: "Capped" })
+    .getByRole("button", { name: "Edit" })
+    .click();
   await ops.getByLabel("Name", { exact: true }).fill("Renamed");
   await ops.getByRole("button", { name: "Save" }).click();
   await expect

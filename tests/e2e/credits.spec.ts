@@ -181,6 +181,10 @@ test("a seller sets up the guide's price list by typing credits, and every scree
         name,
       ).toHaveCount(0);
     }
+    await openMenuPage(viewer, "Plans");
+    await viewer.getByRole("button", { name: /^View/ }).first().click();
+    await expect(viewer.getByRole("textbox", { name: "Name", exact: true })).toBeDisabled();
+    await expect(viewer.locator("form :enabled")).toHaveCount(0);
     await viewer.close();
   });
 });

@@ -15,7 +15,7 @@ import {
 } from "./stack.ts";
 import { test } from "./standalone.ts";
 
-test("support sends a Checkout link, previews a seat change and reverses a mistaken increase", async ({
+test("a seller sells a team plan from the screens, and support previews and reverses seat changes", async ({
   page,
   browser,
 }) => {
@@ -26,16 +26,6 @@ test("support sends a Checkout link, previews a seat change and reverses a mista
   try {
     const operator = bearerCaller(`${stack.url}/api/v1`, stack.operatorKey);
     const service = bearerCaller(`${stack.url}/api/v1`, (await operator("/service-keys", {})).json.secret);
-    await operator("/features/members", { name: "Members", kind: "quantity" }, "PUT");
-    const team = {
-      name: "Team",
-      includedPerSeat: { members: 1 },
-      currency: "USD",
-      fee: { amount: "30", perSeat: true },
-    };
-    await operator("/plans/team", team, "PUT");
-    await operator("/plans/team/stripe-sync", {});
-    await service("/customers/birch", { name: "Birch Books", plan: "team" }, "PUT");
     const { accountId } = (await service("/customers/globex", { name: "Globex", seats: 8 }, "PUT")).json
       .customer;
     const dialog = page.getByRole("dialog");
@@ -54,9 +44,45 @@ test("support sends a Checkout link, previews a seat change and reverses a mista
     };
     const totals = () => stripe.invoices.map(({ total }) => total);
 
+    await test.step("the seller replaces a metered feature with a quantity, and sells a plan per seat", async () => {
+      const fill = (name: string, text: string) =>
+        page.getByRole("textbox", { name, exact: true }).fill(text);
+      await page.goto(`${stack.siteUrl}/ops/product`);
+      await page.getByLabel("Operator key").fill(stack.operatorKey);
+      await press("Sign in");
+      await press("Add feature");
+      await fill("Name", "Members");
+      await leave("Save");
+      await press("Add plan");
+      await fill("Name", "Draft");
+      await fill("Members per cycle", "5");
+      await press("Save");
+      await press("Delete Members");
+      await press("Delete feature");
+      await expect(page.getByRole("alertdialog")).toContainText("the plan Draft");
+      await press("Go back");
+      for (const name of ["Delete Draft", "Delete plan", "Delete Members", "Delete feature", "Add feature"])
+        await press(name);
+      await fill("Name", "Members");
+      await page.getByLabel("Type").selectOption("Quantity");
+      await expectAccessible(page, "a new quantity");
+      await leave("Save");
+      await expect(locateTableRows(page, "Features").filter({ hasText: "Members" })).toContainText(
+        "Quantity",
+      );
+      await expect(page.getByRole("link", { name: "Packs" })).toHaveAttribute("href", /^\/ops\/stripe/);
+      await press("Add plan");
+      await fill("Name", "Team");
+      await fill("Monthly fee", "30");
+      await fill("Currency", "USD");
+      await page.getByLabel("Per seat", { exact: true }).check();
+      await fill("Members per seat", "1");
+      for (const name of ["Save", "Sync to Stripe", "Put on sale"]) await press(name);
+      await expect(page.getByText("Customers can buy it now.")).toBeVisible();
+    });
+
+    await service("/customers/birch", { name: "Birch Books", plan: "team" }, "PUT");
     await page.goto(`${stack.siteUrl}/ops/accounts/${accountId}?tab=details`);
-    await page.getByLabel("Operator key").fill(stack.operatorKey);
-    await press("Sign in");
     await expect(details).toContainText(/Collected by\s*You/);
     await press("Change plan");
     await press("Switch to Team");
@@ -112,7 +138,6 @@ test("support sends a Checkout link, previews a seat change and reverses a mista
     expect(totals()).toHaveLength(3);
 
     await test.step("the team buys a seat, and cannot remove those in use", async () => {
-      await operator("/ops/hosted-page", { plans: ["team"] }, "PATCH");
       for (const id of "abc") await service(`/customers/globex/quantities/members/${id}`, undefined, "PUT");
       const link = await service("/customers/globex/portal-sessions", {
         allowPurchases: true,
@@ -130,6 +155,66 @@ test("support sends a Checkout link, previews a seat change and reverses a mista
       await buyer.getByRole("button", { name: "Pay and add 1 seat" }).click();
       await expect(buyer.getByText("You now have 9 seats")).toBeVisible();
       await expect(details).toContainText("9 seats · 3 members");
+    });
+
+    await test.step("a new team buys its seats, also with a lost response or a declined card", async () => {
+      const invite = async (id: string) =>
+        (await service(`/customers/initech/quantities/members/${id}`, undefined, "PUT")).status;
+      const choose = (name: string) => buyer.getByRole("button", { name, exact: true }).click();
+      const seats = buyer.getByRole("textbox", { name: "Seats" });
+      await operator("/plans/team", { fee: { amount: "30", perSeat: true } }, "PATCH");
+      await operator("/plans/team/stripe-sync", {});
+      await service("/customers/initech", {}, "PUT");
+      const link = await service("/customers/initech/portal-sessions", {
+        allowPurchases: true,
+        allowBilling: true,
+      });
+      await buyer.goto(link.json.url);
+      await choose("Upgrade to Team");
+      await seats.fill("2");
+      await expect(buyer.getByRole("dialog")).toContainText("$60.00 a month for 2 seats");
+      for (const name of ["Continue to payment", "Pay $60.00"]) await choose(name);
+      await deliver(stack.url);
+      await expect(buyer.getByRole("main")).toContainText(/Active.*0 of 2 members/, { timeout: 20_000 });
+      expect([await invite("a"), await invite("b"), await invite("c")]).toEqual([201, 201, 402]);
+
+      await buyer.route(
+        "**/portal/purchases",
+        async (route) => {
+          await route.fetch();
+          await route.abort();
+        },
+        { times: 1 },
+      );
+      await choose("Change seats");
+      await seats.fill("4");
+      await choose("Pay and add 2 seats");
+      await expect(buyer.getByText("You now have 4 seats")).toBeVisible();
+      await choose("Done");
+      expect(await invite("c")).toBe(201);
+
+      await choose("Change seats");
+      await seats.fill("3");
+      await expect(buyer.getByRole("dialog")).toContainText("at most 3 members");
+      await invite("d");
+      await choose("Schedule the change");
+      await expect(buyer.getByText(/4 members, and this allows 3/)).toHaveCount(1);
+      await seats.fill("5");
+      await expect(buyer.getByText(/and this allows/)).toHaveCount(0);
+
+      const { stripeCustomerId } = (await service("/customers/initech")).json.customer;
+      const subscription = stripe.subscriptions.find(({ customer }) => customer === stripeCustomerId)!;
+      stripe.declining.add(subscription.customer);
+      await choose("Pay and add 1 seat");
+      await expect(buyer.getByRole("link", { name: "Pay the invoice" })).toBeVisible();
+      stripe.recover(subscription);
+      await deliver(stack.url);
+      await expect(buyer.getByText("You now have 5 seats")).toBeVisible({ timeout: 20_000 });
+      await choose("Done");
+      await openTab(buyer, "Billing");
+      await choose("Cancel subscription");
+      await expect(buyer.getByRole("dialog")).toContainText(/You keep your plan until .*\d{4}/);
+      await expect(buyer.getByRole("dialog")).not.toContainText("yearly");
     });
 
     await press("End subscription");

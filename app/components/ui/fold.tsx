@@ -1,7 +1,24 @@
 "use client";
 
 import { ChevronRight } from "lucide-react";
-import { type ReactNode, useState } from "react";
+import { createContext, type ReactNode, useContext, useState } from "react";
+
+const AreFieldsLocked = createContext(false);
+
+/** Fields that can only be read if `isLocked`. That also disables their folds, so those with values start open. */
+export function LockableFields({
+  isLocked,
+  children,
+}: {
+  isLocked: boolean;
+  children: ReactNode;
+}): ReactNode {
+  return (
+    <fieldset disabled={isLocked} className="flex min-w-0 flex-col gap-6">
+      <AreFieldsLocked value={isLocked}>{children}</AreFieldsLocked>
+    </fieldset>
+  );
+}
 
 /**
  * Fields that are hidden until the user opens them. While it is closed, it shows `summary`, which must name every
@@ -20,7 +37,8 @@ export function Fold(props: {
   children: ReactNode;
 }): ReactNode {
   const { summary, hasError } = props;
-  const [isOpen, setIsOpen] = useState(props.isOpenAtFirst ?? false);
+  const mustShow = useContext(AreFieldsLocked) && summary.length > 0;
+  const [isOpen, setIsOpen] = useState(mustShow || (props.isOpenAtFirst ?? false));
   if (hasError && !isOpen) setIsOpen(true);
   return (
     <div className={`flex flex-col gap-4 ${props.className ?? ""}`}>

@@ -1,20 +1,40 @@
 "use client";
 
 import { useMutation } from "convex/react";
-import { Fragment, type ReactNode, useState } from "react";
+import { type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api.js";
-import { type Feature, FEATURE_CLICKS, FEATURES_MAX } from "../../../lib/rules/billing/features.ts";
+import {
+  BUILT_IN_FEATURES,
+  type Feature,
+  FEATURE_CLICKS,
+  FEATURES_MAX,
+} from "../../../lib/rules/billing/features.ts";
 import { ActionButton } from "../../components/forms/action-button.tsx";
 import { type FieldErrors, FieldsDialog } from "../../components/forms/fields-dialog.tsx";
 import { readFormText } from "../../components/forms/form-dialog.tsx";
+import { SelectField } from "../../components/ui/field.tsx";
 import { Panel } from "../../components/ui/panel.tsx";
 import { useIsFeatureOffered } from "../../components/billing/standalone.tsx";
-import { Table } from "../../components/ui/table.tsx";
+import { type Column, Table } from "../../components/ui/table.tsx";
 import { useAllFeatures } from "../../components/billing/use-features.ts";
 import { useLastDefined } from "../../components/ui/use-last-defined.ts";
 import { DisplayFields, hasUnknownCurrency, readDisplay } from "./display-fields.tsx";
 import { KeyAndName, keyAndNameColumns } from "./key-and-name.tsx";
 import { keyAndNameErrors } from "./key-errors.ts";
+import { useDeletion } from "./use-deletion.tsx";
+
+const TYPES = {
+  metered: {
+    name: "Metered",
+    hint: "Usage that adds up in each cycle and can have a price, such as images.",
+  },
+  quantity: {
+    name: "Quantity",
+    hint: "Items that a customer has at a time, such as members. Choose it to sell seats.",
+  },
+} as const;
+const TYPE_COLUMN: Column<Feature> = { name: "Type", cell: ({ kind }) => TYPES[kind ?? "metered"].name };
+const isAdded = ({ key }: Feature): boolean => BUILT_IN_FEATURES.every((each) => each.key !== key);
 
 export function FeaturesPanel(): ReactNode {
   const features = useAllFeatures();
@@ -22,6 +42,11 @@ export function FeaturesPanel(): ReactNode {
   const save = useMutation(api.catalog.putFeature);
   const [editing, setEditing] = useState<Feature>();
   const shown = useLastDefined(editing);
+  const deletion = useDeletion(
+    "Feature",
+    useMutation(api.catalog.removeFeature),
+    "You can delete a feature that no customer has used, and that nothing on your price list has.",
+  );
 
   async function submit(form: FormData): Promise<FieldErrors | null> {
     const taken = features.map(({ key }) => key).filter((key) => key !== shown?.key);
@@ -33,7 +58,7 @@ export function FeaturesPanel(): ReactNode {
       : null;
     if (hasUnknownCurrency(display)) errors["currency"] = "Enter a currency code, such as USD, or nothing.";
     if (Object.keys(errors).length > 0) return errors;
-    await save({ ...feature, display });
+    await save({ ...feature, display, kind: form.get("kind") === "quantity" ? "quantity" : undefined });
     return null;
   }
 
@@ -46,7 +71,10 @@ export function FeaturesPanel(): ReactNode {
     >
       <Table
         label="Features"
-        columns={keyAndNameColumns<Feature>({ edit: setEditing })}
+        columns={keyAndNameColumns<Feature>(
+          { edit: setEditing, remove: deletion.ask, canRemove: isAdded },
+          TYPE_COLUMN,
+        )}
         rows={features.filter(({ key }) => isOffered(key))}
         keyOf={({ key }) => key}
       />
@@ -56,15 +84,42 @@ export function FeaturesPanel(): ReactNode {
         onClose={() => setEditing(undefined)}
         submit={submit}
       >
-        {(errors) => (
-          <Fragment key={shown?.key}>
-            <KeyAndName value={shown} errors={errors} />
-            {shown?.key !== FEATURE_CLICKS && shown?.kind === undefined && (
-              <DisplayFields value={shown?.display} errors={errors} isSaved={Boolean(shown?.key)} />
-            )}
-          </Fragment>
-        )}
+        {(errors) => <FeatureFields key={shown?.key} feature={shown} errors={errors} />}
       </FieldsDialog>
+      {deletion.dialog}
     </Panel>
+  );
+}
+
+function FeatureFields({
+  feature,
+  errors,
+}: {
+  feature: Feature | undefined;
+  errors: FieldErrors;
+}): ReactNode {
+  const [kind, setKind] = useState<keyof typeof TYPES>(feature?.kind ?? "metered");
+  const isSaved = Boolean(feature?.key);
+  return (
+    <>
+      <KeyAndName value={feature} errors={errors} />
+      <SelectField
+        label="Type"
+        name="kind"
+        hint={`${TYPES[kind].hint} The type cannot be changed.`}
+        disabled={isSaved}
+        value={kind}
+        onChange={({ target }) => setKind(target.value === "quantity" ? "quantity" : "metered")}
+      >
+        {Object.entries(TYPES).map(([value, { name }]) => (
+          <option key={value} value={value}>
+            {name}
+          </option>
+        ))}
+      </SelectField>
+      {feature?.key !== FEATURE_CLICKS && kind === "metered" && (
+        <DisplayFields value={feature?.display} errors={errors} isSaved={isSaved} />
+      )}
+    </>
   );
 }

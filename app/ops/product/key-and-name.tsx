@@ -47,7 +47,13 @@ export function keyAndNameColumns<Row extends Feature>(
     edit,
     editLabel = "Edit",
     remove,
-  }: { editLabel?: "Edit" | "View"; edit: (row: Row) => void; remove?: (row: Row) => void },
+    canRemove = () => true,
+  }: {
+    editLabel?: "Edit" | "View";
+    edit: (row: Row) => void;
+    remove?: (row: Row) => void;
+    canRemove?: (row: Row) => boolean;
+  },
   ...others: Column<Row>[]
 ): Column<Row>[] {
   return [
@@ -63,7 +69,7 @@ export function keyAndNameColumns<Row extends Feature>(
             {editLabel}
             <span className="sr-only"> {row.name}</span>
           </ActionButton>
-          {remove !== undefined && (
+          {remove !== undefined && canRemove(row) && (
             <ActionButton size="sm" run={() => remove(row)}>
               Delete<span className="sr-only"> {row.name}</span>
             </ActionButton>

@@ -7,18 +7,16 @@ import { api } from "../../../convex/_generated/api.js";
 import type { Kind, Rate } from "../../../lib/rules/usage/kinds.ts";
 import { formatNamedAmount, type Unit } from "../../../lib/shared/unit-text.ts";
 import { ActionButton } from "../../components/forms/action-button.tsx";
-import { ConfirmDialog } from "../../components/forms/dialog.tsx";
 import { formatUnits } from "../../components/ui/format.ts";
 import { Panel } from "../../components/ui/panel.tsx";
 import { EmptyState, Loading } from "../../components/ui/states.tsx";
 import { type Column, Table } from "../../components/ui/table.tsx";
 import { LocalTimestamp } from "../../components/ui/time.tsx";
-import { toast } from "../../components/ui/toast.tsx";
 import { useFeatureUnit } from "../../components/billing/use-features.ts";
-import { useLastDefined } from "../../components/ui/use-last-defined.ts";
 import { usePeriodQuery } from "../../components/queries/use-period-query.ts";
 import { keyAndNameColumns } from "./key-and-name.tsx";
 import { KindDialog, NEW_KIND } from "./kind-dialog.tsx";
+import { useDeletion } from "./use-deletion.tsx";
 
 const RATE_COLUMN: Column<Kind> = { name: "Rate", cell: (kind) => <Rates kind={kind} /> };
 
@@ -27,13 +25,12 @@ export function KindsPanel(): ReactNode {
     Math.min(...list.kinds.map(({ next }) => next?.fromMs ?? Infinity)),
   )?.kinds;
   const [editing, setEditing] = useState<Kind>();
-  const remove = useMutation(api.kinds.remove);
-  const [deleting, setDeleting] = useState<Kind>();
-  const deleted = useLastDefined(deleting) ?? NEW_KIND;
-
-  const deleteKind = (): Promise<void> => remove({ key: deleted.key }).then(() => toast.done("Kind deleted"));
-
-  const columns = keyAndNameColumns({ edit: setEditing, remove: setDeleting }, RATE_COLUMN);
+  const deletion = useDeletion(
+    "Kind",
+    useMutation(api.kinds.remove),
+    "New requests with a count of this kind will fail. Running jobs keep their rate, and past usage is listed under the key instead of the name.",
+  );
+  const columns = keyAndNameColumns({ edit: setEditing, remove: deletion.ask }, RATE_COLUMN);
   return (
     <Panel
       id="kinds"
@@ -50,16 +47,7 @@ export function KindsPanel(): ReactNode {
         <Table label="Kinds" columns={columns} rows={kinds} keyOf={({ key }) => key} />
       )}
       <KindDialog kind={editing} kinds={kinds ?? []} onClose={() => setEditing(undefined)} />
-      <ConfirmDialog
-        title={`Delete ${deleted.name}?`}
-        confirm="Delete kind"
-        isOpen={deleting !== undefined}
-        onClose={() => setDeleting(undefined)}
-        action={deleteKind}
-      >
-        New requests with a count of this kind will fail. Running jobs keep their rate, and past usage is
-        listed under the key instead of the name.
-      </ConfirmDialog>
+      {deletion.dialog}
     </Panel>
   );
 }

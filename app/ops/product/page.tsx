@@ -1,6 +1,7 @@
 import type { Metadata } from "next";
 import type { ReactNode } from "react";
 
+import { ButtonLink } from "../../components/ui/button.tsx";
 import { ScreenHeader } from "../../components/ui/panel.tsx";
 import { AdminOnly } from "../../components/forms/read-only.tsx";
 import { FeaturesPanel } from "./features-panel.tsx";
@@ -18,7 +19,15 @@ export default async function ProductPage({
   const { created } = await searchParams;
   return (
     <>
-      <ScreenHeader title="Plans" docs="usage-and-customers">
+      <ScreenHeader
+        title="Plans"
+        docs="usage-and-customers"
+        action={
+          <AdminOnly>
+            <ButtonLink href="/ops/stripe#packs">Packs</ButtonLink>
+          </AdminOnly>
+        }
+      >
         What your customers can use, and what it costs.
       </ScreenHeader>
       {created !== undefined && (

@@ -1,8 +1,10 @@
 "use client";
 
+import { useMutation } from "convex/react";
 import { CreditCard, PackagePlus } from "lucide-react";
 import { useRouter } from "next/navigation";
 import type { ReactNode } from "react";
+import { api } from "../../../convex/_generated/api.js";
 import type { LocalPlan } from "../../../convex/model/catalog/plans.ts";
 import { useFeatureUnit } from "../../components/billing/use-features.ts";
 import { ActionButton } from "../../components/forms/action-button.tsx";
@@ -13,12 +15,18 @@ import { Table } from "../../components/ui/table.tsx";
 import { useAddOns, usePlans } from "../accounts/customer-cells.tsx";
 import { keyAndNameColumns } from "./key-and-name.tsx";
 import { addOnColumns, planTermsColumns } from "./plan-terms.tsx";
+import { useDeletion } from "./use-deletion.tsx";
 import { WaitingEdits } from "./waiting-edits.tsx";
 
 const EDITOR_PATH = "/ops/product/plan";
 
 export function PlansPanel(): ReactNode {
   const plans = usePlans();
+  const deletion = useDeletion(
+    "Plan",
+    useMutation(api.catalog.removePlan),
+    "You can delete a plan that no customer is on. Earlier statements keep its prices, and its prices stay in Stripe.",
+  );
   const unitName = useFeatureUnit();
   const router = useRouter();
   const editLabel = useIsReadOnly() ? "View" : "Edit";
@@ -45,17 +53,26 @@ export function PlansPanel(): ReactNode {
       ) : (
         <Table
           label="Local plans"
-          columns={keyAndNameColumns({ edit, editLabel }, ...planTermsColumns(unitName))}
+          columns={keyAndNameColumns(
+            { edit, editLabel, remove: deletion.ask },
+            ...planTermsColumns(unitName),
+          )}
           rows={plans}
           keyOf={({ key }) => key}
         />
       )}
+      {deletion.dialog}
     </Panel>
   );
 }
 
 export function AddOnsPanel(): ReactNode {
   const addOns = useAddOns();
+  const deletion = useDeletion(
+    "Add-on",
+    useMutation(api.catalog.removePlan),
+    "You can delete an add-on that no customer has ever had.",
+  );
   const unitName = useFeatureUnit();
   const router = useRouter();
   const editLabel = useIsReadOnly() ? "View" : "Edit";
@@ -78,11 +95,12 @@ export function AddOnsPanel(): ReactNode {
       ) : (
         <Table
           label="Add-ons"
-          columns={keyAndNameColumns({ edit, editLabel }, ...addOnColumns(unitName))}
+          columns={keyAndNameColumns({ edit, editLabel, remove: deletion.ask }, ...addOnColumns(unitName))}
           rows={addOns}
           keyOf={({ key }) => key}
         />
       )}
+      {deletion.dialog}
     </Panel>
   );
 }

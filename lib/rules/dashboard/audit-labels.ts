@@ -30,6 +30,7 @@ export const AUDIT_ACTION_LABELS: Readonly<Record<AuditAction, string>> = {
   review_withdrawn: "Review withdrawn",
   customer_saved: "Customer saved",
   next_plan_applied: "Scheduled plan change applied",
+  feature_deleted: "Feature deleted",
   feature_saved: "Feature saved",
   plan_saved: "Plan saved",
   plan_deleted: "Plan deleted",

@@ -80,6 +80,7 @@ function refusedCallResponse(error: BackendError, deps: ServerDeps): PlainRespon
     case "limit_of_plan":
     case "key_conflict":
     case "job_running":
+    case "feature_in_use":
     case "plan_in_use":
     case "link_blocked":
     case "model_not_allowed":

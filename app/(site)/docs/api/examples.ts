@@ -58,6 +58,7 @@ const examplesAt = (nowMs: number): Readonly<Record<string, Example>> => ({
   putKind: { name: "thumbnail", body: { name: "Thumbnails", feature: "tokens", units: 40 } },
   deleteKind: { name: "thumbnail" },
   putFeature: { name: "images", body: { name: "Images" } },
+  deleteFeature: { name: "videos" },
   putPlan: {
     body: {
       name: "Pro",

@@ -74,6 +74,25 @@ export const featureRoutes: readonly Route[] = [
       jsonResponse(await backend.mutation(catalog.putFeature, { key: params.key ?? "", ...body })),
   }),
   route({
+    method: "DELETE",
+    path: "/features/{key}",
+    operationId: "deleteFeature",
+    summary: "Delete an unused feature",
+    tag: "Features and plans",
+    auth: "operator",
+    responses: {
+      200: {
+        description: "The feature was deleted, and its key is free for a feature of either kind",
+        schema: z.object({ key: z.string(), removed: z.literal(true) }),
+      },
+    },
+    problems: ["not_found", "feature_in_use"],
+    async handle({ params: { key = "" }, backend }) {
+      await backend.mutation(catalog.removeFeature, { key });
+      return jsonResponse({ key, removed: true });
+    },
+  }),
+  route({
     method: "GET",
     path: "/features",
     operationId: "listFeatures",

@@ -117,6 +117,7 @@ test("every example of the API reference succeeds, and its sample has the fields
     getAccountSummary: () => ({ ACCOUNT_ID: responses["putCustomer"].customer.accountId }),
     getAccountStatement: () => ({ ACCOUNT_ID: responses["putCustomer"].customer.accountId }),
     async getEntitlements() {
+      await operator("PUT /features/videos", { name: "Videos" });
       await operator("PUT /features/domains", { kind: "quantity" });
       await operator("PATCH /plans/pro", { limits: { domains: 10 } });
       return {};
