@@ -64,6 +64,15 @@ function actionOf(offer: Offers["plans"][number]): Action {
       confirm: "Keep this plan",
       changed: "The scheduled change was canceled",
     };
+  if (offer.endsTrial)
+    return {
+      verb: "Start",
+      title: `Start paying for ${plan.name}`,
+      payment: `Your trial ends, and your saved payment method is charged now: ${formatMoney(estimatedCharge ?? "0", plan.currency)}, before taxes and discounts. A new billing period starts, with a new allowance.`,
+      confirm: "Pay and end the trial",
+      changed: "Your paid plan has started",
+      gives: { plan: plan.key, seats: offer.seats },
+    };
   if (wouldStartAt !== undefined)
     return {
       verb: "Switch",

@@ -26,7 +26,11 @@ export function purchaseStateOf(
 ): PurchaseState {
   if (attempt === undefined) return { choice: current };
   const { choice, result } = attempt;
-  if (subscription && choice.gives?.plan === plan && choice.gives.seats === (subscription.seats?.count ?? 1))
+  if (
+    subscription?.trialEndMs === null &&
+    choice.gives?.plan === plan &&
+    choice.gives.seats === (subscription.seats?.count ?? 1)
+  )
     return { choice, result: { outcome: "changed", url: null } };
   if (typeof result !== "string") return { choice, result };
   // The offer states its own refusal.

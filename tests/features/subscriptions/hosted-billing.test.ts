@@ -67,6 +67,7 @@ test("a trial shows the subscription's fee after a price rise, and then its canc
     cancelAtMs: null,
     canCancel: true,
     fee: { amount: "30.00", currency: "USD", months: 1 },
+    periodEndMs,
     seats: { count: 3 },
   });
   await ok(acme.cancel());

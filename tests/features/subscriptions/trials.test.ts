@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
 import { DAY_MS, HOUR_MS, SECOND_MS } from "../../../lib/shared/durations.ts";
+import { dashboardHelpers } from "../../helpers/dashboard.ts";
 import { openStripeShop } from "../../helpers/stripe-shop.ts";
 
 /** Pro is $20 with 1,000 tokens, and then $0.01 each. Team is $10 with 100 tokens per seat. */
@@ -235,4 +236,32 @@ test("endTrial does not charge a paying subscriber again for time that the selle
   await moveEnd(30);
   expect(await acme.attach({ plan: "pro", endTrial: true })).toMatchObject({ outcome: "unchanged" });
   expect(paid().filter(Boolean)).toEqual([2000]);
+});
+
+test.each([
+  ["pro", undefined, "20.00"],
+  ["max", undefined, "80.00"],
+  ["team", 25, "250.00"],
+])("the hosted page ends a trial with %s, also after a decline", async (key, seats, estimatedCharge) => {
+  const { acme, backend, stripe, service, client, subscribe, days, paid } = await openShop();
+  await dashboardHelpers(backend).sell({ plans: ["pro", "max", "team"] });
+  const { customer } = await subscribe("pro", { trialDays: 14 });
+  const { url } = await service("POST /customers/acme/portal-sessions", { allowPurchases: true });
+  const page = client(new URL(url).hash.slice(1));
+  const { plans } = await page(`GET /portal/offers${seats ? `?seats=${seats}` : ""}`);
+  const offer = plans.find(({ plan }: { plan: { key: string } }) => plan.key === key);
+  expect(offer).toMatchObject({ endsTrial: true, estimatedCharge });
+  const buy = async (attempt: string) =>
+    (await page("POST /portal/purchases", { offerId: offer.id, seats, key: attempt })).outcome;
+  stripe.declining.add(customer);
+  expect(await buy("first")).toBe("payment_required");
+  stripe.declining.clear();
+  // The first attempt fails before Stripe hears of it.
+  stripe.fault = (_, method) => (method === "POST" ? "403" : null);
+  expect(await buy("second")).toBeUndefined();
+  stripe.fault = () => null;
+  expect([await buy("second"), await buy("second")]).toEqual(["changed", "changed"]);
+  await days(2);
+  expect(await acme.get()).toMatchObject({ plan: key, subscription: { status: "active" } });
+  expect(paid()).toEqual([0, Number(estimatedCharge) * 100]);
 });
