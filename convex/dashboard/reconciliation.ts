@@ -15,6 +15,7 @@ import {
   meterStatusRowValidator,
   listMeterStatusRows,
 } from "../model/metering/meterStatus";
+import { RECONCILED_FOR_MS } from "../model/metering/reconcileScope";
 import { anyContainsText, findLastReconciliation } from "../lib/lookups";
 import { findRun } from "../lib/runs";
 import schema from "../schema";
@@ -56,7 +57,7 @@ const UNCHECKED = [
  * - `at_provider`: is reported to a provider, or needs an operator.
  * - `trouble`: needs an operator.
  * - `unproven`: not read from the provider since the ledger changed.
- * - `differs`: still differed from the ledger after the last check.
+ * - `differs`: still differed from the ledger after the last check, or differs because its reports fail.
  */
 const onlyValidator = v.union(
   v.literal("at_provider"),
@@ -129,8 +130,8 @@ async function accountsPerQuery(ctx: Pick<QueryCtx, "db">): Promise<number> {
 }
 
 /**
- * Lists the accounts whose meter still differed from the ledger after the last check, or could not be read or repaired,
- * unless an operator has accepted the difference.
+ * Lists the accounts whose meter still differed from the ledger after the last check, or could not be read, repaired
+ * or reported, unless an operator has accepted the difference.
  */
 export const differences = operatorQuery({
   allowReadOnly: true,
@@ -146,6 +147,16 @@ export const differences = operatorQuery({
       for (const { _id, meterId, accountId } of await rows.order("desc").take(FINDINGS_READ_MAX))
         if ((await findLastReconciliation(ctx, meterId))?._id === _id)
           findings.push({ accountId, rank: rank++ });
+    }
+    for (const outcome of ["failed", "unknown"] as const) {
+      const rows = ctx.db.query("reports").withIndex("by_outcome", (q) => q.eq("state.lastOutcome", outcome));
+      let rank = 0;
+      for (const { meterId } of await rows.order("desc").take(FINDINGS_READ_MAX)) {
+        const meter = await ctx.db.get(meterId);
+        // A meter that closed after a failure keeps that outcome forever.
+        if (meter !== null && meter.cycleEndMs > Date.now() - RECONCILED_FOR_MS)
+          findings.push({ accountId: meter.accountId, rank: rank++ });
+      }
     }
     const shown = [];
     // Take findings from each kind in turn. Accepted findings are kept forever, so one kind could otherwise use up the
@@ -169,11 +180,12 @@ export const differences = operatorQuery({
 });
 
 function isWanted(
-  { standing, reading, isAtProvider }: MeterStatusRow,
+  { standing, reading, isAtProvider, differenceUnits }: MeterStatusRow,
   only: Infer<typeof onlyValidator> | undefined,
 ): boolean {
   if (only === undefined) return true;
   if (only === "at_provider") return isAtProvider || needsAttention(standing);
+  if (only === "differs" && standing === "failing") return isAtProvider && differenceUnits !== 0;
   if (only === "differs")
     return (
       isAtProvider &&

@@ -3,7 +3,6 @@ import {
   agreementLabel,
   describeDifferences,
   describeFailedMeters,
-  differenceOf,
   failedRunAdvice,
 } from "../../app/ops/reconciliation/labels.ts";
 import { planNameLookup } from "../../app/components/billing/plans.ts";
@@ -51,27 +50,16 @@ test("the text of a failed run counts the unfinished meters, and says that they 
   expect(failedRunAdvice({ errors: 0, unread: 1 })).toContain("not changed");
 });
 
-const checked = (meterUnits: number | null, ledgerUnits: number) => ({
-  ledgerUnits,
-  reading: { meterUnits, ledgerUnits, status: "proven" as const },
+const differing = (differenceUnits: number | null) => ({
+  differenceUnits,
   price: { unitPrice: "0.001", currency: "USD" },
-});
-
-test("a reconciled meter that gets 500 more clicks has no difference", () => {
-  const later = { ...checked(100, 100), ledgerUnits: 600 };
-  expect(differenceOf(later)).toBe(0);
-});
-
-test("a closed meter whose late usage was written off has no difference", () => {
-  const reading = { meterUnits: 100, ledgerUnits: 600, status: "needs_review" } as const;
-  expect(differenceOf({ ledgerUnits: 100, reading })).toBe(0);
 });
 
 test.each([
   [[], /^Every meter/],
-  [[checked(100, 600)], /^1 meter .*: \$0.50 under-billed\.$/],
+  [[differing(-500)], /^1 meter .*: \$0.50 under-billed\.$/],
   [
-    [checked(100, 600), checked(1_100, 100), checked(null, 5)],
+    [differing(-500), differing(1_000), differing(null)],
     /^3 meters .*: \$0.50 under-billed, \$1.00 over-billed\.$/,
   ],
 ])("Reconciliation sums the money of %j", (meters, text) => {

@@ -177,26 +177,10 @@ export function failedRunAdvice({ errors = 0 }: Readonly<Record<string, number>>
     : "These meters were not changed. The next run will retry.";
 }
 
-/** The meter minus the ledger, both as they were at the last check. Null if the meter was not read. */
-export function differenceOf({
-  reading,
-  ledgerUnits,
-}: {
-  readonly ledgerUnits: number;
-  readonly reading: {
-    readonly meterUnits: number | null;
-    readonly ledgerUnits: number;
-    readonly status: EvidenceStatus;
-  } | null;
-}): number | null {
-  if (reading?.meterUnits == null) return null;
-  // Resolving a closed meter's review changes the ledger, and no new check follows.
-  return reading.meterUnits - (reading.status === "needs_review" ? ledgerUnits : reading.ledgerUnits);
-}
-
-type ComparedMeter = Parameters<typeof differenceOf>[0] & {
+interface ComparedMeter {
+  readonly differenceUnits: number | null;
   readonly price: { unitPrice: string; currency: string } | null;
-};
+}
 
 /** Says whether every meter equals its ledger. Missing and excess money are summed apart, because they would cancel out. */
 export function describeDifferences(
@@ -209,8 +193,8 @@ export function describeDifferences(
       ? "Every meter equaled its ledger at its last check."
       : "No difference is known. The first full check runs tonight.";
   const moneyOf = (sign: number, word: string): string[] => {
-    const amounts = meters.flatMap((meter) => {
-      const [units, { price }] = [sign * (differenceOf(meter) ?? 0), meter];
+    const amounts = meters.flatMap(({ differenceUnits, price }) => {
+      const units = sign * (differenceUnits ?? 0);
       return units > 0 && price ? [[price.currency, multiplyPrice(price.unitPrice, units)] as const] : [];
     });
     return Object.entries(sumByKey(amounts)).map(

@@ -14,7 +14,6 @@ import { TimeAgo } from "../../components/ui/time.tsx";
 import {
   agreementLabel,
   differenceColourClass,
-  differenceOf,
   formatDifference,
   METER_STATUS_EXPLANATIONS,
   METER_STATUS_LABELS,
@@ -118,7 +117,7 @@ export function providerTotalOf({ isAtProvider, reading }: MeterView): number | 
   return isAtProvider ? (reading?.meterUnits ?? null) : null;
 }
 
-/** The last total sent to the provider. Null if none was sent, or if the meter has no provider. */
+/** The last total that the provider confirmed. Null if there is none, or if the meter has no provider. */
 export function sentUnitsOf({ isAtProvider, sent }: MeterView): number | null {
   return isAtProvider ? (sent?.totalUnits ?? null) : null;
 }
@@ -132,7 +131,7 @@ function Units({ units, feature, none }: { units: number | null; feature: string
 }
 
 export function MeterDifferenceCell({ meter }: { meter: MeterView }) {
-  const [units, figure] = [differenceOf(meter), useFigure(meter.feature)];
+  const [units, figure] = [meter.differenceUnits, useFigure(meter.feature)];
   if (!meter.isAtProvider) return <span className="text-muted">None</span>;
   if (units === null) return <span className="text-muted">Unknown</span>;
   return (

@@ -1,10 +1,11 @@
 import { type Infer, v } from "convex/values";
 import { flatUnitPriceOf } from "../../../lib/rules/billing/prices";
 
-import { lastSentTotal } from "../../../lib/rules/metering/report-state";
 import {
+  differenceUnitsOf,
   type LastReconciliation,
   METER_SYNC_STATES,
+  type MeterSyncFacts,
   meterSyncStateOf,
 } from "../../../lib/rules/metering/standing";
 import type { Doc, Id } from "../../_generated/dataModel";
@@ -58,7 +59,9 @@ export const meterStatusRowValidator = v.object({
    */
   isAtProvider: v.boolean(),
   ledgerUnits: v.number(),
-  sent: lastSentValidator,
+  /** The last total that the provider confirmed. */
+  sent: v.union(v.object({ totalUnits: v.number(), atMs: v.number() }), v.null()),
+  differenceUnits: v.union(v.number(), v.null()),
   sendError: v.union(v.string(), v.null()),
   /** The meter's state after the last reconciliation. `atMs` is when that state was last seen. */
   reading: v.union(
@@ -104,7 +107,8 @@ export async function readCustomerMeterView(
   const account = await ctx.db.get(meter.accountId);
   const hasProvider = account !== null && (await isMeterAtProvider(ctx, meter, account));
   const place = { isAtProvider: hasProvider };
-  const { standing, found, reading } = await loadStanding(ctx, meter, hasProvider, ledgerUnits);
+  const { standing, found, facts } = await loadStanding(ctx, meter, hasProvider, ledgerUnits);
+  const { reading } = facts;
   // Without a provider, reconciliation reads only a total that Holdfast itself stores. Hide that result, because it
   // verifies nothing about a provider.
   if (!hasProvider || found === null || reading === null) return { ...place, standing, reading: null };
@@ -138,12 +142,8 @@ async function view(reader: AccountReader, meter: Doc<"meters">): Promise<MeterS
   const hasProvider = await isMeterAtProvider(ctx, meter, account);
   const { _id: id, feature, cycle, cycleEndMs, agreementId } = meter;
   const ledgerUnits = await ledgerUnitsOf(ctx, id);
-  const { standing, found, reading, sent, sendError } = await loadStanding(
-    ctx,
-    meter,
-    hasProvider,
-    ledgerUnits,
-  );
+  const { standing, found, facts } = await loadStanding(ctx, meter, hasProvider, ledgerUnits);
+  const { reading, sent, sendError } = facts;
   const shown = found === null || reading === null ? null : shownReading(found, reading);
   const agreement = agreementId === null ? null : await findAgreement(ctx, agreementId);
   const planKey = agreement?.planKey ?? null;
@@ -151,7 +151,8 @@ async function view(reader: AccountReader, meter: Doc<"meters">): Promise<MeterS
   const newest = (await pricedLinesOf(reader, meter)).at(-1)?.price ?? null;
   const unitPrice = flatUnitPriceOf(newest);
   const price = newest === null || unitPrice === null ? null : { unitPrice, currency: newest.currency };
-  return { ...identity, price, ledgerUnits, sent, sendError, reading: shown, standing };
+  const differenceUnits = differenceUnitsOf(facts);
+  return { ...identity, price, ledgerUnits, differenceUnits, sent, sendError, reading: shown, standing };
 }
 
 /** Loads a meter's report state and latest reconciliation result, and derives the meter's status. */
@@ -161,12 +162,11 @@ async function loadStanding(
   hasProvider: boolean,
   ledgerUnits: number,
 ) {
-  const report = await reportStateOf(ctx, meterId);
-  const { confirmed, error, lastOutcome } = report;
+  const { confirmed, error, lastOutcome } = await reportStateOf(ctx, meterId);
   const sendError = lastOutcome === "failed" || lastOutcome === "unknown" ? (error ?? "no response") : null;
   const found = await findLastReconciliation(ctx, meterId);
   const reading = found === null ? null : readingOf(found);
-  const standing = meterSyncStateOf({
+  const facts: MeterSyncFacts = {
     isMetered: agreementId !== null,
     isAtProvider: hasProvider,
     ledgerUnits,
@@ -174,8 +174,8 @@ async function loadStanding(
     sendError,
     reading,
     isAccepted: found?.status === "needs_review" && (await isDecided(ctx, meterId)),
-  });
-  return { standing, found, reading, sent: lastSentTotal(report), sendError };
+  };
+  return { standing: meterSyncStateOf(facts), found, facts };
 }
 
 /**

@@ -91,6 +91,21 @@ export function meterSyncStateOf(facts: MeterSyncFacts): MeterSyncState {
   return facts.isAtProvider || isShown ? standing : "kept_here";
 }
 
+/**
+ * The provider's total minus the ledger's, or null if it is not known. Usage that waits for its report is no difference,
+ * so both totals are those of the last check, unless reports fail.
+ */
+export function differenceUnitsOf(facts: MeterSyncFacts): number | null {
+  const { ledgerUnits, sent, reading } = facts;
+  if (meterSyncStateOf(facts) === "failing") {
+    const isReadLast = reading !== null && reading.atMs >= (sent?.atMs ?? 0);
+    return ((isReadLast ? reading.meterUnits : null) ?? sent?.totalUnits ?? 0) - ledgerUnits;
+  }
+  if (reading?.meterUnits == null) return null;
+  // Resolving a closed meter's review changes the ledger, and no new check follows.
+  return reading.meterUnits - (reading.status === "needs_review" ? ledgerUnits : reading.ledgerUnits);
+}
+
 function standingOfTotal({
   ledgerUnits,
   sent,
@@ -109,7 +124,9 @@ function standingOfTotal({
     const isOvertaken = isConfirmed && sent.atMs > reading.atMs;
     if ((status === "error" || status === "unreadable") && !isOvertaken) return status;
     const isShown = reading.meterUnits === ledgerUnits || isAtMinimum(reading);
-    if (isShown && reading.ledgerUnits === ledgerUnits) {
+    // After 5,000 more units are reported and then refunded, the ledger equals the reading again, but the meter does not.
+    const isOverwritten = sent !== null && sent.atMs > reading.atMs && !isConfirmed;
+    if (isShown && reading.ledgerUnits === ledgerUnits && !isOverwritten) {
       return status === "repaired_and_confirmed" && !reading.isSeenAgain ? "repaired" : "proven";
     }
   }

@@ -59,20 +59,17 @@ export function MeterPanel({ meter }: { meter: MeterView }) {
           name="Last reported"
           value={sent === null ? "None" : figure(sent.totalUnits)}
           age={
-            sent !== null &&
-            (sent.confirmedAtMs === null ? (
-              "not confirmed yet"
-            ) : (
+            sent !== null && (
               <>
-                confirmed <TimeAgo ms={sent.confirmedAtMs} />
+                confirmed <TimeAgo ms={sent.atMs} />
               </>
-            ))
+            )
           }
         />
         <Number
           name="Difference"
           value={<MeterDifferenceCell meter={meter} />}
-          age={isAtProvider && "at the last check"}
+          age={isAtProvider && (standing === "failing" ? "now" : "at the last check")}
         />
       </dl>
       <div className="flex gap-2.5 text-sm">

@@ -56,6 +56,42 @@ describe("a meter on the screen", () => {
   const clicks = (count: number) => kinde.ledger.clicks(kinde.accountId, count);
   const meterThere = () => meterOf(operatorCaller(kinde.backend), kinde.accountId);
 
+  test.each([
+    ["status_503", false],
+    ["status_503", true],
+    ["forbidden", true],
+  ] as const)(
+    "is listed with its difference if a refund's report gets %s (verified: %s)",
+    async (fault, isVerified) => {
+      const differences = async (): Promise<Page["accounts"]> =>
+        (await operatorCaller(kinde.backend).query<Page>("dashboard/reconciliation:differences", {}))
+          .accounts;
+      await kinde.ledger.clicks(kinde.accountId, 1, { units: 5_000 });
+      await kinde.ledger.report();
+      if (isVerified) await kinde.ledger.reconcile();
+      await kinde.ledger.clicks(kinde.accountId, 1, { units: -5_000 });
+      expect(await differences()).toEqual([]);
+      await kinde.fault(fault);
+      await kinde.ledger.report();
+      const meter = {
+        standing: "failing",
+        ledgerUnits: 0,
+        sent: { totalUnits: 5_000 },
+        differenceUnits: 5_000,
+      };
+      expect(await differences()).toMatchObject([{ id: kinde.accountId, meters: [meter] }]);
+      for (const only of ["trouble", "differs"])
+        expect(
+          await operatorCaller(kinde.backend).query("dashboard/reconciliation:accounts", {
+            only,
+            cursor: null,
+          }),
+        ).toMatchObject({ accounts: [{ meters: [meter] }] });
+      await kinde.advance(2 * 60_000);
+      expect(await differences()).toEqual([]);
+    },
+  );
+
   test("goes from pending to reported to proven, and shows when it was read", async () => {
     await kinde.signIn();
     await clicks(5);

@@ -1,5 +1,6 @@
 import { describe, expect, test } from "vitest";
 import {
+  differenceUnitsOf,
   needsAttention,
   type LastReconciliation,
   type MeterSyncFacts,
@@ -36,6 +37,11 @@ describe("a meter's standing", () => {
     ["the ledger grew, reported", { ledgerUnits: 12, sent: { totalUnits: 12, atMs: 2_000 } }, "confirmed"],
     ["the ledger grew, not reported", { ledgerUnits: 12 }, "on_its_way"],
     ["the report failed", { ledgerUnits: 12, sendError: "503" }, "failing"],
+    [
+      "a later total was reported and refunded, and the report of the refund failed",
+      { sent: { totalUnits: 15, atMs: 2_000 }, sendError: "503" },
+      "failing",
+    ],
     ["never read, confirmed", { reading: null }, "confirmed"],
     ["never read, never sent", { reading: null, sent: null }, "on_its_way"],
     ["nothing counted", { reading: null, sent: null, ledgerUnits: 0 }, "empty"],
@@ -93,4 +99,24 @@ describe("a meter's standing", () => {
     expect(needsAttention("error")).toBe(true);
     expect(needsAttention("on_its_way")).toBe(false);
   });
+});
+
+test.each<[what: string, change: Partial<MeterSyncFacts>, differenceUnits: number | null]>([
+  ["gets 500 more clicks after its check", { ledgerUnits: 510 }, 0],
+  ["was never checked", { reading: null }, null],
+  ["could not be repaired", { reading: { ...proven, meterUnits: 17, status: "error" } }, 7],
+  [
+    "closed, and had its late usage written off",
+    { reading: { ...proven, ledgerUnits: 600, status: "needs_review" }, isAccepted: true },
+    0,
+  ],
+  ["cannot be told of a refund", { ledgerUnits: 0, sendError: "503" }, 10],
+  [
+    "cannot be told of new usage",
+    { ledgerUnits: 30, sent: { ...later, totalUnits: 25 }, sendError: "503" },
+    -5,
+  ],
+  ["was never written", { reading: null, sent: null, sendError: "503" }, -10],
+])("the difference of a meter that %s", (_what, change, differenceUnits) => {
+  expect(differenceUnitsOf({ ...facts, ...change })).toBe(differenceUnits);
 });
