@@ -59,6 +59,8 @@ export const RECONCILIATION_RESULT_TITLES: Record<EvidenceStatus, { title: strin
   unreadable: { title: "The meter could not be read", tone: "warn" },
 };
 
+export const AT_MINIMUM_TITLE = "Verified: Kinde's meter cannot go below 1";
+
 /** The title shown when reconciliation only had to send pending usage to the provider. */
 export const PENDING_USAGE_REPORTED_TITLE = "Pending usage reported and verified";
 

@@ -219,6 +219,8 @@ export interface Evidence {
   readonly sentUnits: number | null;
   /** The provider's total before a repair, or null if it could not be read. */
   readonly providerUnits: number | null;
+  /** The provider's total after a repair, which is 1 for a ledger of 0 if the provider rejects 0. */
+  readonly readBackUnits?: number | null;
   readonly verdict: ReconciliationVerdict;
   readonly status: EvidenceStatus;
   /** False if the meter is reported to no provider, and the total that Holdfast stores for it was read instead. */
@@ -227,7 +229,7 @@ export interface Evidence {
 
 /**
  * Whether a result repeats the meter's last stored evidence, so that no row needs to be added. A confirmed repair
- * leaves all four totals equal to the ledger's, so a match in the next run is a repeat, but a new drift is not.
+ * leaves the totals that it wrote and read back, so a match in the next run is a repeat, but a new drift is not.
  */
 export function isRepeatedEvidence(previous: Evidence | null, next: Evidence): boolean {
   if (previous === null) return false;
@@ -262,7 +264,7 @@ function numbersLeftBy(evidence: Evidence): Omit<Evidence, "counterUnits" | "isA
   return {
     ledgerUnits,
     sentUnits: ledgerUnits,
-    providerUnits: ledgerUnits,
+    providerUnits: evidence.readBackUnits ?? ledgerUnits,
     verdict: "match",
     status: statusOfMatch(isAtProvider),
   };

@@ -77,7 +77,7 @@ export function isAtMinimum({
   status,
   ledgerUnits,
   meterUnits,
-}: Omit<LastReconciliation, "isSeenAgain">): boolean {
+}: Pick<LastReconciliation, "status" | "ledgerUnits" | "meterUnits">): boolean {
   const isVerified = status === "proven" || status === "repaired_and_confirmed";
   return isVerified && ledgerUnits === 0 && meterUnits === 1;
 }

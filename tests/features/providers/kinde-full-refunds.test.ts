@@ -99,3 +99,12 @@ test("a meter that cannot be read is not set to 1, and its review lasts until it
   await seller.report();
   expect([await seller.totals(), await seller.openReviews()]).toEqual([[5000, 1], []]);
 });
+
+test("a second run after the repair to 1 adds no evidence", async () => {
+  const seller = await openSeller();
+  const refund = await useOnce(seller);
+  await refund();
+  await seller.reconcile();
+  await seller.reconcile();
+  expect(await seller.rows("evidence")).toMatchObject([{ ledgerUnits: 0, readBackUnits: 1 }]);
+});

@@ -4,6 +4,7 @@ import type { FunctionReturnType } from "convex/server";
 import { FileClock } from "lucide-react";
 import type { ReactNode } from "react";
 import { api } from "../../../../convex/_generated/api";
+import { isAtMinimum } from "../../../../lib/rules/metering/standing.ts";
 import { withUnitsNote } from "../../../../lib/shared/unit-text.ts";
 import { type FormatFigure, useFeatureUnit, useFigure } from "../../../components/billing/use-features.ts";
 import { Badge, type Tone } from "../../../components/ui/badge.tsx";
@@ -16,6 +17,7 @@ import { useList } from "../../../components/lists/use-list.ts";
 import type { MeterView } from "../meter-table.tsx";
 import {
   agreementLabel,
+  AT_MINIMUM_TITLE,
   LOCAL_TOTAL_CORRECTED_TITLE,
   LOCAL_VERDICT_TEXTS,
   formatDifference,
@@ -130,11 +132,16 @@ function Item({ evidence, meters }: { evidence: Evidence; meters: readonly Meter
   );
 }
 
+const endsAtMinimum = (evidence: Evidence): boolean =>
+  isAtMinimum({ ...evidence, meterUnits: evidence.readBackUnits ?? evidence.meterUnits });
+
 /**
  * Returns the title of a reconciliation result. If the meter matched the last reported total, the repair only sent
  * usage that was not reported yet, so the result is shown as a success.
  */
-function titleOf({ status, meterUnits, sentUnits }: Evidence): { title: string; tone: Tone } {
+function titleOf(evidence: Evidence): { title: string; tone: Tone } {
+  const { status, meterUnits, sentUnits } = evidence;
+  if (endsAtMinimum(evidence)) return { title: AT_MINIMUM_TITLE, tone: "good" };
   const wasDue = status === "repaired_and_confirmed" && meterUnits === (sentUnits ?? 0);
   return wasDue
     ? { title: PENDING_USAGE_REPORTED_TITLE, tone: "good" }
@@ -142,7 +149,7 @@ function titleOf({ status, meterUnits, sentUnits }: Evidence): { title: string; 
 }
 
 function Readings({
-  evidence: { feature, meterUnits, ledgerUnits, counterUnits, sentUnits, isAtProvider },
+  evidence: { feature, meterUnits, ledgerUnits, counterUnits, sentUnits, isAtProvider, verdict },
   price,
 }: {
   price: { unitPrice: string; currency: string } | null;
@@ -161,7 +168,7 @@ function Readings({
         <Reading figure={figure} name="ledger" units={ledgerUnits} none="" />
         {isAtProvider && <Reading figure={figure} name="reported" units={sentUnits} none="none" />}
         {meterUnits !== null && (
-          <span className={meterUnits === ledgerUnits ? "text-good" : "font-medium text-bad"}>
+          <span className={verdict === "match" ? "text-good" : "font-medium text-bad"}>
             {meterUnits === ledgerUnits
               ? "no difference"
               : `difference ${formatDifference(meterUnits - ledgerUnits, figure)}`}
@@ -205,7 +212,6 @@ function Repair({ evidence }: { evidence: Evidence }) {
   const [unit, figure] = [useFeatureUnit()(feature), useFigure(feature)];
   const name = isAtProvider ? "meter" : "local total";
   if (status !== "error" && readBackUnits !== null) {
-    const isAtMinimum = evidence.ledgerUnits === 0 && readBackUnits === 1;
     return (
       <>
         <Step name="Repair">
@@ -214,7 +220,7 @@ function Repair({ evidence }: { evidence: Evidence }) {
         <Step name="Read-back">
           <span className="text-good">
             The {name} now shows {figure(readBackUnits)}
-            {isAtMinimum ? ", the lowest total that it accepts." : " and matches the ledger."}
+            {endsAtMinimum(evidence) ? ", the lowest total that it accepts." : " and matches the ledger."}
           </span>
         </Step>
       </>
