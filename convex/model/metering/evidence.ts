@@ -8,7 +8,7 @@ import { reviewClosedDrift } from "../ledger/meterReviews";
 import { AccountReader } from "../pricing/reader";
 import { type ReconciliationFinding, isMeterAtProvider } from "../providers/meters";
 
-/** Stores what reconciliation found. A finding that repeats the last one only updates when it was seen. */
+/** Stores what reconciliation found. A finding that repeats the last one only updates its time and its error. */
 
 const nullableNumber = v.union(v.number(), v.null());
 const nullableString = v.union(v.string(), v.null());
@@ -51,7 +51,7 @@ export async function saveReconciliationFinding(
   if (isNew) {
     if (stored?.verdict === "match") await ctx.db.patch(stored._id, { supersededAtMs: atMs });
     await ctx.db.insert("evidence", { accountId: meter.accountId, meterId: meter._id, ...finding });
-  } else if (stored !== null) await ctx.db.patch(stored._id, { seenAtMs: atMs });
+  } else if (stored !== null) await ctx.db.patch(stored._id, { seenAtMs: atMs, error: result.error });
   if (result.verdict === "closed_cycle_drift")
     await reviewClosedDrift(new AccountReader(ctx, account, atMs), meter, result, isNew);
   return { ...result, isNew };

@@ -191,7 +191,7 @@ function readBackText(reading: MeterReading): string {
 
 /**
  * Explains why a meter that differs from the ledger cannot be written yet. `untilMs` is the first instant at which a
- * write is allowed.
+ * write is allowed. The text is stored, so it gives a time of day instead of a countdown.
  */
 export function describeRepairWait(
   {
@@ -200,15 +200,14 @@ export function describeRepairWait(
     opensAtMs,
   }: Pick<ReportState, "notBeforeMs" | "error"> & Pick<ReportDestination, "opensAtMs">,
   untilMs: number,
-  nowMs: number,
 ): string {
-  const seconds = Math.ceil((untilMs - nowMs) / SECOND_MS);
+  const time = `${new Date(Math.ceil(untilMs / SECOND_MS) * SECOND_MS).toISOString().slice(11, 19)} UTC`;
   if (untilMs === opensAtMs)
-    return `not written: the provider may still be in the previous cycle, so the first report waits ${seconds} s`;
+    return `not written: the provider may still be in the previous cycle, so the first report waits until ${time}`;
   if (untilMs !== notBeforeMs)
-    return `not written: the meter closes in ${seconds} s, too soon for a write to complete`;
+    return `not written: the meter closes at ${time}, too soon for a write to complete`;
   const why = error === null ? "" : ` (${error})`;
-  return `not written: the last attempt failed${why}, and the next can start in ${seconds} s`;
+  return `not written: the last attempt failed${why}, and the next can start at ${time}`;
 }
 
 /** The stored result of reconciling one meter. */

@@ -323,14 +323,14 @@ describe("an unconfirmed repair", () => {
 
   test("a repair that has to wait says why", () => {
     const state = { notBeforeMs: 5_000, error: "it answered 503", opensAtMs: 0 };
-    expect(describeRepairWait(state, 5_000, 400)).toBe(
-      "not written: the last attempt failed (it answered 503), and the next can start in 5 s",
+    expect(describeRepairWait(state, 5_000)).toBe(
+      "not written: the last attempt failed (it answered 503), and the next can start at 00:00:05 UTC",
     );
-    expect(describeRepairWait({ notBeforeMs: 0, error: null, opensAtMs: 0 }, 5_000, 4_200)).toBe(
-      "not written: the meter closes in 1 s, too soon for a write to complete",
+    expect(describeRepairWait({ notBeforeMs: 0, error: null, opensAtMs: 0 }, 5_000)).toBe(
+      "not written: the meter closes at 00:00:05 UTC, too soon for a write to complete",
     );
-    expect(describeRepairWait({ notBeforeMs: 0, error: null, opensAtMs: 60_000 }, 60_000, 4_200)).toBe(
-      "not written: the provider may still be in the previous cycle, so the first report waits 56 s",
+    expect(describeRepairWait({ notBeforeMs: 0, error: null, opensAtMs: 60_000 }, 60_000)).toBe(
+      "not written: the provider may still be in the previous cycle, so the first report waits until 00:01:00 UTC",
     );
   });
 });
