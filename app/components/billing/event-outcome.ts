@@ -1,5 +1,6 @@
 import type { FunctionReturnType } from "convex/server";
 import type { api } from "../../../convex/_generated/api";
+import type { ReplayEffect } from "../../../lib/rules/inbox/worker.ts";
 import type { PlanNameLookup } from "./plans.ts";
 
 /** Describes the outcomes of billing events for customers. */
@@ -49,6 +50,23 @@ export function describeEventOutcome(
     case "quarantined":
       return result === null ? "Received too far from its timestamp." : sentence(result);
   }
+}
+
+/** Describes a replay. An applied event keeps the outcome of its first time, which says nothing about the replay. */
+export function describeReplay(
+  effect: ReplayEffect,
+  event: Parameters<typeof describeEventOutcome>[0],
+  planName: PlanNameLookup,
+): { tone: "info" | "good" | "bad"; title: string; children?: string } {
+  if (!isEventFinished(event)) return { tone: "info", title: "Replaying…" };
+  const children = describeEventOutcome(event, planName);
+  const unchanged = { tone: "good", title: "Replayed: nothing changed" } as const;
+  if (event.status === "ignored") return { ...unchanged, children };
+  if (event.status !== "applied") return { tone: "bad", title: "Replayed", children };
+  if (effect === "none") return { ...unchanged, children: "The event was already applied." };
+  return effect === "stripe_read"
+    ? { tone: "good", title: "Replayed", children: "The current state was read from Stripe again." }
+    : { tone: "good", title: "Replayed and applied", children };
 }
 
 function appliedText(type: string | null, plan: string | null, isInForce: boolean): string {

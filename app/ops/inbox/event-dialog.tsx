@@ -5,7 +5,8 @@ import { RotateCcw } from "lucide-react";
 import { type ReactNode, useState } from "react";
 import { api } from "../../../convex/_generated/api";
 import { eventTypeLabel } from "../../../lib/rules/inbox/event-labels.ts";
-import { describeEventOutcome, isEventFinished } from "../../components/billing/event-outcome.ts";
+import type { ReplayEffect } from "../../../lib/rules/inbox/worker.ts";
+import { describeReplay } from "../../components/billing/event-outcome.ts";
 import { useKindePlanName } from "../../components/billing/kinde-plans.tsx";
 import { ActionButton } from "../../components/forms/action-button.tsx";
 import { Badge } from "../../components/ui/badge.tsx";
@@ -34,13 +35,13 @@ export function EventDialog({ id, isOpen, onClose }: { id: string; isOpen: boole
   const replay = useMutation(api.inboxEvents.replayAny);
   const [isConfirmOpen, setIsConfirmOpen] = useState(false);
 
-  const [replayedId, setReplayedId] = useState<string>();
+  const [replayed, setReplayed] = useState<{ id: string; effect: ReplayEffect }>();
   const planName = useKindePlanName();
 
   async function onReplay() {
-    const { kind } = await replay({ id });
-    if (kind === "queued") setReplayedId(id);
-    else toast.failed("Replay failed", NOT_REPLAYED[kind]);
+    const result = await replay({ id });
+    if (result.kind === "queued") setReplayed({ id, effect: result.effect });
+    else toast.failed("Replay failed", NOT_REPLAYED[result.kind]);
   }
 
   // Use a neutral title while loading, because `eventTypeLabel(null)` would say "Invalid event".
@@ -64,14 +65,11 @@ export function EventDialog({ id, isOpen, onClose }: { id: string; isOpen: boole
                 Replay
               </ActionButton>
             </div>
-            {replayedId === id && (
+            {replayed?.id === id && (
               <Notice
                 isAnnounced
-                tone="info"
-                title={isEventFinished(found.event) ? "Replayed" : "Replaying…"}
-              >
-                {describeEventOutcome({ ...found.event, planKey: null }, planName)}
-              </Notice>
+                {...describeReplay(replayed.effect, { ...found.event, planKey: null }, planName)}
+              />
             )}
             <dl className="grid gap-x-4 gap-y-0.5 sm:gap-y-1.5 sm:grid-cols-[8rem_minmax(0,1fr)]">
               {found.event.error !== null && (

@@ -1,7 +1,11 @@
 import { type Infer, v } from "convex/values";
 import { parseJson } from "../../../lib/shared/json";
 import { msOfNs } from "../../../lib/rules/inbox/event-time";
-import { decideEventReplay as replayEvent } from "../../../lib/rules/inbox/worker";
+import {
+  decideEventReplay as replayEvent,
+  REPLAY_EFFECTS,
+  replayEffectOf,
+} from "../../../lib/rules/inbox/worker";
 import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
@@ -58,9 +62,12 @@ export const detailValidator = v.object({
 });
 
 export const replayResultValidator = v.union(
-  v.object({ kind: v.literal("queued"), event: eventViewValidator }),
-  v.object({ kind: v.literal("running"), event: eventViewValidator }),
-  v.object({ kind: v.literal("forbidden"), event: eventViewValidator }),
+  v.object({
+    kind: v.literal("queued"),
+    event: eventViewValidator,
+    effect: v.union(...REPLAY_EFFECTS.map((effect) => v.literal(effect))),
+  }),
+  v.object({ kind: v.union(v.literal("running"), v.literal("forbidden")), event: eventViewValidator }),
   notFoundValidator,
 );
 type ReplayResult = Infer<typeof replayResultValidator>;
@@ -100,7 +107,7 @@ export async function queueReplay(
   const details = { eventKey: row.eventKey, before: row.status };
   await writeAuditLog(ctx, { actor, action: EVENT_REPLAYED, accountId: row.accountId, details, nowMs });
   await ctx.scheduler.runAfter(0, internal.inboxWorker.kick, {});
-  return { kind: "queued", event: viewEvent({ ...row, ...replayed.progress }) };
+  return { kind: "queued", event: viewEvent({ ...row, ...replayed.progress }), effect: replayEffectOf(row) };
 }
 
 export async function findEvent(ctx: Pick<QueryCtx, "db">, id: string): Promise<Doc<"inboxEvents"> | null> {

@@ -161,6 +161,23 @@ export function withDuplicate(event: EventProgress, nowMs: number): EventProgres
   return { ...event, seenCount, nextAttemptAtMs: Math.min(event.nextAttemptAtMs, nowMs) };
 }
 
+/**
+ * What a replay does.
+ * - `none`: the event's effects are already stored.
+ * - `stripe_read`: the event was applied, and only names an object, which is read again.
+ * - `outcome`: the event was never applied, so its new outcome tells.
+ */
+export const REPLAY_EFFECTS = ["none", "stripe_read", "outcome"] as const;
+export type ReplayEffect = (typeof REPLAY_EFFECTS)[number];
+
+export function replayEffectOf(event: {
+  readonly appliedAtMs: number | null;
+  readonly provider?: "stripe";
+}): ReplayEffect {
+  if (event.appliedAtMs === null) return "outcome";
+  return event.provider === "stripe" ? "stripe_read" : "none";
+}
+
 export type EventReplayResult =
   | { readonly kind: "queued"; readonly progress: EventProgress }
   /** A worker is processing the event, so no replay is needed. */

@@ -1,6 +1,7 @@
 "use client";
 
 import { useMutation } from "convex/react";
+import type { FunctionReturnType } from "convex/server";
 import { RotateCcw } from "lucide-react";
 import { useState } from "react";
 import { api } from "../../../../convex/_generated/api";
@@ -10,16 +11,13 @@ import { Notice } from "../../../components/ui/notice.tsx";
 import { Panel } from "../../../components/ui/panel.tsx";
 import { ReplayHistory } from "./replays.tsx";
 import {
-  describeEventOutcome,
+  describeReplay,
   type EventView,
   isEventFinished,
 } from "../../../components/billing/event-outcome.ts";
 import { useKindePlanName } from "../../../components/billing/kinde-plans.tsx";
 
-/** The result of the last replay request. `before` is the event as it was before the replay. */
-type ReplayAttempt =
-  | { readonly kind: "queued"; readonly before: EventView }
-  | { readonly kind: "running" | "forbidden" | "not_found" };
+type ReplayAttempt = FunctionReturnType<typeof api.inboxEvents.replay>;
 
 /** Processes an event again, with the same checks as the first time, and shows what changed. */
 export function ReplayEvent({ event }: { event: EventView }) {
@@ -29,8 +27,7 @@ export function ReplayEvent({ event }: { event: EventView }) {
   const isQuarantined = event.status === "quarantined";
 
   async function onConfirm() {
-    const { kind } = await replay({ id: event.id });
-    setAttempt(kind === "queued" ? { kind, before: event } : { kind });
+    setAttempt(await replay({ id: event.id }));
   }
 
   return (
@@ -79,6 +76,7 @@ export function ReplayEvent({ event }: { event: EventView }) {
 }
 
 function Result({ attempt, event }: { attempt: ReplayAttempt; event: EventView }) {
+  const planName = useKindePlanName();
   switch (attempt.kind) {
     case "not_found":
       return <Notice tone="bad" title="Event not found" />;
@@ -89,34 +87,6 @@ function Result({ attempt, event }: { attempt: ReplayAttempt; event: EventView }
     case "forbidden":
       return <Notice tone="warn" title="The event is quarantined" next="Contact an operator to replay it." />;
     case "queued":
-      if (!isEventFinished(event)) return <Notice tone="info" title="Replaying…" />;
-      return <Replayed before={attempt.before} event={event} />;
+      return <Notice {...describeReplay(attempt.effect, event, planName)} />;
   }
-}
-
-function Replayed({ before, event }: { before: EventView; event: EventView }) {
-  const planName = useKindePlanName();
-  const isSame = before.status === event.status && before.result === event.result;
-  if (event.status === "applied" && isSame) {
-    return (
-      <Notice tone="good" title="Replayed: nothing changed">
-        The event was already applied.
-      </Notice>
-    );
-  }
-  if (isSame && event.status === "ignored") {
-    return (
-      <Notice tone="good" title="Replayed: nothing changed">
-        Result: {describeEventOutcome(event, planName)}
-      </Notice>
-    );
-  }
-  return (
-    <Notice
-      tone={event.status === "applied" || event.status === "ignored" ? "good" : "bad"}
-      title={event.status === "applied" ? "Replayed and applied" : "Replayed"}
-    >
-      {describeEventOutcome(event, planName)}
-    </Notice>
-  );
 }

@@ -477,7 +477,11 @@ describe("replaying events", () => {
     await runDueFunctions(backend);
     const [row] = await events();
     const credits = await backend.readAll("credits");
-    expect(await replay(row!._id)).toMatchObject({ kind: "queued", event: { status: "received" } });
+    expect(await replay(row!._id)).toMatchObject({
+      kind: "queued",
+      effect: "none",
+      event: { status: "received" },
+    });
     await runDueFunctions(backend);
     expect(await events()).toMatchObject([{ status: "applied", attempts: 1 }]);
     expect(await backend.readAll("credits")).toEqual(credits);
