@@ -15,12 +15,13 @@ interface Case {
   readonly used: number;
   readonly held: number;
   readonly limit?: number | null;
+  readonly spent?: number;
   readonly jobs?: number;
   readonly cycle?: string;
 }
 
 function noticeFor(
-  { used, held, limit = 100_000, jobs = held > 0 ? 1 : 0, cycle = CYCLE.name }: Case,
+  { used, held, spent = 0, limit = 100_000, jobs = held > 0 ? 1 : 0, cycle = CYCLE.name }: Case,
   hasLarger = true,
 ) {
   const usage = {
@@ -28,7 +29,9 @@ function noticeFor(
     usedUnits: used,
     heldUnits: held,
     limit: { limitUnits: limit, provider: "kinde" as const, readAtMs: 0, stale: false },
-    running: Array.from({ length: jobs }, (_none, index) => viewJob(String(index), makeJob({ cycle }))),
+    running: Array.from({ length: jobs }, (_none, index) =>
+      viewJob(String(index), makeJob({ cycle, usedUnits: spent })),
+    ),
   };
   return limitWarning(usage, () => "RESET", hasLarger);
 }
@@ -70,6 +73,8 @@ describe("the limit notice", () => {
   test("gives the maximum that running jobs can release", () => {
     expect(noticeFor({ used: 90_000, held: 10_000 })?.next).toContain("up to 10,000");
     expect(noticeFor({ used: 10_000, held: 150_000 })?.next).toContain("Up to 90,000");
+    expect(noticeFor({ used: 71_100, held: 28_900, spent: 14_000 })?.next).toContain("Up to 14,900");
+    expect(noticeFor({ used: 10_000, held: 150_000, spent: 95_000 })?.next).toContain("Up to 0 ");
   });
 
   test('counts the jobs with a hold in this cycle, and shows "100 or more" for a full list', () => {

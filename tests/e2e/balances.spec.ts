@@ -72,7 +72,7 @@ test("balances and caps follow usage, expiry and refunds", async ({ page, stack,
     /150 tokens/,
   ]);
   await openMenuPage(page, "Jobs");
-  await expect(page.getByRole("region", { name: "Quota" })).toContainText("limit 100 + 500 prepaid");
+  await expect(balances).toHaveText(expected);
   await expect(locateTableRows(page, "Refusals")).toContainText(/Event too-large.*5,000 tokens/);
 
   const ops = await (await browser.newContext()).newPage();

@@ -52,7 +52,7 @@ test("a customer reaches its click limit, sees the pause, and resumes its links 
     await pause.getByRole("link", { name: "View plans" }).click();
     await expect(pro).toContainText("Up to 30 clicks");
     await expect(page.getByRole("region", { name: "Your plan" })).toContainText(
-      /Clicks.*0 of 10 left.*Tokens.*10,000 of 10,000 left/,
+      /0 clicks left10 used this periodLimit 0 of 10 left.*10,000 tokens left/,
     );
     await expect(pause).toBeVisible();
     const ownLimit = page.getByText(/^An upgrade does not change/);

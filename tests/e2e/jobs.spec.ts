@@ -58,7 +58,7 @@ test("with the form's defaults, a new customer sees jobs start and be refused, a
   await signUp(page, stack);
   await openMenuPage(page, "Jobs");
   const room = page.getByRole("region", { name: "Quota" });
-  await expect(room).toContainText("0 used0 heldlimit 10,000");
+  await expect(room).toContainText(/^10,000 tokens left0 used.*0 held/);
   await page.getByRole("button", { name: "Start five at once" }).click();
   const outcome = page.getByRole("region", { name: "Start jobs" }).getByRole("status");
   await expect(outcome.getByText("3 of 5 started")).toBeVisible();
@@ -71,7 +71,7 @@ test("with the form's defaults, a new customer sees jobs start and be refused, a
   const ended = outcome.getByText("3,000 tokens used, 6,000 released.");
   await expect(ended).toBeVisible();
   await expect(outcome.getByText("Those jobs have ended. Try again.")).toBeVisible();
-  await expect(room).toContainText("3,000 used0 heldlimit 10,000");
+  await expect(room).toContainText(/^7,000 tokens left3,000 used this period0 held/);
   // Each of the last steps has its own line in the job's log, even if several steps arrived in one update.
   const log = locateLiveJobCards(page).first();
   for (const [step, units] of [

@@ -122,7 +122,7 @@ async function twoPagesOfJobs(page: Page) {
   }
   // Only the quota proves that the last five jobs have run. "5 of 5 started" may be left over from the previous five,
   // and exactly 20 rows already enable the button.
-  await expect(page.getByRole("region", { name: "Quota" })).toContainText("25 used0 held");
+  await expect(page.getByRole("region", { name: "Quota" })).toContainText("25 used this period0 held");
   await expect(older).toBeEnabled();
   await expect(page.getByRole("table", { name: "Jobs" }).getByText("running")).toHaveCount(0);
   return { pages, older };

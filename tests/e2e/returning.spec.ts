@@ -33,7 +33,7 @@ test("a customer who returns after ten minutes sees the limit on every screen th
     await comeBackTo("/app/plan");
     await expect(page.getByText("10,000 of 10,000 left")).toBeVisible();
     await comeBackTo("/app/jobs");
-    await expect(page.getByRole("region", { name: "Quota" })).toContainText("limit 10,000");
+    await expect(page.getByRole("region", { name: "Quota" })).toContainText("10,000 of 10,000 left");
 
     // If the provider is unavailable, the limit stays unknown and is shown as unknown.
     const fault = { endpoint: "GET /api/v1/billing/entitlements", fault: "status_503" };
@@ -50,7 +50,7 @@ test("a customer who returns after ten minutes sees the limit on every screen th
     const news = page.getByRole("status").filter({ hasText: "You are now on Pro" });
     await expect(news).toContainText("limit is loading");
     await comeBackTo("/app/plan");
-    await expect(page.getByText("0 used, limit unknown")).toBeVisible();
+    await expect(page.getByText("Limit not known")).toBeVisible();
   } finally {
     await stack.stop();
     rmSync(folder, { recursive: true, force: true });

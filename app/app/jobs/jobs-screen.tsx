@@ -1,17 +1,14 @@
 "use client";
 
 import { useQuery } from "convex/react";
-import { lazy, Suspense } from "react";
+import { lazy, type ReactNode, Suspense } from "react";
 import { api } from "../../../convex/_generated/api";
-import { FEATURE_TOKENS } from "../../../lib/rules/billing/features.ts";
-import { displayOf, formatFigure } from "../../../lib/shared/unit-text.ts";
-import { formatLimitWithLabel } from "../../components/billing/limit-text.ts";
-import { useFeatureUnit } from "../../components/billing/use-features.ts";
-import { MeterBar, MeterSwatch } from "../../components/ui/meter-bar.tsx";
+import { FEATURE_TOKENS, featureByKey } from "../../../lib/rules/billing/features.ts";
+import { Balance } from "../../components/billing/balance.tsx";
+import { useFeatures } from "../../components/billing/use-features.ts";
+import { usePeriodQuery } from "../../components/queries/use-period-query.ts";
 import { ScreenHeader } from "../../components/ui/panel.tsx";
 import { Loading } from "../../components/ui/states.tsx";
-import { prepaidTotalOf, usageTotalsWithGrants } from "../../components/billing/usage-totals.ts";
-import { spentSoFarText } from "../../components/billing/limit-warning.ts";
 import { useUsage } from "../../components/usage/use-usage.ts";
 import { HoldEstimatesPanel } from "./estimates.tsx";
 import { FIRST_JOB_PAGE_ARGS, JobTable } from "./job-table.tsx";
@@ -58,52 +55,18 @@ export function JobsScreen({ model, isOperator }: { model: string | null; isOper
   );
 }
 
-/** A summary of the Usage screen, shown where jobs are started. */
-function QuotaSummary() {
+function QuotaSummary(): ReactNode {
   const usage = useUsage();
-  const display = displayOf(useFeatureUnit()(FEATURE_TOKENS));
-  const totals = usage && usageTotalsWithGrants(usage);
-  const figure = (units: number): string => formatFigure(units, display, "used");
-  return (
-    <section aria-label="Quota" className="flex flex-col gap-2">
-      <MeterBar
-        isSmall
-        label="Available and held"
-        whole={totals?.limit?.limitUnits ?? "unknown"}
-        parts={[
-          { name: "available", units: usage?.freeUnits ?? 0, look: "used" },
-          { name: "held", units: totals?.heldUnits ?? 0, look: "held" },
-        ]}
-      />
-      <p className="flex min-h-11 flex-wrap gap-x-4 gap-y-1 text-sm text-muted tabular-nums sm:min-h-5">
-        {usage !== undefined && totals !== undefined && (
-          <>
-            {usage.freeUnits !== null && (
-              <Part look="used" name="available" figure={formatFigure(usage.freeUnits, display, "left")} />
-            )}
-            <Part name="used" figure={figure(totals.usedUnits)} />
-            <Part
-              look="held"
-              name={totals.heldUnits > 0 ? `held, ${spentSoFarText(usage, display)}` : "held"}
-              figure={figure(totals.heldUnits)}
-            />
-            <span className="ml-auto first-letter:uppercase">
-              {formatLimitWithLabel(usage.limit, display)}
-              {prepaidTotalOf(usage) > 0 && ` + ${figure(prepaidTotalOf(usage))} prepaid`}
-              {usage.caps.length > 0 && ", usage caps apply"}
-            </span>
-          </>
-        )}
-      </p>
-    </section>
+  const feature = featureByKey(useFeatures(), FEATURE_TOKENS);
+  const price = usePeriodQuery(
+    api.dashboard.usage.price,
+    { feature: FEATURE_TOKENS },
+    () => usage?.cycle.endMs ?? Infinity,
   );
-}
-
-function Part({ look, name, figure }: { look?: "used" | "held"; name: string; figure: string }) {
   return (
-    <span className="flex items-center gap-1.5">
-      {look && <MeterSwatch look={look} />}
-      <span className="text-ink">{figure}</span> {name}
-    </span>
+    // The height is reserved, so that the buttons below do not move when the balance loads or a job starts.
+    <section aria-label="Quota" className="min-h-52 md:min-h-22">
+      {usage && price && <Balance isCompact usage={{ ...usage, ...price }} feature={feature} />}
+    </section>
   );
 }

@@ -1,12 +1,10 @@
 "use client";
 
 import { useQuery } from "convex/react";
-import type { ReactNode } from "react";
 import { api } from "../../../convex/_generated/api";
-import { displayOf, formatFigure } from "../../../lib/shared/unit-text.ts";
+import { formatFigure } from "../../../lib/shared/unit-text.ts";
 import { Amount } from "../../components/billing/amount.tsx";
-import { SourceBar } from "../../components/billing/balance.tsx";
-import { formatLimitWithLabel } from "../../components/billing/limit-text.ts";
+import { Balance } from "../../components/billing/balance.tsx";
 import { Badge } from "../../components/ui/badge.tsx";
 import { buttonClass } from "../../components/ui/button.tsx";
 import { formatUnits } from "../../components/ui/format.ts";
@@ -15,12 +13,8 @@ import { Notice } from "../../components/ui/notice.tsx";
 import { Figure, Figures, Panel, ScreenHeader } from "../../components/ui/panel.tsx";
 import { Loading } from "../../components/ui/states.tsx";
 import { LocalTimestamp } from "../../components/ui/time.tsx";
-import {
-  type FeatureUsage,
-  nextChangeMs,
-  usageTotalsWithGrants,
-} from "../../components/billing/usage-totals.ts";
-import { useFeatures, useFeatureUnit } from "../../components/billing/use-features.ts";
+import { nextChangeMs } from "../../components/billing/usage-totals.ts";
+import { useFeatures } from "../../components/billing/use-features.ts";
 import { usePeriodQuery } from "../../components/queries/use-period-query.ts";
 import { BillingPermissionNotice } from "../billing-permission.tsx";
 import { ClickLimitNotice } from "../../components/links/click-limit-notice.tsx";
@@ -49,7 +43,7 @@ export function PlanScreen({ currency }: { currency: string }) {
   if (me == null || usage === undefined || limits === undefined) return <Loading what="your plan" rows={6} />;
   const nameOf = (feature: string): string => features.find(({ key }) => key === feature)?.name ?? feature;
   const limited = limitedFeatures(limits.features);
-  const shown = limited.some(({ feature }) => feature === usage.feature) ? limited : [...limited, usage];
+  const shown = new Set([...limited, ...limits.features.filter(({ feature }) => feature === usage.feature)]);
   // An account without a provider has no plan that could set its limit.
   const ownNames = (hasExternalProvider(me) ? limits.ownLimits : [usage.feature]).map(nameOf);
   const capNames = Object.entries(limits.spendingCaps).map(
@@ -101,11 +95,11 @@ export function PlanScreen({ currency }: { currency: string }) {
             </span>
           </Figure>
         </Figures>
-        <ul className="flex flex-col gap-4 text-sm tabular-nums">
-          {shown.map((row) => (
-            <LeftThisCycle key={row.feature} name={nameOf(row.feature)} usage={row} />
-          ))}
-        </ul>
+        {[...shown].map((row) => (
+          <div key={row.feature} className="border-t border-line pt-4">
+            <Balance usage={row} feature={featureByKey(features, row.feature)} />
+          </div>
+        ))}
         {planKey !== null && !isOffered && (
           <Notice tone="info" title="Your plan is not listed here">
             See the billing provider for details of the <code className="font-mono">{planKey}</code> plan.
@@ -135,32 +129,6 @@ export function PlanScreen({ currency }: { currency: string }) {
       </section>
     </>
   );
-}
-
-function LeftThisCycle({
-  name,
-  usage,
-}: {
-  name: string;
-  usage: FeatureUsage & { readonly feature: string };
-}): ReactNode {
-  const { limit, usedUnits, heldUnits, overdrawnUnits = 0 } = usageTotalsWithGrants(usage);
-  const display = displayOf(useFeatureUnit()(usage.feature));
-  if (limit?.limitUnits == null)
-    return (
-      <li>
-        {name}: {formatFigure(usedUnits, display, "used")} used, {formatLimitWithLabel(limit, display)}
-      </li>
-    );
-  const source = {
-    kind: "limit",
-    name,
-    units: limit.limitUnits + overdrawnUnits,
-    usedUnits,
-    heldUnits,
-    notes: [],
-  } as const;
-  return <SourceBar source={source} display={display} />;
 }
 
 function PlanCard(props: {

@@ -11,6 +11,8 @@ export interface Source {
   readonly units: number;
   readonly usedUnits: number;
   readonly heldUnits: number;
+  /** The part of an allowance's held units that running jobs have spent. */
+  readonly spentUnits?: number;
   /** An allowance shows what is left. A restriction shows what is used, because the customer does not own the rest. */
   readonly isRestriction?: boolean;
   readonly isExhausted?: boolean;
@@ -34,6 +36,17 @@ export function sourcesOf(given: Usage, display: Display | undefined, endsAtMs?:
     ...(isLimitLast ? [...prepaid, ...limits] : [...limits, ...prepaid]),
     ...capSources(usage),
   ];
+}
+
+/** Divides what running jobs have spent among the allowances that they hold, in the order of the list. */
+export function withSpentUnits(sources: readonly Source[], totalUnits: number): Source[] {
+  let restUnits = totalUnits;
+  return sources.map((source) => {
+    if (source.isRestriction) return source;
+    const spentUnits = Math.min(restUnits, source.heldUnits, unitsLeftOf(source));
+    restUnits -= spentUnits;
+    return { ...source, spentUnits };
+  });
 }
 
 function includedSources(

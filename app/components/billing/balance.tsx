@@ -11,7 +11,8 @@ import {
 import { ruleText } from "../../../lib/rules/dashboard/price-sentence.ts";
 import { sumByKey } from "../../../lib/rules/dashboard/totals.ts";
 import { type Display, formatFigure, unitName, unitNameForCount } from "../../../lib/shared/unit-text.ts";
-import { type Source, sourcesOf } from "./balance-sources.ts";
+import { type Source, sourcesOf, withSpentUnits } from "./balance-sources.ts";
+import { type RunningUsage, spentSoFarText, spentUnitsOf } from "./limit-warning.ts";
 import { formatInstant } from "../ui/format.ts";
 import { MeterBar, MeterSwatch } from "../ui/meter-bar.tsx";
 import { type FeatureUsage, usageTotalsWithGrants } from "./usage-totals.ts";
@@ -22,6 +23,9 @@ type Usage = FeatureUsage & {
   readonly overCapUnits: number;
   readonly isPriced: boolean;
   readonly price?: Price;
+  readonly cycle: RunningUsage["cycle"];
+  /** With this list, what the jobs have spent is not left, and the held units stay on the screen while they are 0. */
+  readonly running?: RunningUsage["running"];
 };
 
 /** Further bars are folded, because a usage cap by member has one for each member. */
@@ -51,21 +55,25 @@ export function Balance(props: {
   isBlocked?: boolean;
   /** When the subscription ends, if it was canceled. Nothing resets from then on. */
   endsAtMs?: number | null;
-  /** With this note, the held units stay on the screen while they are 0. */
-  heldNote?: string;
+  /** Puts the available units beside the figure on a wide screen, so that a hold does not move what is below. */
+  isCompact?: boolean;
   children?: ReactNode;
 }): ReactNode {
   const { usage, charge, isPlain = false } = props;
   const { name, display } = props.feature;
   const headline = headlineOf(usage);
-  const figure = formatFigure(headline.units, display, headline.kind);
-  const availableUnits = availableUnitsOf(headline, usage);
+  const { running, cycle } = usage;
+  const spentUnits = running ? spentUnitsOf({ running, cycle }) : 0;
+  const heldNote = running && spentSoFarText({ running, cycle }, display);
+  const units = headline.kind === "left" ? Math.max(0, headline.units - spentUnits) : headline.units;
+  const figure = formatFigure(units, display, headline.kind);
+  const availableUnits = availableUnitsOf({ ...headline, units }, usage);
   const isCapped =
     headline.kind === "left" &&
     usage.caps.some((cap) => cap.by === undefined && unitsLeftOf(cap) === headline.units);
   const endsInRefusal = headline.kind === "left" && headline.units === usage.remainingUnits;
   const isRed = props.isBlocked ?? usage.remainingUnits === 0;
-  const sources = sourcesOf(usage, display, props.endsAtMs);
+  const sources = withSpentUnits(sourcesOf(usage, display, props.endsAtMs), spentUnits);
   const bars = sources.map((source, index) => (
     // oxlint-disable-next-line react/no-array-index-key -- two usage caps can have the same name, and a bar has no state
     <SourceBar key={index} {...{ source, display }} />
@@ -87,7 +95,9 @@ export function Balance(props: {
           {display?.currency !== undefined && <span className="inline-block pl-1 text-sm"> · {name}</span>}
           {isCapped && <span className="inline-block pl-1 text-sm"> under the usage cap</span>}
           {availableUnits !== null && (
-            <span className="block font-medium text-ink">
+            <span
+              className={`block font-medium text-ink ${props.isCompact ? "md:inline-block md:pl-4" : ""}`}
+            >
               {" "}
               {formatFigure(availableUnits, display, "left")} available now
               {isPlain && ", while work in progress holds the rest"}
@@ -101,7 +111,7 @@ export function Balance(props: {
         )}
         {charge && <p className="text-base font-semibold text-ink">{charge} so far</p>}
         <p className="empty:hidden">{factsOf(usage, headline, sources, display, isPlain).join(" · ")}</p>
-        {!isPlain && <Holds usage={usage} display={display} note={props.heldNote} />}
+        {!isPlain && <Holds usage={usage} display={display} note={heldNote} />}
         <div className="mt-3 flex flex-col items-start gap-3 text-pretty text-ink empty:hidden">
           {props.children}
         </div>
@@ -186,11 +196,11 @@ function Holds(props: { usage: Usage; display: Display | undefined; note: string
   );
 }
 
-export function SourceBar(props: { source: Source; display: Display | undefined }): ReactNode {
+function SourceBar(props: { source: Source; display: Display | undefined }): ReactNode {
   const { source, display } = props;
-  const { name, units, usedUnits, isRestriction } = source;
-  const leftUnits = unitsLeftOf(source);
-  const heldUnits = Math.min(leftUnits, source.heldUnits);
+  const { name, units, usedUnits, spentUnits = 0, isRestriction } = source;
+  const leftUnits = unitsLeftOf(source) - spentUnits;
+  const heldUnits = Math.min(leftUnits, source.heldUnits - spentUnits);
   const kind = isRestriction ? "used" : "left";
   // Both round down, so that $4.996 of a cap of $5 do not read as all of it.
   const figure = formatFigure(isRestriction ? usedUnits : leftUnits, display, "left");

@@ -12,8 +12,3 @@ export function formatLimitValue(limit: Limit, display: Display | undefined): st
   if (units !== null) return formatFigure(units, display);
   return limitStateOf(limit) === "unlimited" ? "unlimited" : "unknown";
 }
-
-/** Formats a limit that stands alone: "limit 10,000", "no limit" or "limit unknown". */
-export function formatLimitWithLabel(limit: Limit, display: Display | undefined): string {
-  return limitStateOf(limit) === "unlimited" ? "no limit" : `limit ${formatLimitValue(limit, display)}`;
-}

@@ -8,6 +8,8 @@ import { type Display, formatAmount, formatFigure, type Unit } from "../../../li
 
 export type Usage = FunctionReturnType<typeof api.gate.usage>;
 
+export type RunningUsage = Pick<Usage, "running" | "cycle">;
+
 type Facts = Pick<Usage, "limit" | "usedUnits" | "heldUnits" | "cycle" | "running" | "limitResetsAtMs">;
 
 export interface LimitWarning {
@@ -55,8 +57,12 @@ export function limitWarning(
   const isNearlyUsed = usedUnits >= limitUnits * NEAR_LIMIT_SHARE;
   if (usedUnits + heldUnits >= limitUnits) {
     // After a downgrade, the held units can exceed the unused part of the limit. Releasing the holds then frees only
-    // that unused part.
-    const releasableUnits = formatFigure(limitUnits - usedUnits, display, "left");
+    // that unused part, less what the jobs have spent.
+    const releasableUnits = formatFigure(
+      Math.max(0, limitUnits - usedUnits - spentUnitsOf(usage)),
+      display,
+      "left",
+    );
     const heldDetail = `${detail} ${holders(usage)} the rest.`;
     return isNearlyUsed
       ? {
@@ -117,19 +123,15 @@ export function newLimitText(limit: Usage["limit"], isReadForPlan: boolean, unit
   }
 }
 
-/**
- * Returns a note on how many of this cycle's held units are already spent, such as "of which 300 spent so far". The
- * units that a running job has spent count as held until the job ends. If the list of running jobs is truncated, the
- * note says "at least".
- */
-export function spentSoFarText(
-  { running, cycle }: Pick<Usage, "running" | "cycle">,
-  display: Display | undefined,
-): string {
-  const units = running
-    .filter((job) => job.cycle === cycle.name)
-    .reduce((sum, { usedUnits }) => sum + usedUnits, 0);
-  const isCut = running.length >= RUNNING_JOBS_LISTED_MAX;
+/** The held units of this cycle that running jobs have spent. They count as held until a job ends, but never return. */
+export function spentUnitsOf({ running, cycle }: RunningUsage): number {
+  return running.filter((job) => job.cycle === cycle.name).reduce((sum, { usedUnits }) => sum + usedUnits, 0);
+}
+
+/** Returns a note such as "of which 300 spent so far". If the list of running jobs is truncated, it says "at least". */
+export function spentSoFarText(usage: RunningUsage, display: Display | undefined): string {
+  const units = spentUnitsOf(usage);
+  const isCut = usage.running.length >= RUNNING_JOBS_LISTED_MAX;
   return `of which ${isCut && units > 0 ? "at least " : ""}${formatFigure(units, display, "used")} spent so far`;
 }
 

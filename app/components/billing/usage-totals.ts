@@ -34,7 +34,7 @@ function grantHeldUnits({ grants }: FeatureUsage): number {
 }
 
 /** The units that grants add to this cycle's limit, including those already used or held. */
-export function prepaidTotalOf(usage: FeatureUsage): number {
+function prepaidTotalOf(usage: FeatureUsage): number {
   return usage.prepaidUsedUnits + grantHeldUnits(usage) + usage.prepaidUnits;
 }
 
