@@ -1,6 +1,6 @@
 import { v } from "convex/values";
-import { requireKnownKey } from "../lib/callers";
-import { serverQuery } from "../lib/functions";
+import { findApiKey, recordKeyUse, requireKnownKey } from "../lib/callers";
+import { serverMutation, serverQuery } from "../lib/functions";
 
 export const experimental_reuseContext = true;
 
@@ -14,5 +14,16 @@ export const owner = serverQuery({
   handler: async (ctx, { hash }) => {
     const key = await requireKnownKey(ctx, hash);
     return key === null ? hash : key.accountId;
+  },
+});
+
+/** Records that an API key was used by a query or an action, which cannot write. Any other hash changes nothing. */
+export const recordUse = serverMutation({
+  args: { hash: v.string() },
+  returns: v.null(),
+  handler: async (ctx, { hash }) => {
+    const key = await findApiKey(ctx, hash);
+    if (key !== null && key.revokedAtMs === null) await recordKeyUse(ctx, key);
+    return null;
   },
 });

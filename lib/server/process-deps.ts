@@ -10,6 +10,7 @@ import {
   sharedRequestCounts,
   requestLogEvent,
 } from "./observability/request-counts.ts";
+import { recordKeyReads } from "./auth/key-use.ts";
 import { readSessionToken } from "./auth/session-token.ts";
 
 /** The configuration of the process is missing or unusable; `message` names the variable and never its value. */
@@ -31,7 +32,8 @@ export function processDeps(env: NodeJS.ProcessEnv = process.env): ServerDeps {
     const client = createConvexGateway({ url, serverSecret });
     const shared = { isEmbedded: client.isEmbedded, sleep };
     const gateway = batchGateCalls(client, Date.now, { defer: setImmediate, shared });
-    kept = { url, serverSecret, gateway: backendPause().wrap(gateway) };
+    const pausable = backendPause().wrap(gateway);
+    kept = { url, serverSecret, gateway: recordKeyReads(pausable, { nowMs: Date.now, log: logLine }) };
   }
   return {
     convex: kept.gateway,
