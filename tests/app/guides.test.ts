@@ -105,3 +105,14 @@ test("code is highlighted and has a copy button", () => {
 test("a search of the manual finds an error code", () => {
   expect(searchDocs("lease_lost")[0]?.href).toBe("/docs/errors#lease_lost");
 });
+
+test.each([
+  ["what happens when a payment fails?", "payment fails"],
+  ["How do I refund a pack", "refund pack"],
+])("the question %j finds what its subject finds", (question, subject) => {
+  expect(searchDocs(question)).toEqual(searchDocs(subject));
+});
+
+test("a search for only common words still finds sections", () => {
+  expect(searchDocs("what is")).not.toEqual([]);
+});

@@ -2,8 +2,8 @@
 
 import Link from "next/link";
 import { usePathname } from "next/navigation";
-import { TextField } from "../../components/ui/field.tsx";
 import type { DocsSection } from "./guides.ts";
+import { SearchBox } from "./search-box.tsx";
 
 export function DocsNav({ sections }: { sections: readonly DocsSection[] }) {
   const path = usePathname();
@@ -12,17 +12,8 @@ export function DocsNav({ sections }: { sections: readonly DocsSection[] }) {
       aria-label="Documentation"
       className="mb-6 lg:sticky lg:top-4 lg:-m-1 lg:max-h-[calc(100dvh-2rem)] lg:self-start lg:overflow-y-auto lg:p-1"
     >
-      <form role="search" action="/docs/search" className="mb-3">
-        <TextField
-          label="Search the docs"
-          hideLabel
-          type="search"
-          name="q"
-          placeholder="Search"
-          maxLength={100}
-          required
-        />
-      </form>
+      {/* The page of results has its own box, which keeps the query. */}
+      {path !== "/docs/search" && <SearchBox />}
       <Link href="/docs" prefetch={false} className="block px-2.5 py-1.5 text-sm text-accent lg:hidden">
         All pages
       </Link>

@@ -2,6 +2,7 @@ import type { Metadata } from "next";
 import type { ReactElement } from "react";
 import { linkClass } from "../../../components/ui/button.tsx";
 import { DocsHeader } from "../docs-head.tsx";
+import { SearchBox } from "../search-box.tsx";
 import { QUERY_LENGTH_MAX, searchDocs } from "./search-docs.ts";
 
 export const metadata: Metadata = { title: "Search", robots: { index: false } };
@@ -18,6 +19,7 @@ export default async function SearchPage({ searchParams }: Props): Promise<React
   return (
     <>
       <DocsHeader title="Search">{query === "" ? "Enter a word to search the docs." : found}</DocsHeader>
+      <SearchBox query={query} />
       <ol aria-label="Results" className="flex max-w-3xl flex-col gap-6">
         {results.map(({ href, page, heading, text }) => (
           <li key={href} className="flex flex-col gap-1">

@@ -20,6 +20,11 @@ const WORDS_MAX = 8;
 const PREFIX_LENGTH_MIN = 3;
 const RESULTS_MAX = 20;
 const EXCERPT_LENGTH = 200;
+/** The words of a question that are not its subject. Otherwise every heading that starts with "What" outranks it. */
+const STOP_WORDS: ReadonlySet<string> = new Set(
+  `a an and are can do does for happen happens how i if in is it its my of on or should the their
+  there to we what when where which who why will with`.split(/\s+/),
+);
 
 function sectionsOf(guide: Guide): GuideSection[] {
   return splitAtHeadings(guide).map(({ id, heading, lines }) => ({
@@ -75,8 +80,10 @@ export function searchDocs(query: string): GuideSection[] {
       .toLowerCase()
       .match(/[^\s\p{Z}\p{P}]+/gu),
   );
+  const subject = words.difference(STOP_WORDS);
+  const terms = [...(subject.size > 0 ? subject : words)].slice(0, WORDS_MAX).join(" ");
   const search = (combineWith: "AND" | "OR") =>
-    index.search([...words].slice(0, WORDS_MAX).join(" "), {
+    index.search(terms, {
       combineWith,
       prefix: (word) => word.length >= PREFIX_LENGTH_MIN,
       fuzzy: (word) => word.length >= PREFIX_LENGTH_MIN && 0.2,
