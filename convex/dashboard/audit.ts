@@ -3,9 +3,11 @@ import { type Infer, v } from "convex/values";
 
 import { detailsText } from "../../lib/rules/dashboard/audit-details";
 import { auditActionLabel } from "../../lib/rules/dashboard/audit-labels";
+import { parseLinkSearch } from "../../lib/rules/links/search";
 import type { Doc } from "../_generated/dataModel";
 import type { QueryCtx } from "../_generated/server";
 import { readUnits } from "../model/catalog/features";
+import { shortLinks } from "../model/links/counters";
 import { findAccountsByIdOrEmail } from "../model/records/idSearch";
 import { operatorQuery } from "../lib/functions";
 import { readBoundedPage } from "../lib/pagination";
@@ -48,10 +50,13 @@ export const list = operatorQuery({
     if (named !== null) return { lines: await view([named].filter(isWanted)), cursor: null };
     const names = { planName: String, addOnName: String, formatTime: String, unitOf: await readUnits(ctx) };
     const exact = await auditEntriesMatching(ctx, part);
+    const search = parseLinkSearch(part ?? "", shortLinks().ownHosts);
+    const code = search.kind === "code" ? search.code : undefined;
     const rows: QueryStream<Doc<"audit">> = exact ?? stream(ctx.db, schema).query("audit").order("desc");
     const matching = rows.filterWith(async (line) => {
       if (!isWanted(line)) return false;
       if (part === undefined || exact !== null) return true;
+      if (code !== undefined && line.details["code"] === code) return true;
       const owner = await ownerOf(line.accountId);
       const actor = await actorOf(line.actor);
       return anyContainsText(

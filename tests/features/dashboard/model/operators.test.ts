@@ -54,6 +54,17 @@ describe("the audit log", () => {
     expect(await lines({ action: "account_created" })).toMatchObject([{ actorAccount: null }]);
   });
 
+  test("finds a link by its code, its path and its short URL", async () => {
+    const { link } = await tenant.mutation<{ link: { id: string; url: string } }>("links:create", {
+      target: "https://shop.test/",
+      code: "autumn",
+    });
+    await operator.mutation("takedown:blockLink", { linkId: link.id, reason: "Phishing" });
+    for (const text of ["autumn", "/autumn", link.url, `${link.url}?utm_source=mail`])
+      expect(await lines({ text })).toMatchObject([{ details: { code: "autumn" } }]);
+    expect(await lines({ text: "/winter" })).toEqual([]);
+  });
+
   test("records manual worker runs, for one account and for all", async () => {
     const { accountId } = tenant;
     await operator.action("ops:sweep", {});
