@@ -185,6 +185,10 @@ test("a seller sets up the guide's price list by typing credits, and every scree
     await viewer.getByRole("button", { name: /^View/ }).first().click();
     await expect(viewer.getByRole("textbox", { name: "Name", exact: true })).toBeDisabled();
     await expect(viewer.locator("form :enabled")).toHaveCount(0);
+    for (const screen of ["keys", "webhooks"]) {
+      await viewer.goto(new URL(`/ops/${screen}`, viewer.url()).href);
+      await expect(viewer.getByText("This screen needs the admin role")).toBeVisible();
+    }
     await viewer.close();
   });
 });
