@@ -59,7 +59,13 @@ test("a click on an imported link is priced on the statement and matches the pro
   await page.getByRole("button", { name: "Edit" }).click();
   await page.getByLabel("Expires").fill("2020-01-01T00:00");
   await page.getByRole("button", { name: "Save" }).click();
+  await expect(page.getByText("This time has passed")).toBeVisible();
+  await page.getByLabel("Expires").fill("2099-01-01T00:00");
+  await page.getByRole("button", { name: "Save" }).click();
+  await expect(page.getByRole("dialog")).toHaveCount(0);
+  await page.clock.setFixedTime("2099-01-02");
   await expect(page.getByText("expired", { exact: true })).toBeVisible();
+  await page.clock.setSystemTime(Date.now());
 
   await openMenuPage(page, "Statement");
   await page.getByRole("button", { name: "Check now" }).click();

@@ -13,6 +13,8 @@ import { type FormErrors, toFormErrors, FORM_ERROR_KEY } from "../../components/
 import { toast } from "../../components/ui/toast.tsx";
 import { type RequestControls, useRequest } from "../../components/forms/use-request.ts";
 import { pickChangedFields } from "./link-changes.ts";
+import { expiryError } from "./typed-expiry.ts";
+import { currentServerTimeMs } from "../../components/ui/use-now.ts";
 import { parseUnits } from "../../components/forms/parse-units.ts";
 import { UnitsField } from "../../components/forms/units-field.tsx";
 import { hasRepeatedScheme, trimInvisible, withScheme } from "../../../lib/rules/links/typed-target.ts";
@@ -84,12 +86,16 @@ function Form(props: { sending: RequestControls; onDone: () => void; link: LinkV
     const expiry = form.elements.namedItem("expiresAtMs") as HTMLInputElement;
     if (expiry.validity.badInput) return { expiresAtMs: "Enter both a date and a time." };
     const typedExpiryMs = expiry.value === "" ? null : new Date(expiry.value).getTime();
+    const isExpiryEdited = expiry.value !== expiry.defaultValue;
+    const error =
+      isExpiryEdited && typedExpiryMs !== null && expiryError(typedExpiryMs, currentServerTimeMs());
+    if (error) return { expiresAtMs: error };
     const fields = {
       target: withScheme(address("target")),
       title: text("title"),
       capUnits: cap.kind === "empty" ? null : cap.units,
       // The input has no seconds, so keep the stored expiry unless the user edited it.
-      expiresAtMs: expiry.value === expiry.defaultValue ? (link?.expiresAtMs ?? null) : typedExpiryMs,
+      expiresAtMs: isExpiryEdited ? typedExpiryMs : (link?.expiresAtMs ?? null),
       // While fallbacks are off, the link keeps its stored ones.
       ...(hasFallbacks && {
         overCapTarget: withScheme(address("overCapTarget")) || null,
