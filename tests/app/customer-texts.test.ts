@@ -70,6 +70,29 @@ test.each([
 });
 
 test.each([
+  ["still gets usage", 12, "Projected: 12 clicks"],
+  ["has ended", 5, undefined],
+])("the projection of a statement line whose plan %s", (_, projectedUnits, note) => {
+  const clicks = {
+    feature: "clicks",
+    name: "Clicks",
+    plan: "pro",
+    unitPrice: "1",
+    amount: "5",
+    projectedAmount: "12",
+  };
+  const parts = { includedUnits: 0, prepaidUnits: 0, correctionUnits: 0, projectedUnits };
+  const usage = [line("5.00", "USD", { ...clicks, ...parts })];
+  const statement = { isOpen: true, total: "5.00", currency: "USD", lines: usage, adjustments: [], fees: [] };
+  const lines = createElement(StatementLines, {
+    statement: statement as unknown as Statement,
+    hasLinks: false,
+  });
+  const html = renderToStaticMarkup(createElement(KindePlans, { plans: [] } as never, lines));
+  expect(/Projected: \d+ \w+/.exec(html)?.[0]).toBe(note);
+});
+
+test.each([
   [undefined, ""],
   ["year" as const, " a month"],
 ])("the allowances beside a fee per %s", (per, period) => {

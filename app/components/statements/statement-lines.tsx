@@ -10,13 +10,7 @@ import { formatMoney, formatTotal, roundAmount, multiplyPrice } from "../../../l
 import { shownPrice } from "../../../lib/rules/dashboard/price-per.ts";
 import { sortLargestFirst, sumByKey } from "../../../lib/rules/dashboard/totals.ts";
 import type { MeterSyncState } from "../../../lib/rules/metering/standing.ts";
-import {
-  type Display,
-  featureUnit,
-  formatAmount,
-  formatFigure,
-  type Unit,
-} from "../../../lib/shared/unit-text.ts";
+import { type Display, featureUnit, formatAmount, formatFigure } from "../../../lib/shared/unit-text.ts";
 import { countedName } from "../billing/add-on-text.ts";
 import { Badge, type Tone } from "../ui/badge.tsx";
 import { linkClass } from "../ui/button.tsx";
@@ -100,9 +94,6 @@ function withNote(value: ReactNode, note: ReactNode): ReactNode {
   );
 }
 
-/** The word "units" means whole units, so a line with a display names its feature instead. */
-const unitOf = (line: Line): Unit => (line.display ? featureUnit(line) : "units");
-
 /** Shows the unit price, packages or tiers of a statement line. */
 function pricesOf(line: Line): ReactNode {
   const { unitPrice, tiers, packages, currency, display } = line;
@@ -111,7 +102,7 @@ function pricesOf(line: Line): ReactNode {
   if (packages !== undefined)
     return withNote(
       `${formatUnits(packages.count)} × ${formatMoney(packages.price, currency)}`,
-      `per ${formatAmount(packages.perUnits, unitOf(line))}`,
+      `per ${formatAmount(packages.perUnits, featureUnit(line))}`,
     );
   if (tiers?.length === 0) return "In tiers";
   return tiers?.map(({ upTo, units, unitPrice: tierPrice }) => (
@@ -174,12 +165,14 @@ function usageItem(line: Line, props: Props, nameOfPlan: PlanNameLookup): Statem
           .join(", "),
       hasCorrections &&
         correctionUnits !== 0 &&
-        `With corrections of ${formatAmount(correctionUnits, unitOf(line))} (${money(line.correctionAmount)})`,
+        `With corrections of ${formatAmount(correctionUnits, featureUnit(line))} (${money(line.correctionAmount)})`,
       isOpen &&
         hasProjection &&
         !isProjectionEarly &&
+        // The line of a plan that has ended gets no further units.
+        line.projectedUnits !== line.units &&
         !(isLocal && line.amount === null) &&
-        `Projected: ${formatAmount(line.projectedUnits, unitOf(line), "used")} (${money(line.projectedAmount)})`,
+        `Projected: ${formatAmount(line.projectedUnits, featureUnit(line), "used")} (${money(line.projectedAmount)})`,
     ],
     extra: (
       <>
