@@ -107,8 +107,19 @@ test("an operator prices a plan, adds a customer, finds it blocked and unblocks 
   await expect(locateTableRows(page, "Grants")).toHaveText([/2,000,000 tokens/]);
   await openTab(page, "Statement");
   await press("Refund");
-  await dialog.getByRole("radio", { name: /mistake/ }).check();
+  await expect(dialog.getByRole("radio")).toHaveCount(2);
+  await dialog.getByRole("button", { name: "Cancel" }).click();
+  await openTab(page, "Activity");
+  const refundMistake = locateTableRows(page, "Entries")
+    .filter({ hasText: "mistake" })
+    .getByRole("button", { name: "Refund" });
+  await refundMistake.click();
+  await expect(dialog.getByRole("radio", { name: /mistake/ })).toBeChecked();
   await dialog.getByRole("button", { name: "Refund" }).click();
+  await expect(locateTableRows(page, "Entries").first()).toContainText("Refunded usage");
+  await expectNoDialog(page);
+  await expect(refundMistake).toHaveCount(0);
+  await openTab(page, "Statement");
   await expect(region("Statement")).toContainText("$9.00");
   await expect(dialog).toHaveCount(0);
   await openTab(page, "Usage");

@@ -184,7 +184,11 @@ function EntrySource({ entry: { origin, units }, hasJobIds }: { entry: EntryView
   }
 }
 
-function EntryKind({ entry: { kind, count } }: { entry: EntryView }): ReactNode {
+export function EntryKind({
+  entry: { kind, count },
+}: {
+  entry: Pick<EntryView, "kind" | "count">;
+}): ReactNode {
   // The kind of a job that names none says nothing.
   if (kind === undefined || (kind === JOB_KIND_DEFAULT && count === undefined)) return null;
   return (

@@ -10,6 +10,7 @@ import { findEntryByKey } from "../ledger/entries";
 import { meteredFeatures } from "../catalog/features";
 import { findPlanOf } from "../catalog/plans";
 import { createEntryViewBuilder, type EntryView } from "./entryViews";
+import { isRefundable } from "./refundable";
 import { readBoundedPage } from "../../lib/pagination";
 import { anyContainsText } from "../../lib/lookups";
 import schema from "../../schema";
@@ -77,8 +78,7 @@ export async function readPage(
   const entries = [];
   for (const row of page.rows) {
     const isRefunded =
-      row.origin.kind === "click" &&
-      row.units > 0 &&
+      ((row.origin.kind === "click" && row.units > 0) || isRefundable(row)) &&
       (await findEntryByKey(ctx, refundKey(row._id))) !== null;
     entries.push({ ...(await view(row)), isRefunded: isRefunded || undefined });
   }

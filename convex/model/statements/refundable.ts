@@ -1,6 +1,7 @@
 import { type Infer, v } from "convex/values";
 import { usageOf } from "../../../lib/rules/ledger/parts";
 import { eventEntryKey, eventKeyOf } from "../../../lib/rules/usage/event";
+import { kindUseFields } from "../../../lib/rules/usage/kinds";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { findJobByKey } from "../../lib/lookups";
@@ -24,6 +25,9 @@ export const refundableValidator = v.object({
   entryId: v.string(),
   /** The key that the caller gave the job or event. */
   key: v.string(),
+  /** Null for an event. */
+  jobId: v.union(v.string(), v.null()),
+  ...kindUseFields,
   feature: v.string(),
   units: v.number(),
   atMs: v.number(),
@@ -54,6 +58,9 @@ export async function listRefundable(
       return {
         entryId,
         key: job?.key ?? eventKeyOf(entry.key),
+        jobId: job?._id ?? null,
+        kind: (job ?? entry).kind,
+        count: entry.count,
         feature,
         units: usageOf(entry),
         atMs,

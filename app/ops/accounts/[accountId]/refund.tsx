@@ -6,6 +6,7 @@ import { api } from "../../../../convex/_generated/api";
 import { formatNamedAmount } from "../../../../lib/shared/unit-text.ts";
 import { cycleMonth } from "../../../components/billing/cycle-text.ts";
 import { useFeatureUnit } from "../../../components/billing/use-features.ts";
+import { EntryKind } from "../../../components/entries/entry-list.tsx";
 import { Button } from "../../../components/ui/button.tsx";
 import { FormDialog, readFormText } from "../../../components/forms/form-dialog.tsx";
 import { SearchField } from "../../../components/lists/list-controls.tsx";
@@ -20,10 +21,28 @@ interface Props {
   readonly isSubscriber: boolean;
 }
 
+/** The job or event to offer, already selected. `key` is a job's id or an event's key. */
+export interface RefundedEntry {
+  readonly entryId: string;
+  readonly key: string;
+}
+
+type DialogProps = Props & { readonly target?: RefundedEntry };
+
 export function Refund(props: Props): ReactNode {
+  const [isOpen, setIsOpen] = useState(false);
+  return (
+    <>
+      <Button onClick={() => setIsOpen(true)}>Refund</Button>
+      <RefundDialog {...props} isOpen={isOpen} onClose={() => setIsOpen(false)} />
+    </>
+  );
+}
+
+/** Without a `target`, the dialog lists the newest jobs and events of the cycle. */
+export function RefundDialog(props: DialogProps & { isOpen: boolean; onClose: () => void }): ReactNode {
   const refund = useMutation(api.dashboard.customerCredits.refund);
   const unitName = useFeatureUnit();
-  const [isOpen, setIsOpen] = useState(false);
 
   async function submit(form: FormData): Promise<string | null> {
     if (!form.has("entryId")) return "Select a job or event.";
@@ -34,23 +53,20 @@ export function Refund(props: Props): ReactNode {
   }
 
   return (
-    <>
-      <Button onClick={() => setIsOpen(true)}>Refund</Button>
-      <FormDialog
-        title="Refund usage"
-        submitLabel="Refund"
-        isOpen={isOpen}
-        onClose={() => setIsOpen(false)}
-        submit={submit}
-      >
-        <Choices {...props} />
-      </FormDialog>
-    </>
+    <FormDialog
+      title="Refund usage"
+      submitLabel="Refund"
+      isOpen={props.isOpen}
+      onClose={props.onClose}
+      submit={submit}
+    >
+      <Choices key={props.target?.entryId} {...props} />
+    </FormDialog>
   );
 }
 
-function Choices({ accountId, cycle, isSubscriber }: Props): ReactNode {
-  const [key, setKey] = useState("");
+function Choices({ accountId, cycle, isSubscriber, target }: DialogProps): ReactNode {
+  const [key, setKey] = useState(target?.key ?? "");
   const rows = useQuery(api.dashboard.customerCredits.refundable, { accountId, cycle, key });
   const unitName = useFeatureUnit();
   return (
@@ -61,10 +77,10 @@ function Choices({ accountId, cycle, isSubscriber }: Props): ReactNode {
         {isSubscriber &&
           " If Stripe has received it, later usage in the cycle offsets it. The rest is credited on a subscriber's next invoice, or else gets a review."}
       </p>
-      <div>
+      <div hidden={target !== undefined}>
         <SearchField
           label="Job or event key"
-          placeholder="Full key of an older job or event…"
+          placeholder="Full key or job ID…"
           value={key}
           onSearch={setKey}
         />
@@ -92,10 +108,16 @@ function Choices({ accountId, cycle, isSubscriber }: Props): ReactNode {
               name="entryId"
               value={row.entryId}
               disabled={row.isRefunded}
+              defaultChecked={row.entryId === target?.entryId}
               className="accent-accent"
             />
             <span className="min-w-0 flex-1 text-xs">
-              <span className="block truncate font-mono">{row.key}</span>
+              <span className="block truncate">
+                {row.jobId === null ? "Event" : "Job"}{" "}
+                <span className="font-mono">{row.jobId ?? row.key}</span>
+              </span>
+              {row.jobId !== null && <span className="block truncate font-mono text-muted">{row.key}</span>}
+              <EntryKind entry={row} />
               <span className="text-muted">
                 <LocalTimestamp ms={row.atMs} />
                 {row.modelName !== null && <span className="block truncate">{row.modelName}</span>}

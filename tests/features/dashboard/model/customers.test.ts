@@ -157,6 +157,10 @@ test("repeating a plan change, a grant or a refund adds nothing", async () => {
     { units: 5, isRefunded: false },
     { units: 30, isRefunded: true },
   ]);
+  const { entries } = await query("dashboard/entries:ofAccount", { accountId, all: true, cursor: null });
+  expect(entries.filter(({ isRefunded }: { isRefunded?: true }) => isRefunded)).toMatchObject([
+    { id: entryId },
+  ]);
 
   const refundEntry = (await backend.readAll("entries")).at(-1)!;
   const other = await customer("other", {});
