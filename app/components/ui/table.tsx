@@ -24,12 +24,12 @@ export function Table<Row>(props: {
   columns: readonly Column<Row>[];
   rows: readonly Row[];
   keyOf: (row: Row) => string;
-  /** For long lists. On a phone, each row is a single line with the three columns that do not have `isDetail`. */
+  /** For long lists. On a phone, of the three columns without `isDetail`, the first two are stacked beside the third. */
   isCompact?: boolean;
 }) {
   const { columns, isCompact = false } = props;
   const grid = isCompact
-    ? "grid-cols-[1fr_5.5rem_minmax(7.75rem,auto)] items-center gap-x-2 py-1"
+    ? "grid-cols-[1fr_auto] items-center gap-x-2 py-1.5"
     : "grid-cols-2 gap-x-4 py-3 @lg:grid-cols-4";
   return (
     <div className="@container" data-compact={isCompact || undefined}>
@@ -76,7 +76,9 @@ function Cell<Row>(props: { column: Column<Row>; row: Row; isFirst: boolean; isC
   const { name, isNumber = false, isActions = false, isWide = false, isDetail = false, cell } = column;
   const isWholeLine = isFirst || isActions;
   const block = `${isWholeLine || isWide ? "col-span-full" : ""} ${isWholeLine ? "" : "flex flex-col"}`;
-  const compact = isDetail ? "hidden" : "";
+  const compact = isDetail
+    ? "hidden"
+    : "col-start-1 last:col-start-2 last:row-span-2 last:row-start-1 @max-3xl:py-0";
   return (
     <div
       role="cell"

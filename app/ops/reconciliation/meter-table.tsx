@@ -36,7 +36,7 @@ const COLUMNS: readonly Column<Row>[] = [
   {
     name: "Account",
     cell: ({ account: { id, name, email } }) => (
-      <span className="block max-w-44 truncate" title={email ?? name}>
+      <span className="block truncate @3xl:max-w-44" title={email ?? name}>
         <Link href={`/ops/reconciliation/${id}`} prefetch={false} className={linkClass}>
           {name}
         </Link>
@@ -106,7 +106,7 @@ function MeterName({ account, meter }: Row): ReactNode {
   return (
     <span title={meter.agreementId ?? "no agreement"}>
       {meter.feature}{" "}
-      <span className="block text-xs whitespace-nowrap text-muted">{cycleMonth(meter.cycle)}</span>
+      <span className="text-xs whitespace-nowrap text-muted @3xl:block">{cycleMonth(meter.cycle)}</span>
       {mark !== null && <span className="block text-xs text-muted @3xl:whitespace-nowrap">{mark}</span>}
     </span>
   );

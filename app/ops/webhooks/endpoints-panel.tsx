@@ -35,7 +35,10 @@ const columnsOf = (
   rotate: (endpoint: Endpoint) => void,
   remove: (endpoint: Endpoint) => void,
 ): Column<Endpoint>[] => [
-  { name: "URL", cell: ({ url }) => <span className="font-mono text-xs break-all">{url}</span> },
+  {
+    name: "URL",
+    cell: ({ url }) => <span className="block font-mono text-xs wrap-anywhere @3xl:min-w-64">{url}</span>,
+  },
   {
     name: "Status",
     cell: ({ disabled }) =>
