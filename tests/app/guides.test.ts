@@ -93,6 +93,7 @@ test.each([
   ["test mode", "/docs/stripe#try-test-mode-on-a-laptop"],
   ["email", "/docs/stripe#email-customers"],
   ["refund pack", "/docs/support#refund-a-pack"],
+  ["what happens when a payment fails", "/docs/subscriptions#handle-a-failed-payment"],
   ["repair failed", "/docs/reconciliation#resolve-a-problem"],
 ])("a seller's search for %j finds its task among the first two results", (query, href) => {
   expect(searchDocs(query).slice(0, 2)).toContainEqual(expect.objectContaining({ href }));

@@ -43,13 +43,21 @@ function plainText(lines: readonly string[]): string {
     .trim();
 }
 
+/** Drops an ending, so that "payment fails" finds "Failed payments". */
+const stemOf = (word: string): string => word.toLowerCase().replace(/(?<=\p{L}{3})(?:ing|e[ds]?|s)$/u, "");
+
 const indexes = new WeakMap<readonly Guide[], MiniSearch<GuideSection>>();
 
 function indexOf(guides: readonly Guide[]): MiniSearch<GuideSection> {
   const existing = indexes.get(guides);
   if (existing !== undefined) return existing;
   const fields = ["heading", "page", "text"];
-  const index = new MiniSearch<GuideSection>({ idField: "href", fields, storeFields: [...fields, "href"] });
+  const index = new MiniSearch<GuideSection>({
+    idField: "href",
+    fields,
+    storeFields: [...fields, "href"],
+    processTerm: stemOf,
+  });
   index.addAll(guides.flatMap(sectionsOf));
   index.addAll(
     routes.map(({ operationId, summary, method, path }) => ({
