@@ -387,3 +387,16 @@ test("a later add-on does not hide that the year's first debit has failed", asyn
   await shop.deliver();
   expect(await acme.get()).toMatchObject({ plan: "free" });
 });
+
+test("a subscriber whose renewal is put off keeps its add-on's units", async () => {
+  const { signUp, stripe, deliver } = await openAddOnShop();
+  const acme = await signUp();
+  const subscription = await acme.subscribe("pro", premium(1));
+  await deliver();
+  stripe.setTrialEnd(subscription, subscription.items.data[0]!.current_period_end + 7 * 86_400);
+  await deliver();
+  expect([await acme.use(1000 + 3900, { enforce: true }), await acme.use(1, { enforce: true })]).toEqual([
+    "recorded",
+    "refused",
+  ]);
+});
