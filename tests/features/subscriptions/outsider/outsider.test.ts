@@ -1,0 +1,30 @@
+import { expect, test } from "vitest";
+import { sizeForRun } from "../../../helpers/size.ts";
+import { historyOf, type Step } from "./histories.ts";
+import { play } from "./play.ts";
+
+const SEED = Number(process.env["HOLDFAST_TEST_SEED"] ?? 1);
+const COUNT = Number(process.env["HOLDFAST_TEST_HISTORIES"] ?? sizeForRun(3, 300));
+/** These catch a trial's second allowance, a subscriber's lost units, and add-on units lost to a put-off renewal. */
+const KNOWN_SEEDS = [13, 20, 60];
+const SEEDS = new Set([...Array.from({ length: COUNT }, (_, index) => SEED + index), ...KNOWN_SEEDS]);
+
+const failureOf = (steps: readonly Step[]) => play(steps).then(() => null, String);
+
+/** Returns null, or the failure of a history from which no further step can be dropped. */
+async function shortestFailureOf(history: readonly Step[]): Promise<string | null> {
+  let [steps, failure] = [history, await failureOf(history)];
+  if (failure === null) return null;
+  for (let index = steps.length - 1; index >= 0; index -= 1) {
+    const shorter = steps.toSpliced(index, 1);
+    const found = await failureOf(shorter);
+    if (found !== null) [steps, failure] = [shorter, found];
+  }
+  return `${failure} after ${JSON.stringify(steps)}`;
+}
+
+test.for([...SEEDS])(
+  "seed %i: units are given or invoiced once, prices are shown, and debts are bounded",
+  { tags: ["slow"], timeout: 180_000 },
+  async (seed) => expect(await shortestFailureOf(await historyOf(seed))).toBeNull(),
+);
