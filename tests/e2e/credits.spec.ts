@@ -185,7 +185,7 @@ test("a seller sets up the guide's price list by typing credits, and every scree
     await viewer.getByRole("button", { name: /^View/ }).first().click();
     await expect(viewer.getByRole("textbox", { name: "Name", exact: true })).toBeDisabled();
     await expect(viewer.locator("form :enabled")).toHaveCount(0);
-    for (const screen of ["keys", "webhooks"]) {
+    for (const screen of ["keys", "webhooks", "stripe"]) {
       await viewer.goto(new URL(`/ops/${screen}`, viewer.url()).href);
       await expect(viewer.getByText("This screen needs the admin role")).toBeVisible();
     }
