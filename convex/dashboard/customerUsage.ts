@@ -4,7 +4,7 @@ import { freeUnitsOf } from "../../lib/rules/gate/quota";
 import { currentLimit, GateState } from "../model/gate/state";
 import { featureUsage, featureUsageValidator } from "../model/usage/featureUsage";
 import { readJobRateLimit } from "../model/pricing/rate";
-import { cycleAt, extraCyclesOf } from "../../lib/rules/billing/cycle";
+import { cycleAt } from "../../lib/rules/billing/cycle";
 import { internal } from "../_generated/api";
 import type { Id } from "../_generated/dataModel";
 import { operatorAction, operatorMutation, operatorQuery } from "../lib/functions";
@@ -24,6 +24,7 @@ import {
   resetOverride,
 } from "../model/customers/overrides";
 import { overdueValidator, readOverdue } from "../model/gate/overdue";
+import { cyclesBackTo, firstCycleOf } from "../model/statements/entrySearch";
 import { readCustomerStatus } from "../model/dashboard/customerStatus";
 
 export const experimental_reuseContext = true;
@@ -65,7 +66,8 @@ export const get = operatorQuery({
       jobsPerMinute: v.number(),
       overdue: v.union(overdueValidator, v.null()),
       cycle: v.object({ name: v.string(), startMs: v.number(), endMs: v.number() }),
-      extraCycles: v.optional(v.array(v.string())),
+      /** The names of the cycles before it, newest first. */
+      earlierCycles: v.array(v.string()),
       cycleAnchorMs: v.number(),
       cycleAnchorSource: anchorSourceValidator,
       cycleAnchorFrozenAtMs: v.union(v.number(), v.null()),
@@ -97,6 +99,7 @@ export const get = operatorQuery({
       .take(AGREEMENTS_SHOWN);
     const { kindeUserId, customerId, cycleAnchorSource, cycleAnchorFrozenAtMs } = account;
     const { name, startMs, endMs } = cycleAt(account, nowMs);
+    const earlier = cyclesBackTo(account, await firstCycleOf(ctx, account._id), nowMs).slice(1);
     const { refreshFailure: reason = null, refreshFailedAtMs: atMs = null } = cached ?? {};
     return {
       ...summary,
@@ -107,7 +110,7 @@ export const get = operatorQuery({
       jobsPerMinute: await readJobRateLimit(ctx, account),
       overdue: await readOverdue(ctx, account, nowMs),
       cycle: { name, startMs, endMs },
-      extraCycles: extraCyclesOf(account),
+      earlierCycles: earlier.map((each) => each.name),
       cycleAnchorMs: account.cycleAnchorMs,
       cycleAnchorSource,
       cycleAnchorFrozenAtMs,

@@ -217,6 +217,23 @@ test("a seller sells a team plan from the screens, and support previews and reve
       await expect(buyer.getByRole("dialog")).not.toContainText("yearly");
     });
 
+    await test.step("a trial starts paying now, for more seats", async () => {
+      await service("/customers/umbrella", {}, "PUT");
+      const sale = { plan: "team", seats: 2, trialDays: 14, successUrl: stack.siteUrl };
+      stripe.complete((await service("/customers/umbrella/checkout-sessions", sale)).json.id);
+      await deliver(stack.url);
+      await buyer.goto(
+        (await service("/customers/umbrella/portal-sessions", { allowPurchases: true })).json.url,
+      );
+      await buyer.getByRole("button", { name: "Start paying now" }).click({ timeout: 20_000 });
+      await buyer.getByRole("textbox", { name: "Seats" }).fill("3");
+      await expect(buyer.getByRole("dialog")).toContainText("charged now: $90.00");
+      await buyer.getByRole("button", { name: "Pay and end the trial" }).click();
+      await expect(buyer.getByText("Your paid plan has started")).toBeVisible();
+      await expect(buyer.getByText("Your trial ends")).toHaveCount(0);
+      expect(totals().at(-1)).toBe(9000);
+    });
+
     await press("End subscription");
     // The last toast can still be open, and it also has the role of a dialog.
     await expect(page.getByRole("dialog", { name: "End the subscription?" })).toContainText(

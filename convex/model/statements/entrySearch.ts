@@ -2,7 +2,8 @@ import { refundKey } from "../../../lib/rules/ledger/corrections";
 import { hasNoUnits } from "../../../lib/rules/ledger/parts";
 import { mergedStream, stream } from "convex-helpers/server/stream";
 import { type ObjectType, v } from "convex/values";
-import { cycleAt } from "../../../lib/rules/billing/cycle";
+import { type Cycle, cycleAt, cycleByName } from "../../../lib/rules/billing/cycle";
+import { cyclesBetween } from "../../../lib/rules/dashboard/months";
 import type { Doc, Id } from "../../_generated/dataModel";
 import type { QueryCtx } from "../../_generated/server";
 import { requireCycle } from "../ledger/cycles";
@@ -103,4 +104,12 @@ function startsJobId({ origin }: Doc<"entries">, text: string): boolean {
 function nameOf({ key, origin }: EntryView): string {
   if (origin.kind === "event") return origin.eventKey;
   return origin.kind === "click" ? `/${origin.code}` : origin.kind === "job" ? origin.jobKey : key;
+}
+
+/** Lists the cycles from the open one back to `first`. A trial can span a whole month, so not every month has one. */
+export function cyclesBackTo(account: Doc<"accounts">, first: string | null, nowMs: number): Cycle[] {
+  const { name: open } = cycleAt(account, nowMs);
+  return cyclesBetween(account, first ?? open, open)
+    .flatMap((name) => (name <= open && cycleByName(account, name)) || [])
+    .toReversed();
 }

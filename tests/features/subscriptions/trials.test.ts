@@ -60,6 +60,20 @@ test.each([
   expect([paid().filter(Boolean), await reviews()]).toEqual([[2000], []]);
 });
 
+test("the month that a trial spans is not among the customer's cycles", async () => {
+  const { acme, backend, subscribe, days } = await openShop("2027-01-31");
+  await subscribe("pro", { trialDays: 30 });
+  await acme.use(1);
+  await days(62);
+  const page = await dashboardHelpers(backend).query("dashboard/customerUsage:get", {
+    accountId: acme.accountId,
+  });
+  expect(page).toMatchObject({
+    cycle: { name: "2027-04" },
+    earlierCycles: ["2027-03", "2027-01.2", "2027-01"],
+  });
+});
+
 test("an extended trial keeps what is left of its units, and of a usage cap per cycle", async () => {
   const { acme, ok, operator, subscribe, moveEnd, days } = await openShop();
   const caps = [{ key: "each", feature: "tokens", units: 500, per: "cycle", by: "member" }];

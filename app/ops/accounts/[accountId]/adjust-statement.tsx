@@ -10,7 +10,6 @@ import {
 } from "../../../../lib/rules/statements/adjustments.ts";
 import { formatMoney, multiplyPrice } from "../../../../lib/rules/billing/money.ts";
 import { parseAmountInput } from "../../../../lib/rules/dashboard/typed-price.ts";
-import { listEarlierCycles } from "../../../components/billing/cycles-before.ts";
 import { totalText } from "../../../components/statements/statement-lines.tsx";
 import { Button } from "../../../components/ui/button.tsx";
 import { cycleMonth } from "../../../components/billing/cycle-text.ts";
@@ -119,7 +118,6 @@ function Fields({ account, details, cycle: shown }: Props): ReactNode {
   const accountId = account.id;
   const [cycle, setCycle] = useState(shown);
   const [currency, setCurrency] = useState<string>();
-  const first = useQuery(api.dashboard.entries.firstCycleOfAccount, { accountId }) ?? null;
   const statement = useQuery(api.statements.ofAccount, { accountId, cycle });
   return (
     <>
@@ -144,7 +142,7 @@ function Fields({ account, details, cycle: shown }: Props): ReactNode {
           onChange={({ target }) => setCycle(target.value)}
         >
           <option value={account.cycle.name}>This cycle</option>
-          {listEarlierCycles(account.cycle.name, first, account.extraCycles).map((name) => (
+          {account.earlierCycles.map((name) => (
             <option key={name} value={name}>
               {cycleMonth(name)}
             </option>
