@@ -222,10 +222,11 @@ test("a seller sells a team plan from the screens, and support previews and reve
       const sale = { plan: "team", seats: 2, trialDays: 14, successUrl: stack.siteUrl };
       stripe.complete((await service("/customers/umbrella/checkout-sessions", sale)).json.id);
       await deliver(stack.url);
+      await expect.poll(async () => (await service("/customers/umbrella")).json.customer.plan).toBe("team");
       await buyer.goto(
         (await service("/customers/umbrella/portal-sessions", { allowPurchases: true })).json.url,
       );
-      await buyer.getByRole("button", { name: "Start paying now" }).click({ timeout: 20_000 });
+      await buyer.getByRole("button", { name: "Start paying for Team" }).click();
       await buyer.getByRole("textbox", { name: "Seats" }).fill("3");
       await expect(buyer.getByRole("dialog")).toContainText("charged now: $90.00");
       await buyer.getByRole("button", { name: "Pay and end the trial" }).click();

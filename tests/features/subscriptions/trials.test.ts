@@ -150,6 +150,20 @@ test.each([
   },
 );
 
+test.each(["attach", "edit"] as const)(
+  "a downgrade with %s during free time waits for the renewal",
+  async (method) => {
+    const { acme, ok, subscribe, moveEnd, days, paid } = await openShop();
+    await subscribe("max");
+    await moveEnd(7);
+    await ok(acme[method]({ plan: "pro" }));
+    await days(37);
+    expect(await acme.own("GET /usage")).toMatchObject({ freeUnits: 5000 });
+    await days(1.1);
+    expect([(await acme.get()).plan, paid().filter(Boolean)]).toEqual(["pro", [8000, 2000]]);
+  },
+);
+
 test("a free month keeps the units that have rolled over", async () => {
   const { acme, ok, operator, subscribe, moveEnd, days } = await openShop();
   await ok(operator("PATCH /plans/pro", { rollover: { tokens: 1 }, effective: "now" }));
