@@ -66,7 +66,7 @@ function actionOf(offer: Offers["plans"][number]): Action {
     };
   if (offer.endsTrial)
     return {
-      verb: "Start",
+      verb: "Start paying",
       title: `Start paying for ${plan.name}`,
       payment: `Your trial ends, and your saved payment method is charged now: ${formatMoney(estimatedCharge ?? "0", plan.currency)}, before taxes and discounts. A new billing period starts, with a new allowance.`,
       confirm: "Pay and end the trial",
