@@ -75,9 +75,9 @@ export function keptUnitsOf(purchase: Purchase): number {
   return paidMinor === 0 ? units : units - shareOf(units, returnedSaleOf(purchase), paidMinor);
 }
 
-/** The part of `paidMinor` that undoes the sale. Stripe does not say what a refund is for, so up to the tax it is tax. */
+/** The part of `paidMinor` that undoes the sale. Stripe does not say what a refund is for, so one of exactly the tax is tax. */
 function returnedSaleOf({ paidMinor, returnedMinor, taxMinor = 0 }: Purchase): number {
-  return returnedMinor <= taxMinor ? 0 : Math.min(returnedMinor, paidMinor);
+  return returnedMinor === taxMinor ? 0 : Math.min(returnedMinor, paidMinor);
 }
 
 /**

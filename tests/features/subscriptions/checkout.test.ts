@@ -210,6 +210,7 @@ test.each([
 test.each([
   ["only the tax", [100], 500],
   ["the tax in two parts", [40, 60], 500],
+  ["an unused rest that is worth less than the tax", [88], 460],
   ["four fifths with their tax", [880], 100],
   ["the tax, and then the price", [100, 1000], 0],
 ])("a refund of %s of a pack leaves its share of the units", async (_title, refunds, units) => {
