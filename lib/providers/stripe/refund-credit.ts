@@ -4,6 +4,7 @@ import {
   correctionObstacleOf,
   type InvoiceComparisonInput,
   invoicesOfCycle,
+  renewalsAfter,
   unexplainedAmount,
 } from "./invoice-comparison.ts";
 import type { Invoice } from "./invoices.ts";
@@ -20,7 +21,8 @@ export function decideRefundCredit(
   isSubscribed: boolean,
   nowMs: number,
 ): RefundStep {
-  const draft = invoicesOfCycle(evidence).findLast(
+  // A renewal that was put off has none of the cycle's usage, but is the next invoice.
+  const draft = [...renewalsAfter(evidence), ...invoicesOfCycle(evidence)].findLast(
     ({ status, finalizesAtMs }) => status === "draft" && finalizesAtMs !== undefined,
   );
   const invoices = evidence.invoices.map((each): Invoice =>
