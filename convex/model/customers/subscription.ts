@@ -17,7 +17,7 @@ import { customerChanges, planWithFeeOfCorrection, priceTimeline } from "../pric
 import { AccountReader, readAccount } from "../pricing/reader";
 import { loadAddOns, markAddOnsInUse } from "./addOns";
 import type { SubscriptionDecision, SubscriptionFacts } from "./decision";
-import { recordPlanChange, saveRestartedCycle, scheduleNextPlan } from "./planChanges";
+import { recordPlanChange, resumeMonthlyCycles, saveRestartedCycle, scheduleNextPlan } from "./planChanges";
 import { buildEndingChange, withoutSubscription } from "./stripeRules";
 import { endSubscriberPrices } from "./subscriberPrices";
 import { type EarlierChoice, yearlyTermBaselineOf } from "./yearlyTerm";
@@ -125,6 +125,7 @@ export async function saveSubscription(
   if (hasStripeSubscription(before) && !hasStripeSubscription(after)) {
     await endSubscriberPrices(ctx, before, nowMs);
     await ctx.db.patch(accountId, withoutSubscription(before, nowMs));
+    if (cycleChange === null) await resumeMonthlyCycles(ctx, accountId, nowMs);
   }
   if (cycleChange === "restart") await saveRestartedCycle(ctx, before, after, nowMs);
   if (cycleChange === "move") await setAnchor(ctx, before, { cycleAnchorMs, cycleAnchorSource: "operator" });

@@ -164,6 +164,51 @@ test.each(["attach", "edit"] as const)(
   },
 );
 
+test.each([
+  ["pro", {}, { plan: "max" }],
+  ["team", { seats: 5 }, { seats: 25 }],
+])(
+  "a renewal that is put off changes nothing about an earlier increase of %s",
+  async (plan, sale, increase) => {
+    const { acme, ok, subscribe, moveEnd, days } = await openShop();
+    await subscribe(plan, sale);
+    await days(15);
+    await ok(acme.edit(increase));
+    const amounts = async () => [
+      (await acme.statement()).total,
+      (await acme.own("GET /usage")).included.units,
+    ];
+    const before = await amounts();
+    await moveEnd(20);
+    expect(await amounts()).toEqual(before);
+  },
+);
+
+test("usage that is refunded during free time is credited on the renewal", async () => {
+  const { acme, ok, subscribe, moveEnd, days, tick, report, backend, stripe, reviews } = await openShop();
+  await subscribe("pro");
+  await ok(acme.own("POST /usage/events", { events: [{ key: "all", units: 2000 }] }));
+  await report();
+  await days(1);
+  await moveEnd(7);
+  await ok(acme.own("POST /usage/refunds", { eventKey: "all" }));
+  await tick((await acme.statement()).cycle.endMs - backend.nowMs());
+  for (let count = 0; count < 10; count += 1) await days(0.006).then(report);
+  expect([stripe.invoices.map(({ total }) => total), await reviews()]).toEqual([[2000, 1000, 1000], []]);
+});
+
+test.each(["ended", "unlinked"])("monthly cycles resume when a long trial is %s", async (how) => {
+  const { acme, stripe, subscribe, days } = await openShop();
+  const subscription = await subscribe("pro", { trialDays: 90 });
+  await days(2);
+  if (how === "ended") stripe.cancel(subscription);
+  else await acme.put({ stripeCustomerId: null });
+  await days(0);
+  await acme.use(100);
+  await days(30);
+  expect(await acme.own("GET /usage")).toMatchObject({ cycle: { name: "2026-11" }, freeUnits: 100 });
+});
+
 test("a free month keeps the units that have rolled over", async () => {
   const { acme, ok, operator, subscribe, moveEnd, days } = await openShop();
   await ok(operator("PATCH /plans/pro", { rollover: { tokens: 1 }, effective: "now" }));

@@ -1,4 +1,4 @@
-import { cycleAt, CYCLES_PER_MONTH_MAX, cyclesOfMonth } from "../../../../lib/rules/billing/cycle";
+import { cycleAt, CYCLES_PER_MONTH_MAX, cyclesOfMonth, periodOf } from "../../../../lib/rules/billing/cycle";
 import { trialCycleEndMs } from "../../../../lib/rules/subscriptions/trial-cycle";
 import { SECOND_MS } from "../../../../lib/shared/durations";
 import { isSameMonthlyAnchor, type Subscription } from "../../../../lib/providers/stripe/subscriptions";
@@ -77,6 +77,9 @@ export async function followTrialEnd(
   const isPaidFor = account.stripeSubscription?.paidSeats !== undefined;
   const endMs = trialCycleEndMs({ anchorMs, trialEndMs: periodEndMs, isPaidFor }, cycle, nowMs);
   if (endMs === cycle.endMs && isSameMonthlyAnchor(anchorMs, account.cycleAnchorMs)) return;
-  await moveAnchorAtCycleStart(ctx, account, anchorMs, { ...cycle, fixedEndMs: endMs }, nowMs);
+  // Stripe has prorated this cycle's increases over the period that was paid for.
+  const paid = periodOf(account, cycle);
+  const period = isPaidFor ? { startMs: paid.startMs, endMs: paid.endMs } : undefined;
+  await moveAnchorAtCycleStart(ctx, account, anchorMs, cycle, nowMs, { endMs, period });
   await storeAllowance(await readAccount(ctx, accountId, nowMs));
 }
