@@ -17,7 +17,7 @@ import { recordEventsWithinRate } from "./model/usage/overLimit";
 import { recordArgs, recordReturns } from "./model/usage/events";
 import { clickUsage } from "./model/usage/clickUsage";
 import { featureUsageValidator, usageOfAllFeatures } from "./model/usage/featureUsage";
-import { usagePriceFields, usagePriceOf } from "./model/usage/usagePrice";
+import { balanceFactsOf, balanceFields } from "./model/usage/usagePrice";
 import { addSummaryPage, readSummaryPage, summaryPageValidator } from "./model/ledger/summaries";
 import { checkOmittedFeature } from "./model/pricing/omittedFeature";
 import { AccountReader } from "./model/pricing/reader";
@@ -88,7 +88,7 @@ export const statement = accountQuery({
 export const ofAccount = operatorQuery({
   allowReadOnly: true,
   args: { accountId: v.string(), ...cacheBustingArgs },
-  returns: v.array(featureUsageValidator.extend(usagePriceFields)),
+  returns: v.array(featureUsageValidator.extend(balanceFields)),
   handler: async (ctx, { accountId }) => {
     const account = await findAccount(ctx, accountId);
     if (account === null) return [];
@@ -99,7 +99,7 @@ export const ofAccount = operatorQuery({
     if (account.kindeUserId !== null || clicks.usedUnits > 0 || clicks.freeUnits !== null) rows.push(clicks);
     const reader = new AccountReader(ctx, account, nowMs);
     return await Promise.all(
-      rows.map(async (row) => ({ ...row, ...(await usagePriceOf(reader, row.feature)) })),
+      rows.map(async (row) => ({ ...row, ...(await balanceFactsOf(reader, row.feature)) })),
     );
   },
 });

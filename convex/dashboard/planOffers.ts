@@ -1,17 +1,13 @@
 import { v } from "convex/values";
 
-import { FEATURE_CLICKS } from "../../lib/rules/billing/features";
-import { leaseHasEnded } from "../../lib/rules/gate/lease";
-import { jobViewValidator } from "../../lib/rules/gate/validators";
 import { allowances } from "../model/accounts/allowances";
 import { accountQuery } from "../lib/functions";
-import { runningJobs } from "../lib/lookups";
 import { AccountReader } from "../model/pricing/reader";
 import { limitOverrideUnits } from "../model/pricing/limits";
 import { readSettings } from "../model/records/settings";
 import { clickUsage } from "../model/usage/clickUsage";
 import { featureUsageValidator, usageOfAllFeatures } from "../model/usage/featureUsage";
-import { usagePriceFields, usagePriceOf } from "../model/usage/usagePrice";
+import { balanceFactsOf, balanceFields } from "../model/usage/usagePrice";
 
 export const experimental_reuseContext = true;
 
@@ -31,9 +27,7 @@ export const limits = accountQuery({
   scope: "usage:read",
   args: { afterMs: v.optional(v.number()) },
   returns: v.object({
-    features: v.array(
-      featureUsageValidator.extend({ ...usagePriceFields, running: v.optional(v.array(jobViewValidator)) }),
-    ),
+    features: v.array(featureUsageValidator.extend(balanceFields)),
     /** The features for which the customer's own limit replaces every plan's. */
     ownLimits: v.array(v.string()),
     spendingCaps: v.record(v.string(), v.number()),
@@ -43,16 +37,11 @@ export const limits = accountQuery({
     const [{ account }, nowMs] = [ctx.principal, Date.now()];
     const reader = new AccountReader(ctx, account, nowMs);
     const all = [...(await usageOfAllFeatures(ctx, account, nowMs)), await clickUsage(ctx, account, nowMs)];
-    const running = (await runningJobs(ctx, account._id)).filter((job) => !leaseHasEnded(job, nowMs));
     return {
       features: await Promise.all(
         all.map(async (usage) => ({
           ...usage,
-          ...(await usagePriceOf(reader, usage.feature)),
-          running:
-            usage.feature === FEATURE_CLICKS
-              ? undefined
-              : running.filter(({ feature }) => feature === usage.feature),
+          ...(await balanceFactsOf(reader, usage.feature)),
         })),
       ),
       ownLimits: Object.keys(await limitOverrideUnits(ctx, account._id)),

@@ -8,7 +8,9 @@ import { type Display, formatAmount, formatFigure, type Unit } from "../../../li
 
 export type Usage = FunctionReturnType<typeof api.gate.usage>;
 
-export type RunningUsage = Pick<Usage, "running" | "cycle">;
+export type RunningUsage = Pick<Usage, "cycle"> & {
+  readonly running: readonly Pick<Usage["running"][number], "cycle" | "usedUnits">[];
+};
 
 type Facts = Pick<Usage, "limit" | "usedUnits" | "heldUnits" | "cycle" | "running" | "limitResetsAtMs">;
 

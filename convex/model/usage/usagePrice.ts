@@ -1,6 +1,9 @@
 import { type ObjectType, v } from "convex/values";
+import { FEATURE_CLICKS } from "../../../lib/rules/billing/features";
 import { isZeroPrice, priceRuleValidator } from "../../../lib/rules/billing/prices";
+import { leaseHasEnded } from "../../../lib/rules/gate/lease";
 import { agreementAt } from "../../../lib/rules/ledger/meter";
+import { runningJobs } from "../../lib/lookups";
 import { priceOfLine } from "../pricing/prices";
 import type { AccountReader } from "../pricing/reader";
 import { termsAt } from "../pricing/terms";
@@ -25,4 +28,23 @@ export async function usagePriceOf(
   const { price } = await priceOfLine(reader, meter, terms);
   if (price === null) return { isPriced: true };
   return isZeroPrice(price.rule) ? { isPriced: false } : { isPriced: true, price };
+}
+
+/** What a balance on a screen needs beside the feature's usage. */
+export const balanceFields = {
+  ...usagePriceFields,
+  /** What each running job has spent of its hold. Absent for clicks. */
+  running: v.optional(v.array(v.object({ cycle: v.string(), usedUnits: v.number() }))),
+};
+
+export async function balanceFactsOf(
+  reader: AccountReader,
+  feature: string,
+): Promise<ObjectType<typeof balanceFields>> {
+  const { ctx, account, nowMs } = reader;
+  const price = await usagePriceOf(reader, feature);
+  if (feature === FEATURE_CLICKS) return price;
+  const jobs = await reader.once("listed jobs", () => runningJobs(ctx, account._id));
+  const running = jobs.filter((job) => job.feature === feature && !leaseHasEnded(job, nowMs));
+  return { ...price, running: running.map(({ cycle, usedUnits }) => ({ cycle, usedUnits })) };
 }
