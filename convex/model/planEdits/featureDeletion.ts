@@ -1,7 +1,11 @@
+import { omit } from "convex-helpers";
+import { v } from "convex/values";
 import { BUILT_IN_FEATURES } from "../../../lib/rules/billing/features";
 import { namesFeature } from "../../../lib/rules/pricing/fields";
+import { internal } from "../../_generated/api";
 import type { Doc } from "../../_generated/dataModel";
 import type { MutationCtx, QueryCtx } from "../../_generated/server";
+import { forEachRow } from "../../lib/background";
 import { refuse } from "../../lib/refuse";
 import { featureAuditDetails, findFeature } from "../catalog/features";
 import { keptVersionsOf } from "../catalog/keptTerms";
@@ -13,6 +17,8 @@ import { PLANS_MAX } from "../catalog/plans";
 import { planVersionsOf } from "../catalog/planVersions";
 import { waitingEditsOf } from "../catalog/waitingEdits";
 import { writeAuditLog } from "../records/auditLog";
+
+export const experimental_reuseContext = true;
 
 type Reader = Pick<QueryCtx, "db">;
 
@@ -37,9 +43,24 @@ export async function deleteFeature(
   const use = (await customerUseOf(ctx, key)) ?? (await priceListUseOf(ctx, key, nowMs));
   if (use !== undefined) refuse("feature_in_use", `${row.name} cannot be deleted, because ${use}`);
   await ctx.db.delete(row._id);
+  await ctx.scheduler.runAfter(0, internal.model.planEdits.featureDeletion.removeOwnSettings, { key });
   const [details, before] = [{ key }, featureAuditDetails(row)];
   await writeAuditLog(ctx, { actor, action: "feature_deleted", accountId: null, details, before, nowMs });
 }
+
+/** Removes customers' own settings for a deleted feature, which no index finds. They would apply to the key's next feature. */
+export const removeOwnSettings = forEachRow("model/planEdits/featureDeletion:removeOwnSettings", {
+  args: { key: v.string() },
+  rows: ({ db }) => db.query("accounts"),
+  async each({ db }, { _id, caps, included, maxOverage }, { key }) {
+    if (!namesFeature({ limits: {}, caps, included, maxOverage }, key)) return;
+    await db.patch(_id, {
+      caps: caps?.filter(({ feature }) => feature !== key),
+      included: included && omit(included, [key]),
+      maxOverage: maxOverage && omit(maxOverage, [key]),
+    });
+  },
+});
 
 async function customerUseOf(ctx: Reader, feature: string): Promise<string | undefined> {
   for (const [table, use] of CUSTOMER_USES) {

@@ -70,11 +70,26 @@ test("a built-in or unknown feature cannot be deleted", async () => {
   expect((await operator("DELETE /features/nothing")).code).toBe("not_found");
 });
 
-test("a deleted feature's key can become a quantity, and a customer's earlier settings for it do no harm", async () => {
+test("a deletion removes customers' own settings for the feature, and keeps their others", async () => {
   const shop = await openShop();
-  const caps = [{ key: "c", feature: "members", per: "day", units: 1 }];
+  const caps = ["members", "tokens"].map((feature) => ({ key: feature, feature, per: "day", units: 1 }));
+  const units = { members: 5, tokens: 7 };
   await run(shop, [
-    ["PUT /customers/acme", { caps, maxOverage: { members: 0 } }],
+    ["PUT /customers/acme", { caps, included: units, maxOverage: units }],
+    ["DELETE /features/members"],
+  ]);
+  await shop.backend.engine.settled();
+  const { customer } = await shop.service("GET /customers/acme");
+  expect([customer.caps.length, customer.included, customer.maxOverage]).toEqual([
+    1,
+    { tokens: 7 },
+    { tokens: 7 },
+  ]);
+});
+
+test("a deleted feature's key can become a quantity", async () => {
+  const shop = await openShop();
+  await run(shop, [
     ["DELETE /features/members"],
     ["PUT /customers/acme", { plan: "pro" }],
     ["GET /statements"],
