@@ -1,43 +1,31 @@
 import { v } from "convex/values";
-import { extraCyclesOf } from "../../lib/rules/billing/cycle";
 import { FEATURE_CLICKS } from "../../lib/rules/billing/features";
 import { breakdownOf } from "../../lib/rules/links/breakdown";
 import { entryViewValidator } from "../model/statements/entryViews";
 import { accountQuery, operatorQuery } from "../lib/functions";
 import { findAccount } from "../lib/lookups";
-import { firstCycleOf, filterArgs, readPage } from "../model/statements/entrySearch";
+import { requireCycle } from "../model/ledger/cycles";
+import { cyclesBackTo, firstCycleOf, filterArgs, readPage } from "../model/statements/entrySearch";
 import { archiveCutoffFields } from "../model/records/archiveCut";
 
 export const experimental_reuseContext = true;
 
 /** Queries for the ledger screen. They list the newest entries first, unlike `entries.list` in the API. */
 
-/** Returns the first cycle with any usage, so that the screen offers no earlier one. Null before the first entry. */
-export const firstCycle = accountQuery({
+/** Lists the cycles before `current`, newest first, back to the first with any usage. */
+export const earlierCycles = accountQuery({
   scope: "usage:read",
-  args: {},
-  returns: v.union(v.string(), v.null()),
-  handler: (ctx) => firstCycleOf(ctx, ctx.principal.accountId),
-});
-
-/** Returns the cycles that a restart added to their month, such as 2026-10.2. */
-export const extraCycles = accountQuery({
-  scope: "usage:read",
-  args: {},
+  args: { current: v.string() },
   returns: v.array(v.string()),
-  handler: (ctx) => extraCyclesOf(ctx.principal.account) ?? [],
-});
-
-/** Like `firstCycle`, for an operator viewing any account. */
-export const firstCycleOfAccount = operatorQuery({
-  allowReadOnly: true,
-  args: { accountId: v.string() },
-  returns: v.union(v.string(), v.null()),
-  handler: async (ctx, { accountId }) => {
-    const account = await findAccount(ctx, accountId);
-    return account === null ? null : firstCycleOf(ctx, account._id);
+  handler: async (ctx, { current }) => {
+    const { account } = ctx.principal;
+    const { startMs } = requireCycle(account, current, Date.now());
+    return cyclesBackTo(account, await firstCycleOf(ctx, account._id), startMs)
+      .slice(1)
+      .map(({ name }) => name);
   },
 });
+
 const pageReturns = v.object({
   cycle: v.object({ name: v.string(), startMs: v.number(), endMs: v.number() }),
   entries: v.array(entryViewValidator),

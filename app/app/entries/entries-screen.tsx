@@ -1,18 +1,15 @@
 "use client";
 
-import { useQuery } from "convex/react";
 import { Download } from "lucide-react";
-import { api } from "../../../convex/_generated/api";
 import { buttonClass } from "../../components/ui/button.tsx";
 import { Panel, ScreenHeader } from "../../components/ui/panel.tsx";
 import { EntryFilters, useEntryFilter } from "../../components/entries/entry-filters.tsx";
 import { EntryList } from "../../components/entries/entry-list.tsx";
-import { useUsage } from "../../components/usage/use-usage.ts";
+import { useCycles } from "../statement/use-cycles.ts";
 
 /** The account's ledger, which shows what was counted, what was not, and why. */
 export function EntriesScreen() {
-  const current = useUsage()?.cycle.name;
-  const first = useQuery(api.dashboard.entries.firstCycle, {}) ?? null;
+  const { earlier } = useCycles();
   const chosen = useEntryFilter(false);
   const { all, cycle, feature } = chosen.filter;
   const exported = new URLSearchParams({ all: String(all) });
@@ -47,7 +44,7 @@ export function EntriesScreen() {
           </div>
         }
       >
-        <EntryFilters chosen={chosen} current={current} first={first} />
+        <EntryFilters chosen={chosen} earlier={earlier} />
         <EntryList filter={chosen.filter} />
       </Panel>
     </>

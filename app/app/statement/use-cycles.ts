@@ -5,7 +5,6 @@ import { api } from "../../../convex/_generated/api";
 import { cycleMonth } from "../../components/billing/cycle-text.ts";
 import { useKindePlanName } from "../../components/billing/kinde-plans.tsx";
 import { useTextFilter } from "../../components/ui/use-filter.ts";
-import { listEarlierCycles } from "../../components/billing/cycles-before.ts";
 import type { PlanNameLookup } from "../../components/billing/plans.ts";
 import { useUsage } from "../../components/usage/use-usage.ts";
 
@@ -19,11 +18,8 @@ interface Cycles {
 export function useCycles(): Cycles {
   // `useUsage` also refreshes the entitlements from the provider, which include the prices.
   const current = useUsage()?.cycle.name;
-  const first = useQuery(api.dashboard.entries.firstCycle, {});
-  const extra = useQuery(api.dashboard.entries.extraCycles, {});
-  if (current === undefined || first === undefined || extra === undefined)
-    return { current: undefined, earlier: [] };
-  return { current, earlier: listEarlierCycles(current, first, extra) };
+  const earlier = useQuery(api.dashboard.entries.earlierCycles, current === undefined ? "skip" : { current });
+  return earlier === undefined ? { current: undefined, earlier: [] } : { current, earlier };
 }
 
 export interface CycleChoice {

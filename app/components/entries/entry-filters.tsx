@@ -7,7 +7,6 @@ import { FilterField, ListControls, SearchField } from "../lists/list-controls.t
 import { useIsFeatureOffered } from "../billing/standalone.tsx";
 import { useFeatures } from "../billing/use-features.ts";
 import { useFilter, useTextFilter } from "../ui/use-filter.ts";
-import { listEarlierCycles } from "../billing/cycles-before.ts";
 import type { EntryFilter } from "./entry-list.tsx";
 
 const UNCOUNTED = { shown: true, hidden: true };
@@ -52,18 +51,14 @@ export function useEntryFilter(allFirst: boolean): ChosenEntries {
 /** The filter controls of an entry list, shared by the customer's and the operator's screens. */
 export function EntryFilters(props: {
   chosen: ChosenEntries;
-  /** The current cycle, or undefined while it loads. */
-  current: string | undefined;
-  /** The first cycle with usage, or null if there is none. */
-  first: string | null;
+  /** The cycles before the current one, newest first. */
+  earlier: readonly string[];
 }) {
-  const { current, first } = props;
   const { filter, choose } = props.chosen;
   const isOffered = useIsFeatureOffered([filter.feature]);
   const features = useFeatures().filter(({ key }) => isOffered(key));
-  const cycles = current === undefined ? [] : listEarlierCycles(current, first);
   // Also offer the cycle that the URL names, however old it is.
-  const offered = [...new Set([...cycles, ...(filter.cycle === undefined ? [] : [filter.cycle])])];
+  const offered = [...new Set([...props.earlier, ...(filter.cycle === undefined ? [] : [filter.cycle])])];
   return (
     <ListControls>
       <SearchField

@@ -1,5 +1,4 @@
 import { expect, test } from "vitest";
-import { listEarlierCycles } from "../../../app/components/billing/cycles-before.ts";
 import { DAY_MS, MINUTE_MS } from "../../../lib/shared/durations.ts";
 import { openShop, planWithTokenPrice } from "./shop.ts";
 
@@ -598,11 +597,7 @@ test("the usage page offers the restarted cycles of earlier months", async () =>
   await days(31);
   const { url } = await shop.service("POST /customers/own/portal-sessions", {});
   const page = await shop.client(new URL(url).hash.slice(1))("GET /portal/usage");
-  expect(page).toMatchObject({ currentCycle: "2026-12" });
-  expect(listEarlierCycles(page.currentCycle, page.firstCycle, page.extraCycles)).toEqual([
-    "2026-11.2",
-    "2026-11",
-  ]);
+  expect(page).toMatchObject({ currentCycle: "2026-12", firstCycle: "2026-11", extraCycles: ["2026-11.2"] });
   const [third, second, first] = page.cycles;
   expect(page.cycles).toMatchObject([{ name: "2026-12" }, { name: "2026-11.2" }, { name: "2026-11" }]);
   expect([first.endMs, second.endMs]).toEqual([second.startMs, third.startMs]);

@@ -21,6 +21,7 @@ import { AdminOnly } from "../../../components/forms/read-only.tsx";
 interface Props {
   readonly accountId: string;
   readonly cycle: string;
+  readonly earlier: readonly string[];
   /** False for a deleted or merged customer, whose jobs and events cannot be refunded. */
   readonly isOpen: boolean;
   readonly isSubscriber: boolean;
@@ -45,8 +46,7 @@ export function ActivityPanels(props: Props) {
   );
 }
 
-function EntriesPanel({ accountId, cycle: current, isOpen, isSubscriber }: Props) {
-  const first = useQuery(api.dashboard.entries.firstCycleOfAccount, { accountId }) ?? null;
+function EntriesPanel({ accountId, cycle: current, earlier, isOpen, isSubscriber }: Props) {
   // By default, include the entries that were not counted as usage, because customers also ask about those entries.
   const chosen = useEntryFilter(true);
   const { filter } = chosen;
@@ -87,7 +87,7 @@ function EntriesPanel({ accountId, cycle: current, isOpen, isSubscriber }: Props
       title={`Entries in the ${cycleMonth(cycle)} cycle`}
       about="Ledger entries, as shown to the customer."
     >
-      <EntryFilters chosen={chosen} current={current} first={first} />
+      <EntryFilters chosen={chosen} earlier={earlier} />
       <EntryTable
         hasJobIds
         list={list}

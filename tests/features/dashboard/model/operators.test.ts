@@ -205,9 +205,6 @@ describe("an operator's view of a customer's activity", () => {
     const why = await operator.query("entries:whyForOperator", { entryId });
     expect(why).toMatchObject({ entry: { id: entryId }, facts: { job: { usedUnits: 7 } } });
     expect(why).toEqual(await tenant.query("entries:why", { entryId }));
-    const first = await tenant.query("dashboard/entries:firstCycle", {});
-    expect(first).toMatch(/^\d{4}-\d{2}$/);
-    expect(await operator.query("dashboard/entries:firstCycleOfAccount", { accountId })).toBe(first);
   });
 
   test("another account's id or an invalid id returns none of that activity", async () => {
@@ -216,7 +213,6 @@ describe("an operator's view of a customer's activity", () => {
     await tenant.admit({ key: "too-much", units: 5_000 });
     for (const accountId of [other.accountId, FOREIGN.accountId]) {
       expect(await operator.query("dashboard/customerUsage:holds", { accountId })).toEqual([]);
-      expect(await operator.query("dashboard/entries:firstCycleOfAccount", { accountId })).toBeNull();
       const page = { accountId, cursor: null };
       expect(await operator.query("dashboard/refusals:ofAccount", page)).toEqual({
         refused: [],
@@ -236,7 +232,6 @@ describe("an operator's view of a customer's activity", () => {
       ["dashboard/customerUsage:holds", { accountId }],
       ["dashboard/refusals:ofAccount", { accountId, cursor: null }],
       ["dashboard/entries:ofAccount", { accountId, all: true, cursor: null }],
-      ["dashboard/entries:firstCycleOfAccount", { accountId }],
       ["entries:whyForOperator", { entryId: FOREIGN.entryId }],
     ];
     for (const [path, args] of calls) {

@@ -102,15 +102,16 @@ describe("the newest entries", () => {
     expect(await tenant.query("dashboard/usage:clicks", {})).toMatchObject({ usedUnits: 11 });
   });
 
-  test("the first cycle is the earliest one with usage of either feature", async () => {
-    const first = (of = tenant) => of.query<string | null>("dashboard/entries:firstCycle", {});
-    expect(await first()).toBeNull();
+  test("the earlier cycles reach back to the first with usage of either feature", async () => {
+    const earlier = (of = tenant) =>
+      of.query<string[]>("dashboard/entries:earlierCycles", { current: "2026-10" });
+    expect(await earlier()).toEqual([]);
     await jobOf(3, "a");
-    expect(await first()).toBe("2026-10");
+    expect(await earlier()).toEqual([]);
     const { id } = await createLink();
     await click(id, AT_MS - 40 * 86_400_000);
-    expect(await first()).toBe("2026-08");
-    expect(await first(await createTenant(backend))).toBeNull();
+    expect(await earlier()).toEqual(["2026-09", "2026-08"]);
+    expect(await earlier(await createTenant(backend))).toEqual([]);
   });
 
   test("can be filtered by feature, link, part of a code or key, and unbilled status", async () => {
