@@ -75,9 +75,10 @@ export async function readCustomerStatus(state: GateState): Promise<CustomerStat
     ),
   );
   // A team normally fills its seats, so a quantity counts only above its limit.
-  const sellsOnlyItems = metered === null && !hasNoPlan && (await allowsItems(state));
-  const gauge = metered ?? (sellsOnlyItems ? await exceededQuantity(state) : null);
-  const limitStatus = sellsOnlyItems && gauge === null ? "active" : limitStatusOf(gauge);
+  const isStopped = metered !== null && ["at_limit", "over_limit"].includes(limitStatusOf(metered));
+  const gauge = isStopped || hasNoPlan ? metered : ((await exceededQuantity(state)) ?? metered);
+  const sellsOnlyItems = gauge === null && !hasNoPlan && (await allowsItems(state));
+  const limitStatus = sellsOnlyItems ? "active" : limitStatusOf(gauge);
   const isPaused = (await state.rate()).limitPerMinute === 0;
   const status = account.overdueSinceMs === null ? (isPaused ? "paused" : limitStatus) : "overdue";
   return { status, gauge, balances, endsMs: endsMs.filter((endMs) => endMs !== null) };

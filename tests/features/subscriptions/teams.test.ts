@@ -427,24 +427,28 @@ test("a scheduled price move has a notice, and the seats dialog leads with what 
   expect(await team.renew()).toBe(96);
 });
 
-test("a team with only seats is active, and over its limit until its members fit", async () => {
-  const team = await openTeam(3, 3);
-  const { stripe, subscription } = team;
-  const { refresh, list } = dashboardHelpers(team.backend);
-  async function statuses() {
+test.each([{}, { tokens: 100 }])(
+  "a team with seats and %j is active, and over its limit until its members fit",
+  async (limits) => {
+    const team = await openTeam(3, 3);
+    await team.ok(team.service("PUT /customers/acme", { limits }));
+    const { stripe, subscription } = team;
+    const { refresh, list } = dashboardHelpers(team.backend);
+    async function statuses() {
+      await refresh();
+      const [{ status }] = (await list({ text: "acme" })).customers;
+      return [status, portalStatusOf((await readPage(team)).usage, String).name];
+    }
+    expect(await statuses()).toEqual(["active", "Active"]);
+    subscription.items.data[0]!.quantity = 2;
+    await team.deliver([stripe.update(subscription, {})]);
+    expect(await statuses()).toEqual(["over_limit", "Over limit"]);
+    await team.days(0.01);
     await refresh();
-    const [{ status }] = (await list({ text: "acme" })).customers;
-    return [status, portalStatusOf((await readPage(team)).usage, String).name];
-  }
-  expect(await statuses()).toEqual(["active", "Active"]);
-  subscription.items.data[0]!.quantity = 2;
-  await team.deliver([stripe.update(subscription, {})]);
-  expect(await statuses()).toEqual(["over_limit", "Over limit"]);
-  await team.days(0.01);
-  await refresh();
-  await team.remove(0);
-  expect(await statuses()).toEqual(["active", "Active"]);
-});
+    await team.remove(0);
+    expect(await statuses()).toEqual(["active", "Active"]);
+  },
+);
 
 /** Opens the purchase dialog. `state` reads the page again, as the dialog does after each request. */
 async function openDialog(team: Team, subject: string, seats?: number) {
