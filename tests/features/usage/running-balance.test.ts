@@ -13,7 +13,8 @@ test("what a running job has spent is not left, on the hosted page or the operat
   const { url } = await service("POST /customers/acme/portal-sessions", {});
   const { features } = await client(new URL(url).hash.slice(1))("GET /portal/usage");
   const rows = await dashboardHelpers(backend).query("usage:ofAccount", { accountId: acme.accountId });
-  for (const [usage] of [features, rows]) {
+  for (const listed of [features, rows]) {
+    const usage = listed.find(({ feature }: { feature: string }) => feature === "tokens");
     const html = renderToStaticMarkup(createElement(Balance, { usage, feature: { name: "Tokens" } }));
     expect(html.replaceAll(/(?:<[^>]*>|\s)+/g, " ")).toContain("14,900 tokens left 0 available now");
   }
