@@ -82,7 +82,7 @@ type FeatureUsage = Infer<typeof featureUsageValidator>;
 export async function featureUsage(state: GateState, feature: string): Promise<FeatureUsage> {
   const { nowMs, cycle } = state;
   await simulateJobExpiries(state);
-  const { limit: evaluation, sources } = await state.holdStateWithoutRefresh(feature);
+  const { limit: evaluation, sources, block } = await state.holdStateWithoutRefresh(feature);
   const limit = evaluation.kind === "use" ? evaluation.limit : null;
   const hasNoPlan = evaluation.kind === "unknown" && evaluation.refusal.code === "no_plan";
   const budget = await state.budget(feature);
@@ -97,7 +97,7 @@ export async function featureUsage(state: GateState, feature: string): Promise<F
           resetsAtMs: dayOf(terms) + DAY_MS,
         };
   const shared = sources.windows.filter(({ cap }) => cap.by === undefined);
-  const quota = limit && { ...sources, windows: shared, limitUnits: limit.limitUnits };
+  const quota = limit && { ...sources, windows: shared, limitUnits: block ? 0 : limit.limitUnits };
   const unitsWithoutLimit = hasNoPlan ? 0 : null;
   const windows = await Promise.all(sources.windows.map((window) => windowsOfCap(state, window)));
   return {

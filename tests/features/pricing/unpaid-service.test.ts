@@ -111,7 +111,10 @@ test("setting overdueBlockDays withdraws the reviews of overdue subscribers, and
     await backend.mutation("rollups:wake", {});
     await backend.advanceMs(MINUTE_MS);
   }
+  expect(await reviews()).toEqual([]);
   await ok(operator("PUT /ops/settings", { overdueBlockDays: null }));
+  await backend.mutation("rollups:wake", {});
+  await backend.advanceMs(MINUTE_MS);
   expect(await reviews()).toMatchObject([{ kind: "long_overdue" }]);
   await ok(operator("PUT /ops/settings", { overdueBlockDays: 7 }));
   expect(await reviews()).toEqual([]);

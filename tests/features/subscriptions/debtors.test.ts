@@ -60,6 +60,7 @@ test("a trial that has paid once gets the grace period at its next renewal", asy
 test("a refused debtor can use its pack once, and none of the unpaid plan's units", async () => {
   const { acme, days, start } = await openDebtor({ hasPack: true });
   await days(15);
+  expect(await acme.own("GET /usage")).toMatchObject({ freeUnits: 500, remainingUnits: 500 });
   expect(await start(501)).toMatchObject({ code: "payment_overdue" });
   const { job } = await start(200);
   expect(await acme.own(`POST /jobs/${job.id}/extend`, { fence: job.fence, units: 100 })).toMatchObject({
