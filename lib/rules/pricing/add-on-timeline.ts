@@ -3,6 +3,7 @@ import { getOwnProperty } from "../../shared/own-value.ts";
 import { asSeatTerms, countOf, findDecreasedAddOn } from "./add-ons.ts";
 import { allowanceOf, type AllowanceScope } from "./allowance.ts";
 import { isYearly } from "./fees.ts";
+import { SEATS_MAX } from "./seats.ts";
 import {
   type Change,
   type CustomerChange,
@@ -66,7 +67,9 @@ export function addOnChanges(
     if (change.kind === "edit") return { ...change, terms: asSeatTerms(change.terms) };
     const seats = countOf(change.addOns, key);
     isHeld = seats > 0 || (isHeld && keeping.has(change));
-    return { ...change, planKey: isHeld ? key : null, seats: isHeld ? seats : 1 };
+    // Free time cannot add any, so the whole count was paid for.
+    const paidSeats = change.paidSeats && SEATS_MAX;
+    return { ...change, planKey: isHeld ? key : null, seats: isHeld ? seats : 1, paidSeats };
   });
 }
 

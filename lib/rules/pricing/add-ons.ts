@@ -83,11 +83,11 @@ export function isBilledAlike(one?: FeeBasis["terms"], other?: FeeBasis["terms"]
   );
 }
 
-/** Returns an add-on's terms as those of a plan per seat. A trial cannot add any, so it limits no count. */
+/** Returns an add-on's terms as those of a plan per seat. */
 export function asSeatTerms<Terms extends PlanTerms>(terms: Terms): Terms {
   const { fee, included: includedPerSeat } = terms;
   const perSeat = { fee: fee && { ...fee, perSeat: true }, includedPerSeat, prorateIncluded: true };
-  return { ...terms, ...perSeat, included: undefined, trialSeats: SEATS_MAX };
+  return { ...terms, ...perSeat, included: undefined };
 }
 
 /** Undoes `asSeatTerms`. */
@@ -97,6 +97,5 @@ export function fromSeatTerms({ fee, includedPerSeat, ...terms }: PlanTerms): Pl
     fee: fee && { ...fee, perSeat: undefined },
     included: includedPerSeat,
     prorateIncluded: undefined,
-    trialSeats: undefined,
   };
 }

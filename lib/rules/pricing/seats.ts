@@ -15,9 +15,9 @@ export const TRIAL_SEATS_DEFAULT = 10;
  * Returns the seats that add included units. Seats are free during a trial, so only the plan's `trialSeats` count, or
  * those that were paid for before it.
  */
-export function seatsWithUnits({ seats, terms, isTrial, isOlderTrial, paidSeats = 0 }: SeatBasis): number {
+export function seatsWithUnits({ seats, terms, isTrial, isOlderTrial, paidSeats }: SeatBasis): number {
   if (!isTrial || isOlderTrial) return seats;
-  return Math.min(seats, Math.max(paidSeats, terms?.trialSeats ?? TRIAL_SEATS_DEFAULT));
+  return Math.min(seats, paidSeats ?? terms?.trialSeats ?? TRIAL_SEATS_DEFAULT);
 }
 
 export type SeatBasis = Pick<Purchase, "seats" | "terms" | "isTrial" | "isOlderTrial" | "paidSeats">;

@@ -150,19 +150,34 @@ test.each([
   },
 );
 
-test.each(["attach", "edit"] as const)(
-  "a downgrade with %s during free time waits for the renewal",
-  async (method) => {
+test.each([
+  ["attach", "max", { plan: "pro" }, 5000, [8000, 2000]],
+  ["edit", "max", { plan: "pro" }, 5000, [8000, 2000]],
+  ["attach", "pro", { plan: "max", endTrial: true }, 1000, [2000, 8000]],
+  ["edit", "pro", { plan: "max" }, 1000, [2000, 8000]],
+  ["edit", "team", { seats: 50 }, 100, [1000, 50_000]],
+] as const)(
+  "during free time, %s from %s to %j waits for the renewal",
+  async (method, plan, change, units, fees) => {
     const { acme, ok, subscribe, moveEnd, days, paid } = await openShop();
-    await subscribe("max");
+    await subscribe(plan);
     await moveEnd(7);
-    await ok(acme[method]({ plan: "pro" }));
+    await ok(acme[method](change));
     await days(37);
-    expect(await acme.own("GET /usage")).toMatchObject({ freeUnits: 5000 });
+    expect(await acme.own("GET /usage")).toMatchObject({ freeUnits: units });
     await days(1.1);
-    expect([(await acme.get()).plan, paid().filter(Boolean)]).toEqual(["pro", [8000, 2000]]);
+    expect(paid().filter(Boolean)).toEqual(fees);
   },
 );
+
+test("seats that are added in Stripe during free time bring no units", async () => {
+  const { acme, stripe, subscribe, moveEnd, days } = await openShop();
+  const subscription = await subscribe("team", { seats: 3 });
+  await moveEnd(61);
+  stripe.setQuantity(subscription, subscription.items.data[0]!.price.id, 50);
+  for (const each of [0, 35]) await days(each);
+  expect(await acme.own("GET /usage")).toMatchObject({ freeUnits: 300 });
+});
 
 test.each([
   ["pro", {}, { plan: "max" }],

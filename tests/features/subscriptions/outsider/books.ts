@@ -99,8 +99,11 @@ export class Books {
       const [name, fee] = [this.nameOf(price), centsOf(price)];
       const counted = period.paidUntil === undefined ? Math.min(seats, TRIAL_SEATS) : seats;
       if (name !== "boost") period.firstPlan ??= name;
-      // The seats of a plan that is chosen during free time are added seats, which are not sure to bring units.
-      const sure = isTrialing && name !== "boost" && name !== period.firstPlan ? 1 : counted;
+      // The seats of a plan that is chosen during a first trial are added seats, which bring only a share of their units.
+      const sure =
+        period.paidUntil === undefined && isTrialing && name !== "boost" && name !== period.firstPlan
+          ? 1
+          : counted;
       const unitsFor = (isIn: (terms: Terms) => boolean, quantity: number) =>
         this.written.get(name)!.flatMap((terms) => (isIn(terms) ? terms.included * quantity : []));
       const role = name === "boost" ? "mostOfAddOns" : "mostOfPlan";
