@@ -93,6 +93,8 @@ export async function openGateway(options: Options = {}) {
   const upstreamUrl = await listen(
     createServer((request, response) => {
       void text(request).then((body) => {
+        // An earlier test can still call its closed engine, whose port this server may have got.
+        if (request.url === "/api/mutation") return void response.writeHead(503).end();
         if (/_tokens\b/.test(request.url ?? "")) {
           upstream.countRequests.push({ url: request.url, body: JSON.parse(body) });
           return upstream.countScript(response);
