@@ -85,14 +85,17 @@ export interface RunResult<Finding> {
 export class Run<Finding> {
   readonly findings: Finding[] = [];
   readonly isTimeUp: () => boolean;
+  readonly ctx: ActionCtx;
+  /** A run for one account has no time limit and records no progress. */
+  readonly scope: "all" | "one";
+  readonly counts: RunCounts;
+  private readonly findingsMax: number;
 
-  constructor(
-    readonly ctx: ActionCtx,
-    /** A run for one account has no time limit and records no progress. */
-    readonly scope: "all" | "one",
-    readonly counts: RunCounts,
-    private readonly findingsMax: number,
-  ) {
+  constructor(ctx: ActionCtx, scope: "all" | "one", counts: RunCounts, findingsMax: number) {
+    this.ctx = ctx;
+    this.scope = scope;
+    this.counts = counts;
+    this.findingsMax = findingsMax;
     this.isTimeUp = startTimeBudget(scope === "all" ? ACTION_BUDGET_MS : Infinity);
   }
 

@@ -20,11 +20,10 @@ export type AuthProvider =
 /** `auth.config` is invalid, so the engine does not start. */
 export class AuthConfigError extends Error {
   override readonly name = "AuthConfigError";
-  constructor(
-    readonly code: "AuthConfigMissingEnvironmentVariable" | "InvalidAuthConfig",
-    message: string,
-  ) {
+  readonly code: "AuthConfigMissingEnvironmentVariable" | "InvalidAuthConfig";
+  constructor(code: "AuthConfigMissingEnvironmentVariable" | "InvalidAuthConfig", message: string) {
     super(message);
+    this.code = code;
   }
 }
 

@@ -39,8 +39,11 @@ const SYSTEM_CLOCKS: Clocks = { nowMs: () => Date.now(), elapsedMs: () => perfor
 
 export class Authenticator {
   private providers: KnownProvider[] = [];
+  private readonly clocks: Clocks;
 
-  constructor(private readonly clocks: Clocks = SYSTEM_CLOCKS) {}
+  constructor(clocks: Clocks = SYSTEM_CLOCKS) {
+    this.clocks = clocks;
+  }
 
   /** Switches to the providers of a new `auth.config`. Unchanged providers keep their cached keys. */
   use(providers: readonly AuthProvider[]): void {

@@ -108,8 +108,10 @@ export class Catalog {
   private readonly byNumber = new Map<number, TableInfo>();
   private stored: Stored;
   private acceptsNewTables = true;
+  private readonly storage: Storage;
 
-  constructor(private readonly storage: Storage) {
+  constructor(storage: Storage) {
+    this.storage = storage;
     const text = storage.getMeta(META_NAME);
     this.stored =
       text === null

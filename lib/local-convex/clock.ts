@@ -17,8 +17,11 @@ export const systemClock: EngineClock = {
 /** A clock that advances only when it is moved explicitly, so that tests need not wait for real time to pass. */
 export class ManualClock implements EngineClock {
   private readonly listeners = new Set<() => void>();
+  private currentMs: number;
 
-  constructor(private currentMs: number) {}
+  constructor(currentMs: number) {
+    this.currentMs = currentMs;
+  }
 
   nowMs(): number {
     return this.currentMs;

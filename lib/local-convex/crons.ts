@@ -26,8 +26,11 @@ export class Crons {
   /** The due time of each job that has a timer. It equals the stored due time whenever the job is not running. */
   private readonly dueMsByName = new Map<string, number>();
   private stopped = true;
+  private readonly runtime: Runtime;
 
-  constructor(private readonly runtime: Runtime) {}
+  constructor(runtime: Runtime) {
+    this.runtime = runtime;
+  }
 
   /**
    * Updates the stored cron state to match the loaded specs, and sets the timers. It is called again after every

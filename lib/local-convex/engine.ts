@@ -84,12 +84,15 @@ export interface EngineOptions {
 export class Engine {
   /** Verifies users' tokens against the providers in `auth.config`. Without that file, it rejects all tokens. */
   readonly authenticator = new Authenticator();
+  readonly runtime: Runtime;
+  private readonly options: EngineOptions;
+  private readonly replicatedLog: ReplicatedLog | null;
 
-  private constructor(
-    readonly runtime: Runtime,
-    private readonly options: EngineOptions,
-    private readonly replicatedLog: ReplicatedLog | null,
-  ) {}
+  private constructor(runtime: Runtime, options: EngineOptions, replicatedLog: ReplicatedLog | null) {
+    this.runtime = runtime;
+    this.options = options;
+    this.replicatedLog = replicatedLog;
+  }
 
   static async create(options: EngineOptions): Promise<Engine> {
     const { clock = systemClock, host = systemHost } = options;

@@ -21,21 +21,29 @@ export class FunctionError extends Error {
 /** A request that could not be run at all; `status` is its HTTP status, `code` is stable. */
 export class RequestError extends Error {
   override readonly name = "RequestError";
-  constructor(
-    readonly status: number,
-    readonly code: string,
-    message: string,
-    options?: { cause?: unknown },
-  ) {
+  readonly status: number;
+  readonly code: string;
+  constructor(status: number, code: string, message: string, options?: { cause?: unknown }) {
     super(message, options);
+    this.status = status;
+    this.code = code;
   }
 }
 
 /** The database file cannot be used. The process prints this one-line message and exits, without overwriting anything. */
 export class StorageError extends Error {
   override readonly name = "StorageError";
+  readonly code:
+    | "not_a_database"
+    | "foreign_database"
+    | "wrong_version"
+    | "locked"
+    | "corrupt"
+    | "lost"
+    | "full"
+    | "io";
   constructor(
-    readonly code:
+    code:
       | "not_a_database"
       | "foreign_database"
       | "wrong_version"
@@ -48,6 +56,7 @@ export class StorageError extends Error {
     options?: { cause?: unknown },
   ) {
     super(message, options);
+    this.code = code;
   }
 }
 
@@ -57,11 +66,13 @@ export class StorageError extends Error {
  */
 export class ConflictError extends Error {
   override readonly name = "ConflictError";
-  constructor(readonly table: string) {
+  readonly table: string;
+  constructor(table: string) {
     super(
       `Documents read from or written to the "${table}" table changed while this mutation was being run and on ` +
         "every subsequent retry. See https://docs.convex.dev/error#1",
     );
+    this.table = table;
   }
 }
 

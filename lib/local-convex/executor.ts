@@ -93,8 +93,10 @@ export class Executor {
   private isPaused = false;
   private sliced: Sliced | null = null;
   private readonly outsideFunctions = new AsyncResource("executor");
+  private readonly options: ExecutorOptions;
 
-  constructor(private readonly options: ExecutorOptions) {
+  constructor(options: ExecutorOptions) {
+    this.options = options;
     const { host, storage, concurrency } = options;
     this.lastTs = BigInt(storage.getMeta("last_ts") ?? "0");
     this.groups = new GroupCommit({

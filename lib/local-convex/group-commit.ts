@@ -36,8 +36,10 @@ class Group {
     this.resolve = resolve;
     this.reject = reject;
   });
+  readonly openedAtMs: number;
 
-  constructor(readonly openedAtMs: number) {
+  constructor(openedAtMs: number) {
+    this.openedAtMs = openedAtMs;
     // Avoid an unhandled rejection if the group fails while no caller is waiting. `onFailure` reports the failure.
     this.durable.catch(() => undefined);
   }
@@ -46,8 +48,11 @@ class Group {
 export class GroupCommit {
   private filling: Group | null = null;
   private flushing: Group | null = null;
+  private readonly options: GroupCommitOptions;
 
-  constructor(private readonly options: GroupCommitOptions) {}
+  constructor(options: GroupCommitOptions) {
+    this.options = options;
+  }
 
   get isIdle(): boolean {
     return this.filling === null && this.flushing === null;

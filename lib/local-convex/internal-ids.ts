@@ -24,12 +24,10 @@ function decodeCreationTime(internalId: string): number {
 
 export class InternalIds {
   private lastCreationMs: number;
+  private readonly random: Random;
 
-  constructor(
-    storage: Storage,
-    tableNumbers: readonly number[],
-    private readonly random: Random,
-  ) {
+  constructor(storage: Storage, tableNumbers: readonly number[], random: Random) {
+    this.random = random;
     const newest = tableNumbers.map((number) => storage.lastInternalId(number)).filter((id) => id !== null);
     this.lastCreationMs = Math.max(0, ...newest.map(decodeCreationTime));
   }

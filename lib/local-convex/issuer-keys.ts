@@ -40,12 +40,14 @@ export class IssuerKeys {
   private lastFailure: IssuerError | null = null;
   private refreshedAtMs = Number.NEGATIVE_INFINITY;
   private refreshing: Promise<void> | null = null;
+  private readonly provider: AuthProvider;
+  /** A monotonic clock. */
+  private readonly elapsedMs: () => number;
 
-  constructor(
-    private readonly provider: AuthProvider,
-    /** A monotonic clock. */
-    private readonly elapsedMs: () => number,
-  ) {}
+  constructor(provider: AuthProvider, elapsedMs: () => number) {
+    this.provider = provider;
+    this.elapsedMs = elapsedMs;
+  }
 
   /**
    * Returns the keys for verifying a token, fetching them if they are missing or stale.

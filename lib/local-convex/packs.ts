@@ -31,8 +31,10 @@ export const isPackReference = (stored: string): boolean => !stored.startsWith("
 export class DocumentPacks {
   private readonly cache = new LRUCache<number, string[]>({ maxSize: CACHED_CHARS_MAX });
   private readonly statements: Record<"insert" | "select" | "delete", Database.Statement>;
+  private readonly db: Database.Database;
 
-  constructor(private readonly db: Database.Database) {
+  constructor(db: Database.Database) {
+    this.db = db;
     this.statements = {
       insert: db.prepare("INSERT INTO packs (data) VALUES (?)"),
       select: db.prepare("SELECT data FROM packs WHERE id = ?").pluck(),

@@ -109,13 +109,17 @@ export class RangeStream {
   private exhausted = false;
   private pageRows: number;
   private readonly interval: ReadInterval;
+  private readonly tx: Transaction;
+  private readonly range: ResolvedRange;
 
   constructor(
-    private readonly tx: Transaction,
-    private readonly range: ResolvedRange,
+    tx: Transaction,
+    range: ResolvedRange,
     /** The maximum number of rows that the caller will read, or null if unknown. */
     rowsMax: number | null,
   ) {
+    this.tx = tx;
+    this.range = range;
     this.pageRows = Math.min(rowsMax ?? PAGE_ROWS_FIRST, PAGE_ROWS_MAX);
     this.next = range.order === "asc" ? range.lo : range.hi;
     tx.limits.countRange();

@@ -39,8 +39,10 @@ export class ReplicatedLog {
   private readonly running: Promise<void>;
   private isClosing = false;
   private isPinned = false;
+  private readonly options: ReplicatedLogOptions;
 
-  constructor(private readonly options: ReplicatedLogOptions) {
+  constructor(options: ReplicatedLogOptions) {
+    this.options = options;
     this.pin = new Database(options.file, { readonly: true });
     this.log = new Database(options.file, { timeout: 0, fileMustExist: true });
     makeCheckpointsDurable(this.log);

@@ -39,12 +39,10 @@ export class RollbackGuard {
    */
   readonly #newer: StoredRelease | null;
   readonly #emptied = new Set<string>();
+  private readonly storage: Storage;
 
-  constructor(
-    private readonly storage: Storage,
-    release: Release,
-    { functions }: FunctionsBuild,
-  ) {
+  constructor(storage: Storage, release: Release, { functions }: FunctionsBuild) {
+    this.storage = storage;
     this.#own = { ...release, functionsHash: hash("sha256", functions.map(({ code }) => code).join("")) };
     const last = JSON.parse(storage.getMeta(META_NAME) ?? "null") as StoredRelease | null;
     const mayBeNewer =

@@ -82,21 +82,44 @@ export class Runtime {
   readonly listeners = new Set<ChangeListener>();
   /** Emits `ended` when a scheduled function, a cron job or a search for due functions has ended. */
   readonly background = new EventEmitter<{ ended: [] }>().setMaxListeners(0);
+  readonly storage: Storage;
+  readonly catalog: Catalog;
+  readonly clock: EngineClock;
+  readonly host: EngineHost;
+  readonly env: Readonly<Record<string, string>>;
+  readonly timers: Timers;
+  readonly stuck: StuckHandlerGuard;
+  readonly random: Random;
+  /** Milliseconds that a transaction waits for one round trip, to imitate a distant database. */
+  readonly syscallLatencyMs: () => number;
+  private readonly secrets: readonly string[];
+  private readonly sink: ReportSink;
 
   constructor(
-    readonly storage: Storage,
-    readonly catalog: Catalog,
-    readonly clock: EngineClock,
-    readonly host: EngineHost,
-    readonly env: Readonly<Record<string, string>>,
-    readonly timers: Timers,
-    readonly stuck: StuckHandlerGuard,
-    readonly random: Random,
-    /** Milliseconds that a transaction waits for one round trip, to imitate a distant database. */
-    readonly syscallLatencyMs: () => number,
-    private readonly secrets: readonly string[],
-    private readonly sink: ReportSink,
-  ) {}
+    storage: Storage,
+    catalog: Catalog,
+    clock: EngineClock,
+    host: EngineHost,
+    env: Readonly<Record<string, string>>,
+    timers: Timers,
+    stuck: StuckHandlerGuard,
+    random: Random,
+    syscallLatencyMs: () => number,
+    secrets: readonly string[],
+    sink: ReportSink,
+  ) {
+    this.storage = storage;
+    this.catalog = catalog;
+    this.clock = clock;
+    this.host = host;
+    this.env = env;
+    this.timers = timers;
+    this.stuck = stuck;
+    this.random = random;
+    this.syscallLatencyMs = syscallLatencyMs;
+    this.secrets = secrets;
+    this.sink = sink;
+  }
 
   /** Runs a query on the newest snapshot. */
   runQuery(path: string, args: JsonObject, caller: Caller, options: CallOptions = {}): Promise<CallResult> {

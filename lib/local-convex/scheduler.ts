@@ -44,13 +44,16 @@ export class Scheduler {
   private pollAgain = false;
   private stopped = true;
   private cleanDueMs = 0;
+  private readonly runtime: Runtime;
+  private readonly slots: number;
+  readonly faults: SchedulerFaults;
 
   /** @param slots the maximum number of concurrent jobs. Other due jobs stay pending in the database */
-  constructor(
-    private readonly runtime: Runtime,
-    private readonly slots: number = SLOTS_DEFAULT,
-    readonly faults: SchedulerFaults = {},
-  ) {}
+  constructor(runtime: Runtime, slots: number = SLOTS_DEFAULT, faults: SchedulerFaults = {}) {
+    this.runtime = runtime;
+    this.slots = slots;
+    this.faults = faults;
+  }
 
   /** Handles the `1.0/schedule` syscall inside a mutation, and returns the job's id. */
   schedule(tx: Transaction, invocation: Invocation, args: JsonObject): string {

@@ -74,13 +74,13 @@ export class Storage {
    * together as a pack (see packs.ts).
    */
   private readonly unpacked = new Map<number, Row[]>();
+  readonly file: string;
+  /** Null unless the file is shared with Litestream. */
+  private readonly writerLock: Database.Database | null;
 
-  private constructor(
-    db: Database.Database,
-    readonly file: string,
-    /** Null unless the file is shared with Litestream. */
-    private readonly writerLock: Database.Database | null,
-  ) {
+  private constructor(db: Database.Database, file: string, writerLock: Database.Database | null) {
+    this.file = file;
+    this.writerLock = writerLock;
     this.db = db;
     this.statements = prepare(db, writerLock !== null);
     this.trees = new SqliteTrees(db);

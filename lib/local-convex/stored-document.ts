@@ -9,11 +9,10 @@ export class StoredDocument {
   #isPlain: boolean | undefined;
   #indexes: readonly IndexInfo[] | undefined;
   #keys: readonly string[] | undefined;
+  readonly json: string;
 
-  constructor(
-    readonly json: string,
-    value?: JsonObject,
-  ) {
+  constructor(json: string, value?: JsonObject) {
+    this.json = json;
     this.#value = value;
   }
 

@@ -14,11 +14,12 @@ interface Watched {
 export class StuckHandlerGuard {
   private readonly watched = new Set<Watched>();
   private readonly timer: unknown;
+  private readonly host: EngineHost;
+  private readonly neverSettlesMs: number;
 
-  constructor(
-    private readonly host: EngineHost,
-    private readonly neverSettlesMs = NEVER_SETTLES_MS,
-  ) {
+  constructor(host: EngineHost, neverSettlesMs = NEVER_SETTLES_MS) {
+    this.host = host;
+    this.neverSettlesMs = neverSettlesMs;
     this.timer = host.setInterval(() => this.check(), neverSettlesMs / 5);
   }
 

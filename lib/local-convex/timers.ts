@@ -21,11 +21,12 @@ interface Alarm {
 export class Timers {
   private readonly alarms = new Map<string, Alarm>();
   private readonly stopListening: () => void;
+  private readonly clock: EngineClock;
+  private readonly host: EngineHost;
 
-  constructor(
-    private readonly clock: EngineClock,
-    private readonly host: EngineHost,
-  ) {
+  constructor(clock: EngineClock, host: EngineHost) {
+    this.clock = clock;
+    this.host = host;
     this.stopListening = clock.onJump(() => {
       for (const [name, alarm] of this.alarms) this.arm(name, alarm);
     });

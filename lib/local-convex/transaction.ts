@@ -72,14 +72,15 @@ export class Transaction {
   private snapshot: Snapshot | null = null;
   private readonly tablesWritten = new Set<TableInfo>();
   private readonly undoLog: UndoStep[] = [];
+  private readonly host: TransactionHost;
+  readonly nowMs: number;
+  /** The timestamp of the newest commit that the transaction sees, in nanoseconds. */
+  readonly snapshotTs: bigint;
 
-  constructor(
-    private readonly host: TransactionHost,
-    readonly nowMs: number,
-    /** The timestamp of the newest commit that the transaction sees, in nanoseconds. */
-    readonly snapshotTs: bigint,
-    parent?: Transaction,
-  ) {
+  constructor(host: TransactionHost, nowMs: number, snapshotTs: bigint, parent?: Transaction) {
+    this.host = host;
+    this.nowMs = nowMs;
+    this.snapshotTs = snapshotTs;
     this.beganAtCount = parent?.beganAtCount ?? host.commitCount();
     this.limits = parent?.limits ?? new LimitCounters();
     if (parent !== undefined) this.snapshot = parent.snapshot ??= new Snapshot();

@@ -36,8 +36,10 @@ export class SqliteTrees {
   /** The prepared scan statements, one for each tree, order and limit. See `scan`. */
   private readonly scans = new Map<string, Database.Statement>();
   private names: Set<string>;
+  private readonly db: Database.Database;
 
-  constructor(private readonly db: Database.Database) {
+  constructor(db: Database.Database) {
+    this.db = db;
     this.names = namesIn(db);
   }
 

@@ -1,7 +1,11 @@
 /** Safe HTML. The `html` template escapes every value that is not itself `Html`. */
 
 export class Html {
-  constructor(readonly text: string) {}
+  readonly text: string;
+
+  constructor(text: string) {
+    this.text = text;
+  }
 }
 
 type Part = Html | string | number | readonly Html[];

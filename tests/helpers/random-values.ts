@@ -11,7 +11,11 @@ export function seededRandom(seed: number): () => number {
 
 /** Seeded choices for the request fuzzers. */
 export class RandomValues {
-  constructor(private readonly random: () => number) {}
+  private readonly random: () => number;
+
+  constructor(random: () => number) {
+    this.random = random;
+  }
 
   below(limit: number): number {
     return Math.floor(this.random() * limit);

@@ -96,11 +96,10 @@ const TYPES = [
 
 export class Fuzzer {
   private readonly values: RandomValues;
+  private readonly target: FuzzTarget;
 
-  constructor(
-    private readonly target: FuzzTarget,
-    seed: number,
-  ) {
+  constructor(target: FuzzTarget, seed: number) {
+    this.target = target;
     this.values = new RandomValues(seededRandom(seed));
   }
 

@@ -26,8 +26,10 @@ class LiveQuery {
   private lastResult: unknown;
   private timer: ReturnType<typeof setTimeout> | undefined;
   private unsubscribe: () => void;
+  private readonly watch: Watch<unknown>;
 
-  constructor(private readonly watch: Watch<unknown>) {
+  constructor(watch: Watch<unknown>) {
+    this.watch = watch;
     this.unsubscribe = watch.onUpdate(() => this.update());
   }
 

@@ -22,11 +22,13 @@ export class JobRows {
   private listed: Map<Id<"jobs">, Job> | undefined;
   /** Increases with every write. */
   version = 0;
+  private readonly ctx: MutationCtx;
+  private readonly accountId: Id<"accounts">;
 
-  constructor(
-    private readonly ctx: MutationCtx,
-    private readonly accountId: Id<"accounts">,
-  ) {}
+  constructor(ctx: MutationCtx, accountId: Id<"accounts">) {
+    this.ctx = ctx;
+    this.accountId = accountId;
+  }
 
   /** Returns the job, or null if the id does not belong to one of this account's jobs. */
   byId(jobId: string): Promise<Job | null> {

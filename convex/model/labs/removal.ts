@@ -47,8 +47,11 @@ interface Row {
  */
 export class RowRemover {
   private rowsLeft = ROWS_PER_BATCH;
+  readonly ctx: MutationCtx;
 
-  constructor(readonly ctx: MutationCtx) {}
+  constructor(ctx: MutationCtx) {
+    this.ctx = ctx;
+  }
 
   /**
    * Whether every requested row has been deleted. That is certain only if the transaction has not reached its row

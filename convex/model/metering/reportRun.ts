@@ -160,12 +160,15 @@ class Reporter {
   private readonly reported = new Set<Id<"meters">>();
   private readonly errors = new Map<Id<"meters">, unknown>();
   private readonly startMs = performance.now();
+  private readonly ctx: ActionCtx;
+  private readonly sender?: DeltaSender;
+  private readonly concurrency: number;
 
-  constructor(
-    private readonly ctx: ActionCtx,
-    private readonly sender?: DeltaSender,
-    private readonly concurrency: number = SEND_CONCURRENCY,
-  ) {}
+  constructor(ctx: ActionCtx, sender?: DeltaSender, concurrency: number = SEND_CONCURRENCY) {
+    this.ctx = ctx;
+    this.sender = sender;
+    this.concurrency = concurrency;
+  }
 
   /**
    * Returns the counts, or throws the first error that a meter caused. Errors are deferred until here so that they do

@@ -12,8 +12,10 @@ export interface EmulatorResponse {
 /** Thrown by a handler to reject the request with the given response. The handler's writes are rolled back. */
 export class Refusal extends Error {
   override readonly name = "Refusal";
-  constructor(readonly response: EmulatorResponse) {
+  readonly response: EmulatorResponse;
+  constructor(response: EmulatorResponse) {
     super(`refused with ${response.status}`);
+    this.response = response;
   }
 }
 

@@ -101,11 +101,12 @@ class Service {
   private readonly sender: WebhookSender;
   private readonly routes: readonly Route[];
   private readonly timers = new Set<NodeJS.Timeout>();
+  private readonly emulator: Emulator;
+  private readonly report: (error: unknown) => void;
 
-  constructor(
-    private readonly emulator: Emulator,
-    private readonly report: (error: unknown) => void,
-  ) {
+  constructor(emulator: Emulator, report: (error: unknown) => void) {
+    this.emulator = emulator;
+    this.report = report;
     this.sender = new WebhookSender(emulator, this.faults, report);
     this.routes = [
       ...PUBLIC_ROUTES,

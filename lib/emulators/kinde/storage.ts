@@ -83,8 +83,11 @@ export class StateFileError extends Error {
 
 export class Storage {
   private readonly statements = new Map<string, Database.Statement>();
+  private readonly db: Database.Database;
 
-  private constructor(private readonly db: Database.Database) {}
+  private constructor(db: Database.Database) {
+    this.db = db;
+  }
 
   /** Opens or creates the state file. Throws `StateFileError` if the file is in use or does not belong to the emulator. */
   static open(file: string): Storage {

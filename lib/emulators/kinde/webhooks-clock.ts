@@ -19,11 +19,15 @@ interface Anchor {
 }
 
 export class DeliveryClock {
-  private constructor(
-    private readonly storage: Storage,
-    private readonly wallNowMs: () => number,
-    private anchor: Anchor,
-  ) {}
+  private readonly storage: Storage;
+  private readonly wallNowMs: () => number;
+  private anchor: Anchor;
+
+  private constructor(storage: Storage, wallNowMs: () => number, anchor: Anchor) {
+    this.storage = storage;
+    this.wallNowMs = wallNowMs;
+    this.anchor = anchor;
+  }
 
   static open(storage: Storage, wallNowMs: () => number, scale: number): DeliveryClock {
     const wallMs = wallNowMs();

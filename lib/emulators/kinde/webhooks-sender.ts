@@ -42,12 +42,14 @@ export class WebhookSender {
   private timer: NodeJS.Timeout | null = null;
   private isWoken = false;
   private purgedAtMs = Number.NEGATIVE_INFINITY;
+  private readonly emulator: Emulator;
+  private readonly faults: Faults;
+  private readonly report: (error: unknown) => void;
 
-  constructor(
-    private readonly emulator: Emulator,
-    private readonly faults: Faults,
-    private readonly report: (error: unknown) => void,
-  ) {
+  constructor(emulator: Emulator, faults: Faults, report: (error: unknown) => void) {
+    this.emulator = emulator;
+    this.faults = faults;
+    this.report = report;
     // Remove the limit on listeners, because every in-flight delivery adds a listener to this signal.
     setMaxListeners(0, this.stopping.signal);
   }

@@ -4,12 +4,13 @@ import { z } from "zod";
 
 /** Thrown to reject a request with the error that Stripe would return. */
 export class Refusal extends Error {
-  constructor(
-    message: string,
-    readonly code?: string,
-    readonly status: 400 | 402 = 400,
-  ) {
+  readonly code?: string;
+  readonly status: 400 | 402;
+
+  constructor(message: string, code?: string, status: 400 | 402 = 400) {
     super(message);
+    this.code = code;
+    this.status = status;
   }
 }
 

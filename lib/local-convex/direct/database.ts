@@ -23,12 +23,14 @@ const FALLBACK = Symbol("unserved");
 
 export class DirectReader {
   readonly tx: Transaction;
+  readonly invocation: Invocation;
+  readonly libraryDb: LibraryDb;
+  private readonly library: Library;
 
-  constructor(
-    readonly invocation: Invocation,
-    readonly libraryDb: LibraryDb,
-    private readonly library: Library,
-  ) {
+  constructor(invocation: Invocation, libraryDb: LibraryDb, library: Library) {
+    this.invocation = invocation;
+    this.libraryDb = libraryDb;
+    this.library = library;
     this.tx = invocation.tx!;
   }
 

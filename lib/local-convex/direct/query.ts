@@ -25,12 +25,14 @@ const NO_STEPS: IndexRangeCondition[] = [];
 /** Records the steps of an index range. Like the Convex library's builder, each instance can be used only once. */
 class RangeBuilder {
   isUsed = false;
+  readonly steps: IndexRangeCondition[];
+  /** False once a step has been added that the Convex library must encode or reject. */
+  readonly isUsual: boolean;
 
-  constructor(
-    readonly steps: IndexRangeCondition[],
-    /** False once a step has been added that the Convex library must encode or reject. */
-    readonly isUsual: boolean,
-  ) {}
+  constructor(steps: IndexRangeCondition[], isUsual: boolean) {
+    this.steps = steps;
+    this.isUsual = isUsual;
+  }
 
   eq(field: unknown, value: unknown): RangeBuilder {
     return this.add("Eq", field, value);
@@ -90,14 +92,25 @@ export class DirectQuery {
    */
   private state: "open" | "closed" | "consumed" = "open";
   private libraryQuery: LibraryQuery | null = null;
+  protected readonly db: DirectReader;
+  protected readonly table: TableInfo;
+  private readonly indexName: string | null;
+  private readonly steps: IndexRangeCondition[];
+  private readonly direction: Order | null;
 
   constructor(
-    protected readonly db: DirectReader,
-    protected readonly table: TableInfo,
-    private readonly indexName: string | null = null,
-    private readonly steps: IndexRangeCondition[] = NO_STEPS,
-    private readonly direction: Order | null = null,
-  ) {}
+    db: DirectReader,
+    table: TableInfo,
+    indexName: string | null = null,
+    steps: IndexRangeCondition[] = NO_STEPS,
+    direction: Order | null = null,
+  ) {
+    this.db = db;
+    this.table = table;
+    this.indexName = indexName;
+    this.steps = steps;
+    this.direction = direction;
+  }
 
   order(direction: unknown): unknown {
     if (!this.isOpen || this.direction !== null || (direction !== "asc" && direction !== "desc"))

@@ -65,13 +65,19 @@ export class Connection {
   private readonly transitions: TransitionSender;
   private isClosed = false;
   private window = { startMs: 0, messages: 0 };
+  private readonly host: SyncHost;
+  private readonly socket: WebSocket;
+  private readonly isPublic: boolean;
 
   constructor(
-    private readonly host: SyncHost,
-    private readonly socket: WebSocket,
+    host: SyncHost,
+    socket: WebSocket,
     origin: Pick<Caller, "ip" | "userAgent">,
-    private readonly isPublic: boolean,
+    isPublic: boolean,
   ) {
+    this.host = host;
+    this.socket = socket;
+    this.isPublic = isPublic;
     this.signIn = { caller: { admin: false, identity: null, ...origin }, expiresAtMs: null };
     this.outbox = new Outbox(socket, host.nowMs);
     const { live, runtime } = host;

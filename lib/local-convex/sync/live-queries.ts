@@ -57,8 +57,10 @@ export class LiveQueries implements ChangeListener {
   private readonly index = new InvalidationIndex<Entry>();
   private readonly userTurns = new Turns();
   private readonly engineTurns = new Turns();
+  private readonly runtime: Runtime;
 
-  constructor(private readonly runtime: Runtime) {
+  constructor(runtime: Runtime) {
+    this.runtime = runtime;
     runtime.listeners.add(this);
   }
 

@@ -32,8 +32,11 @@ interface RecordText {
 
 export class MutationRecords {
   private stopped = false;
+  private readonly runtime: Runtime;
 
-  constructor(private readonly runtime: Runtime) {}
+  constructor(runtime: Runtime) {
+    this.runtime = runtime;
+  }
 
   /**
    * Runs a mutation, or returns its recorded result if it has already run. A recorded result is returned with the

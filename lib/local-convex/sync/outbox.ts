@@ -17,11 +17,12 @@ export class Outbox {
   private unsent = 0;
   private transitionsCut = 0;
   private wake: (() => void) | null = null;
+  private readonly socket: WebSocket;
+  private readonly nowMs: () => number;
 
-  constructor(
-    private readonly socket: WebSocket,
-    private readonly nowMs: () => number,
-  ) {
+  constructor(socket: WebSocket, nowMs: () => number) {
+    this.socket = socket;
+    this.nowMs = nowMs;
     this.lastSentMs = nowMs();
     socket.once("close", () => this.wake?.());
   }

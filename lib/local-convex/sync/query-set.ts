@@ -15,13 +15,22 @@ interface Subscription extends LiveQuerySubscriber {
 export class QuerySet {
   private readonly subscriptions = new Map<number, Subscription>();
   private removed: number[] = [];
+  private readonly live: LiveQueries;
+  private readonly onInvalidated: () => void;
+  private readonly isPublic: boolean;
+  private readonly onFailure: (udfPath: string, error: FunctionError) => void;
 
   constructor(
-    private readonly live: LiveQueries,
-    private readonly onInvalidated: () => void,
-    private readonly isPublic: boolean,
-    private readonly onFailure: (udfPath: string, error: FunctionError) => void,
-  ) {}
+    live: LiveQueries,
+    onInvalidated: () => void,
+    isPublic: boolean,
+    onFailure: (udfPath: string, error: FunctionError) => void,
+  ) {
+    this.live = live;
+    this.onInvalidated = onInvalidated;
+    this.isPublic = isPublic;
+    this.onFailure = onFailure;
+  }
 
   /**
    * Adds and removes subscriptions.

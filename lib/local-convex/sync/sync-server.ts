@@ -47,11 +47,10 @@ export class SyncServer {
   private readonly host: SyncHost;
   private readonly timer: NodeJS.Timeout;
   private isClosed = false;
+  private readonly options: SyncOptions;
 
-  constructor(
-    { runtime }: Engine,
-    private readonly options: SyncOptions,
-  ) {
+  constructor({ runtime }: Engine, options: SyncOptions) {
+    this.options = options;
     const { authenticate, nowMs, heartbeat = HEARTBEAT_TIMES } = options;
     const live = new LiveQueries(runtime);
     const records = new MutationRecords(runtime);

@@ -41,8 +41,11 @@ export class TransitionSender {
   private isAwaited = false;
   private throttledUntilMs = 0;
   private endThrottle: (() => void) | null = null;
+  private readonly host: TransitionHost;
 
-  constructor(private readonly host: TransitionHost) {}
+  constructor(host: TransitionHost) {
+    this.host = host;
+  }
 
   /** The identity version of the last transition that was sent. */
   get sentIdentity(): number {

@@ -11,7 +11,11 @@ import type { ArchiveStore } from "./run.ts";
 
 /** One compressed file per day. A file gets its name only when it is complete, and is never overwritten. */
 export class ArchiveFolder implements ArchiveStore {
-  constructor(private readonly path: string) {}
+  private readonly path: string;
+
+  constructor(path: string) {
+    this.path = path;
+  }
 
   /** Creates the folder, and locks it against other runs. */
   async lock(): Promise<Lock> {

@@ -4,13 +4,12 @@ import { isRecord } from "./event.ts";
 export class EventFieldError extends Error {
   readonly code = "event_field";
   override readonly name = "EventFieldError";
+  /** The field's path in the body, such as "data.plan.key". */
+  readonly path: string;
 
-  constructor(
-    /** The field's path in the body, such as "data.plan.key". */
-    readonly path: string,
-    message: string,
-  ) {
+  constructor(path: string, message: string) {
     super(`${path}: ${message}`);
+    this.path = path;
   }
 }
 

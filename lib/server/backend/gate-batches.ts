@@ -109,12 +109,15 @@ class AccountQueues {
    * authorizes every call.
    */
   readonly #accountIds = new LRUCache<string, string>({ max: KNOWN_CALLERS_MAX });
+  private readonly gateway: ConvexGateway;
+  private readonly nowMs: () => number;
+  private readonly options: BatchOptions;
 
-  constructor(
-    private readonly gateway: ConvexGateway,
-    private readonly nowMs: () => number,
-    private readonly options: BatchOptions,
-  ) {}
+  constructor(gateway: ConvexGateway, nowMs: () => number, options: BatchOptions) {
+    this.gateway = gateway;
+    this.nowMs = nowMs;
+    this.options = options;
+  }
 
   add(queued: QueuedCall): void {
     const accountId = this.#accountOf(queued);

@@ -21,12 +21,15 @@ export class PayerConfirmation {
    * over with a new job key, because only a retry with the same key can find that hold.
    */
   #mayHold = false;
+  private readonly assumed: CachedPayer;
+  private readonly payers: PayerResolver;
+  private readonly onConfirmed: () => void;
 
-  constructor(
-    private readonly assumed: CachedPayer,
-    private readonly payers: PayerResolver,
-    private readonly onConfirmed: () => void,
-  ) {}
+  constructor(assumed: CachedPayer, payers: PayerResolver, onConfirmed: () => void) {
+    this.assumed = assumed;
+    this.payers = payers;
+    this.onConfirmed = onConfirmed;
+  }
 
   async attempt<Result>(send: (assumed?: CachedPayer) => Promise<Result>): Promise<Result> {
     if (this.#isConfirmed) return await send();

@@ -42,9 +42,12 @@ export class SettlementRetryQueue {
   #timer: NodeJS.Timeout | undefined;
   /** The age of the oldest unbilled file, as of the last `billFiles`. */
   oldestFileAgeMs: number = 0;
+  private readonly files: UsageFiles | null;
 
   /** `files` is null on a host without a disk. */
-  constructor(private readonly files: UsageFiles | null) {}
+  constructor(files: UsageFiles | null) {
+    this.files = files;
+  }
 
   /** Awaits a job's normal settlement. If that fails, it keeps retrying to bill `usage` through `gateway:settleLate`. */
   follow(usage: CallUsage, ordinary: Promise<void>, deps: Deps): SettlementProgress {

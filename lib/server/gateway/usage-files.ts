@@ -17,7 +17,11 @@ const fileShape = z.looseObject({ accountId: z.string(), jobId: z.string() });
 
 /** Keeps the usage of unsettled model calls in files. Every method may throw a file system error. */
 export class UsageFiles {
-  constructor(private readonly folder: string) {}
+  private readonly folder: string;
+
+  constructor(folder: string) {
+    this.folder = folder;
+  }
 
   jobIds(): string[] {
     return this.#names().flatMap((name) => USAGE_FILE.exec(name)?.[1] ?? []);

@@ -34,13 +34,14 @@ export async function runJobs(
 
 class JobRun {
   private readonly note: JournaledJob;
+  private readonly load: LoadContext;
+  private readonly chance: RandomChoices;
+  private readonly customer: Customer;
 
-  constructor(
-    private readonly load: LoadContext,
-    private readonly chance: RandomChoices,
-    private readonly customer: Customer,
-    key: string,
-  ) {
+  constructor(load: LoadContext, chance: RandomChoices, customer: Customer, key: string) {
+    this.load = load;
+    this.chance = chance;
+    this.customer = customer;
     const units = chance.between(1, UNITS_MAX);
     const { accountId } = customer;
     const none = { admitted: null, refused: false, steps: [], extensions: [], settle: null, ended: null };

@@ -3,8 +3,10 @@ import { seededRandom, type Random } from "../../../lib/local-convex/random.ts";
 /** A seeded source of random choices, which makes every run reproducible. */
 export class RandomChoices {
   private readonly random: Random;
+  private readonly seed: number;
 
-  constructor(private readonly seed: number) {
+  constructor(seed: number) {
+    this.seed = seed;
     this.random = seededRandom(seed);
   }
 

@@ -26,13 +26,15 @@ export class InvariantChecks {
   commits = 0;
   private all: ReturnType<InvariantChecks["checksOf"]>;
   private readonly promises: AcknowledgedWrite[] = [];
+  private readonly outside: ProviderMeterHistory;
+  private readonly nowMs: () => number;
+  private readonly onViolation: (violation: Error) => void;
 
   /** `onViolation` is called with each violation, and with any other error that a check throws. */
-  constructor(
-    private readonly outside: ProviderMeterHistory,
-    private readonly nowMs: () => number,
-    private readonly onViolation: (violation: Error) => void,
-  ) {
+  constructor(outside: ProviderMeterHistory, nowMs: () => number, onViolation: (violation: Error) => void) {
+    this.outside = outside;
+    this.nowMs = nowMs;
+    this.onViolation = onViolation;
     this.all = this.checksOf(this.mirror);
   }
 

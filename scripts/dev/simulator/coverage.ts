@@ -42,9 +42,12 @@ export type CoverageCounts = Partial<Record<Counter, number>>;
 
 export class Coverage {
   readonly counts: CoverageCounts = {};
+  private readonly mirror: () => DatabaseMirror;
 
   /** `mirror` is a function, because a restart replaces the mirror. */
-  constructor(private readonly mirror: () => DatabaseMirror) {}
+  constructor(mirror: () => DatabaseMirror) {
+    this.mirror = mirror;
+  }
 
   add(counter: Counter): void {
     this.counts[counter] = (this.counts[counter] ?? 0) + 1;

@@ -48,8 +48,10 @@ export class Deployment {
 
   /** A separate random generator, so that the scheduler's faults do not affect any other choice. */
   private readonly scheduling: RandomChoices;
+  private readonly options: DeploymentOptions;
 
-  constructor(private readonly options: DeploymentOptions) {
+  constructor(options: DeploymentOptions) {
+    this.options = options;
     this.scheduling = options.chance.fork("scheduler");
   }
 

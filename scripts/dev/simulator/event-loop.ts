@@ -40,8 +40,11 @@ export class SimulatedEventLoop {
   private readonly ready: Task[] = [];
   private readonly timers: Task[] = [];
   private orders = 0;
+  private readonly chance: RandomChoices;
 
-  constructor(private readonly chance: RandomChoices) {}
+  constructor(chance: RandomChoices) {
+    this.chance = chance;
+  }
 
   /** Creates a machine whose functions use `fetchFn` for network requests. */
   machine(fetchFn: typeof fetch = noFetch): SimulatedMachine {

@@ -43,11 +43,13 @@ export class GateChecks {
     new UniqueConstraint("fixedLimits", keyByFields("accountId", "feature")),
     this.budgets,
   ];
+  private readonly mirror: DatabaseMirror;
+  private readonly history: OperationHistory;
 
-  constructor(
-    private readonly mirror: DatabaseMirror,
-    private readonly history: OperationHistory,
-  ) {}
+  constructor(mirror: DatabaseMirror, history: OperationHistory) {
+    this.mirror = mirror;
+    this.history = history;
+  }
 
   /**
    * `isCommit` is true if the changes are one transaction, and false if they are the rows read after the engine

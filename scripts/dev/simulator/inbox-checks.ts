@@ -29,8 +29,11 @@ export class InboxChecks {
       row["status"] === "open" ? `${String(row["kind"])}|${String(row["subject"])}` : null,
     ),
   ];
+  private readonly nowMs: () => number;
 
-  constructor(private readonly nowMs: () => number) {}
+  constructor(nowMs: () => number) {
+    this.nowMs = nowMs;
+  }
 
   apply(changes: readonly MirroredRowChange[], isCommit: boolean): void {
     const periods = new Set<string>();

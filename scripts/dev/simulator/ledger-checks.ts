@@ -41,12 +41,15 @@ export class LedgerChecks {
     new UniqueConstraint("linkTotals", keyByFields("linkId", "shard")),
     this.shards,
   ];
+  private readonly mirror: DatabaseMirror;
+  private readonly outside: ProviderMeterHistory;
+  private readonly nowMs: () => number;
 
-  constructor(
-    private readonly mirror: DatabaseMirror,
-    private readonly outside: ProviderMeterHistory,
-    private readonly nowMs: () => number,
-  ) {}
+  constructor(mirror: DatabaseMirror, outside: ProviderMeterHistory, nowMs: () => number) {
+    this.mirror = mirror;
+    this.outside = outside;
+    this.nowMs = nowMs;
+  }
 
   apply(changes: readonly MirroredRowChange[], isCommit: boolean): void {
     const shards = new Set<string>();

@@ -21,12 +21,15 @@ const PAGE_ROWS = 1_000;
 
 export class DatabaseMirror {
   private readonly tables = new Map<string, Map<string, Row>>();
+  private readonly filed: ArchivedRows;
 
   /**
    * A deleted row stays in the mirror if it is in an archive file, so every check covers archived and live rows
    * together.
    */
-  constructor(private readonly filed: ArchivedRows = new Map()) {}
+  constructor(filed: ArchivedRows = new Map()) {
+    this.filed = filed;
+  }
 
   rows(table: string): ReadonlyMap<string, Row> {
     return this.table(table);

@@ -65,16 +65,26 @@ export class Provider {
   private lastEvent: EventTime | null = null;
   /** Whether lists include ended billing agreements. Kinde's real behaviour is unknown, so this setting varies by seed. */
   private readonly listsEnded: boolean;
+  readonly nowMs: () => number;
+  private readonly chance: RandomChoices;
+  /** Called for every event, in order. */
+  private readonly onEvent: (event: EventClaims, subject: EventSubject) => void;
+  /** Whether a plan change starts a new billing period. */
+  private readonly startsNewPeriods: boolean;
+  private readonly hasTrials: boolean;
 
   constructor(
-    readonly nowMs: () => number,
-    private readonly chance: RandomChoices,
-    /** Called for every event, in order. */
-    private readonly onEvent: (event: EventClaims, subject: EventSubject) => void,
-    /** Whether a plan change starts a new billing period. */
-    private readonly startsNewPeriods: boolean,
-    private readonly hasTrials: boolean,
+    nowMs: () => number,
+    chance: RandomChoices,
+    onEvent: (event: EventClaims, subject: EventSubject) => void,
+    startsNewPeriods: boolean,
+    hasTrials: boolean,
   ) {
+    this.nowMs = nowMs;
+    this.chance = chance;
+    this.onEvent = onEvent;
+    this.startsNewPeriods = startsNewPeriods;
+    this.hasTrials = hasTrials;
     this.trialPeriod = chance.fork("trials").pick(["trial", "trial", "month", "none"]);
     this.listsEnded = chance.fork("lists").happens(1 / 2);
   }

@@ -13,11 +13,13 @@ interface PendingChange {
 /** Compares the outcome of each change to a customer with the one that the billing model predicts. */
 export class RefusalChecks {
   private readonly pending = new Set<PendingChange>();
+  private readonly history: OperationHistory;
+  private readonly nowMs: () => number;
 
-  constructor(
-    private readonly history: OperationHistory,
-    private readonly nowMs: () => number,
-  ) {}
+  constructor(history: OperationHistory, nowMs: () => number) {
+    this.history = history;
+    this.nowMs = nowMs;
+  }
 
   /** Checks accepted changes, whose commits show their exact time and order. Call it after the history has the commit. */
   committed(changes: readonly MirroredRowChange[]): void {

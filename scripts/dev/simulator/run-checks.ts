@@ -11,8 +11,11 @@ const sumOf = (jobs: readonly JobRow[], unitsOf: (job: JobRow) => number): numbe
  */
 export class RunChecks {
   private readonly childIds = new Map<string, Set<string>>();
+  private readonly mirror: DatabaseMirror;
 
-  constructor(private readonly mirror: DatabaseMirror) {}
+  constructor(mirror: DatabaseMirror) {
+    this.mirror = mirror;
+  }
 
   apply(changes: readonly MirroredRowChange[]): void {
     const parentIds = new Set<string>();

@@ -22,26 +22,39 @@ const RETRY_MS_MAX = 1_500;
 
 /** Wraps a network or function error, classified as the real server's Convex gateway would classify it. */
 class WireError extends BackendError {
-  constructor(readonly original: unknown) {
+  readonly original: unknown;
+
+  constructor(original: unknown) {
     super(
       original instanceof NoResponseError ? "unreachable" : isConflict(original) ? "conflict" : "failed",
       "wire",
     );
+    this.original = original;
   }
 }
 
 export class Server {
   /** Batches concurrent gate writes for the same account, as the real server does. */
   private readonly gateway: ConvexGateway;
+  readonly machine: SimulatedMachine;
+  private readonly deployment: Deployment;
+  private readonly faults: Faults;
+  private readonly chance: RandomChoices;
+  private readonly onLostResponse: (args: object) => void;
 
   constructor(
-    readonly machine: SimulatedMachine,
-    private readonly deployment: Deployment,
-    private readonly faults: Faults,
-    private readonly chance: RandomChoices,
+    machine: SimulatedMachine,
+    deployment: Deployment,
+    faults: Faults,
+    chance: RandomChoices,
     nowMs: () => number,
-    private readonly onLostResponse: (args: object) => void,
+    onLostResponse: (args: object) => void,
   ) {
+    this.machine = machine;
+    this.deployment = deployment;
+    this.faults = faults;
+    this.chance = chance;
+    this.onLostResponse = onLostResponse;
     this.gateway = batchGateCalls(this.bareGateway(), nowMs);
   }
 

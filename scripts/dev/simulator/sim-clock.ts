@@ -5,11 +5,13 @@ import type { SimulatedEventLoop } from "./event-loop.ts";
 export class SimClock implements EngineClock {
   private offsetMs = 0;
   private readonly listeners = new Set<() => void>();
+  private readonly turns: SimulatedEventLoop;
+  private readonly startMs: number;
 
-  constructor(
-    private readonly turns: SimulatedEventLoop,
-    private readonly startMs: number,
-  ) {}
+  constructor(turns: SimulatedEventLoop, startMs: number) {
+    this.turns = turns;
+    this.startMs = startMs;
+  }
 
   nowMs(): number {
     return this.startMs + this.turns.elapsedMs + this.offsetMs;

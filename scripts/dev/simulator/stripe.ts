@@ -17,11 +17,10 @@ export class StripeMeters {
   private readonly account: Account;
   /** The first request body seen for each identifier. A retry must match it. */
   private readonly bodies = new Map<string | null, string>();
+  private readonly fail: (violation: unknown) => void;
 
-  constructor(
-    nowMs: () => number,
-    private readonly fail: (violation: unknown) => void,
-  ) {
+  constructor(nowMs: () => number, fail: (violation: unknown) => void) {
+    this.fail = fail;
     this.account = new Account(nowMs, { summarizesUnknownCustomers: true });
     for (const id of STRIPE_FEATURES) createMeter(this.account, id, { id });
   }

@@ -21,11 +21,13 @@ export class SumsByKey {
 /** Checks a uniqueness constraint: no two rows of the table may have the same `nameOf` key. */
 export class UniqueConstraint {
   private readonly ids = new Map<string, string>();
+  private readonly table: string;
+  private readonly nameOf: (row: Row) => string | null;
 
-  constructor(
-    private readonly table: string,
-    private readonly nameOf: (row: Row) => string | null,
-  ) {}
+  constructor(table: string, nameOf: (row: Row) => string | null) {
+    this.table = table;
+    this.nameOf = nameOf;
+  }
 
   apply({ table, id, before, after }: MirroredRowChange): void {
     if (table !== this.table) return;

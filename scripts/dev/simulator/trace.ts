@@ -4,11 +4,13 @@ import { createHash } from "node:crypto";
 export class Trace {
   private readonly lines: string[] = [];
   private readonly hash = createHash("sha256");
+  private readonly elapsedMs: () => number;
+  private readonly linesMax: number;
 
-  constructor(
-    private readonly elapsedMs: () => number,
-    private readonly linesMax = 20_000,
-  ) {}
+  constructor(elapsedMs: () => number, linesMax = 20_000) {
+    this.elapsedMs = elapsedMs;
+    this.linesMax = linesMax;
+  }
 
   note(text: string): void {
     const line = `${(this.elapsedMs() / 1_000).toFixed(3).padStart(9)} ${text}`;

@@ -1,11 +1,10 @@
 /** A broken invariant. `rule` names the invariant without any details, so it is the same for every occurrence. */
 export class InvariantViolation extends Error {
   override readonly name = "Violation";
-  constructor(
-    readonly rule: string,
-    detail: string,
-  ) {
+  readonly rule: string;
+  constructor(rule: string, detail: string) {
     super(`${rule}: ${detail}`);
+    this.rule = rule;
   }
 }
 

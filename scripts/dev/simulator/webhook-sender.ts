@@ -37,15 +37,28 @@ export class WebhookSender {
   /** Every event that the provider sent, including those that were lost. */
   readonly sentEvents: EventClaims[] = [];
   private readonly deliveredEventIds = new Set<string>();
+  private readonly server: Server;
+  private readonly faults: Faults;
+  private readonly chance: RandomChoices;
+  private readonly checks: InvariantChecks;
+  private readonly trace: Trace;
+  private readonly onFailure: (error: Error) => void;
 
   constructor(
-    private readonly server: Server,
-    private readonly faults: Faults,
-    private readonly chance: RandomChoices,
-    private readonly checks: InvariantChecks,
-    private readonly trace: Trace,
-    private readonly onFailure: (error: Error) => void,
-  ) {}
+    server: Server,
+    faults: Faults,
+    chance: RandomChoices,
+    checks: InvariantChecks,
+    trace: Trace,
+    onFailure: (error: Error) => void,
+  ) {
+    this.server = server;
+    this.faults = faults;
+    this.chance = chance;
+    this.checks = checks;
+    this.trace = trace;
+    this.onFailure = onFailure;
+  }
 
   send(sent: EventClaims): void {
     const { chance, faults } = this;

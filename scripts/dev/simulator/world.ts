@@ -58,11 +58,10 @@ export class SimulatedWorld {
   /** The run's first violation or error, which ends it. */
   violation: Error | null = null;
   private readonly folder = createScratchFolder();
+  readonly seed: number;
 
-  constructor(
-    readonly seed: number,
-    functions: BuiltFunctions,
-  ) {
+  constructor(seed: number, functions: BuiltFunctions) {
+    this.seed = seed;
     this.chance = new RandomChoices(seed);
     this.turns = new SimulatedEventLoop(this.chance.fork("turns"));
     this.clock = new SimClock(this.turns, START_MS);

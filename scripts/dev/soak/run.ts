@@ -64,12 +64,18 @@ export class SoakTest {
   private rounds = 0;
   private reminders = 0;
   private longestJumpMs = 0;
+  private readonly stack: ChaosStack;
+  private readonly accounts: ChaosAccounts;
+  private readonly options: { readonly minutes: number; readonly scale: number };
 
   constructor(
-    private readonly stack: ChaosStack,
-    private readonly accounts: ChaosAccounts,
-    private readonly options: { readonly minutes: number; readonly scale: number },
+    stack: ChaosStack,
+    accounts: ChaosAccounts,
+    options: { readonly minutes: number; readonly scale: number },
   ) {
+    this.stack = stack;
+    this.accounts = accounts;
+    this.options = options;
     // Retrying is safe, because every call has an idempotency key or is idempotent itself.
     const timeouts = { timeoutMs: 60_000, retrySeconds: 60 };
     this.client = createApiClient({ url: stack.url, connections: 8, ...timeouts });

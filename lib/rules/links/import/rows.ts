@@ -92,13 +92,22 @@ export function* readRows(
  */
 class RowReader {
   readonly warnings: string[] = [];
+  private readonly header: readonly string[];
+  private readonly cells: readonly string[];
+  private readonly mapping: ColumnMapping;
+  private readonly orders: Partial<Record<Field, DateOrder>>;
 
   constructor(
-    private readonly header: readonly string[],
-    private readonly cells: readonly string[],
-    private readonly mapping: ColumnMapping,
-    private readonly orders: Partial<Record<Field, DateOrder>>,
-  ) {}
+    header: readonly string[],
+    cells: readonly string[],
+    mapping: ColumnMapping,
+    orders: Partial<Record<Field, DateOrder>>,
+  ) {
+    this.header = header;
+    this.cells = cells;
+    this.mapping = mapping;
+    this.orders = orders;
+  }
 
   link(nowMs: number, forwardsByDefault: true | undefined): ImportedLink {
     const target = this.optional("target", parseTarget);

@@ -31,9 +31,12 @@ const centsOf = ({ fee }: Plan): number => amountToCents(fee?.amount ?? null);
 
 export class AddOns {
   private readonly events = new Map<string, Event[]>();
+  private readonly cycleAt: (atMs: number) => Cycle | undefined;
 
   /** `cycleAt` returns undefined until the customer exists. */
-  constructor(private readonly cycleAt: (atMs: number) => Cycle | undefined) {}
+  constructor(cycleAt: (atMs: number) => Cycle | undefined) {
+    this.cycleAt = cycleAt;
+  }
 
   get keys(): string[] {
     return [...this.events.keys()];

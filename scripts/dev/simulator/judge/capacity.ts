@@ -37,8 +37,10 @@ export class CapacityCalculator {
   private readonly givenWithRollover = new Map<string, number>();
   /** The features and cycles with a hold from a plan with daily units, since they last held nothing. */
   private readonly dailyHolds = new Set<string>();
+  private readonly bill: BillState;
 
-  constructor(private readonly bill: BillState) {
+  constructor(bill: BillState) {
+    this.bill = bill;
     this.rollover = new Rollover(bill.timeline, (feature, cycle) => {
       const holds = bill.holds.filter((hold) => hold.feature === feature && hold.budgetCycle === cycle);
       return this.givenOfCycle(feature, cycle) + sumHeldUnits(holds, null);

@@ -51,11 +51,13 @@ export interface StripeMeter {
 
 export class Charges {
   readonly all: Charge[] = [];
+  timeline: TermsTimeline;
+  private readonly stripeFeatures: readonly string[];
 
-  constructor(
-    public timeline: TermsTimeline,
-    private readonly stripeFeatures: readonly string[],
-  ) {}
+  constructor(timeline: TermsTimeline, stripeFeatures: readonly string[]) {
+    this.timeline = timeline;
+    this.stripeFeatures = stripeFeatures;
+  }
 
   isSentToStripe(line: ExpectedStatementLine): boolean {
     return stripeCustomerOfLine(line) !== null && this.stripeFeatures.includes(line.feature);

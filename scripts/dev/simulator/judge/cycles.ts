@@ -18,8 +18,11 @@ const FIRST_MS = Date.UTC(2026, 7, 15);
 
 export class Cycles {
   readonly restarts: number[] = [];
+  private readonly firstAnchorMs: number;
 
-  constructor(private readonly firstAnchorMs: number) {}
+  constructor(firstAnchorMs: number) {
+    this.firstAnchorMs = firstAnchorMs;
+  }
 
   /** Ends the current billing cycle at `atMs` and starts a new one. Later cycles are counted from `atMs`. */
   restart(atMs: number): void {

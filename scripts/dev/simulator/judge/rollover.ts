@@ -12,12 +12,14 @@ export class Rollover {
    * and cycle. That change cannot take these units away.
    */
   private readonly protectedUnits = new Map<string, number>();
+  timeline: TermsTimeline;
+  /** Returns the included units that a cycle has used, plus the units that its jobs hold. */
+  private readonly claimedIn: (feature: string, cycle: string) => number;
 
-  constructor(
-    public timeline: TermsTimeline,
-    /** Returns the included units that a cycle has used, plus the units that its jobs hold. */
-    private readonly claimedIn: (feature: string, cycle: string) => number,
-  ) {}
+  constructor(timeline: TermsTimeline, claimedIn: (feature: string, cycle: string) => number) {
+    this.timeline = timeline;
+    this.claimedIn = claimedIn;
+  }
 
   into(feature: string, cycle: Cycle): number {
     const { timeline } = this;

@@ -158,8 +158,11 @@ export class InboxModel {
   readonly receipts: { eventKey: string; flags: readonly DeliveryFlag[] }[] = [];
   /** The number of attempts that committed their effects. */
   writes = 0;
+  state: CustomerState;
 
-  constructor(public state: CustomerState = UNKNOWN_CUSTOMER) {}
+  constructor(state: CustomerState = UNKNOWN_CUSTOMER) {
+    this.state = state;
+  }
 
   deliver(
     body: Body,

@@ -65,8 +65,10 @@ class Decisions {
   readonly ends: string[] = [];
   private readonly known = new Map<string, number>();
   private readonly next: (number | undefined)[][] = [];
+  private readonly events: readonly Body[];
 
-  constructor(private readonly events: readonly Body[]) {
+  constructor(events: readonly Body[]) {
+    this.events = events;
     this.add(UNKNOWN_CUSTOMER);
   }
 

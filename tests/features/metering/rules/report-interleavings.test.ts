@@ -51,15 +51,17 @@ class World {
   readonly started: number[] = [];
   claims = 0;
   nextJumpMs = 0;
+  readonly random: () => number;
+  readonly traffic: number;
 
   /**
    * `traffic` is the probability that a click step adds usage. With little traffic, the reporter reaches `done` more
    * often.
    */
-  constructor(
-    readonly random: () => number,
-    readonly traffic: number,
-  ) {}
+  constructor(random: () => number, traffic: number) {
+    this.random = random;
+    this.traffic = traffic;
+  }
 
   below(limit: number): number {
     return Math.floor(this.random() * limit);

@@ -57,12 +57,14 @@ class Customer {
   private keyCount = 0;
   private refundable: object | null = null;
   private running: { id: string; cycle: string; form: JobForm } | null = null;
+  private readonly market: Market;
+  private readonly id: string;
+  private readonly twin: Twin;
 
-  constructor(
-    private readonly market: Market,
-    private readonly id: string,
-    private readonly twin: Twin,
-  ) {
+  constructor(market: Market, id: string, twin: Twin) {
+    this.market = market;
+    this.id = id;
+    this.twin = twin;
     this.own = market.client(market.secret, id);
   }
 

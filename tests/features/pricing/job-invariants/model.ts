@@ -36,8 +36,10 @@ export class ModelCustomer implements Customer<Job> {
   private readonly lines = new Map(
     Object.keys(BASIC_PLANS).map((key) => [key, { units: 0, includedUnits: 0, prepaidUnits: 0 }]),
   );
+  private readonly history: History;
 
-  constructor(private readonly history: History) {
+  constructor(history: History) {
+    this.history = history;
     this.planKeys = [history.plan];
   }
 

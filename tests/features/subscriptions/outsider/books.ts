@@ -53,8 +53,11 @@ export class Books {
   /** The units that packs have left, even if they have paid for everything since their purchase. */
   private surePackUnits = 0;
   private servedInDebt = 0;
+  private readonly stripe: StripeEmulator;
 
-  constructor(private readonly stripe: StripeEmulator) {}
+  constructor(stripe: StripeEmulator) {
+    this.stripe = stripe;
+  }
 
   get subscription(): Subscription | undefined {
     return this.stripe.subscriptions.find(({ status }) => status !== "canceled");

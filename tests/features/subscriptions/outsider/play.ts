@@ -58,11 +58,12 @@ export async function play(steps: readonly Step[]): Promise<void> {
 
 class Player {
   private readonly books: Books;
+  private readonly shop: StripeShop;
+  private readonly customer: Awaited<ReturnType<StripeShop["signUp"]>>;
 
-  constructor(
-    private readonly shop: StripeShop,
-    private readonly customer: Awaited<ReturnType<StripeShop["signUp"]>>,
-  ) {
+  constructor(shop: StripeShop, customer: Awaited<ReturnType<StripeShop["signUp"]>>) {
+    this.shop = shop;
+    this.customer = customer;
     this.books = new Books(shop.stripe);
     for (const [name, terms] of Object.entries(FIRST_TERMS)) this.books.written.set(name, [terms]);
     this.books.observe();
